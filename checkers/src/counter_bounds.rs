@@ -209,7 +209,8 @@ fn anomaly(who: &Witnesses, f: &str, key: Option<&Key>, adds: &[Add], read: &Rea
         true => ("read-too-low", format!("was at least {} when it was asked", read.low)),
         false => ("read-too-high", format!("was at most {} by then", read.high)),
     };
-    let cited = adds.iter().rev().filter(counts).take(CITED).map(|add| add.index);
+    let cited = adds.iter().rev().filter(|add| add.amount != 0 && counts(add));
+    let cited = cited.take(CITED).map(|add| add.index);
     Anomaly {
         name: name.to_owned(),
         message: format!(
