@@ -87,7 +87,7 @@ pub(super) async fn work(
     let has_final_reads = audit.workload.final_generator(plan).next(asker) != Next::Exhausted;
     let has_checks = plan.checks.iter().any(|check| check.when == CheckTime::Healed);
     if driver.is_some() && (has_final_reads || has_checks) {
-        settled(audit).await;
+        wait_for_replicas(audit).await;
     }
     if has_final_reads {
         read_end_state(audit, clients, phases).await?;
@@ -100,7 +100,7 @@ pub(super) async fn work(
 }
 
 /// Waits for as long as replicas may take to agree once all faults are healed.
-async fn settled(audit: &Audit) {
+async fn wait_for_replicas(audit: &Audit) {
     let wait_ms = audit.workload.settle_ms(&audit.plan).max(audit.target.settle_ms());
     wait_until(Instant::now() + Duration::from_millis(wait_ms), &mut audit.interrupt.clone()).await;
 }
