@@ -214,6 +214,16 @@ fn parts_of_a_search_are_merged() {
     assert!(stdout(&said).contains(&format!("in {} runs", first.0 + second.0)), "{}", stdout(&said));
     assert!(stderr(&said).contains("duplicate part 1/3"), "{}", stderr(&said));
     assert!(stderr(&said).contains("missing parts: 3/3"), "{}", stderr(&said));
+    // A search without `--shard` is its own only part.
+    let (whole, mut contents) = (dir.path().join("whole"), json(&first.1.join("search.json")));
+    contents["shard"] = Value::Null;
+    std::fs::create_dir(&whole).unwrap();
+    std::fs::write(whole.join("search.json"), contents.to_string()).unwrap();
+    let twice = output(&["merge", text(&whole), text(&whole)]);
+    assert!(stdout(&twice).contains(&format!("in {} runs;", first.0)), "{}", stdout(&twice));
+    let mixed = output(&["merge", text(&whole), text(&second.1)]);
+    assert_eq!(code(&mixed), 2, "{}", stdout(&mixed));
+    assert!(stderr(&mixed).contains("may share runs"), "{}", stderr(&mixed));
 }
 
 #[test]

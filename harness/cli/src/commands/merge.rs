@@ -14,6 +14,9 @@ use super::search::found::{self, Found};
 use crate::args::{MergeArgs, shard};
 use crate::exit::{Exit, UsageError, eprint, print, usage};
 
+/// A search or an audit without `--shard`.
+const WHOLE: Shard = Shard { part: 1, parts: 1 };
+
 /// The contents of a part's file.
 enum Contents {
     Search(Found),
@@ -23,7 +26,7 @@ enum Contents {
 
 struct Part {
     dir: PathBuf,
-    shard: Option<Shard>,
+    shard: Shard,
     /// Equal in all parts of one search or audit.
     what: String,
     contents: Contents,
@@ -36,6 +39,15 @@ pub(crate) fn main(args: &MergeArgs) -> anyhow::Result<Exit> {
             "{} and {} are not parts of the same search or audit: their arguments differ",
             read[0].dir.display(),
             other.dir.display()
+        ));
+    }
+    if let Some(other) = read.iter().find(|part| part.shard.parts != read[0].shard.parts) {
+        return usage(format!(
+            "{} is part {} and {} is part {}, so they may share runs: merge only parts of the same split",
+            read[0].dir.display(),
+            read[0].shard,
+            other.dir.display(),
+            other.shard
         ));
     }
     let parts = once(read);
@@ -70,39 +82,34 @@ fn read(dir: &Path) -> anyhow::Result<Part> {
     let dir = dir.to_owned();
     if file.ends_with(found::FILE) {
         let found = Found::read(&text).ok_or_else(unknown)?;
-        let (shard, what) = (found.shard, found.what.clone());
+        let (shard, what) = (found.shard.unwrap_or(WHOLE), found.what.clone());
         return Ok(Part { dir, shard, what, contents: Contents::Search(found) });
     }
     let settings: Value = serde_json::from_str(&text).map_err(|_| unknown())?;
     let what = parts::what(&settings).ok_or_else(unknown)?;
-    let shard = settings["shard"].as_str().and_then(|text| shard(text).ok());
+    let shard = settings["shard"].as_str().and_then(|text| shard(text).ok()).unwrap_or(WHOLE);
     Ok(Part { dir, shard, what, contents: Contents::Audit(settings) })
 }
 
 /// Removes duplicate parts, and reports them and the missing ones.
 fn once(read: Vec<Part>) -> Vec<Part> {
-    let mut parts: BTreeMap<(u32, u32), Part> = BTreeMap::new();
-    let mut without_shard = Vec::new();
+    let of = read.first().map_or(0, |part| part.shard.parts);
+    let mut parts: BTreeMap<u32, Part> = BTreeMap::new();
     for part in read {
-        let Some(Shard { part: number, parts: of }) = part.shard else {
-            without_shard.push(part);
-            continue;
-        };
-        match parts.get(&(of, number)) {
+        match parts.get(&part.shard.part) {
             Some(known) => eprint(&format!(
-                "ordeal: duplicate part {number}/{of}: using {}, ignoring {}",
+                "ordeal: duplicate part {}: using {}, ignoring {}",
+                part.shard,
                 known.dir.display(),
                 part.dir.display()
             )),
-            None => _ = parts.insert((of, number), part),
+            None => _ = parts.insert(part.shard.part, part),
         }
     }
-    let missing = parts.keys().next().map(|(of, _)| {
-        let missing = (1..=*of).filter(|number| !parts.contains_key(&(*of, *number)));
-        missing.map(|number| format!("{number}/{of}")).collect::<Vec<_>>()
-    });
-    if let Some(missing) = missing.filter(|missing| !missing.is_empty()) {
+    let missing = (1..=of).filter(|number| !parts.contains_key(number));
+    let missing: Vec<String> = missing.map(|number| format!("{number}/{of}")).collect();
+    if !missing.is_empty() {
         eprint(&format!("ordeal: missing parts: {}", missing.join(", ")));
     }
-    parts.into_values().chain(without_shard).collect()
+    parts.into_values().collect()
 }
