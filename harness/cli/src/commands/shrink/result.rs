@@ -47,7 +47,14 @@ pub(super) fn write(search: &Search, original: &Path) -> anyhow::Result<Found> {
     let (at, anomaly) = (search.dir.display(), &search.anomaly);
     let mut text = format!("{}: {share} runs fail with `{anomaly}`.\n", words::faults(plan, &faults));
     text += &format!("{}; {}\n", share.in_words(), size(plan));
-    if search.shrinker.steps().len() == 1 {
+    let bound = search.shrinker.settings().bound;
+    let fails = share.rate() >= bound;
+    if !fails {
+        text += &format!(
+            "That is below the required {:.0} %: allow more time with --budget, or lower --failure-rate.\n",
+            bound * 100.0
+        );
+    } else if search.shrinker.steps().len() == 1 {
         text += "No smaller plan was found that fails as often.\n";
     }
     let text = plain(&text);
@@ -64,7 +71,7 @@ pub(super) fn write(search: &Search, original: &Path) -> anyhow::Result<Found> {
     fs::write(&readme, page).with_context(|| readme.display().to_string())?;
     search.journal.tidy();
     let text = format!("{text}Run again: ordeal run --plan {at}/plan.json\nReport: {at}/report.html\n");
-    Ok(Found { text, fails: share.rate() >= search.shrinker.settings().bound })
+    Ok(Found { text, fails })
 }
 
 /// Describes the load of a plan.
