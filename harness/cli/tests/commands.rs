@@ -325,6 +325,12 @@ fn malformed_histories_are_errors_with_their_line_never_a_verdict() {
     let said = output(&["check", path, "--model", "register", "--order", path]);
     assert_eq!(code(&said), 2, "{}", stderr(&said));
     assert_eq!(std::fs::read(&whole).unwrap(), before);
+    // Nor does it leave one if the history is malformed.
+    let (malformed, order) = (dir.path().join("malformed"), dir.path().join("order"));
+    std::fs::write(&malformed, format!("{good}\nnot JSON\n{good}\n")).unwrap();
+    let [from, to] = [&malformed, &order].map(|path| path.to_str().unwrap());
+    let said = output(&["check", from, "--model", "register", "--order", to]);
+    assert_eq!((code(&said), order.exists()), (2, false), "{}", stderr(&said));
     let full = std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap();
     let untold = ordeal(&["check", path, "--model", "register"]).stdout(full).output().unwrap();
     assert_eq!(code(&untold), 4, "{}", stderr(&untold));
