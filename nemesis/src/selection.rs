@@ -159,6 +159,14 @@ fn expected(why: &str, args: &Value) -> String {
     format!("{why}; {EXPECTED}, found {}", names::named(args))
 }
 
+/// Whether the arguments select more than half of this many nodes.
+pub(crate) fn is_majority(args: &Value, count: usize) -> bool {
+    match parse(args) {
+        Ok(Nodes::These(nodes)) => nodes.len() > count / 2,
+        other => matches!(other, Ok(Nodes::Word(Word::All))),
+    }
+}
+
 /// The nodes selected now, in ascending order; at least one. A node that has not joined yet is replaced by
 /// an initial member.
 pub(crate) async fn resolve(args: &Value, cluster: &dyn Cluster) -> Result<Vec<usize>, String> {

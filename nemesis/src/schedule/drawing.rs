@@ -1,17 +1,18 @@
 //! Draws the faults without a fixed time.
 //!
-//! The load is a sequence of periods, each with a random subset of the kinds for one to five seconds (less if nodes are
-//! only killed), followed by half a second to two seconds without faults. One in four periods has no fault at all, so
-//! that the system also gets time to recover fully.
+//! The load is a sequence of periods, each with a random subset of the kinds, followed by about a second without faults.
+//! Most bugs show when a fault begins or ends, but some need it to outlast a timeout: so of three periods one is short,
+//! one medium and one long. Every tenth period has no fault at all, so that the system gets time to recover fully.
 //!
 //! Invariants:
 //! - Kinds are dealt from shuffled decks of cards, so that none is left out by chance: one deck per exclusion group,
 //!   and one for all other kinds. Every card is dealt at least once, and at least twice in loads of half a minute or
-//!   more. Each kind has one card; kills and partitions, which find most bugs, have two in loads of ten seconds or
-//!   more. If time is short, all periods are shortened in proportion, and each has a fault.
+//!   more. Each kind has one card; those that find most bugs have two in loads of ten seconds or more. If time is
+//!   short, all periods are shortened in proportion, and each has a fault.
 //! - Kinds that exclude one another never share a period; others can overlap, and mostly begin at different times.
-//! - No variant (such as the number of killed nodes, or the shape of a partition) is repeated while another one can be
-//!   drawn.
+//! - A fault that stops most nodes would hide the others of its period, so it is brief and begins during one of them.
+//! - No variant (such as the number of killed nodes, the shape of a partition, or the order of magnitude of a delay) is
+//!   repeated while another one can be drawn.
 //! - A fault begins within the first second; the last one ends before the load does.
 
 use std::collections::BTreeSet;
@@ -21,22 +22,30 @@ use ordeal_core::{FaultStep, Rng};
 use serde_json::Value;
 
 use super::{Asked, Setting, args};
-use crate::{Excludes, Kind, kill, partition};
+use crate::disk_faults::power_loss;
+use crate::{Excludes, Kind, clock, kill, partition, pause, selection};
 
-/// From this duration of the load, kills and partitions have two cards.
+/// The kinds that find most bugs.
+const FREQUENT: [&str; 4] = [kill::NAME, partition::NAME, clock::STEP, clock::STROBE];
+/// For these kinds it matters how often nodes die, not how long they are down.
+const CRASHES: [&str; 3] = [kill::NAME, power_loss::NAME, power_loss::TORN_NAME];
+/// From this duration of the load, the frequent kinds have two cards.
 const LONG_MS: u64 = 10_000;
 /// From this duration of the load, every card is dealt at least twice.
 const VERY_LONG_MS: u64 = 30_000;
 /// How often arguments are drawn again if their variant has already been used.
 const REDRAWS: usize = 16;
-const FAULT_MS: (u64, u64) = (1_000, 5_000);
-/// For periods with only kills: what matters is how often nodes die, not how long they are down.
-const KILL_MS: (u64, u64) = (200, 1_500);
-const QUIET_MS: (u64, u64) = (500, 2_000);
-/// The average length of a period.
-const PERIOD_MS: u64 = (FAULT_MS.0 + FAULT_MS.1 + QUIET_MS.0 + QUIET_MS.1) / 2;
-/// One period in each group of this size has no fault.
-const GROUP: usize = 4;
+/// How long faults last in short, medium and long periods.
+const FAULT_MS: [(u64, u64); 3] = [(1_000, 1_500), (1_500, 3_000), (3_000, 5_000)];
+/// For periods with only a crash, and for faults that would hide others.
+const BRIEF_MS: (u64, u64) = (200, 1_000);
+const QUIET_MS: (u64, u64) = (500, 1_300);
+/// How long a period without faults lasts, before its quiet time.
+const RECOVERY_MS: (u64, u64) = (2_000, 5_000);
+/// The average length of a period, with its quiet time.
+const PERIOD_MS: u64 = 3_400;
+/// The last period in each group of this size has no fault.
+const GROUP: usize = 10;
 /// The probability that a period gets a card of a deck even if that is not necessary.
 const TAKES_PART: f64 = 0.6;
 /// The probability that it gets one more kind without an exclusion group.
@@ -74,19 +83,25 @@ pub(super) fn draw(asked: &[Asked<'_>], setting: Setting) -> Result<Vec<FaultSte
     for period in &periods {
         let begin_ms = lead_ms + fit(elapsed_ms);
         let length_ms = fit(period.fault_ms);
-        for (position, &index) in period.faults.iter().enumerate() {
-            let (delay_ms, for_ms) = place(rng, position, length_ms);
-            steps.push(FaultStep {
-                at_ms: begin_ms + delay_ms,
-                for_ms,
-                fault: asked[index].fault.name().to_owned(),
-                args: fresh(&mut had[index], || args(&asked[index], &mut whom[index], setting))?,
-                trigger: None,
-            });
+        let mut faults = Vec::new();
+        for &index in &period.faults {
+            let args = fresh(&mut had[index], || args(&asked[index], &mut whom[index], setting))?;
+            faults.push((stops_most(kinds[index], &args, setting.nodes), index, args));
+        }
+        faults.sort_by_key(|(hides, ..)| *hides);
+        for (position, (hides, index, args)) in faults.into_iter().enumerate() {
+            let (delay_ms, for_ms) = place(rng, position, length_ms, hides);
+            let fault = asked[index].fault.name().to_owned();
+            steps.push(FaultStep { at_ms: begin_ms + delay_ms, for_ms, fault, args, trigger: None });
         }
         elapsed_ms += period.fault_ms + period.quiet_ms;
     }
     Ok(steps)
+}
+
+/// Whether an injection stops a majority of the nodes.
+fn stops_most(kind: &Kind, args: &Value, nodes: usize) -> bool {
+    (kind.name == pause::NAME || CRASHES.contains(&kind.name)) && selection::is_majority(args, nodes)
 }
 
 /// Draws arguments until their variant is new. If that fails too often, all variants can be used again.
@@ -108,6 +123,9 @@ fn fresh(
 
 /// The variant that the arguments describe, regardless of the nodes.
 pub(super) fn variant(args: &Value) -> String {
+    if let Some(delay_ms) = args["delay_ms"].as_f64() {
+        return delay_ms.log10().floor().to_string();
+    }
     let kind = args.get("shape").or(args.get("action")).unwrap_or(&Value::Null);
     match (kind, &args["nodes"]) {
         (Value::String(shape), _) => shape.clone(),
@@ -121,8 +139,7 @@ pub(super) fn variant(args: &Value) -> String {
 pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u64) -> Vec<Period> {
     let turns = if duration_ms >= VERY_LONG_MS { 2 } else { 1 };
     let deck = |excludes: Excludes| {
-        let twice =
-            |kind: &Kind| duration_ms >= LONG_MS && [kill::NAME, partition::NAME].contains(&kind.name);
+        let twice = |kind: &Kind| duration_ms >= LONG_MS && FREQUENT.contains(&kind.name);
         // In the same deck as the rest of their group, so that drawn faults of the group never overlap.
         let dealt_as = |kind: &Kind| match kind.excludes {
             Excludes::LivesInTurn => Excludes::Lives,
@@ -136,20 +153,23 @@ pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u6
         [Excludes::Lives, Excludes::Clocks, Excludes::Nothing].map(deck).into_iter().collect();
     decks.retain(|deck| !deck.all.is_empty());
     let most = decks.iter().map(|deck| deck.wanted).max().unwrap_or(0);
-    let tight = room_ms / PERIOD_MS < (most + most.div_ceil(GROUP - 1)) as u64;
+    let tight = room_ms / PERIOD_MS < (most + most / (GROUP - 1)) as u64;
     let mut periods: Vec<Period> = Vec::new();
-    let (mut total_ms, mut empty_at) = (0, 0);
+    let (mut total_ms, mut lengths) = (0, Vec::new());
     while total_ms < room_ms || decks.iter().any(|deck| deck.wanted > 0) {
-        let position = periods.len() % GROUP;
-        if position == 0 {
-            // Never the first, so that the load does not begin with a long time without faults.
-            empty_at = rng.between(1, GROUP as u64 - 1) as usize;
-        }
         let left = (room_ms.saturating_sub(total_ms) / PERIOD_MS) as usize * (GROUP - 1) / GROUP;
-        let empty = position == empty_at && !tight;
+        let empty = periods.len() % GROUP == GROUP - 1 && !tight;
         let faults = if empty { Vec::new() } else { subset(rng, &mut decks, left.max(1)) };
-        let only_kills = !faults.is_empty() && faults.iter().all(|&fault| kinds[fault].name == kill::NAME);
-        let (least_ms, most_ms) = if only_kills { KILL_MS } else { FAULT_MS };
+        let (least_ms, most_ms) = match faults[..] {
+            [] => RECOVERY_MS,
+            [only] if CRASHES.contains(&kinds[only].name) => BRIEF_MS,
+            _ => {
+                if lengths.is_empty() {
+                    lengths.extend(FAULT_MS);
+                }
+                lengths.swap_remove(rng.below(lengths.len() as u64) as usize)
+            }
+        };
         let period = Period {
             faults,
             fault_ms: rng.between(least_ms, most_ms),
@@ -179,14 +199,16 @@ fn subset(rng: &mut Rng, decks: &mut [Deck], left: usize) -> Vec<usize> {
     subset
 }
 
-/// When a fault begins within its period, and how long it lasts. The first fills the period; others are mostly shorter.
-fn place(rng: &mut Rng, position: usize, length_ms: u64) -> (u64, u64) {
+/// When a fault begins within its period, and how long it lasts. The first fills the period; others are mostly shorter,
+/// and brief if they would hide the first.
+fn place(rng: &mut Rng, position: usize, length_ms: u64, hides: bool) -> (u64, u64) {
     if position == 0 {
         return (0, length_ms.max(1));
     }
     let delay_ms = rng.between(0, length_ms / 2);
     let rest_ms = (length_ms - delay_ms).max(1);
-    (delay_ms, rng.between(rest_ms.div_ceil(2), rest_ms))
+    let (least_ms, most_ms) = if hides { BRIEF_MS } else { (rest_ms.div_ceil(2), rest_ms) };
+    (delay_ms, rng.between(least_ms, most_ms).min(rest_ms))
 }
 
 /// Cards in random order, each the index of a kind. Shuffled again when all were dealt.

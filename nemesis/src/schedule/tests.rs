@@ -113,10 +113,10 @@ fn the_seed_determines_the_schedule() {
 }
 
 #[test]
-fn in_long_loads_a_quarter_of_the_periods_has_no_fault() {
+fn in_long_loads_a_tenth_of_the_periods_has_no_fault() {
     let periods = deal(&mut Rng::new(3), &kinds(THREE), 600_000, 600_000);
     let empty = periods.iter().filter(|p| p.faults.is_empty()).count();
-    assert!((empty as i64 - periods.len() as i64 / 4).abs() <= 1, "{empty} of {}", periods.len());
+    assert!((empty as i64 - periods.len() as i64 / 10).abs() <= 1, "{empty} of {}", periods.len());
     let two = periods.iter().filter(|p| p.faults.len() == 2).count();
     assert!(two * 10 > periods.len() && two * 2 < periods.len(), "{two} of {}", periods.len());
     let lasting = with("pause", 120_000, 3);
@@ -134,6 +134,32 @@ fn faults_overlap_and_some_kills_are_short() {
     }
     assert!(overlaps > 100, "{overlaps}");
     assert!(short_kills > 20, "{short_kills}");
+}
+
+#[test]
+fn short_loads_have_both_short_and_long_faults() {
+    for seed in 0..200 {
+        let steps = with("partition", 20_000, seed);
+        assert!(steps.len() >= 5, "seed {seed}: {steps:?}");
+        assert!(steps.iter().any(|step| step.for_ms <= 1_500), "seed {seed}: {steps:?}");
+        assert!(steps.iter().any(|step| step.for_ms >= 2_250), "seed {seed}: {steps:?}");
+    }
+}
+
+#[test]
+fn stopping_most_nodes_hides_a_partition_only_briefly() {
+    let longest_overlap_ms = |text: &str| {
+        let (partitions, others): (Vec<_>, Vec<_>) =
+            with(text, 600_000, 1).into_iter().partition(|step| step.fault == "partition");
+        let overlap_ms = |a: &FaultStep, b: &FaultStep| {
+            (a.at_ms + a.for_ms).min(b.at_ms + b.for_ms).saturating_sub(a.at_ms.max(b.at_ms))
+        };
+        partitions.iter().flat_map(|a| others.iter().map(|b| overlap_ms(a, b))).max().unwrap()
+    };
+    for most in ["kill(all)", "kill(majority)", "pause(all)", "power-loss(3)"] {
+        assert!((1..=1_000).contains(&longest_overlap_ms(&format!("partition, {most}"))), "{most}");
+    }
+    assert!(longest_overlap_ms("partition, kill(minority)") > 2_000);
 }
 
 #[test]
