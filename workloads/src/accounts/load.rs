@@ -23,7 +23,7 @@ const TOO_LARGE: i64 = 100_000_000_000_000;
 const AGAIN: f64 = 0.12;
 const AGAIN_IF_UNKNOWN: f64 = 0.7;
 /// How often an earlier successful transfer is sent again, and how many are remembered.
-const LATE: f64 = 0.08;
+const LATE: f64 = 0.2;
 const REMEMBERED: usize = 300;
 
 /// The load.
@@ -91,10 +91,8 @@ impl Load {
         if let Some(again) = self.next_up.pop_front() {
             return again;
         }
-        if self.rng.chance(LATE)
-            && let Some(late) = self.made.get(self.rng.below(REMEMBERED as u64) as usize)
-        {
-            return late.clone();
+        if !self.made.is_empty() && self.rng.chance(LATE) {
+            return self.made[self.rng.below(self.made.len() as u64) as usize].clone();
         }
         self.transfers += 1;
         let from = self.keys.next(&mut self.rng);

@@ -28,6 +28,8 @@ const DOCUMENTS: usize = 64;
 const ADJUSTED_ONE_IN: u64 = 2;
 /// The share of these policies in one adjustment.
 const ADJUSTED: f64 = 0.8;
+/// How often an adjustment is sent again whatever its outcome, as after a lost response.
+const AGAIN: f64 = 0.1;
 /// The largest adjustment, in cents. It is large, so that no two sums are equal by chance.
 const AMOUNT_MAX: u64 = 1_000_000_000;
 
@@ -47,8 +49,9 @@ enum Draw {
     ReadDocuments,
 }
 
-const WRITES: [(u64, Draw); 4] =
-    [(9, Draw::Claim), (4, Draw::Put), (6, Draw::Adjust), (3, Draw::AddDocument)];
+const WRITES: [(u64, Draw); 3] = [(9, Draw::Claim), (4, Draw::Put), (3, Draw::AddDocument)];
+/// Only for the first client of each node. Adjustments wait for one lease, so soon all writers would be waiting.
+const ADJUSTMENTS: [(u64, Draw); 1] = [(12, Draw::Adjust)];
 const READS: [(u64, Draw); 5] = [
     (3, Draw::ReadPolicy),
     (4, Draw::ReadCopy),
@@ -80,7 +83,7 @@ pub(super) struct Load {
     version: u64,
     /// Existing documents: policy, document.
     documents: VecDeque<(String, String)>,
-    /// Adjustments with an unknown outcome, to be retried.
+    /// Adjustments to be retried: all with an unknown outcome, and some others.
     retries: VecDeque<Op>,
 }
 
@@ -105,9 +108,10 @@ impl Load {
         format!("{letter}{}", self.requests)
     }
 
-    fn draw(&mut self, only_reads: bool) -> Draw {
-        let writes = if only_reads { &[][..] } else { &WRITES };
-        let all = || writes.iter().chain(&READS);
+    fn draw(&mut self, ask: Ask) -> Draw {
+        let writes = if only_reads(ask, self.nodes) { &[][..] } else { &WRITES };
+        let adjustments = if ask.thread < self.nodes { &ADJUSTMENTS[..] } else { &[] };
+        let all = || writes.iter().chain(adjustments).chain(&READS);
         let mut at = self.rng.below(all().map(|(weight, _)| weight).sum());
         for (weight, draw) in all() {
             if at < *weight {
@@ -179,7 +183,7 @@ impl Load {
         ClaimOp::ReadClaim(claim_name(n, number))
     }
 
-    /// An adjustment of this and other policies, or a retry of one with an unknown outcome.
+    /// An adjustment of this and other policies, or a retry.
     fn adjust(&mut self, policy: String) -> ClaimOp {
         if !self.open.contains(&policy) {
             return self.put(policy);
@@ -194,13 +198,17 @@ impl Load {
         let policies =
             adjustable.filter(|p| open.contains(p) && (*p == policy || rng.chance(ADJUSTED))).collect();
         let amount = self.rng.between(1, AMOUNT_MAX) as i64;
-        ClaimOp::Adjust(Adjustment { id: self.request('a'), amount, policies })
+        let adjust = ClaimOp::Adjust(Adjustment { id: self.request('a'), amount, policies });
+        if self.rng.chance(AGAIN) {
+            self.retries.push_back(adjust.clone().into());
+        }
+        adjust
     }
 }
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let draw = self.draw(only_reads(ask, self.nodes));
+        let draw = self.draw(ask);
         Next::Op(self.make(draw).into())
     }
 

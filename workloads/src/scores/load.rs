@@ -15,6 +15,8 @@ const EVENTS: u64 = 8;
 const DATABASE_READS: u64 = 8;
 /// How many known events are read again before the new ones.
 const EVENTS_AGAIN: u64 = 5;
+/// How often a client that only reads chooses the match of the last acknowledged goal, whose copies must be gone.
+const READ_BACK: f64 = 0.4;
 
 /// What the load knows about a match.
 #[derive(Clone, Copy, Default)]
@@ -32,6 +34,8 @@ pub(super) struct Load {
     /// The number of goals so far; each is unique in a run.
     goals: u64,
     matches: HashMap<Key, Known>,
+    /// The match of the last acknowledged goal.
+    scored: Option<String>,
 }
 
 impl Load {
@@ -42,6 +46,7 @@ impl Load {
             nodes: plan.nodes,
             goals: 0,
             matches: HashMap::new(),
+            scored: None,
         }
     }
 
@@ -60,10 +65,12 @@ impl Load {
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let of = match_name(self.keys.next(&mut self.rng));
+        if only_reads(ask, self.nodes) {
+            let scored = self.scored.as_ref().filter(|_| self.rng.chance(READ_BACK));
+            return Next::Op(ScoreOp::Read.on(scored.cloned().unwrap_or(of)));
+        }
         let draw = self.rng.below(100);
-        let op = if only_reads(ask, self.nodes) {
-            ScoreOp::Read
-        } else if draw < EVENTS {
+        let op = if draw < EVENTS {
             let known = self.matches.get(&Key::Text(of.clone())).map_or(0, |known| known.sequence);
             ScoreOp::Events(known.saturating_sub(EVENTS_AGAIN))
         } else if draw < EVENTS + DATABASE_READS {
@@ -78,6 +85,9 @@ impl Generator for Load {
 
     fn observe(&mut self, event: &Event) {
         let (EventKind::Ok, "goal", Some(key)) = (event.kind, &*event.f, &event.key) else { return };
+        if let Key::Text(of) = key {
+            self.scored = Some(of.clone());
+        }
         let Some(sequence) = event.value.get(0).and_then(serde_json::Value::as_u64) else { return };
         if let Some(known) = self.matches.get_mut(key) {
             known.sequence = known.sequence.max(sequence);

@@ -24,6 +24,8 @@ const ANY_SETTLED: f64 = 0.1;
 /// most such reads queued per node.
 const LOOKED_AT: f64 = 0.05;
 const LOOKS_MAX: usize = 64;
+/// How often the next client reads such a trade, while other nodes may not have learned of it yet.
+const READ_BACK: f64 = 0.3;
 /// Reads and settlements choose among this many of the newest trades.
 const RECENT: u64 = 40;
 /// The most confirmed trades that are queued for settlement.
@@ -37,7 +39,7 @@ pub(super) struct Load {
     trades: u64,
     /// The number of submissions so far; each has a unique price.
     submissions: u64,
-    /// Submissions and retries. The next clients send them, to any node.
+    /// Submissions, retries and reads. The next clients send them, to any node.
     next_up: VecDeque<TradeOp>,
     /// Trades that are known to be confirmed, and not yet settled.
     confirmed: VecDeque<String>,
@@ -102,6 +104,9 @@ impl Load {
     fn learned(&mut self, trade: &str, settled: bool) {
         if !settled && self.confirmed.len() < CONFIRMED_MAX {
             self.confirmed.push_back(trade.to_owned());
+        }
+        if self.rng.chance(READ_BACK) {
+            self.next_up.push_front(TradeOp::Read(trade.to_owned()));
         }
         if self.rng.chance(LOOKED_AT) {
             for looks in self.looks.iter_mut().filter(|looks| looks.len() < LOOKS_MAX) {
