@@ -65,6 +65,9 @@ const SNAPSHOT_EVERY: u64 = 300;
 const ONE_AFTER_ANOTHER: &str = "pause(n1) every 6s for 1500ms from 1s; pause(n2) every 6s for 1500ms from 3s; \
                                  pause(n3) every 6s for 1500ms from 5s";
 
+/// Pauses data nodes while the core goes on. Faults on random nodes mostly stop the core too.
+const DATA_NODES_LAG: &str = "pause(n4, n5)";
+
 /// The planted bugs, with the anomalies that reveal them and the faults that trigger them.
 const BUGS: &[Bug] = &[
     bug(KNOWN, "one-vote-suffices", &["approved-without-two", "nonlinearizable"], "kill,pause,partition"),
@@ -78,7 +81,7 @@ const BUGS: &[Bug] = &[
         ONE_AFTER_ANOTHER,
     ),
     bug(KNOWN, "adjusted-again", &["repeated-adjustment", "unexplained-premium"], "kill,pause,partition"),
-    bug(KNOWN, "watch-gap", &["contradicts-core"], "partition,kill,pause"),
+    bug(KNOWN, "watch-gap", &["contradicts-core"], DATA_NODES_LAG),
     bug(KNOWN, "one-home-suffices", &["lost-document", "lost-element"], "partition,kill"),
 ];
 

@@ -63,10 +63,10 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "lost-commit-record", LOST, SLOW_AND_KILLED),
     bug(KNOWN, "payee-not-locked", LOST, "partition,kill"),
     bug(KNOWN, "prepare-not-durable", LOST, SLOW_SYNC_AND_KILLED),
-    bug(KNOWN, "in-doubt-commits", LOST, SLOW_AND_CUT_OFF),
+    bug(KNOWN, "in-doubt-commits", LOST, VOTES_LOST),
     bug(KNOWN, "in-doubt-aborts", LOST, ALL_SLOW_AND_KILLED),
     bug(KNOWN, "retry-applied-twice", &["repeated-transfer"], "kill,partition"),
-    bug(KNOWN, "snapshot-not-confirmed", &["wrong-total", "not-serializable"], "delay"),
+    bug(KNOWN, "snapshot-not-confirmed", &["wrong-total", "not-serializable"], "delay,loss"),
     bug(KNOWN, "locked-read", &["wrong-total", "not-serializable"], "partition,kill"),
     bug(KNOWN, "ack-before-sync", LOST, "kill"),
 ];
@@ -79,13 +79,12 @@ const SLOW_SYNC_AND_KILLED: &str =
 const SLOW_AND_KILLED: &str = "delay(60ms, n1) every 4s for 3s from 1s; kill(n1) every 8s for 1s from 3s; \
                                kill(n2) every 8s for 1s from 7s";
 
-/// The same with all nodes, so that more transfers are at that point.
+/// Kills all nodes while a decision is on its way to the participant.
 const ALL_SLOW_AND_KILLED: &str =
-    "delay(60ms, all) every 4s for 3s from 1s; kill(all, at-once) every 4s for 500ms from 3s";
+    "delay(60ms, all) at 0s until end; kill(all, at-once) on 'decided to commit' every 4s for 500ms";
 
-/// Delays the traffic of one node, which is then partitioned.
-const SLOW_AND_CUT_OFF: &str =
-    "delay(60ms, n1) every 6s for 4s from 1s; partition(n1) every 6s for 2s from 3s";
+/// A node receives requests to prepare, but its votes are lost.
+const VOTES_LOST: &str = "partition(one, one-way=out) every 2s for 1200ms";
 
 /// Delays the traffic of a joining node while partitions move to it.
 const SLOW_HANDOFF: &str =

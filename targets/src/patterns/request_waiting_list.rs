@@ -64,17 +64,13 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "expiry-confirms", &["went-back", "two-details-confirmed"], "partition"),
     bug(KNOWN, "expiry-rejects", &["confirmed-and-rejected"], "partition"),
     bug(KNOWN, "reads-own-copy", &["went-back"], "partition,kill,pause"),
-    bug(KNOWN, "unclear-is-pending", &["went-back"], DECIDED_THEN_GONE),
+    bug(KNOWN, "unclear-is-pending", &["went-back"], "partition(ring)"),
     bug(KNOWN, "following-stops", &["confirmed-trade-missing"], "partition"),
     bug(KNOWN, "ack-before-sync", &["confirmed-without-majority"], "power-loss"),
 ];
 
 /// A trade is reported as confirmed without a majority.
 const MINORITY: &[&str] = &["confirmed-without-majority", "went-back"];
-
-/// Two nodes miss decisions, and when they are back the node that decided last is killed.
-const DECIDED_THEN_GONE: &str =
-    "partition(n4+n5) every 6s for 3s from 1s; kill(last-acknowledged) every 6s for 2.5s from 3.9s";
 
 /// How long a request waits.
 fn expiry_ms(config: &Config) -> Result<usize, TargetError> {

@@ -58,7 +58,7 @@ const SNAPSHOT_EVERY: u64 = 20;
 const CRASH_IN_A_MOVE: &str = "join at 3s; crash-at-line(line=step freeze-decided, n1, n2, n3) at 2s for 12s";
 /// Kills the leader when the routing names the target, but the target has not been told. Until there is a new leader,
 /// clients can only ask the source, which is frozen.
-const CRASH_AT_SWITCH: &str = "join at 3s; crash-at-line(line=step switched, n1, n2, n3) at 2s for 12s";
+const CRASH_AT_SWITCH: &str = "join at 3s; kill(that-node) on 'step switched' every 3s for 1s";
 /// Partitions a metadata node while customers move to joining nodes.
 const CUT_OFF_WHILE_IT_CHANGES: &str = "join at 4s, 13s; partition(n1) every 9s for 6s from 3s";
 
@@ -67,14 +67,9 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "write-dropped-in-handoff", &["lost-call", "nonlinearizable"], "kill,partition,join"),
     bug(KNOWN, "two-owners-accept", &["old-epoch-served", "lost-call", "nonlinearizable"], CRASH_AT_SWITCH),
     bug(KNOWN, "boundary-key-lost", &["lost-call", "nonlinearizable"], "join,kill"),
-    bug(
-        KNOWN,
-        "boundary-key-on-both-sides",
-        &["old-epoch-served", "two-owners", "nonlinearizable"],
-        "kill,partition",
-    ),
+    bug(KNOWN, "boundary-key-on-both-sides", &["old-epoch-served", "two-owners", "nonlinearizable"], "join"),
     bug(KNOWN, "old-epoch-accepted", &["old-epoch-served", "lost-call", "nonlinearizable"], CRASH_AT_SWITCH),
-    bug(KNOWN, "source-deleted-early", &["customer-unreachable", "orphan-shard"], "kill,partition"),
+    bug(KNOWN, "source-deleted-early", &["customer-unreachable", "orphan-shard"], "join"),
     bug(
         KNOWN,
         "change-orphaned-by-crash",

@@ -56,7 +56,7 @@ const REQUEST_TIMEOUT_MS: u64 = 1_000;
 const SNAPSHOT_EVERY: u64 = 300;
 
 /// The leader continues alone, and proposes the idle time that it has measured as soon as it can.
-const LEADER_CUT_OFF: &str = "partition(primary) every 6s for 3s from 1s";
+const LEADER_CUT_OFF: &str = "partition(primary, one-way=in) every 5s for 4s from 500ms";
 
 /// The planted bugs, with the anomalies that reveal them and the faults that trigger them.
 const BUGS: &[Bug] = &[

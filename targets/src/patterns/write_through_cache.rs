@@ -56,7 +56,7 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "wall-clock-lease", OLD_SCORE, CUT_OFF_IN_THE_PAST),
     bug(KNOWN, "lapsed-lease-renewed", OLD_SCORE, "partition,pause"),
     bug(KNOWN, "missed-invalidations-kept", OLD_SCORE, "partition,pause"),
-    bug(KNOWN, "leases-forgotten-on-restart", OLD_SCORE, "kill(n1, at-once) every 2s for 1s"),
+    bug(KNOWN, "leases-forgotten-on-restart", OLD_SCORE, RESTARTED_UNNOTICED),
     bug(KNOWN, "fill-races-invalidation", OLD_SCORE, "delay,loss"),
     bug(KNOWN, "retry-applied-twice", &["repeated-goal"], "kill,pause,partition"),
     bug(KNOWN, "sequence-not-persisted", &["lost-goal", "nonlinearizable"], "kill(n1)"),
@@ -80,6 +80,10 @@ const CUT_OFF_IN_THE_PAST: &str = "partition(n2) every 9s for 2s from 1s; clock-
 const SLOW_THEN_CUT_OFF: &str = "delay(400ms, n1>n2) every 6s for 1s from 1s; partition(n2) every 6s for 1400ms from 1900ms; \
                                  delay(400ms, n1>n3) every 6s for 1s from 3s; partition(n3) every 6s for 1400ms from 3900ms; \
                                  delay(400ms, n1>n4) every 6s for 1s from 5s; partition(n4) every 6s for 1400ms from 5900ms";
+
+/// Restarts the database while a cache is partitioned, so that the cache keeps its lease.
+const RESTARTED_UNNOTICED: &str =
+    "kill(n1, at-once) every 2s for 1s; partition(n2) every 2s for 800ms from 900ms";
 
 /// The duration of a lease.
 fn lease_ms(config: &Config) -> Result<usize, TargetError> {
