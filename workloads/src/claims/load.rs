@@ -1,7 +1,7 @@
 //! The load: policies are created, each has one claim at a time, premiums are adjusted, documents are added, and all of
 //! this is read from the core and from data nodes.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 use serde::Deserialize;
@@ -28,7 +28,7 @@ const DOCUMENTS: usize = 64;
 const ADJUSTED_ONE_IN: u64 = 2;
 /// The share of these policies in one adjustment.
 const ADJUSTED: f64 = 0.8;
-/// How often an adjustment is sent again whatever its outcome, as after a lost response.
+/// How often an adjustment is sent again after it succeeded, as after a lost response.
 const AGAIN: f64 = 0.1;
 /// The largest adjustment, in cents. It is large, so that no two sums are equal by chance.
 const AMOUNT_MAX: u64 = 1_000_000_000;
@@ -85,6 +85,8 @@ pub(super) struct Load {
     documents: VecDeque<(String, String)>,
     /// Adjustments to be retried: all with an unknown outcome, and some others.
     retries: VecDeque<Op>,
+    /// The pending adjustment of each client.
+    adjusting: HashMap<u64, Op>,
 }
 
 impl Load {
@@ -100,6 +102,7 @@ impl Load {
             version: 0,
             documents: VecDeque::new(),
             retries: VecDeque::new(),
+            adjusting: HashMap::new(),
         }
     }
 
@@ -198,21 +201,28 @@ impl Load {
         let policies =
             adjustable.filter(|p| open.contains(p) && (*p == policy || rng.chance(ADJUSTED))).collect();
         let amount = self.rng.between(1, AMOUNT_MAX) as i64;
-        let adjust = ClaimOp::Adjust(Adjustment { id: self.request('a'), amount, policies });
-        if self.rng.chance(AGAIN) {
-            self.retries.push_back(adjust.clone().into());
-        }
-        adjust
+        ClaimOp::Adjust(Adjustment { id: self.request('a'), amount, policies })
     }
 }
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let draw = self.draw(ask);
-        Next::Op(self.make(draw).into())
+        let op: Op = self.make(draw).into();
+        if &*op.f == "adjust" {
+            self.adjusting.insert(ask.process, op.clone());
+        }
+        Next::Op(op)
     }
 
     fn observe(&mut self, event: &Event) {
+        if let Some(adjust) = event.process.client().and_then(|process| self.adjusting.remove(&process))
+            && event.kind == EventKind::Ok
+            && event.value["version"].is_u64()
+            && self.rng.chance(AGAIN)
+        {
+            self.retries.push_back(adjust);
+        }
         match (event.kind, &*event.f) {
             (EventKind::Info, "adjust") => {
                 self.retries.push_back(Op { f: event.f.clone(), key: None, value: event.value.clone() });

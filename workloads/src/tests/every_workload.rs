@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 
 use ordeal_core::{Key, Next};
+use serde_json::json;
 
-use super::{DRAWS, KEYS, ask, build, draw, plan, written};
+use super::{DRAWS, KEYS, ask, build, draw, ok, plan, run, written};
 use crate::{Entry, WORKLOADS, find};
 
 #[test]
@@ -49,6 +50,21 @@ fn every_operation_is_declared_by_its_workload() {
         let unknown: HashSet<_> = ops.iter().map(|op| &*op.f).filter(|f| !known.contains(f)).collect();
         assert!(unknown.is_empty(), "{}: {unknown:?}", entry.name);
     }
+}
+
+#[test]
+fn some_adjustments_that_were_made_are_sent_again_unchanged() {
+    let (mut sent, mut ids, mut bodies) = (0, HashSet::new(), HashSet::new());
+    run("claims", 3, |n, op| {
+        if op.f == "adjust" {
+            sent += 1;
+            ids.insert(op.value["id"].to_string());
+            bodies.insert(op.value.to_string());
+        }
+        ok(n, op, json!({ "version": n }))
+    });
+    assert_eq!(ids.len(), bodies.len());
+    assert!((sent / 2..sent).contains(&ids.len()), "{} of {sent} are distinct", ids.len());
 }
 
 #[test]
