@@ -6,9 +6,14 @@ use ordeal_core::{FaultStep, FaultWindow, Plan, fault_in_words};
 
 /// Faults that are verbs, and need no preposition before the nodes.
 const VERBS: [&str; 6] = ["kill", "pause", "partition", "join", "replace", "leave"];
+/// More faults than this are only counted.
+const LISTED_MAX: usize = 3;
 
 /// All faults of a plan, in order. `seen`: the faults of a run of the plan, with the nodes that they hit.
 pub(super) fn faults(plan: &Plan, seen: &[FaultWindow]) -> String {
+    if plan.faults.len() > LISTED_MAX {
+        return counted(plan);
+    }
     let mut left: BTreeMap<&str, Vec<&FaultWindow>> = BTreeMap::new();
     seen.iter().rev().for_each(|window| left.entry(&window.fault).or_default().push(window));
     let mut said = String::new();
@@ -29,6 +34,14 @@ pub(super) fn faults(plan: &Plan, seen: &[FaultWindow]) -> String {
     }
     let first = said.chars().next().map(|c| c.to_uppercase().to_string());
     first.map_or_else(|| "Without any fault".to_owned(), |first| first + &said[1..])
+}
+
+/// `5 faults (kill 3, partition 2)`
+fn counted(plan: &Plan) -> String {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    plan.faults.iter().for_each(|step| *counts.entry(&step.fault).or_default() += 1);
+    let kinds: Vec<String> = counts.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
+    format!("{} faults ({})", plan.faults.len(), kinds.join(", "))
 }
 
 fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
@@ -120,6 +133,8 @@ mod tests {
         );
         assert_eq!(said(vec![step("disk-full", 0, 300)], Vec::new()), "Disk-full for 0.3 s");
         assert_eq!(said(Vec::new(), Vec::new()), "Without any fault");
+        let many = ["pause", "kill", "kill", "kill"].map(|fault| step(fault, 0, 100));
+        assert_eq!(said(many.to_vec(), Vec::new()), "4 faults (kill 3, pause 1)");
         let one_way = json!({ "cut": [["n1", "n3"], ["n1", "n5"], ["n2", "n3"], ["n2", "n5"]] });
         assert_eq!(
             said(vec![step("partition", 0, 1_000)], vec![one_way]),
