@@ -4,7 +4,7 @@
 //! proposes plans smaller than the best one so far. A proposal is accepted when its runs show that it fails often
 //! enough ([`Tally::decide`]); the next proposals start from it. Several proposals are tried in parallel. Finally,
 //! fresh runs measure the result, because each earlier decision may have been luck. If it fails too rarely, the search
-//! steps back.
+//! steps back. If that leads back to the original, it searches once more, for a plan with several faults.
 
 mod reductions;
 #[cfg(test)]
@@ -16,7 +16,7 @@ use ordeal_core::Plan;
 
 pub use self::reductions::end_load_at;
 pub(crate) use self::reductions::{AIMED, close_gaps};
-use self::reductions::{Proposal, REDUCTIONS};
+use self::reductions::{Proposal, REDUCTIONS, SEVERAL_FAULTS};
 use crate::Tally;
 
 /// A plan, and whether its run needs final reads.
@@ -147,6 +147,8 @@ pub struct Shrinker {
     measuring: Option<Vec<u64>>,
     /// Steps that failed too rarely when measured.
     poor: Vec<Step>,
+    /// Whether the search has started again from the original.
+    restarted: bool,
     done: bool,
     next_number: u64,
 }
@@ -170,6 +172,7 @@ impl Shrinker {
             too_small: None,
             measuring: None,
             poor: Vec::new(),
+            restarted: false,
             done: false,
             next_number: 0,
         };
@@ -338,7 +341,13 @@ impl Shrinker {
         self.poor.extend(self.steps.pop());
         self.steps.truncate((self.steps.len() + 1).saturating_sub(self.poor.len()).max(1));
         self.measuring = Some(Vec::new());
-        if self.steps.is_empty() {
+        if self.steps.len() == 1 && self.steps[0].candidate.plan.faults.len() > 1 && !self.restarted {
+            // If one fault alone was accepted by luck, plans with a few faults were never tried.
+            self.rejected.extend(self.poor.iter().map(|step| step.candidate.key()));
+            (self.restarted, self.measuring) = (true, None);
+            (self.at, self.too_small) = (SEVERAL_FAULTS, None);
+            self.propose();
+        } else if self.steps.is_empty() {
             self.done = true;
             // `max_by` returns the last maximum: the smallest plan, which was measured first.
             self.poor.reverse();

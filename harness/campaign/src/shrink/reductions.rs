@@ -44,6 +44,9 @@ pub(super) const REDUCTIONS: [fn(&Step) -> Vec<Proposal>; 19] = [
     fewer_writes_first,
 ];
 
+/// The index of [`half_of_the_faults`] in [`REDUCTIONS`]: from here on, faults are removed gradually.
+pub(super) const SEVERAL_FAULTS: usize = 4;
+
 /// Faults that can hit the node that has just acknowledged a write.
 pub(crate) const AIMED: [&str; 3] = ["kill", "pause", "power-loss"];
 /// How much later a violation may occur in another run.

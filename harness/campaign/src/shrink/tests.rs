@@ -122,6 +122,21 @@ fn a_result_that_fails_too_rarely_is_given_up() {
     assert_eq!(median(results.iter().map(|done| done.best().candidate.plan.faults.len()).collect()), 2);
 }
 
+#[test]
+fn after_one_fault_was_accepted_by_luck_several_are_tried() {
+    let mut shrinker = Shrinker::new(original(), Moment { ms: 8_000, writes: 800 }, SETTINGS);
+    let mut lucky = true;
+    for _ in 0..1_000 {
+        let Next::Run(trial) = shrinker.next_trial() else { break };
+        lucky &= trial.reduction.is_some();
+        let failed = trial.candidate.plan.faults.len() >= if lucky { 1 } else { 2 };
+        let at = Moment { ms: 8_000, writes: 800 };
+        shrinker.ended(trial.number, if failed { Outcome::Failed(at) } else { Outcome::Held });
+    }
+    assert_eq!(shrinker.best().candidate.plan.faults.len(), 2);
+    assert_eq!(shrinker.best().measured, Tally { failed: 10, held: 0 });
+}
+
 /// Fails almost always after a triggered kill, and rarely after a kill at a fixed time.
 fn a_kill_after_a_write(plan: &Plan) -> f64 {
     let chance = |fault: &FaultStep| match (&*fault.fault, &fault.trigger) {
