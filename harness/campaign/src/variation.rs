@@ -10,13 +10,13 @@ use crate::shrink::{AIMED, close_gaps, end_load_at};
 
 /// Durations of the load. Starting and stopping a system takes some seconds, so much shorter runs would find less per
 /// hour.
-const LOADS_MS: [u64; 4] = [15_000, 20_000, 20_000, 30_000];
+const LOADS_MS: [u64; 4] = [20_000, 30_000, 30_000, 40_000];
 /// Factors for the duration of faults and of the time between them. Some bugs need faults that outlast the timeouts of
 /// the system.
-const PACES: [f64; 4] = [0.4, 0.7, 1.0, 1.0];
+const PACES: [f64; 4] = [0.7, 0.7, 1.0, 1.0];
 const KEYS: [u64; 5] = [3, 8, 20, 20, 20];
 /// Factors for the rate.
-const RATES: [f64; 4] = [1.0, 1.0, 1.5, 2.5];
+const RATES: [f64; 4] = [1.0, 1.5, 2.0, 2.5];
 const WARM_UPS_MS: [u64; 3] = [0, 500, 2_000];
 /// The longest time without a fault.
 const QUIET_MS: u64 = 800;
