@@ -34,6 +34,8 @@ fn build(library: &Path) -> Result<(), String> {
     rustc.args(["--target", "x86_64-unknown-linux-gnu"]);
     rustc.args(["-C", "panic=abort", "-C", "opt-level=3", "-C", "lto=fat", "-C", "codegen-units=1"]);
     rustc.args(["-C", "link-arg=-nostdlib", "-C", "link-arg=-nostartfiles", "-C", "strip=symbols"]);
+    // An undefined symbol would keep programs without a C library from starting.
+    rustc.args(["-C", "link-arg=-Wl,-z,defs"]);
     if let Ok(linker) = std::env::var("RUSTC_LINKER") {
         rustc.arg("-C").arg(format!("linker={linker}"));
     }

@@ -11,10 +11,10 @@
 use std::borrow::Cow;
 
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::About;
-use crate::recall::{Keyed, Seen, Witnesses, distinct, name_of, with_counts};
+use crate::recall::{Keyed, Seen, Witnesses, ambiguous_null, distinct, name_of, with_counts};
 use crate::streaming::{Streaming, Work, start};
 use crate::words::{count, listed, of_key};
 use ordeal_core::sorting::sort_by_number;
@@ -86,6 +86,8 @@ struct Add {
 struct Read {
     op: Seen,
     value: i64,
+    /// Whether it returned null, which may stand for the initial value.
+    is_null: bool,
     low: i128,
     high: i128,
 }
@@ -95,15 +97,15 @@ impl Streaming for CounterBounds {
 
     fn take(&self, work: &mut Work<Keyed<Counter>>, op: &Operation<'_>) {
         if op.f() == self.add && op.kind() != EventKind::Fail {
-            if let Some(amount) = work.trouble.whole(op, op.input()) {
+            if let Some(amount) = work.trouble.amount(op) {
                 let add = Add { call: op.call, ret: op.ret, amount, index: op.index() };
                 work.kept.of(op.key()).adds.push(add);
             }
         } else if op.f() == self.read
-            && let Some(answer) = op.output().filter(|answer| !answer.is_null())
-            && let Some(value) = work.trouble.whole(op, answer)
+            && let Some(value) = work.trouble.sum(op, self.initial)
         {
-            let read = Read { op: work.who.remember(op), value, low: 0, high: 0 };
+            let is_null = op.output().is_some_and(Value::is_null);
+            let read = Read { op: work.who.remember(op), value, is_null, low: 0, high: 0 };
             work.kept.of(op.key()).reads.push(read);
         }
     }
@@ -111,6 +113,7 @@ impl Streaming for CounterBounds {
     fn conclude(&self, work: Work<Keyed<Counter>>) -> Finding {
         let (mut adds, mut reads, mut out) = (0, 0, 0);
         let (mut windows, mut unread, mut anomalies) = (Vec::new(), Vec::new(), Vec::new());
+        let mut undecided = None;
         for (key, mut counter) in work.kept.sorted() {
             counter.bound(self.initial.into());
             adds += counter.adds.len();
@@ -121,7 +124,10 @@ impl Streaming for CounterBounds {
             sort_by_number(&mut counter.reads, |r| r.op.index());
             for read in &counter.reads {
                 windows.push(u64::try_from(read.high - read.low).unwrap_or(u64::MAX));
-                if !(read.low..=read.high).contains(&read.value.into()) {
+                let is_wrong = !(read.low..=read.high).contains(&read.value.into());
+                if is_wrong && read.is_null {
+                    undecided.get_or_insert_with(|| ambiguous_null(&read.op));
+                } else if is_wrong {
                     out += 1;
                     if anomalies.len() < REPORTED {
                         let (who, f) = (&work.who, &self.read);
@@ -133,6 +139,8 @@ impl Streaming for CounterBounds {
         let checked = format!("{}, {}", count(adds, "addition"), count(reads, "read"));
         let (verdict, summary) = if out > 0 {
             (Verdict::Invalid, format!("{} out of bounds ({checked})", count(out, "read")))
+        } else if let Some(why) = undecided {
+            (Verdict::Unknown, why)
         } else if reads == 0 || adds == 0 {
             let what = if reads == 0 { "no read succeeded" } else { "nothing was added" };
             (Verdict::Vacuous, format!("{what} ({checked})"))
@@ -229,4 +237,5 @@ fn anomaly(who: &Witnesses, f: &str, key: Option<&Key>, adds: &[Add], read: &Rea
             "additions_acknowledged": adds.iter().filter(|add| add.ret < read.op.call).count(),
         }),
     }
+    .blaming(read.op.index())
 }

@@ -4,7 +4,7 @@
 //! may show a panic that the process survived.
 
 use ordeal_core::{
-    Anomaly, Checker, Event, FaultWindow, Finding, HarnessEvent, Intake, NodeExit, Operation, Phase,
+    Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Injection, Intake, NodeExit, Operation, Phase,
     Timeline, Verdict,
 };
 use serde_json::json;
@@ -148,29 +148,18 @@ pub fn panics_in_log(node: &str, text: &str) -> Vec<Anomaly> {
     anomalies
 }
 
-/// Faults under which a node may give up with a panic, until shortly after they are healed.
-const STRAINS: [&str; 7] =
-    ["clock-drift", "clock-step", "clock-strobe", "disk-error", "disk-full", "fd-limit", "memory-limit"];
-/// Faults that leave damaged files, so that a node may give up at any later time.
-const DAMAGES: [&str; 4] = ["bit-flip", "bit-rot", "rollback", "truncate"];
-/// Signals that ask a process for a crash dump.
-const DUMPS: [&str; 2] = ["SIGABRT", "SIGQUIT"];
-
 /// Whether a panic at this time belongs to an exit that a fault allows. After such a panic the process soon exits by
 /// itself.
 pub fn is_allowed_panic(events: &[Event], node: &str, at_ns: u64) -> bool {
     // A log line gets the time at which the harness next reads the log, and a process takes a while to print its stack.
     const SOON_NS: u64 = 5_000_000_000;
-    let allows = |fault: &FaultWindow| {
-        let kind = &&*fault.fault;
-        let damages = DAMAGES.contains(kind);
-        let dumps = fault.installed["signal"].as_str().is_some_and(|signal| DUMPS.contains(&signal));
+    let allows = |fault: &Injection| {
+        // With damaged files, a node may give up at any later time.
+        let damages = fault.effects.has(Effect::DataDamaged);
         let to_ns = if damages { u64::MAX } else { fault.to_ns.saturating_add(SOON_NS) };
-        // The nodes of a fault that was not verified are unknown.
-        let hits = !fault.proved || fault.nodes().any(|hit| hit == node);
-        (damages || dumps || STRAINS.contains(kind)) && hits && (fault.from_ns..=to_ns).contains(&at_ns)
+        fault.effects.may_affect(Effect::MayExit, node) && (fault.from_ns..=to_ns).contains(&at_ns)
     };
-    if !Timeline::of(events).faults.iter().any(allows) {
+    if !Timeline::of(events).injections.iter().any(allows) {
         return false;
     }
     let near = at_ns.saturating_sub(SOON_NS)..=at_ns.saturating_add(SOON_NS);

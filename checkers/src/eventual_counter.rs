@@ -2,20 +2,23 @@
 //!
 //! `add` adds its argument, which may be negative; `read` returns the sum. Replicas may lag behind while there are
 //! additions. The *final reads* must include every addition acknowledged before they began; additions of unknown
-//! outcome, or still running, may be included or not. Final reads are the reads of the phase `final-reads`, or, in a
-//! history without phases, the read that began last and those that overlap it. Any other read must stay within what the
-//! additions begun by then allow.
+//! outcome, or still running, may be included or not. Any other read must stay within what the additions begun by then
+//! allow.
+//!
+//! Final reads are the reads of the phase `final-reads`. In a history without phases they are the successful read that
+//! began last and those that overlap it, if no addition began later. If a later read failed, they may still have been
+//! lagging, and only count if they are complete.
 //!
 //! Time O(n log n + sums), memory O(n + sums), where sums are the different totals that additions of unknown outcome
 //! can make.
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
-use serde_json::json;
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict, sorting};
+use serde_json::{Value, json};
 
 use crate::About;
-use crate::recall::{Keyed, Seen, Witnesses, distinct, name_of};
+use crate::recall::{Keyed, Seen, Witnesses, ambiguous_null, distinct, name_of};
 use crate::streaming::{Streaming, Work, start};
 use crate::words::{count, listed, of_key};
 
@@ -60,11 +63,15 @@ pub(crate) struct Counter {
     /// Additions that did not fail: when they began and ended, and the amount.
     adds: Vec<(u64, u64, i128)>,
     reads: Vec<Read>,
+    /// When the last attempt to read began.
+    last_asked: u64,
 }
 
 struct Read {
     op: Seen,
     value: i128,
+    /// Whether it returned null, which may stand for the initial value.
+    is_null: bool,
     /// Whether it is in the phase `final-reads`.
     last: bool,
 }
@@ -103,15 +110,22 @@ impl Streaming for EventualCounter {
     fn take(&self, work: &mut Work<Keyed<Counter>>, op: &Operation<'_>) {
         match (op.f(), op.output()) {
             ("add", _) if op.kind() != EventKind::Fail => {
-                if let Some(amount) = work.trouble.whole(op, op.input()) {
+                if let Some(amount) = work.trouble.amount(op) {
                     work.kept.of(op.key()).adds.push((op.call, op.ret, amount.into()));
                 }
             }
-            ("read", Some(answer)) if !answer.is_null() => {
-                if let Some(value) = work.trouble.whole(op, answer) {
-                    let last = work.phases.is_final(op.invoke);
-                    let read = Read { op: work.who.remember(op), value: value.into(), last };
-                    work.kept.of(op.key()).reads.push(read);
+            ("read", answer) => {
+                let counter = work.kept.of(op.key());
+                counter.last_asked = counter.last_asked.max(op.call);
+                if let Some(value) = work.trouble.sum(op, self.initial) {
+                    let (is_null, last) =
+                        (answer.is_some_and(Value::is_null), work.phases.is_final(op.invoke));
+                    counter.reads.push(Read {
+                        op: work.who.remember(op),
+                        value: value.into(),
+                        is_null,
+                        last,
+                    });
                 }
             }
             _ => {}
@@ -122,20 +136,27 @@ impl Streaming for EventualCounter {
         let (mut adds, mut last, mut wrong) = (0, 0, 0);
         let (mut unread, mut anomalies) = (Vec::new(), Vec::new());
         let has_phases = work.phases.lasted().next().is_some();
+        let mut undecided = None;
         for (key, mut counter) in work.kept.sorted() {
-            if !has_phases {
-                counter.mark_last();
+            if counter.adds.is_empty() && counter.reads.is_empty() {
+                continue;
             }
             adds += counter.adds.len();
+            let sums = Additions::of(std::mem::take(&mut counter.adds), self.initial.into());
+            if !has_phases {
+                counter.mark_last(&sums);
+            }
             let finals = counter.reads.iter().filter(|read| read.last).count();
             last += finals;
             if finals == 0 {
                 unread.push(name_of(key.as_ref(), "counter"));
             }
-            counter.reads.sort_by_key(|read| read.op.index());
-            let sums = Additions::of(counter.adds, self.initial.into());
+            sorting::sort_by_number(&mut counter.reads, |read| read.op.index());
             for read in &counter.reads {
-                if let Some(why) = sums.wrong(read) {
+                let Some(why) = sums.wrong(read) else { continue };
+                if read.is_null {
+                    undecided.get_or_insert_with(|| ambiguous_null(&read.op));
+                } else {
                     wrong += 1;
                     if anomalies.len() < REPORTED {
                         anomalies.push(anomaly(&work.who, key.as_ref(), read, &why));
@@ -146,6 +167,8 @@ impl Streaming for EventualCounter {
         let checked = format!("{}, {}", count(adds, "addition"), count(last, "final read"));
         let (verdict, summary) = if wrong > 0 {
             (Verdict::Invalid, format!("{} wrong ({checked})", count(wrong, "read")))
+        } else if let Some(why) = undecided {
+            (Verdict::Unknown, why)
         } else if adds == 0 {
             (Verdict::Vacuous, "nothing was added".to_owned())
         } else if !unread.is_empty() {
@@ -163,10 +186,15 @@ impl Streaming for EventualCounter {
 }
 
 impl Counter {
-    /// In a history without phases, the read that began last is final, and so are those that overlap it.
-    fn mark_last(&mut self) {
-        if let Some(newest) = self.reads.iter().map(|read| read.op.call).max() {
-            self.reads.iter_mut().for_each(|read| read.last = read.op.ret > newest);
+    /// Finds the final reads of a history without phases.
+    fn mark_last(&mut self, sums: &Additions) {
+        let newest = self.reads.iter().map(|read| read.op.call).max().unwrap_or(0);
+        let last_added = sums.begun.last().map_or(0, |(call, ..)| *call);
+        for read in &mut self.reads {
+            read.last = read.op.ret > newest && read.op.call >= last_added;
+            if read.last && read.op.ret < self.last_asked {
+                read.last = sums.wrong(read).is_none();
+            }
         }
     }
 }
@@ -190,7 +218,7 @@ impl Additions {
             (*call, low, high)
         });
         let begun = begun.collect();
-        adds.sort_unstable_by_key(|(_, ret, _)| *ret);
+        sorting::sort_by_number(&mut adds, |(_, ret, _)| *ret);
         let ended = adds.iter().map(|(call, ret, amount)| {
             value += amount;
             (*ret, *call, *amount, value)
@@ -235,33 +263,21 @@ fn anomaly(who: &Witnesses, key: Option<&Key>, read: &Read, why: &str) -> Anomal
         events: distinct(read.op.cite()),
         details: json!({ "value": read.value.to_string() }),
     }
+    .blaming(read.op.index())
 }
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Event, History, Process, Rng};
-    use serde_json::Value;
+    use ordeal_core::{History, Rng};
 
     use super::*;
+    use crate::testing::record;
 
     /// Simulates replicas that lag behind and agree in the end. With `broken`, one of them never gets an addition, if
     /// there is a suitable one.
     fn run(rng: &mut Rng, broken: bool) -> (History, bool) {
         let mut history = History::default();
-        let mut event = |process: u64, kind, f: &'static str, value: Value| {
-            let index = history.events.len() as u64;
-            history.events.push(Event {
-                index,
-                time: index,
-                process: Process::Client(process),
-                kind,
-                f: f.into(),
-                value,
-                key: None,
-                node: None,
-                error: None,
-            });
-        };
+        let mut event = |process, kind, f, value| record(&mut history, process, kind, f, value);
         let (mut replicas, mut total, mut lost) = ([0_i64; 3], 0, 0);
         for _ in 0..30 {
             let at = rng.below(3);

@@ -2,14 +2,17 @@
 //!
 //! The harness records each injection and each healing, and whether a probe verified it. If a fault was never verified
 //! to be active, it tested nothing, and the run is vacuous. If a healing was not verified, the fault may have affected
-//! the final reads, and the verdict is unknown.
+//! the final reads, and the verdict is unknown. A fault that reports that it does not apply to the system is only named,
+//! provided that another kind took effect.
 //!
-//! Operators' actions are all injected by the fault `action`, but each counts as a kind of its own. One that failed is
+//! Operators' actions are all injected by one fault, but each counts as a kind of its own. One that failed is
 //! always named, with its error.
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, Event, FaultReport, Finding, HarnessEvent, Intake, Operation, Verdict};
+use ordeal_core::{
+    Checker, Event, FaultReport, Finding, HarnessEvent, InjectionId, Intake, Operation, Verdict,
+};
 use serde_json::{Value, json};
 
 use crate::About;
@@ -18,9 +21,6 @@ use crate::words::{count, listed};
 /// Registry entry.
 pub(crate) const ABOUT: About =
     About { name: "faults", about: "every planned fault was verified to have taken effect, and was healed" };
-
-/// The fault that runs operators' actions.
-const ACTION: &str = "action";
 
 /// Checks that planned faults took effect and were healed.
 #[derive(Clone, Debug, Default)]
@@ -39,7 +39,8 @@ impl Faults {
 #[derive(Default)]
 struct Tally {
     planned: bool,
-    is_action: bool,
+    /// If it is an operator's action, the fault that runs it.
+    run_by: Option<String>,
     tried: u64,
     injected: u64,
     proved: u64,
@@ -47,40 +48,70 @@ struct Tally {
     unproved: Option<String>,
     /// How many planned injections were never started, and why the last one was not.
     skipped: (u64, String),
-    /// Why it may still be active.
-    standing: Option<String>,
+    /// How many injections another fault interrupted, and the last such fault.
+    interrupted: (u64, String),
+    /// How often it reported that it does not apply to the system, and why.
+    not_applicable: (u64, String),
+    /// The injections that may still be active, and why.
+    standing: BTreeMap<Option<InjectionId>, String>,
 }
 
 impl Tally {
-    fn inject(&mut self, report: &FaultReport, index: u64) {
+    fn never_applied(&self) -> bool {
+        self.proved == 0 && self.not_applicable.0 >= (self.tried - self.skipped.0).max(1)
+    }
+
+    fn inject(&mut self, report: &FaultReport, event: &Event) {
+        let (id, index) = (InjectionId::of(event), event.index);
         self.tried += 1;
         if report.error.is_none() {
             self.injected += 1;
-            self.standing = Some(format!("injected at event {index} and never healed"));
+            self.standing.insert(id, format!("injected at event {index} and never healed"));
         }
         if report.was_skipped() {
-            self.skipped = (self.skipped.0 + 1, why(report));
+            self.skipped = (self.skipped.0 + 1, why(report, index));
             return;
+        }
+        if let Some(other) = report.seen["interrupted_by"].as_str() {
+            self.interrupted = (self.interrupted.0 + 1, other.to_owned());
         }
         match report.proved {
             true => self.proved += 1,
-            false => self.unproved = Some(why(report)),
+            false => self.unproved = Some(why(report, index)),
         }
     }
 
-    fn heal(&mut self, report: &FaultReport, index: u64) {
-        self.standing =
-            (!report.proved).then(|| format!("heal-not-proved at event {index}: {}", why(report)));
+    fn heal(&mut self, report: &FaultReport, event: &Event) {
+        let (id, index) = (InjectionId::of(event), event.index);
+        match report.proved {
+            true => self.standing.remove(&id),
+            false => {
+                self.standing.insert(id, format!("heal-not-proved at event {index}: {}", why(report, index)))
+            }
+        };
     }
 }
 
 /// What the probe observed, or what went wrong.
-fn why(report: &FaultReport) -> String {
-    match (report.error.as_deref().or(report.seen["error"].as_str()), &report.seen) {
+fn why(report: &FaultReport, index: u64) -> String {
+    match (report.error.as_deref().or_else(|| reason_in(&report.seen)), &report.seen) {
         (Some(error), _) => first_and_last_line(error),
         (None, Value::Null) => "no reason given".to_owned(),
         (None, Value::String(seen)) => seen.clone(),
-        (None, seen) => format!("saw {seen}"),
+        (None, _) => {
+            format!("its probe did not confirm it; event {index} of the history has the measurements")
+        }
+    }
+}
+
+/// The first reason in words in a probe's observations, which may be those of several nodes.
+fn reason_in(seen: &Value) -> Option<&str> {
+    match seen {
+        Value::Object(fields) => {
+            seen["error"].as_str().or(seen["why"].as_str()).or_else(|| fields.values().find_map(reason_in))
+        }
+        Value::Array(parts) => parts.iter().find_map(reason_in),
+        _ => None,
     }
 }
 
@@ -112,29 +143,28 @@ impl Checker for Faults {
 struct Work<'a> {
     checker: &'a Faults,
     tallies: BTreeMap<String, Tally>,
-    /// The action that was begun last; the next reports of actions are about it.
-    action: Option<String>,
+    /// The action of each injection that runs one, by kind of fault and id.
+    actions: BTreeMap<(String, Option<InjectionId>), String>,
     /// The versions that each node ran: the name, and since when in nanoseconds.
     versions: BTreeMap<String, Vec<(String, u64)>>,
 }
 
 impl Work<'_> {
-    /// The kind of fault that a report is about. `args` name the action, if they were recorded with it.
-    fn tally(&mut self, report: &FaultReport, args: &Value) -> &mut Tally {
-        if report.fault != ACTION {
-            return self.tallies.entry(report.fault.clone()).or_default();
-        }
-        let Some(action) = args["action"].as_str().or(self.action.as_deref()) else {
-            return self.tallies.entry(ACTION.to_owned()).or_default();
+    /// The kind of fault that a report is about.
+    fn tally(&mut self, report: &FaultReport, event: &Event) -> &mut Tally {
+        let fault = &report.fault;
+        let begun = self.actions.get(&(fault.clone(), InjectionId::of(event)));
+        let Some(action) = report.args["action"].as_str().or(begun.map(String::as_str)) else {
+            return self.tallies.entry(fault.clone()).or_default();
         };
         let planned = &self.checker.planned;
         // Manifests could once give an action the name of a fault.
         let kind = match planned.iter().any(|kind| kind == action) {
-            true => format!("{ACTION}({action})"),
+            true => format!("{fault}({action})"),
             false => action.to_owned(),
         };
         let tally = self.tallies.entry(kind).or_default();
-        (tally.is_action, tally.planned) = (true, planned.iter().any(|kind| kind == ACTION));
+        (tally.run_by, tally.planned) = (Some(fault.clone()), planned.contains(fault));
         tally
     }
 }
@@ -144,28 +174,31 @@ impl Intake for Work<'_> {
 
     fn mark(&mut self, event: &Event) {
         match HarnessEvent::of(event) {
-            Some(HarnessEvent::Inject { fault, args }) if fault == ACTION => {
-                self.action = args["action"].as_str().map(str::to_owned);
+            Some(HarnessEvent::Inject { fault, args }) => {
+                if let Some(action) = args["action"].as_str() {
+                    self.actions.insert((fault, InjectionId::of(event)), action.to_owned());
+                }
             }
-            Some(HarnessEvent::Injected(report)) => {
-                self.tally(&report, &report.args).inject(&report, event.index);
-            }
-            Some(HarnessEvent::Healed(report)) => {
-                self.tally(&report, &Value::Null).heal(&report, event.index);
-            }
+            Some(HarnessEvent::Injected(report)) => self.tally(&report, event).inject(&report, event),
+            Some(HarnessEvent::Healed(report)) => self.tally(&report, event).heal(&report, event),
             Some(HarnessEvent::NodeStarted { node, version: Some(version) }) => {
                 let ran = self.versions.entry(node).or_default();
                 if ran.last().is_none_or(|(last, _)| *last != version) {
                     ran.push((version, event.time));
                 }
             }
+            None if event.f == "not-applicable" => {
+                let text = |field: &str| event.value[field].as_str().unwrap_or_default().to_owned();
+                let tally = self.tallies.entry(text("fault")).or_default();
+                tally.not_applicable = (tally.not_applicable.0 + 1, text("why"));
+            }
             _ => {}
         }
     }
 
     fn finish(mut self: Box<Self>) -> Finding {
-        if self.tallies.values().any(|tally| tally.is_action) {
-            self.tallies.remove(ACTION);
+        if let Some(fault) = self.tallies.values().find_map(|tally| tally.run_by.clone()) {
+            self.tallies.remove(&fault);
         }
         let finding = self.checker.conclude(&self.tallies);
         match self.versions.values().any(|ran| ran.len() > 1) {
@@ -179,15 +212,17 @@ impl Faults {
     fn work(&self) -> Box<Work<'_>> {
         let planned = |kind: &String| (kind.clone(), Tally { planned: true, ..Tally::default() });
         let tallies = self.planned.iter().map(planned).collect();
-        Box::new(Work { checker: self, tallies, action: None, versions: BTreeMap::new() })
+        Box::new(Work { checker: self, tallies, actions: BTreeMap::new(), versions: BTreeMap::new() })
     }
 
     fn conclude(&self, tallies: &BTreeMap<String, Tally>) -> Finding {
         let standing: Vec<String> = tallies
             .iter()
-            .filter_map(|(kind, t)| Some(format!("{kind}: {}", t.standing.as_ref()?)))
+            .filter_map(|(kind, t)| Some(format!("{kind}: {}", t.standing.values().next()?)))
             .collect();
-        let unproved = || tallies.iter().filter(|(_, t)| t.proved == 0 && t.planned);
+        let any_proved = tallies.values().any(|t| t.proved > 0);
+        let is_required = |t: &Tally| t.planned && !(any_proved && t.never_applied());
+        let unproved = || tallies.iter().filter(|(_, t)| t.proved == 0 && is_required(t));
         let was_skipped = |t: &Tally| t.tried > 0 && t.tried == t.skipped.0;
         let unverified: Vec<String> = unproved()
             .filter(|(_, t)| !was_skipped(t))
@@ -199,7 +234,7 @@ impl Faults {
             .collect();
         // The summary names every action that failed. Those that never worked are in `unverified`, which is only
         // reported if everything was healed.
-        let is_told = |t: &Tally| t.is_action && (t.proved > 0 || !standing.is_empty());
+        let is_told = |t: &Tally| t.run_by.is_some() && (t.proved > 0 || !standing.is_empty());
         let failed = tallies.iter().filter(|(_, t)| is_told(t));
         let failed = failed.filter_map(|(kind, t)| {
             let times = count((t.tried - t.proved - t.skipped.0) as usize, "injection");
@@ -235,12 +270,17 @@ impl Faults {
 fn took_effect(tallies: &BTreeMap<String, Tally>) -> Vec<String> {
     let proved: u64 = tallies.values().map(|t| t.proved).sum();
     let tried: u64 = tallies.values().map(|t| t.tried).sum();
-    let kinds = count(tallies.values().filter(|t| t.planned).count(), "kind");
+    let kinds = count(tallies.values().filter(|t| t.planned && t.proved > 0).count(), "kind");
     let tried = count(tried as usize, "injection");
     let skipped = tallies.iter().filter(|(_, t)| t.skipped.0 > 0).map(|(kind, t)| {
         let times = count(t.skipped.0 as usize, "injection");
         format!("{times} of {kind} skipped: {}", t.skipped.1)
     });
+    let interrupted = tallies.iter().filter(|(_, t)| t.interrupted.0 > 0).map(|(kind, t)| {
+        format!("{kind} interrupted by {} {}", t.interrupted.1, count(t.interrupted.0 as usize, "time"))
+    });
+    let untested = tallies.iter().filter(|(_, t)| t.never_applied());
+    let untested = untested.map(|(kind, t)| format!("{kind} tested nothing: {}", t.not_applicable.1));
     let all = format!("{kinds} of fault took effect, {proved} of {tried} verified, all healed");
-    std::iter::once(all).chain(skipped).collect()
+    std::iter::once(all).chain(skipped).chain(interrupted).chain(untested).collect()
 }

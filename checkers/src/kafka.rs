@@ -10,9 +10,13 @@
 //!
 //! - *inconsistent-offsets*: one offset holds two messages; *duplicate*: a message is at more offsets than there were
 //!   attempts to send it;
-//! - *lost-write*: an acknowledged message was never polled, although one at a later offset was, and it cannot have
-//!   been in an answer that was lost;
+//! - *lost-write*: a committed message was never polled, although one at a later offset was, and it cannot have been in
+//!   an answer that was lost. A transaction of unknown outcome is committed if any of its messages was polled;
+//! - *unseen*: a committed message was never polled, although a consumer was assigned the log after the last send, got
+//!   earlier messages, and polled until nothing came. Without such a consumer the verdict is unknown, unless the
+//!   message was sent after the last poll;
 //! - *G1a*: a message was polled whose `send` had failed; *unwritten-read*: nobody sent it;
+//! - *precommitted-read*: a transaction polled its own message; *G1c*: transactions polled each other's messages;
 //! - *int-poll-skip*, *int-nonmonotonic-poll*: one answer skips a message that others got, or goes back;
 //! - *poll-skip*, *nonmonotonic-poll*: the same between two consecutive answers of a consumer. This is allowed after
 //!   `subscribe`, since logs may be reassigned to other consumers at any time;
@@ -21,15 +25,17 @@
 //! Time O(n log n) and memory O(n) in the messages.
 
 mod log;
+mod transactions;
+mod unseen;
 mod violations;
 
-use ordeal_core::{Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
+use ordeal_core::{Checker, EventKind, Finding, Intake, Key, Operation, Verdict, sorting};
 use serde_json::Value;
 
 use self::log::Log;
 use self::violations::Violations;
 use crate::About;
-use crate::models::Atom;
+use crate::models::{Atom, items};
 use crate::recall::Seen;
 use crate::streaming::{Streaming, Work, start};
 use crate::words::count;
@@ -66,6 +72,8 @@ pub(crate) struct Did {
     polled: Vec<Vec<Message>>,
     /// Whether it polls.
     polls: bool,
+    /// Whether a poll succeeded whose messages were not recorded, like the final polls in Maelstrom's `history.edn`.
+    lacks_result: bool,
     /// The logs assigned to the consumer from now on, and whether they may be reassigned to others.
     gets: Option<(Vec<Key>, bool)>,
 }
@@ -91,30 +99,50 @@ fn placed(value: &Value) -> Option<(Option<u64>, Atom)> {
 
 /// The messages that a poll returned: `{log: [[offset, message], …]}`.
 fn shown(value: &Value) -> Option<Vec<Message>> {
+    if items(value).is_some_and(<[Value]>::is_empty) {
+        return Some(Vec::new());
+    }
     let logs = value.as_object()?.iter().map(|(name, messages)| {
         let log = key(&Value::String(name.clone()));
-        let messages = messages.as_array()?.iter().map(placed);
+        let messages = items(messages)?.iter().map(placed);
         messages.map(|message| message.map(|(offset, value)| (log.clone(), offset, value))).collect()
     });
     logs.collect::<Option<Vec<Vec<Message>>>>().map(|logs| logs.concat())
 }
 
 impl Did {
-    /// Adds one step of a transaction; `None` if it is malformed.
-    fn step(&mut self, step: &Value, answered: bool) -> Option<()> {
-        let step = step.as_array()?;
-        match step.first()?.as_str()?.trim_start_matches(':') {
+    /// Adds the steps of an operation; `None` if they are malformed. One that did not succeed may have results, too.
+    fn steps(&mut self, op: &Operation<'_>) -> Option<()> {
+        let (asked, answer) = (items(op.input())?, op.complete.map_or(&Value::Null, |event| &event.value));
+        let results = answer.as_array().filter(|results| asked.is_empty() || results.len() == asked.len());
+        for (at, step) in results.map_or(asked, Vec::as_slice).iter().enumerate() {
+            self.step(step, asked.get(at))?;
+        }
+        self.polls |= op.f() == "poll";
+        (self.kind != EventKind::Ok || results.is_some() || (answer.is_null() && !self.polls)).then_some(())
+    }
+
+    /// Adds one step, given also as it was invoked; `None` if it is malformed.
+    fn step(&mut self, step: &Value, asked: Option<&Value>) -> Option<()> {
+        match step[0].as_str()?.trim_start_matches(':') {
             "send" => {
-                let (log, message) = (key(step.get(1)?), step.get(2)?);
-                let (offset, value) =
-                    placed(message).filter(|_| answered).unwrap_or((None, Atom::from(message)));
+                let (log, result) = (key(step.get(1)?), step.get(2)?);
+                let message = asked.and_then(|asked| asked.get(2)).map(Atom::from);
+                let (offset, value) = match (placed(result), message) {
+                    (Some((offset, value)), _) if message.is_none_or(|message| message == value) => {
+                        (offset, value)
+                    }
+                    (_, Some(message)) if message != Atom::from(result) => return None,
+                    // Some histories have the offset in the invocation, too.
+                    (Some(placed), _) if self.kind == EventKind::Ok => placed,
+                    _ => (None, Atom::from(result)),
+                };
                 self.sent.push((log, offset, value));
             }
             "poll" => {
                 self.polls = true;
-                if answered {
-                    self.polled.push(step.get(1).map_or(Some(Vec::new()), shown)?);
-                }
+                self.lacks_result |= self.kind == EventKind::Ok && step.get(1).is_none();
+                self.polled.push(shown(&step[1])?);
             }
             _ => return None,
         }
@@ -132,15 +160,12 @@ impl Streaming for Kafka {
             sent: Vec::new(),
             polled: Vec::new(),
             polls: false,
+            lacks_result: false,
             gets: None,
         };
-        let output = op.output().filter(|answer| !answer.is_null());
-        let value = output.unwrap_or(op.input());
+        let value = op.output().filter(|answer| !answer.is_null()).unwrap_or(op.input());
         let understood = match op.f() {
-            "send" | "poll" | "txn" => {
-                let steps = value.as_array().map_or(&[][..], Vec::as_slice);
-                steps.iter().try_for_each(|step| did.step(step, output.is_some()))
-            }
+            "send" | "poll" | "txn" => did.steps(op),
             "assign" | "subscribe" => value.as_array().map(|logs| {
                 did.gets = Some((logs.iter().map(key).collect(), op.f() == "subscribe"));
             }),
@@ -154,20 +179,23 @@ impl Streaming for Kafka {
         match understood {
             Some(()) => work.kept.push(did),
             None => work.trouble.note(op, || {
-                format!("`{}` takes a list of [\"send\", log, message] and [\"poll\"], not {value}", op.f())
+                let expected = r#"a list of ["send", log, [offset, message]] and ["poll", {log: messages}]"#;
+                format!("`{}` must return its steps with their results, as {expected}, not {value}", op.f())
             }),
         }
     }
 
     fn conclude(&self, work: Work<Vec<Did>>) -> Finding {
         let Work { who, kept: mut all, .. } = work;
-        all.sort_by_key(|did| did.op.index());
+        sorting::sort_by_number(&mut all, |did| did.op.index());
         let logs = Log::all(&all, &who);
         let mut violations = Violations::new(who);
         for (key, log) in &logs {
             violations.log(key, log);
         }
         violations.consumers(&all, &logs);
+        transactions::check(&all, &logs, &mut violations);
+        let unseen = unseen::check(&all, &logs, &mut violations);
         let polled: usize = logs.values().map(|log| log.polled.len()).sum();
         let what = format!("{} polled from {}", count(polled, "message"), count(logs.len(), "log"));
         let (verdict, summary) = if !violations.found.is_empty() {
@@ -175,6 +203,19 @@ impl Streaming for Kafka {
             (Verdict::Invalid, format!("{} ({what})", kinds.join(", ")))
         } else if polled == 0 {
             (Verdict::Vacuous, "no message was polled".to_owned())
+        } else if unseen.undecided > 0 {
+            let messages = count(unseen.undecided, "committed message");
+            let why = match all.iter().any(|did| did.lacks_result) {
+                true => "some polls were recorded without their results: check `history.txt` instead",
+                false => "either lost or not polled yet: poll every log to its end",
+            };
+            (Verdict::Unknown, format!("{messages} unseen; {why} ({what})"))
+        } else if unseen.after_last_poll > 0 {
+            let messages = count(unseen.after_last_poll, "message");
+            (
+                Verdict::Valid,
+                format!("no violation: {what}; not checked: {messages} sent after the last poll"),
+            )
         } else {
             (Verdict::Valid, format!("nothing lost, duplicated or skipped: {what}"))
         };
@@ -189,29 +230,17 @@ impl Streaming for Kafka {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Event, History, Process, Rng};
+    use ordeal_core::{History, Rng};
     use serde_json::json;
 
     use super::*;
+    use crate::testing::record;
 
     /// Three producers and three consumers of two correct logs. With `broken`, consumers never get one of the messages,
     /// although it was acknowledged.
     fn run(rng: &mut Rng, broken: bool) -> History {
         let mut history = History::default();
-        let mut event = |process: u64, kind, f: &'static str, value: Value| {
-            let index = history.events.len() as u64;
-            history.events.push(Event {
-                index,
-                time: index,
-                process: Process::Client(process),
-                kind,
-                f: f.into(),
-                value,
-                key: None,
-                node: None,
-                error: None,
-            });
-        };
+        let mut event = |process, kind, f, value| record(&mut history, process, kind, f, value);
         let mut logs: [Vec<(u64, u64)>; 2] = [Vec::new(), Vec::new()];
         let mut next: [[usize; 2]; 3] = [[0; 2]; 3];
         let (lost, mut sent) = (rng.between(3, 20), 0);
@@ -243,6 +272,11 @@ mod tests {
             let shown: Vec<_> = shown.iter().filter(|(_, message)| !broken || *message != lost).collect();
             event(10 + client, EventKind::Invoke, "poll", json!([["poll"]]));
             event(10 + client, EventKind::Ok, "poll", json!([["poll", { log.to_string(): shown }]]));
+        }
+        for (log, entries) in logs.iter().enumerate() {
+            let shown: Vec<_> = entries.iter().filter(|(_, message)| !broken || *message != lost).collect();
+            event(20, EventKind::Invoke, "poll", json!([["poll"]]));
+            event(20, EventKind::Ok, "poll", json!([["poll", { log.to_string(): shown }]]));
         }
         history
     }

@@ -20,7 +20,7 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::models::Atom;
+use crate::models::{Atom, was_declined};
 use crate::recall::{Keyed, Seen, Witnesses, distinct, with_quantiles};
 use crate::streaming::{Streaming, Work, start};
 use crate::words::{count, ms, of_key, seconds};
@@ -93,7 +93,7 @@ impl Streaming for LockExclusivity {
             work.kept.gone.push(act);
         }
         let token = match (op.f(), op.kind()) {
-            ("acquire", EventKind::Ok) => op.output().map_or(Atom::NULL, token_of),
+            ("acquire", EventKind::Ok) if !was_declined(op) => op.output().map_or(Atom::NULL, token_of),
             ("release", EventKind::Ok | EventKind::Info) => token_of(op.input()),
             _ => return,
         };
@@ -275,13 +275,16 @@ impl Total {
         }
         let said = |act: &Act| format!("got fencing token {} at {}", act.token, who.asked(&act.op).at());
         let (one, other) = (who.asked(&first.op).client(), who.asked(&then.op).client());
-        self.anomalies.push(Anomaly {
-            name: name.to_owned(),
-            message: format!("{}{other} {}, but {one} had {}.", of_key(key), said(then), said(first)),
-            key: key.cloned(),
-            events: distinct(first.op.cite().chain(then.op.cite())),
-            details: json!({ "tokens": [first.token.as_int(), then.token.as_int()] }),
-        });
+        self.anomalies.push(
+            Anomaly {
+                name: name.to_owned(),
+                message: format!("{}{other} {}, but {one} had {}.", of_key(key), said(then), said(first)),
+                key: key.cloned(),
+                events: distinct(first.op.cite().chain(then.op.cite())),
+                details: json!({ "tokens": [first.token.as_int(), then.token.as_int()] }),
+            }
+            .blaming(then.op.index()),
+        );
     }
 
     fn conclude(mut self) -> Finding {
@@ -332,6 +335,7 @@ fn overlap(who: &Witnesses, key: Option<&Key>, first: &Holding, then: &Holding) 
         events: distinct(events.into_iter().flatten().flat_map(|op| op.cite())),
         details: json!({ "holders": [holder(first), holder(then)] }),
     }
+    .blaming(then.by.op.index())
 }
 
 fn holder(holding: &Holding) -> Value {

@@ -13,12 +13,12 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::models::Atom;
-use crate::recall::{Keyed, Seen, distinct};
+use crate::models::{Atom, items, whole_number};
+use crate::recall::{Keyed, Seen, blaming_last, distinct};
 use crate::streaming::{Streaming, Work, start};
 use crate::words::{count, of_key, quoted};
 
@@ -97,21 +97,25 @@ impl Streaming for LogOffsets {
         }
         match op.f() {
             "append" => {
-                if let Some(offset) = op.output().and_then(Value::as_u64) {
-                    let seen = work.who.remember(op);
-                    let log = work.kept.of(op.key());
-                    log.show(offset, Atom::from(op.input()), seen);
-                    let first = log.acknowledged.entry(offset).or_insert(seen);
-                    if (seen.ret, seen.index()) < (first.ret, first.index()) {
-                        *first = seen;
-                    }
+                let Some(answer) = op.output().filter(|answer| !answer.is_null()) else { return };
+                let Some(offset) = whole_number(answer).and_then(|n| u64::try_from(n).ok()) else {
+                    return work
+                        .trouble
+                        .skip(op, || format!("`append` must return an offset or null, not {answer}"));
+                };
+                let seen = work.who.remember(op);
+                let log = work.kept.of(op.key());
+                log.show(offset, Atom::from(op.input()), seen);
+                let first = log.acknowledged.entry(offset).or_insert(seen);
+                if (seen.ret, seen.index()) < (first.ret, first.index()) {
+                    *first = seen;
                 }
             }
             "poll" => {
                 let entries: Option<Vec<(u64, Atom)>> =
-                    op.output().and_then(Value::as_array).and_then(|all| all.iter().map(pair).collect());
+                    op.output().and_then(items).and_then(|all| all.iter().map(pair).collect());
                 let (Some(entries), Some(from)) = (entries, op.input().as_u64()) else {
-                    return work.trouble.note(op, || {
+                    return work.trouble.skip(op, || {
                         "`poll` of an offset must return an array of [offset, entry]".to_owned()
                     });
                 };
@@ -149,7 +153,7 @@ impl Streaming for LogOffsets {
             offsets += log.entries.len();
             let key = key.as_ref();
             let entry = |offset: u64| log.entries[&offset].0;
-            log.gaps.sort_unstable_by_key(|gap| gap.2.index());
+            sorting::sort_by_number(&mut log.gaps, |gap| gap.2.index());
             for (from, to, poll) in &log.gaps {
                 let before = log.acknowledged.range(from..to).filter(|(_, append)| append.precedes(poll));
                 for (offset, append) in before {
@@ -161,7 +165,7 @@ impl Streaming for LogOffsets {
                     tell(anomaly("entry-skipped", key, &message, &[append, poll], *offset));
                 }
             }
-            log.reused.sort_unstable_by_key(|(offset, _, op)| (op.index(), *offset));
+            sorting::sort_by_key(&mut log.reused, |(offset, _, op)| (op.index(), *offset));
             for (offset, other, op) in &log.reused {
                 let (first, by) = &log.entries[offset];
                 let message = format!(
@@ -173,7 +177,7 @@ impl Streaming for LogOffsets {
                 );
                 tell(anomaly("offset-reused", key, &message, &[by, op], *offset));
             }
-            log.disordered.sort_unstable_by_key(Seen::index);
+            sorting::sort_by_number(&mut log.disordered, Seen::index);
             for poll in &log.disordered {
                 let message = format!(
                     "{} with offsets that do not grow.",
@@ -196,11 +200,12 @@ impl Streaming for LogOffsets {
 }
 
 fn anomaly(name: &str, key: Option<&Key>, message: &str, shown_by: &[&Seen], offset: u64) -> Anomaly {
-    Anomaly {
+    let anomaly = Anomaly {
         name: name.to_owned(),
         message: of_key(key) + message,
         key: key.cloned(),
         events: distinct(shown_by.iter().flat_map(|op| op.cite())),
         details: json!({ "offset": offset }),
-    }
+    };
+    blaming_last(anomaly, shown_by)
 }

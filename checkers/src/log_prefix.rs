@@ -25,7 +25,7 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::recall::{AtomMap, Keyed, Seen, Witnesses, distinct, name_of};
+use crate::recall::{AtomMap, Keyed, Seen, Witnesses, blaming_last, distinct, name_of};
 use crate::streaming::{Streaming, Work, start};
 use crate::words::{count, listed, of_key, quoted};
 use log::Log;
@@ -172,7 +172,7 @@ impl Total<'_> {
                 events: distinct(ops.iter().flat_map(Seen::cite)),
                 details,
             };
-            self.anomalies.push((wrong, anomaly));
+            self.anomalies.push((wrong, blaming_last(anomaly, ops)));
         }
     }
 

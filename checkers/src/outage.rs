@@ -3,35 +3,39 @@
 //! An operation counts as bad if it failed, got no answer, or took much longer than usual. A node is unavailable while
 //! more than half of the operations that clients have in progress there are bad; the system is unavailable while more
 //! than half of its nodes are. So a single dead node is no outage, and neither are the many quick errors it returns; a
-//! leader election is.
+//! leader election is. Apart from that, any time in which clients try and nothing succeeds is an outage, and so is any
+//! time in which no read, or no write, succeeds.
 //!
 //! Time in which the harness itself keeps half of the nodes from working together does not count towards the limit.
 //!
 //! The baseline is the load before the first fault, or else the time while no fault is active. If a function often
-//! fails there (a compare-and-set), its failures do not count as bad. A client's first operation may include the start
-//! of its program, so it is excluded from the baseline, and the time that it took before the first fault does not
-//! count.
+//! fails there (a compare-and-set), quick failures with the same errors do not count as bad.
 
 use std::collections::BTreeSet;
 
 use ordeal_core::{
     Anomaly, Checker, Event, EventKind, FaultWindow, Finding, HarnessEvent, Intake, Operation, Phase,
-    Timeline, Verdict,
+    Timeline, Verdict, sorting,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::About;
-use crate::words::{ms, seconds};
+use crate::words::ms;
 use causes::by_fault;
-use figures::{Usual, figures};
+use figures::{Usual, error_class, figures};
 use forced::forced;
+use gaps::gaps;
 use slices::Slices;
+use spans::{Span, length, longest, merged, overlap, without};
 
 mod causes;
 mod figures;
 mod forced;
+mod gaps;
 mod sentence;
 mod slices;
+mod spans;
+mod startup;
 #[cfg(test)]
 mod tests;
 
@@ -55,6 +59,26 @@ impl Outage {
     pub fn new(limit_ms: Option<u64>) -> Self {
         Outage { limit_ms }
     }
+
+    /// Also measures reads, which have these functions, and all other operations separately.
+    pub fn with_reads(self, reads: Vec<&'static str>) -> impl Checker {
+        ReadsAndWrites { limit_ms: self.limit_ms, reads }
+    }
+}
+
+struct ReadsAndWrites {
+    limit_ms: Option<u64>,
+    reads: Vec<&'static str>,
+}
+
+impl Checker for ReadsAndWrites {
+    fn name(&self) -> String {
+        ABOUT.name.to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::new(Work { limit_ms: self.limit_ms, reads: self.reads.clone(), ..Work::default() }))
+    }
 }
 
 impl Checker for Outage {
@@ -71,8 +95,9 @@ impl Checker for Outage {
 struct Seen {
     from_ns: u64,
     to_ns: u64,
-    /// Whether it is the first one of its client.
-    first: bool,
+    process: u32,
+    /// Whether it may include the start of its client's program.
+    starts_client: bool,
     /// Whether it was slow is judged by its duration from this time on.
     counts_from_ns: u64,
     /// The index of its invocation.
@@ -80,6 +105,42 @@ struct Seen {
     f: u16,
     node: u16,
     kind: EventKind,
+    /// The class of its error.
+    error: u16,
+    is_read: bool,
+}
+
+impl Seen {
+    fn latency_ns(&self) -> u64 {
+        self.to_ns.saturating_sub(self.counts_from_ns)
+    }
+
+    /// The time for which it is evidence of an outage, if it is bad.
+    fn span(&self) -> Span {
+        (if self.kind == EventKind::Ok { self.counts_from_ns } else { self.from_ns }, self.to_ns)
+    }
+}
+
+/// The operations that an outage affects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    All,
+    Reads,
+    Writes,
+}
+
+impl Scope {
+    fn includes(self, seen: &Seen) -> bool {
+        self == Scope::All || seen.is_read == (self == Scope::Reads)
+    }
+}
+
+/// The outages of one scope.
+struct Measured {
+    scope: Scope,
+    outages: Vec<Span>,
+    /// For each outage, the parts that no fault forced.
+    counted: Vec<Vec<Span>>,
 }
 
 #[derive(Default)]
@@ -87,7 +148,7 @@ struct Work {
     limit_ms: Option<u64>,
     events: Vec<Event>,
     operations: Vec<Seen>,
-    clients: BTreeSet<u64>,
+    reads: Vec<&'static str>,
     functions: Vec<String>,
     nodes: Vec<String>,
 }
@@ -106,12 +167,15 @@ impl Intake for Work {
         self.operations.push(Seen {
             from_ns: op.invoke.time,
             to_ns: op.complete.map_or(u64::MAX, |end| end.time),
-            first: self.clients.insert(op.process()),
+            process: op.process() as u32,
+            starts_client: false,
             counts_from_ns: op.invoke.time,
             index: op.invoke.index,
             f: place(&mut self.functions, op.f()),
             node: place(&mut self.nodes, op.invoke.node.as_deref().unwrap_or_default()),
             kind: op.kind(),
+            error: op.complete.and_then(|end| end.error.as_deref()).map_or(0, error_class),
+            is_read: self.reads.contains(&op.f()),
         });
     }
 
@@ -124,26 +188,17 @@ impl Intake for Work {
     }
 }
 
-/// Times in nanoseconds, the end not included.
-type Span = (u64, u64);
-
-fn overlap(a: Span, b: Span) -> u64 {
-    a.1.min(b.1).saturating_sub(a.0.max(b.0))
-}
-
 impl Work {
     fn conclude(mut self) -> Finding {
         let timeline = Timeline::of(&self.events);
         let load = self.load(&timeline);
         self.operations.retain(|seen| seen.from_ns >= load.0 && seen.from_ns < load.1);
         self.operations.iter_mut().for_each(|seen| seen.to_ns = seen.to_ns.min(load.1));
-        self.operations.sort_unstable_by_key(|seen| (seen.from_ns, seen.index));
+        sorting::sort_by_numbers(&mut self.operations, |seen| (seen.from_ns, seen.index));
         let faults: Vec<&FaultWindow> = timeline.faults.iter().filter(|fault| !fault.failed).collect();
         let disturbed = merged(faults.iter().map(|fault| (fault.from_ns, fault.to_ns)).collect());
         let first_ns = disturbed.first().map_or(u64::MAX, |span| span.0);
-        for seen in self.operations.iter_mut().filter(|seen| seen.first && seen.from_ns < first_ns) {
-            seen.counts_from_ns = first_ns.min(seen.to_ns).max(seen.from_ns);
-        }
+        startup::deduct(&mut self.operations, first_ns);
         let is_calm = |seen: &&Seen| {
             let after = disturbed.partition_point(|span| span.1 <= seen.from_ns);
             disturbed.get(after).is_none_or(|span| span.0 > seen.to_ns)
@@ -162,45 +217,90 @@ impl Work {
                 "no operation succeeded outside faults, so there is no baseline",
             );
         };
-        let is_bad = |seen: &Seen| usual.is_bad(seen);
         let mut slices = Slices::new(load, self.nodes.len());
         for seen in &self.operations {
-            let bad = is_bad(seen);
-            let from_ns = if bad && seen.kind == EventKind::Ok { seen.counts_from_ns } else { seen.from_ns };
-            slices.add(usize::from(seen.node), (from_ns, seen.to_ns), bad);
+            let bad = usual.is_bad(seen);
+            slices.add(
+                usize::from(seen.node),
+                if bad { seen.span() } else { (seen.from_ns, seen.to_ns) },
+                bad,
+            );
         }
-        let outages = slices.outages();
-        let by_fault = by_fault(&self.operations, &outages, &faults, &usual, load.1);
-        let longest = outages.iter().copied().max_by_key(|span| (span.1 - span.0, std::cmp::Reverse(span.0)));
-        let forced = forced(&faults, &self.events);
-        let blamed =
-            outages.iter().flat_map(|span| without(*span, &forced)).max_by_key(|span| span.1 - span.0);
-        let anomaly = blamed.and_then(|span| self.too_long(span, slices.width_ns(), &faults, &is_bad));
+        let measure = |scope: Scope| {
+            // Writes may usually take much longer than reads.
+            let [before, calm] = [&before, &calm]
+                .map(|all| Vec::from_iter(all.iter().copied().filter(|seen| scope.includes(seen))));
+            let own = Usual::of(&before, &calm, self.functions.len());
+            let operations = Vec::from_iter(self.operations.iter().filter(|seen| scope.includes(seen)));
+            let mut outages = gaps(&operations, own.as_ref().unwrap_or(&usual), load, first_ns);
+            if scope == Scope::All {
+                outages.extend(slices.outages());
+            }
+            self.without_forced(scope, merged(outages), &timeline)
+        };
+        let scopes: &[Scope] =
+            if self.reads.is_empty() { &[Scope::All] } else { &[Scope::All, Scope::Reads, Scope::Writes] };
+        let measured: Vec<Measured> = scopes.iter().copied().map(measure).collect();
+        let outages = merged(measured.iter().flat_map(|of| of.outages.clone()).collect());
+        self.judge(&measured, &outages, slices.width_ns(), &faults, &usual)
+            .with("slow_ms", json!(ms(usual.slow_ns)))
+            .with("outside_faults", figures(calm.into_iter(), &usual))
+            .with("inside_faults", figures(self.operations.iter().filter(|seen| !is_calm(seen)), &usual))
+            .with("by_fault", json!(by_fault(&self.operations, &outages, &faults, &usual, load.1)))
+    }
+
+    fn without_forced(&self, scope: Scope, outages: Vec<Span>, timeline: &Timeline) -> Measured {
+        let serving: BTreeSet<u16> =
+            self.operations.iter().filter(|seen| scope.includes(seen)).map(|seen| seen.node).collect();
+        let serving = serving.into_iter().map(|node| &*self.nodes[usize::from(node)]).collect();
+        let forced = forced(&timeline.injections, &self.events, &serving);
+        Measured { scope, counted: outages.iter().map(|span| without(*span, &forced)).collect(), outages }
+    }
+
+    /// Compares the outages with the limit. `outages`: those of all scopes together.
+    fn judge(
+        &self,
+        measured: &[Measured],
+        outages: &[Span],
+        width_ns: u64,
+        faults: &[&FaultWindow],
+        usual: &Usual,
+    ) -> Finding {
+        let blamed = |of: &Measured| longest(&of.counted.concat());
+        let anomaly =
+            measured.iter().find_map(|of| self.too_long(of.scope, blamed(of)?, width_ns, faults, usual));
+        let part_ns = measured.iter().filter_map(blamed).map(length).max().unwrap_or(0);
         // Repeated faults may have interrupted one outage, so the parts that count are added up.
         let sums =
-            outages.iter().map(|span| without(*span, &forced).iter().map(|part| part.1 - part.0).sum());
+            measured.iter().flat_map(|of| &of.counted).map(|parts| parts.iter().copied().map(length).sum());
         let most_ns: u64 = sums.max().unwrap_or(0);
-        let mut summary = sentence::summary(&outages, longest, &faults);
+        let longest_ms = |spans: &[Span]| ms(longest(spans).map_or(0, length));
+        let mut summary = sentence::summary(outages, longest(outages), faults);
+        let separately = match measured {
+            [_, reads, writes] => Some((longest_ms(&reads.outages), longest_ms(&writes.outages))),
+            _ => None,
+        };
+        summary.extend(separately.map(sentence::reads_and_writes));
         let verdict = match self.limit_ms.filter(|limit_ms| most_ns > limit_ms.saturating_mul(1_000_000)) {
             _ if anomaly.is_some() => Verdict::Invalid,
             Some(limit_ms) => {
-                let part_ns = blamed.map_or(0, |span| span.1 - span.0);
-                summary += &sentence::undecided(limit_ms, part_ns, most_ns, 2 * slices.width_ns());
+                summary += &sentence::undecided(limit_ms, part_ns, most_ns, 2 * width_ns);
                 Verdict::Unknown
             }
             None => Verdict::Valid,
         };
         let mut finding = Finding::new(ABOUT.name, verdict, summary)
-            .with("longest_ms", json!(longest.map_or(0.0, |span| ms(span.1 - span.0))))
-            .with("longest_not_forced_ms", json!(blamed.map_or(0.0, |span| ms(span.1 - span.0))))
+            .with("longest_ms", json!(longest_ms(outages)))
+            .with("longest_not_forced_ms", json!(ms(part_ns)))
             .with(
                 "outages_ms",
                 json!(outages.iter().map(|span| [ms(span.0), ms(span.1)]).collect::<Vec<_>>()),
-            )
-            .with("slow_ms", json!(ms(usual.slow_ns)))
-            .with("outside_faults", figures(calm.into_iter(), &usual))
-            .with("inside_faults", figures(self.operations.iter().filter(|seen| !is_calm(seen)), &usual))
-            .with("by_fault", json!(by_fault));
+            );
+        if let Some((reads_ms, writes_ms)) = separately {
+            finding = finding
+                .with("longest_without_reads_ms", json!(reads_ms))
+                .with("longest_without_writes_ms", json!(writes_ms));
+        }
         finding.anomalies.extend(anomaly);
         finding
     }
@@ -223,10 +323,11 @@ impl Work {
 
     fn too_long(
         &self,
+        scope: Scope,
         span: Span,
         width_ns: u64,
         faults: &[&FaultWindow],
-        is_bad: &dyn Fn(&Seen) -> bool,
+        usual: &Usual,
     ) -> Option<Anomaly> {
         let limit_ms = self.limit_ms?;
         // An outage is measured in whole slices, so it may be up to two slices too long.
@@ -240,51 +341,19 @@ impl Work {
             );
             of_fault && event.time.saturating_add(slices::WIDTH_NS) >= span.0 && event.time <= span.1
         };
-        let within = |seen: &&Seen| is_bad(seen) && overlap(span, (seen.from_ns, seen.to_ns)) > 0;
+        let is_evidence =
+            |seen: &Seen| scope.includes(seen) && (seen.kind != EventKind::Ok || usual.is_bad(seen));
+        let within = |seen: &&Seen| is_evidence(seen) && overlap(span, (seen.from_ns, seen.to_ns)) > 0;
         let bad = self.operations.iter().filter(within).take(CITED_MAX).map(|seen| seen.index);
         let mut events: Vec<u64> =
             self.events.iter().filter(around).map(|event| event.index).chain(bad).collect();
         events.sort_unstable();
         Some(Anomaly {
             name: "outage-too-long".to_owned(),
-            message: format!(
-                "most operations at more than half of the nodes failed or took too long for {:.1} s from \
-                 {:.1} s on; at most {:.1} s are allowed. It lasted from {} to {}{}.",
-                ms(span.1 - span.0) / 1e3,
-                ms(span.0) / 1e3,
-                limit_ms as f64 / 1e3,
-                seconds(span.0),
-                seconds(span.1),
-                sentence::when(span, faults),
-            ),
+            message: sentence::too_long(scope, span, limit_ms, faults),
             key: None,
             events,
-            details: Value::Null,
+            details: json!({ "from_ms": ms(span.0), "to_ms": ms(span.1) }),
         })
     }
-}
-
-/// The parts of `span` outside `others`, which are in order and do not overlap.
-fn without(span: Span, others: &[Span]) -> Vec<Span> {
-    let mut left = Vec::new();
-    let mut from = span.0;
-    for other in others.iter().filter(|other| overlap(**other, span) > 0) {
-        left.extend((other.0 > from).then_some((from, other.0)));
-        from = other.1;
-    }
-    left.extend((span.1 > from).then_some((from, span.1)));
-    left
-}
-
-/// Merges overlapping spans, in order.
-fn merged(mut spans: Vec<Span>) -> Vec<Span> {
-    spans.sort_unstable();
-    let mut merged: Vec<Span> = Vec::new();
-    for span in spans {
-        match merged.last_mut().filter(|last| span.0 <= last.1) {
-            Some(last) => last.1 = last.1.max(span.1),
-            None => merged.push(span),
-        }
-    }
-    merged
 }

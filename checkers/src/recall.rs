@@ -1,13 +1,14 @@
 //! What checkers keep of operations that they take one at a time: only what their findings need.
 
+use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 
-use ordeal_core::{EventKind, Finding, Key, Operation};
+use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, sorting};
 use serde_json::Value;
 
 use crate::hashing::WordHasher;
-use crate::models::Atom;
+use crate::models::{Atom, items, whole_number};
 use crate::stats::percentile;
 use crate::words::{Asked, ms};
 use ordeal_core::sorting::arrange;
@@ -140,6 +141,14 @@ pub(crate) fn distinct(indices: impl Iterator<Item = u64>) -> Vec<u64> {
     events
 }
 
+/// Blames the last of the operations that an anomaly cites: the one that contradicts the others.
+pub(crate) fn blaming_last(anomaly: Anomaly, cited: &[impl Borrow<Seen>]) -> Anomaly {
+    match cited.last() {
+        Some(op) => anomaly.blaming(op.borrow().index()),
+        None => anomaly,
+    }
+}
+
 /// All attempts to write one value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Attempts {
@@ -239,7 +248,7 @@ impl<T: Default> Keyed<T> {
 
 fn order_of_keys(keys: &[Option<&Key>]) -> Vec<u32> {
     let mut order: Vec<u32> = (0..keys.len() as u32).collect();
-    order.sort_by_key(|&at| keys[at as usize]);
+    sorting::sort_by_key(&mut order, |&at| keys[at as usize]);
     order
 }
 
@@ -248,43 +257,77 @@ pub(crate) fn name_of(key: Option<&Key>, noun: &str) -> String {
     key.map_or_else(|| format!("the {noun}"), |k| format!("key {k}"))
 }
 
-/// The first malformed operation in order of the history, so that the finding is deterministic.
+/// The malformed operations of a history. With any of them it is never valid.
 #[derive(Debug, Default)]
-pub(crate) struct Trouble(Option<(u64, String)>);
+pub(crate) struct Trouble {
+    /// The first one in order of the history, so that the finding is deterministic.
+    first: Option<(u64, String)>,
+    /// Whether one of them may explain what looks like a violation.
+    pub(crate) may_explain: bool,
+}
 
 impl Trouble {
-    /// Notes that an operation is malformed.
+    /// Notes a malformed operation without which the others cannot be checked.
     pub(crate) fn note(&mut self, op: &Operation<'_>, why: impl FnOnce() -> String) {
-        if self.0.as_ref().is_none_or(|(first, _)| op.index() < *first) {
-            self.0 = Some((op.index(), why()));
+        self.may_explain = true;
+        self.skip(op, why);
+    }
+
+    /// Notes a malformed operation without which the others can still prove a violation.
+    pub(crate) fn skip(&mut self, op: &Operation<'_>, why: impl FnOnce() -> String) {
+        if self.first.as_ref().is_none_or(|(first, _)| op.index() < *first) {
+            self.first = Some((op.index(), why()));
         }
     }
 
-    /// The array in an answer, if there is one; notes any other answer.
+    /// The items of an answer, if there is one; notes an answer that is no collection.
     pub(crate) fn array<'v>(&mut self, op: &Operation<'_>, answer: Option<&'v Value>) -> Option<&'v [Value]> {
-        match answer? {
-            Value::Array(elements) => Some(elements),
-            other => {
-                self.note(op, || format!("`{}` must return an array, not {other}", op.f()));
-                None
-            }
+        let answer = answer?;
+        // A missing field of an answer is not an empty collection.
+        let items = items(answer).filter(|_| !answer.is_null() || op.output() == Some(answer));
+        if items.is_none() {
+            self.note(op, || no_array(op, answer));
         }
+        items
     }
 
-    /// The whole number that an operation of a counter takes or returns; notes any other value.
-    pub(crate) fn whole(&mut self, op: &Operation<'_>, value: &Value) -> Option<i64> {
-        let number = value.as_i64();
-        if number.is_none() {
-            self.note(op, || format!("`{}` of a counter takes a whole number, not {value}", op.f()));
+    /// The amount that an operation adds to a counter; notes anything but a whole number.
+    pub(crate) fn amount(&mut self, op: &Operation<'_>) -> Option<i64> {
+        let amount = whole_number(op.input());
+        if amount.is_none() {
+            self.note(op, || format!("`{}` of a counter takes a whole number, not {}", op.f(), op.input()));
         }
-        number
+        amount
+    }
+
+    /// The sum that a read of a counter returned, or `initial` for null; skips any other answer.
+    pub(crate) fn sum(&mut self, op: &Operation<'_>, initial: i64) -> Option<i64> {
+        let answer = op.output()?;
+        let sum = if answer.is_null() { Some(initial) } else { whole_number(answer) };
+        if sum.is_none() {
+            self.skip(op, || format!("`{}` of a counter returns a whole number, not {answer}", op.f()));
+        }
+        sum
     }
 
     /// The finding, if an operation was malformed.
     pub(crate) fn finding(&self, checker: &str) -> Option<Finding> {
-        let (index, why) = self.0.as_ref()?;
+        let (index, why) = self.first.as_ref()?;
         Some(Finding::new(checker, ordeal_core::Verdict::Unknown, format!("event {index}: {why}")))
     }
+}
+
+/// Why an answer that should be a collection is malformed.
+pub(crate) fn no_array(op: &Operation<'_>, answer: &Value) -> String {
+    format!("`{}` must return an array, not {answer}", op.f())
+}
+
+/// Why a counter is undecided if this read of null cannot stand for its initial value.
+pub(crate) fn ambiguous_null(read: &Seen) -> String {
+    format!(
+        "event {}: a read returned null after additions: either the counter was lost, or the read failed",
+        read.index()
+    )
 }
 
 /// Adds quantiles of durations, in milliseconds.

@@ -82,19 +82,29 @@ impl Intake for Work {
             .with("nodes_not_ready", json!(nodes))
             .with("throughput_back_ms", json!(back_ms))
             .with("throughput_not_back_in_10_s", json!(throughput.not_back))
+            .with("throughput_not_back", json!(throughput.not_back + throughput.not_back_in_time))
     }
 }
 
-/// How long throughput took to recover, if that was observed.
+/// How often throughput recovered, and how long that took.
 fn told(throughput: &Throughput) -> String {
-    if throughput.not_back > 0 {
-        let times = count(throughput.not_back as usize, "time");
-        return format!("; throughput did not recover to 50 % within 10 s of healing, {times}");
+    let back = throughput.back_ns.len();
+    let all = back + (throughput.not_back + throughput.not_back_in_time) as usize;
+    if all == 0 {
+        return String::new();
     }
-    let slowest = throughput.back_ns.iter().max();
-    slowest.map_or_else(String::new, |&ns| {
-        format!("; throughput recovered to 50 % within {:.1} s of healing", ms(ns) / 1e3)
-    })
+    let mut text = format!("; throughput recovered to 50 % after {back} of {}", count(all, "healing"));
+    if let Some(&slowest_ns) = throughput.back_ns.iter().max() {
+        text += &format!(", within {:.1} s", ms(slowest_ns) / 1e3);
+    }
+    if throughput.not_back_in_time > 0 {
+        let times = count(throughput.not_back_in_time as usize, "time");
+        text += &format!("; {times} not before the next fault or the end of the load");
+    }
+    if throughput.not_back > 0 {
+        text += &format!("; {} not within 10 s", count(throughput.not_back as usize, "time"));
+    }
+    text
 }
 
 #[cfg(test)]
@@ -154,7 +164,10 @@ mod tests {
             let ok: Vec<u64> =
                 history.events.iter().filter(|e| e.kind == EventKind::Ok).map(|e| e.time).collect();
             let of = Throughput::of(&Timeline::of(&history.events), &ok);
-            (of.back_ns.iter().map(|ns| ns / 1_000_000).collect::<Vec<_>>(), of.not_back)
+            (
+                of.back_ns.iter().map(|ns| ns / 1_000_000).collect::<Vec<_>>(),
+                of.not_back + of.not_back_in_time,
+            )
         };
         let end = [phase(30_000, "settle")];
         assert_eq!(back(&[(3_000, 5_500)], &[&inject(3_000), &[heal(4_000)], &end]), (vec![1_500], 0));
@@ -166,7 +179,11 @@ mod tests {
         let late = back(&[(3_000, 20_000)], &[&inject(3_000), &[heal(4_000)], &end]);
         assert_eq!(late, (vec![], 1));
         let too_short = back(&[(3_000, 8_000)], &[&inject(3_000), &[heal(4_000)], &inject(7_000), &end]);
-        assert_eq!(too_short, (vec![], 0), "the next fault came too early to tell");
+        assert_eq!(too_short, (vec![], 1), "not before the next fault");
+        let brief = back(&[], &[&inject(3_000), &[heal(4_000)], &inject(4_300), &end]);
+        assert_eq!(brief, (vec![0], 0), "full throughput for less than a window");
+        let once = told(&Throughput { back_ns: vec![0], not_back: 0, not_back_in_time: 4 });
+        assert!(once.contains("after 1 of 5 healings"), "{once}");
         assert_eq!(back(&[(0, 3_000)], &[&inject(3_000), &[heal(4_000)], &end]), (vec![], 0), "no warm-up");
     }
 }

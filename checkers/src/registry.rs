@@ -1,14 +1,16 @@
 //! The registry of checkers and models.
 
-use ordeal_core::{Checker, Model};
+use ordeal_core::{Checker, Finding, Model};
 use serde_json::Value;
 
 use crate::models::{self, Atom};
 use crate::options::{Choice, Options};
+use crate::transactions::lost_update::LostUpdate;
+use crate::transactions::weak::RegistersOrLists;
 use crate::transactions::{
-    self, Bank, Isolation, Level, ListAppend, LongFork, RwRegister, Sessions, WeakIsolation,
+    self, Bank, Isolation, Level, ListAppend, LongFork, RwRegister, Sessions, initial_value,
 };
-use crate::understood::{Functions, Renamed, Understood};
+use crate::understood::{Functions, Renamed, Understood, suspected_initial};
 use crate::{
     About, AppendList, Claim, Convergence, Counter, CounterBounds, EventualCounter, FencedLock, GrowSet,
     Kafka, KeyValue, Ledger, Linearizable, Lock, LockExclusivity, LogOffsets, LogPrefix, Machine,
@@ -29,6 +31,7 @@ pub const CHECKERS: &[About] = &[
     transactions::weak::CAUSAL,
     transactions::sessions::ABOUT,
     transactions::long_fork::ABOUT,
+    transactions::lost_update::ABOUT,
     transactions::bank::ABOUT,
     set_durability::ABOUT,
     set_durability::ABOUT_LAST,
@@ -129,12 +132,27 @@ impl JudgeEntry {
     ///
     /// Describes what is wrong with the options.
     pub fn held(&self, options: &Options, renamed: Renamed) -> Made {
-        Ok(Box::new(Understood::new(
+        made(self.understood(options, renamed)?)
+    }
+
+    /// If a finding of [`held`](JudgeEntry::held) is unknown because an initial value may explain its violation:
+    /// checkers that assume that value. A violation that one of them finds in the same history stands.
+    pub fn rechecks(&self, options: &Options, renamed: &Renamed, finding: &Finding) -> Vec<Box<dyn Checker>> {
+        let recheck = |(key, initial): (_, Value)| {
+            let options = Options { initial: Some(initial.clone()), ..options.clone() };
+            made(self.understood(&options, renamed.clone()).ok()?.assuming(key, initial)).ok()
+        };
+        suspected_initial(finding).into_iter().filter_map(recheck).collect()
+    }
+
+    fn understood(&self, options: &Options, renamed: Renamed) -> Result<Understood, String> {
+        let initial_is_known = options.initial.is_some() || !self.takes.contains(&Choice::Initial);
+        Ok(Understood::new(
             (self.about.name, (self.judge)(options)?),
             self.functions(),
             renamed,
-            options.initial.is_some(),
-        )))
+            initial_is_known,
+        ))
     }
 }
 
@@ -223,6 +241,9 @@ pub const JUDGES: &[JudgeEntry] = &[
         made(Sessions::default().with_options(options))
     }),
     entry(transactions::long_fork::ABOUT, &[], &[], |_| made(LongFork)),
+    entry(transactions::lost_update::ABOUT, &[], INITIAL, |options| {
+        made(LostUpdate { initial: initial_value(options.initial.as_ref()) })
+    }),
     entry(transactions::bank::ABOUT, &[], &[Choice::Initial, Choice::Overdraft], |options| {
         made(Bank::default().with_options(options))
     }),
@@ -263,7 +284,7 @@ pub const JUDGES: &[JudgeEntry] = &[
 ];
 
 fn weak(isolation: Isolation, options: &Options) -> Made {
-    made(WeakIsolation::new(isolation).with_options(options))
+    made(RegistersOrLists::new(isolation, options))
 }
 
 /// Finds a checker by name or alias in [`MODELS`] and [`JUDGES`].

@@ -4,16 +4,16 @@
 //!
 //! - is *known* from the end of its acknowledged addition or of the first read that shows it, whichever is earlier.
 //!   Only a read that began after that can certainly miss it;
-//! - is *lost* if a read certainly misses it and every read that shows it had ended before;
+//! - is *lost* if a read certainly misses it and every read that shows it had ended before. It is also lost if the
+//!   read that began last certainly misses it, and either is a final read, or no read that overlaps it is complete: then
+//!   something is lost whichever of them came last. Replicas may still lag in the phase `settle`;
 //! - is *stale* if a read certainly misses it, but one that shows it ended later: it became *stable* when the last such
 //!   miss began. Other elements are stable at once;
 //! - was *never read* if no read shows it and none began after it was known.
 //!
 //! An element is *duplicated* if one read shows it twice, *unexpected* if a read that shows it had ended before any
 //! attempt to add it began, *resurrected* if only failed attempts had begun by then. Lost, duplicated, unexpected and
-//! resurrected elements are violations; stale ones are if the set must be [linearizable](SetFull::linearizable). Of
-//! overlapping reads, Jepsen lets the one that began later decide whether an element is lost; here the element is
-//! stale, since the order of the reads is not known.
+//! resurrected elements are violations; stale ones are if the set must be [linearizable](SetFull::linearizable).
 //!
 //! Time O(total size of reads), memory O(elements + runs of elements that reads show; see `fate`).
 
@@ -22,11 +22,11 @@ mod fate;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, Finding, Intake, Key, Operation, Verdict};
+use ordeal_core::{Checker, Finding, Intake, Key, Operation, Phase, Phases, Verdict};
 
 use crate::About;
-use crate::models::Atom;
-use crate::recall::{Keyed, Seen, Witnesses, name_of, with_quantiles};
+use crate::models::{Atom, items};
+use crate::recall::{Keyed, Seen, Witnesses, name_of, no_array, with_quantiles};
 use crate::streaming::{Streaming, Work, start};
 use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
 use crate::words::{count, listed, quoted};
@@ -91,17 +91,25 @@ impl Streaming for SetFull {
             let seen = work.who.remember(op);
             by_key.of(op.key()).take_add(Atom::from(op.input()), seen, op.kind());
         } else if op.f() == self.read
-            && let Some(elements) = work.trouble.array(op, op.output())
+            && let Some(answer) = op.output()
         {
-            let seen = work.who.remember(op);
-            by_key.of(op.key()).take_read(seen, elements, numbers);
+            let (set, phase) = (by_key.of(op.key()), work.phases.at(op.invoke));
+            if items(answer).is_none() || (phase == Some(Phase::Settle) && !self.linearizable) {
+                set.unsettled_until = set.unsettled_until.max(op.ret);
+            }
+            match items(answer) {
+                Some(elements) => {
+                    set.take_read(work.who.remember(op), phase == Some(Phase::FinalReads), elements, numbers);
+                }
+                None => work.trouble.skip(op, || no_array(op, answer)),
+            }
         }
     }
 
     fn conclude(&self, work: Work<Sets>) -> Finding {
         let mut total = Total::default();
         for (key, set) in work.kept.by_key.sorted() {
-            total.add(self, &work.who, key.as_ref(), &set);
+            total.add(self, &work.who, &work.phases, key.as_ref(), &set);
         }
         total.conclude()
     }
@@ -117,12 +125,15 @@ struct Total {
     never_read: usize,
     violations: Violations,
     unread: Vec<String>,
+    /// Whether the history has time stamps.
+    is_timed: bool,
+    /// The stable latencies of the elements added after the warm-up.
     stable_ns: Vec<u64>,
     lost_ns: Vec<u64>,
 }
 
 impl Total {
-    fn add(&mut self, checker: &SetFull, who: &Witnesses, key: Option<&Key>, set: &Set) {
+    fn add(&mut self, checker: &SetFull, who: &Witnesses, phases: &Phases, key: Option<&Key>, set: &Set) {
         self.reads += set.reads.len();
         let sight = Sight::of(set);
         let mut found: BTreeMap<Wrong, Vec<u32>> = BTreeMap::new();
@@ -132,12 +143,17 @@ impl Total {
             acknowledged += usize::from(adds.is_some_and(|a| a.acknowledged > 0));
             let fate = sight.fate(at);
             seen += usize::from(matches!(fate, Fate::Stable | Fate::Stale { .. }));
+            let added = adds.map(|adds| adds.best);
+            self.is_timed |= added.is_some_and(|add| add.began_ns > 0);
+            let is_measured =
+                added.and_then(|add| phases.at_stamp(add.began_ns, add.index())) != Some(Phase::WarmUp);
             match fate {
                 Fate::Unknown => {}
                 Fate::NeverRead => self.never_read += 1,
-                Fate::Stable => self.stable_ns.push(0),
+                Fate::Stable => self.stable_ns.extend(is_measured.then_some(0)),
                 Fate::Stale { known, missed } => {
-                    self.stable_ns.push(missed.began_ns.saturating_sub(known.ended_ns()));
+                    self.stable_ns
+                        .extend(is_measured.then(|| missed.began_ns.saturating_sub(known.ended_ns())));
                     found.entry(Wrong::Stale).or_default().push(at as u32);
                 }
                 Fate::Lost { known, last, .. } => {
@@ -194,7 +210,14 @@ impl Total {
             .with("elements_never_read", self.never_read)
             .with("stale_elements", stale);
         let finding = with_quantiles(finding, "stable_latency", self.stable_ns);
-        let finding = with_quantiles(finding, "lost_latency", self.lost_ns);
+        let mut finding = with_quantiles(finding, "lost_latency", self.lost_ns);
+        let latency = |quantile| finding.measurements.get(&format!("stable_latency_ms_{quantile}"))?.as_f64();
+        if self.is_timed
+            && let [Some(median), Some(p95), Some(max)] = ["p50", "p95", "max"].map(latency)
+        {
+            finding.summary +=
+                &format!("; stable latency: median {median:.0} ms, p95 {p95:.0} ms, max {max:.0} ms");
+        }
         self.violations.add_to(finding, "element")
     }
 }

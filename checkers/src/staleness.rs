@@ -27,7 +27,7 @@ use ordeal_core::{Checker, EventKind, Finding, Intake, Operation};
 use serde_json::Value;
 
 use crate::About;
-use crate::models::{Atom, RegisterNames};
+use crate::models::{Atom, RegisterNames, was_declined};
 use crate::recall::{Keyed, Seen, Witnesses};
 use crate::streaming::{Streaming, Work, start};
 use ordeal_core::sorting::sort_by_number;
@@ -177,7 +177,10 @@ impl Streaming for Staleness {
     fn take(&self, work: &mut Work<Keyed<Register>>, op: &Operation<'_>) {
         let names = &self.names;
         let is_read = op.f() == names.read;
-        if !is_read && op.f() != names.write && names.cas.as_ref().is_none_or(|cas| op.f() != cas) {
+        if !is_read
+            && op.f() != names.write
+            && names.cas.as_ref().is_none_or(|cas| op.f() != cas || was_declined(op))
+        {
             return;
         }
         let access = match is_read {
@@ -190,6 +193,7 @@ impl Streaming for Staleness {
                 if is_read { &mut register.reads } else { &mut register.writes }.push(access);
             }
             Ok(None) => {}
+            Err(why) if is_read => work.trouble.skip(op, || why),
             Err(why) => work.trouble.note(op, || why),
         }
     }

@@ -1,15 +1,18 @@
 //! Statistics by function and phase, and whether enough operations succeeded for a meaningful run.
 //!
 //! Failures are no violation. But where nothing succeeded, nothing was tested: the run is vacuous if a function never
-//! succeeded, or if nothing succeeded in a phase of load or reads.
+//! succeeded, or if nothing succeeded in a phase of load or reads. An answer that could not be understood may have
+//! shown a violation, so it leaves the run undecided.
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, Event, EventKind, Finding, Intake, Operation, Phase, Phases, Verdict};
+use ordeal_core::{
+    CLIENT_ERROR, Checker, Event, EventKind, Finding, Intake, Operation, Phase, Phases, Verdict,
+};
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::words::{count, ms};
+use crate::words::{count, cut, ms};
 use ordeal_core::sorting::sort_by_number;
 
 /// Registry entry.
@@ -20,6 +23,8 @@ pub(crate) const ABOUT: About = About {
 
 /// The number of different errors listed.
 const ERRORS: usize = 10;
+/// The longest error in a summary.
+const QUOTED_CHARS: usize = 400;
 /// A phase without operations that is shorter than this was skipped on purpose.
 const SKIPPED_NS: u64 = 1_000_000;
 
@@ -180,9 +185,10 @@ impl Work {
         let silent = self.silent(&all, &by_function, &by_phase);
         let by_function_errors: BTreeMap<&str, Value> =
             self.errors.iter().map(|(f, errors)| (&**f, top(errors))).collect();
-        let (verdict, summary) = match silent.is_empty() {
-            true => (Verdict::Valid, figures),
-            false => (Verdict::Vacuous, format!("{} ({figures})", silent.join("; "))),
+        let (verdict, summary) = match self.not_understood() {
+            Some(why) => (Verdict::Unknown, why),
+            None if silent.is_empty() => (Verdict::Valid, figures),
+            None => (Verdict::Vacuous, format!("{} ({figures})", silent.join("; "))),
         };
         Finding::new(ABOUT.name, verdict, summary)
             .with("availability", availability)
@@ -192,6 +198,19 @@ impl Work {
             .with("errors", top(&self.all_errors()))
             .with("errors_by_function", json!(by_function_errors))
             .with("operations", all.value())
+    }
+
+    /// Describes the client errors, if there are any.
+    fn not_understood(&self) -> Option<String> {
+        let errors =
+            self.errors.iter().flat_map(|(f, errors)| errors.iter().map(move |(error, n)| (f, error, *n)));
+        let errors = errors.filter(|(_, error, _)| error.starts_with(CLIENT_ERROR));
+        let answers = count(errors.clone().map(|(.., n)| n as usize).sum(), "answer");
+        let (f, error, _) = errors.max_by_key(|(.., n)| *n)?;
+        let error = cut(error, QUOTED_CHARS);
+        Some(format!(
+            "{answers} could not be understood and may hide a violation, such as this to `{f}`: {error}"
+        ))
     }
 
     /// The errors of all functions together.
@@ -245,7 +264,7 @@ fn error_of<'h>(op: &Operation<'h>) -> &'h str {
 /// The most frequent error, for the end of a sentence; nothing if there is none.
 fn commonest(errors: &BTreeMap<String, u64>) -> String {
     let most = errors.iter().max_by_key(|(error, count)| (**count, std::cmp::Reverse(*error)));
-    most.map_or_else(String::new, |(error, count)| format!(" ({count} times: {error})"))
+    most.map_or_else(String::new, |(error, count)| format!(" ({count} times: {})", cut(error, QUOTED_CHARS)))
 }
 
 /// The most frequent errors.

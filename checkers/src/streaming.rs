@@ -2,7 +2,7 @@
 //!
 //! Such a checker implements [`Streaming`], and [`start`] makes its [`Intake`], from which [`Checker::check`] follows.
 
-use ordeal_core::{Checker, Event, Finding, Intake, Operation, Phases};
+use ordeal_core::{Checker, Event, Finding, Intake, Operation, Phases, Verdict};
 
 use crate::recall::{Trouble, Witnesses};
 
@@ -14,7 +14,7 @@ pub(crate) trait Streaming: Checker {
     /// Takes an operation, completed or open. Operations come in any order.
     fn take(&self, work: &mut Work<Self::Kept>, op: &Operation<'_>);
 
-    /// Ends the check. Not called if an operation was malformed: the finding is `Unknown` then.
+    /// Ends the check. If an operation was malformed, the finding only counts if it is a violation.
     fn conclude(&self, work: Work<Self::Kept>) -> Finding;
 }
 
@@ -49,7 +49,11 @@ impl<C: Streaming> Intake for Check<'_, C> {
     fn finish(self: Box<Self>) -> Finding {
         let Check { checker, work } = *self;
         match work.trouble.finding(&checker.name()) {
-            Some(finding) => finding,
+            Some(unknown) if work.trouble.may_explain => unknown,
+            Some(unknown) => {
+                let finding = checker.conclude(work);
+                if finding.verdict == Verdict::Invalid { finding } else { unknown }
+            }
             None => checker.conclude(work),
         }
     }

@@ -1,8 +1,25 @@
-//! Shared test helpers for monitors: random small histories, and a brute-force search of all orders.
+//! Shared test helpers: random small histories, and a brute-force search of all orders.
 
-use ordeal_core::{Answer, Model, Operation, Rng, Timed};
+use ordeal_core::{Answer, Event, EventKind, History, Model, Operation, Process, Rng, Timed};
+use serde_json::Value;
 
 use crate::verify::{Proof, verify};
+
+/// Appends a client's event, later than all before it.
+pub(crate) fn record(history: &mut History, client: u64, kind: EventKind, f: &'static str, value: Value) {
+    let (index, process, f) = (history.events.len() as u64, Process::Client(client), f.into());
+    history.events.push(Event {
+        index,
+        time: index,
+        process,
+        kind,
+        f,
+        value,
+        key: None,
+        node: None,
+        error: None,
+    });
+}
 
 /// Random times of `n` calls, sorted by begin time, all distinct, with at most `width` calls at once. With probability
 /// `p_open` a call's end is unknown.

@@ -26,7 +26,7 @@ use serde_json::Value;
 
 use crate::About;
 use crate::models::Atom;
-use crate::recall::{AtomMap, Attempts, Keyed, Seen, Witnesses, name_of};
+use crate::recall::{AtomMap, Attempts, Keyed, Seen, Witnesses, name_of, no_array};
 use crate::streaming::{Streaming, Work, start};
 use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
 use crate::words::{count, listed, quoted};
@@ -171,7 +171,7 @@ impl Streaming for TotalQueue {
                     queue.empty(seen);
                 }
                 Some(other) if f == self.drain => {
-                    work.trouble.note(op, || format!("`{f}` must return an array, not {other}"));
+                    work.trouble.note(op, || no_array(op, other));
                 }
                 Some(value) => queue.came_out(Atom::from(value), seen),
             }

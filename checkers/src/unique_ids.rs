@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::collections::hash_map::Entry;
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict, sorting};
 use serde_json::Value;
 
 use crate::About;
@@ -70,7 +70,7 @@ impl Streaming for UniqueIds {
             return;
         };
         if id.is_null() {
-            return work.trouble.note(op, || format!("`{}` must return an identifier, not null", op.f()));
+            return work.trouble.skip(op, || format!("`{}` must return an identifier, not null", op.f()));
         }
         let seen = work.who.remember(op);
         match ids.first.entry(Atom::from(id)) {
@@ -116,7 +116,7 @@ impl Streaming for UniqueIds {
 /// Counts the identifiers of one generator that were returned more than once, and builds the anomaly that names them.
 fn repeated(who: &Witnesses, generate: &str, key: Option<&Key>, ids: Ids) -> (usize, Option<Anomaly>) {
     let Ids { first, mut again, .. } = ids;
-    again.sort_unstable_by_key(|(id, op)| (*id, op.index()));
+    sorting::sort_by_key(&mut again, |(id, op)| (*id, op.index()));
     let repeats: Vec<&[(Atom, Seen)]> = again.chunk_by(|a, b| a.0 == b.0).collect();
     if repeats.is_empty() {
         return (0, None);

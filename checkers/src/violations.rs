@@ -6,7 +6,7 @@ use ordeal_core::{Anomaly, Finding, Key};
 use serde_json::{Value, json};
 
 use crate::models::Atom;
-use crate::recall::{Attempts, Seen, distinct};
+use crate::recall::{Attempts, Seen, blaming_last, distinct};
 use crate::words::of_key;
 use ordeal_core::sorting::sort_by_number;
 
@@ -56,7 +56,7 @@ pub(crate) struct Fault<'a> {
     pub(crate) noun: &'a str,
 }
 
-/// A value with a flaw, and the operations that show it.
+/// A value with a flaw, and the operations that show it, with the one to blame last.
 pub(crate) struct Flaw {
     pub(crate) value: Atom,
     pub(crate) ops: Vec<Seen>,
@@ -82,13 +82,14 @@ impl Fault<'_> {
             .take(LISTED)
             .map(|flaw| json!({ self.noun: flaw.value.to_string(), "events": cited(flaw) }))
             .collect();
-        Anomaly {
+        let anomaly = Anomaly {
             name: format!("{}-{}", self.wrong.name(), self.noun),
             message: format!("{}{says}.{others}", of_key(self.key)),
             key: self.key.cloned(),
             events: distinct(flaws.iter().take(LISTED).flat_map(cited)),
             details: json!({ "total": total, format!("{}s", self.noun): values }),
-        }
+        };
+        blaming_last(anomaly, flaws.first().map_or(&[][..], |flaw| &flaw.ops))
     }
 }
 

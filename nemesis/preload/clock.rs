@@ -40,6 +40,23 @@ fn panic(_: &core::panic::PanicInfo<'_>) -> ! {
 // programs.
 global_asm!(".globl rust_eh_personality", ".hidden rust_eh_personality", "rust_eh_personality: ud2");
 
+// The compiler emits calls of these functions, but the program may have no C library (Go with `-buildmode=pie`).
+global_asm!(
+    ".globl memcpy, strlen",
+    ".hidden memcpy, strlen",
+    "memcpy:",
+    "   mov rax, rdi",
+    "   mov rcx, rdx",
+    "   rep movsb",
+    "   ret",
+    "strlen:",
+    "   mov rax, -1",
+    "2: inc rax",
+    "   cmp byte ptr [rdi + rax], 0",
+    "   jne 2b",
+    "   ret",
+);
+
 // ---- The kernel and the loader ----
 
 /// A system call; errors are small negative numbers.

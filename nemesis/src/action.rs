@@ -10,13 +10,13 @@
 use std::sync::Arc;
 
 use ordeal_core::{
-    ActionPart, Applies, BoxFuture, Cluster, Fault, FaultStep, Machine, Probe, Rng, Words, names,
+    ActionPart, Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultStep, Machine, Probe, Rng, Words, names,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
-use crate::{FaultContext, args, selection};
+use crate::{FaultContext, args, locks, selection};
 
 pub(crate) const NAME: &str = "action";
 pub(crate) const ABOUT: &str =
@@ -155,6 +155,24 @@ impl Fault for Action {
             return Err(format!("there is no action `{action}`; there are {}", self.known.join(", ")));
         }
         selection::check(args, nodes)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Operated]
+    }
+
+    fn aim<'a>(
+        &'a self,
+        cluster: &'a dyn Cluster,
+        args: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
+        Box::pin(
+            async move { Ok(Some(locks::aim_at(NAME, args, &selection::resolve(args, cluster).await?))) },
+        )
+    }
+
+    fn another(&self) -> Option<Box<dyn Fault>> {
+        Some(Box::new(Action { known: self.known.clone(), done: Mutex::default() }))
     }
 
     fn inject<'a>(

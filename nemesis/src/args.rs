@@ -1,7 +1,7 @@
 //! Strict parsing of arguments in plans, and arguments that several faults share.
 
 use nix::sys::signal::Signal;
-use ordeal_core::{Words, names};
+use ordeal_core::{Effect, Words, names};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -28,6 +28,17 @@ pub(crate) const FATAL_WORDS: &str = "SIGKILL, SIGTERM, SIGINT, SIGQUIT, SIGHUP 
 pub(crate) struct Fatal(pub(crate) Signal);
 
 impl Fatal {
+    /// The effects of ending nodes with the `signal` in these arguments.
+    pub(crate) fn effects(args: &Value, restarted: bool) -> Vec<Effect> {
+        // These ask for a crash dump, which looks like a panic.
+        let dumps =
+            matches!(Fatal::deserialize(&args["signal"]), Ok(Fatal(Signal::SIGABRT | Signal::SIGQUIT)));
+        let mut effects = vec![Effect::Stopped];
+        effects.extend(restarted.then_some(Effect::Restarted));
+        effects.extend(dumps.then_some(Effect::MayExit));
+        effects
+    }
+
     /// Takes a signal's name from the words, if there is one.
     pub(crate) fn read(words: &mut Words) -> Option<&'static str> {
         words.take(|word| Some(Fatal::try_from(word.to_owned()).ok()?.0.as_str()))

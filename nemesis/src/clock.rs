@@ -26,7 +26,7 @@ mod watch;
 
 use std::sync::Arc;
 
-use ordeal_core::{Cluster, Fault, FaultStep, HarnessEvent, Probe, Rng, Words};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, HarnessEvent, Probe, Rng, Words};
 use serde_json::{Value, json};
 
 use self::args::ClockFault;
@@ -61,12 +61,12 @@ fn build(
     kind: ClockFault,
     context: &Arc<FaultContext>,
 ) -> Box<dyn Fault> {
-    let fault = Clock { name: title.0, kind, context: Arc::clone(context) };
+    let fault = Clock { owner: context.clocks.owner(title.0), kind, context: Arc::clone(context) };
     on_nodes(title, Setup::Clocks(Arc::clone(context)), fault)
 }
 
 struct Clock {
-    name: &'static str,
+    owner: skew::Owner,
     kind: ClockFault,
     context: Arc<FaultContext>,
 }
@@ -88,6 +88,10 @@ impl NodeFault for Clock {
         self.kind.parse(args).map(drop)
     }
 
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::ClockWrong, Effect::MayExit]
+    }
+
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
         let order = self.kind.parse(&step.args)?;
         let nodes = selection::resolve(&step.args, cluster).await?;
@@ -95,8 +99,8 @@ impl NodeFault for Clock {
         let (up, down) = some_running(cluster, &nodes, step.for_ms / 2).await?;
         // Some systems rightly exit when they find that their clock is wrong.
         up.iter().for_each(|node| cluster.expect_death(node.node));
-        let (name, context) = (self.name, Arc::clone(&self.context));
-        let mut installed = blocking(move || context.clocks.begin(name, &nodes, order)).await??;
+        let (owner, context) = (self.owner, Arc::clone(&self.context));
+        let mut installed = blocking(move || context.clocks.begin(owner, &nodes, order)).await??;
         if !down.is_empty() {
             installed["down"] = json!(down);
         }
@@ -104,14 +108,14 @@ impl NodeFault for Clock {
     }
 
     async fn probe(&self, _: &dyn Cluster) -> Probe {
-        let (name, context) = (self.name, Arc::clone(&self.context));
-        let looked = blocking(move || context.clocks.look(name)).await;
+        let (owner, context) = (self.owner, Arc::clone(&self.context));
+        let looked = blocking(move || context.clocks.look(owner)).await;
         looked.unwrap_or_else(|why| Probe::failed(&why))
     }
 
     async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let (name, context) = (self.name, Arc::clone(&self.context));
-        let (probe, samples) = blocking(move || context.clocks.end(name)).await??;
+        let (owner, context) = (self.owner, Arc::clone(&self.context));
+        let (probe, samples) = blocking(move || context.clocks.end(owner)).await??;
         samples.into_iter().for_each(|sample| cluster.record(&HarnessEvent::ClockOffset(sample)));
         Ok(probe)
     }

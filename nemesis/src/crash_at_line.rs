@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Cluster, Fault, FaultStep, Lines, Probe, Rng, Words, names};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Lines, Probe, Rng, Words, names};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -188,6 +188,10 @@ impl NodeFault for CrashAtLine {
 
     fn check(&self, args: &Value) -> Result<(), String> {
         Args::read(args).map(drop)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Stopped]
     }
 
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::words::{log_between, time_us};
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, Rng, Words};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -90,6 +90,10 @@ impl NodeFault for CrashLoop {
 
     fn check(&self, args: &Value) -> Result<(), String> {
         Args::read(args).map(drop)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Stopped]
     }
 
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {

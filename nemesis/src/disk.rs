@@ -10,7 +10,8 @@
 //! Durability: fsync, fdatasync, msync and writes with `O_SYNC` or `O_DSYNC` sync a file and, as on ext4, all earlier
 //! directory operations. fdatasync, msync and `O_DSYNC` leave the latter unsynced if the file is not new and was only
 //! overwritten in place. fsync of a directory only syncs directory operations. sync(2) and syncfs(2) sync nothing,
-//! although they should: they never reach a FUSE file system. sync_file_range(2) does not guarantee durability.
+//! although they should: they never reach a FUSE file system. sync_file_range(2) does not guarantee durability. A
+//! synchronous write within the synced size of a file only syncs its own pages. For failed syncs, see `writeback`.
 //!
 //! Faults prove their effect by [`Disk::affected`], [`Disk::unsynced`], [`Lost`], [`Sprung`] and the files themselves.
 //!
@@ -29,6 +30,7 @@ mod tests;
 mod traps;
 mod tree;
 mod undo;
+mod writeback;
 
 use std::collections::BTreeMap;
 use std::fs as files;
@@ -177,7 +179,7 @@ pub(crate) struct Rule {
 /// What a rule does.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Action {
-    /// The call fails and has no effect.
+    /// The call fails and has no effect, except that a failed sync can drop data.
     Error(Errno),
     /// The call is delayed by this many microseconds.
     Delay { us: u64 },
@@ -329,6 +331,11 @@ impl Disk {
     /// How many calls the rules of this owner have affected since `set_rules`, by kind.
     pub(crate) fn affected(&self, owner: &'static str) -> BTreeMap<Call, u64> {
         self.hazards.rules.affected(owner)
+    }
+
+    /// Where the files are stored. Reading there triggers no rule or trap.
+    pub(crate) fn files(&self) -> &Path {
+        &self.files
     }
 
     /// Sets a trap: the node is killed before the n-th matching call takes effect, and the call then fails.

@@ -3,6 +3,7 @@
 //!
 //! This module has the arguments that they share, and how their nodes are drawn.
 
+pub(crate) mod adaptive;
 pub(crate) mod crash_point;
 pub(crate) mod damage;
 pub(crate) mod power_loss;

@@ -27,6 +27,9 @@ pub(crate) fn all(nodes: usize) -> impl Iterator<Item = Link> {
     between_nodes(nodes).chain(with_clients(0..nodes))
 }
 
+/// Why a fault is not proved if none of its links is [`in_use`].
+pub(crate) const NOT_IN_USE: &str = "it only affected nodes that had not joined yet";
+
 /// Whether both ends of any of these links exist: the first `there` nodes, and always the clients.
 pub(crate) fn in_use(links: &Links, there: usize) -> bool {
     let is_there = |end: &End| matches!(end, End::Clients) || matches!(end, End::Node(node) if *node < there);

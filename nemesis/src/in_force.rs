@@ -5,24 +5,43 @@
 //! this before and after its measurement knows everything that may have interfered.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ordeal_core::LinkRule;
 
 use crate::ends::Link;
 
+/// Why a fault is not proved if others hide it.
+pub(crate) const MASKED: &str =
+    "another fault on the same links hid its effect; run longer, or give it a time";
 /// The owner of the permanent delays between regions.
 const DISTANCE: &str = "regions";
 
-type Owners = BTreeMap<&'static str, LinkRule>;
+/// By kind of fault and instance.
+type Owners = BTreeMap<(&'static str, usize), LinkRule>;
 
-/// The rules of all faults on all links of a run.
-#[derive(Debug, Default)]
+/// The rules of all faults on all links of a run. Clones share them.
+#[derive(Clone, Debug, Default)]
 pub struct InForce {
-    rules: Mutex<BTreeMap<Link, Owners>>,
+    rules: Arc<Mutex<BTreeMap<Link, Owners>>>,
+    /// Tells the objects of one kind of fault apart; 0 for the first.
+    instance: usize,
+    last_instance: Arc<AtomicUsize>,
 }
 
 impl InForce {
+    /// The same rules, for another object of a kind of fault: those of the first one count as other faults' rules.
+    pub(crate) fn another(&self) -> Self {
+        InForce { instance: self.last_instance.fetch_add(1, Ordering::Relaxed) + 1, ..self.clone() }
+    }
+
+    /// Makes a name unique to this instance. Call it once per object: the result is never freed, because
+    /// [`ordeal_core::Fabric`] needs static names.
+    pub(crate) fn unique(&self, name: &'static str) -> &'static str {
+        if self.instance == 0 { name } else { format!("{name}-{}", self.instance).leak() }
+    }
+
     fn rules(&self) -> MutexGuard<'_, BTreeMap<Link, Owners>> {
         // Every single change leaves the map consistent, so a panic in another thread does no harm.
         self.rules.lock().unwrap_or_else(PoisonError::into_inner)
@@ -30,8 +49,8 @@ impl InForce {
 
     /// Records a fault's rule on these links, and removes its previous rules from all links.
     pub(crate) fn set(&self, owner: &'static str, links: impl IntoIterator<Item = Link>, rule: &LinkRule) {
-        let mut rules = self.rules();
-        rules.values_mut().for_each(|owners| _ = owners.remove(owner));
+        let (mut rules, owner) = (self.rules(), (owner, self.instance));
+        rules.values_mut().for_each(|owners| _ = owners.remove(&owner));
         for link in links {
             rules.entry(link).or_default().insert(owner, rule.clone());
         }
@@ -41,7 +60,10 @@ impl InForce {
     pub fn delay(&self, delays: impl IntoIterator<Item = (Link, u64)>) {
         let mut rules = self.rules();
         for (link, delay_us) in delays {
-            rules.entry(link).or_default().insert(DISTANCE, LinkRule { delay_us, ..LinkRule::default() });
+            rules
+                .entry(link)
+                .or_default()
+                .insert((DISTANCE, 0), LinkRule { delay_us, ..LinkRule::default() });
         }
     }
 
@@ -54,7 +76,9 @@ impl InForce {
     pub(crate) fn others(&self, owner: &str, link: Link) -> LinkRule {
         let rules = self.rules();
         let owners = rules.get(&link).into_iter().flatten();
-        owners.filter(|(name, _)| **name != owner).fold(LinkRule::default(), |sum, (_, rule)| add(&sum, rule))
+        owners
+            .filter(|(name, _)| **name != (owner, self.instance))
+            .fold(LinkRule::default(), |sum, (_, rule)| add(&sum, rule))
     }
 }
 

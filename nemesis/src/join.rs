@@ -9,7 +9,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Applies, BoxFuture, Cluster, Fault, FaultStep, Machine, Probe, Rng, Words};
+use ordeal_core::{
+    Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultStep, Lock, Machine, Probe, Rng, Words,
+};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
@@ -131,6 +133,16 @@ impl Fault for Join {
 
     fn read(&self, words: Words, _: &mut Rng, _: usize, _: bool) -> Result<Value, String> {
         words.finish(WORDS).map(|()| json!({}))
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Joins]
+    }
+
+    /// Waits for a node that is leaving or being replaced.
+    fn aim<'a>(&'a self, _: &'a dyn Cluster, args: &'a Value) -> BoxFuture<'a, Result<Option<Aim>, String>> {
+        let aim = Aim::new(args.clone(), vec![Lock::cluster(crate::leave::LEAVE)]);
+        Box::pin(std::future::ready(Ok(Some(aim))))
     }
 
     fn inject<'a>(

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, Rng, Words};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -81,6 +81,10 @@ impl NodeFault for Kill {
 
     fn check(&self, args: &Value) -> Result<(), String> {
         args::parse::<Args>(args, EXPECTED).map(drop)
+    }
+
+    fn effects(&self, args: &Value) -> Vec<Effect> {
+        Fatal::effects(args, args["restart"] == "at-once")
     }
 
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {

@@ -48,7 +48,7 @@ impl Group {
     }
 }
 
-/// The exclusion group: kinds of one group are never active at the same time.
+/// The exclusion group: kinds of one group are never active on the same node at the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Excludes {
     /// None: it can overlap with all others.
@@ -165,6 +165,11 @@ pub fn all() -> &'static [Kind] {
 }
 
 impl Kind {
+    /// Whether each injection adds a node to the cluster.
+    pub fn adds_a_node(&self) -> bool {
+        self.name == join::NAME
+    }
+
     /// Builds the fault.
     ///
     /// # Errors
@@ -178,7 +183,7 @@ impl Kind {
     }
 }
 
-/// The exclusion group of a kind of fault: no two of a group may be active at the same time.
+/// The exclusion group of a kind of fault: no two of a group may be active on one node at the same time.
 pub fn class(fault: &str) -> Option<&'static str> {
     find(fault).and_then(|kind| kind.excludes.class())
 }
@@ -190,7 +195,28 @@ pub fn find(name: &str) -> Option<&'static Kind> {
 
 #[cfg(test)]
 mod tests {
+    use ordeal_core::{Effects, FaultStep, Rng};
+    use serde_json::{Value, json};
+
     use super::*;
+
+    #[test]
+    fn every_kind_has_effects_and_those_derived_for_plans_agree() {
+        for (kind, seed) in all().iter().flat_map(|kind| (0..40).map(move |seed| (kind, seed))) {
+            let fault = (kind.build)(&Arc::default());
+            let mut args = fault.draw(&mut Rng::new(seed), 5, true);
+            for (field, extreme) in [("share", json!(1.0)), ("signal", json!("SIGQUIT"))] {
+                if let Some(value) = args.get_mut(field).filter(|_| seed % 2 == 0) {
+                    *value = extreme;
+                }
+            }
+            let declared = Effects::new(&fault.effects(&args), &Value::Null);
+            let step = FaultStep { at_ms: 0, for_ms: 1, fault: kind.name.to_owned(), args, trigger: None };
+            assert_ne!(declared, Effects::default(), "{step:?}");
+            // Nothing is derived for kinds that have always recorded their effects.
+            assert!([declared, Effects::default()].contains(&Effects::of_step(&step)), "{step:?}");
+        }
+    }
 
     #[test]
     fn every_kind_has_the_name_and_description_of_its_fault() {

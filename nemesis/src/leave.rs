@@ -11,13 +11,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use ordeal_core::{Applies, BoxFuture, Cluster, Fault, FaultStep, Machine, Probe, Rng, Words, names};
+use ordeal_core::{
+    Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultStep, Lock, Machine, Probe, Rng, Words, names,
+};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use crate::lifecycle::{KilledNodes, Termination};
 use crate::processes::runs;
-use crate::{FaultContext, selection};
+use crate::{FaultContext, locks, selection};
 
 pub(crate) const LEAVE: &str = "leave";
 pub(crate) const LEAVE_ABOUT: &str = "remove the node that joined last, for good";
@@ -228,6 +230,23 @@ impl Fault for Leave {
 
     fn check(&self, args: &Value, nodes: usize) -> Result<(), String> {
         if self.comes_back { selection::check(args, nodes) } else { Ok(()) }
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Stopped, Effect::Leaves]
+    }
+
+    fn aim<'a>(
+        &'a self,
+        cluster: &'a dyn Cluster,
+        args: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
+        Box::pin(async move {
+            let mut aim = locks::aim_at(self.name(), args, &[self.choose(cluster, args).await?]);
+            // Only one node is leaving or being replaced at a time.
+            aim.locks.push(Lock::cluster(LEAVE));
+            Ok(Some(aim))
+        })
     }
 
     fn inject<'a>(

@@ -10,6 +10,10 @@
 //!   too, since the fault may be partly active.
 //! - All randomness comes from the [`ordeal_core::Rng`] that is passed in.
 
+#[cfg(test)]
+#[macro_use]
+extern crate ordeal_testing;
+
 mod action;
 mod args;
 mod clock;
@@ -27,6 +31,7 @@ mod leave;
 mod lifecycle;
 mod limits;
 mod link;
+mod locks;
 mod machine;
 mod memory_limit;
 mod netns;
@@ -94,4 +99,9 @@ pub struct FaultContext {
     pub actions: Vec<String>,
     /// The version that nodes start with; `None` if the target has only one.
     pub version: Option<String>,
+}
+
+#[cfg(test)]
+fn main() -> std::process::ExitCode {
+    ordeal_testing::main()
 }

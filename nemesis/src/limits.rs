@@ -12,7 +12,7 @@ mod prlimit;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, Rng, Words, names};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -101,6 +101,10 @@ impl NodeFault for Limiting {
 
     fn check(&self, args: &Value) -> Result<(), String> {
         self.amount(args).map(drop)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Starved, Effect::MayExit]
     }
 
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {

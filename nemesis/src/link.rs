@@ -2,7 +2,7 @@
 //! little bandwidth, goes up and down, or its connections are reset.
 //!
 //! Mechanism: rules of the network's switch for directed links ([`ordeal_core::Fabric::set`]), also between clients and
-//! nodes. Rules of several kinds on one link are combined.
+//! nodes. Rules of several injections on one link are combined.
 //! Proof: the harness sends numbered datagrams with timestamps (for resets, TCP segments) over the links, and compares
 //! what arrives with the rule (`examine`). The effects of other faults on the same links are known from
 //! [`crate::in_force`], and count neither for nor against this one.
@@ -18,7 +18,9 @@ pub(crate) mod which;
 
 use std::sync::Arc;
 
-use ordeal_core::{Applies, BoxFuture, Cluster, End, Fault, FaultStep, LinkRule, Machine, Probe, Rng, Words};
+use ordeal_core::{
+    Aim, Applies, BoxFuture, Cluster, End, Fault, FaultStep, LinkRule, Machine, Probe, Rng, Words,
+};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
@@ -26,19 +28,24 @@ use self::examine::Examination;
 pub(crate) use self::kinds::{
     CORRUPT, CORRUPT_UNDETECTED, DELAY, DUPLICATE, Effect, FLAP, LOSS, RATE, REORDER, RESET,
 };
-use crate::FaultContext;
-use crate::ends::{Links, in_use, names};
+use crate::ends::{Links, NOT_IN_USE, in_use, names};
 use crate::processes::blocking;
 use crate::sockets::Sockets;
+use crate::{FaultContext, InForce, in_force, selection};
+
+/// A link that drops or resets this share of the packets counts as cut: TCP makes hardly any progress on it.
+const CUT_SHARE: f64 = 0.5;
 
 /// Creates the fault of one kind.
 pub(crate) fn build(effect: &'static Effect, context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    Box::new(LinkFault { effect, context: Arc::clone(context), state: Mutex::default() })
+    Box::new(LinkFault::new(effect, context.in_force.clone()))
 }
 
 struct LinkFault {
     effect: &'static Effect,
-    context: Arc<FaultContext>,
+    in_force: InForce,
+    /// The owner of its rules in the switch.
+    owner: &'static str,
     state: Mutex<State>,
 }
 
@@ -54,9 +61,15 @@ struct State {
 }
 
 impl LinkFault {
+    fn new(effect: &'static Effect, in_force: InForce) -> Self {
+        LinkFault { effect, owner: in_force.unique(effect.name), in_force, state: Mutex::default() }
+    }
+
     async fn apply(&self, cluster: &dyn Cluster, args: &Value) -> Result<Value, String> {
-        let (which, rule) = self.parse(args)?;
-        let (links, told) = which::resolve(&which, cluster).await.map_err(|why| format!("`links`: {why}"))?;
+        let (args, primaries) = selection::take_primaries(args, cluster).await?;
+        let (which, rule) = self.parse(&args)?;
+        let links = which::resolve(&which, &primaries, cluster.spec().nodes.len());
+        let links = links.map_err(|why| format!("`links`: {why}"))?;
         if !self.effect.clients && links.iter().any(|(from, to)| [from, to].contains(&&End::Clients)) {
             return Err(
                 "this fault cannot affect client links: only the kernel's checksum protects them, so no system \
@@ -65,21 +78,21 @@ impl LinkFault {
             );
         }
         let mut state = self.state.lock().await;
-        self.context.in_force.set(self.effect.name, links.iter().copied(), &rule);
+        self.in_force.set(self.effect.name, links.iter().copied(), &rule);
         // Even after an error, the rule may be set on some links, including those of an injection that was never
         // healed.
         state.affected.extend(links.iter().copied());
         state.rule = rule.clone();
         state.set = true;
-        cluster.fabric().clear(self.effect.name)?;
+        cluster.fabric().clear(self.owner)?;
         for &(from, to) in &links {
-            cluster.fabric().set(self.effect.name, from, to, rule.clone())?;
+            cluster.fabric().set(self.owner, from, to, rule.clone())?;
         }
         state.affected = links;
-        let mut installed = told;
+        let mut installed = args;
         installed["links"] = names(&state.affected);
-        for (name, value) in args.as_object().into_iter().flatten().filter(|(name, _)| *name != "links") {
-            installed[name] = value.clone();
+        if !primaries.is_empty() {
+            installed[selection::PRIMARIES] = json!(primaries);
         }
         Ok(installed)
     }
@@ -103,16 +116,24 @@ impl LinkFault {
         let (rule, affected) = (state.rule.clone(), state.affected.clone());
         // Rules for nodes that have not joined yet affect nobody.
         let hits = in_use(&affected, cluster.joined());
+        let masked = affected
+            .iter()
+            .all(|&link| !in_force::only_delays(&self.in_force.others(self.effect.name, link)));
         let looked =
             self.examine(&mut state, cluster, rule, move |examination| examination.there(&affected)).await;
-        let Probe { proved, seen } = looked.unwrap_or_else(|why| Probe::failed(&why));
+        let Probe { proved, mut seen } = looked.unwrap_or_else(|why| Probe::failed(&why));
+        if !hits {
+            seen["error"] = json!(NOT_IN_USE);
+        } else if !proved && masked {
+            seen["error"] = json!(in_force::MASKED);
+        }
         Probe { proved: proved && hits, seen }
     }
 
     async fn mend(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
         let mut state = self.state.lock().await;
-        cluster.fabric().clear(self.effect.name)?;
-        self.context.in_force.clear(self.effect.name);
+        cluster.fabric().clear(self.owner)?;
+        self.in_force.clear(self.effect.name);
         state.set = false;
         if state.affected.is_empty() {
             return Ok(Probe { proved: true, seen: json!({ "links_affected": 0 }) });
@@ -141,11 +162,9 @@ impl LinkFault {
             Some(sockets) => Arc::clone(sockets),
             None => Arc::clone(state.sockets.insert(Arc::new(Sockets::open(cluster)?))),
         };
-        let (effect, context) = (self.effect, Arc::clone(&self.context));
-        blocking(move || {
-            look(&Examination { effect, rule: &rule, sockets: &sockets, in_force: &context.in_force })
-        })
-        .await?
+        let (effect, in_force) = (self.effect, self.in_force.clone());
+        blocking(move || look(&Examination { effect, rule: &rule, sockets: &sockets, in_force: &in_force }))
+            .await?
     }
 }
 
@@ -194,6 +213,27 @@ impl Fault for LinkFault {
     fn check(&self, args: &Value, nodes: usize) -> Result<(), String> {
         let (which, _) = self.parse(args)?;
         which::check(&which, nodes).map_err(|why| format!("`links`: {why}"))
+    }
+
+    fn effects(&self, args: &Value) -> Vec<ordeal_core::Effect> {
+        let cuts = self.parse(args).is_ok_and(|(_, rule)| {
+            // Counts corruption that a checksum detects as loss.
+            let rule = in_force::add(&LinkRule::default(), &rule);
+            rule.flap_us.is_some() || rule.loss.max(rule.reset) >= CUT_SHARE
+        });
+        vec![if cuts { ordeal_core::Effect::LinkCut } else { ordeal_core::Effect::LinkDegraded }]
+    }
+
+    fn aim<'a>(
+        &'a self,
+        cluster: &'a dyn Cluster,
+        args: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
+        Box::pin(async move { selection::aim_at_links(args, cluster).await.map(Some) })
+    }
+
+    fn another(&self) -> Option<Box<dyn Fault>> {
+        Some(Box::new(LinkFault::new(self.effect, self.in_force.another())))
     }
 
     fn inject<'a>(

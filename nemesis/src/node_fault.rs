@@ -3,12 +3,12 @@
 use std::future::ready;
 use std::sync::Arc;
 
-use ordeal_core::{Applies, BoxFuture, Cluster, Fault, FaultStep, Machine, Probe, Rng, Words};
+use ordeal_core::{Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultStep, Machine, Probe, Rng, Words};
 use serde_json::Value;
 
-use crate::{FaultContext, selection};
+use crate::{FaultContext, disk_faults, locks, selection};
 
-/// A fault on the nodes that [`selection`] selects. `inject`, `probe` and `heal` are those of [`Fault`].
+/// A fault on the nodes that [`selection`] selects. `effects`, `inject`, `probe` and `heal` are those of [`Fault`].
 pub(crate) trait NodeFault: Send + Sync + 'static {
     /// Draws all arguments, including the nodes.
     fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
@@ -34,6 +34,8 @@ pub(crate) trait NodeFault: Send + Sync + 'static {
     fn check(&self, _args: &Value) -> Result<(), String> {
         Ok(())
     }
+
+    fn effects(&self, args: &Value) -> Vec<Effect>;
 
     fn inject(
         &self,
@@ -125,6 +127,37 @@ impl<F: NodeFault> Fault for OnNodes<F> {
             Setup::Disks(context) => Box::pin(context.disks.unmount_all(cluster)),
             Setup::Clocks(context) => Box::pin(ready(context.clocks.dismantle(cluster))),
         }
+    }
+
+    fn effects(&self, args: &Value) -> Vec<Effect> {
+        self.fault.effects(args)
+    }
+
+    fn aim<'a>(
+        &'a self,
+        cluster: &'a dyn Cluster,
+        args: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
+        Box::pin(async move {
+            let nodes = selection::resolve(args, cluster).await?;
+            if let Setup::Disks(context) = &self.setup
+                && disk_faults::adaptive::is_set(args)
+            {
+                return disk_faults::adaptive::aim(self.name, &context.disks, cluster, args, &nodes)
+                    .await
+                    .map(Some);
+            }
+            Ok(Some(locks::aim_at(self.name, args, &nodes)))
+        })
+    }
+
+    fn another(&self) -> Option<Box<dyn Fault>> {
+        let context = match &self.setup {
+            // Such a fault shares nothing with others.
+            Setup::Nothing => &Arc::default(),
+            Setup::Disks(context) | Setup::Clocks(context) => context,
+        };
+        crate::find(self.name).map(|kind| (kind.build)(context))
     }
 
     fn inject<'a>(

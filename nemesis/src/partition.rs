@@ -8,6 +8,7 @@
 //! packets are rejected, connections are refused at once. Each step of a gradual partition is proved like the whole.
 //! Source: Jepsen's `nemesis.clj`, `nemesis/combined.clj`, and FoundationDB's swizzling.
 
+mod built_in;
 mod iptables;
 mod probe;
 mod shapes;
@@ -19,17 +20,19 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Applies, BoxFuture, Cluster, End, Fault, FaultStep, LinkRule, Machine, Probe, Rng, Words};
+use ordeal_core::{
+    Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultStep, LinkRule, Machine, Probe, Rng, Words,
+};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use self::probe::Round;
 use self::shapes::Shape;
 use self::variants::{Style, Variant};
-use crate::ends::{Links, between_nodes, in_use, names};
+use crate::ends::{Links, NOT_IN_USE, in_use, names};
 use crate::processes::blocking;
 use crate::sockets::Sockets;
-use crate::{FaultContext, selection};
+use crate::{FaultContext, InForce, selection};
 
 pub(crate) const NAME: &str = "partition";
 pub(crate) const ABOUT: &str = "drop or reject packets between groups of nodes: halves, minority, ring, bridge, primary, any sides or links; both ways or one way";
@@ -40,11 +43,14 @@ const BACK: Duration = Duration::from_millis(800);
 const FLAPS: (usize, usize) = (2, 4);
 
 pub(crate) fn build(context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    Box::new(Partition { context: Arc::clone(context), state: Mutex::default() })
+    Box::new(Partition::new(context, context.in_force.clone()))
 }
 
 struct Partition {
     context: Arc<FaultContext>,
+    in_force: InForce,
+    /// The name of its iptables chain, and the owner of its rules in the switch.
+    chain: &'static str,
     state: Mutex<State>,
 }
 
@@ -68,6 +74,11 @@ struct State {
 }
 
 impl Partition {
+    fn new(context: &Arc<FaultContext>, in_force: InForce) -> Self {
+        let chain = in_force.unique(iptables::CHAIN);
+        Partition { context: Arc::clone(context), in_force, chain, state: Mutex::default() }
+    }
+
     /// The path of `iptables-restore`, if it is used.
     fn rules(&self, state: &State) -> Option<&Path> {
         self.context.machine.iptables_restore.as_deref().filter(|_| state.unusable.is_none())
@@ -75,15 +86,12 @@ impl Partition {
 
     async fn split(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
         let nodes = cluster.spec().nodes.len();
-        let (variant, shape) = Variant::split(&step.args)?;
+        let (args, primaries) = selection::take_primaries(&step.args, cluster).await?;
+        let (variant, shape) = Variant::split(&args)?;
         let shape = Shape::parse(&shape)?;
-        let primaries = match shape {
-            Shape::Primary {} => selection::primaries(cluster).await?,
-            _ => selection::Primaries::default(),
-        };
         let found = match shape {
             Shape::ThatNode {} => vec![selection::that_node(cluster)?],
-            _ => primaries.nodes.clone(),
+            _ => primaries.clone(),
         };
         let cuts = shape.cuts(&variant, nodes, &found)?;
         let (turns, back) = variant.orders(nodes)?;
@@ -95,7 +103,7 @@ impl Partition {
         state.reject = variant.reject;
         state.back = (variant.style == Some(Style::Swizzle)).then_some(back);
         state.steps_proved = true;
-        self.context.in_force.set(NAME, cuts.iter().copied(), &LinkRule { cut: true, ..LinkRule::default() });
+        self.in_force.set(NAME, cuts.iter().copied(), &LinkRule { cut: true, ..LinkRule::default() });
         let budget = Duration::from_millis(step.for_ms / 2);
         let steps = match variant.style {
             None => self.apply(state, cluster, &cuts).await.map(|()| None)?,
@@ -113,10 +121,8 @@ impl Partition {
         if let Some(why) = &state.unusable {
             installed["iptables"] = json!(why);
         }
-        if primaries.guessed {
-            installed["primary_unknown"] = json!(true);
-        } else if !primaries.nodes.is_empty() {
-            installed["primaries"] = json!(primaries.nodes);
+        if !primaries.is_empty() {
+            installed[selection::PRIMARIES] = json!(primaries);
         }
         Ok(installed)
     }
@@ -190,12 +196,14 @@ impl Partition {
         // Even after an error, some of these may be cut.
         state.healing.extend(state.cuts.iter().chain(cuts));
         if let Some(program) = self.rules(state) {
-            match iptables::stop_packets(program, cluster, cuts, state.reject, !state.hooked).await {
+            match iptables::stop_packets(program, self.chain, cluster, cuts, state.reject, !state.hooked)
+                .await
+            {
                 Ok(()) => state.hooked = true,
                 // It never worked here; perhaps the kernel lacks a module. The cluster's own links work without it.
                 Err(why) if !state.hooked => {
                     // Some nodes may have applied their rules.
-                    _ = iptables::flush(program, cluster).await;
+                    _ = iptables::flush(program, self.chain, cluster).await;
                     state.unusable = Some(why.clone());
                     if state.reject {
                         return Err(why);
@@ -205,7 +213,7 @@ impl Partition {
             }
         }
         if self.rules(state).is_none() {
-            cut_links(cluster, cuts)?;
+            built_in::cut_links(cluster, &self.in_force, self.chain, cuts)?;
         }
         state.healing.retain(|link| !cuts.contains(link));
         state.cuts.clone_from(cuts);
@@ -215,12 +223,15 @@ impl Partition {
     async fn look(&self, cluster: &dyn Cluster) -> Probe {
         let mut state = self.state.lock().await;
         let mut round = self.observe(&mut state, cluster).await;
-        // Cuts to nodes that have not joined yet affect nobody.
-        round.proved &= in_use(&state.cuts, cluster.joined()) && state.steps_proved;
+        round.proved &= state.steps_proved;
+        if !in_use(&state.cuts, cluster.joined()) {
+            round.proved = false;
+            round.seen["error"] = json!(NOT_IN_USE);
+        }
         if state.reject && !state.cuts.is_empty() {
             let cuts = state.cuts.clone();
-            let refusals = self.with_sockets(&mut state, cluster, move |sockets, context| {
-                probe::refusals(sockets, &context.in_force, &cuts)
+            let refusals = self.with_sockets(&mut state, cluster, move |sockets, in_force| {
+                probe::refusals(sockets, in_force, &cuts)
             });
             let refusals = refusals.await.unwrap_or_else(|why| failed(&why));
             round.proved &= refusals.proved;
@@ -239,11 +250,11 @@ impl Partition {
                 tokio::time::sleep(next.saturating_sub(begin.elapsed())).await;
             }
         }
-        self.context.in_force.clear(NAME);
         match self.rules(state).filter(|_| state.hooked) {
-            Some(program) => iptables::flush(program, cluster).await?,
-            None => cut_links(cluster, &Links::new())?,
+            Some(program) => iptables::flush(program, self.chain, cluster).await?,
+            None => built_in::cut_links(cluster, &self.in_force, self.chain, &Links::new())?,
         }
+        self.in_force.clear(NAME);
         let cuts = std::mem::take(&mut state.cuts);
         state.healing.extend(cuts);
         let round = self.observe(state, cluster).await;
@@ -257,8 +268,8 @@ impl Partition {
     async fn observe(&self, state: &mut State, cluster: &dyn Cluster) -> Round {
         let cuts = state.cuts.clone();
         let healed = if cuts.is_empty() { state.healing.clone() } else { Links::new() };
-        let round = self.with_sockets(state, cluster, move |sockets, context| {
-            probe::round(sockets, &context.in_force, &cuts, &healed)
+        let round = self.with_sockets(state, cluster, move |sockets, in_force| {
+            probe::round(sockets, in_force, &cuts, &healed)
         });
         round.await.unwrap_or_else(|why| failed(&why))
     }
@@ -268,40 +279,19 @@ impl Partition {
         &self,
         state: &mut State,
         cluster: &dyn Cluster,
-        act: impl FnOnce(&Sockets, &FaultContext) -> Result<Round, String> + Send + 'static,
+        act: impl FnOnce(&Sockets, &InForce) -> Result<Round, String> + Send + 'static,
     ) -> Result<Round, String> {
         let sockets = match &state.sockets {
             Some(sockets) => Arc::clone(sockets),
             None => Arc::clone(state.sockets.insert(Arc::new(Sockets::open(cluster)?))),
         };
-        let context = Arc::clone(&self.context);
-        blocking(move || act(&sockets, &context)).await?
+        let in_force = self.in_force.clone();
+        blocking(move || act(&sockets, &in_force)).await?
     }
 }
 
 fn failed(why: &str) -> Round {
     Round { proved: false, seen: json!({ "error": why }) }
-}
-
-/// Cuts exactly these links in the cluster's own network. Client links need a switch.
-fn cut_links(cluster: &dyn Cluster, cuts: &Links) -> Result<(), String> {
-    let fabric = cluster.fabric();
-    for link in between_nodes(cluster.spec().nodes.len()) {
-        if let (End::Node(from), End::Node(to)) = link {
-            match cuts.contains(&link) {
-                true => fabric.cut(from, to)?,
-                false => fabric.mend(from, to)?,
-            }
-        }
-    }
-    fabric.clear(NAME)?;
-    for &(from, to) in cuts.iter().filter(|(from, to)| [from, to].contains(&&End::Clients)) {
-        let rule = LinkRule { cut: true, ..LinkRule::default() };
-        fabric.set(NAME, from, to, rule).map_err(|why| {
-            format!("without iptables, clients can only be cut off by a switch: {why}; leave `clients` out")
-        })?;
-    }
-    Ok(())
 }
 
 impl Fault for Partition {
@@ -359,6 +349,22 @@ impl Fault for Partition {
         // Any node can stand for the primary here.
         Shape::parse(&shape)?.cuts(&variant, nodes, &[0])?;
         variant.orders(nodes).map(drop)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::LinkCut]
+    }
+
+    fn aim<'a>(
+        &'a self,
+        cluster: &'a dyn Cluster,
+        args: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
+        Box::pin(async move { selection::aim_at_links(args, cluster).await.map(Some) })
+    }
+
+    fn another(&self) -> Option<Box<dyn Fault>> {
+        Some(Box::new(Partition::new(&self.context, self.in_force.another())))
     }
 
     fn inject<'a>(

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Cluster, Fault, FaultStep, Probe};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
@@ -37,6 +37,10 @@ struct Pause {
 }
 
 impl NodeFault for Pause {
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Suspended]
+    }
+
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
         let nodes = selection::resolve(&step.args, cluster).await?;
         let (targets, down) = some_running(cluster, &nodes, step.for_ms / 2).await?;

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use ordeal_core::{Cluster, Fault, FaultStep, LaunchChange, Probe, Words};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, LaunchChange, Probe, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -134,6 +134,10 @@ impl NodeFault for RestartWith {
 
     fn check(&self, args: &Value) -> Result<(), String> {
         Args::read(args).map(drop)
+    }
+
+    fn effects(&self, args: &Value) -> Vec<Effect> {
+        Fatal::effects(args, true)
     }
 
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {

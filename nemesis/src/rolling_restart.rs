@@ -10,14 +10,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, Cluster, Fault, FaultStep, Probe, Rng, Words};
+use ordeal_core::{Aim, BoxFuture, Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use crate::args::{self, Fatal};
 use crate::lifecycle::{KilledNodes, Rolling, roll};
-use crate::{FaultContext, selection};
+use crate::{FaultContext, locks, selection};
 
 pub(crate) const NAME: &str = "rolling-restart";
 pub(crate) const ABOUT: &str = "restart nodes one by one, each when the previous one is ready";
@@ -128,6 +128,25 @@ impl Fault for RollingRestart {
 
     fn check(&self, args: &Value, nodes: usize) -> Result<(), String> {
         Args::read(args, nodes).map(drop)
+    }
+
+    fn effects(&self, args: &Value) -> Vec<Effect> {
+        Fatal::effects(args, true)
+    }
+
+    fn aim<'a>(
+        &'a self,
+        cluster: &'a dyn Cluster,
+        args: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
+        Box::pin(async move {
+            let Args { order, .. } = Args::read(args, cluster.spec().nodes.len())?;
+            Ok(Some(locks::aim_at(NAME, args, &order)))
+        })
+    }
+
+    fn another(&self) -> Option<Box<dyn Fault>> {
+        Some(Box::new(RollingRestart::default()))
     }
 
     fn inject<'a>(

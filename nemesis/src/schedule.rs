@@ -1,10 +1,10 @@
 //! The schedule of a run's faults: as requested, and drawn from the seed where nothing is specified.
 //!
-//! Faults with a fixed time keep it, and drawn ones make room for them. No kind is active twice at the same time. The
-//! same arguments produce the same schedule.
+//! Faults with a fixed time keep it, and drawn ones make room for them. The same arguments produce the same
+//! schedule.
 //!
-//! The times of faults with a trigger are not known in advance. The runner ensures that they never overlap with a fault
-//! of the same exclusion group.
+//! The times of faults with a trigger, and nodes such as the primary, are not known in advance. The runner makes such
+//! faults wait for their locks.
 
 mod drawing;
 mod exclusion;
@@ -19,12 +19,16 @@ use ordeal_core::{Fault, FaultStep, Rng};
 use serde_json::Value;
 
 pub use self::exclusion::once_at_a_time;
-use self::exclusion::{exclude, find_alive};
+use self::exclusion::{conflict, exclude, find_alive};
 pub use self::meaning::check_action_names;
 pub use self::text::{Clause, parse, parse_with};
 pub use self::times::When;
 pub use self::triggers::{RunFacts, TRIGGERS, check_triggers};
+use crate::disk_faults::adaptive;
 use crate::join;
+
+/// How often nodes are drawn again for faults with fixed times that got the same ones.
+const REDRAWS: usize = 64;
 
 /// A requested fault, and its implementation.
 #[derive(Clone, Copy)]
@@ -58,7 +62,7 @@ pub fn schedule(asked: &[Asked<'_>], setting: Setting) -> Result<Vec<FaultStep>,
     if setting.duration_ms == 0 {
         return Ok(Vec::new());
     }
-    let (mut steps, mut drawn) = (Vec::new(), Vec::new());
+    let (mut steps, mut drawn, mut timed) = (Vec::new(), Vec::new(), Vec::new());
     for (position, asked) in asked.iter().enumerate() {
         let name = asked.fault.name();
         // What is drawn for one clause does not depend on the others.
@@ -74,19 +78,28 @@ pub fn schedule(asked: &[Asked<'_>], setting: Setting) -> Result<Vec<FaultStep>,
         }
         for (at_ms, for_ms) in when.times(setting.duration_ms).map_err(named)? {
             let args = args(asked, rng, setting)?;
+            timed.push((steps.len(), *asked));
             steps.push(FaultStep { at_ms, for_ms, fault: name.to_owned(), args, trigger: trigger.clone() });
         }
     }
+    separate(&mut steps, &timed, setting)?;
     // Drawn faults make room for those with fixed times.
     let free = |step: &FaultStep| !steps.iter().any(|timed| exclude(step, timed));
-    let drawn_steps: Vec<FaultStep> = drawing::draw(&drawn, setting)?.into_iter().filter(free).collect();
-    steps.extend(drawn_steps);
-    let planned = |asked: &&Asked<'_>| steps.iter().any(|step| step.fault == asked.fault.name());
-    if let Some(without) = drawn.iter().find(|asked| !planned(asked)) {
-        let name = without.fault.name();
-        return Err(format!(
-            "there is no time for {name} between the faults with fixed times; give it one too, or run longer"
-        ));
+    let (free, overlapping): (Vec<_>, Vec<_>) = drawing::draw(&drawn, setting)?.into_iter().partition(free);
+    steps.extend(free);
+    for name in drawn.iter().map(|asked| asked.fault.name()) {
+        if steps.iter().any(|step| step.fault == name) {
+            continue;
+        }
+        // There is no free time, but there may be free nodes.
+        let fits = |step: &&FaultStep| step.fault == name && !steps.iter().any(|other| conflict(step, other));
+        let on_other_nodes: Vec<FaultStep> = overlapping.iter().filter(fits).cloned().collect();
+        if on_other_nodes.is_empty() {
+            return Err(format!(
+                "there is no time for {name} between the faults with fixed times; give it one too, or run longer"
+            ));
+        }
+        steps.extend(on_other_nodes);
     }
     for asked in &drawn {
         find_alive(&mut steps, asked.fault.name());
@@ -97,12 +110,28 @@ pub fn schedule(asked: &[Asked<'_>], setting: Setting) -> Result<Vec<FaultStep>,
     Ok(steps)
 }
 
+/// Draws the open arguments of conflicting steps again, so that `kill(one)` twice at once gets two nodes. `timed`: the
+/// position of each step with a fixed time, and its request.
+fn separate(steps: &mut [FaultStep], timed: &[(usize, Asked<'_>)], setting: Setting) -> Result<(), String> {
+    let rng = &mut Rng::fork(setting.seed, "conflicts");
+    let mut conflicting = timed.to_vec();
+    for _ in 0..REDRAWS {
+        conflicting.retain(|&(at, _)| {
+            (0..steps.len()).any(|other| other != at && conflict(&steps[at], &steps[other]))
+        });
+        for (at, asked) in &conflicting {
+            steps[*at].args = args(asked, rng, setting)?;
+        }
+    }
+    Ok(())
+}
+
 /// The arguments of an injection: as requested, and drawn where nothing is specified.
 fn args(asked: &Asked<'_>, rng: &mut Rng, setting: Setting) -> Result<Value, String> {
     let Setting { nodes, has_primary, .. } = setting;
     let Asked { clause, fault } = asked;
     match clause.words.is_empty() {
-        true => Ok(fault.draw(rng, nodes, has_primary)),
+        true => Ok(adaptive::mark(fault.name(), clause.by_name, fault.draw(rng, nodes, has_primary))),
         false => fault
             .read(clause.words.clone(), rng, nodes, has_primary)
             .map_err(|why| format!("{}: {why}", fault.name())),

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Cluster, Rng, Words, names};
+use ordeal_core::{Aim, Cluster, Rng, Words, names};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -18,6 +18,8 @@ const ASK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The node that is primary when the fault is injected.
 pub(crate) const PRIMARY: &str = "primary";
+/// The field with the nodes that [`PRIMARY`] stood for.
+pub(crate) const PRIMARIES: &str = "primaries";
 /// The node where the fault's trigger occurred.
 pub(crate) const THAT_NODE: &str = "that-node";
 /// The error if a fault is for the primary, and the target cannot tell which node that is.
@@ -178,7 +180,7 @@ pub(crate) async fn resolve(args: &Value, cluster: &dyn Cluster) -> Result<Vec<u
             Ok(there.collect::<BTreeSet<_>>().into_iter().collect())
         }
         Nodes::Word(Word::All) => Ok((0..cluster.joined()).collect()),
-        Nodes::Word(Word::Primary) => Ok(primaries(cluster).await?.nodes),
+        Nodes::Word(Word::Primary) => primaries(cluster).await,
         // Before the first write, any node will do.
         Nodes::Word(Word::LastAcknowledged) => Ok(vec![cluster.last_acknowledged().unwrap_or(0)]),
         Nodes::Word(Word::ThatNode) => that_node(cluster).map(|node| vec![node]),
@@ -197,31 +199,49 @@ pub(crate) fn is_for(args: &Value, word: &str) -> bool {
     args["nodes"] == word || args["shape"] == word || !args["links"][word].is_null()
 }
 
-/// The nodes to treat as primary.
-#[derive(Default)]
-pub(crate) struct Primaries {
-    pub(crate) nodes: Vec<usize>,
-    /// No node considered itself primary.
-    pub(crate) guessed: bool,
-}
-
-/// The nodes that consider themselves primary; at least one. While there is none, this waits for the election
-/// to end; after [`ELECTION_MS_MAX`] it returns the first node, so that the fault still takes effect.
-pub(crate) async fn primaries(cluster: &dyn Cluster) -> Result<Primaries, String> {
+/// The nodes that consider themselves primary; at least one. While there is none, this waits up to [`ELECTION_MS_MAX`]
+/// for the election to end.
+async fn primaries(cluster: &dyn Cluster) -> Result<Vec<usize>, String> {
     let deadline = Instant::now() + Duration::from_millis(ELECTION_MS_MAX);
     loop {
+        let asked = Instant::now();
         let nodes = cluster.primaries().await.ok_or(NO_PRIMARY)?;
         if !nodes.is_empty() {
-            let nodes = checked(&nodes, cluster.spec().nodes.len())?;
-            return Ok(Primaries { nodes, guessed: false });
+            return checked(&nodes, cluster.spec().nodes.len());
         }
         if Instant::now() >= deadline {
-            cluster
-                .warn("no node was primary for a second, so the fault for the primary was injected into n1");
-            return Ok(Primaries { nodes: vec![0], guessed: true });
+            return Err(format!(
+                "no primary was found (the last query took {} ms); if there was one, check the target's \
+                 `primary` probe",
+                asked.elapsed().as_millis()
+            ));
         }
         tokio::time::sleep(ASK_INTERVAL).await;
     }
+}
+
+/// Aims a fault on links: if it is for the primary, the current primaries are added to its arguments.
+pub(crate) async fn aim_at_links(args: &Value, cluster: &dyn Cluster) -> Result<Aim, String> {
+    let (mut args, primaries) = take_primaries(args, cluster).await?;
+    if !primaries.is_empty() {
+        args[PRIMARIES] = json!(primaries);
+    }
+    Ok(Aim::new(args, Vec::new()))
+}
+
+/// The arguments of a fault on links as they were planned, and the primaries if it is for them: those that
+/// [`aim_at_links`] found, or else the current ones.
+pub(crate) async fn take_primaries(
+    args: &Value,
+    cluster: &dyn Cluster,
+) -> Result<(Value, Vec<usize>), String> {
+    let mut args = args.clone();
+    let primaries = match args.as_object_mut().and_then(|fields| fields.remove(PRIMARIES)) {
+        Some(found) => crate::args::parse(&found, "a list of nodes")?,
+        None if is_for(&args, PRIMARY) => primaries(cluster).await?,
+        None => Vec::new(),
+    };
+    Ok((args, primaries))
 }
 
 /// The nodes in ascending order, each once, if there are any and all exist.

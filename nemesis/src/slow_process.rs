@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::words::{log_between, share, time_us};
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, Rng, Words};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -108,6 +108,10 @@ impl NodeFault for SlowProcess {
 
     fn check(&self, args: &Value) -> Result<(), String> {
         Args::read(args).map(drop)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Slowed]
     }
 
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {

@@ -14,7 +14,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use ordeal_core::{Applies, BoxFuture, Cluster, Fault, FaultStep, Machine, Probe, Rng, Words};
+use ordeal_core::{
+    Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultStep, Lock, Machine, Probe, Rng, Words,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -22,7 +24,7 @@ use tokio::sync::Mutex;
 use crate::args::{self, Fatal};
 use crate::lifecycle::{KilledNodes, Rolling, roll};
 use crate::started::compare;
-use crate::{FaultContext, selection};
+use crate::{FaultContext, locks, selection};
 
 /// Its name.
 pub const NAME: &str = "upgrade";
@@ -211,6 +213,23 @@ impl Fault for Upgrade {
     fn check(&self, args: &Value, nodes: usize) -> Result<(), String> {
         args::parse::<Args>(args, EXPECTED)?;
         selection::check(args, nodes)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Stopped, Effect::Restarted, Effect::VersionChanged]
+    }
+
+    fn aim<'a>(
+        &'a self,
+        cluster: &'a dyn Cluster,
+        args: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
+        Box::pin(async move {
+            let mut aim = locks::aim_at(NAME, args, &selection::resolve(args, cluster).await?);
+            // The steps of an upgrade follow one another.
+            aim.locks.push(Lock::cluster(NAME));
+            Ok(Some(aim))
+        })
     }
 
     fn inject<'a>(

@@ -12,7 +12,10 @@
 pub mod maelstrom;
 pub mod manifest;
 mod membership;
+#[cfg(feature = "reference-systems")]
 pub mod patterns;
+mod primaries;
+mod probe;
 mod programs;
 pub mod shipped;
 pub mod systems;
@@ -25,7 +28,13 @@ use std::path::PathBuf;
 use clap::Command;
 use ordeal_core::memory::{self, MemoryTarget};
 use ordeal_core::{Bug, Target, TargetError, names};
+#[cfg(feature = "reference-systems")]
 use patterns::reference::{self, Reference};
+
+pub use self::programs::program_or_name;
+
+/// The longest answer of a client program, and the longest message of a Maelstrom node, in bytes.
+const LINE_BYTES_MAX: u64 = 64 << 20;
 
 /// The configuration of a target for a run.
 #[derive(Clone, Debug, Default)]
@@ -80,6 +89,7 @@ pub(crate) enum Kind {
     /// By a function of its own.
     Own(fn(&Config) -> Result<Box<dyn Target>, TargetError>),
     /// Like all reference targets.
+    #[cfg(feature = "reference-systems")]
     Reference(Reference),
 }
 
@@ -107,15 +117,25 @@ pub struct Entry {
 
 /// All targets in Rust. The default target of a workload is the first one that has it as its default workload.
 pub const TARGETS: &[Entry] = &[
+    #[cfg(feature = "reference-systems")]
     patterns::consistent_core::ENTRY,
+    #[cfg(feature = "reference-systems")]
     patterns::quorum_reads_writes::ENTRY,
+    #[cfg(feature = "reference-systems")]
     patterns::state_machine_replication::ENTRY,
+    #[cfg(feature = "reference-systems")]
     patterns::lease_coordination::ENTRY,
+    #[cfg(feature = "reference-systems")]
     patterns::version_vectors::ENTRY,
+    #[cfg(feature = "reference-systems")]
     patterns::write_through_cache::ENTRY,
+    #[cfg(feature = "reference-systems")]
     patterns::request_waiting_list::ENTRY,
+    #[cfg(feature = "reference-systems")]
     patterns::fixed_partitions::ENTRY,
+    #[cfg(feature = "reference-systems")]
     patterns::temporal_decoupling::ENTRY,
+    #[cfg(feature = "reference-systems")]
     patterns::shard_rebalancing::ENTRY,
     systems::etcd::ENTRY,
     Entry {
@@ -130,6 +150,12 @@ pub const TARGETS: &[Entry] = &[
         kind: Kind::Own(|config| Ok(Box::new(MemoryTarget::new(config.bug.as_deref())?))),
     },
 ];
+
+/// The end of an error message about a missing target, if this build lacks the reference systems; otherwise empty.
+pub const BUILD_HINT: &str = match cfg!(feature = "reference-systems") {
+    true => "",
+    false => ". This build has no reference systems; for them, build Ordeal without `--no-default-features`",
+};
 
 /// The target with this name.
 pub fn find(name: &str) -> Option<&'static Entry> {
@@ -173,6 +199,7 @@ impl Entry {
         }
         match self.kind {
             Kind::Own(build) => build(config),
+            #[cfg(feature = "reference-systems")]
             Kind::Reference(reference) => reference::target(self, reference, config),
         }
     }
@@ -210,6 +237,7 @@ impl Entry {
     pub fn node_command(&self) -> Option<Command> {
         match &self.kind {
             Kind::Own(_) => None,
+            #[cfg(feature = "reference-systems")]
             Kind::Reference(reference) => Some(reference::command(self.name, reference)),
         }
     }
@@ -218,9 +246,11 @@ impl Entry {
     ///
     /// # Errors
     /// The node's error. A [`clap::Error`] inside means that the arguments were wrong, or that help was requested.
+    #[cfg_attr(not(feature = "reference-systems"), allow(unused_variables, clippy::needless_pass_by_value))]
     pub fn run_node(&self, args: Vec<OsString>) -> Option<anyhow::Result<()>> {
         match &self.kind {
             Kind::Own(_) => None,
+            #[cfg(feature = "reference-systems")]
             Kind::Reference(reference) => Some(reference::run(self.name, reference, args)),
         }
     }

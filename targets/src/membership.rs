@@ -44,6 +44,7 @@ impl Requests {
     }
 
     /// Asks the initial members, one after another, to remove this node.
+    #[cfg(feature = "reference-systems")]
     pub(crate) fn leave<'a>(
         &self,
         node: &'a NodeSpec,

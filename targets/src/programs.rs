@@ -1,13 +1,39 @@
 //! Finds programs on this machine.
 
-use std::path::PathBuf;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 
 /// Folders of server programs that may not be in PATH.
 const USUAL_PLACES: [&str; 4] = ["/usr/bin", "/usr/local/bin", "/usr/sbin", "/usr/local/sbin"];
 
 /// The program with this name in PATH or in one of the usual folders.
-pub(crate) fn find(name: &str) -> Option<PathBuf> {
+pub(crate) fn installed(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders = std::env::split_paths(&path).chain(USUAL_PLACES.map(PathBuf::from));
     folders.map(|folder| folder.join(name)).find(|program| program.is_file())
+}
+
+/// The path of a program. A name with a slash is relative to the folder; any other is looked up there first, then among
+/// the installed programs.
+pub(crate) fn find(name: &str, folder: &Path) -> Option<PathBuf> {
+    let beside = folder.join(name);
+    if beside.is_file() || name.contains('/') {
+        return Some(beside).filter(|path| path.is_file());
+    }
+    installed(name)
+}
+
+pub(crate) fn is_executable(path: &Path) -> bool {
+    path.metadata().is_ok_and(|metadata| metadata.permissions().mode() & 0o111 != 0)
+}
+
+/// A version as plans store it: a name, or the absolute path of a program.
+///
+/// # Errors
+/// If the current directory does not exist.
+pub fn program_or_name(version: &str) -> std::io::Result<String> {
+    match version.contains('/') {
+        true => Ok(std::path::absolute(version)?.display().to_string()),
+        false => Ok(version.to_owned()),
+    }
 }

@@ -32,3 +32,8 @@ impl Keys {
 pub(crate) fn only_reads(ask: Ask, nodes: usize) -> bool {
     ask.thread / nodes.max(1) % 2 == 1
 }
+
+/// A key and request id that the load never uses, for this attempt of the final write.
+pub(crate) fn fresh_id(attempt: u64) -> String {
+    format!("final{attempt}")
+}

@@ -21,16 +21,21 @@ use hyper::body::Bytes;
 use hyper::client::conn::http1;
 use hyper::header::{CONTENT_TYPE, HOST, HeaderValue};
 use hyper_util::rt::TokioIo;
-use ordeal_core::{CLIENT_ERROR, Outcome};
+use ordeal_core::{CLIENT_ERROR, Event, Outcome};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
+use crate::body::parse;
+
 /// The timeout for connecting. It is far below the kernel's first SYN retransmission (1 s): a SYN lost while a link
 /// comes up must not cost a second.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// How long an attempt to connect that has timed out stays open for later requests, in case the node is far away.
+const SLOW_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The pause after a refused connection. Refusals take microseconds; without a pause, the clients of a dead node would
 /// flood the history with failures.
@@ -82,7 +87,7 @@ pub enum Failure {
 
 /// Parses a body as `T`, and keeps only the fields of `T`.
 pub(crate) fn kept<T: Serialize + DeserializeOwned>(body: &[u8]) -> Result<Value, serde_json::Error> {
-    serde_json::to_value(serde_json::from_slice::<T>(body)?)
+    serde_json::to_value(parse::<T>(body)?)
 }
 
 impl Failure {
@@ -143,6 +148,17 @@ pub fn outcome(
     result(effect, judge(answer), read).map_or_else(|failed| failed, Outcome::Ok)
 }
 
+/// The outcome of a read whose pages do not end.
+pub(crate) fn endless(pages: usize) -> Outcome {
+    Outcome::Fail(format!("{CLIENT_ERROR}: the list does not end after {pages} pages"))
+}
+
+/// Whether the operation ended with this HTTP status, as [`Reply::quote`] records it.
+pub(crate) fn ended_with_status(completion: &Event, status: u16) -> bool {
+    let quote = Reply { status, body: Bytes::new() }.quote();
+    completion.error.as_ref().is_some_and(|error| error.starts_with(&quote))
+}
+
 impl Reply {
     /// The field `definite` of an error body: true if the request had no effect.
     fn definite(&self) -> Option<bool> {
@@ -153,7 +169,7 @@ impl Reply {
         if (200..=299).contains(&self.status) {
             return None;
         }
-        serde_json::from_slice::<Error>(&self.body).ok().map(|e| e.definite)
+        parse::<Error>(&self.body).ok().map(|e| e.definite)
     }
 
     /// The status and the beginning of the body, for the history.
@@ -171,7 +187,11 @@ pub struct HttpClient {
     host: HeaderValue,
     json: HeaderValue,
     connection: Option<Connection>,
+    /// An earlier attempt to connect that is still open.
+    connecting: Option<Connecting>,
 }
+
+type Connecting = Pin<Box<dyn Future<Output = std::io::Result<TcpStream>> + Send + Sync>>;
 
 impl HttpClient {
     /// A client of the node at `base`. Does not connect yet.
@@ -182,6 +202,7 @@ impl HttpClient {
             host: HeaderValue::try_from(base.to_string()).unwrap_or(HeaderValue::from_static("node")),
             json: HeaderValue::from_static("application/json"),
             connection: None,
+            connecting: None,
         }
     }
 
@@ -212,6 +233,13 @@ impl HttpClient {
     /// # Errors
     /// If no complete response arrived.
     pub async fn send(&mut self, method: Method, path: &str, body: Vec<u8>) -> Result<Reply, HttpError> {
+        let response = self.transmit(method, path, body);
+        #[cfg(test)]
+        let response = crate::tests::tape::intercept(path, response);
+        response.await
+    }
+
+    async fn transmit(&mut self, method: Method, path: &str, body: Vec<u8>) -> Result<Reply, HttpError> {
         let mut request = Request::builder().method(method).uri(path).header(HOST, self.host.clone());
         if !body.is_empty() {
             request = request.header(CONTENT_TYPE, self.json.clone());
@@ -230,13 +258,25 @@ impl HttpClient {
         {
             return Ok(connection);
         }
-        let stream = match timeout(CONNECT_TIMEOUT, TcpStream::connect(self.base)).await {
+        let attempt = timeout(SLOW_CONNECT_TIMEOUT, TcpStream::connect(self.base));
+        let mut attempt: Connecting = Box::pin(async { attempt.await? });
+        let mut earlier = self.connecting.take();
+        let either = poll_fn(|cx| {
+            match earlier.as_mut().map(|earlier| earlier.as_mut().poll(cx)) {
+                Some(Poll::Ready(Ok(stream))) => return Poll::Ready(Ok(stream)),
+                Some(Poll::Ready(Err(_))) => earlier = None,
+                _ => {}
+            }
+            attempt.as_mut().poll(cx)
+        });
+        let stream = match timeout(CONNECT_TIMEOUT, either).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(e)) => {
                 sleep(REFUSED_PAUSE).await;
                 return Err(HttpError::NotSent(e.to_string()));
             }
             Err(_) => {
+                self.connecting = earlier.or(Some(attempt));
                 return Err(HttpError::NotSent(format!("no connection within {CONNECT_TIMEOUT:?}")));
             }
         };

@@ -20,17 +20,23 @@ macro_rules! named_by_constants {
 
 pub mod accounts;
 mod adapter;
+mod attempts;
+mod body;
+mod catching_up;
 pub mod claims;
 pub mod command;
 mod draw;
 pub mod http;
 pub mod inventory;
 pub mod iot;
+mod mismatch;
 pub mod objects;
 pub mod orders;
 pub mod patients;
 mod real_time;
 mod report;
+mod responses;
+mod retries;
 pub mod scores;
 pub mod stocks;
 pub mod telecom;

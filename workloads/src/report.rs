@@ -77,7 +77,7 @@ impl Report {
     }
 }
 
-/// Builds an anomaly that cites these operations.
+/// Builds an anomaly that cites these operations, and blames the one that began last.
 pub(crate) fn anomaly(
     name: &str,
     key: Option<&Key>,
@@ -87,12 +87,16 @@ pub(crate) fn anomaly(
     let mut events: Vec<u64> = shown_by.iter().flat_map(|op| op.events()).collect();
     events.dedup();
     let key_is = key.map_or_else(String::new, |key| format!("key {key}: "));
-    Anomaly {
+    let found = Anomaly {
         name: name.to_owned(),
         message: format!("{key_is}{message}"),
         key: key.cloned(),
         events,
         details: Value::Null,
+    };
+    match shown_by.iter().max_by_key(|op| op.call) {
+        Some(last) => found.blaming(last.index()),
+        None => found,
     }
 }
 

@@ -16,7 +16,8 @@ pub(super) struct Log {
     pub(super) others: Vec<(u64, Atom, Seen)>,
     /// The offsets of each message.
     pub(super) offsets: HashMap<Atom, BTreeSet<u64>>,
-    /// By message, the operation that sent it and its outcome; of several attempts, the best outcome.
+    /// By message, the operation that sent it and its outcome; of several attempts, the best outcome. A transaction
+    /// that must have committed counts as `Ok`.
     pub(super) sent: HashMap<Atom, (Seen, EventKind)>,
     /// By message, when the first attempt to send it began, and the number of attempts that did not fail.
     pub(super) begun: HashMap<Atom, (u64, usize)>,
@@ -24,6 +25,8 @@ pub(super) struct Log {
     pub(super) polled: BTreeMap<Atom, Seen>,
     /// Offsets that a consumer may have got in a lost answer: after the first, before the second.
     unclear: Vec<(Option<u64>, u64)>,
+    /// Whether polls without recorded results may have returned any of its messages.
+    has_unrecorded_polls: bool,
 }
 
 impl Log {
@@ -53,6 +56,11 @@ impl Log {
             }
             for (key, offset, value) in did.polled.iter().flatten() {
                 let log = logs.entry(key.clone()).or_default();
+                if did.kind != EventKind::Ok {
+                    // Even a transaction that is aborted must get each message at its offset.
+                    offset.iter().for_each(|offset| log.show(*offset, *value, did.op));
+                    continue;
+                }
                 let first = log.polled.entry(*value).or_insert(did.op);
                 if did.op.ret < first.ret {
                     *first = did.op;
@@ -67,7 +75,29 @@ impl Log {
                 }
             }
         }
+        for did in all.iter().filter(|did| did.kind == EventKind::Info) {
+            Log::commit_if_polled(&mut logs, did);
+        }
+        let unrecorded = all.iter().any(|did| did.lacks_result);
+        logs.values_mut().for_each(|log| log.has_unrecorded_polls = unrecorded);
         logs
+    }
+
+    /// A transaction of unknown outcome has committed if a message that only it sent was polled.
+    fn commit_if_polled(logs: &mut BTreeMap<Key, Log>, did: &Did) {
+        let proves = |log: &Log, value| log.polled.contains_key(value) && log.only_sender(value).is_some();
+        if did.sent.iter().any(|(key, _, value)| proves(&logs[key], value)) {
+            for (key, offset, value) in &did.sent {
+                let log = logs.entry(key.clone()).or_default();
+                log.sent.insert(*value, (did.op, EventKind::Ok));
+                offset.iter().for_each(|offset| log.show(*offset, *value, did.op));
+            }
+        }
+    }
+
+    /// The operation that sent a message, if no other one can have.
+    pub(super) fn only_sender(&self, value: &Atom) -> Option<&Seen> {
+        (self.begun.get(value)?.1 == 1).then(|| &self.sent[value].0)
     }
 
     fn show(&mut self, offset: u64, value: Atom, op: Seen) {
@@ -80,14 +110,19 @@ impl Log {
 
     /// Whether a consumer may have got this offset in a lost answer.
     pub(super) fn may_have_been_polled(&self, at: u64) -> bool {
-        self.unclear.iter().any(|(from, to)| from.is_none_or(|from| from < at) && at < *to)
+        self.has_unrecorded_polls
+            || self.unclear.iter().any(|(from, to)| from.is_none_or(|from| from < at) && at < *to)
     }
 
-    /// A message between two offsets that some consumer got.
+    /// A message between two offsets that some consumer got, or may have got. Any other one is a lost write.
     pub(super) fn between(&self, from: u64, to: u64) -> Option<(u64, Atom)> {
+        let is_committed =
+            |value: &Atom| self.sent.get(value).is_some_and(|(_, kind)| *kind == EventKind::Ok);
         let mut entries = self.entries.range(from.saturating_add(1)..to.max(from.saturating_add(1)));
         entries
-            .find(|(_, (value, _))| self.polled.contains_key(value))
+            .find(|(at, (value, _))| {
+                self.polled.contains_key(value) || (is_committed(value) && self.may_have_been_polled(**at))
+            })
             .map(|(offset, (value, _))| (*offset, *value))
     }
 }

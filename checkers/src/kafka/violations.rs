@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use ordeal_core::{Anomaly, EventKind, Key};
+use ordeal_core::{Anomaly, EventKind, Key, sorting};
 use serde_json::json;
 
 use super::Did;
 use super::log::Log;
 use crate::models::Atom;
-use crate::recall::{Seen, Witnesses, distinct};
+use crate::recall::{Seen, Witnesses, blaming_last, distinct};
 use crate::words::{of_key, quoted};
 
 /// The number of violations of each kind that get an anomaly; the rest are only counted.
@@ -16,7 +16,7 @@ const REPORTED: usize = 10;
 
 /// The violations found.
 pub(super) struct Violations {
-    who: Witnesses,
+    pub(super) who: Witnesses,
     pub(super) found: BTreeMap<&'static str, usize>,
     pub(super) anomalies: Vec<Anomaly>,
 }
@@ -27,17 +27,19 @@ impl Violations {
         Violations { who, found: BTreeMap::new(), anomalies: Vec::new() }
     }
 
-    fn report(&mut self, name: &'static str, key: &Key, ops: &[&Seen], message: &str) {
+    /// Reports a violation, and blames the last of these operations.
+    pub(super) fn report(&mut self, name: &'static str, key: &Key, ops: &[&Seen], message: &str) {
         let found = self.found.entry(name).or_default();
         *found += 1;
         if *found <= REPORTED {
-            self.anomalies.push(Anomaly {
+            let anomaly = Anomaly {
                 name: name.to_owned(),
                 message: format!("{}{message}.", of_key(Some(key))),
                 key: Some(key.clone()),
                 events: distinct(ops.iter().flat_map(|op| op.cite())),
                 details: json!(null),
-            });
+            };
+            self.anomalies.push(blaming_last(anomaly, ops));
         }
     }
 
@@ -64,7 +66,7 @@ impl Violations {
         });
         let highest = highest.max_by_key(|(offset, ..)| *offset);
         let mut messages: Vec<(&Atom, &BTreeSet<u64>)> = log.offsets.iter().collect();
-        messages.sort_by_key(|(value, offsets)| (offsets.first(), **value));
+        sorting::sort_by_key(&mut messages, |(value, offsets)| (offsets.first(), **value));
         for (value, offsets) in messages {
             let sent = log.sent.get(value);
             let by: Vec<&Seen> = sent.iter().map(|(op, _)| op).chain(log.polled.get(value)).collect();
@@ -85,7 +87,7 @@ impl Violations {
                 && !log.may_have_been_polled(*at)
             {
                 let message = format!(
-                    "{value} was acknowledged to {} at offset {at}, but nobody ever polled it, though {last} \
+                    "{value} was committed by {} at offset {at}, but nobody ever polled it, though {last} \
                      at the later offset {reached} was polled",
                     self.who.asked(op).client_at(),
                     value = quoted(value),
@@ -128,9 +130,14 @@ impl Violations {
                 taken_away.insert(client, *by_others || did.kind != EventKind::Ok);
             }
             if did.kind != EventKind::Ok {
-                // The messages in its lost answer are unknown.
-                got.retain(|(of, _), _| *of != client);
+                // The consumer may have moved, or been replaced.
+                if did.polls || did.kind != EventKind::Fail {
+                    got.retain(|(of, _), _| *of != client);
+                }
                 continue;
+            }
+            if did.lacks_result {
+                got.retain(|(of, _), _| *of != client);
             }
             for (key, offset, value) in &did.sent {
                 let Some(offset) = offset else { continue };

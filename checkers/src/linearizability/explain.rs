@@ -7,6 +7,7 @@ use super::cite::{Citations, Cite};
 use super::decide::Violation;
 use super::object::States;
 use super::taken::Subject;
+use crate::models::members::change;
 use crate::verify::{Gone, gone};
 use crate::words::{Asked, cut, listed, of_key, quoted, seconds};
 
@@ -76,29 +77,30 @@ impl Case<'_> {
     fn longest_order(&self) -> Option<Value> {
         let prefix = self.violation.prefix.as_deref()?;
         let last = self.last();
-        let mut after = self.states_from(prefix, prefix.len() - last.len()).into_iter();
-        let before = after.next();
-        let told: Vec<Value> = last
-            .iter()
-            .zip(after)
-            .map(|(&at, state)| {
-                let mut datum = self.datum(at);
-                datum["state"] = state.into();
-                datum
-            })
-            .collect();
+        let object = self.subject.object;
+        let states = self.states_from(prefix, prefix.len() - last.len());
+        let before = states.first().map(|&state| object.kept(state));
+        let row = |(&at, states): (&u32, &[u32])| {
+            let mut datum = self.datum(at);
+            datum["state"] = object.kept(states[1]).into();
+            if let Some(change) = change(&object.kept_in_full(states[0]), &object.kept_in_full(states[1])) {
+                datum["change"] = change;
+            }
+            datum
+        };
+        let told: Vec<Value> = last.iter().zip(states.windows(2)).map(row).collect();
         Some(json!({ "total": prefix.len(), "before": before, "last": told }))
     }
 
     /// The state before the operation at position `from` of an order, and the state after each one from there on; one
     /// of them if there are several.
-    fn states_from(&self, order: &[u32], from: usize) -> Vec<String> {
+    fn states_from(&self, order: &[u32], from: usize) -> Vec<u32> {
         let object = self.subject.object;
         let mut states = object.states();
         let mut current = vec![states.init()];
         let mut told = Vec::new();
         let mut tell = |states: &dyn States, current: &[u32]| {
-            told.extend(current.first().map(|&state| object.kept(states.keep(state))));
+            told.extend(current.first().map(|&state| states.keep(state)));
         };
         for (place, &at) in order.iter().enumerate() {
             if place >= from {
@@ -174,16 +176,16 @@ impl Case<'_> {
         format!("{}, although {had} {long_before} it was asked", self.did(then))
     }
 
-    /// What is wrong, in one sentence.
-    fn lead(&self, gone: Option<&Gone>) -> String {
+    /// What is wrong, in one sentence, and the call to blame.
+    fn lead(&self, gone: Option<&Gone>) -> (String, Option<u32>) {
         let object = self.subject.object;
         if let Some(&Gone { needy, other }) = gone {
             let nothing = "and nothing that happened in between brings that back";
-            return format!("{}, {nothing}", self.contradiction(needy, other));
+            return (format!("{}, {nothing}", self.contradiction(needy, other)), Some(needy));
         }
         let core = self.core().filter(|core| core.len() <= IN_LEAD).unwrap_or_default();
         if let [one] = *core {
-            return format!("{}, which nothing in the history can explain", self.did(one));
+            return (format!("{}, which nothing in the history can explain", self.did(one)), Some(one));
         }
         // A read that comes after all the others of the core contradicts them.
         let contradicts = |&at: &u32| core.len() == 2 || object.reads_only(at);
@@ -192,7 +194,7 @@ impl Case<'_> {
         if let Some(then) = failing.filter(|&at| !self.cite(at).is_open()) {
             let earlier = core.iter().copied().filter(|&at| object.time(at).end < object.time(then).start);
             if let Some(first) = earlier.max_by_key(|&at| object.time(at).end) {
-                return self.contradiction(then, first);
+                return (self.contradiction(then, first), Some(then));
             }
         }
         let one = |&at: &u32| {
@@ -202,22 +204,21 @@ impl Case<'_> {
         if !core.is_empty() {
             let from_ns = core.iter().map(|&at| self.asked(at).from_ns).min().unwrap_or(0);
             let core: Vec<String> = core.iter().map(one).collect();
-            return format!(
-                "from {} on no order allows these answers: {}",
-                seconds(from_ns),
-                core.join(", ")
-            );
+            let lead =
+                format!("from {} on no order allows these answers: {}", seconds(from_ns), core.join(", "));
+            return (lead, self.violation.failing);
         }
-        match self.violation.failing {
+        let lead = match self.violation.failing {
             Some(at) => format!("{}, which no order of the operations before it allows", self.did(at)),
             None => {
                 format!("no order of all operations explains what was answered to these {}", object.len())
             }
-        }
+        };
+        (lead, self.violation.failing)
     }
 
-    fn message(&self, gone: Option<&Gone>) -> String {
-        let mut sentences = vec![of_key(self.key) + &self.lead(gone)];
+    fn message(&self, lead: &str, gone: Option<&Gone>) -> String {
+        let mut sentences = vec![of_key(self.key) + lead];
         if let Some(failing) = self.violation.failing {
             let states = self.states();
             let more = match self.violation.states_total - states.len() {
@@ -288,9 +289,10 @@ impl Case<'_> {
                  never",
             })
         });
-        Anomaly {
+        let (lead, blamed) = self.lead(gone);
+        let anomaly = Anomaly {
             name: NAME.to_owned(),
-            message: self.message(gone),
+            message: self.message(&lead, gone),
             key: self.key.cloned(),
             events: self.events(gone),
             details: json!({
@@ -301,6 +303,10 @@ impl Case<'_> {
                 "at_the_same_time": violation.failing.map(|at| self.data(self.around(at))),
                 "core": core,
             }),
+        };
+        match blamed {
+            Some(at) => anomaly.blaming(self.cite(at).index()),
+            None => anomaly,
         }
     }
 }

@@ -62,6 +62,10 @@ impl Results<'_> {
             summary +=
                 &format!("; skipped, as this model does not support them: {}", listed(&strange, 5, ", "));
         }
+        if taken.null_reads > 0 {
+            let reads = count(taken.null_reads, "read");
+            summary += &format!("; {reads} returned nil, which counts as an unknown result");
+        }
         let found_by = |fared| found.iter().flatten().filter(|f| f.monitor == fared).count();
         let rejected = found_by(Monitor::Rejected);
         let mut finding = Finding::new(format!("linearizable({})", self.model), verdict, summary)
@@ -141,6 +145,7 @@ impl Results<'_> {
         let mut unread: Vec<(&u32, &String)> = taken.unread.iter().collect();
         unread.sort_unstable();
         verdicts.undecided.extend(unread.into_iter().map(|(_, why)| why.clone()));
+        verdicts.undecided.extend(taken.skipped.iter().map(|(_, why)| why.clone()));
         for (at, (subject, found)) in subjects.iter().zip(found).enumerate() {
             match found.as_ref().map(|found| &found.result) {
                 None if taken.unread.contains_key(&subject.key) => {}

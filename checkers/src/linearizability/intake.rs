@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use ordeal_core::{EventKind, Finding, Intake, Key, Model, Operation, Timed};
+use serde_json::Value;
 
 use super::Linearizable;
 use super::cite::Calls;
@@ -112,6 +113,9 @@ impl<M: Model> Intake for Taking<'_, M> {
         }
         let key = self.keys.number(op.key(), &mut self.taken.keys);
         match self.read(op) {
+            Ok(None) if op.f() == "read" && op.output().is_some_and(Value::is_null) => {
+                self.taken.null_reads += 1;
+            }
             Ok(None) => {
                 if op.kind() == EventKind::Ok {
                     self.taken.function(op.f()).2 += 1;
@@ -131,7 +135,13 @@ impl<M: Model> Intake for Taking<'_, M> {
             }
             Err(why) => {
                 let why = || format!("{}event {}: {why}", of_key(op.key()), op.index());
-                self.taken.unread.entry(key).or_insert_with(why);
+                // What the model ignores without an answer has changed nothing.
+                let unanswered = Operation { complete: None, ret: Operation::OPEN, ..*op };
+                if !matches!(self.read(&unanswered), Ok(None)) {
+                    self.taken.unread.entry(key).or_insert_with(why);
+                } else if self.taken.skipped.as_ref().is_none_or(|(first, _)| op.index() < *first) {
+                    self.taken.skipped = Some((op.index(), why()));
+                }
             }
         }
     }

@@ -45,6 +45,9 @@ pub(crate) trait Object: Sync {
     fn states(&self) -> Box<dyn States + '_>;
     /// Describes a state that was [kept](States::keep).
     fn kept(&self, state: u32) -> String;
+
+    /// The same with nothing left out: the alternate form of `Debug`.
+    fn kept_in_full(&self, state: u32) -> String;
 }
 
 /// States by number. Equal states have the same number.
@@ -145,6 +148,10 @@ impl<M: Model> Object for Typed<'_, M> {
         // Shows `Some(x)` as `x`.
         let held = text.strip_prefix("Some(").and_then(|rest| rest.strip_suffix(')'));
         held.map(str::to_owned).unwrap_or(text)
+    }
+
+    fn kept_in_full(&self, state: u32) -> String {
+        format!("{:#?}", self.kept.lock().unwrap_or_else(PoisonError::into_inner)[state as usize])
     }
 }
 

@@ -1,6 +1,6 @@
 //! The operations taken, without the types of their model: what is known about them, and their independent parts.
 
-use ordeal_core::Key;
+use ordeal_core::{Key, sorting};
 
 use super::cite::{Citations, Cite};
 use super::hash::FastMap;
@@ -13,8 +13,12 @@ pub(super) struct Taken {
     pub(super) citations: Citations,
     /// Operations that the model could not read: one reason per key.
     pub(super) unread: FastMap<u32, String>,
+    /// The first read whose answer is malformed, and why. Other operations on its key can still prove a violation.
+    pub(super) skipped: Option<(u64, String)>,
     /// The number of operations that certainly took effect.
     pub(super) ok: usize,
+    /// The number of successful reads that the model ignored because they returned null.
+    pub(super) null_reads: usize,
     /// The functions of successful operations, each with whether the model ever accepted one, and how many it ignored.
     pub(super) functions: Vec<(String, bool, usize)>,
 }
@@ -23,7 +27,7 @@ impl Taken {
     /// The rank of each key in sorted order.
     pub(super) fn ranks(&self) -> Vec<u64> {
         let mut sorted: Vec<usize> = (0..self.keys.len()).collect();
-        sorted.sort_by(|&a, &b| self.keys[a].cmp(&self.keys[b]));
+        sorting::sort_by_key(&mut sorted, |&at| &self.keys[at]);
         let mut ranks = vec![0; sorted.len()];
         (0..).zip(sorted).for_each(|(rank, at)| ranks[at] = rank);
         ranks

@@ -58,7 +58,7 @@ impl Model for Counter {
             ("read", Some(answer)) => (answer, CounterCall::Read),
             _ => return Ok(None),
         };
-        match value.as_i64() {
+        match super::whole_number(value) {
             Some(n) => Ok(Some(make(n))),
             None => Err(format!("`{}` takes a whole number, not {value}", op.f())),
         }

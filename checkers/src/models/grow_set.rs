@@ -51,7 +51,7 @@ impl Default for GrowSet {
 
 /// The distinct elements that a read of a whole set returned, sorted by word.
 pub(super) fn elements(f: &str, answer: &Value) -> Result<Arc<[Atom]>, String> {
-    let Value::Array(values) = answer else {
+    let Some(values) = super::items(answer) else {
         return Err(format!("`{f}` must return an array, not {answer}"));
     };
     let mut elements: Vec<Atom> = values.iter().map(Atom::from).collect();

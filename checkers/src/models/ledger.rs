@@ -42,7 +42,7 @@ pub enum LedgerCall {
 }
 
 fn balances(map: &Map<String, Value>) -> Result<Balances, String> {
-    let balance = |(name, value): (&String, &Value)| match value.as_i64() {
+    let balance = |(name, value): (&String, &Value)| match super::whole_number(value) {
         Some(balance) => Ok((super::named(name), balance)),
         None => Err(format!("a balance is a whole number, not {value}")),
     };
@@ -106,11 +106,12 @@ impl Model for Ledger {
             ("transfer", _) => {
                 let input = op.input();
                 let account = |side: &str| match &input[side] {
-                    Value::String(name) => Some(super::named(name)),
+                    // As the key of a map, a keyword of EDN has lost its colon.
+                    Value::String(name) => Some(super::named(name.strip_prefix(':').unwrap_or(name))),
                     Value::Null => None,
                     other => Some(Atom::from(other)),
                 };
-                match (account("from"), account("to"), input["amount"].as_i64()) {
+                match (account("from"), account("to"), super::whole_number(&input["amount"])) {
                     (Some(from), Some(to), Some(amount @ 0..)) => {
                         Ok(Some(LedgerCall::Transfer { from, to, amount }))
                     }

@@ -51,10 +51,10 @@ impl Model for AppendList {
                 Some(position) => Ok(Some(ListCall::Append(op.input().into(), Some(position)))),
                 None => Err(format!("`append` must return a position or null, not {answer}")),
             },
-            ("read", Some(Value::Array(values))) => {
-                Ok(Some(ListCall::Read(values.iter().map(Atom::from).collect())))
-            }
-            ("read", Some(answer)) => Err(format!("`read` must return an array, not {answer}")),
+            ("read", Some(answer)) => match super::items(answer) {
+                Some(values) => Ok(Some(ListCall::Read(values.iter().map(Atom::from).collect()))),
+                None => Err(format!("`read` must return an array, not {answer}")),
+            },
             _ => Ok(None),
         }
     }

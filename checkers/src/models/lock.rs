@@ -40,6 +40,7 @@ impl Model for Lock {
 
     fn call(&self, op: &Operation<'_>) -> Result<Option<LockCall>, String> {
         Ok(match op.f() {
+            "acquire" if super::was_declined(op) => None,
             "acquire" => Some(LockCall::Acquire),
             "release" => Some(LockCall::Release),
             _ => None,

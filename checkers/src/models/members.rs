@@ -5,9 +5,12 @@
 //! others are not rebalanced). A change copies one leaf and the branches above it. Equal sets may have different trees,
 //! so they are compared value by value, after a comparison of their sizes and of an order-independent checksum.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
+
+use serde_json::{Value, json};
 
 use super::Atom;
 use crate::words::listed;
@@ -248,9 +251,26 @@ pub(super) fn braced(elements: &[Atom]) -> String {
     format!("{{{}}}", listed(&names, SHOWN, ", "))
 }
 
+/// The first line of a set in the alternate form of `Debug`. Each further line is an element.
+const HEADING: &str = "Members:\n";
+
+/// The elements added and removed between two states in the alternate form of `Debug`; `None` if they are not sets.
+pub(crate) fn change(before: &str, after: &str) -> Option<Value> {
+    let (before, after) = (before.strip_prefix(HEADING)?, after.strip_prefix(HEADING)?);
+    let only_in = |one: &str, other: &str| -> Value {
+        let other: HashSet<&str> = other.lines().collect();
+        one.lines().filter(|element| !other.contains(element)).collect()
+    };
+    Some(json!({ "added": only_in(after, before), "removed": only_in(before, after) }))
+}
+
 impl fmt::Debug for Members {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&braced(&self.sorted()))
+        if !f.alternate() {
+            return f.write_str(&braced(&self.sorted()));
+        }
+        f.write_str(HEADING)?;
+        self.sorted().iter().try_for_each(|element| writeln!(f, "{element}"))
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-use ordeal_core::Open;
+use ordeal_core::{Open, Operation};
 
 pub mod claim;
 pub mod counter;
@@ -54,7 +54,13 @@ pub use queue::Queue;
 pub use stack::Stack;
 pub use unordered_queue::UnorderedQueue;
 pub use value::Atom;
+pub(crate) use value::{items, whole_number};
 pub use versioned_register::VersionedRegister;
+
+/// Whether a conditional operation completed with `false`, by which some clients say that it had no effect.
+pub(crate) fn was_declined(op: &Operation<'_>) -> bool {
+    op.output().is_some_and(|answer| *answer == false)
+}
 
 /// Equal open calls are interchangeable in every model.
 fn alike<C: Eq + Hash>(calls: &[C], open: &[usize]) -> Vec<Open> {

@@ -136,8 +136,7 @@ pub(super) fn action(
     if names.cas.as_ref().is_none_or(|cas| f != *cas) {
         return Ok(None);
     }
-    // Some clients return whether it was applied.
-    if op.output() == Some(&Value::Bool(false)) {
+    if super::was_declined(op) {
         return Ok(None);
     }
     match op.input().as_array().map(Vec::as_slice) {

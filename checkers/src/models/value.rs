@@ -89,6 +89,21 @@ impl Atom {
     }
 }
 
+/// A whole number, even if it is written as `45.0`.
+pub(crate) fn whole_number(value: &Value) -> Option<i64> {
+    let is_exact = |n: &f64| n.fract() == 0.0 && n.abs() < 9e15;
+    value.as_i64().or_else(|| value.as_f64().filter(is_exact).map(|n| n as i64))
+}
+
+/// The items of a collection. Clojure and Go write an empty one as null.
+pub(crate) fn items(value: &Value) -> Option<&[Value]> {
+    match value {
+        Value::Array(items) => Some(items),
+        Value::Null => Some(&[]),
+        _ => None,
+    }
+}
+
 impl From<&Value> for Atom {
     fn from(value: &Value) -> Self {
         match (value, value.as_i64()) {

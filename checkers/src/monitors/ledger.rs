@@ -20,6 +20,7 @@ use std::collections::{HashMap, HashSet};
 use ordeal_core::{Answer, Rng, Timed};
 
 use self::sets::{Choice, Sets};
+use super::slots::{occupy, slot_of};
 use crate::models::Atom;
 
 /// The effect of a call.
@@ -168,14 +169,7 @@ impl<'c> Run<'c> {
             self.open.push(call);
             return (self.open.len() <= u128::BITS as usize).then_some(());
         }
-        let slot = self.slots.iter().position(Option::is_none).unwrap_or(self.slots.len());
-        if slot == self.slots.len() {
-            self.slots.push(None);
-        }
-        if slot >= u128::BITS as usize {
-            return None;
-        }
-        self.slots[slot] = Some(call);
+        let slot = occupy(&mut self.slots, call)?;
         if let Action::Read(_) = self.calls[call as usize].call {
             let there = configs.iter_mut().filter(|config| config.state == self.weight[call as usize]);
             for config in there {
@@ -188,7 +182,7 @@ impl<'c> Run<'c> {
 
     /// The configurations in which a call that ends now is placed; `None` if there are too many, or none.
     fn end(&mut self, configs: &[Config], call: u32) -> Option<Vec<Config>> {
-        let slot = self.slots.iter().position(|running| *running == Some(call))?;
+        let slot = slot_of(&self.slots, call)?;
         let goal = 1 << slot;
         self.choose();
         let mut reached: Vec<Config> =

@@ -15,6 +15,7 @@ use std::hash::BuildHasherDefault;
 
 use ordeal_core::{Answer, Timed};
 
+use super::slots::{occupy, slot_of};
 use crate::hashing::WordHasher;
 use crate::models::Atom;
 
@@ -267,14 +268,7 @@ impl<'a> Run<'a> {
 
     /// `None` if too many run at once.
     fn begin(&mut self, beam: &mut [Config], call: u32) -> Option<()> {
-        let slot = self.slots.iter().position(Option::is_none).unwrap_or(self.slots.len());
-        if slot == self.slots.len() {
-            self.slots.push(None);
-        }
-        if slot >= u128::BITS as usize {
-            return None;
-        }
-        self.slots[slot] = Some(call);
+        let slot = occupy(&mut self.slots, call)?;
         let access = &self.access[call as usize];
         for config in beam.iter_mut().filter(|config| access.reads_only() && access.fits(config.state)) {
             config.placed |= 1 << slot;
@@ -285,7 +279,7 @@ impl<'a> Run<'a> {
 
     /// Configurations in which a transaction that ends now is placed; empty if none was found.
     fn end(&mut self, beam: &[Config], call: u32, now: usize, wider: usize) -> Vec<Config> {
-        let Some(slot) = self.slots.iter().position(|running| *running == Some(call)) else {
+        let Some(slot) = slot_of(&self.slots, call) else {
             return Vec::new();
         };
         let goal = 1_u128 << slot;

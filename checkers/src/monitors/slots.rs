@@ -75,6 +75,19 @@ impl<const N: usize> Slots<N> {
     }
 }
 
+/// Gives a call the first free slot among the running ones; `None` if the slot would not fit into a `u128` of bits.
+pub(super) fn occupy(running: &mut Vec<Option<u32>>, call: u32) -> Option<usize> {
+    let slot = (0..u128::BITS as usize).find(|&slot| running.get(slot).is_none_or(Option::is_none))?;
+    running.resize(running.len().max(slot + 1), None);
+    running[slot] = Some(call);
+    Some(slot)
+}
+
+/// The slot of a running call.
+pub(super) fn slot_of(running: &[Option<u32>], call: u32) -> Option<usize> {
+    running.iter().position(|running| *running == Some(call))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

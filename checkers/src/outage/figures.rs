@@ -1,5 +1,8 @@
 //! What is usual for clients, and the figures of a group of operations.
 
+use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
 use ordeal_core::EventKind;
 use serde_json::{Value, json};
 
@@ -9,24 +12,34 @@ use crate::words::ms;
 
 /// An operation is slow if it takes this many times the baseline's p95, and at least `SLOW_NS_MIN`.
 const SLOW_FACTOR: u64 = 3;
-const SLOW_NS_MIN: u64 = 100_000_000;
+pub(super) const SLOW_NS_MIN: u64 = 100_000_000;
 /// Fewer operations than this before the first fault do not show the usual latency.
 const LATENCIES_MIN: usize = 50;
-/// If a function fails more often than this while no fault is active, its failures do not count as bad.
+/// If a function fails more often than this while no fault is active, the errors that it had then are expected.
 const USUAL_FAILURES: f64 = 0.05;
+/// The number of words by which errors are told apart.
+const ERROR_WORDS: usize = 4;
+
+/// Identifies a sort of error by its first words. Those with digits are left out: they are mostly keys and values.
+pub(super) fn error_class(error: &str) -> u16 {
+    let mut hasher = DefaultHasher::new();
+    let words = error.split_whitespace().filter(|word| !word.contains(|c: char| c.is_ascii_digit()));
+    words.take(ERROR_WORDS).for_each(|word| word.hash(&mut hasher));
+    hasher.finish() as u16
+}
 
 /// The baseline while no fault is active.
 pub(super) struct Usual {
     pub(super) slow_ns: u64,
-    /// By function, whether it often fails without a fault.
-    failing: Vec<bool>,
+    /// The functions that are often refused without a fault, each with the classes of these errors.
+    expected: BTreeSet<(u16, u16)>,
 }
 
 impl Usual {
     /// From the operations before the first fault, and all those outside faults. `None` if none of them succeeded.
     pub(super) fn of(before: &[&Seen], calm: &[&Seen], functions: usize) -> Option<Self> {
         // Faults have after-effects, so the time before the first one is the best baseline.
-        let steady = |seen: &Seen| !seen.first;
+        let steady = |seen: &Seen| !seen.starts_client;
         let mut latencies = latencies(before, steady);
         if latencies.len() < LATENCIES_MIN {
             latencies = self::latencies(calm, steady);
@@ -37,19 +50,24 @@ impl Usual {
         let slow_ns = (percentile(&[&latencies], 95)? * SLOW_FACTOR).max(SLOW_NS_MIN);
         let succeeded = before.iter().any(|seen| seen.kind == EventKind::Ok);
         let mut counts = vec![(0_u64, 0_u64); functions];
+        let mut expected = BTreeSet::new();
         for seen in if succeeded { before } else { calm } {
             let (all, failed) = &mut counts[usize::from(seen.f)];
             *all += 1;
-            *failed += u64::from(seen.kind == EventKind::Fail);
+            if seen.kind == EventKind::Fail && seen.latency_ns() <= slow_ns {
+                *failed += 1;
+                expected.insert((seen.f, seen.error));
+            }
         }
         let often = |(all, failed): (u64, u64)| failed as f64 > all as f64 * USUAL_FAILURES;
-        Some(Usual { slow_ns, failing: counts.into_iter().map(often).collect() })
+        expected.retain(|(f, _)| often(counts[usize::from(*f)]));
+        Some(Usual { slow_ns, expected })
     }
 
     pub(super) fn is_bad(&self, seen: &Seen) -> bool {
         match seen.kind {
-            EventKind::Fail => !self.failing[usize::from(seen.f)],
-            EventKind::Ok => seen.to_ns.saturating_sub(seen.counts_from_ns) > self.slow_ns,
+            EventKind::Fail if !self.expected.contains(&(seen.f, seen.error)) => true,
+            EventKind::Ok | EventKind::Fail => seen.latency_ns() > self.slow_ns,
             _ => true,
         }
     }

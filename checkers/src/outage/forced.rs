@@ -1,23 +1,24 @@
-//! Times in which the harness itself keeps the system from working: half of its nodes are stopped, or cannot reach one
-//! another.
+//! Times in which the harness itself keeps the system from working: half of its nodes are stopped, suspended or
+//! starved, or cannot reach one another.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{Event, FaultWindow, HarnessEvent};
+use ordeal_core::{Effect, Event, HarnessEvent, Injection};
 
 use super::{Span, merged};
 
 /// Nodes by name, each with a period.
 type OfNodes = Vec<(String, Span)>;
 
-/// The times in which the harness leaves less than a majority of the nodes running, in order.
-pub(super) fn forced(faults: &[&FaultWindow], events: &[Event]) -> Vec<Span> {
+/// The times, in order, in which the harness leaves less than a majority of the nodes working, or takes away most of the
+/// `serving` ones, to which clients send their requests.
+pub(super) fn forced(faults: &[Injection], events: &[Event], serving: &BTreeSet<&str>) -> Vec<Span> {
     let (there, mut still) = lives(events);
-    for fault in faults.iter().filter(|fault| fault.fault == "pause") {
-        still.extend(fault.nodes().map(|node| (node.to_owned(), (fault.from_ns, fault.to_ns))));
+    for fault in faults {
+        let nodes = fault.effects.nodes(Effect::Suspended).chain(fault.effects.nodes(Effect::Starved));
+        still.extend(nodes.map(|node| (node.to_owned(), (fault.from_ns, fault.to_ns))));
     }
-    let cutting: Vec<&&FaultWindow> =
-        faults.iter().filter(|fault| ["partition", "flap"].contains(&&*fault.fault)).collect();
+    let cutting: Vec<&Injection> = faults.iter().filter(|fault| fault.effects.has(Effect::LinkCut)).collect();
     let of_nodes = there.iter().chain(&still).flat_map(|(_, span)| [span.0, span.1]);
     let mut times: Vec<u64> =
         of_nodes.chain(cutting.iter().flat_map(|fault| [fault.from_ns, fault.to_ns])).collect();
@@ -30,7 +31,9 @@ pub(super) fn forced(faults: &[&FaultWindow], events: &[Event]) -> Vec<Span> {
         };
         let (there, still) = (named(&there), named(&still));
         let cuts = cutting.iter().filter(|fault| covers(&(fault.from_ns, fault.to_ns)));
-        !there.is_empty() && 2 * out(still, cuts.map(|fault| **fault)) >= there.len()
+        let out = &out(still, cuts.copied()) & &there;
+        let serving = |nodes: &BTreeSet<String>| serving.iter().filter(|node| nodes.contains(**node)).count();
+        !there.is_empty() && (2 * out.len() >= there.len() || 2 * serving(&out) > serving(&there))
     };
     merged(times.windows(2).map(|pair| (pair[0], pair[1])).filter(is_forced).collect())
 }
@@ -58,9 +61,9 @@ fn lives(events: &[Event]) -> (OfNodes, OfNodes) {
     (there, still)
 }
 
-/// An estimate of how many nodes are unavailable: those that are stopped, and those that these faults cut off.
-fn out<'a>(mut out: BTreeSet<String>, cuts: impl Iterator<Item = &'a FaultWindow>) -> usize {
-    let links: Vec<(&str, &str)> = cuts.flat_map(|fault| fault.cut().chain(fault.links())).collect();
+/// An estimate of which nodes are unavailable: those that are stopped, and those that these faults cut off.
+fn out<'a>(mut out: BTreeSet<String>, cuts: impl Iterator<Item = &'a Injection>) -> BTreeSet<String> {
+    let links: Vec<(&str, &str)> = cuts.flat_map(|fault| fault.effects.links(Effect::LinkCut)).collect();
     // Of two nodes that cannot communicate one is unavailable: the one with the most such links. Clients are not nodes.
     loop {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
@@ -69,29 +72,31 @@ fn out<'a>(mut out: BTreeSet<String>, cuts: impl Iterator<Item = &'a FaultWindow
                 *counts.entry(end).or_default() += 1;
             }
         }
-        let Some((worst, _)) = counts.into_iter().max_by_key(|(_, count)| *count) else { return out.len() };
+        let Some((worst, _)) = counts.into_iter().max_by_key(|(_, count)| *count) else { return out };
         out.insert(worst.to_owned());
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use ordeal_core::{FaultReport, Timeline};
     use serde_json::{Value, json};
 
     use super::*;
 
-    fn fault(kind: &str, from_ns: u64, to_ns: u64, installed: Value) -> FaultWindow {
-        let (in_force_ns, healing_ns) = (from_ns, to_ns);
-        FaultWindow {
-            fault: kind.to_owned(),
-            installed,
-            proved: true,
-            failed: false,
-            from_ns,
-            in_force_ns,
-            healing_ns,
-            to_ns,
-        }
+    fn fault(kind: &str, from_ns: u64, to_ns: u64, installed: Value) -> Injection {
+        let report =
+            FaultReport { fault: kind.to_owned(), installed, proved: true, ..FaultReport::default() };
+        let events = [
+            HarnessEvent::Inject { fault: kind.to_owned(), args: Value::Null }.at(from_ns),
+            HarnessEvent::Injected(report.clone()).at(from_ns),
+            HarnessEvent::Healed(report).at(to_ns),
+        ];
+        Timeline::of(&events).injections.remove(0)
+    }
+
+    fn forced(faults: &[&Injection], events: &[Event]) -> Vec<Span> {
+        super::forced(&Vec::from_iter(faults.iter().copied().cloned()), events, &BTreeSet::new())
     }
 
     fn started(node: &str, at: u64) -> Event {
@@ -121,6 +126,11 @@ mod tests {
         assert_eq!(forced(&[&paused], &three()), [(5, 9)]);
         let slow = fault("delay", 5, 9, json!({"links": [["n1", "n2"], ["n2", "n3"], ["n1", "n3"]]}));
         assert_eq!(forced(&[&slow], &three()), []);
+        let lost = fault("loss", 5, 9, json!({"links": slow.installed["links"], "share": 1.0}));
+        assert_eq!(forced(&[&lost], &three()), [(5, 9)]);
+        let full = fault("disk-full", 5, 9, json!({"nodes": ["n1", "n2"]}));
+        assert_eq!(forced(&[&full], &three()), [(5, 9)]);
+        assert_eq!(super::forced(&[], &five, &["n1"].into()), [(10, 20)], "all clients use this node");
     }
 
     #[test]

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use ordeal_core::FaultWindow;
 
-use super::Span;
 use super::causes::{is_during, is_just_after};
-use crate::words::{count, ms};
+use super::{Scope, Span};
+use crate::words::{count, ms, seconds};
 
 /// `2 outages of 3.1 s in all; the longest took 2.5 s, from 3.0 s on, during kill`.
 pub(super) fn summary(outages: &[Span], longest: Option<Span>, faults: &[&FaultWindow]) -> String {
@@ -21,6 +21,30 @@ pub(super) fn summary(outages: &[Span], longest: Option<Span>, faults: &[&FaultW
         ms(span.1 - span.0) / 1e3,
         ms(span.0) / 1e3,
         when(span, faults)
+    )
+}
+
+/// The longest times without a successful read and without a successful write, if there were any.
+pub(super) fn reads_and_writes((reads_ms, writes_ms): (f64, f64)) -> String {
+    let gaps = [("read", reads_ms), ("write", writes_ms)].into_iter().filter(|(_, ms)| *ms > 0.0);
+    gaps.map(|(what, ms)| format!("; no {what} succeeded for {:.1} s", ms / 1e3)).collect()
+}
+
+/// The message for an outage beyond the limit.
+pub(super) fn too_long(scope: Scope, span: Span, limit_ms: u64, faults: &[&FaultWindow]) -> String {
+    let what = match scope {
+        Scope::All => "most operations at more than half of the nodes failed or took too long",
+        Scope::Reads => "no node served a read",
+        Scope::Writes => "no node served a write",
+    };
+    format!(
+        "{what} for {:.1} s from {:.1} s on; at most {:.1} s are allowed. It lasted from {} to {}{}.",
+        ms(span.1 - span.0) / 1e3,
+        ms(span.0) / 1e3,
+        limit_ms as f64 / 1e3,
+        seconds(span.0),
+        seconds(span.1),
+        when(span, faults),
     )
 }
 
@@ -44,7 +68,7 @@ pub(super) fn undecided(limit_ms: u64, part_ns: u64, sum_ns: u64, error_ns: u64)
 }
 
 /// The faults active in this time, or else those healed just before, in words.
-pub(super) fn when(span: Span, faults: &[&FaultWindow]) -> String {
+fn when(span: Span, faults: &[&FaultWindow]) -> String {
     let kinds = |wanted: &dyn Fn(&FaultWindow) -> bool| {
         let kinds: BTreeSet<&str> =
             faults.iter().filter(|fault| wanted(fault)).map(|fault| &*fault.fault).collect();

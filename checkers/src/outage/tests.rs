@@ -1,4 +1,5 @@
 use ordeal_core::{FaultReport, History, Process};
+use serde_json::Value;
 
 use super::*;
 
@@ -134,4 +135,79 @@ fn an_undecided_run_says_why() {
     assert_eq!(finding.verdict, Verdict::Unknown);
     let why = "2.5 s count towards the limit of 2.4 s and may be measured up to 0.2 s too long: repeat";
     assert!(finding.summary.contains(why), "{}", finding.summary);
+}
+
+fn failing(fails: impl Fn(usize, u64) -> bool) -> History {
+    history(|node, at_ms| if fails(node, at_ms) { EventKind::Fail } else { EventKind::Ok })
+}
+
+/// Changes the events of clients, given the time of their invocation in milliseconds.
+fn changed(mut history: History, change: impl Fn(&mut Event, u64)) -> History {
+    for event in history.events.iter_mut().filter(|event| event.process.client().is_some()) {
+        change(event, event.time / 10_000_000 * 10);
+    }
+    history
+}
+
+#[test]
+fn time_without_any_success_is_an_outage_even_if_its_errors_are_usual() {
+    // Only n1 serves clients; the others always refuse.
+    let primary_only = failing(|node, at_ms| node > 0 || (3_000..8_000).contains(&at_ms));
+    let finding = Outage::new(Some(3_000)).check(&primary_only);
+    assert_eq!((finding.verdict, &finding.measurements["longest_ms"]), (Verdict::Invalid, &json!(5_005.0)));
+}
+
+#[test]
+fn only_the_usual_errors_of_a_function_are_excused() {
+    let verdict = |later: &str| {
+        let history = failing(|node, at_ms| at_ms % 50 == 10 || (node > 0 && at_ms >= 3_000));
+        let history = changed(history, |event, at_ms| {
+            let error = format!("{} {at_ms}", if at_ms < 3_000 { "the value is" } else { later });
+            event.error = (event.kind == EventKind::Fail).then_some(error);
+        });
+        Outage::new(Some(3_000)).check(&history).verdict
+    };
+    assert_eq!((verdict("the value is"), verdict("no leader in term")), (Verdict::Valid, Verdict::Invalid));
+}
+
+#[test]
+fn reads_and_writes_do_not_hide_each_other_s_outages() {
+    for (rare, frequent) in [("write", "read"), ("read", "write")] {
+        let history = failing(|_, at_ms| at_ms % 50 == 0 && (3_000..8_000).contains(&at_ms));
+        let history =
+            changed(history, |event, at_ms| event.f = if at_ms % 50 == 0 { rare } else { frequent }.into());
+        let finding = Outage::new(Some(2_000)).with_reads(vec!["read"]).check(&history);
+        assert!(
+            finding.anomalies[0].message.starts_with(&format!("no node served a {rare} for 5.0 s")),
+            "{finding:?}"
+        );
+        assert_eq!(finding.measurements[&format!("longest_without_{frequent}s_ms")], json!(0.0));
+    }
+}
+
+#[test]
+fn one_dead_node_is_no_outage_of_rare_writes() {
+    let history = changed(out(1, 3_000, 9_000), |event, at_ms| {
+        if at_ms % 1_000 == 0 || (event.process == Process::Client(0) && at_ms >= 3_000) {
+            event.f = "write".into();
+        }
+    });
+    let finding = Outage::new(Some(100)).with_reads(vec!["read"]).check(&history);
+    assert_eq!((finding.verdict, &finding.measurements["longest_ms"]), (Verdict::Valid, &json!(0.0)));
+}
+
+#[test]
+fn the_restart_of_client_programs_after_a_timeout_does_not_count() {
+    let history = lasting(out(0, 0, 0), |_, at_ms| match at_ms {
+        0 | 4_000 => 1_500,
+        3_000 => 1_000,
+        _ => 5,
+    });
+    let history = changed(history, |event, at_ms| {
+        if (event.kind, at_ms) == (EventKind::Ok, 4_000) {
+            event.kind = EventKind::Fail;
+        }
+    });
+    let finding = Outage::new(None).check(&history);
+    assert_eq!(finding.measurements["outages_ms"], json!([[3_000.0, 4_000.0]]));
 }

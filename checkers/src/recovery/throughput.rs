@@ -15,6 +15,8 @@ pub(super) struct Throughput {
     pub(super) back_ns: Vec<u64>,
     /// How often that did not happen within ten seconds.
     pub(super) not_back: u64,
+    /// How often the next fault or the end of the load came first, in less than ten seconds.
+    pub(super) not_back_in_time: u64,
 }
 
 impl Throughput {
@@ -24,10 +26,15 @@ impl Throughput {
         let mut throughput = Throughput::default();
         let Some(needed) = half_of_warm_up(&timeline.phases, ok) else { return throughput };
         for (from, to) in calm(timeline) {
+            // A period shorter than the window needs its share of the operations; one too short for any shows nothing.
+            let needed = (needed as u64 * (to - from).min(WINDOW_NS) / WINDOW_NS) as usize;
+            if needed == 0 {
+                continue;
+            }
             let mut windows = during(ok, from, to).windows(needed);
             match windows.find(|window| window[needed - 1] - window[0] <= WINDOW_NS) {
                 Some(window) if window[0] - from <= TIMEOUT_NS => throughput.back_ns.push(window[0] - from),
-                None if to - from < TIMEOUT_NS + WINDOW_NS => {}
+                None if to - from < TIMEOUT_NS + WINDOW_NS => throughput.not_back_in_time += 1,
                 _ => throughput.not_back += 1,
             }
         }

@@ -28,10 +28,13 @@ pub(crate) struct Set {
     pub(super) reads: Vec<Read>,
     /// Elements that one read showed several times: the greatest number, and the read.
     pub(super) duplicated: BTreeMap<u32, (usize, u32)>,
+    /// A read that began before this proves no loss: replicas were catching up, or a later answer is malformed.
+    pub(super) unsettled_until: u64,
 }
 
 pub(super) struct Read {
     op: Seen,
+    is_final: bool,
     /// The numbers of the elements it showed, as ascending ranges `start..end`.
     runs: Box<[(u32, u32)]>,
 }
@@ -55,7 +58,7 @@ impl Set {
         }
     }
 
-    pub(super) fn take_read(&mut self, op: Seen, elements: &[Value], numbers: &mut Vec<u32>) {
+    pub(super) fn take_read(&mut self, op: Seen, is_final: bool, elements: &[Value], numbers: &mut Vec<u32>) {
         numbers.clear();
         for name in elements.iter().map(Atom::from) {
             // Sets are mostly shown in the order in which they grew: a guess saves a lookup.
@@ -81,7 +84,7 @@ impl Set {
                 }
             }
         }
-        self.reads.push(Read { op, runs: runs.into() });
+        self.reads.push(Read { op, is_final, runs: runs.into() });
     }
 }
 
@@ -133,6 +136,8 @@ pub(super) struct Sight<'s> {
     first_shown: Vec<u32>,
     last_shown: Vec<u32>,
     last_missed: Vec<u32>,
+    /// The read that began last, if what it misses is lost even though an overlapping read shows it.
+    decisive: Option<u32>,
 }
 
 impl<'s> Sight<'s> {
@@ -147,7 +152,26 @@ impl<'s> Sight<'s> {
         let last_shown = first_to_hold(n, order.iter().rev().map(runs), false);
         sort_by_numbers(&mut order, |i| (op(i).call, op(i).index()));
         let last_missed = first_to_hold(n, order.iter().rev().map(runs), true);
-        Sight { set, first_shown, last_shown, last_missed }
+        let sight = Sight { set, first_shown, last_shown, last_missed, decisive: None };
+        let decisive = order.last().copied().filter(|last| {
+            let mut overlapping = reads.iter().filter(|read| !read.op.precedes(op(last)));
+            reads[*last as usize].is_final || overlapping.all(|read| sight.misses_any(read))
+        });
+        Sight { decisive, ..sight }
+    }
+
+    /// Whether a read lacks an element that was known before it began.
+    fn misses_any(&self, read: &Read) -> bool {
+        let starts = [0].into_iter().chain(read.runs.iter().map(|run| run.1));
+        let ends = read.runs.iter().map(|run| run.0).chain([self.set.names.len() as u32]);
+        let mut lacking = starts.zip(ends).flat_map(|(start, end)| start..end);
+        lacking.any(|at| self.known(at as usize).is_some_and(|known| known.precedes(&read.op)))
+    }
+
+    /// The operation from whose end an element is known.
+    fn known(&self, at: usize) -> Option<&'s Seen> {
+        let added = self.set.adds[at].as_ref().and_then(Attempts::first_acknowledged);
+        [added, self.read(self.first_shown[at])].into_iter().flatten().min_by_key(|op| op.ret)
     }
 
     pub(super) fn read(&self, number: u32) -> Option<&'s Seen> {
@@ -162,18 +186,19 @@ impl<'s> Sight<'s> {
         {
             return Fate::Invented(wrong, shown);
         }
-        let added = adds.and_then(Attempts::first_acknowledged);
-        let Some(known) = [added, shown].into_iter().flatten().min_by_key(|op| op.ret) else {
-            return Fate::Unknown;
-        };
+        let Some(known) = self.known(at) else { return Fate::Unknown };
         let missed = self.read(self.last_missed[at]).filter(|missed| known.precedes(missed));
-        match (self.read(self.last_shown[at]), missed) {
-            (last, Some(missed)) if last.is_none_or(|last| last.precedes(missed)) => {
-                Fate::Lost { known, last, missed }
-            }
-            (_, Some(missed)) => Fate::Stale { known, missed },
+        let last = self.read(self.last_shown[at]);
+        let is_lost = |missed: &Seen| {
+            let is_last =
+                self.decisive == Some(self.last_missed[at]) || last.is_none_or(|last| last.precedes(missed));
+            is_last && missed.call >= self.set.unsettled_until
+        };
+        match (last, missed) {
+            (_, Some(missed)) if is_lost(missed) => Fate::Lost { known, last, missed },
+            (Some(_), Some(missed)) => Fate::Stale { known, missed },
             (Some(_), None) => Fate::Stable,
-            (None, None) => Fate::NeverRead,
+            (None, _) => Fate::NeverRead,
         }
     }
 }

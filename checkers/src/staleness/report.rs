@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::reads::Stale;
 use super::{Access, Bounds, Register};
 use crate::models::{Atom, RegisterNames};
-use crate::recall::{Seen, Witnesses, distinct, with_counts, with_quantiles};
+use crate::recall::{Seen, Witnesses, blaming_last, distinct, with_counts, with_quantiles};
 use crate::words::{count, lasting, listed, ms, of_key, quoted, seconds};
 
 /// The number of violations that get an anomaly; the rest are only counted.
@@ -150,13 +150,14 @@ impl<'c> Report<'c> {
             return;
         }
         let (message, ops) = anomaly(self);
-        self.anomalies.push(Anomaly {
+        let anomaly = Anomaly {
             name: name.to_owned(),
             message: of_key(key) + &message,
             key: key.cloned(),
             events: distinct(ops.iter().flat_map(Seen::cite)),
             details: Value::Null,
-        });
+        };
+        self.anomalies.push(blaming_last(anomaly, &ops));
     }
 
     /// `` n2 answered `read 3` at 20.775 s ``.

@@ -2,14 +2,14 @@
 //!
 //! Reads are `read` operations whose result maps accounts to balances. The expected total is the given one, or that of
 //! the read that began first. A read is a violation if it has another total, a missing or unexpected account, a balance
-//! that is not a number, or (unless overdrafts are allowed) one below zero. Snapshot isolation and all stronger levels
+//! that is null, or (unless overdrafts are allowed) one below zero. Snapshot isolation and all stronger levels
 //! exclude these.
 
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict};
 use serde_json::{Value, json};
 
 use super::steps::Txn;
-use crate::models::Atom;
+use crate::models::{Atom, whole_number};
 use crate::streaming::{Streaming, Work, start};
 use crate::words::{count, listed};
 use crate::{About, Options};
@@ -53,7 +53,7 @@ impl Checker for Bank {
     }
 }
 
-/// The balances of all accounts, sorted by account; `None` if a balance is not a number.
+/// The balances of all accounts, sorted by account; `None` if a balance is null.
 type Balances = Vec<(Atom, Option<i64>)>;
 
 impl Streaming for Bank {
@@ -67,7 +67,7 @@ impl Streaming for Bank {
             Some(balances) => work.kept.push((Txn::of(op), balances)),
             None => work
                 .trouble
-                .note(op, || "a read of a bank returns a map from accounts to balances".to_owned()),
+                .skip(op, || "a read of a bank returns a map from accounts to whole numbers".to_owned()),
         }
     }
 
@@ -119,11 +119,16 @@ impl Streaming for Bank {
 
 /// Reads a map, given as an object or as a list of pairs.
 fn balances(value: &Value) -> Option<Balances> {
+    let amount =
+        |balance: &Value| if balance.is_null() { Some(None) } else { whole_number(balance).map(Some) };
     let mut balances: Balances = match value {
-        Value::Object(map) => map.iter().map(|(account, b)| (account_named(account), b.as_i64())).collect(),
+        Value::Object(map) => map
+            .iter()
+            .map(|(account, b)| Some((account_named(account), amount(b)?)))
+            .collect::<Option<_>>()?,
         Value::Array(pairs) => {
             let pair = |pair: &Value| match pair.as_array().map(Vec::as_slice) {
-                Some([account, balance]) => Some((Atom::from(account), balance.as_i64())),
+                Some([account, balance]) => Some((Atom::from(account), amount(balance)?)),
                 _ => None,
             };
             pairs.iter().map(pair).collect::<Option<_>>()?
@@ -196,6 +201,7 @@ fn anomaly(kind: usize, txn: &Txn, message: &str) -> Anomaly {
         events: txn.events().collect(),
         details: json!(null),
     }
+    .blaming(txn.index)
 }
 
 #[cfg(test)]
@@ -264,7 +270,7 @@ mod tests {
 
     #[test]
     fn huge_balances_do_not_overflow() {
-        let reads = [json!({"0": i64::MAX, "1": i64::MAX}), json!({"0": i64::MAX, "1": 1.5})];
+        let reads = [json!({"0": i64::MAX, "1": i64::MAX}), json!({"0": i64::MAX, "1": null})];
         assert_eq!(names(&Bank::default().check(&history(&reads))), ["wrong-total", "no-number"]);
     }
 }

@@ -132,19 +132,31 @@ pub(crate) fn tidy(mut cycle: Vec<Edge>, txns: &[Txn]) -> Option<Cycle> {
         edges.pop();
     }
     for edge in &mut edges {
-        let process = |t: u32| txns.get(t as usize).map(|t| t.process);
-        if edge.kind == Kind::RealTime && process(edge.from) == process(edge.to) {
-            edge.kind = Kind::Process;
-        }
+        edge.kind = weakest_kind(edge, txns);
     }
     let earliest = (0..edges.len()).min_by_key(|&i| txns.get(edges[i].from as usize).map(|t| t.start))?;
     edges.rotate_left(earliest);
     Some(Cycle { edges })
 }
 
+/// The kind of an edge. Within one process, the order of that process can take the place of real time.
+pub(crate) fn weakest_kind(edge: &Edge, txns: &[Txn]) -> Kind {
+    let process = |t: u32| txns.get(t as usize).map(|t| t.process);
+    if edge.kind == Kind::RealTime && process(edge.from) == process(edge.to) {
+        Kind::Process
+    } else {
+        edge.kind
+    }
+}
+
 impl Cycle {
     /// Its name, after Adya and Elle.
     pub(crate) fn name(&self) -> String {
+        self.name_given(&[])
+    }
+
+    /// Its name, if some of its edges were inferred from edges of these kinds.
+    pub(crate) fn name_given(&self, premises: &[Kind]) -> String {
         let count = |kind| self.edges.iter().filter(|e| e.kind == kind).count();
         let base = match (count(Kind::Rw), count(Kind::Wr)) {
             (0, 0) => "G0",
@@ -153,10 +165,11 @@ impl Cycle {
             _ if self.reads_are_apart() => "G-nonadjacent",
             _ => "G2-item",
         };
-        let order = match (count(Kind::RealTime), count(Kind::Process)) {
-            (0, 0) => "",
-            (0, _) => "-process",
-            _ => "-realtime",
+        let needs = |kind| count(kind) > 0 || premises.contains(&kind);
+        let order = match (needs(Kind::RealTime), needs(Kind::Process)) {
+            (true, _) => "-realtime",
+            (false, true) => "-process",
+            (false, false) => "",
         };
         format!("{base}{order}")
     }

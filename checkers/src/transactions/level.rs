@@ -105,8 +105,13 @@ impl Level {
     ///
     /// Lists the known names.
     pub fn named(name: &str) -> Result<Level, String> {
-        if name == "strong-serializable" {
-            return Ok(Level::Strict);
+        match name {
+            "strong-serializable" => return Ok(Level::Strict),
+            // They differ only in reads by predicate, which these transactions do not have.
+            "repeatable-read" => return Ok(Level::Serializable),
+            // Elle looks for no further anomaly at this level.
+            "monotonic-atomic-view" => return Ok(Level::ReadCommitted),
+            _ => {}
         }
         Level::ALL.into_iter().find(|level| level.name() == name).ok_or_else(|| {
             let known = Level::ALL.map(Level::name).join(", ");

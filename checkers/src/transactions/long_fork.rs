@@ -158,6 +158,7 @@ fn fork(keys: &[Atom], first: &GroupRead, second: &GroupRead, a: usize, b: usize
         events: first.txn.events().chain(second.txn.events()).collect(),
         details: json!({ "keys": keys.iter().map(Atom::to_string).collect::<Vec<_>>() }),
     }
+    .blaming(other.index)
 }
 
 #[cfg(test)]

@@ -10,16 +10,17 @@
 //! - `rw_register`: reads and writes, decided by a search that learns from conflicts;
 //! - `weak`: read committed, read atomic, causal consistency;
 //! - `sessions`: session guarantees;
-//! - `long_fork` and `bank`: two classical tests.
+//! - `long_fork`, `lost_update` and `bank`: classical tests.
 
 pub(crate) mod bank;
 mod cycles;
 #[cfg(test)]
 mod definitions;
-mod graph;
+pub(crate) mod graph;
 mod level;
 pub(crate) mod list_append;
 pub(crate) mod long_fork;
+pub(crate) mod lost_update;
 mod order;
 pub(crate) mod rw_register;
 pub(crate) mod sessions;
@@ -35,6 +36,7 @@ pub use list_append::ListAppend;
 pub use long_fork::LongFork;
 pub use rw_register::RwRegister;
 pub use sessions::Sessions;
+pub(crate) use steps::is_list_of_steps;
 pub use weak::{Isolation, WeakIsolation};
 
 use serde_json::Value;

@@ -3,7 +3,7 @@
 use ordeal_core::{EventKind, Key, Operation, names};
 use serde_json::Value;
 
-use crate::models::Atom;
+use crate::models::{Atom, was_declined};
 use crate::words::seconds;
 
 /// A transaction, without its steps.
@@ -110,6 +110,7 @@ pub(crate) fn steps<'h>(
             Some(output) => visit(Step::Read, one, output).map_err(wrong)?,
             None => return Ok(true),
         },
+        "cas" if was_declined(op) => return Ok(false),
         "cas" => {
             let Some([from, to]) = op.input().as_array().map(Vec::as_slice) else {
                 return Err(wrong(format!("`cas` takes [from, to], not {}", op.input())));
@@ -119,15 +120,13 @@ pub(crate) fn steps<'h>(
         }
         _ => {
             let output = op.output().filter(|value| !value.is_null());
-            let Some(list) = output.unwrap_or(op.input()).as_array() else {
-                return match op.f() {
-                    "txn" => Err(wrong("a transaction is a list of steps".to_owned())),
-                    _ => Ok(false),
-                };
-            };
-            if op.f() != "txn" && !list.iter().all(is_step) {
+            let list = output.unwrap_or(op.input());
+            if op.f() != "txn" && !is_list_of_steps(op.input()) && !is_list_of_steps(list) {
                 return Ok(false);
             }
+            let Some(list) = list.as_array() else {
+                return Err(wrong("a transaction is a list of steps".to_owned()));
+            };
             if let (Some(_), Some(asked)) = (output, op.input().as_array())
                 && (asked.len() != list.len() || asked.iter().zip(list).any(|(a, b)| a.get(1) != b.get(1)))
             {
@@ -174,7 +173,8 @@ fn is_step(value: &Value) -> bool {
     step_of(value).is_ok()
 }
 
-fn is_list_of_steps(value: &Value) -> bool {
+/// Whether a value is a list of steps that are all understood.
+pub(crate) fn is_list_of_steps(value: &Value) -> bool {
     value.as_array().is_some_and(|list| list.iter().all(is_step))
 }
 

@@ -12,10 +12,14 @@ mod strangers;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, Event, EventKind, Finding, Intake, Limits, Operation, Verdict};
+use ordeal_core::{
+    Checker, Event, EventKind, Finding, History, Intake, Key, Limits, Operation, Verdict, check_operations,
+};
 use serde_json::Value;
 
+use crate::transactions::is_list_of_steps;
 use crate::words::{count, listed};
+pub(crate) use start::suspected_initial;
 use start::{Said, Start};
 use stored::Stored;
 pub use strangers::Strangers;
@@ -50,12 +54,10 @@ const SYNONYMS: &[(&str, &[&str])] = &[
 
 impl Functions {
     fn knows(self, f: &str, value: &Value) -> bool {
-        let step = |step: &Value| step.as_array().is_some_and(|parts| parts.len() == 3);
         match self {
             Functions::Named(names) => names.contains(&f),
             Functions::Transactions => {
-                PLAIN.contains(&f)
-                    || value.as_array().is_some_and(|steps| !steps.is_empty() && steps.iter().all(step))
+                PLAIN.contains(&f) || (value.get(0).is_some() && is_list_of_steps(value))
             }
             Functions::All => true,
         }
@@ -83,6 +85,8 @@ pub struct Understood {
     unsaid: Option<Said>,
     /// Whether its writes may complete with the stored value.
     may_be_stored: bool,
+    /// An initial value that the user did not specify, and its key, unless it is assumed for all.
+    assumed: Option<(Option<Key>, Value)>,
 }
 
 /// Checkers of values that are read as they were written. With others a completion may mean something else, such as a
@@ -116,9 +120,14 @@ impl Understood {
             Functions::Transactions => true,
             Functions::All => false,
         };
-        let unsaid = Said::to(name).filter(|_| of_registers && !initial_is_said);
+        let unsaid = Said::to(name, functions).filter(|_| of_registers && !initial_is_said);
         let may_be_stored = OF_VALUES.contains(&name);
-        Understood { checker, functions, renamed, unsaid, may_be_stored }
+        Understood { checker, functions, renamed, unsaid, may_be_stored, assumed: None }
+    }
+
+    /// Notes that the checker's initial value is an assumption. With a key, only that key is checked.
+    pub(crate) fn assuming(self, key: Option<Key>, initial: Value) -> Self {
+        Understood { assumed: Some((key, initial)), ..self }
     }
 
     /// The event under the name that the checker uses, if it has another one.
@@ -128,7 +137,7 @@ impl Understood {
     }
 
     /// Replaces the finding by an unknown one if there is a reason not to trust it.
-    fn believe(&self, finding: Finding, seen: &Seen) -> Finding {
+    fn believe(&self, mut finding: Finding, seen: &Seen) -> Finding {
         let unknown = &seen.unknown;
         if !unknown.is_empty() {
             let told: Vec<String> =
@@ -158,8 +167,12 @@ impl Understood {
             return Finding::new(finding.checker, Verdict::Unknown, why);
         }
         let unsaid = self.unsaid.filter(|_| finding.verdict == Verdict::Invalid);
-        if let Some(why) = unsaid.and_then(|said| seen.start.why(said)) {
-            return Finding::new(finding.checker, Verdict::Unknown, why);
+        if let Some(unknown) = unsaid.and_then(|said| seen.start.doubt(&finding.checker, said)) {
+            return unknown;
+        }
+        if let Some((_, initial)) = &self.assumed {
+            finding.summary +=
+                &format!("; even with the initial value {initial}, which the first reads suggest");
         }
         finding
     }
@@ -168,6 +181,17 @@ impl Understood {
 impl Checker for Understood {
     fn name(&self) -> String {
         self.checker.name()
+    }
+
+    fn check(&self, history: &History) -> Finding {
+        if let Some(intake) = self.intake() {
+            return check_operations(self.name(), intake, history);
+        }
+        let events = history.events.iter().map(|event| self.rename(event).unwrap_or_else(|| event.clone()));
+        let history = History { events: events.collect(), truncated: history.truncated.clone() };
+        let mut seen = Seen::default();
+        history.operations().iter().flatten().for_each(|op| seen.look(self, op));
+        self.believe(self.checker.check(&history), &seen)
     }
 
     fn limit(&mut self, limits: &Limits) {
@@ -231,6 +255,9 @@ impl Work<'_> {
 
 impl Intake for Work<'_> {
     fn take(&mut self, op: &Operation<'_>) {
+        if matches!(&self.held.assumed, Some((Some(key), _)) if op.key() != Some(key)) {
+            return;
+        }
         if self.held.renamed.is_empty() {
             return self.take_renamed(op);
         }
@@ -261,8 +288,6 @@ impl Intake for Work<'_> {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::History;
-
     use super::*;
     use crate::{Options, judge_named};
 

@@ -1,23 +1,40 @@
 //! Detects registers or accounts that held something before the first write, which a history need not record.
+//!
+//! A value is suspected to be the initial one if a read that began before the first write had ended returned it, and no
+//! write of it had begun by the end of that read.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::{EventKind, Key, Operation};
-use serde_json::Value;
+use ordeal_core::{EventKind, Finding, Key, Operation, Verdict};
+use serde_json::{Value, json};
 
-use crate::models::Atom;
+use super::Functions;
+use crate::models::{Atom, was_declined, whole_number};
 
 /// The number of first values written to a register that are remembered.
 const REMEMBERED: usize = 64;
-
 /// After this many operations it is clear how registers begin.
 const LOOKED_AT: usize = 10_000;
+/// The most registers that are checked again, each with an initial value of its own.
+const RECHECKED: usize = 64;
+/// The measurement that lists the suspected initial values.
+const SUSPECTED: &str = "suspected_initial";
+
+/// The initial values that may explain a finding, each with its key, unless it applies to all.
+pub(crate) fn suspected_initial(finding: &Finding) -> Vec<(Option<Key>, Value)> {
+    let suspected = finding.measurements.get(SUSPECTED).cloned();
+    suspected.and_then(|suspected| serde_json::from_value(suspected).ok()).unwrap_or_default()
+}
 
 /// How the user specifies the initial state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Said {
     /// One value, for every register.
     Value,
+    /// The same for registers that return `[version, value]`.
+    Versioned,
+    /// The same for transactions, whose values are unique: one that is ever written is not the initial one.
+    Unique,
     /// The value of each register.
     Registers,
     /// The balance of each account.
@@ -26,11 +43,13 @@ pub(super) enum Said {
 
 impl Said {
     /// How to specify it for the checker of this name; `None` if it is not needed.
-    pub(super) fn to(checker: &str) -> Option<Said> {
-        match checker {
-            "multi-register" => Some(Said::Registers),
-            "ledger" => Some(Said::Accounts),
-            "list-append" => None,
+    pub(super) fn to(checker: &str, functions: Functions) -> Option<Said> {
+        match (checker, functions) {
+            ("multi-register", _) => Some(Said::Registers),
+            ("ledger", _) => Some(Said::Accounts),
+            ("versioned-staleness", _) => Some(Said::Versioned),
+            ("list-append" | "lost-update", _) => None,
+            (_, Functions::Transactions) => Some(Said::Unique),
             _ => Some(Said::Value),
         }
     }
@@ -41,6 +60,10 @@ impl Said {
 pub(super) struct Start {
     registers: HashMap<Option<Key>, Register>,
     looked_at: usize,
+    /// The number of suspect reads of all registers.
+    suspects: usize,
+    /// Whether the keys hold lists, which begin empty.
+    has_lists: bool,
     /// The sum of all accounts in each read; the inner `None` if reads differ.
     total: Option<Option<i128>>,
 }
@@ -49,9 +72,15 @@ pub(super) struct Start {
 struct Register {
     /// When the first write ended.
     written: Option<u64>,
-    first_values: Vec<Atom>,
-    /// The values of reads that began before that, with the time of each read.
-    early: Vec<(u64, Atom)>,
+    /// The first values written, each with the time from which it explains a read.
+    first_values: Vec<(Atom, u64)>,
+    suspects: Vec<Read>,
+}
+
+struct Read {
+    call: u64,
+    ret: u64,
+    value: Atom,
 }
 
 impl Start {
@@ -59,100 +88,120 @@ impl Start {
         if said == Said::Accounts {
             return self.add_up(op);
         }
-        if self.looked_at == LOOKED_AT {
-            // A write whose value was read early may end late.
-            let open = self.registers.values().any(|register| !register.early.is_empty());
-            if !open || op.f() == "read" {
-                return;
-            }
-        } else {
-            self.looked_at += 1;
+        self.looked_at += 1;
+        // A write whose value was read early may end late.
+        if self.has_lists || (self.looked_at > LOOKED_AT && self.suspects == 0) {
+            return;
         }
+        let (key, input) = (op.key().cloned(), op.input());
+        let explains_from = if said == Said::Unique { 0 } else { op.call };
         match (op.f(), op.output()) {
-            ("read", Some(answer)) if !answer.is_null() => self.access(op, op.key().cloned(), true, answer),
-            ("write", _) => self.access(op, op.key().cloned(), false, op.input()),
-            ("cas", _) => {
-                self.access(op, op.key().cloned(), false, op.input().get(1).unwrap_or(&Value::Null));
+            ("read", Some(answer)) if said == Said::Versioned => self.read(op, key, &answer[1]),
+            ("read" | "r" | "get", Some(answer)) => self.read(op, key, answer),
+            ("write" | "w" | "put", _) => self.write(op, key, input, explains_from),
+            ("append", _) => self.has_lists = true,
+            ("cas", _) if was_declined(op) => {}
+            ("cas", answer) => {
+                if answer.is_some() {
+                    self.read(op, key.clone(), &input[0]);
+                }
+                if said == Said::Unique || (answer.is_some() && input[0] != input[1]) {
+                    self.write(op, key, &input[1], explains_from);
+                }
             }
             (_, answer) => {
-                for step in answer.unwrap_or(op.input()).as_array().into_iter().flatten() {
+                for step in answer.unwrap_or(input).as_array().into_iter().flatten() {
                     let Some([f, name, value]) = step.as_array().map(Vec::as_slice) else { return };
-                    let reads = matches!(f.as_str(), Some("r" | "read"));
-                    if !reads || !(value.is_null() || answer.is_none()) {
-                        self.access(op, Some(Key::Text(name.to_string())), reads, value);
+                    let key = Some(Key::Text(name.as_str().map_or_else(|| name.to_string(), str::to_owned)));
+                    match f.as_str() {
+                        Some("append") => self.has_lists = true,
+                        Some("r" | "read") => self.read(op, key, value),
+                        _ => self.write(op, key, value, explains_from),
                     }
                 }
             }
         }
     }
 
-    /// Records that a value was read or written.
-    fn access(&mut self, op: &Operation<'_>, register: Option<Key>, reads: bool, value: &Value) {
-        let value = Atom::from(value);
-        let register = self.registers.entry(register).or_default();
-        if reads {
-            if register.written.is_none_or(|written| op.call < written)
-                && !register.first_values.contains(&value)
-            {
-                register.early.push((op.call, value));
-            }
+    fn read(&mut self, op: &Operation<'_>, key: Option<Key>, value: &Value) {
+        if value.is_null() || op.kind() != EventKind::Ok || self.looked_at > LOOKED_AT {
             return;
         }
-        // The value was written after all.
-        register.early.retain(|(_, early)| *early != value);
+        let (register, value) = (self.registers.entry(key).or_default(), Atom::from(value));
+        if register.written.is_none_or(|written| op.call < written)
+            && !register.first_values.iter().any(|&(first, from)| first == value && from <= op.ret)
+        {
+            register.suspects.push(Read { call: op.call, ret: op.ret, value });
+            self.suspects += 1;
+        }
+    }
+
+    fn write(&mut self, op: &Operation<'_>, key: Option<Key>, value: &Value, explains_from: u64) {
+        let (register, value) = (self.registers.entry(key).or_default(), Atom::from(value));
         if register.first_values.len() < REMEMBERED {
-            register.first_values.push(value);
+            register.first_values.push((value, explains_from));
         }
         if op.kind() == EventKind::Ok {
-            let written = register.written.map_or(op.ret, |written| written.min(op.ret));
-            register.written = Some(written);
-            register.early.retain(|(call, _)| *call < written);
+            register.written = Some(register.written.map_or(op.ret, |written| written.min(op.ret)));
         }
+        self.suspects -= register.suspects.len();
+        register.suspects.retain(|read| {
+            let is_explained = read.value == value && explains_from <= read.ret;
+            !is_explained && register.written.is_none_or(|written| read.call < written)
+        });
+        self.suspects += register.suspects.len();
     }
 
     fn add_up(&mut self, op: &Operation<'_>) {
         if let Some(Value::Object(balances)) = op.output().filter(|_| op.f() == "read") {
-            let total = balances.values().filter_map(Value::as_i64).map(i128::from).sum();
+            let total = balances.values().filter_map(whole_number).map(i128::from).sum();
             let same = self.total.is_none_or(|before| before == Some(total));
             self.total = Some(same.then_some(total));
         }
     }
 
-    /// Why the initial state may explain a violation, and how to specify it.
-    pub(super) fn why(&self, said: Said) -> Option<String> {
+    /// The finding if the initial state may explain a violation. It says how to specify that state.
+    pub(super) fn doubt(&self, checker: &str, said: Said) -> Option<Finding> {
+        let unknown = |why: String| Finding::new(checker, Verdict::Unknown, why);
         if said == Said::Accounts {
             let total = self.total.flatten().filter(|total| *total != 0)?;
-            return Some(format!(
+            return Some(unknown(format!(
                 "every read shows {total} in all, but the initial balances are unknown: specify them \
                  with `--initial '{{\"ACCOUNT\": BALANCE, …}}'`"
-            ));
+            )));
         }
-        let early = |(name, register): (&Option<Key>, &Register)| {
-            Some((name.as_ref().map(Key::to_string), register.early.first()?.1))
-        };
-        let mut early: Vec<(Option<String>, Atom)> = self.registers.iter().filter_map(early).collect();
-        early.sort_unstable();
-        let (_, value) = *early.first()?;
-        let initial = match said {
-            Said::Registers => {
-                let name =
-                    |name: &String| if name.starts_with('"') { name.clone() } else { format!("\"{name}\"") };
-                let told = early
-                    .iter()
-                    .map(|(of, value)| format!("{}:{value}", of.as_ref().map(name).unwrap_or_default()));
-                format!("'{{{}}}'", told.collect::<Vec<_>>().join(","))
+        let mut suspects: BTreeMap<&Option<Key>, Value> = BTreeMap::new();
+        for (key, register) in self.registers.iter().filter(|_| !self.has_lists) {
+            if let Some(first) = register.suspects.iter().min_by_key(|read| read.ret) {
+                suspects.insert(key, first.value.to_string().parse().ok()?);
             }
-            _ if early.iter().all(|(_, other)| *other == value) => value.to_string(),
+        }
+        let value = suspects.values().next()?;
+        let initial: Value = match said {
+            Said::Registers => suspects
+                .iter()
+                .filter_map(|(key, value)| Some((key.as_ref()?.to_string(), value.clone())))
+                .collect(),
+            _ if suspects.values().all(|other| other == value) => value.clone(),
             _ => {
-                return Some(format!(
-                    "registers show different values before the first write, such as {value}, that nobody ever writes: \
-                     the history must begin with writes of them"
-                ));
+                let why = format!(
+                    "registers show different values before anybody writes them, such as {value}: the history must \
+                     begin with writes of them"
+                );
+                // Transactions cannot be checked key by key.
+                let alone = suspects.iter().filter(|(key, _)| key.is_some() && said != Said::Unique);
+                let alone: Value = alone.take(RECHECKED).map(|(key, value)| json!([key, value])).collect();
+                return Some(unknown(why).with(SUSPECTED, alone));
             }
         };
-        Some(format!(
-            "{value} is read before the first write, and nobody ever writes it: if it was the initial value, add \
-             `--initial {initial}`"
-        ))
+        let argument = match initial.is_u64() {
+            true => format!(" {initial}"),
+            false if initial.is_number() => format!("={initial}"),
+            false => format!(" '{}'", initial.to_string().replace('\'', r"'\''")),
+        };
+        let why = format!(
+            "{value} is read before anybody writes it: if it was the initial value, add `--initial{argument}`"
+        );
+        Some(unknown(why).with(SUSPECTED, json!([[null, initial]])))
     }
 }

@@ -12,7 +12,7 @@ mod tally;
 mod variation;
 mod violations;
 
-pub use means::{Difference, difference, mean, median};
+pub use means::{Difference, difference, mean, median, paired_difference};
 pub use shard::Shard;
 pub use share::Share;
 pub use shrink::{Candidate, Decided, Moment, Next, Outcome, Settings, Shrinker, Step, Trial, end_load_at};

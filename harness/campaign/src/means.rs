@@ -37,19 +37,33 @@ pub fn difference(a: &[f64], b: &[f64], step: f64, confidence: f64) -> Option<Di
     if a.len() < 2 || b.len() < 2 {
         return None;
     }
-    // The variance of a mean, and its degrees of freedom.
-    let of_mean = |values: &[f64]| {
-        let (mean, freedom) = (mean(values), (values.len() - 1) as f64);
-        let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
-        // Rounding adds variance, even if all values are equal.
-        ((squares / freedom + step * step / 12.0) / values.len() as f64, freedom)
-    };
-    let ((va, na), (vb, nb)) = (of_mean(a), of_mean(b));
+    let ((va, na), (vb, nb)) = (variance_of_mean(a, step), variance_of_mean(b, step));
     let spread = va + vb;
     let freedom = if spread > 0.0 { spread.powi(2) / (va.powi(2) / na + vb.powi(2) / nb) } else { na + nb };
     let margin = quantile(confidence, freedom.floor().max(1.0) as u32) * spread.sqrt();
     let middle = mean(b) - mean(a);
     Some(Difference { from: middle - margin, to: middle + margin })
+}
+
+/// Like [`difference`], for pairs of values that were measured under the same conditions, such as a seed (Student's
+/// paired test). `None` with fewer than two pairs.
+pub fn paired_difference(pairs: &[(f64, f64)], step: f64, confidence: f64) -> Option<Difference> {
+    if pairs.len() < 2 {
+        return None;
+    }
+    let differences: Vec<f64> = pairs.iter().map(|(a, b)| b - a).collect();
+    // Both values of a pair are rounded.
+    let (variance, freedom) = variance_of_mean(&differences, step * std::f64::consts::SQRT_2);
+    let (middle, margin) = (mean(&differences), quantile(confidence, freedom as u32) * variance.sqrt());
+    Some(Difference { from: middle - margin, to: middle + margin })
+}
+
+/// The variance of a mean, and its degrees of freedom.
+fn variance_of_mean(values: &[f64], step: f64) -> (f64, f64) {
+    let (mean, freedom) = (mean(values), (values.len() - 1) as f64);
+    let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
+    // Rounding adds variance, even if all values are equal.
+    ((squares / freedom + step * step / 12.0) / values.len() as f64, freedom)
 }
 
 /// The two-sided quantile of Student's t-distribution with this many degrees of freedom.
@@ -101,6 +115,15 @@ mod tests {
             let found = quantile(probability, freedom);
             assert!((found - expected).abs() < 0.001, "{probability}, {freedom}: {found}");
         }
+    }
+
+    #[test]
+    fn pairs_remove_the_variance_that_both_values_share() {
+        let pairs = [(100.0, 101.0), (200.0, 202.0), (300.0, 303.0)];
+        let by = paired_difference(&pairs, 0.0, 0.95).unwrap();
+        let margin = 4.303 / 3.0_f64.sqrt();
+        assert!((by.from - (2.0 - margin)).abs() < 0.001 && (by.to - (2.0 + margin)).abs() < 0.001, "{by:?}");
+        assert_eq!(paired_difference(&pairs[..1], 0.0, 0.95), None);
     }
 
     #[test]

@@ -41,6 +41,24 @@ impl Share {
         (middle - margin, middle + margin)
     }
 
+    /// Whether these decided runs speak for a campaign that also had this many undecided ones. They don't if they are a
+    /// minority: what kept the others from a verdict may hide violations.
+    pub fn is_representative(self, undecided: u32) -> bool {
+        self.runs > 0 && self.runs >= undecided
+    }
+
+    /// Whether the true rate is above that of `other`, with 95 % confidence (Fisher's exact test, with half the
+    /// probability of error on each side).
+    pub fn exceeds(self, other: Share) -> bool {
+        let ln_choose =
+            |n: u32, k: u32| (0..k).map(|i| (f64::from(n - i) / f64::from(k - i)).ln()).sum::<f64>();
+        let hits = self.hits + other.hits;
+        let all = ln_choose(self.runs + other.runs, hits);
+        let chance =
+            |here: u32| (ln_choose(self.runs, here) + ln_choose(other.runs, hits - here) - all).exp();
+        (self.hits..=hits.min(self.runs)).map(chance).sum::<f64>() <= RISK / 2.0
+    }
+
     /// The interval in words, e.g. `60 to 98 % with 95 % confidence`.
     pub fn in_words(self) -> String {
         let (from, to) = self.interval();
@@ -51,9 +69,15 @@ impl Share {
             (hits, runs) if hits == runs => {
                 format!("above {} % with 95 % confidence", rounded(from, f64::floor))
             }
-            _ => format!("{:.0} to {:.0} % with 95 % confidence", from * 100.0, to * 100.0),
+            _ => format!("{} to {} % with 95 % confidence", percent(from), percent(to)),
         }
     }
+}
+
+/// In per cent, with as many decimals as tell it from 0 and 100.
+fn percent(share: f64) -> String {
+    let decimals = -(share.min(1.0 - share) * 100.0).log10().floor();
+    format!("{:.*}", decimals.clamp(0.0, 9.0) as usize, share * 100.0)
 }
 
 /// In per cent, with one decimal below 10 %.
@@ -77,6 +101,8 @@ mod tests {
         for (hits, runs, words) in [
             (9, 10, "60 to 98 % with 95 % confidence"),
             (5, 10, "24 to 76 % with 95 % confidence"),
+            (1, 2_000, "0.009 to 0.3 % with 95 % confidence"),
+            (1_999, 2_000, "99.7 to 99.991 % with 95 % confidence"),
             (0, 412, "below 0.8 % with 95 % confidence"),
             (0, 3, "below 64 % with 95 % confidence"),
             (10, 10, "above 74 % with 95 % confidence"),
@@ -84,6 +110,17 @@ mod tests {
         ] {
             assert_eq!(Share { hits, runs }.in_words(), words, "{hits} of {runs}");
         }
+    }
+
+    #[test]
+    fn only_a_significantly_higher_share_exceeds_another() {
+        let of = |hits, runs| Share { hits, runs };
+        // The chances are 1/42, 1/12, 1/2 and 0.0014.
+        assert!(of(4, 5).exceeds(of(0, 5)));
+        assert!(!of(3, 5).exceeds(of(0, 5)));
+        assert!(!of(3, 5).exceeds(of(2, 5)));
+        assert!(of(11, 14).exceeds(of(1, 10)));
+        assert!(!of(0, 5).exceeds(of(5, 5)) && !of(5, 5).exceeds(of(0, 0)));
     }
 
     #[test]

@@ -15,8 +15,8 @@ use std::collections::HashSet;
 use ordeal_core::Plan;
 
 pub use self::reductions::end_load_at;
-pub(crate) use self::reductions::{AIMED, close_gaps};
-use self::reductions::{Proposal, REDUCTIONS, SEVERAL_FAULTS};
+use self::reductions::{GRADUAL, Proposal, Reduction, SHORTCUTS};
+pub(crate) use self::reductions::{can_aim_at_a_write, close_gaps};
 use crate::Tally;
 
 /// A plan, and whether its run needs final reads.
@@ -137,8 +137,8 @@ pub struct Shrinker {
     steps: Vec<Step>,
     /// Undecided proposals, made from the last step by the current reduction.
     open: Vec<Open>,
-    /// The index of the current reduction in [`REDUCTIONS`].
-    at: usize,
+    /// The current reduction, and those that follow.
+    reductions: Vec<Reduction>,
     /// The keys of rejected candidates.
     rejected: HashSet<String>,
     /// The highest value known to be too small, if the current reduction lowers a number.
@@ -167,7 +167,7 @@ impl Shrinker {
             settings,
             steps: vec![first],
             open: Vec::new(),
-            at: 0,
+            reductions: [SHORTCUTS, GRADUAL].concat(),
             rejected: HashSet::new(),
             too_small: None,
             measuring: None,
@@ -290,8 +290,8 @@ impl Shrinker {
     /// Makes new proposals from the best plan once all others are decided.
     fn propose(&mut self) {
         let best = self.steps[self.steps.len() - 1].clone();
-        while self.open.is_empty() && self.at < REDUCTIONS.len() {
-            for proposal in REDUCTIONS[self.at](&best) {
+        while self.open.is_empty() && !self.reductions.is_empty() {
+            for proposal in self.reductions[0](&best) {
                 let candidate = &proposal.candidate;
                 let known = self.rejected.contains(&candidate.key())
                     || *candidate == best.candidate
@@ -303,7 +303,7 @@ impl Shrinker {
                 }
             }
             if self.open.is_empty() {
-                self.at += 1;
+                self.reductions.remove(0);
                 self.too_small = None;
             }
         }
@@ -345,7 +345,7 @@ impl Shrinker {
             // If one fault alone was accepted by luck, plans with a few faults were never tried.
             self.rejected.extend(self.poor.iter().map(|step| step.candidate.key()));
             (self.restarted, self.measuring) = (true, None);
-            (self.at, self.too_small) = (SEVERAL_FAULTS, None);
+            (self.reductions, self.too_small) = (GRADUAL.to_vec(), None);
             self.propose();
         } else if self.steps.is_empty() {
             self.done = true;

@@ -3,10 +3,10 @@
 //! Bugs tend to show when something changes. So in most runs several faults follow one another quickly, many faults hit
 //! the node that has just acknowledged a write, and in many runs clients contend for few keys.
 
-use ordeal_core::{Plan, Rng};
+use ordeal_core::{Effect, Effects, Plan, Rng};
 use serde_json::json;
 
-use crate::shrink::{AIMED, close_gaps, end_load_at};
+use crate::shrink::{can_aim_at_a_write, close_gaps, end_load_at};
 
 /// Durations of the load. Starting and stopping a system takes some seconds, so much shorter runs would find less per
 /// hour.
@@ -55,12 +55,12 @@ impl Variation {
     pub fn of(mut self, mut plan: Plan) -> Plan {
         self.choose_kinds(&mut plan);
         // The steps of an upgrade leave no quiet time to cut, and the last one must not be lost.
-        let is_full = plan.faults.iter().any(|fault| fault.fault == "upgrade");
+        let is_full = plan.faults.iter().any(|fault| Effects::of_step(fault).has(Effect::VersionChanged));
         let pace = if is_full { self.pace / WITH_QUIET } else { self.pace };
         for fault in &mut plan.faults {
             let [at_ms, for_ms] = [fault.at_ms, fault.for_ms].map(|ms| (ms as f64 * pace) as u64);
             (fault.at_ms, fault.for_ms) = (at_ms, for_ms.max(1));
-            if AIMED.contains(&&*fault.fault) && self.rng.chance(AIM) {
+            if can_aim_at_a_write(fault) && self.rng.chance(AIM) {
                 fault.args["nodes"] = json!("last-acknowledged");
             }
         }
@@ -79,13 +79,15 @@ impl Variation {
         plan
     }
 
-    /// Keeps a few kinds of fault; `join` always stays.
+    /// Keeps a few kinds of fault; the one that adds nodes always stays.
     fn choose_kinds(&mut self, plan: &mut Plan) {
+        let join = plan.faults.iter().find(|fault| Effects::of_step(fault).has(Effect::Joins));
+        let join = join.map(|fault| fault.fault.clone());
         let mut kinds: Vec<String> =
-            plan.fault_kinds.iter().filter(|kind| *kind != "join").cloned().collect();
+            plan.fault_kinds.iter().filter(|kind| Some(*kind) != join.as_ref()).cloned().collect();
         self.rng.shuffle(&mut kinds);
         kinds.truncate(*self.rng.pick(&KINDS));
-        let is_left = |kind: &String| kind == "join" || kinds.contains(kind);
+        let is_left = |kind: &String| Some(kind) == join.as_ref() || kinds.contains(kind);
         plan.faults.retain(|fault| is_left(&fault.fault));
         plan.fault_kinds.retain(is_left);
     }

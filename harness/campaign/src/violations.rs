@@ -70,9 +70,9 @@ impl Violations {
 
     /// Adds the results of another search.
     pub fn merge(&mut self, other: Violations) {
-        self.runs += other.runs;
-        self.failed += other.failed;
-        self.undecided += other.undecided;
+        self.runs = self.runs.saturating_add(other.runs);
+        self.failed = self.failed.saturating_add(other.failed);
+        self.undecided = self.undecided.saturating_add(other.undecided);
         other.found.into_iter().for_each(|violation| self.put(violation));
         self.found.sort_by_key(|violation| violation.first_s);
     }
@@ -82,7 +82,7 @@ impl Violations {
             self.found.push(new);
             return;
         };
-        known.runs += new.runs;
+        known.runs = known.runs.saturating_add(new.runs);
         known.first_s = known.first_s.min(new.first_s);
         if new.smallest.size() < known.smallest.size() {
             known.smallest = new.smallest;

@@ -176,6 +176,9 @@ pub(crate) enum TargetCommand {
 pub(crate) enum ClientCommand {
     /// Start the client, send it each kind of operation, and report whether it follows the protocol
     Check {
+        /// Operations that the system lacks, as in the manifest's `without`
+        #[arg(long, value_name = "OPERATION,…", value_delimiter = ',')]
+        without: Vec<String>,
         /// The object that the client implements, then the client's command line [default: the first object whose
         /// operations all succeed]. No running system is needed
         #[arg(

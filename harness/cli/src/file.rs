@@ -1,9 +1,11 @@
 //! Opens histories: files in any format, pipes and standard input.
 
+use std::cell::RefCell;
 use std::fs::{File, Metadata};
-use std::io::{Read, stdin};
+use std::io::{Cursor, Read, stdin};
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -19,6 +21,49 @@ pub(crate) fn open(path: &Path, options: &ReadOptions) -> anyhow::Result<Reader>
 
 /// The same, with the progress of reading.
 pub(crate) fn open_watched(path: &Path, options: &ReadOptions) -> anyhow::Result<(Reader, Reading)> {
+    open_copying(path, options, PipeCopy::default())
+}
+
+/// The most bytes of a pipe that are kept for reading them again.
+const COPIED_BYTES_MAX: usize = 32 << 20;
+
+/// What was read from a pipe; `None` if it is not kept.
+type PipeCopy = Rc<RefCell<Option<Vec<u8>>>>;
+
+/// A history that may have to be read a second time.
+pub(crate) struct Rereadable<'p> {
+    path: &'p Path,
+    options: ReadOptions,
+    copy: PipeCopy,
+}
+
+impl<'p> Rereadable<'p> {
+    pub(crate) fn new(path: &'p Path, options: ReadOptions) -> Self {
+        Rereadable { path, options, copy: Rc::new(RefCell::new(is_pipe(path).then(Vec::new))) }
+    }
+
+    /// Opens it for the first time.
+    pub(crate) fn open(&self) -> anyhow::Result<(Reader, Reading)> {
+        open_copying(self.path, &self.options, Rc::clone(&self.copy))
+    }
+
+    /// Opens it again; `None` for a pipe that was too long to keep.
+    pub(crate) fn reopen(self) -> anyhow::Result<Option<Reader>> {
+        match self.copy.take() {
+            Some(copy) => {
+                or_usage(self.path, Reader::open(Box::new(Cursor::new(copy)), &self.options)).map(Some)
+            }
+            None if is_pipe(self.path) => Ok(None),
+            None => open(self.path, &self.options).map(Some),
+        }
+    }
+}
+
+fn is_pipe(path: &Path) -> bool {
+    is_input(path) || !path.is_file()
+}
+
+fn open_copying(path: &Path, options: &ReadOptions, copy: PipeCopy) -> anyhow::Result<(Reader, Reading)> {
     let (bytes, all): (Box<dyn Read>, _) = match is_input(path) {
         true => (Box::new(stdin().lock()), None),
         false => {
@@ -29,19 +74,24 @@ pub(crate) fn open_watched(path: &Path, options: &ReadOptions) -> anyhow::Result
         }
     };
     let reading = Reading { all, ..Reading::default() };
-    let bytes = Box::new(Counting { bytes, read: Arc::clone(&reading.read) });
+    let bytes = Box::new(Counting { bytes, read: Arc::clone(&reading.read), copy });
     Ok((or_usage(path, Reader::open(bytes, options))?, reading))
 }
 
 struct Counting {
     bytes: Box<dyn Read>,
     read: Arc<AtomicU64>,
+    copy: PipeCopy,
 }
 
 impl Read for Counting {
     fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
         let read = self.bytes.read(buffer)?;
         self.read.fetch_add(read as u64, Ordering::Relaxed);
+        match &mut *self.copy.borrow_mut() {
+            Some(copy) if copy.len() + read <= COPIED_BYTES_MAX => copy.extend_from_slice(&buffer[..read]),
+            copy => *copy = None,
+        }
         Ok(read)
     }
 }

@@ -1,5 +1,7 @@
 //! `results/index.html`: the list of all runs, updated after each run.
 
+mod cache;
+
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -8,6 +10,7 @@ use std::time::UNIX_EPOCH;
 use ordeal_report::{INDEX_MARK, Listed};
 use ordeal_runner::RunDir;
 
+use self::cache::Cache;
 use crate::terminal::warn;
 use crate::{judge, resolve, stamp};
 
@@ -65,12 +68,14 @@ fn write(results: &Path) -> anyhow::Result<()> {
     let folder = File::open(results)?;
     folder.lock()?;
     let mut runs = Vec::new();
-    collect(results, "", DEPTH, &mut runs);
+    let mut cache = Cache::read(results);
+    collect(results, "", DEPTH, &mut cache, &mut runs);
     runs.sort_by(|a: &Listed, b| (&b.began, &b.place).cmp(&(&a.began, &a.place)));
-    judge::replace(&results.join(NAME), ordeal_report::index(&runs).as_bytes())
+    judge::replace(&results.join(NAME), ordeal_report::index(&runs).as_bytes())?;
+    cache.write(results)
 }
 
-fn collect(dir: &Path, place: &str, depth: usize, runs: &mut Vec<Listed>) {
+fn collect(dir: &Path, place: &str, depth: usize, cache: &mut Cache, runs: &mut Vec<Listed>) {
     for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
         // Symbolic links, such as `latest`, point to runs that are listed anyway.
         if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
@@ -78,9 +83,9 @@ fn collect(dir: &Path, place: &str, depth: usize, runs: &mut Vec<Listed>) {
         }
         let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
         let place = if place.is_empty() { name } else { format!("{place}/{name}") };
-        match listed(&path, &place) {
+        match cache.row(&path, &place, || listed(&path, &place)) {
             Some(run) => runs.push(run),
-            None if depth > 1 => collect(&path, &place, depth - 1, runs),
+            None if depth > 1 => collect(&path, &place, depth - 1, cache, runs),
             None => {}
         }
     }

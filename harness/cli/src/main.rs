@@ -82,7 +82,9 @@ fn dispatch(args: Args) -> anyhow::Result<Exit> {
         Command::Target(TargetCommand::Check { target, workload, options }) => {
             commands::target::check(&target, workload.as_deref(), &options)
         }
-        Command::Client(ClientCommand::Check { command }) => commands::client::check(&command),
+        Command::Client(ClientCommand::Check { command, without }) => {
+            commands::client::check(&command, &without)
+        }
         Command::List(args) => commands::list::main(&args),
         Command::Fault(FaultCommand::Test(args)) => commands::fault::test(&args),
         Command::TrivialNode(args) => commands::node::trivial(&args),

@@ -1,21 +1,27 @@
 //! Turns arguments into a plan, and a plan into the target, workload and faults that carry it out.
 
 mod faults;
+mod moved;
+mod scratch;
 mod settings;
 mod systems;
 
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::Context;
+use ordeal_checkers::words::cut;
 use ordeal_core::{Check, CheckTime, Fault, Launch, Plan, Target, TargetError, Workload, names};
 use ordeal_nemesis::Clause;
 use ordeal_targets::manifest::Manifest;
-use tempfile::TempDir;
+pub(crate) use ordeal_targets::program_or_name;
 
 use self::faults::{asked_faults, choose_faults, joining};
+pub(crate) use self::scratch::Scratch;
 pub(crate) use self::systems::version_option;
 use self::systems::{System, build_target, find_target};
 use crate::args::{CLIENTS_MAX, KEYS_MAX, NODES_MAX, RATE_MAX, RATE_MIN, RunArgs, TIME_MS_MAX};
@@ -24,6 +30,12 @@ use crate::file::announce_pipe;
 
 /// Default number of clients per node: enough for concurrent operations on one key. Every second client only reads.
 const CLIENTS_PER_NODE: usize = 4;
+/// The default timeout of an operation.
+pub(crate) const OP_TIMEOUT_MS: u64 = 2_000;
+/// The largest plan: enough for the faults of a week.
+const PLAN_BYTES_MAX: u64 = 256 << 20;
+/// The most characters of an error about a plan, which may quote it.
+const ERROR_CHARS_MAX: usize = 700;
 
 /// A plan and what carries it out.
 pub(crate) struct Resolved {
@@ -34,21 +46,33 @@ pub(crate) struct Resolved {
     /// Whether the target has processes, and so needs a sandbox.
     pub(crate) processes: bool,
     /// The files of a system that ships with Ordeal; deleted on drop.
-    _files: Option<TempDir>,
+    _files: Option<Scratch>,
 }
 
 /// Resolves the command line, or the plan file that it names.
 pub(crate) fn resolve(args: &RunArgs) -> anyhow::Result<Resolved> {
-    let (mut plan, asked) = match &args.plan {
+    let (mut plan, system, asked) = match &args.plan {
         Some(file) => reread(file, args)?,
-        None => draft(args).map(|(plan, asked)| (plan, Some(asked)))?,
+        None => draft(args).map(|(plan, system, asked)| (plan, system, Some(asked)))?,
     };
     if plan.all_nodes() > usize::from(NODES_MAX) {
         return usage(format!("--nodes and --join: at most {NODES_MAX} nodes in all"));
     }
+    plan.concurrency =
+        args.concurrency.map_or(plan.concurrency, |clients| clients.for_nodes(plan.all_nodes()));
+    if plan.concurrency > usize::from(CLIENTS_MAX) {
+        return usage(format!("--concurrency: at most {CLIENTS_MAX} clients in all"));
+    }
+    if (args.latency.is_some() || args.topology.is_some())
+        && !system.manifest().is_some_and(Manifest::speaks_maelstrom)
+    {
+        return usage(
+            "--latency and --topology are for Maelstrom's nodes; for the latency of others, use --regions",
+        );
+    }
     let workload = find_workload(&plan.workload)?;
     check_promise(&*workload, &plan.promise)?;
-    let (target, files) = build_target(&plan)?;
+    let (target, files) = build_target(system, &plan)?;
     let is_command = plan.workload == Plan::COMMAND;
     if is_command && plan.load_command().is_none() {
         return usage(format!(
@@ -86,8 +110,8 @@ pub(crate) fn first_launch(
     }
 }
 
-/// The plan that the arguments describe, still without faults, and the faults requested.
-fn draft(args: &RunArgs) -> anyhow::Result<(Plan, Vec<Clause>)> {
+/// The plan that the arguments describe, still without faults, its system, and the faults requested.
+fn draft(args: &RunArgs) -> anyhow::Result<(Plan, System, Vec<Clause>)> {
     let system = args.target.as_deref().map(find_target).transpose()?;
     let workload = match (&args.workload, &system) {
         _ if args.load.is_some() => Plan::COMMAND.to_owned(),
@@ -107,18 +131,18 @@ fn draft(args: &RunArgs) -> anyhow::Result<(Plan, Vec<Clause>)> {
         (None, None) => {
             return usage(format!(
                 "workload `{workload}` has no reference target; name one with --target: your system's manifest (`ordeal new \
-                 target` creates one), or `memory` to try the harness"
+                 target` creates one), or `memory` to try the harness{}",
+                ordeal_targets::BUILD_HINT
             ));
         }
     };
     let version_option = system.version_option();
-    let (target, usual_nodes) = match &system {
-        System::Known(entry) => (entry.name.to_owned(), entry.default_nodes),
-        System::Described(path, manifest, _) => (path.clone(), manifest.nodes),
+    let target = system.name();
+    let usual_nodes = match &system {
+        System::Known(entry) => entry.default_nodes,
+        System::Described(_, manifest, _) => manifest.nodes,
     };
-    // Drop the manifest's promises for other workloads.
-    let mut promise = system.manifest().map(Manifest::promised).unwrap_or_default();
-    promise.retain(|name, _| asks.promises().iter().any(|promise| promise.name == name));
+    let promise = system.manifest().map(|manifest| manifest.promised_for(&*asks)).unwrap_or_default();
     let checks = system.manifest().map(Manifest::checks).transpose();
     let mut checks = checks.map_err(|e| UsageError(e.to_string()))?.unwrap_or_default();
     checks.splice(0..0, args.load.as_deref().map(own_load).transpose()?);
@@ -130,18 +154,16 @@ fn draft(args: &RunArgs) -> anyhow::Result<(Plan, Vec<Clause>)> {
         // A command has no warm-up.
         warmup_ms: if args.load.is_some() { 0 } else { 2_000 },
         duration_ms: 20_000,
-        op_timeout_ms: 2_000,
+        op_timeout_ms: OP_TIMEOUT_MS,
         ready_timeout_ms: 60_000,
         seed: draw_seed(),
         checks,
-        ..Plan::nothing(&workload, &target)
+        ..Plan::nothing(&workload, target)
     };
     settings::apply(&mut plan, args)?;
     let mut asked = asked_faults(args, &*asks, system.manifest(), plan.duration_ms)?;
     plan.joining = joining(args, &asked, system.joining(), plan.duration_ms)?;
-    if args.concurrency.is_none() {
-        plan.concurrency = plan.all_nodes() * CLIENTS_PER_NODE;
-    }
+    plan.concurrency = plan.all_nodes() * CLIENTS_PER_NODE;
     if let Some(upgrade) = &args.upgrade {
         let Some(name) = version_option else {
             return usage(format!("--upgrade: target `{target}` has only one version"));
@@ -160,35 +182,40 @@ fn draft(args: &RunArgs) -> anyhow::Result<(Plan, Vec<Clause>)> {
         let whole = ordeal_nemesis::parse(&format!("{}(to={to}{back})", ordeal_nemesis::UPGRADE));
         asked.extend(whole.map_err(|why| UsageError(format!("--upgrade: {why}")))?);
     }
-    Ok((plan, asked))
+    Ok((plan, system, asked))
 }
 
-/// The plan of a file with the arguments applied, and the faults requested instead of its own.
-fn reread(file: &Path, args: &RunArgs) -> anyhow::Result<(Plan, Option<Vec<Clause>>)> {
+/// The plan of a file with the arguments applied, its system, and the faults requested instead of its own.
+fn reread(file: &Path, args: &RunArgs) -> anyhow::Result<(Plan, System, Option<Vec<Clause>>)> {
     let mut plan = read_plan(file)?;
+    let system = moved::system_of(&mut plan, args.target.as_deref())?;
+    if let Some(script) = &args.load {
+        if plan.workload != Plan::COMMAND {
+            return usage(format!("--load: the plan runs the workload `{}`, not a command", plan.workload));
+        }
+        plan.checks.retain(|check| check.name != Plan::LOAD);
+        plan.checks.insert(0, own_load(script)?);
+    }
     settings::apply(&mut plan, args)?;
+    moved::warn_of_missing_paths(&plan);
     if args.faults.is_none() {
         plan.joining = args.join.map_or(plan.joining, usize::from);
-        return Ok((plan, None));
+        return Ok((plan, system, None));
     }
-    let (system, workload) = (find_target(&plan.target)?, find_workload(&plan.workload)?);
+    let workload = find_workload(&plan.workload)?;
     let asked = asked_faults(args, &*workload, system.manifest(), plan.duration_ms)?;
     plan.joining = joining(args, &asked, system.joining(), plan.duration_ms)?;
-    Ok((plan, Some(asked)))
-}
-
-/// A version as plans store it: a name, or the absolute path of a program.
-pub(crate) fn program_or_name(version: &str) -> anyhow::Result<String> {
-    match version.contains('/') {
-        true => Ok(std::path::absolute(version).with_context(|| version.to_owned())?.display().to_string()),
-        false => Ok(version.to_owned()),
-    }
+    Ok((plan, system, Some(asked)))
 }
 
 /// Checks that the workload has these promises, and knows their values.
-fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>) -> anyhow::Result<()> {
+pub(crate) fn check_promise(
+    workload: &dyn Workload,
+    promise: &BTreeMap<String, String>,
+) -> anyhow::Result<()> {
     for (name, value) in promise {
-        let Some(known) = workload.promises().iter().find(|promise| promise.name == name) else {
+        let mut known = workload.promises().iter().chain([&ordeal_judge::AVAILABILITY]);
+        let Some(known) = known.find(|promise| promise.name == name) else {
             let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();
             let all = if all.is_empty() { "none".to_owned() } else { all.join(", ") };
             return usage(format!("workload `{}` has no promise `{name}`; it has: {all}", workload.name()));
@@ -213,8 +240,13 @@ fn own_load(script: &str) -> anyhow::Result<Check> {
 /// Reads a plan, and refuses values out of range.
 pub(crate) fn read_plan(file: &Path) -> anyhow::Result<Plan> {
     announce_pipe(file);
-    let text = std::fs::read_to_string(file).map_err(|e| UsageError(format!("{}: {e}", file.display())))?;
-    let plan = Plan::from_json(&text).map_err(|why| UsageError(format!("{}: {why}", file.display())))?;
+    let wrong = |why: String| UsageError(format!("{}: {}", file.display(), cut(&why, ERROR_CHARS_MAX)));
+    let mut text = String::new();
+    let read = File::open(file).and_then(|file| file.take(PLAN_BYTES_MAX).read_to_string(&mut text));
+    if read.map_err(|e| wrong(e.to_string()))? as u64 == PLAN_BYTES_MAX {
+        return Err(wrong(format!("a plan must be smaller than {} MiB", PLAN_BYTES_MAX >> 20)).into());
+    }
+    let plan = Plan::from_json(text.trim_start_matches('\u{feff}')).map_err(wrong)?;
     if plan.nodes == 0
         || plan.nodes.saturating_add(plan.joining) > usize::from(NODES_MAX)
         || plan.concurrency == 0
@@ -268,7 +300,7 @@ pub(crate) fn this_program() -> anyhow::Result<PathBuf> {
     Ok(program)
 }
 
-fn draw_seed() -> u64 {
+pub(crate) fn draw_seed() -> u64 {
     // Weak entropy is enough, because the seed is printed and stored. Below 2^32 it is short enough to type.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let mut rng = ordeal_core::Rng::new(now.as_nanos() as u64 ^ (u64::from(std::process::id()) << 40));

@@ -10,6 +10,8 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::Context;
+use nix::errno::Errno;
+use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::process::Command;
@@ -164,7 +166,17 @@ async fn run(
 ) -> anyhow::Result<PathBuf> {
     let said = log(&out);
     let file = fs::File::create(&said).with_context(|| said.display().to_string())?;
-    let mut child = Command::new(this_program()?)
+    let mut command = Command::new(this_program()?);
+    let campaign = Pid::this();
+    // The run ends even if the campaign is killed.
+    // SAFETY: only makes two system calls, which are allowed between fork and exec.
+    unsafe {
+        command.pre_exec(move || {
+            set_pdeathsig(Signal::SIGKILL)?;
+            if Pid::parent() == campaign { Ok(()) } else { Err(Errno::ESRCH.into()) }
+        });
+    }
+    let mut child = command
         .arg("run")
         .args(arguments)
         .arg("--out")

@@ -3,11 +3,15 @@
 use std::fs::OpenOptions;
 use std::io::Write;
 
-use ordeal_report::Judged;
+use ordeal_core::Verdict;
+use ordeal_report::{Case, Judged, junit_suite, plain, plain_json};
 use serde_json::{Value, json};
 
-use crate::args::Summaries;
+use crate::args::{Expect, Summaries};
 use crate::terminal::{is_quiet, style, warn};
+
+/// The most characters of an error in the summary files.
+const ERROR_CHARS: usize = 8_000;
 
 /// The judgement as JSON.
 pub(crate) fn json(judged: &Judged<'_>) -> anyhow::Result<Value> {
@@ -24,15 +28,44 @@ pub(crate) fn json(judged: &Judged<'_>) -> anyhow::Result<Value> {
 /// The verdict as text or JSON, for standard output.
 pub(crate) fn printed(judged: &Judged<'_>, as_json: bool) -> anyhow::Result<String> {
     Ok(match as_json {
-        true => serde_json::to_string_pretty(&json(judged)?)? + "\n",
+        true => plain_json(&serde_json::to_string_pretty(&json(judged)?)?).into_owned() + "\n",
         false if is_quiet() => ordeal_report::verdict_line(judged.judgement),
         false => ordeal_report::text(judged, style()),
     })
 }
 
-/// Writes the summary files of a run.
-pub(crate) fn write(summaries: &Summaries, judged: &Judged<'_>) {
-    write_files(summaries, || ordeal_report::junit(judged), || ordeal_report::markdown(judged));
+/// Writes the summary files. If a violation is expected, that is the only test, so that it agrees with the exit code.
+pub(crate) fn write(summaries: &Summaries, judged: &Judged<'_>, expect: Expect) {
+    if expect != Expect::Invalid {
+        return write_files(summaries, || ordeal_report::junit(judged), || ordeal_report::markdown(judged));
+    }
+    let verdict = match judged.judgement.verdict {
+        Verdict::Invalid => Verdict::Valid,
+        Verdict::Valid => Verdict::Invalid,
+        undecided @ (Verdict::Unknown | Verdict::Vacuous) => undecided,
+    };
+    let case = Case {
+        name: "a violation is found".to_owned(),
+        verdict,
+        summary: format!("expected a violation, but the verdict is {}", judged.judgement.verdict.as_str()),
+        details: ordeal_report::headline(judged.judgement).unwrap_or_default(),
+    };
+    let junit = || junit_suite("ordeal --expect invalid", None, &[case]);
+    write_files(summaries, junit, || ordeal_report::markdown(judged) + "\nA violation was expected.\n");
+}
+
+/// Writes the summary files of a command that ended without a verdict.
+pub(crate) fn write_error(summaries: &Summaries, error: &anyhow::Error) {
+    let details: String = format!("{error:#}").chars().take(ERROR_CHARS).collect();
+    let page = format!("## No verdict\n\n{}", code_block(&details));
+    let summary = details.lines().next().unwrap_or_default().to_owned();
+    let case = Case { name: "a verdict is reached".to_owned(), verdict: Verdict::Unknown, summary, details };
+    write_files(summaries, || junit_suite("ordeal", None, &[case]), || page);
+}
+
+/// A Markdown code block that the text cannot end.
+pub(crate) fn code_block(text: &str) -> String {
+    format!("```text\n{}\n```\n", plain(text.trim_end()).replace("```", "'''"))
 }
 
 /// Writes the summary files. A failure does not change the verdict, so it is only a warning.

@@ -1,9 +1,10 @@
 //! Output settings: `--quiet`, colours, width, and messages on standard error.
 
 use std::io::{IsTerminal, Write};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ordeal_report::Style;
+use ordeal_report::{Style, plain, shell_word};
 
 /// Whether `--quiet` was given.
 static QUIET: AtomicBool = AtomicBool::new(false);
@@ -39,6 +40,11 @@ fn is_dumb() -> bool {
     std::env::var_os("TERM").is_some_and(|name| name == "dumb")
 }
 
+/// A path as an argument of a command that the user may copy.
+pub(crate) fn argument(path: impl AsRef<Path>) -> String {
+    shell_word(&path.as_ref().to_string_lossy())
+}
+
 /// Prints a note on standard error, unless `--quiet` was given.
 pub(crate) fn eprint(line: &str) {
     if !is_quiet() {
@@ -46,7 +52,7 @@ pub(crate) fn eprint(line: &str) {
     }
 }
 
-/// Prints a warning or an error on standard error.
+/// Prints a warning or an error on standard error. It may quote nodes and files, so control characters are escaped.
 pub(crate) fn warn(line: &str) {
-    let _ = writeln!(std::io::stderr(), "{line}");
+    let _ = writeln!(std::io::stderr(), "{}", plain(line));
 }

@@ -1,201 +1,212 @@
 //! Tries a system or a client: runs a few operations of each kind, one after another, and shows the outcomes.
 
-use std::fmt::Write;
+mod rows;
+
 use std::time::{Duration, Instant};
 
 use ordeal_core::{
-    Ask, CLIENT_ERROR, Client, Event, EventKind, Finding, Generator, History, Next, Op, Outcome, Plan,
-    Process, Verdict, Workload,
+    Ask, Client, Event, EventKind, Generator, HarnessEvent, History, Key, Next, Op, Outcome, Phase, Plan,
+    Process, Verdict, Workload, names,
 };
 
-use crate::exit::Exit;
+pub(crate) use self::rows::Tried;
 
-/// The most operations of the load to try.
-const OPERATIONS_MAX: usize = 80;
+/// The number of keys in use at a time.
+pub(crate) const KEYS: u64 = 2;
+/// More keys than one tryout uses in all: transactions move on to new ones.
+pub(crate) const KEY_RANGE: i64 = 100;
+/// The operations of the load to try, and the most while some kind has not succeeded.
+const OPERATIONS: usize = 80;
+const OPERATIONS_MAX: usize = 400;
 /// After more client errors than this, no further operations are tried.
 const CLIENT_ERRORS_MAX: usize = 6;
-/// The time limit for all operations.
+/// The time limit for the load, and again for the final reads.
 const TIME_MAX: Duration = Duration::from_secs(10);
-/// The longest part of an operation or an answer that is shown, in characters.
-const SHOWN_CHARS: usize = 48;
+/// The pause after an operation, in which a surplus line of a client can arrive.
+const PAUSE: Duration = Duration::from_millis(1);
+/// The pause between two rounds of final reads.
+const REREAD_AFTER: Duration = Duration::from_millis(500);
 
-/// One kind of operation, with its most telling outcome.
-struct Row {
-    op: Op,
-    outcome: Outcome,
-    took: Duration,
-    asked: usize,
+/// What to try.
+pub(crate) struct Tryout<'a> {
+    pub(crate) workload: &'a dyn Workload,
+    pub(crate) plan: &'a Plan,
+    /// Added to the keys of a standard object, because checkers expect keys that were never used.
+    pub(crate) first_key: i64,
+    /// How long the system says that its nodes may take to converge.
+    pub(crate) settle: Duration,
+    /// Makes a client for a node.
+    pub(crate) connect: &'a dyn Fn(usize) -> anyhow::Result<Box<dyn Client>>,
 }
 
-/// The outcomes of all operations.
-pub(crate) struct Tried {
-    rows: Vec<Row>,
+/// A tryout in progress.
+struct Session<'a> {
+    tryout: Tryout<'a>,
+    is_object: bool,
+    /// The process and the client of each node.
+    clients: Vec<(u64, Option<Box<dyn Client>>)>,
+    begun: Instant,
     history: History,
-    /// Contradictions between the answers.
-    violations: Vec<Finding>,
+    tried: Tried,
 }
 
-/// Runs operations of the workload on each node in turn; `connect` makes a client for a node.
-///
-/// # Errors
-/// When no client can be made.
-pub(crate) async fn try_out(
-    workload: &dyn Workload,
-    plan: &Plan,
-    connect: impl Fn(usize) -> anyhow::Result<Box<dyn Client>>,
-) -> anyhow::Result<Tried> {
-    let mut tried = Tried { rows: Vec::new(), history: History::default(), violations: Vec::new() };
-    let mut clients: Vec<Option<Box<dyn Client>>> = (0..plan.nodes).map(|_| None).collect();
-    let begun = Instant::now();
-    let mut ask = async |tried: &mut Tried, node: usize, op: Op| {
-        let client = match &mut clients[node] {
-            Some(client) => client,
-            none => none.insert(connect(node)?),
+impl Tryout<'_> {
+    /// Runs operations of the workload on each node in turn.
+    ///
+    /// # Errors
+    /// When no client can be made.
+    pub(crate) async fn run(self) -> anyhow::Result<Tried> {
+        let mut session = Session {
+            is_object: ordeal_workloads::find(self.workload.name())
+                .is_some_and(|entry| !entry.calls.is_empty()),
+            clients: (0..self.plan.nodes as u64).map(|process| (process, None)).collect(),
+            tryout: self,
+            begun: Instant::now(),
+            history: History::default(),
+            tried: Tried::default(),
         };
-        tried.event(begun, node, EventKind::Invoke, &op, op.value.clone(), None);
-        let (asked, timeout) = (Instant::now(), Duration::from_millis(plan.op_timeout_ms));
+        if session.open().await? {
+            session.load().await?;
+            if session.tried.client_errors == 0 {
+                session.final_reads().await?;
+            }
+        }
+        Ok(session.tried)
+    }
+}
+
+impl Session<'_> {
+    /// Prepares the system for the load, and returns whether that succeeded.
+    async fn open(&mut self) -> anyhow::Result<bool> {
+        let Tryout { workload, plan, .. } = self.tryout;
+        self.record(HarnessEvent::Phase(Phase::Load).at(0));
+        'opening: for op in workload.opening(plan) {
+            for node in 0..plan.nodes {
+                if self.invoke(node, op.clone()).await?.kind == EventKind::Ok {
+                    continue 'opening;
+                }
+            }
+            return Ok(false);
+        }
+        Ok(true)
+    }
+
+    async fn load(&mut self) -> anyhow::Result<()> {
+        let Tryout { workload, plan, .. } = self.tryout;
+        let mut load = workload.generator(plan);
+        for turn in 0..OPERATIONS_MAX {
+            let node = turn % plan.nodes;
+            let Some(op) = self.next(&mut *load, node) else { continue };
+            load.observe(&self.invoke(node, op).await?);
+            let enough = turn + 1 >= OPERATIONS && !self.tried.is_partly_ok();
+            if enough || self.begun.elapsed() > TIME_MAX || self.tried.client_errors > CLIENT_ERRORS_MAX {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the end state until it is consistent, since replicas may lag.
+    async fn final_reads(&mut self) -> anyhow::Result<()> {
+        let Tryout { workload, plan, settle, .. } = self.tryout;
+        let begun = Instant::now();
+        // Of a use case, only each kind of final read is tried. That does not show the end state, and is not checked.
+        if !self.is_object && !self.is_consistent() {
+            return Ok(());
+        }
+        self.record(HarnessEvent::Phase(Phase::Settle).at(0));
+        loop {
+            let mark = self.history.events.len();
+            self.record(HarnessEvent::Phase(Phase::FinalReads).at(0));
+            let mut reads = workload.final_generator(plan);
+            for node in 0..plan.nodes {
+                for _ in 0..OPERATIONS {
+                    let Some(op) = self.next(&mut *reads, node) else { break };
+                    if (self.is_object && op.key.is_some()) || !self.tried.has_tried(&op.f) {
+                        reads.observe(&self.invoke(node, op).await?);
+                    }
+                }
+            }
+            let has_read = self.history.events.len() > mark + 1;
+            if !self.is_object || self.is_consistent() || !has_read || begun.elapsed() > TIME_MAX + settle {
+                return Ok(());
+            }
+            // This round was not the final one after all.
+            self.history.events.remove(mark);
+            tokio::time::sleep(REREAD_AFTER).await;
+        }
+    }
+
+    /// Checks the history so far, and keeps the violations.
+    fn is_consistent(&mut self) -> bool {
+        let checkers = self.tryout.workload.checkers(self.tryout.plan);
+        self.tried.violations = ordeal_judge::check_all(&checkers, &self.history);
+        self.tried.violations.retain(|finding| finding.verdict == Verdict::Invalid);
+        self.tried.violations.is_empty()
+    }
+
+    fn next(&self, generator: &mut dyn Generator, node: usize) -> Option<Op> {
+        match generator.next(Ask { process: self.clients[node].0, thread: node, node }) {
+            Next::Op(op) => Some(op),
+            _ => None,
+        }
+    }
+
+    /// Runs an operation, and returns its completion with the generator's own key.
+    async fn invoke(&mut self, node: usize, mut op: Op) -> anyhow::Result<Event> {
+        let key = op.key.clone();
+        if self.is_object {
+            shift_keys(&mut op, self.tryout.first_key);
+        }
+        let invocation = self.record(Event {
+            index: 0,
+            time: 0,
+            process: Process::Client(self.clients[node].0),
+            kind: EventKind::Invoke,
+            f: op.f.clone(),
+            value: op.value.clone(),
+            key: op.key.clone(),
+            node: Some(names::node(node).into()),
+            error: None,
+        });
+        let client = match &mut self.clients[node].1 {
+            Some(client) => client,
+            none => none.insert((self.tryout.connect)(node)?),
+        };
+        let (asked, timeout) = (Instant::now(), Duration::from_millis(self.tryout.plan.op_timeout_ms));
         let answered = ordeal_runner::answer(&mut **client, &op, timeout).await;
         let outcome = answered.unwrap_or_else(|| Outcome::Info(format!("no answer within {timeout:?}")));
-        let event = match outcome.clone() {
-            Outcome::Ok(value) => tried.event(begun, node, EventKind::Ok, &op, value, None),
-            Outcome::Fail(why) => tried.event(begun, node, EventKind::Fail, &op, op.value.clone(), Some(why)),
+        let completion = match outcome.clone() {
+            Outcome::Ok(value) => Event { kind: EventKind::Ok, value, ..invocation },
+            Outcome::Fail(why) => Event { kind: EventKind::Fail, error: Some(why), ..invocation },
             Outcome::Info(why) => {
-                clients[node] = None;
-                tried.event(begun, node, EventKind::Info, &op, op.value.clone(), Some(why))
+                self.clients[node] = (self.clients[node].0 + self.clients.len() as u64, None);
+                Event { kind: EventKind::Info, error: Some(why), ..invocation }
             }
         };
-        tried.note(op, outcome, asked.elapsed());
-        Ok::<Event, anyhow::Error>(event)
-    };
-    for op in workload.opening(plan) {
-        ask(&mut tried, 0, op).await?;
+        self.tried.note(op, outcome, asked.elapsed());
+        let completion = self.record(completion);
+        tokio::time::sleep(PAUSE).await;
+        Ok(Event { key, ..completion })
     }
-    let mut load = workload.generator(plan);
-    for turn in 0..OPERATIONS_MAX {
-        let node = turn % plan.nodes;
-        let Next::Op(op) = next(&mut *load, node) else { continue };
-        load.observe(&ask(&mut tried, node, op).await?);
-        let errors = tried.rows.iter().filter(|row| is_client_error(&row.outcome)).map(|row| row.asked);
-        if begun.elapsed() > TIME_MAX || errors.sum::<usize>() > CLIENT_ERRORS_MAX {
-            break;
-        }
-    }
-    let mut last = workload.final_generator(plan);
-    for _ in 0..OPERATIONS_MAX {
-        let Next::Op(op) = next(&mut *last, 0) else { break };
-        // Only kinds of operation that the load did not have.
-        if !tried.rows.iter().any(|row| row.op.f == op.f) {
-            last.observe(&ask(&mut tried, 0, op).await?);
-        }
-    }
-    let findings = ordeal_judge::check_all(&workload.checkers(plan), &tried.history);
-    tried.violations = findings.into_iter().filter(|finding| finding.verdict == Verdict::Invalid).collect();
-    Ok(tried)
-}
 
-fn next(generator: &mut dyn Generator, node: usize) -> Next {
-    generator.next(Ask { process: node as u64, thread: node, node })
-}
-
-impl Tried {
-    fn event(
-        &mut self,
-        begun: Instant,
-        node: usize,
-        kind: EventKind,
-        op: &Op,
-        value: serde_json::Value,
-        error: Option<String>,
-    ) -> Event {
-        let event = Event {
-            index: self.history.events.len() as u64,
-            time: begun.elapsed().as_nanos() as u64,
-            process: Process::Client(node as u64),
-            kind,
-            f: op.f.clone(),
-            value,
-            key: op.key.clone(),
-            node: Some(ordeal_core::names::node(node).into()),
-            error,
-        };
+    /// Adds an event to the history, with the next index and the current time.
+    fn record(&mut self, event: Event) -> Event {
+        let index = self.history.events.last().map_or(0, |last| last.index + 1);
+        let event = Event { index, time: self.begun.elapsed().as_nanos() as u64, ..event };
         self.history.events.push(event.clone());
         event
     }
-
-    fn note(&mut self, op: Op, outcome: Outcome, took: Duration) {
-        match self.rows.iter_mut().find(|row| row.op.f == op.f) {
-            None => self.rows.push(Row { op, outcome, took, asked: 1 }),
-            Some(row) => {
-                row.asked += 1;
-                // Show a client error rather than a success, a success rather than a failure, and a value rather than
-                // null.
-                let weight = |outcome: &Outcome| match outcome {
-                    other if is_client_error(other) => 3,
-                    Outcome::Ok(value) if !value.is_null() => 2,
-                    Outcome::Ok(_) => 1,
-                    _ => 0,
-                };
-                if weight(&outcome) > weight(&row.outcome) {
-                    (row.op, row.outcome, row.took) = (op, outcome, took);
-                }
-            }
-        }
-    }
-
-    /// A line for each kind of operation, and the contradictions.
-    pub(crate) fn text(&self) -> String {
-        let mut out = String::new();
-        for Row { op, outcome, took, asked } in &self.rows {
-            let key = op.key.as_ref().map(|key| format!(" (key {key})")).unwrap_or_default();
-            let value =
-                if op.value.is_null() { String::new() } else { format!(" {}", short(&op.value.to_string())) };
-            let asked = if *asked > 1 { format!(", tried {asked} times") } else { String::new() };
-            let (mark, answer) = match outcome {
-                Outcome::Ok(value) => ("ok  ", short(&value.to_string())),
-                Outcome::Fail(why) => ("FAIL", format!("{why}{asked}")),
-                Outcome::Info(why) => ("INFO", format!("{why}{asked}")),
-            };
-            // Writing to a string cannot fail.
-            let asked = format!("{}{value}{key}", op.f);
-            let _ = writeln!(out, "  {mark} {asked:<44} {answer}  ({:.1} ms)", took.as_secs_f64() * 1e3);
-        }
-        for finding in &self.violations {
-            let _ = writeln!(
-                out,
-                "  the answers contradict each other: {} ({})",
-                finding.summary, finding.checker
-            );
-            for anomaly in finding.anomalies.iter().take(1) {
-                let _ = writeln!(out, "    {}: {}", anomaly.name, anomaly.message);
-            }
-        }
-        out
-    }
-
-    /// Whether any outcome is an error of the client.
-    pub(crate) fn is_client_error(&self) -> bool {
-        self.rows.iter().any(|row| is_client_error(&row.outcome))
-    }
-
-    /// Success if every kind of operation succeeded and the answers are consistent.
-    pub(crate) fn exit(&self) -> Exit {
-        match self.rows.iter().all(|row| matches!(row.outcome, Outcome::Ok(_))) {
-            _ if self.is_client_error() => Exit::Usage,
-            _ if !self.violations.is_empty() => Exit::Violation,
-            true => Exit::Valid,
-            false => Exit::Undecided,
-        }
-    }
 }
 
-/// Whether this outcome is an error of the client, not of the system.
-fn is_client_error(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::Fail(why) | Outcome::Info(why) if why.starts_with(CLIENT_ERROR))
-}
-
-fn short(text: &str) -> String {
-    match text.chars().count() > SHOWN_CHARS {
-        true => text.chars().take(SHOWN_CHARS).chain(['…']).collect(),
-        false => text.to_owned(),
+/// Adds to the key of an operation, or to those in the steps of a transaction.
+fn shift_keys(op: &mut Op, by: i64) {
+    if let Some(Key::Int(key)) = &mut op.key {
+        *key += by;
+    }
+    for step in op.value.as_array_mut().into_iter().flatten() {
+        if let Some(key) = step[1].as_i64() {
+            step[1] = (key + by).into();
+        }
     }
 }

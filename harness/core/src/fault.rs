@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 use crate::{
-    ActionPart, BoxFuture, ClusterSpec, Fabric, FaultStep, HarnessEvent, Launch, LaunchChange, Rng, Words,
+    ActionPart, Aim, BoxFuture, ClusterSpec, Effect, Fabric, FaultStep, HarnessEvent, Launch, LaunchChange,
+    Rng, Words,
 };
 
 /// What this machine offers to faults, determined once before planning.
@@ -203,7 +204,8 @@ impl Probe {
     }
 }
 
-/// A kind of fault. One object serves a whole run, and at most one injection of it is active at a time.
+/// A kind of fault. One object serves a whole run, with one injection at a time; injections that overlap use
+/// [`Fault::another`].
 pub trait Fault: Send + Sync {
     /// The name on the command line and in plans.
     fn name(&self) -> &'static str;
@@ -276,6 +278,31 @@ pub trait Fault: Send + Sync {
     /// What could not be removed, and why.
     fn dismantle<'a>(&'a self, _cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// What an injection with these arguments does to its nodes or links. [`Fault::inject`] returns those in the field
+    /// `nodes` or `links`.
+    fn effects(&self, args: &Value) -> Vec<Effect> {
+        Effect::derive(self.name(), args)
+    }
+
+    /// Finds the target that `args` select now, and changes nothing. `None`: the arguments stay as they are, and the
+    /// injection locks its exclusion group in the whole cluster.
+    ///
+    /// # Errors
+    /// Why there is no such target now, e.g. no primary.
+    fn aim<'a>(
+        &'a self,
+        _cluster: &'a dyn Cluster,
+        _args: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
+
+    /// Another object of this kind, for an injection while this one is in use. It shares this one's preparations.
+    /// `None` if the fault's locks allow only one injection at a time.
+    fn another(&self) -> Option<Box<dyn Fault>> {
+        None
     }
 
     /// Injects the fault as `step.args` say, and returns what it actually did, e.g. which node was the primary. A fault

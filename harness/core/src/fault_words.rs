@@ -58,18 +58,18 @@ fn in_words(links: &Links<'_>) -> String {
     links.iter().map(|(from, to)| format!("{from}→{to}")).collect::<Vec<_>>().join(" ")
 }
 
-/// The nodes in the field `node` or `nodes`, or else in the lists of all other fields.
-fn nodes(installed: &Value) -> Vec<&str> {
+/// The nodes in the field `node`, `nodes` or `killed`, or else in the lists of all other fields; each once.
+pub(crate) fn nodes(installed: &Value) -> Vec<&str> {
     if let Some(node) = installed["node"].as_str() {
         return vec![node];
     }
-    match &installed["nodes"] {
-        Value::Array(named) => named.iter().filter_map(Value::as_str).collect(),
-        _ => {
-            let parts = installed.as_object().into_iter().flat_map(|fields| fields.values());
-            parts.filter_map(Value::as_array).flatten().filter_map(|part| part["node"].as_str()).collect()
-        }
+    if let Some(named) = installed["nodes"].as_array().or(installed["killed"].as_array()) {
+        return named.iter().filter_map(|node| node.as_str().or(node["node"].as_str())).collect();
     }
+    let parts = installed.as_object().into_iter().flat_map(|fields| fields.values());
+    let nodes = parts.filter_map(Value::as_array).flatten().filter_map(|part| part["node"].as_str());
+    let mut listed = BTreeSet::new();
+    nodes.filter(|node| listed.insert(*node)).collect()
 }
 
 #[cfg(test)]
@@ -107,6 +107,8 @@ mod tests {
                 "partition on 6 links",
             ),
             ("delay", json!({ "links": [["n4", "n1"]], "delay_ms": 3 }), "delay n4→n1"),
+            ("bit-rot", json!({ "damaged": [{ "node": 0 }], "started": [{ "node": 0 }] }), "bit-rot n1"),
+            ("fd-limit", json!({ "nodes": [{ "node": 1 }] }), "fd-limit n2"),
             ("fd-limit", Value::Null, "fd-limit"),
         ] {
             assert_eq!(fault_in_words(fault, &installed), expected);

@@ -30,7 +30,8 @@ pub trait Generator: Send {
     /// The next operation for this client.
     fn next(&mut self, ask: Ask) -> Next;
 
-    /// Receives every completion, for generators that depend on results.
+    /// Receives every completion, for generators that depend on results. During the load, it also receives the
+    /// harness event of each node that starts.
     fn observe(&mut self, _event: &Event) {}
 
     /// Whether this client may be replaced by another one. Not while it holds something that only it can release, such

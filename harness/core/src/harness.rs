@@ -1,10 +1,10 @@
 //! The harness's own events: phases, faults, process exits and clock offsets. In a history, they belong to the process
-//! `nemesis`. Only this module reads and writes their JSON.
+//! `nemesis`. Only this crate reads and writes their JSON.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{Event, EventKind, Process, names};
+use crate::{Effects, Event, EventKind, InjectionId, Process, names};
 
 /// A phase of a run. It lasts until the next one begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -252,6 +252,15 @@ impl HarnessEvent {
             node: None,
             error: None,
         }
+    }
+
+    /// Like [`HarnessEvent::at`], for an event that injects or heals the injection with this id and these effects.
+    pub fn of_injection(&self, time_ns: u64, id: InjectionId, effects: &Effects) -> Event {
+        let mut event = self.at(time_ns);
+        if let Some(fields) = event.value.as_object_mut() {
+            fields.extend([("id".to_owned(), json!(id)), ("effects".to_owned(), json!(effects))]);
+        }
+        event
     }
 
     /// Its type, function and value in a history.

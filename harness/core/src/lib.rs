@@ -12,11 +12,13 @@
 //! target without processes, correct or with a planted bug, for tests of the harness itself.
 
 mod checker;
+mod effects;
 mod fault;
 mod fault_words;
 mod generator;
 mod harness;
 mod history;
+mod injection;
 mod lines;
 mod link;
 pub mod memory;
@@ -28,6 +30,7 @@ mod op;
 mod plan;
 mod regions;
 mod rng;
+mod run_event;
 #[cfg(feature = "schema")]
 pub mod schema;
 pub mod sorting;
@@ -39,11 +42,13 @@ pub mod words;
 mod workload;
 
 pub use checker::{Checker, Intake, Limits, check_operations, judge_operations};
+pub use effects::{Effect, Effects};
 pub use fault::{Applies, Cluster, Fault, Machine, Probe};
 pub use fault_words::fault_in_words;
 pub use generator::{Ask, EachThread, Generator, Limit, Mix, Next, Sequence};
 pub use harness::{ClockOffset, FaultReport, HarnessEvent, NodeExit, Phase};
 pub use history::{HISTORY_VERSION, History, HistoryError, Operation};
+pub use injection::{Aim, Injection, InjectionId, Lock};
 pub use lines::Lines;
 pub use link::{Distribution, End, Fabric, LinkCounters, LinkRule};
 pub use model::{Answer, Blind, Model, Open, Timed};
@@ -52,12 +57,13 @@ pub use op::{CLIENT_ERROR, Event, EventKind, Key, NEMESIS, Op, Outcome, Process}
 pub use plan::{Check, CheckTime, FaultStep, PLAN_VERSION, Plan, newer};
 pub use regions::Regions;
 pub use rng::Rng;
-pub use target::{Actions, Bug, Client, Membership, Primary, Target, TargetError, Versions};
+pub use run_event::RunEvent;
+pub use target::{Actions, Bug, Client, Membership, PROXY_VARIABLES, Primary, Target, TargetError, Versions};
 pub use timeline::{FaultWindow, Outage, Phases, Timeline};
 pub use trigger::Trigger;
 pub use verdict::{Anomaly, Finding, Judgement, Totals, VERDICT_VERSION, Verdict, VerdictFile};
 pub use words::Words;
-pub use workload::{Promise, Workload};
+pub use workload::{EndState, Promise, Workload};
 
 /// A boxed future, as returned by the asynchronous methods of object-safe traits.
 pub type BoxFuture<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;

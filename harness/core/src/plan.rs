@@ -106,6 +106,14 @@ impl Plan {
     /// The name of the check that holds this command.
     pub const LOAD: &'static str = "load";
 
+    /// The name of the promise that says which nodes answer: `all` or `primary`.
+    pub const ANSWERS: &'static str = "answers";
+
+    /// Whether nodes other than the primary refuse clients.
+    pub fn only_primary_answers(&self) -> bool {
+        self.promise.get(Plan::ANSWERS).is_some_and(|nodes| nodes == "primary")
+    }
+
     /// The command that generates the load, if there is one.
     pub fn load_command(&self) -> Option<&Check> {
         self.checks.iter().find(|check| self.workload == Plan::COMMAND && check.name == Plan::LOAD)

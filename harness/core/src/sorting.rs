@@ -1,4 +1,4 @@
-//! Stable sorting by integer keys. The standard library's sorts are compiled anew for every type and closure, some
+//! Stable sorting that compiles quickly. The standard library's sorts are compiled anew for every type and closure, some
 //! 2,000 lines of machine code each time. Here, only integers are sorted, and the generic parts are short.
 
 /// Sorts by an integer key. Items with equal keys keep their order.
@@ -22,6 +22,18 @@ pub fn sort_by_numbers<T>(items: &mut [T], numbers: impl Fn(&T) -> (u64, u64)) {
         }
         arrange(order_by_two(keys), |a, b| items.swap(a, b));
     }
+}
+
+/// Sorts by any key. Items with equal keys keep their order. Comparisons are indirect calls: not for inner loops.
+pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
+    let order = order_by(items.len(), &|a, b| key(&items[a]).cmp(&key(&items[b])));
+    arrange(order, |a, b| items.swap(a, b));
+}
+
+fn order_by(count: usize, compare: &dyn Fn(usize, usize) -> std::cmp::Ordering) -> Vec<u32> {
+    let mut order: Vec<u32> = (0..count as u32).collect();
+    order.sort_by(|&a, &b| compare(a as usize, b as usize));
+    order
 }
 
 /// Sorts pairs of key and position, and returns the positions.
@@ -99,7 +111,9 @@ mod tests {
             sort_by_number(&mut by_one, |item| item.0);
             let mut by_two = items.clone();
             sort_by_numbers(&mut by_two, |item| (item.0 / 2, item.0 % 2));
-            assert_eq!((&by_one, &by_two), (&expected, &expected));
+            let mut by_text = items.clone();
+            sort_by_key(&mut by_text, |item| item.0.to_string());
+            assert_eq!([&by_one, &by_two, &by_text], [&expected; 3]);
         }
     }
 }

@@ -6,6 +6,10 @@ use std::sync::atomic::AtomicBool;
 
 use crate::{ActionPart, BoxFuture, ClusterSpec, Home, Launch, NodeSpec, Op, Outcome};
 
+/// Environment variables that programs in the sandbox must not inherit, because no proxy can be reached from there.
+pub const PROXY_VARIABLES: [&str; 7] =
+    ["http_proxy", "https_proxy", "all_proxy", "grpc_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"];
+
 /// A planted bug of a reference target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bug {
@@ -90,6 +94,12 @@ pub trait Target: Send + Sync {
     /// state, in milliseconds. A workload may allow more.
     fn settle_ms(&self) -> u64 {
         0
+    }
+
+    /// The paths outside its own folders that the node may write to, if all others are read-only; `None`: it has all of
+    /// the user's access to files.
+    fn writable(&self, _node: &NodeSpec) -> Option<Vec<PathBuf>> {
+        None
     }
 
     /// The signal for a graceful shutdown; `None`: `SIGTERM`.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::{Event, HarnessEvent, Phase, Process};
+use crate::{Effects, Event, HarnessEvent, Injection, InjectionId, Phase, Process};
 
 /// When each phase began. An operation belongs to the phase in which it was invoked.
 #[derive(Clone, Debug, Default)]
@@ -55,6 +55,8 @@ pub struct Timeline {
     /// The phases.
     pub phases: Phases,
     /// The injections, sorted by start.
+    pub injections: Vec<Injection>,
+    /// Their windows, in the same order.
     pub faults: Vec<FaultWindow>,
     /// The periods in which nodes were not running.
     stops: Vec<Outage>,
@@ -175,29 +177,34 @@ impl Timeline {
     /// The timeline of these events. Client events are ignored.
     pub fn of<'e>(events: impl IntoIterator<Item = &'e Event>) -> Self {
         let mut timeline = Timeline::default();
-        let mut open: BTreeMap<String, usize> = BTreeMap::new();
+        let mut open = BTreeMap::new();
         for event in events {
             if matches!(event.process, Process::Named(_)) {
                 timeline.phases.take(event);
                 timeline.take(event, &mut open);
             }
         }
+        timeline.faults = timeline.injections.iter().map(|injection| injection.window.clone()).collect();
         timeline
     }
 
-    /// `open`: the position in `faults` of each injection that is not healed yet.
-    fn take(&mut self, event: &Event, open: &mut BTreeMap<String, usize>) {
-        let time = event.time;
+    /// `open`: the position of each injection that is not healed yet, by kind and id.
+    fn take(&mut self, event: &Event, open: &mut BTreeMap<(String, Option<InjectionId>), usize>) {
+        let (time, id) = (event.time, InjectionId::of(event));
         match HarnessEvent::of(event) {
             Some(HarnessEvent::Inject { fault, .. }) => {
-                open.insert(fault.clone(), self.faults.len());
-                self.faults.push(FaultWindow::new(fault, time));
+                open.insert((fault.clone(), id), self.injections.len());
+                let id = id.unwrap_or(InjectionId::new(self.injections.len() as u64 + 1));
+                let (window, effects) = (FaultWindow::new(fault, time), Effects::of(event));
+                self.injections.push(Injection { id, window, effects });
             }
-            Some(HarnessEvent::Injected(report)) => {
-                // A skipped injection may be reported while another one of the same kind is in force.
-                let begun = open.get(&report.fault).filter(|_| !report.was_skipped());
-                let Some(&at) = begun else { return };
-                let window = &mut self.faults[at];
+            // A skipped injection may be reported while another one of the same kind is in force.
+            Some(HarnessEvent::Injected(report)) if !report.was_skipped() => {
+                let Some(&at) = open.get(&(report.fault, id)) else { return };
+                let Injection { window, effects, .. } = &mut self.injections[at];
+                if report.error.is_none() {
+                    *effects = Effects::of(event);
+                }
                 window.in_force_ns = time;
                 window.failed = report.error.is_some();
                 window.proved = report.proved;
@@ -206,13 +213,13 @@ impl Timeline {
                 }
             }
             Some(HarnessEvent::Heal { fault }) => {
-                if let Some(&at) = open.get(&fault) {
-                    self.faults[at].healing_ns = time;
+                if let Some(&at) = open.get(&(fault, id)) {
+                    self.injections[at].window.healing_ns = time;
                 }
             }
             Some(HarnessEvent::Healed(report)) => {
-                if let Some(at) = open.remove(&report.fault) {
-                    self.faults[at].to_ns = time;
+                if let Some(at) = open.remove(&(report.fault, id)) {
+                    self.injections[at].window.to_ns = time;
                 }
             }
             Some(HarnessEvent::NodeStopped { node, .. }) => self.stopped(node, time),
@@ -286,6 +293,16 @@ mod tests {
         assert_eq!((kill.from_ns, kill.in_force_ns, kill.healing_ns, kill.to_ns), (2, 3, 5, 6));
         assert_eq!(kill.nodes().collect::<Vec<_>>(), ["n2"]);
         assert!(kill.covers(4) && !kill.covers(6), "a skipped injection changes nothing");
+    }
+
+    #[test]
+    fn injections_of_one_kind_are_paired_by_id() {
+        let inject = HarnessEvent::Inject { fault: "kill".to_owned(), args: json!({}) };
+        let healed = HarnessEvent::Healed(report("kill", Value::Null));
+        let events = [(1, &inject, 1), (2, &inject, 2), (3, &healed, 1), (4, &healed, 2), (5, &healed, 1)]
+            .map(|(time, event, id)| event.of_injection(time, InjectionId::new(id), &Effects::default()));
+        let times: Vec<_> = Timeline::of(&events).injections.iter().map(|i| (i.from_ns, i.to_ns)).collect();
+        assert_eq!(times, [(1, 3), (2, 4)]);
     }
 
     #[test]

@@ -65,7 +65,24 @@ pub struct Anomaly {
     pub details: Value,
 }
 
+/// The field of an anomaly's details that holds the blamed operation.
+const BLAMED: &str = "blamed";
+
 impl Anomaly {
+    /// Records the operation whose result is wrong, by the index of its invocation. Reports mark it.
+    #[must_use]
+    pub fn blaming(mut self, invocation: u64) -> Self {
+        if self.details.is_object() || self.details.is_null() {
+            self.details[BLAMED] = invocation.into();
+        }
+        self
+    }
+
+    /// The index of the invocation whose result is wrong; `None` if no single operation is to blame.
+    pub fn blamed(&self) -> Option<u64> {
+        self.details[BLAMED].as_u64()
+    }
+
     /// The first sentence of the message, without the leading key and the full stop. Reports show it alone. Full stops
     /// within backticks do not end it.
     pub fn sentence(&self) -> &str {

@@ -1,6 +1,6 @@
 //! Workloads: which operations clients send to a system, and which checkers examine the history.
 
-use crate::{Checker, Generator, Op, Plan};
+use crate::{Checker, Event, Generator, Op, Plan};
 
 /// A guarantee of the system that the user can configure, e.g. the isolation level.
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +13,19 @@ pub struct Promise {
     pub default: &'static str,
     /// Validates a value; the error says what is expected.
     pub check: fn(&str) -> Result<(), String>,
+}
+
+/// Follows a run, and tells when the final reads show its end state. Until then, a replica may only be late.
+pub trait EndState: Send {
+    /// Receives each operation of the run with its completion.
+    fn observe(&mut self, op: &Op, completion: &Event);
+
+    /// Begins a round of final reads, and returns them.
+    fn next_round(&mut self) -> Box<dyn Generator>;
+
+    /// How many acknowledged writes the current round lacks, plus the objects on which its nodes disagree. Rounds are
+    /// repeated until this is 0 or has stopped falling.
+    fn outstanding(&self) -> u64;
 }
 
 /// A workload: the operations, their mix, the final reads, and the checkers.
@@ -41,12 +54,24 @@ pub trait Workload: Send + Sync {
     fn generator(&self, plan: &Plan) -> Box<dyn Generator>;
 
     /// The final reads, after all faults are healed. One thread runs per node, bound to that node, and repeats each
-    /// operation until it succeeds or the time is up. They run twice: the first round makes half-finished writes
-    /// visible, the second one records the end state.
+    /// operation until it succeeds or the time is up. They run at least twice: the first round makes half-finished
+    /// writes visible, the last one records the end state.
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator>;
 
+    /// Chooses the final reads in place of [`Workload::final_generator`], and how often they are repeated; `None`: they
+    /// run twice.
+    fn end_state(&self, _plan: &Plan) -> Option<Box<dyn EndState>> {
+        None
+    }
+
+    /// A write that shows that the healed system works, to a fresh key if possible. It is tried after the final reads
+    /// on one node after another, and the workload's checkers do not see it. `attempt` counts from 0.
+    fn final_write(&self, _plan: &Plan, _attempt: u64) -> Option<Op> {
+        None
+    }
+
     /// How long a correct system may take, once all faults are healed and all nodes are ready, until final reads show
-    /// its end state, in milliseconds. The runner waits this long once, before both rounds.
+    /// its end state, in milliseconds. The runner waits this long once, before the first round.
     fn settle_ms(&self, _plan: &Plan) -> u64 {
         0
     }

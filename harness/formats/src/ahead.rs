@@ -8,6 +8,7 @@ use std::thread::{self, Scope};
 
 use ordeal_core::Event;
 
+use crate::conventions::Conventions;
 use crate::json::Why;
 use crate::lines::{Lines, excerpt};
 use crate::names::Names;
@@ -24,9 +25,10 @@ const BLOCKS_EACH: usize = 2;
 #[derive(Default)]
 struct Parsed {
     block: Block,
-    /// Events with their line numbers, counted from 0. Only the first `count` are of this block. The others are left
-    /// from an earlier one, and are freed by the thread that made them, because that is much faster.
-    events: Vec<(Event, u32)>,
+    /// Events, each with whether it is marked as final, and its line number counted from 0. Only the first `count` are
+    /// of this block. The others are left from an earlier one, and are freed by the thread that made them, because that
+    /// is much faster.
+    events: Vec<(Event, bool, u32)>,
     count: usize,
     lines: u64,
     /// The error of the first line that is not an event, which ends the block, and whether the line has a newline.
@@ -45,12 +47,13 @@ pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, Re
 
 /// Passes on all events, each with its line number. A last line without a newline that is not an event is set aside.
 fn read_events(source: &mut Source, pairs: &mut Pairs<'_, '_>) -> Result<Lines, ReadError> {
-    let mut lines = Lines::default();
+    let (mut lines, mut conventions) = (Lines::default(), Conventions::default());
     let mut handle = |mut parsed: Parsed| {
         let first = lines.count + 1;
-        for (event, line) in &mut parsed.events[..parsed.count] {
+        for (event, is_final, line) in &mut parsed.events[..parsed.count] {
             let line = first + u64::from(*line);
             pairs.clients.number(&mut event.process, event.kind).map_err(|why| ReadError::new(line, why))?;
+            conventions.apply(event, *is_final, pairs).map_err(|why| ReadError::new(line, why))?;
             pairs.event(event, line)?;
         }
         lines.count += parsed.lines;
@@ -166,8 +169,8 @@ impl Worker {
 fn parse_block(mut parsed: Parsed, names: &mut Names) -> Parsed {
     let Parsed { block, events, count, lines, bad, text } = &mut parsed;
     let bytes = block.bytes();
-    let mut add = |event, line: u64| {
-        let event = (event, line as u32 - 1);
+    let mut add = |(event, is_final), line: u64| {
+        let event = (event, is_final, line as u32 - 1);
         match events.get_mut(*count) {
             Some(place) => *place = event,
             None => events.push(event),
@@ -182,7 +185,8 @@ fn parse_block(mut parsed: Parsed, names: &mut Names) -> Parsed {
         };
         let line = &bytes[from..to];
         *lines += 1;
-        let event = quick::event(line, names).map_or_else(|| parse_line(line), |event| Ok(Some(event)));
+        let event =
+            quick::event(line, names).map_or_else(|| parse_line(line), |event| Ok(Some((event, false))));
         match event {
             Ok(Some(event)) => add(event, *lines),
             Ok(None) => {}
@@ -198,7 +202,7 @@ fn parse_block(mut parsed: Parsed, names: &mut Names) -> Parsed {
 }
 
 /// Parses a line in any valid form. A blank one is no event.
-fn parse_line(line: &[u8]) -> Result<Option<Event>, Why> {
+fn parse_line(line: &[u8]) -> Result<Option<(Event, bool)>, Why> {
     let line = std::str::from_utf8(line).map_err(|_| "not UTF-8")?;
     if line.trim_ascii().is_empty() {
         return Ok(None);

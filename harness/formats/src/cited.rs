@@ -53,8 +53,9 @@ fn next_event(lines: &mut BufReader<&File>) -> Option<Option<(Event, u64)>> {
     if length == 0 {
         return Some(None);
     }
-    let event = ours::parse(std::str::from_utf8(&line).ok()?.trim_end()).ok()?;
-    Some(Some((event, length)))
+    let (event, _) = ours::parse(std::str::from_utf8(&line).ok()?.trim_end()).ok()?;
+    // Without its function, an event cannot be understood alone.
+    (!event.f.is_empty()).then_some(Some((event, length)))
 }
 
 /// The number of bytes from here to the end of the line.

@@ -11,6 +11,8 @@ pub(crate) struct Clients {
     taken: BTreeSet<u64>,
     /// No number below this one is free.
     free: u64,
+    /// The numbers that clients have in the file are below this one.
+    numbered_end: u64,
     /// Whether client 0 stands for events without a process.
     unnamed: bool,
 }
@@ -19,37 +21,46 @@ pub(crate) struct Clients {
 const LISTED_MAX: usize = 5;
 
 impl Clients {
-    /// Gives a named client its number: the one at the end of its name, or else a free one. A process that never
-    /// invokes an operation, like the nemesis, is not a client.
+    /// Gives a named client its number, and a numbered one another number if a named one has taken its own. A process
+    /// that never invokes an operation, like the nemesis, is not a client.
     ///
     /// # Errors
-    /// If another client has that number, or the process completes an operation that it never invoked.
+    /// If a named process completes an operation that it never invoked.
     #[inline]
     pub(crate) fn number(&mut self, process: &mut Process, kind: EventKind) -> Result<(), String> {
         match process {
-            Process::Client(number) if !self.taken.is_empty() && self.taken.contains(number) => Err(format!(
-                "process {number} has a number, but others have names: give all clients names, or all of them numbers"
-            )),
-            Process::Client(_) => Ok(()),
+            Process::Client(number) if self.taken.contains(number) => {
+                *number = self.number_of(&number.to_string());
+            }
+            Process::Client(number) => self.numbered_end = self.numbered_end.max(number.saturating_add(1)),
+            Process::Named(name) if name == NEMESIS => {}
+            Process::Named(name) if kind == EventKind::Invoke || self.numbers.contains_key(&**name) => {
+                *process = Process::Client(self.number_of(name));
+            }
+            Process::Named(_) if kind == EventKind::Info => {}
             Process::Named(name) => {
-                if let Some(&number) = self.numbers.get(&**name) {
-                    *process = Process::Client(number);
-                } else if kind == EventKind::Invoke && name != NEMESIS {
-                    let digits = name.trim_end_matches(|c: char| c.is_ascii_digit()).len();
-                    let own = name[digits..].parse().ok().filter(|number| !self.taken.contains(number));
-                    while own.is_none() && self.taken.contains(&self.free) {
-                        self.free += 1;
-                    }
-                    let number = own.unwrap_or(self.free);
-                    self.taken.insert(number);
-                    self.numbers.insert(name.to_string(), number);
-                    *process = Process::Client(number);
-                } else if matches!(kind, EventKind::Ok | EventKind::Fail) && name != NEMESIS {
-                    return Err(format!("process {name} completed an operation it never invoked"));
-                }
-                Ok(())
+                return Err(format!("process {name} completed an operation it never invoked"));
             }
         }
+        Ok(())
+    }
+
+    /// The number of a named client: the one at the end of its name, or else a free one.
+    fn number_of(&mut self, name: &str) -> u64 {
+        if let Some(&number) = self.numbers.get(name) {
+            return number;
+        }
+        let digits = name.trim_end_matches(|c: char| c.is_ascii_digit()).len();
+        let own =
+            name[digits..].parse().ok().filter(|own| *own >= self.numbered_end && !self.taken.contains(own));
+        self.free = self.free.max(self.numbered_end);
+        while self.taken.contains(&self.free) {
+            self.free = self.free.wrapping_add(1);
+        }
+        let number = own.unwrap_or(self.free);
+        self.taken.insert(number);
+        self.numbers.insert(name.to_owned(), number);
+        number
     }
 
     /// The client to which events without a process belong.

@@ -1,11 +1,15 @@
 //! Detects the format of a file from its first bytes.
 
-use crate::json::Json;
+use serde_json::Value;
+
+use crate::json::{Json, unsigned};
 use crate::source::Source;
 use crate::{Format, ReadError, fastlin, interval, jepsen_text};
 
 /// How much of a file is examined, in bytes.
-const EXAMINED_BYTES: usize = 64 * 1024;
+pub(crate) const EXAMINED_BYTES: usize = 64 * 1024;
+/// How many lines of JSON are examined.
+const EXAMINED_LINES: usize = 50;
 
 /// A format, with the model if the beginning of the file determines it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,11 +126,21 @@ fn of_json(start: &str, within: &str) -> Format {
         Format::JepsenJson
     } else if has("call") {
         Format::Intervals
-    } else if has("type") && !(has("index") && has("time")) {
+    } else if has("type")
+        && (!(has("index") && has("time")) || start.lines().take(EXAMINED_LINES).any(is_foreign))
+    {
         Format::JepsenJson
     } else {
         Format::Ordeal
     }
+}
+
+/// Whether a line is an event that Ordeal's own format does not allow, such as one with the time -1.
+fn is_foreign(line: &str) -> bool {
+    let event = Json::new(line).value(0).unwrap_or(Value::Null);
+    let Some(kind) = event["type"].as_str() else { return false };
+    let is_placed = unsigned(&event["index"]).and(unsigned(&event["time"])).is_some();
+    !is_placed || event["process"].is_null() || kind.starts_with(':')
 }
 
 /// Porcupine's key-value logs are Jepsen's EDN with functions of their own.

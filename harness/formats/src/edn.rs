@@ -141,10 +141,18 @@ impl Edn {
         }
     }
 
+    /// The beginning of the rest of the line, which is not consumed; `None` at the end of the file.
+    pub(crate) fn peek_line(&mut self) -> Read<Option<String>> {
+        const BYTES: usize = 100;
+        let unread = self.source.look(BYTES)?;
+        let length = unread.iter().take(BYTES).take_while(|byte| **byte != b'\n').count();
+        Ok((!unread.is_empty()).then(|| String::from_utf8_lossy(&unread[..length]).into_owned()))
+    }
+
     /// Reads the rest of the line, without white space around it, and whether it ends with a newline.
     pub(crate) fn rest_of_line(&mut self) -> Read<(String, bool)> {
         self.token.clear();
-        let mut whole = false;
+        let (line, mut whole) = (self.line_number(), false);
         while let Some(byte) = self.source.next()? {
             if byte == b'\n' {
                 whole = true;
@@ -152,7 +160,7 @@ impl Edn {
             }
             self.push(byte)?;
         }
-        Ok((self.text()?.trim().to_owned(), whole))
+        Ok((self.text().map_err(|e| ReadError { line, ..e })?.trim().to_owned(), whole))
     }
 
     /// Consumes a byte that was peeked.

@@ -18,15 +18,18 @@ pub(crate) fn read_kind(text: &str) -> Result<EventKind, Why> {
     }
 }
 
-/// A key: an integer or text.
-pub(crate) fn read_key(value: Value) -> Result<Option<Key>, Why> {
+/// A key. Anything but an integer becomes text.
+pub(crate) fn read_key(value: Value) -> Option<Key> {
+    let number = value.as_i64().or_else(|| unsigned(&value).and_then(|n| i64::try_from(n).ok()));
+    number.map(Key::Int).or_else(|| as_text(value).map(Key::Text))
+}
+
+/// Text, or data that some tools write instead, such as a list as the reason of a failure.
+pub(crate) fn as_text(value: Value) -> Option<String> {
     match value {
-        Value::Null => Ok(None),
-        Value::String(text) => Ok(Some(Key::Text(text))),
-        other => match other.as_i64().or_else(|| unsigned(&other).and_then(|n| i64::try_from(n).ok())) {
-            Some(n) => Ok(Some(Key::Int(n))),
-            None => Err(format!("expected a key that is a whole number or text, not {other}")),
-        },
+        Value::Null => None,
+        Value::String(text) => Some(text),
+        other => Some(other.to_string()),
     }
 }
 

@@ -175,7 +175,7 @@ impl Row {
             match &*name {
                 "p" => row.process = json.unsigned()?,
                 "f" => f = Some(named(&json.text()?)?),
-                "k" => row.key = read_key(json.value(0)?)?,
+                "k" => row.key = read_key(json.value(0)?),
                 "a" => row.a = json.value(0)?,
                 "b" => row.b = json.value(0)?,
                 "out" => row.out = Some(json.value(0)?),
@@ -219,7 +219,7 @@ impl Row {
             Takes::Txn => {
                 let txn = self.txn.as_mut().filter(|txn| txn.is_array());
                 let txn = txn.ok_or("expected a field `txn` with an array")?;
-                txn::normalise_names(txn);
+                txn::normalise(txn, EventKind::Ok);
                 txn::asked(txn)
             }
         })

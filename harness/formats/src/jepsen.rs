@@ -2,29 +2,30 @@
 //! `:key`, `:error`.
 //!
 //! Real time is the order of the file, as for Jepsen's own checkers: an invocation is recorded before the request is
-//! sent, a completion after its answer has arrived. If events have time stamps but no indices, the stamps count as well
-//! ([`Sequence`]). Actions of the nemesis are no operations. Lists of small operations are transactions, whatever their
-//! `:f`, and even without one.
+//! sent, a completion after its answer has arrived. If events have time stamps but no indices, the stamps count instead
+//! ([`Sequence`]). Actions of the nemesis are no operations.
 
 use std::borrow::Cow;
 
-use ordeal_core::{Event, EventKind, HarnessEvent, Key, Phase, Process};
+use ordeal_core::{Event, EventKind, Key, NEMESIS, Process};
 use serde_json::Value;
 
+use crate::ReadError;
+use crate::conventions::Conventions;
 use crate::edn::{Edn, Name};
-use crate::fields::{function, read_kind};
+use crate::fields::{as_text, function, read_key, read_kind};
 use crate::json::{Json, unsigned};
 use crate::lines::{Lines, excerpt};
 use crate::pairs::Pairs;
-use crate::sequence::{Sequence, Stamp, stamp};
+use crate::sequence::Sequence;
 use crate::sink::Sink;
 use crate::source::{LONGEST, Source};
-use crate::{ReadError, txn};
+use crate::stamp::{Stamp, stamp};
 
 /// A map as it is in the file.
 #[derive(Debug, Default)]
 pub(crate) struct Raw {
-    process: Value,
+    pub(crate) process: Value,
     kind: Option<EventKind>,
     f: Option<Cow<'static, str>>,
     value: Value,
@@ -46,7 +47,30 @@ fn plain(value: Value) -> Value {
     }
 }
 
+/// The number of values within a value.
+fn nested_values(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => items.len() + items.iter().map(nested_values).sum::<usize>(),
+        Value::Object(fields) => 2 * fields.len() + fields.values().map(nested_values).sum::<usize>(),
+        _ => 0,
+    }
+}
+
 impl Raw {
+    /// The stamp, if it determines the event's place.
+    pub(crate) fn order_stamp(&self) -> Option<Stamp> {
+        self.stamp.filter(|_| self.index.is_none() && self.process != NEMESIS)
+    }
+
+    pub(crate) fn is_invocation(&self) -> bool {
+        self.kind == Some(EventKind::Invoke)
+    }
+
+    /// An estimate of its memory.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of::<Raw>() + size_of::<Value>() * nested_values(&self.value)
+    }
+
     pub(crate) fn set(&mut self, name: &str, value: Value) -> Result<(), String> {
         let text = |value: Value, name: &str| match plain(value) {
             Value::String(text) => Ok(text),
@@ -60,7 +84,7 @@ impl Raw {
             "value" => self.value = value,
             "index" => self.index = unsigned(&value),
             "time" => (self.time, self.stamp) = (unsigned(&value), stamp(&value)),
-            "key" => self.key = value,
+            "key" => self.key = plain(value),
             "node" => self.node = plain(value),
             "error" => self.error = plain(value),
             "final?" => self.last = value == Value::Bool(true),
@@ -75,8 +99,14 @@ pub(crate) struct Events<'s, 't> {
     pairs: Pairs<'s, 't>,
     sequence: Sequence,
     independent: bool,
-    /// Whether the last invocation was marked as final.
-    last: bool,
+    conventions: Conventions,
+    /// The time of the last sorted event, and the number of the first event at that time.
+    instant: (Stamp, u64),
+    /// The latest stamp of a client's event with an index, and the first line whose stamp is earlier.
+    latest: Stamp,
+    contradicts_index: Option<u64>,
+    /// The last `time` that was a whole number. It stands in for fractions, so that times do not go back.
+    time: u64,
     /// The index of the last event.
     index: Option<u64>,
     /// Whether a read had the value `[key nil]`, as only `jepsen.independent` writes it.
@@ -89,14 +119,17 @@ impl<'s, 't> Events<'s, 't> {
             pairs: Pairs::in_file_order(sink),
             sequence: Sequence::default(),
             independent,
-            last: false,
+            conventions: Conventions::default(),
+            instant: (0, 0),
+            latest: 0,
+            contradicts_index: None,
+            time: 0,
             index: None,
             seems_independent: false,
         }
     }
 
     pub(crate) fn take(&mut self, raw: Raw, line: u64) -> Result<(), ReadError> {
-        let (stamp, last) = (raw.stamp.filter(|_| raw.index.is_none()), raw.last);
         if let (Some(before), Some(index)) = (self.index, raw.index)
             && index < before
         {
@@ -104,19 +137,35 @@ impl<'s, 't> Events<'s, 't> {
             return Err(ReadError::new(line, why));
         }
         self.index = raw.index.or(self.index);
+        if let Some(stamp) = raw.stamp.filter(|_| raw.index.is_some() && raw.process != NEMESIS) {
+            if stamp < self.latest {
+                self.contradicts_index.get_or_insert(line);
+            }
+            self.latest = self.latest.max(stamp);
+        }
+        if raw.order_stamp().is_none() && self.sequence.is_empty() {
+            return self.pair(raw, line, None);
+        }
+        self.sequence.push(raw, line)?;
+        self.release(false)
+    }
+
+    /// Pairs the events that need not wait any longer.
+    fn release(&mut self, has_ended: bool) -> Result<(), ReadError> {
+        while let Some((raw, time, line)) = self.sequence.pop(has_ended) {
+            if time != self.instant.0 {
+                self.instant = (time, self.pairs.next_number());
+            }
+            // If the lines are out of order, they do not break ties either: operations that touch overlap.
+            let overlaps = self.sequence.goes_back.is_some() && raw.is_invocation();
+            self.pair(raw, line, overlaps.then_some(self.instant.1))?;
+        }
+        Ok(())
+    }
+
+    fn pair(&mut self, raw: Raw, line: u64, before: Option<u64>) -> Result<(), ReadError> {
         let mut event = self.event(raw).map_err(|why| ReadError::new(line, why))?;
-        let (client, begins) = (event.process.client(), event.kind == EventKind::Invoke);
-        if client.is_some() && begins && last != std::mem::replace(&mut self.last, last) {
-            let phase = if last { Phase::FinalReads } else { Phase::Load };
-            self.pairs.mark(&Event { index: event.index, ..HarnessEvent::Phase(phase).at(event.time) });
-        }
-        let mut before = None;
-        if let (Some(client), Some(time)) = (client, stamp) {
-            let place = (self.pairs.next_number(), line);
-            let seen = self.sequence.event(client, begins, time, place);
-            before = seen.map_err(|why| ReadError::new(line, why))?;
-        }
-        let unnamed = client == Some(0) && self.pairs.clients.has_unnamed();
+        let unnamed = event.process.client() == Some(0) && self.pairs.clients.has_unnamed();
         let number = self.pairs.next_number();
         self.pairs.event_before(&mut event, line, before).map_err(|e| {
             // An event with a repeated index is refused before it is counted.
@@ -146,47 +195,58 @@ impl<'s, 't> Events<'s, 't> {
         self.pairs.clients.number(&mut process, kind)?;
         let mut key = read_key(raw.key.take());
         let mut value = raw.value.take();
-        let mut f = raw.f.take();
+        let f = raw.f.take().unwrap_or_default();
         if let Process::Client(client) = process {
-            if kind == EventKind::Invoke && f.as_deref() == Some("read") {
+            if kind == EventKind::Invoke && f == "read" {
                 self.seems_independent |=
                     matches!(value.as_array().map(Vec::as_slice), Some([k, Value::Null]) if !k.is_null());
             }
             if self.independent {
                 (key, value) = split(value, kind)?;
             }
-            let begun = self.pairs.opened_by(client).filter(|_| kind != EventKind::Invoke);
-            let asked = begun.map_or(&value, |begun| &begun.value);
-            if txn::is_txn(asked) || (f.is_none() && asked.is_array()) {
-                txn::normalise_names(&mut value);
-                f = Some("txn".into());
-            }
-            if key.is_none() {
-                key = begun.and_then(|begun| begun.key.clone());
+            if key.is_none() && kind != EventKind::Invoke {
+                key = self.pairs.opened_by(client).and_then(|begun| begun.key.clone());
             }
         }
-        Ok(Event {
+        self.time = raw.time.unwrap_or(self.time);
+        let mut event = Event {
             index: raw.index.unwrap_or_else(|| self.pairs.next_number()),
-            time: raw.time.unwrap_or(0),
+            time: if raw.stamp.is_some() { self.time } else { 0 },
             process,
             kind,
-            f: f.ok_or("expected an `f`")?,
+            f,
             value,
             key,
             node: as_text(raw.node).map(Cow::Owned),
             error: as_text(raw.error),
-        })
+        };
+        self.conventions.apply(&mut event, raw.last, &mut self.pairs)?;
+        Ok(event)
     }
 
-    pub(crate) fn finish(self) -> Result<Vec<String>, ReadError> {
-        if let Some((line, why)) = self.sequence.begins_again() {
-            return Err(ReadError::new(line, why));
-        }
+    pub(crate) fn finish(mut self) -> Result<Vec<String>, ReadError> {
+        self.release(true)?;
+        let sorted = self.sequence.goes_back.map(|line| {
+            format!(
+                "time goes back in line {line}: events are sorted by `time`, which must come from one clock"
+            )
+        });
+        let unsorted = self.contradicts_index.map(|line| {
+            format!(
+                "time goes back in line {line}: the order of `index` counts; without `index`, `time` would"
+            )
+        });
         let suspicious = self.seems_independent && !self.independent;
         let names = self.pairs.finish()?;
         let note = "reads have the value [key nil]: if all values are [key value], as jepsen.independent \
                     writes them, use --independent";
-        Ok(suspicious.then(|| note.to_owned()).into_iter().chain(names).collect())
+        Ok(suspicious
+            .then(|| note.to_owned())
+            .into_iter()
+            .chain(sorted)
+            .chain(unsorted)
+            .chain(names)
+            .collect())
     }
 }
 
@@ -195,26 +255,10 @@ fn split(value: Value, kind: EventKind) -> Result<(Option<Key>, Value), String> 
     match value {
         Value::Array(mut pair) if pair.len() == 2 => {
             let value = pair.pop().unwrap_or_default();
-            Ok((read_key(pair.pop().unwrap_or_default()), value))
+            Ok((read_key(plain(pair.pop().unwrap_or_default())), value))
         }
         other if matches!(kind, EventKind::Fail | EventKind::Info) => Ok((None, other)),
         other => Err(format!("expected a value [key value], not {}", excerpt(&other.to_string()))),
-    }
-}
-
-fn read_key(value: Value) -> Option<Key> {
-    match plain(value) {
-        Value::Null => None,
-        Value::String(text) => Some(Key::Text(text)),
-        other => Some(other.as_i64().map_or_else(|| Key::Text(other.to_string()), Key::Int)),
-    }
-}
-
-fn as_text(value: Value) -> Option<String> {
-    match value {
-        Value::Null => None,
-        Value::String(text) => Some(text),
-        other => Some(other.to_string()),
     }
 }
 

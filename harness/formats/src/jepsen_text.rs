@@ -1,9 +1,11 @@
 //! Jepsen's `history.txt`: one event per line, with process, type, function and value as EDN, and perhaps an error.
+//! An error may have several lines.
 
 use serde_json::Value;
 
 use crate::ReadError;
 use crate::edn::Edn;
+use crate::fields::read_kind;
 use crate::jepsen::{Events, Raw};
 use crate::lines::Lines;
 use crate::sink::Sink;
@@ -14,7 +16,20 @@ pub(crate) fn is_line(line: &str) -> bool {
     let mut words = line.split_ascii_whitespace();
     let process = words.next().unwrap_or_default();
     let is_process = process.starts_with(':') || process.bytes().all(|byte| byte.is_ascii_digit());
-    is_process && matches!(words.next(), Some(":invoke" | ":ok" | ":fail" | ":info"))
+    is_process && words.next().is_some_and(is_kind)
+}
+
+/// Whether a line after an error is meant as an event, even a damaged one, and not as more of the error.
+fn ends_error(line: &str) -> bool {
+    let mut words = line.split_ascii_whitespace();
+    let (process, kind) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+    let is_numbered = process.parse::<u64>().is_ok() && line.starts_with(process);
+    let has_function = words.next().is_some();
+    (is_numbered && (kind.starts_with(':') || read_kind(kind).is_ok())) || (is_kind(kind) && has_function)
+}
+
+fn is_kind(word: &str) -> bool {
+    word.strip_prefix(':').is_some_and(|kind| read_kind(kind).is_ok())
 }
 
 /// Reads a file.
@@ -59,9 +74,14 @@ fn event(edn: &mut Edn) -> Result<(Raw, bool), ReadError> {
             return edn.wrong(why);
         }
     }
-    let (error, whole) = edn.rest_of_line()?;
+    let (mut error, mut whole) = edn.rest_of_line()?;
     if !error.is_empty() {
-        let set = raw.set("error", Value::String(error));
+        while edn.peek_line()?.is_some_and(|line| !ends_error(&line)) {
+            let more;
+            (more, whole) = edn.rest_of_line()?;
+            error.extend(["\n", &more]);
+        }
+        let set = raw.set("error", error.trim_end().into());
         debug_assert!(set.is_ok(), "an error may be any text");
     }
     Ok((raw, whole))

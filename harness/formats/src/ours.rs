@@ -1,30 +1,32 @@
 //! Ordeal's own format: one JSON object per line and event.
 //!
-//! The fields are those of [`Event`]. Others are ignored, so that a file can have more.
+//! The fields are those of [`Event`], and Jepsen's `final?`. Others are ignored, so that a file can have more.
 
 use std::borrow::Cow;
 
 use ordeal_core::{Event, HISTORY_VERSION, Process, newer};
 use serde_json::Value;
 
-use crate::fields::{function, read_key, read_kind};
+use crate::fields::{as_text, function, read_key, read_kind};
 use crate::json::{Json, Why};
 
-/// Reads one line.
-pub(crate) fn parse(line: &str) -> Result<Event, Why> {
+/// Reads one line: the event, whose `f` is empty if it has none, and whether it is marked as a final read.
+pub(crate) fn parse(line: &str) -> Result<(Event, bool), Why> {
     let mut json = Json::new(line);
     let (mut index, mut time, mut process, mut kind, mut f) = (None, None, None, None, None);
     let (mut value, mut key, mut node, mut error) = (None, None, None, None);
+    let mut is_final = None;
     json.object(|json, name| match &*name {
         "index" => once(&mut index, "index", json.unsigned()?),
         "time" => once(&mut time, "time", json.unsigned()?),
         "process" => once(&mut process, "process", read_process(json)?),
         "type" => once(&mut kind, "type", read_kind(&json.text()?)?),
-        "f" => once(&mut f, "f", function(json.text()?)),
+        "f" => once(&mut f, "f", read_function(json)?),
         "value" => once(&mut value, "value", json.value(0)?),
-        "key" => once(&mut key, "key", read_key(json.value(0)?)?),
-        "node" => once(&mut node, "node", optional_text(json)?),
-        "error" => once(&mut error, "error", reason(json)?),
+        "key" => once(&mut key, "key", read_key(json.value(0)?)),
+        "node" => once(&mut node, "node", as_text(json.value(0)?)),
+        "error" => once(&mut error, "error", as_text(json.value(0)?)),
+        "final?" => once(&mut is_final, "final?", json.value(0)? == true),
         // Only in the first line.
         "version" => match json.unsigned()? {
             version if version > u64::from(HISTORY_VERSION) => {
@@ -36,17 +38,18 @@ pub(crate) fn parse(line: &str) -> Result<Event, Why> {
     })?;
     json.end()?;
     let missing = |name: &str| format!("expected a field `{name}`");
-    Ok(Event {
+    let event = Event {
         index: index.ok_or_else(|| missing("index"))?,
         time: time.ok_or_else(|| missing("time"))?,
         process: process.ok_or_else(|| missing("process"))?,
         kind: kind.ok_or_else(|| missing("type"))?,
-        f: f.ok_or_else(|| missing("f"))?,
+        f: f.unwrap_or_default(),
         value: value.unwrap_or(Value::Null),
         key: key.flatten(),
         node: node.flatten().map(Cow::Owned),
         error: error.flatten(),
-    })
+    };
+    Ok((event, is_final == Some(true)))
 }
 
 fn once<T>(field: &mut Option<T>, name: &str, value: T) -> Result<(), Why> {
@@ -63,21 +66,11 @@ fn read_process(json: &mut Json<'_>) -> Result<Process, Why> {
     }
 }
 
-fn optional_text(json: &mut Json<'_>) -> Result<Option<String>, Why> {
-    match json.value(0)? {
-        Value::Null => Ok(None),
-        Value::String(text) => Ok(Some(text)),
-        other => Err(format!("expected text, not {other}")),
+fn read_function(json: &mut Json<'_>) -> Result<Cow<'static, str>, Why> {
+    match json.peek() {
+        Some(b'n') => json.value(0).map(|_null| Cow::default()),
+        _ => json.text().map(function),
     }
-}
-
-/// Why an operation failed: text, or data that some tools write instead.
-fn reason(json: &mut Json<'_>) -> Result<Option<String>, Why> {
-    Ok(match json.value(0)? {
-        Value::Null => None,
-        Value::String(text) => Some(text),
-        data => Some(data.to_string()),
-    })
 }
 
 #[cfg(test)]
@@ -99,7 +92,7 @@ mod tests {
     #[test]
     fn reads_what_serde_reads() {
         for line in LINES {
-            assert_eq!(parse(line).unwrap(), serde_json::from_str::<Event>(line).unwrap());
+            assert_eq!(parse(line).unwrap().0, serde_json::from_str::<Event>(line).unwrap());
         }
     }
 
@@ -121,11 +114,11 @@ mod tests {
             }
             let Ok(line) = std::str::from_utf8(&line) else { continue };
             if let Some(quick) = quick::event(line.as_bytes(), &mut names) {
-                assert_eq!(Ok(quick), parse(line), "{line}");
+                assert_eq!(Ok((quick, false)), parse(line), "{line}");
                 quickly += 1;
             }
             match (parse(line), serde_json::from_str::<Event>(line)) {
-                (Ok(ours), Ok(theirs)) => {
+                (Ok((ours, _)), Ok(theirs)) => {
                     // The two differ on purpose about numbers that fit no machine word.
                     let exact = !line.contains(['.', 'e', 'E']) || ours == theirs || line.contains("e");
                     assert!(exact, "{line}");
@@ -134,6 +127,9 @@ mod tests {
                 (Err(_), Err(_)) => refused += 1,
                 // Data frames write integers with a decimal point.
                 (Ok(_), Err(_)) if line.contains('.') => accepted += 1,
+                // Other tools leave out the function, and have any value as a key.
+                (Ok((ours, _)), Err(_)) if ours.f.is_empty() => accepted += 1,
+                (Ok(_), Err(e)) if e.to_string().contains("enum Key") => accepted += 1,
                 (ours, theirs) => panic!("{line}: {ours:?} but {theirs:?}"),
             }
         }
@@ -148,7 +144,6 @@ mod tests {
             (r#"{"index":1,"index":2}"#, "twice"),
             (r#"{"index":-1}"#, "expected a whole number"),
             (r#"{"type":"okay"}"#, "expected the type invoke, ok, fail or info, not `okay`"),
-            (r#"{"key":[]}"#, "expected a key"),
             (r#"{"index":1} x"#, "expected the end of the line"),
         ] {
             let why = parse(line).unwrap_err();

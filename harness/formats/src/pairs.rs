@@ -106,6 +106,10 @@ impl<'s, 't> Pairs<'s, 't> {
 
     /// The invocation of a process's open operation.
     pub(crate) fn opened_by(&self, process: u64) -> Option<&Event> {
+        if let Clock::Undecided(waiting) = &self.clock {
+            let (last, _) = waiting.iter().rfind(|(event, _)| event.process.client() == Some(process))?;
+            return (last.kind == EventKind::Invoke).then_some(last);
+        }
         self.open.get(&process).map(|&at| &self.begun[at as usize].invoke)
     }
 

@@ -7,6 +7,8 @@ use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
 use crate::ReadError;
+use crate::detect::EXAMINED_BYTES;
+use crate::newlines::{Newlines, are_carriage_returns};
 use crate::utf16::{self, Utf16};
 
 /// How much is read at a time, in bytes.
@@ -83,6 +85,11 @@ impl Source {
             let left = begins[mark..].to_vec();
             let decoded = Vec::new();
             source = Source::plain(Box::new(Utf16 { inner: source.inner, order, left, decoded }));
+        }
+        let begins = source.look(EXAMINED_BYTES)?;
+        if are_carriage_returns(begins) {
+            let whole = io::Cursor::new(begins.to_vec()).chain(source.inner);
+            source = Source::plain(Box::new(Newlines(Box::new(whole))));
         }
         Ok(source)
     }

@@ -661,21 +661,29 @@ fn clients_may_have_names() {
         |process: &str, kind: &str| format!("{{:process {process}, :type {kind}, :f :read, :value 1}}\n");
     let named = [line("\"c7\"", ":invoke"), line("\"web\"", ":invoke"), line("\"c7\"", ":ok")].concat();
     assert_eq!(placed(&named), ["7 read - 1 1 0 2", "0 read - 1 - 1 open"]);
-    let mixed = error(&(named + &line("7", ":invoke")));
-    assert!(mixed.line == 4 && mixed.why.contains("all of them numbers"), "{mixed}");
+    // Different clients never share a number, whichever comes first.
+    let mixed =
+        ["0", "\"web\"", "1", "\"c0\""].map(|process| line(process, ":invoke")).concat() + &line("1", ":ok");
+    assert_eq!(read(&mixed).1.iter().map(|op| op.process).collect::<Vec<_>>(), [2, 0, 1, 3]);
     let never = error(&line("\"c7\"", ":ok"));
     assert!(never.why.contains("process c7 completed an operation it never invoked"), "{never}");
 }
 
 #[test]
-fn a_file_with_one_client_after_another_is_refused() {
+fn a_file_with_one_client_after_another_is_sorted_by_time() {
     let line = |process: u64, kind: &str, time: u64| {
         format!("{{:process {process}, :type {kind}, :f :read, :value 1, :time {time}}}\n")
     };
     let first = [line(0, ":invoke", 10), line(0, ":ok", 60)].concat();
     let second = [line(1, ":invoke", 30), line(1, ":ok", 40)].concat();
-    let refused = error(&(first.clone() + &second));
-    assert!(refused.line == 3 && refused.why.contains("sort its lines by `time`"), "{refused}");
+    let (_, ops, summary) = read(&(first.clone() + &second));
+    assert_eq!(halved(&ops), ["1 read - 1 1 1 2", "0 read - 1 1 0 3"]);
+    assert!(summary.notes[0].contains("time goes back in line 3"), "{summary:?}");
+    let touching = read(&[first.clone(), second, line(1, ":invoke", 60)].concat()).1;
+    assert!(Some(touching[2].call) < touching[1].ret, "{touching:?}");
+    // These completions have the stamps of their invocations.
+    let copied = [line(0, ":invoke", 10), line(1, ":invoke", 20), line(1, ":ok", 20), line(0, ":ok", 10)];
+    assert_eq!(placed(&copied.concat()), ["1 read - 1 1 1 2", "0 read - 1 1 0 3"]);
     // Time stamps may be taken slightly late.
     let late = [first, line(1, ":invoke", 50), line(0, ":invoke", 70), line(1, ":ok", 80)].concat();
     assert_eq!(read(&late).1.len(), 3);
@@ -737,10 +745,7 @@ fn operations_logged_at_their_end_overlap_according_to_their_timestamps() {
         (0, "invoke", "null", ",\"time\":1.0"),
         (0, "r-ok", "2", ",\"time\":1.1"),
     ]);
-    assert_eq!(placed(&logged_late), ["0 write - 2 2 0 1", "1 read - null 1 1 3", "0 read - null 2 3 5"]);
-    let operations = read(&logged_late).1;
-    assert!(operations[1].call < operations[0].ret.unwrap(), "they overlap");
-    assert!(operations[2].call > operations[0].ret.unwrap(), "one after the other");
+    assert_eq!(placed(&logged_late), ["0 write - 2 2 0 2", "0 read - null 2 3 4", "1 read - null 1 1 5"]);
 }
 
 #[test]
@@ -760,4 +765,31 @@ fn a_missing_value_is_not_taken_from_the_next_line() {
     assert_eq!(placed(text), ["0 write - 1 1 0 1", "1 read - null 7 2 3"]);
     let (_, _, cut) = read(text.trim_end());
     assert!(cut.notes.iter().any(|note| note.contains("its last value may be wrong")), "{cut:?}");
+}
+
+#[test]
+fn an_event_that_is_too_late_for_sorting_is_refused() {
+    let huge = format!("[{}0]", "0,".repeat(1 << 21));
+    let refused = error(&lines(&[(0, "invoke", &huge, ",\"time\":5"), (1, "invoke", "1", ",\"time\":4")]));
+    assert!(refused.line == 2 && refused.why.contains("sort its lines by `time`"), "{refused}");
+}
+
+#[test]
+fn lines_may_end_in_any_way() {
+    for (format, text) in samples() {
+        for end in ["\r", "\r\n"] {
+            assert_eq!(read(&text.replace('\n', end)), read(&text), "{format:?} {end:?}");
+        }
+    }
+}
+
+#[test]
+fn an_error_of_several_lines_hides_no_event() {
+    let text = "0\t:invoke\t:write\t1\n0\t:info\t:write\t1\tgave up:\n\n3 hosts; \"{\n :type :ok\n";
+    assert_eq!(
+        placed(&format!("{text}1\t:invoke\t:read\tnil\n")),
+        ["0 write - 1 - 0 open", "1 read - null - 2 open"]
+    );
+    assert_eq!(error(&format!("{text}1\t:invok\t:read\tnil\n")).line, 6);
+    assert_eq!(error("0\t:invoke\t:write\t1\nnonsense\n").line, 2);
 }

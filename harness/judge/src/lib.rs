@@ -2,12 +2,20 @@
 //!
 //! The input is a history, or the directory of a run; nothing is written.
 
+mod availability;
 mod checking;
+mod end_state;
 mod history;
 mod logs;
+mod maelstrom;
 mod panics;
+mod records;
 mod run;
+mod stalls;
+mod surplus;
 
+pub use availability::AVAILABILITY;
 pub use checking::check_all;
 pub use history::{HistoryJudged, add_cited, judge_history};
+pub use maelstrom::has_misaddressed_messages;
 pub use run::{COMPLETE, OPTIONS, RunJudged, STOPPED_AT, anomalies_so_far, judge_run};

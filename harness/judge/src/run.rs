@@ -7,8 +7,10 @@ use ordeal_formats::{Format, ReadError, ReadOptions, Reader};
 use ordeal_report::{Judged, LogLine};
 use ordeal_runner::RunDir;
 
+use crate::availability::Availability;
 use crate::history::{HistoryJudged, add_cited, judge_history};
-use crate::{logs, panics};
+use crate::maelstrom::{self, Messages};
+use crate::{end_state, logs, panics, stalls, surplus};
 
 /// The finding about a run that did not reach its end.
 pub const COMPLETE: &str = "complete";
@@ -58,8 +60,14 @@ pub fn judge_run(
     let (mut file, mut findings) = find(dir, &plan, workload, reader, limits)?;
     let end = judge_end(&file.history, &mut findings);
     findings.extend(end);
+    findings.extend(end_state::finding(&file.history));
+    if let Some(misaddressed) = maelstrom::misaddressed(dir, &plan) {
+        findings.iter_mut().for_each(|finding| downgrade(finding, "the messages to an unknown node"));
+        findings.insert(0, misaddressed);
+    }
     let mut judgement = Judgement::of(findings);
     add_cited(&dir.history(), &OPTIONS, &judgement, &mut file.history, true);
+    stalls::excuse(&mut judgement, &file.history);
     ordeal_report::note_faults(&mut judgement, &file.history);
     let logs = logs::shown(dir, &judgement, &file.history);
     Ok(RunJudged { plan, file, judgement, logs })
@@ -89,6 +97,9 @@ fn find(
     limits: &Limits,
 ) -> Result<(HistoryJudged, Vec<Finding>), ReadError> {
     let mut checkers = workload.checkers(plan);
+    let of_answers = checkers.len();
+    checkers.extend(Availability::of(plan).map(|checker| Box::new(checker) as _));
+    checkers.extend(Messages::of(dir, plan, workload).map(|checker| Box::new(checker) as _));
     let mut kinds = plan.all_fault_kinds();
     if kinds.is_empty() {
         // Faults were asked for but none could be used: this must not count as a run without faults.
@@ -96,7 +107,8 @@ fn find(
     }
     // A load that is a command records no client operations.
     if plan.load_command().is_none() && (!kinds.is_empty() || plan.max_outage_ms.is_some()) {
-        checkers.push(Box::new(Outage::new(plan.max_outage_ms)));
+        let reads = workload.functions().into_iter().filter(|f| !workload.mutates(f)).collect();
+        checkers.push(Box::new(Outage::new(plan.max_outage_ms).with_reads(reads)));
     }
     checkers.push(Box::new(Faults::new(kinds)));
     checkers.push(Box::new(Crashes));
@@ -108,6 +120,12 @@ fn find(
     }
     let mut file = judge_history(reader, &checkers, true)?;
     let mut findings = std::mem::take(&mut file.findings);
+    if let Some(surplus) = surplus::find(dir, plan) {
+        findings[..of_answers]
+            .iter_mut()
+            .for_each(|finding| downgrade(finding, "a surplus answer of a client"));
+        findings.insert(0, surplus);
+    }
     findings.retain(|finding| !Strangers::is_silent(finding));
     findings.push(panics::in_logs(dir, plan, &file.history));
     findings.extend(ordeal_runner::checks::saved(plan, dir));
@@ -146,7 +164,9 @@ fn judge_end(history: &History, findings: &mut [Finding]) -> Option<Finding> {
         why = Some("the run was cut short: the harness died or failed".to_owned());
     }
     if why.is_some() || disk_full {
-        findings.iter_mut().filter(|finding| ABOUT_EXITS.contains(&&*finding.checker)).for_each(downgrade);
+        // What ended the harness (a full disk, no memory) may have ended the nodes too.
+        let exits = findings.iter_mut().filter(|finding| ABOUT_EXITS.contains(&&*finding.checker));
+        exits.for_each(|finding| downgrade(finding, "a problem of this machine"));
     }
     why.map(|why| Finding::new(COMPLETE, Verdict::Unknown, why))
 }
@@ -154,13 +174,12 @@ fn judge_end(history: &History, findings: &mut [Finding]) -> Option<Finding> {
 /// The checkers that report nodes that crashed.
 const ABOUT_EXITS: [&str; 2] = ["crashes", panics::LOGS];
 
-/// Makes a violation unknown: what ended the harness (a full disk, no memory) may have ended the nodes too.
-fn downgrade(finding: &mut Finding) {
+/// Makes a violation unknown, because it may have this other cause than the system.
+fn downgrade(finding: &mut Finding, cause: &str) {
     if finding.verdict == Verdict::Invalid {
         finding.verdict = Verdict::Unknown;
         let first = finding.anomalies.first().map_or("", |anomaly| &*anomaly.message);
-        finding.summary =
-            format!("{}, perhaps caused by a problem of this machine: {first}", finding.summary);
+        finding.summary = format!("{}, perhaps caused by {cause}: {first}", finding.summary);
         finding.anomalies.clear();
     }
 }

@@ -27,7 +27,7 @@ pub(crate) fn section(
             (sentence::title(&anomaly.name))
             @if let Some(key) = &anomaly.key { " (key " (key) ")" }
         }
-        p { (sentence::of(anomaly)) }
+        p { (words::with_code(&sentence::of(anomaly))) }
         @if nth > 0 && (nth < DRAWN || is_first_of_kind(judged, id, anomaly)) { (drawn(judged, scene, id, anomaly)) }
         (full(judged, anomaly))
     }
@@ -79,7 +79,7 @@ fn order(anomaly: &Anomaly) -> Markup {
                     tr { th { "operation" } th { "by" } th { "state after it" } }
                     tr { td { (earlier) " earlier operations" } td {} td { code { (words::unquoted(before)) } } }
                     @for op in last {
-                        tr { td { code { (words::unquoted(&op["op"])) } } td { (who(op)) } td { code { (words::unquoted(&op["state"])) } } }
+                        tr { td { code { (words::unquoted(&op["op"])) } } td { (who(op)) } td { (state_after(op)) } }
                     }
                     @if !impossible.is_null() {
                         tr.impossible {
@@ -94,6 +94,19 @@ fn order(anomaly: &Anomaly) -> Markup {
     }
 }
 
+/// The state after an operation; of a set, only what changed.
+fn state_after(op: &Value) -> Markup {
+    let (Some(added), Some(removed)) = (op["change"]["added"].as_array(), op["change"]["removed"].as_array())
+    else {
+        return html! { code { (words::unquoted(&op["state"])) } };
+    };
+    html! {
+        "the same"
+        @for element in added { ", with " code { (words::unquoted(element)) } }
+        @for element in removed { ", without " code { (words::unquoted(element)) } }
+    }
+}
+
 /// The events, the whole message and the details.
 fn full(judged: &Judged<'_>, anomaly: &Anomaly) -> Markup {
     let events = anomaly.events.iter().filter_map(|index| judged.history.event(*index));
@@ -101,7 +114,7 @@ fn full(judged: &Judged<'_>, anomaly: &Anomaly) -> Markup {
         details {
             summary { "Events and details" }
             pre { @for event in events { (words::event(event)) "\n" } }
-            @for line in anomaly.message.lines() { p { (line) } }
+            @for line in anomaly.message.lines() { p { (words::with_code(line)) } }
             @if !anomaly.details.is_null() {
                 pre { (serde_json::to_string_pretty(&anomaly.details).unwrap_or_default()) }
             }
@@ -131,6 +144,12 @@ mod tests {
         };
         let drawn: Vec<bool> = anomalies(&judged).enumerate().map(is_drawn).collect();
         assert_eq!(drawn, [false, true, true, true, true, true, false, true, false]);
+    }
+
+    #[test]
+    fn of_a_set_only_the_change_is_shown() {
+        let op = json!({ "state": "{1, 2, 7}", "change": { "added": ["7"], "removed": [] } });
+        assert_eq!(state_after(&op).into_string(), "the same, with <code>7</code>");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, PreEscaped, html};
-use ordeal_core::{FaultWindow, HarnessEvent, Operation, Timeline, fault_in_words};
+use ordeal_core::{Effect, Effects, HarnessEvent, Operation, Timeline, fault_in_words};
 use serde_json::{Value, json};
 
 use crate::pairs::{cut, known, with_key};
@@ -126,13 +126,13 @@ fn phases(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
 }
 
 fn faults(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
-    let proved = timeline.faults.iter().filter(|fault| fault.proved);
+    let proved = timeline.injections.iter().filter(|fault| fault.proved);
     let told = proved.map(|fault| {
         let words = fault_in_words(&fault.fault, &fault.installed);
         json!({
             "kind": fault.fault,
             "words": words,
-            "nodes": affected(fault),
+            "nodes": affected(&fault.effects),
             "from": time(fault.in_force_ns),
             "to": time(fault.healing_ns),
         })
@@ -141,8 +141,8 @@ fn faults(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
 }
 
 /// The nodes that a fault hit, or cut off from others.
-fn affected(fault: &FaultWindow) -> BTreeSet<&str> {
-    fault.nodes().chain(fault.cut().flat_map(|(from, to)| [from, to])).collect()
+fn affected(effects: &Effects) -> BTreeSet<&str> {
+    effects.links(Effect::LinkCut).flat_map(|(from, to)| [from, to]).chain(effects.all_nodes()).collect()
 }
 
 fn outages(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{ClockOffset, HarnessEvent, History};
+use ordeal_core::{ClockOffset, Effect, Effects, HarnessEvent, History};
 use serde_json::{Value, json};
 
 /// A node's offset at one moment.
@@ -14,13 +14,14 @@ struct Sample {
 /// The samples of each node, by time.
 fn samples(history: &History) -> BTreeMap<String, Vec<Sample>> {
     let mut nodes: BTreeMap<String, Vec<Sample>> = BTreeMap::new();
-    let mut injected_ns = 0;
+    let mut injections: Vec<(u64, Effects)> = Vec::new();
     for event in &history.events {
         match HarnessEvent::of(event) {
-            Some(HarnessEvent::Injected(report)) if report.fault.starts_with("clock-") => {
-                injected_ns = event.time;
-            }
+            Some(HarnessEvent::Injected(_)) => injections.push((event.time, Effects::of(event))),
             Some(HarnessEvent::ClockOffset(ClockOffset { node, offset_us, at_ms_after_inject, .. })) => {
+                let skew =
+                    injections.iter().rfind(|(_, effects)| effects.may_affect(Effect::ClockWrong, &node));
+                let injected_ns = skew.map_or(0, |(time_ns, _)| *time_ns);
                 // Samples taken in between are handed over together when the fault is healed.
                 let at_ns = at_ms_after_inject
                     .map_or(event.time, |ms| injected_ns.saturating_add(ms.saturating_mul(1_000_000)));

@@ -5,6 +5,8 @@ use std::f64::consts::{PI, TAU};
 use maud::{Markup, html};
 use ordeal_core::Anomaly;
 
+use crate::words::with_code;
+
 /// A cycle with more dependencies than this is listed, not drawn.
 const DRAWN: usize = 12;
 const WIDTH: f64 = 640.0;
@@ -38,7 +40,7 @@ pub(crate) fn drawn(anomaly: &Anomaly) -> Markup {
         p { "Each of these must come before the next, and the last before the first, so no order is valid:" }
         ol {
             @for Edge { from, to, kind, why } in &edges {
-                li { b { (from) " → " (to) } " (" (kind) "): " (why) }
+                li { b { (from) " → " (to) } " (" (kind) "): " (with_code(why)) }
             }
         }
         @for transaction in anomaly.details["transactions"].as_array().into_iter().flatten() {

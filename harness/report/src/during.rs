@@ -31,9 +31,12 @@ impl Faults {
         for fault in self.windows.iter().filter(|fault| fault.proved) {
             let in_one = spans.iter().find_map(|span| self.words(fault, *span));
             let list = if in_one.is_some() { &mut during } else { &mut between };
-            list.extend(
-                in_one.or_else(|| self.words(fault, (from_ns, to_ns))).filter(|words| !list.contains(words)),
-            );
+            let Some(words) = in_one.or_else(|| self.words(fault, (from_ns, to_ns))) else { continue };
+            // Each is listed once, such that the list begins and ends with the faults next to the evidence.
+            if list.first() != Some(&words) {
+                list.retain(|listed| *listed != words);
+                list.push(words);
+            }
         }
         between.retain(|words| !during.contains(words));
         (during, between)

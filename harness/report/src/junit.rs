@@ -4,10 +4,12 @@ use std::fmt::{self, Write};
 
 use ordeal_core::{Finding, Verdict};
 
-use crate::{Judged, sentence, words};
+use crate::{Judged, pairs, sentence, words};
 
 /// The most events shown per anomaly.
 const EVENTS: usize = 20;
+/// The most characters of each text.
+const CHARS: usize = 64_000;
 
 /// A test of a suite.
 #[derive(Clone, Debug)]
@@ -88,7 +90,7 @@ fn anomalies(judged: &Judged<'_>, finding: &Finding) -> String {
 
 /// Escapes text for an element or an attribute, and replaces characters that XML cannot represent.
 fn xml(text: &str) -> String {
-    let text = words::plain(text).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
+    let text = pairs::cut(&words::plain(text), CHARS).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 

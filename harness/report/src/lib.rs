@@ -5,9 +5,11 @@ mod anomalies;
 mod axis;
 mod blamed;
 mod clocks;
+mod compat;
 mod cycle;
 mod differences;
 mod during;
+mod escape;
 mod index;
 mod junit;
 mod markdown;
@@ -22,6 +24,9 @@ mod testing;
 mod text;
 mod words;
 
+#[allow(deprecated, reason = "exported for programs that still use it")]
+pub use compat::html;
+pub use escape::{plain, plain_json, shell_word};
 pub use index::{INDEX_MARK, Listed, index};
 pub use junit::{Case, junit, junit_suite};
 pub use markdown::markdown;
@@ -29,7 +34,7 @@ pub use operations::Operations;
 pub use page::page;
 pub use sentence::{headline, note_faults};
 pub use text::{Style, event, history, text, verdict_line};
-pub use words::{count, kind, plain, thousands};
+pub use words::{count, kind, thousands};
 
 use std::path::Path;
 

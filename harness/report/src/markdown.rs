@@ -2,10 +2,15 @@
 
 use std::fmt::Write;
 
-use crate::{Judged, sentence, words};
+use ordeal_core::Verdict;
+
+use crate::{Judged, pairs, sentence, words};
 
 /// The most events shown of the first violation.
 const EVENTS: usize = 12;
+/// The most findings shown, and the most characters of each text. GitHub rejects a summary of more than 1 MiB.
+const FINDINGS: usize = 60;
+const CHARS: usize = 1_000;
 
 /// The verdict as Markdown.
 pub fn markdown(judged: &Judged<'_>) -> String {
@@ -24,9 +29,17 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
         writeln!(out, "{}\n", code(&why))?;
     }
     writeln!(out, "| verdict | checker | finding |\n|---|---|---|")?;
-    for finding in &judged.judgement.findings {
+    let mut findings: Vec<_> = judged.judgement.findings.iter().collect();
+    if findings.len() > FINDINGS {
+        findings
+            .sort_by_key(|finding| (finding.verdict != Verdict::Invalid, finding.verdict == Verdict::Valid));
+    }
+    for finding in findings.iter().take(FINDINGS) {
         let [checker, summary] = [&finding.checker, &finding.summary].map(|text| cell(text));
         writeln!(out, "| {} | {checker} | {summary} |", finding.verdict.as_str())?;
+    }
+    if findings.len() > FINDINGS {
+        writeln!(out, "| | | and {} more |", findings.len() - FINDINGS)?;
     }
     let cited = judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies).next();
     let events = cited.into_iter().flat_map(|anomaly| &anomaly.events).take(EVENTS);
@@ -36,7 +49,7 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
         events.iter().try_for_each(|event| writeln!(out, "- {}", code(&words::event(event))))?;
     }
     if let Some(dir) = judged.dir {
-        writeln!(out, "\nRun again: {}", code(&format!("ordeal run --plan {}/plan.json", dir.display())))?;
+        writeln!(out, "\nRun again: {}", code(&words::run_again(dir)))?;
     }
     Ok(())
 }
@@ -48,7 +61,7 @@ fn cell(text: &str) -> String {
 
 /// Text as code, so that nothing in it becomes markup, a link or a mention.
 fn code(text: &str) -> String {
-    let text = words::plain(text).replace('\n', " ");
+    let text = pairs::cut(&words::plain(text), CHARS).replace('\n', " ");
     let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     let fence = "`".repeat(longest + 1);
     format!("{fence} {text} {fence}")
@@ -56,9 +69,22 @@ fn code(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Anomaly, Finding, History, Judgement, Verdict};
+    use ordeal_core::{Anomaly, Finding, History, Judgement};
 
     use super::*;
+
+    #[test]
+    fn long_and_many_findings_fit_into_a_step_summary() {
+        let mut findings = vec![Finding::new("check", Verdict::Valid, "`".repeat(2_000)); 1_000];
+        findings.push(Finding::new("last", Verdict::Invalid, "x".repeat(1_200_000)));
+        let (history, judgement) = (History::parse("").unwrap(), Judgement::of(findings));
+        let judged = Judged::of_file(&history, &judgement);
+        let page = markdown(&judged);
+        assert!(
+            page.len() < 1 << 19 && page.contains("| invalid | ` last ` |") && page.contains("and 941 more")
+        );
+        assert!(crate::junit(&judged).len() < 1 << 19);
+    }
 
     #[test]
     fn output_of_systems_is_escaped_in_markdown_and_xml() {

@@ -9,7 +9,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use ordeal_core::{EventKind, Finding, History, Process, Timeline};
 
 use crate::picture::Scene;
-use crate::{Judged, Operations, Totals, anomalies, axis, outages, sentence, words};
+use crate::{Judged, Operations, Totals, anomalies, axis, outages, plain_json, sentence, words};
 
 /// The style that all pages share.
 const BASE: &str = "\
@@ -57,7 +57,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
     let title = html! { (verdict) ": " (what) };
     let body = html! {
         h1 { span class=(verdict) { (verdict.to_uppercase()) } " " (what) }
-        @if let Some(why) = sentence::headline(judged.judgement) { p.lead { (why) } }
+        @if let Some(why) = sentence::headline(judged.judgement) { p.lead { (words::with_code(&why)) } }
         @for (id, anomaly) in anomalies.iter().take(1) {
             (anomalies::drawn(judged, &scene, id, anomaly))
         }
@@ -69,7 +69,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
                 tr {
                     td class=(finding.verdict.as_str()) { (finding.verdict.as_str()) }
                     td { (finding.checker) }
-                    td { (finding.summary) }
+                    td { (words::with_code(&finding.summary)) }
                 }
             }
         }
@@ -99,7 +99,8 @@ pub(crate) fn document(title: &Markup, more: &Markup, style: &str, body: &Markup
             body { (body) }
         }
     };
-    words::plain(&page.into_string()).into_owned()
+    // The page contains JSON.
+    plain_json(&page.into_string()).into_owned()
 }
 
 /// Totals, settings and files of the run.
@@ -131,7 +132,7 @@ fn files(dir: &Path) -> Markup {
                 @if nth > 0 { ", " }
                 a href=(file) { (name) }
             }
-            ". Repeat this run: " code { "ordeal run --plan " (dir.display()) "/plan.json" }
+            ". Repeat this run: " code { (words::run_again(dir)) }
         }
     }
 }
@@ -175,7 +176,7 @@ mod tests {
     fn output_of_systems_is_escaped_in_html() {
         let line = r#"{"index":0,"time":1,"process":0,"type":"invoke","f":"write","value":"</script><script>\u001b","key":"a&b","node":"n1"}"#;
         let history = History::parse(&format!("{line}\n")).unwrap();
-        let mut finding = Finding::new("x", Verdict::Invalid, "<b>");
+        let mut finding = Finding::new("x", Verdict::Invalid, "`<b>` and `");
         finding.anomalies.push(ordeal_core::Anomaly {
             name: "<i>".to_owned(),
             message: "<script>\u{1b}".to_owned(),
@@ -186,6 +187,7 @@ mod tests {
         let judgement = Judgement::of(vec![finding]);
         let judged = Judged::of_file(&history, &judgement);
         let page = page(&judged, &Operations::of(&history));
+        assert!(page.contains("<td><code>&lt;b&gt;</code> and `</td>"), "{page}");
         // The page has four scripts: the data, the operations, what draws them, and what scrolls.
         assert_eq!((page.matches("<script").count(), page.matches("</script").count()), (4, 4));
         assert!(!page.contains("<b>") && !page.contains("<i>") && !page.contains('\u{1b}'));

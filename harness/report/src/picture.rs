@@ -22,7 +22,9 @@ const LEFT: f64 = 110.0;
 /// Operations and faults drawn at most.
 const OPERATIONS: usize = 16;
 const FAULTS: usize = 6;
-const ROW: f64 = 30.0;
+const ROW: f64 = 36.0;
+/// The height of an operation. Its label stands above it, because it is often longer.
+const BAR: f64 = 12.0;
 const FAULT_ROW: f64 = 16.0;
 /// Room for times below the rows, each as wide as this at least.
 const TIMES: f64 = 20.0;
@@ -87,7 +89,7 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
         return html! {};
     }
     let all = operations.len();
-    let impossible = blamed(anomaly, &operations);
+    let impossible = blamed(anomaly);
     // Keep the latest operations, and the impossible one.
     let mut earlier = all.saturating_sub(OPERATIONS);
     operations.retain(|op| {
@@ -111,7 +113,7 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     let top = 6.0 + faults.len() as f64 * FAULT_ROW;
     let bottom = top + rows.len() as f64 * ROW;
     let missed = missed(anomaly, &operations);
-    // A sentence about a lost element begins with its acknowledgement, but the reads are wrong.
+    // All reads that lack a lost element are wrong.
     let is_lost =
         anomaly.details["elements"].is_array() && operations.iter().any(|op| without(op, &missed).is_some());
     let impossible = impossible.filter(|_| !is_lost);
@@ -132,7 +134,7 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
                     (fault_bar(&axis, fault, nth as f64 * FAULT_ROW, bottom))
                 }
                 @for (nth, (client, node)) in rows.iter().enumerate() {
-                    text x="4" y=(top + nth as f64 * ROW + 18.0) {
+                    text x="4" y=(top + nth as f64 * ROW + 29.0) {
                         "client " (client) @if !node.is_empty() { " on " (node) }
                     }
                 }
@@ -143,7 +145,7 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
                     @let said = lacks.unwrap_or_else(|| said(op));
                     g {
                         title { (words::event(op.complete.unwrap_or(op.invoke))) }
-                        (interval(&axis, op, y(op) + 4.0, class, is_whole))
+                        (interval(&axis, op, y(op) + 19.0, class, is_whole))
                         (label(axis.x(op.call), room(nth), y(op), &said))
                     }
                 }
@@ -201,7 +203,7 @@ fn fault_bar(axis: &Axis, fault: &FaultWindow, y: f64, bottom: f64) -> Markup {
                 title { (words) }
             }
         }
-        text.faultname x=(px(from + 3.0)) y=(px(y + 13.0)) { (words) }
+        text.faultname x=(px(from + 3.0)) y=(px(y + 13.0)) { (fitted(&words, WIDTH - from)) }
     }
 }
 
@@ -211,16 +213,20 @@ fn interval(axis: &Axis, op: &Operation<'_>, y: f64, class: &str, is_whole: bool
     let to = if op.complete.is_some() { axis.x(op.ret) } else { WIDTH - 4.0 };
     html! {
         @if op.complete.is_some() || is_whole {
-            rect class=(format!("box {class}")) x=(px(from)) y=(px(y)) width=(px((to - from).max(4.0))) height="22" rx="3" {}
+            rect class=(format!("box {class}")) x=(px(from)) y=(px(y)) width=(px((to - from).max(4.0))) height=(BAR) rx="3" {}
         } @else {
-            path.impossible[class == "impossible"] d=(format!("M{from:.1} {y:.1}v22")) stroke="currentColor" stroke-dasharray="3" {}
+            path.impossible[class == "impossible"] d=(format!("M{from:.1} {y:.1}v{BAR}")) stroke="currentColor" stroke-dasharray="3" {}
         }
     }
 }
 
 fn label(from: f64, room: f64, y: f64, said: &str) -> Markup {
-    let letters = ((room - from - 8.0) / LETTER).max(1.0) as usize;
-    html! { text x=(px(from + 5.0)) y=(px(y + 19.0)) { (cut(said, letters)) } }
+    html! { text x=(px(from)) y=(px(y + 14.0)) { (fitted(said, room - from)) } }
+}
+
+/// Shortens a text to this width.
+fn fitted(text: &str, width: f64) -> String {
+    cut(text, ((width - 8.0) / LETTER) as usize)
 }
 
 /// Describes a read list by the values that it lacks.
@@ -265,7 +271,7 @@ mod tests {
 
     fn picture(history: &History, totals: Option<Totals>, said: &str, events: &[u64]) -> String {
         let mut finding = Finding::new("x", Verdict::Invalid, "");
-        finding.anomalies.push(anomaly(said, events, Value::Null));
+        finding.anomalies.push(anomaly(said, events, Value::Null).blaming(events[events.len() - 2]));
         let judgement = Judgement::of(vec![finding]);
         let judged = Judged { totals, ..Judged::of_file(history, &judgement) };
         drawn(&Scene::of(&judged, &[]), &judgement.findings[0].anomalies[0]).into_string()

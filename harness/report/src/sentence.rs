@@ -10,7 +10,7 @@ use crate::pairs::{cited, is_stamped, known};
 /// The fields of an anomaly's details that list the faults: those during its operations, and those between them.
 const DURING: &str = "during";
 const BETWEEN: &str = "between";
-/// More faults than this are only counted.
+/// Of more faults than this, only those next to the evidence are named: the first and the last.
 const FAULTS: usize = 3;
 
 /// The first violation, or why the run is undecided, in one line; `None` if the run is valid.
@@ -58,7 +58,7 @@ fn listed(faults: &Value) -> Option<String> {
     match faults.len() {
         0 => None,
         1..=FAULTS => Some(faults.join(", ")),
-        more => Some(format!("{more} faults")),
+        more => Some(format!("{}, {} other faults and {}", faults[0], more - 2, faults[more - 1])),
     }
 }
 
@@ -83,7 +83,7 @@ pub fn note_faults(judgement: &mut Judgement, history: &History) {
 /// cites.
 fn spans(anomaly: &Anomaly, history: &History, known: &[Operation<'_>]) -> Vec<Span> {
     let operations = cited(known, anomaly);
-    let blamed = blamed(anomaly, &operations);
+    let blamed = blamed(anomaly);
     // The anomaly also cites the operation that fits into no order, even if others prove the violation.
     let is_told = |op: &&Operation<'_>| blamed == Some(op.index()) || is_proof(anomaly, Some(op.index()));
     let events = anomaly.events.iter().filter_map(|index| history.event(*index));
@@ -124,6 +124,8 @@ mod tests {
             details: serde_json::json!({ "during": ["kill n1"], "between": ["pause n2"] }),
         };
         assert_eq!(of(&anomaly), "Lost (key a. b): `x` is gone (during kill n1; pause n2 in between)");
+        let many = Anomaly { details: serde_json::json!({ "between": ["a", "b", "c", "d"] }), ..anomaly };
+        assert!(of(&many).ends_with("(a, 2 other faults and d in between)"));
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Verdict};
 
+use crate::escape::without_commands;
 use crate::{Judged, Totals, pairs, sentence, words};
 
 /// How text is formatted.
@@ -53,7 +54,8 @@ pub fn text(judged: &Judged<'_>, style: Style) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
     let _ = write_all(&mut out, judged, style);
-    out
+    // Wrapping may have moved a command to the start of a line.
+    without_commands(out.into()).into_owned()
 }
 
 /// The verdict in one line, ending with a newline.
@@ -80,14 +82,14 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
         writeln!(
             out,
             "  the last line was cut off and is ignored: {}",
-            &words::shorten(&cut.as_str().into())
+            line(&words::shorten(&cut.as_str().into()))
         )?;
     }
     if let Some(dir) = judged.dir {
-        let dir = dir.display();
+        let (command, dir) = (line(&words::run_again(dir)), line(&dir.to_string_lossy()));
         writeln!(out, "\n  files       {dir}/")?;
         writeln!(out, "  report      {dir}/report.html")?;
-        writeln!(out, "  run again   ordeal run --plan {dir}/plan.json")?;
+        writeln!(out, "  run again   {command}")?;
     }
     writeln!(out)?;
     if let Some(why) = sentence::headline(judged.judgement) {
@@ -130,10 +132,10 @@ fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::f
     let faults = words::faults(judged);
     if !faults.is_empty() {
         let each = faults.iter().map(|(name, (all, proved))| format!("{name} {all} ({proved} proved)"));
-        writeln!(out, "  faults: {}", each.collect::<Vec<_>>().join(", "))?;
+        writeln!(out, "  faults: {}", line(&each.collect::<Vec<_>>().join(", ")))?;
     }
     if let Some(versions) = words::versions(judged) {
-        writeln!(out, "  versions: {versions}")?;
+        writeln!(out, "  versions: {}", line(&versions))?;
     }
     for (f, error, failures) in words::commonest_errors(judged).into_iter().take(ERRORS) {
         let failed =

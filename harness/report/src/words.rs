@@ -1,15 +1,17 @@
 //! Events, faults and counts in words, shared by all reports.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
+use maud::{Markup, html};
 use ordeal_core::{Event, EventKind, FaultWindow, HarnessEvent, Plan, Process};
 use serde_json::Value;
 
+pub(crate) use crate::escape::plain;
+use crate::escape::shell_word;
 use crate::{Judged, Totals};
 
 /// Nanoseconds as seconds, rounded to milliseconds as in the checkers' sentences.
@@ -17,14 +19,17 @@ pub(crate) fn seconds(ns: u64) -> String {
     format!("{:.3}", ns as f64 / 1e6 / 1e3)
 }
 
-/// Escapes control characters in untrusted text, so that it cannot control the terminal.
-pub fn plain(text: &str) -> Cow<'_, str> {
-    let is_control = |c: char| c.is_control() && c != '\n';
-    if !text.contains(is_control) {
-        return Cow::Borrowed(text);
-    }
-    let shown = |c: char| if is_control(c) { c.escape_default().to_string() } else { c.to_string() };
-    Cow::Owned(text.chars().map(shown).collect())
+/// A message as HTML, with its quotations in backticks as code.
+pub(crate) fn with_code(message: &str) -> Markup {
+    let backticks = message.matches('`').count();
+    // A last backtick without a partner stays.
+    let parts = message.splitn(backticks / 2 * 2 + 1, '`');
+    html! { @for (nth, part) in parts.enumerate() { @if nth % 2 == 1 { code { (part) } } @else { (part) } } }
+}
+
+/// The command that repeats the run in this directory.
+pub(crate) fn run_again(dir: &Path) -> String {
+    format!("ordeal run --plan {}", shell_word(&dir.join("plan.json").to_string_lossy()))
 }
 
 /// Whether a fault was verified to be in force at any time in this interval.

@@ -10,34 +10,29 @@
 //! Its finding is saved in the run directory, so that the run can be checked again without the program.
 //!
 //! A command that is itself the [load](Plan::load_command) need not follow this convention: any exit code but 0 is a
-//! violation, except those with which a shell reports that it could not run the command.
+//! violation, unless the command evidently could not run.
+
+mod finding;
+mod output;
 
 use std::fs::File;
-use std::process::{ExitStatus, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use ordeal_core::{Anomaly, Check, CheckTime, Finding, Key, Plan, Verdict};
-use serde_json::Value;
-use tokio::io::AsyncReadExt;
+use ordeal_core::{Check, CheckTime, Finding, PROXY_VARIABLES, Plan, Verdict};
 use tokio::process::Command;
 use tokio::sync::watch;
 
+use self::output::Output;
 use crate::RunDir;
-use crate::last_words::last_lines;
 use crate::sandbox::node_ip;
 
 /// Timeout of a check that does not run during the load.
 const LONGEST: Duration = Duration::from_secs(600);
 /// How long a check may take to exit after `SIGTERM`.
 const GRACE: Duration = Duration::from_secs(10);
-/// The most output that is read from a check, in bytes.
-const OUTPUT_BYTES_MAX: u64 = 16 << 20;
-/// A shell's exit codes for a command that is not executable, and for one that does not exist.
-const NOT_RUN: [i32; 2] = [126, 127];
-/// The longest quote from the output, in characters.
-const QUOTE_CHARS_MAX: usize = 300;
 
 /// The role of a user's program in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,33 +66,33 @@ pub async fn run(
     let log = std::fs::create_dir_all(dir.checks()).and_then(|()| File::create(&complaints));
     let addresses: Vec<String> = (0..nodes).map(|node| node_ip(node).to_string()).collect();
     let started = log.and_then(|log| {
-        Command::new(program)
+        let mut command = Command::new(program);
+        for name in PROXY_VARIABLES {
+            command.env_remove(name);
+        }
+        command
             .args(args)
             .current_dir(dir.path())
             .env("ORDEAL_RUN", dir.path())
             .env("ORDEAL_NODES", addresses.join(","))
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
-            .stderr(log)
+            .stderr(Stdio::piped())
             // Its child processes get the same signals.
             .process_group(0)
             .kill_on_drop(true)
             .spawn()
+            .map(|child| (child, log))
     });
-    let mut child = match started {
-        Ok(child) => child,
+    let (mut child, log) = match started {
+        Ok(started) => started,
         Err(e) => return undecided(format!("cannot start {program}: {e}")),
     };
-    let stdout = child.stdout.take();
-    let pid = child.id().map(|pid| Pid::from_raw(pid as i32));
-    let ends = async {
-        let mut output = Vec::new();
-        if let Some(stdout) = stdout {
-            // Further output is not read; the check then fails with a broken pipe.
-            let _ = stdout.take(OUTPUT_BYTES_MAX).read_to_end(&mut output).await;
-        }
-        child.wait().await.map(|status| (status, output))
+    let (Some(stdout), Some(stderr)) = (child.stdout.take(), child.stderr.take()) else {
+        return undecided(format!("cannot read the output of {program}"));
     };
+    let pid = child.id().map(|pid| Pid::from_raw(pid as i32));
+    let ends = Output::collect(stdout, stderr, log, child.wait());
     tokio::pin!(ends);
     let told = async {
         let stopped = stop.wait_for(|stopped| *stopped);
@@ -121,9 +116,8 @@ pub async fn run(
         // Ends any remaining child processes; an error means that there are none.
         let _ = killpg(pid, Signal::SIGKILL);
     }
-    let last_complaint = last_line(&last_lines(&complaints).join("\n"));
     match ended {
-        Some(Ok((status, output))) => judge(&check.name, role, status, told, &output, last_complaint),
+        Some(Ok((status, output))) => finding::of(&check.name, role, status, told, output),
         Some(Err(e)) => undecided(e.to_string()),
         None => undecided(format!("it did not exit within {} s after `SIGTERM`", GRACE.as_secs())),
     }
@@ -160,82 +154,6 @@ pub async fn run_finished(plan: &Plan, dir: &RunDir, interrupt: &watch::Receiver
     }
 }
 
-fn judge(
-    name: &str,
-    role: Role,
-    status: ExitStatus,
-    told: bool,
-    output: &[u8],
-    complaint: Option<String>,
-) -> Finding {
-    let text = String::from_utf8_lossy(output);
-    let mut anomalies: Vec<Anomaly> = text.lines().filter_map(anomaly).collect();
-    let said = text.lines().rev().find(|line| !line.trim().is_empty() && anomaly(line).is_none());
-    let said = said.and_then(last_line).or(complaint);
-    let ended_as_told =
-        told && std::os::unix::process::ExitStatusExt::signal(&status) == Some(Signal::SIGTERM as i32);
-    let words = |otherwise: &str| said.clone().unwrap_or_else(|| otherwise.to_owned());
-    let failed = |message: String| Anomaly {
-        name: name.to_owned(),
-        message,
-        key: None,
-        events: Vec::new(),
-        details: Value::Null,
-    };
-    let (verdict, summary) = match status.code() {
-        Some(0) if role == Role::Load => (Verdict::Valid, words("it succeeded")),
-        _ if role == Role::Load && told => {
-            let why = "it was still running when the load ended: give it longer with `--for`, or let it exit with 0 \
-                       when it gets SIGTERM";
-            (Verdict::Unknown, why.to_owned())
-        }
-        Some(code) if role == Role::Load && NOT_RUN.contains(&code) => {
-            let why = format!("the load could not be run ({status}): {}", words("it printed nothing"));
-            (Verdict::Unknown, why)
-        }
-        _ if role == Role::Load => {
-            let message = format!("the load failed ({status}): {}", words("it printed nothing"));
-            anomalies.push(failed(message.clone()));
-            (Verdict::Invalid, message)
-        }
-        _ if !anomalies.is_empty() => (Verdict::Invalid, words(&format!("{} found", anomalies.len()))),
-        Some(1) => {
-            let message = words("it exited with code 1 and printed nothing");
-            anomalies.push(failed(message.clone()));
-            (Verdict::Invalid, message)
-        }
-        Some(0) => (Verdict::Valid, words("no violation found")),
-        Some(3) => (Verdict::Unknown, words("it is undecided")),
-        None if ended_as_told => (Verdict::Valid, words("no violation found until the load ended")),
-        _ => {
-            (Verdict::Unknown, format!("the check itself failed ({status}): {}", words("it printed nothing")))
-        }
-    };
-    let mut finding = Finding::new(name, verdict, summary);
-    finding.anomalies = anomalies;
-    finding
-}
-
-/// Parses a line that describes an anomaly.
-fn anomaly(line: &str) -> Option<Anomaly> {
-    let Ok(Value::Object(mut fields)) = serde_json::from_str(line) else {
-        return None;
-    };
-    let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let name = fields.remove("anomaly").map_or_else(|| "anomaly".to_owned(), text);
-    let message = fields.remove("message").map(text);
-    let key = fields.remove("key").and_then(|key| serde_json::from_value::<Key>(key).ok());
-    let events = fields.remove("events").and_then(|events| serde_json::from_value(events).ok());
-    let details = if fields.is_empty() { Value::Null } else { Value::Object(fields) };
-    let message = message.unwrap_or_else(|| line.chars().take(QUOTE_CHARS_MAX).collect());
-    Some(Anomaly { name, message, key, events: events.unwrap_or_default(), details })
-}
-
-fn last_line(text: &str) -> Option<String> {
-    let last = text.lines().rev().map(str::trim).find(|line| !line.is_empty())?;
-    Some(last.chars().take(QUOTE_CHARS_MAX).collect())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -259,6 +177,20 @@ mod tests {
                 "two tables",
                 1,
             ),
+            (
+                "printf 'Traceback (most recent call last):\\n  x\\nKeyError: 7' >&2; exit 1",
+                Verdict::Unknown,
+                "the check itself failed (exit status: 1): KeyError: 7",
+                0,
+            ),
+            (
+                "printf 'Traceback (most recent call last):\\n  x\\nAssertionError' >&2; exit 1",
+                Verdict::Invalid,
+                "AssertionError",
+                1,
+            ),
+            ("yes {} | head -n 5000", Verdict::Invalid, "5000 found", 100),
+            ("sleep 1000 >/dev/null & echo done", Verdict::Valid, "done", 0),
             ("exit 3", Verdict::Unknown, "it is undecided", 0),
             (
                 "echo no such table >&2; exit 9",
@@ -282,6 +214,17 @@ mod tests {
             ("echo 12 passed", Verdict::Valid, "12 passed"),
             ("echo 1 failed >&2; exit 101", Verdict::Invalid, "(exit status: 101): 1 failed"),
             ("exit 3", Verdict::Invalid, "exit status: 3"),
+            ("echo no tests ran in 0.01s; exit 5", Verdict::Unknown, "no tests ran"),
+            ("echo 3 deselected in 0.01s; exit 5", Verdict::Unknown, "3 deselected"),
+            ("echo Ran 0 tests in 0.000s >&2", Verdict::Unknown, "Ran 0 tests"),
+            ("echo No module named x >&2; exit 1", Verdict::Unknown, "No module named x"),
+            ("echo No module named x >&2; echo 3 passed", Verdict::Valid, "3 passed"),
+            (
+                "echo No module named x; echo FAILED t - assert 0; echo 1 failed; exit 1",
+                Verdict::Invalid,
+                "FAILED t",
+            ),
+            ("head -c 20000000 /dev/zero && echo && echo passed", Verdict::Valid, "passed"),
             ("kill -9 $$", Verdict::Invalid, "signal: 9"),
             ("./no-such-suite.sh", Verdict::Unknown, "could not be run (exit status: 127)"),
             ("/dev/null", Verdict::Unknown, "could not be run (exit status: 126)"),

@@ -18,9 +18,9 @@ use tokio::sync::watch;
 pub(crate) use self::handle::Handle;
 pub(crate) use self::ready::Dead;
 pub(crate) use self::standing::Standing;
-use crate::last_words::{disk_full, last_said};
+use crate::last_words::{disk_full, last_said, names_full_disk};
 use crate::operations::Operations;
-use crate::sandbox::{HARNESS_IP, HOME, Named, Network, node_ip, wrap};
+use crate::sandbox::{HARNESS_IP, HOME, Named, Network, WRITABLE, node_ip, wrap};
 use crate::versions::NodeVersions;
 use crate::{Journal, RunDir};
 
@@ -165,6 +165,9 @@ impl LocalCluster {
             let needed = serde_json::to_string(&needed).map_err(|e| format!("{}: {e}", node.id))?;
             command.env(HOME, needed);
         }
+        if let Some(paths) = target.writable(node) {
+            command.env(WRITABLE, serde_json::to_string(&paths).map_err(|e| format!("{}: {e}", node.id))?);
+        }
         command.stdin(std::process::Stdio::null()).stdout(stdout).stderr(stderr);
         target.starting(node);
         // Until a task waits for the process, an error below must not leave it running.
@@ -207,7 +210,7 @@ impl LocalCluster {
             true => HarnessEvent::NodeStopped { node, status },
             false => {
                 let log = last_said(&self.dir.node(&node));
-                let disk_full = disk_full(self.dir.path());
+                let disk_full = disk_full(self.dir.path()) || names_full_disk(&log);
                 HarnessEvent::NodeExited(NodeExit { node, status, log, disk_full })
             }
         };

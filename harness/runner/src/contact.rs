@@ -11,7 +11,8 @@ use ordeal_core::{CLIENT_ERROR, EventKind, Op};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::load::{AGAIN, Clients, Ended, HOPELESS, LoadError, NO_ANSWER, Source, Worker};
+use crate::backoff::Backoff;
+use crate::load::{Clients, Ended, HOPELESS, LoadError, NO_ANSWER, Source, Worker};
 
 /// The number of operations to try; only [`FEW`] if they take longer than [`SHORT`].
 const ASKED: usize = 24;
@@ -50,6 +51,7 @@ impl Clients {
     ) -> Result<(), LoadError> {
         let source = Source::nothing();
         for op in ops {
+            let mut backoff = Backoff::default();
             for node in (0..self.spec.founders).cycle() {
                 let Ended { kind, error } = Worker::new(self, &source, node).invoke(&op).await?;
                 if kind == EventKind::Ok || *stop.borrow() {
@@ -62,7 +64,7 @@ impl Clients {
                         self.name(&op, node)
                     )));
                 }
-                tokio::time::sleep(AGAIN).await;
+                backoff.wait().await;
             }
         }
         Ok(())
@@ -81,7 +83,7 @@ impl Clients {
         let mut workers: Vec<Worker<'_>> =
             (0..self.spec.founders).map(|thread| Worker::new(self, source, thread)).collect();
         let mut tried: BTreeMap<String, Tried> = BTreeMap::new();
-        let mut said = false;
+        let (mut said, mut backoff) = (false, Backoff::default());
         for turn in 0.. {
             let at = turn % workers.len();
             let Some(op) = workers[at].next(stop).await else { break };
@@ -120,7 +122,7 @@ impl Clients {
                 said = true;
             }
             if !succeeded && turn >= ASKED {
-                tokio::time::sleep(AGAIN).await;
+                backoff.wait().await;
             }
         }
         // Clients first release what others need, such as locks.
@@ -134,7 +136,7 @@ impl Clients {
     }
 
     /// `write of 7 at n1`.
-    fn name(&self, op: &Op, node: usize) -> String {
+    pub(crate) fn name(&self, op: &Op, node: usize) -> String {
         let value = if op.value.is_null() { String::new() } else { format!(" of {}", op.value) };
         format!("`{}`{value} at {}", op.f, self.spec.nodes[node].id)
     }
@@ -200,6 +202,7 @@ mod tests {
             next_process: AtomicU64::new(0),
             standing: Standing::of(&spec),
             spec,
+            end_state: None,
         });
         let (_stop, stopped) = watch::channel(false);
         let (begun, deadline) = (Instant::now(), Instant::now() + GIVE_UP_AFTER);

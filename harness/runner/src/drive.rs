@@ -1,179 +1,202 @@
-//! Runs the schedule of faults. Each kind of fault has one task for its timed steps, and one for each trigger.
+//! Runs the schedule of faults: each step waits for its time or trigger, finds its target, and takes its locks.
 
-use std::collections::BTreeMap;
+mod injections;
+mod locks;
+
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{
-    Cluster, Fault, FaultReport, FaultStep, HarnessEvent, Probe, Trigger, fault_in_words, names,
-};
-use tokio::sync::{Mutex, MutexGuard, watch};
+use ordeal_core::{Aim, Fault, FaultStep, HarnessEvent, Lock, Trigger, names};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
+use self::injections::{Injections, Permit};
+use self::locks::LockTable;
 use crate::cluster::Handle;
-use crate::{Journal, Progress, RecorderError, trigger};
+use crate::{Audit, Journal, RecorderError, trigger};
 
-/// A fault that starts within this delay still ends as planned. One that starts later lasts at least half of its
-/// planned duration.
+/// A fault that starts within this delay is injected even if the load has just ended.
 const PUNCTUAL: Duration = Duration::from_millis(200);
+/// The interval between searches for the target of a fault.
+const AIM_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The state shared by the tasks of all faults.
 #[derive(Clone)]
 pub(crate) struct Driver {
-    pub(crate) journal: Journal,
     pub(crate) cluster: Handle,
-    pub(crate) progress: Arc<Progress>,
-    /// One lock for each exclusion group, held while a fault of the group is active.
-    pub(crate) classes: Arc<BTreeMap<&'static str, Mutex<()>>>,
+    journal: Journal,
+    injections: Arc<Injections>,
+    locks: Arc<LockTable>,
+    class: fn(&str) -> Option<&'static str>,
 }
 
-/// Permission for one injection. No other fault of the same exclusion group is injected until it is dropped.
-struct Turn<'a> {
-    _held: MutexGuard<'a, ()>,
-    /// When to heal the fault.
-    end: Instant,
-    /// The cluster as the fault sees it.
-    cluster: Handle,
-    /// The event that triggered it, if any.
-    event: Option<HarnessEvent>,
+/// Divides the steps into lanes, each for one task: steps of one kind, with the same trigger or none, that are planned
+/// one after another.
+pub(crate) fn lanes<'a>(steps: impl Iterator<Item = &'a FaultStep>) -> Vec<Vec<FaultStep>> {
+    let mut lanes: Vec<Vec<FaultStep>> = Vec::new();
+    for step in steps {
+        let precedes = |last: &FaultStep| {
+            last.trigger == step.trigger && last.at_ms.saturating_add(last.for_ms) <= step.at_ms
+        };
+        match lanes.iter_mut().find(|lane| lane.last().is_some_and(precedes)) {
+            Some(lane) => lane.push(step.clone()),
+            None => lanes.push(vec![step.clone()]),
+        }
+    }
+    lanes
 }
 
 impl Driver {
-    /// Injects the steps of one kind of fault, which all have the same trigger or none. Each injection is probed, and
-    /// healed before the next one of its exclusion group.
+    pub(crate) fn new(audit: &Audit, journal: Journal, cluster: Handle) -> Self {
+        let injections = Injections::new(journal.clone(), cluster.clone(), Arc::clone(&audit.progress));
+        Driver {
+            cluster,
+            journal,
+            injections: Arc::new(injections),
+            locks: Arc::default(),
+            class: audit.class,
+        }
+    }
+
+    /// Injects and heals the steps of one lane.
     pub(crate) async fn drive(
         self,
         fault: Arc<dyn Fault>,
-        class: &'static str,
         steps: Vec<FaultStep>,
         start: Instant,
         mut stop: watch::Receiver<bool>,
     ) -> Result<(), RecorderError> {
-        for step in &steps {
+        let mut any_injected = false;
+        for (position, step) in steps.iter().enumerate() {
             let due = start + Duration::from_millis(step.at_ms);
             if wait_until(due, &mut stop).await {
                 break;
             }
+            let planned = Duration::from_millis(step.for_ms);
+            // The last chance of a lane waits for its target until the load ends.
+            let aim_timeout =
+                if any_injected || position + 1 < steps.len() { planned / 2 } else { Duration::MAX };
             let turn = match &step.trigger {
-                None => self.turn(class, due, step, &mut stop).await,
-                Some(trigger) => self.event(class, trigger, step, &mut stop).await,
+                None => self.in_turn(&*fault, step, due, aim_timeout, &mut stop).await,
+                Some(trigger) => {
+                    let permit = self.on_trigger(&*fault, step, trigger, aim_timeout, &mut stop).await;
+                    permit.map(|permit| (permit, Duration::ZERO))
+                }
             };
-            let turn = match turn {
+            let (permit, delay) = match turn {
                 Ok(turn) => turn,
-                Err(error) => {
-                    let (fault, args) = (fault.name().to_owned(), step.args.clone());
-                    let report = FaultReport { fault, args, error: Some(error), ..FaultReport::default() };
-                    self.journal.note(&HarnessEvent::Injected(report)).await?;
+                Err(why) => {
+                    self.injections.skip(step, why).await?;
                     continue;
                 }
             };
-            if let Some(event) = &turn.event {
-                self.journal.note(event).await?;
-            }
-            // Neither call is ever cancelled: healing must find a complete fault or none.
-            self.inject(&*fault, step, &turn.cluster).await?;
+            // A fault that others have delayed is shortened, so that the schedule catches up.
+            let end = Instant::now() + planned.saturating_sub(delay);
+            let Some(id) = self.injections.inject(&fault, step, permit).await? else { continue };
+            any_injected = true;
             if fault.lasts() {
-                wait_until(turn.end, &mut stop).await;
+                let least = self.injections.in_force_since(id).map_or(end, |since| since + planned / 2);
+                wait_until(end.max(least), &mut stop).await;
             }
-            self.heal(&*fault).await?;
+            self.injections.heal(id).await?;
         }
         Ok(())
     }
 
-    /// Waits until no other fault of the exclusion group is active.
-    async fn turn(
+    /// Waits until the step has a target whose locks are free. Also returns by how much other faults have delayed it.
+    async fn in_turn(
         &self,
-        class: &str,
-        due: Instant,
+        fault: &dyn Fault,
         step: &FaultStep,
+        due: Instant,
+        aim_timeout: Duration,
         stop: &mut watch::Receiver<bool>,
-    ) -> Result<Turn<'_>, String> {
-        let held = tokio::select! {
-            biased;
-            held = self.classes[class].lock() => Some(held),
-            Ok(_) = stop.wait_for(|stopped| *stopped) => None,
-        };
-        let lasts = Duration::from_millis(step.for_ms);
-        let late = Instant::now() > due + PUNCTUAL;
-        match held.filter(|_| !late || !*stop.borrow()) {
-            Some(held) => {
-                // A conflicting fault may have taken longer than planned.
-                let end = if late { (due + lasts).max(Instant::now() + lasts / 2) } else { due + lasts };
-                Ok(Turn { _held: held, end, cluster: self.cluster.clone(), event: None })
+    ) -> Result<(Permit, Duration), String> {
+        let (ticket, mut delay) = (self.locks.ticket(), due.elapsed());
+        while delay <= PUNCTUAL || !*stop.borrow() {
+            // After waiting, another node may be the primary.
+            let aim = self.aim(fault, step, &self.cluster, aim_timeout, stop).await?;
+            if ticket.try_lock(&aim.locks) {
+                return Ok((Permit { aim, ticket, cluster: self.cluster.clone() }, delay));
             }
-            None => Err("the load ended while a conflicting fault was still active".to_owned()),
+            let waiting = Instant::now();
+            tokio::select! {
+                biased;
+                () = ticket.wait_for(&aim.locks) => delay += waiting.elapsed(),
+                Ok(_) = stop.wait_for(|stopped| *stopped) => break,
+            }
         }
+        Err("the load ended while a conflicting fault was still active".to_owned())
     }
 
     /// Waits for the trigger. If a conflicting fault is active when it occurs, waits for the next occurrence.
-    async fn event(
+    async fn on_trigger(
         &self,
-        class: &str,
-        trigger: &Trigger,
+        fault: &dyn Fault,
         step: &FaultStep,
+        trigger: &Trigger,
+        aim_timeout: Duration,
         stop: &mut watch::Receiver<bool>,
-    ) -> Result<Turn<'_>, String> {
-        let (mut next, mut missed) = (trigger.clone(), 0);
+    ) -> Result<Permit, String> {
+        let (mut next, mut missed) = (trigger.clone(), false);
         loop {
             let node = trigger::wait(&next, &self.cluster, stop).await.map_err(|why| match missed {
-                0 => why,
-                _ => format!("each time {trigger}, a conflicting fault was active"),
+                false => why,
+                true => format!("each time {trigger}, a conflicting fault was active"),
             })?;
-            if let Ok(held) = self.classes[class].try_lock() {
-                let end = Instant::now() + Duration::from_millis(step.for_ms);
+            let cluster = self.cluster.after(trigger, node);
+            let aim = self.aim(fault, step, &cluster, aim_timeout, stop).await?;
+            let ticket = self.locks.ticket();
+            if ticket.try_lock(&aim.locks) {
                 let (fault, event) = (step.fault.clone(), trigger.to_string());
-                let event = Some(HarnessEvent::Triggered { fault, event, node: names::node(node) });
-                return Ok(Turn { _held: held, end, cluster: self.cluster.after(trigger, node), event });
+                let event = HarnessEvent::Triggered { fault, event, node: names::node(node) };
+                self.journal.note(&event).await.map_err(|e| e.to_string())?;
+                return Ok(Permit { aim, ticket, cluster });
             }
-            missed += 1;
+            missed = true;
             if let Trigger::Acknowledged { count, .. } = &mut next {
                 // The count was reached, so the next acknowledgement suffices.
                 *count = 1;
             }
-            tokio::select! {
-                biased;
-                held = self.classes[class].lock() => drop(held),
-                Ok(_) = stop.wait_for(|stopped| *stopped) => {}
-            }
+            drop(ticket);
+            wait_until(Instant::now() + AIM_INTERVAL, stop).await;
         }
     }
 
-    async fn inject(
+    /// Searches for the step's target until there is one, the timeout expires, or the load ends.
+    async fn aim(
         &self,
         fault: &dyn Fault,
         step: &FaultStep,
         cluster: &Handle,
-    ) -> Result<(), RecorderError> {
-        let name = fault.name().to_owned();
-        self.journal.note(&HarnessEvent::Inject { fault: name.clone(), args: step.args.clone() }).await?;
-        let report = match fault.inject(cluster, step).await {
-            Ok(installed) => {
-                self.progress.fault(fault.name(), Some(fault_in_words(fault.name(), &installed)));
-                let Probe { proved, seen } = fault.probe(&self.cluster).await;
-                FaultReport { fault: name, installed, proved, seen, ..FaultReport::default() }
+        timeout: Duration,
+        stop: &mut watch::Receiver<bool>,
+    ) -> Result<Aim, String> {
+        let begun = Instant::now();
+        let mut why = "the load ended before its target was found; run longer".to_owned();
+        loop {
+            let aimed = tokio::select! {
+                biased;
+                aimed = fault.aim(cluster, &step.args) => aimed,
+                Ok(_) = stop.wait_for(|stopped| *stopped) => return Err(why),
+            };
+            match aimed {
+                Ok(Some(aim)) => return Ok(aim),
+                Ok(None) => {
+                    let group = (self.class)(fault.name()).unwrap_or(fault.name());
+                    return Ok(Aim::new(step.args.clone(), vec![Lock::cluster(group)]));
+                }
+                Err(error) => why = error,
             }
-            Err(error) => FaultReport { fault: name, error: Some(error), ..FaultReport::default() },
-        };
-        tracing::info!(?report, "inject");
-        self.journal.note(&HarnessEvent::Injected(report)).await
+            if begun.elapsed() >= timeout || wait_until(Instant::now() + AIM_INTERVAL, stop).await {
+                return Err(why);
+            }
+        }
     }
 
-    /// Heals the fault. Idempotent.
-    pub(crate) async fn heal(&self, fault: &dyn Fault) -> Result<(), RecorderError> {
-        let name = fault.name().to_owned();
-        self.journal.note(&HarnessEvent::Heal { fault: name.clone() }).await?;
-        let report = match fault.heal(&self.cluster).await {
-            Ok(Probe { proved, seen }) => FaultReport { fault: name, proved, seen, ..FaultReport::default() },
-            Err(error) => FaultReport { fault: name, error: Some(error), ..FaultReport::default() },
-        };
-        self.progress.fault(fault.name(), None);
-        tracing::info!(?report, "heal");
-        self.journal.note(&HarnessEvent::Healed(report)).await
-    }
-
-    /// Whether the target can name its primary now.
-    pub(crate) async fn has_primary(&self) -> bool {
-        self.cluster.primaries().await.is_some()
+    /// Verifies after the load that nothing is left of any fault, and heals what is.
+    pub(crate) async fn heal_all(&self) -> Result<(), RecorderError> {
+        self.injections.heal_again().await
     }
 }
 

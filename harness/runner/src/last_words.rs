@@ -48,6 +48,12 @@ pub(crate) fn disk_full(path: &Path) -> bool {
     })
 }
 
+/// Whether these lines of a log report a full disk. A large allocation can fail and leave much space free.
+pub(crate) fn names_full_disk(lines: &[String]) -> bool {
+    let signs = ["no space left on device", "enospc", "disk quota exceeded", "disk is full"];
+    lines.iter().map(|line| line.to_lowercase()).any(|line| signs.iter().any(|sign| line.contains(sign)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -73,6 +79,15 @@ mod tests {
         assert_eq!(last_said(dir.path()), ["stdout:", "output", "stderr:", "error"]);
         std::fs::write(dir.path().join("stdout.log"), "").unwrap();
         assert_eq!(last_said(dir.path()), ["error"]);
+    }
+
+    #[test]
+    fn last_words_can_name_a_full_disk() {
+        assert!(names_full_disk(&[
+            "OSError: [Errno 28] No space left on device".to_owned(),
+            "bye".to_owned()
+        ]));
+        assert!(!names_full_disk(&["index out of bounds".to_owned()]));
     }
 
     #[test]

@@ -11,10 +11,14 @@
 //! checks/          the findings of the user's own checks
 //! ```
 
+mod backoff;
 pub mod checks;
 mod cluster;
+mod compat;
 mod contact;
 mod drive;
+mod final_reads;
+mod heartbeat;
 mod last_words;
 mod listening;
 mod load;

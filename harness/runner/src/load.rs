@@ -5,10 +5,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ordeal_core::{
-    Ask, CLIENT_ERROR, Client, ClusterSpec, Event, EventKind, Generator, Next, Op, Outcome, Process, Rng,
+    Ask, Client, ClusterSpec, EndState, Event, EventKind, Generator, Next, Op, Outcome, Process, Rng,
     Sequence, Target, TargetError, Workload,
 };
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::cluster::Standing;
@@ -20,10 +21,12 @@ use crate::{Journal, Progress, RecorderError};
 const START: Duration = Duration::from_secs(30);
 /// Prefix of the error of an operation that timed out.
 pub(crate) const NO_ANSWER: &str = "no answer within";
+/// The longest error that a history keeps.
+const ERROR_BYTES_MAX: usize = 4096;
 /// An operation with this many client errors is given up, because it will never succeed.
 pub(crate) const HOPELESS: usize = 3;
-/// Pause before asking a generator that had no operation again, and before retrying a failed final read.
-pub(crate) const AGAIN: Duration = Duration::from_millis(5);
+/// Pause before asking a generator that had no operation again.
+const AGAIN: Duration = Duration::from_millis(5);
 
 /// The state shared by all workers of a run.
 pub(crate) struct Clients {
@@ -36,6 +39,7 @@ pub(crate) struct Clients {
     /// The number of the next client. Numbers are unique in a run, and never reused after an unknown outcome.
     pub(crate) next_process: AtomicU64,
     pub(crate) standing: Arc<Standing>,
+    pub(crate) end_state: Option<Mutex<Box<dyn EndState>>>,
 }
 
 /// Why the load ended early.
@@ -115,15 +119,6 @@ impl Source {
     }
 }
 
-/// When workers stop.
-#[derive(Clone, Copy)]
-enum Until {
-    /// When stopped or out of operations. Failed operations are not repeated.
-    Stopped,
-    /// When every operation has succeeded once, or at this deadline.
-    AllSucceeded(Instant),
-}
-
 impl Clients {
     /// Runs workers until `stop` becomes true or the generator is exhausted for each.
     pub(crate) async fn load(
@@ -132,46 +127,49 @@ impl Clients {
         workers: usize,
         stop: &watch::Receiver<bool>,
     ) -> Result<(), LoadError> {
-        self.work(source, workers, stop, Until::Stopped).await
-    }
-
-    /// Runs one worker per node through a generator of final reads, and repeats each operation until it succeeds, at
-    /// most until `deadline`. If a node has not joined, an initial member takes its place.
-    pub(crate) async fn final_reads(
-        self: &Arc<Self>,
-        source: &Arc<Source>,
-        stop: &watch::Receiver<bool>,
-        deadline: Instant,
-    ) -> Result<(), LoadError> {
-        self.work(source, self.spec.nodes.len(), stop, Until::AllSucceeded(deadline)).await
-    }
-
-    async fn work(
-        self: &Arc<Self>,
-        source: &Arc<Source>,
-        workers: usize,
-        stop: &watch::Receiver<bool>,
-        until: Until,
-    ) -> Result<(), LoadError> {
         source.begin();
-        let mut tasks = tokio::task::JoinSet::new();
+        let mut tasks = JoinSet::new();
         for thread in 0..workers {
             let (clients, source, stop) = (Arc::clone(self), Arc::clone(source), stop.clone());
-            tasks.spawn(async move { Worker::new(&clients, &source, thread).run(stop, until).await });
+            tasks.spawn(async move { Worker::new(&clients, &source, thread).run(stop).await });
         }
-        while let Some(ended) = tasks.join_next().await {
-            ended.map_err(|e| LoadError::Panic(e.to_string()))??;
+        let mut starts = self.journal.node_starts();
+        loop {
+            tokio::select! {
+                ended = join_workers(&mut tasks) => return ended,
+                Ok(start) = starts.recv() => source.observe(&start),
+            }
         }
-        Ok(())
+    }
+
+    /// What follows the run to recognise its end state, if the workload has that.
+    pub(crate) fn end_state(&self) -> Option<MutexGuard<'_, Box<dyn EndState>>> {
+        Some(self.end_state.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// The node that clients assigned to this node currently use.
-    fn stand_in(&self, place: usize) -> usize {
+    pub(crate) fn stand_in(&self, place: usize) -> usize {
         self.spec.stand_in(place, self.standing.members())
     }
 
     fn new_process(&self) -> u64 {
         self.next_process.fetch_add(1, Ordering::Relaxed)
+    }
+}
+
+/// Waits until all workers have ended, or one has failed.
+pub(crate) async fn join_workers(tasks: &mut JoinSet<Result<(), LoadError>>) -> Result<(), LoadError> {
+    while let Some(ended) = tasks.join_next().await {
+        ended.map_err(|e| LoadError::Panic(e.to_string()))??;
+    }
+    Ok(())
+}
+
+/// Cuts an error to the length that a history keeps.
+pub(crate) fn shortened(error: String) -> String {
+    match error.char_indices().find(|(at, _)| *at >= ERROR_BYTES_MAX) {
+        Some((at, _)) => format!("{}… ({} bytes in all)", &error[..at], error.len()),
+        None => error,
     }
 }
 
@@ -217,7 +215,7 @@ impl<'a> Worker<'a> {
         Worker { clients, source, thread, place, node, process, client: None }
     }
 
-    async fn run(mut self, mut stop: watch::Receiver<bool>, until: Until) -> Result<(), LoadError> {
+    async fn run(mut self, mut stop: watch::Receiver<bool>) -> Result<(), LoadError> {
         loop {
             // A client that answers at once would otherwise never let the others run.
             tokio::task::consume_budget().await;
@@ -228,18 +226,7 @@ impl<'a> Worker<'a> {
             }
             // Taken only when it is due, because the generator relies on every operation being run.
             let Some(op) = self.next(&stop).await else { break };
-            let mut done = self.invoke(&op).await?;
-            if let Until::AllSucceeded(deadline) = until {
-                let mut hopeless = 0;
-                while done.kind != EventKind::Ok && Instant::now() < deadline && !*stop.borrow() {
-                    hopeless += usize::from(done.error.is_some_and(|why| why.starts_with(CLIENT_ERROR)));
-                    if hopeless >= HOPELESS {
-                        break;
-                    }
-                    tokio::time::sleep(AGAIN).await;
-                    done = self.invoke(&op).await?;
-                }
-            }
+            self.invoke(&op).await?;
         }
         Ok(())
     }
@@ -265,6 +252,12 @@ impl<'a> Worker<'a> {
     /// Whether its client may be replaced now.
     pub(crate) fn may_go(&self) -> bool {
         self.source.may_go(self.process)
+    }
+
+    /// Continues on the next node, as a new client.
+    pub(crate) fn move_on(&mut self) {
+        self.place = (self.place + 1) % self.clients.spec.nodes.len();
+        self.settle();
     }
 
     /// Switches to its own node once that has joined, as a new client, because session guarantees do not extend across
@@ -317,8 +310,8 @@ impl<'a> Worker<'a> {
         });
         let completion = match outcome {
             Outcome::Ok(value) => event(EventKind::Ok, value, None),
-            Outcome::Fail(why) => event(EventKind::Fail, op.value.clone(), Some(why)),
-            Outcome::Info(why) => event(EventKind::Info, op.value.clone(), Some(why)),
+            Outcome::Fail(why) => event(EventKind::Fail, op.value.clone(), Some(shortened(why))),
+            Outcome::Info(why) => event(EventKind::Info, op.value.clone(), Some(shortened(why))),
         };
         let (kind, error) = (completion.kind, completion.error.clone());
         if kind == EventKind::Ok {
@@ -329,6 +322,9 @@ impl<'a> Worker<'a> {
         }
         clients.progress.ended(kind);
         self.source.observe(&completion);
+        if let Some(mut end_state) = clients.end_state() {
+            end_state.observe(op, &completion);
+        }
         clients.journal.record(completion).await?;
         if kind == EventKind::Info {
             // The operation may still take effect, so it must stay open: this client number is not used again.

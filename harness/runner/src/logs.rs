@@ -5,11 +5,12 @@
 use std::collections::{BTreeMap, HashMap};
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead, BufReader, Read, Write};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::{Journal, RunDir};
+use crate::{Journal, Progress, RunDir};
 
 /// Interval at which the lengths are read.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -17,9 +18,10 @@ const PAUSE: Duration = Duration::from_millis(50);
 const LOGS: [&str; 2] = ["stdout.log", "stderr.log"];
 /// The most that is read of a log, in bytes.
 const READ_BYTES: u64 = 64 * 1024 * 1024;
+
 /// Records how the logs of these nodes grow, until it is cancelled. A run is complete without these times, so an error
 /// such as a full disk only stops this function.
-pub(crate) async fn watch(journal: Journal, dir: RunDir, nodes: Vec<String>) {
+pub(crate) async fn watch(journal: Journal, dir: RunDir, nodes: Vec<String>, progress: Arc<Progress>) {
     let mut known: HashMap<(usize, &str), u64> = HashMap::new();
     loop {
         tokio::time::sleep(PAUSE).await;
@@ -29,7 +31,14 @@ pub(crate) async fn watch(journal: Journal, dir: RunDir, nodes: Vec<String>) {
             for log in LOGS {
                 let Ok(found) = dir.node(node).join(log).metadata() else { continue };
                 let bytes = found.len();
-                if known.insert((place, log), bytes).unwrap_or(0) != bytes {
+                let before = known.insert((place, log), bytes).unwrap_or(0);
+                if (before..bytes).contains(&READ_BYTES) {
+                    let (mib, seconds) = (READ_BYTES >> 20, time / 1_000_000_000);
+                    progress.wait(Some(format!(
+                        "{node} has written over {mib} MiB to {log} in {seconds} s; lower its log level"
+                    )));
+                }
+                if before != bytes {
                     lines +=
                         &format!("{}\n", json!({ "time": time, "node": node, "log": log, "bytes": bytes }));
                 }
@@ -114,7 +123,8 @@ mod tests {
         let run = RunDir::create(&dir.path().join("run")).unwrap();
         std::fs::create_dir_all(run.node("n1")).unwrap();
         let (recorder, journal) = Recorder::start(&run.history()).unwrap();
-        let watching = tokio::spawn(watch(journal.clone(), run.clone(), vec!["n1".to_owned()]));
+        let watching =
+            tokio::spawn(watch(journal.clone(), run.clone(), vec!["n1".to_owned()], Arc::default()));
         let mut written_at = Vec::new();
         for text in ["first\n", "\u{1b}[31msecond\nthird\n", "half a li"] {
             let log = run.node("n1").join("stderr.log");

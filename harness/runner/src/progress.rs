@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use ordeal_core::EventKind;
+use ordeal_core::{EventKind, InjectionId};
 use tokio::sync::watch;
 
 use crate::Phase;
@@ -17,7 +17,7 @@ pub struct Progress {
     fail: AtomicU64,
     info: AtomicU64,
     stage: Mutex<Option<Stage>>,
-    faults: Mutex<BTreeMap<&'static str, String>>,
+    faults: Mutex<BTreeMap<(&'static str, InjectionId), String>>,
     waiting: Mutex<Option<String>>,
     /// The anomaly at which the load ends early.
     violation: watch::Sender<Option<String>>,
@@ -59,11 +59,11 @@ impl Progress {
         *self.stage.lock().unwrap_or_else(PoisonError::into_inner) = Some(stage);
     }
 
-    pub(crate) fn fault(&self, fault: &'static str, installed: Option<String>) {
+    pub(crate) fn fault(&self, fault: &'static str, id: InjectionId, installed: Option<String>) {
         let mut faults = self.faults.lock().unwrap_or_else(PoisonError::into_inner);
         match installed {
-            Some(what) => faults.insert(fault, what),
-            None => faults.remove(fault),
+            Some(what) => faults.insert((fault, id), what),
+            None => faults.remove(&(fault, id)),
         };
     }
 
@@ -110,6 +110,6 @@ impl Progress {
     /// The active faults: name, and description of what was injected.
     pub fn faults(&self) -> Vec<(&'static str, String)> {
         let faults = self.faults.lock().unwrap_or_else(PoisonError::into_inner);
-        faults.iter().map(|(name, what)| (*name, what.clone())).collect()
+        faults.iter().map(|((name, _), what)| (*name, what.clone())).collect()
     }
 }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::{Event, HISTORY_VERSION, HarnessEvent};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{broadcast, mpsc, watch};
 
 /// The longest time that an event stays in memory.
 const FLUSH: Duration = Duration::from_millis(50);
@@ -23,6 +23,8 @@ const FLUSH: Duration = Duration::from_millis(50);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Capacity of the queue to the recorder.
 const QUEUE_EVENTS: usize = 65_536;
+/// Capacity of the queue of node starts: more than there are nodes.
+const QUEUE_STARTS: usize = 256;
 /// The most events in a batch.
 const BATCH_EVENTS: usize = 8_192;
 /// Interval at which the recorder polls the queue.
@@ -41,6 +43,7 @@ pub struct Journal {
     events: mpsc::Sender<Event>,
     failure: watch::Receiver<Option<RecorderError>>,
     origin: Instant,
+    starts: broadcast::Sender<Event>,
 }
 
 impl Journal {
@@ -73,7 +76,17 @@ impl Journal {
     /// # Errors
     /// As [`record`](Journal::record).
     pub async fn note(&self, event: &HarnessEvent) -> Result<(), RecorderError> {
-        self.record(event.at(self.now())).await
+        let stamped = event.at(self.now());
+        if matches!(event, HarnessEvent::NodeStarted { .. }) {
+            // Fails if nobody listens.
+            let _ = self.starts.send(stamped.clone());
+        }
+        self.record(stamped).await
+    }
+
+    /// The events of the nodes that start from now on.
+    pub(crate) fn node_starts(&self) -> broadcast::Receiver<Event> {
+        self.starts.subscribe()
     }
 
     /// Waits until the recorder fails; never returns if it does not.
@@ -121,7 +134,10 @@ impl Recorder {
                 })
             })
             .map_err(error)?;
-        Ok((Recorder { thread }, Journal { events, failure, origin: Instant::now() }))
+        Ok((
+            Recorder { thread },
+            Journal { events, failure, origin: Instant::now(), starts: broadcast::Sender::new(QUEUE_STARTS) },
+        ))
     }
 
     /// Waits until all events are in the file, and returns their number. All journals must have been dropped.

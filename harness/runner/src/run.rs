@@ -1,14 +1,15 @@
 //! One run, from the first process to the last, phase by phase:
 //!
-//! start → warm-up → load with faults → heal → settle → final reads → stop
+//! start → warm-up → load with faults → heal → settle → final reads and write → stop
 
+mod end_state;
 mod error;
 mod lifecycle;
 mod phases;
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ordeal_core::{BoxFuture, Cluster, Fault, HarnessEvent, Phase, Plan, Target, Workload, names};
@@ -20,7 +21,7 @@ use self::phases::{Phases, work};
 use crate::cluster::{Standing, cluster_spec};
 use crate::load::Clients;
 use crate::progress::Totals;
-use crate::{Journal, Progress, Recorder, RunDir, logs};
+use crate::{Journal, Progress, Recorder, RunDir, heartbeat, logs};
 
 /// Everything a run needs.
 pub struct Audit {
@@ -72,9 +73,11 @@ async fn record(audit: Audit) -> Result<Summary, RunError> {
     let progress = Arc::clone(&audit.progress);
     let failure = journal.clone();
     let nodes = (0..audit.plan.all_nodes()).map(names::node).collect();
-    let watching = tokio::spawn(logs::watch(journal.clone(), audit.dir.clone(), nodes));
+    let watching =
+        tokio::spawn(logs::watch(journal.clone(), audit.dir.clone(), nodes, Arc::clone(&progress)));
     let carried_out = tokio::select! {
         done = carry_out(audit, journal) => done,
+        never = heartbeat::watch(&failure) => match never {},
         error = failure.failed() => Err(RunError::Recorder(error)),
     };
     watching.abort();
@@ -105,6 +108,7 @@ async fn carry_out(audit: Audit, journal: Journal) -> Result<(), RunError> {
         progress: Arc::clone(&audit.progress),
         next_process: AtomicU64::new(0),
         standing,
+        end_state: audit.workload.end_state(&audit.plan).map(Mutex::new),
     });
     let worked = work(&audit, &clients, driver.as_ref(), &phases).await;
     if let Err(error) = &worked {

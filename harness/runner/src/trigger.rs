@@ -19,6 +19,8 @@ const LOOK: Duration = Duration::from_millis(1);
 const ASK: Duration = Duration::from_millis(10);
 /// Queries for the primary may take one part in five of the time: a target may start a program for each.
 const ASK_SHARE: u32 = 5;
+/// Longest interval between two queries for the primary.
+const ASK_MAX: Duration = Duration::from_secs(1);
 
 /// Waits until the event occurs, and returns the node where it did.
 ///
@@ -87,7 +89,7 @@ async fn new_primary(cluster: &Handle, wanted: Option<usize>) -> Result<usize, S
             // A primary that does not answer once is still primary.
             *before = now;
         }
-        tokio::time::sleep(ASK.max(begun.elapsed() * (ASK_SHARE - 1))).await;
+        tokio::time::sleep((begun.elapsed() * (ASK_SHARE - 1)).clamp(ASK, ASK_MAX)).await;
     }
 }
 

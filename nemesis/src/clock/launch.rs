@@ -126,6 +126,24 @@ mod tests {
         Launch { program: program.into(), ..Launch::default() }
     }
 
+    #[cfg(target_arch = "x86_64")]
+    #[test]
+    fn a_program_without_a_c_library_starts_with_the_library() {
+        use std::process::Command;
+
+        ordeal_testing::need_program("gcc", "gcc");
+        assert!(!LIBRARY.is_empty(), "{MISSING}");
+        let home = tempfile::tempdir().unwrap();
+        let [source, program, library] = ["exit.c", "exit", "clock.so"].map(|name| home.path().join(name));
+        std::fs::write(&source, r#"void _start(void) { __asm__("syscall" :: "a"(60), "D"(7)); }"#).unwrap();
+        std::fs::write(&library, LIBRARY).unwrap();
+        let built = Command::new("gcc").args(["-nostdlib", "-pie", "-o"]).args([&program, &source]).status();
+        assert!(built.unwrap().success());
+        assert_eq!(loads_preloads(&launch(program.to_str().unwrap())), Ok(()));
+        let ran = Command::new(&program).env(PRELOAD, &library).env("LD_BIND_NOW", "1").output().unwrap();
+        assert_eq!((ran.status.code(), &*String::from_utf8_lossy(&ran.stderr)), (Some(7), ""));
+    }
+
     #[test]
     fn only_programs_that_glibc_loads_can_use_the_library() {
         let home = tempfile::tempdir().unwrap();

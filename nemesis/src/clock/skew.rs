@@ -1,6 +1,7 @@
-//! The nodes' clocks: prepared once per run for all clock faults, and skewed by one of them at a time.
+//! The nodes' clocks: prepared once per run for all clock faults, each skewed by one injection at a time.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -18,7 +19,15 @@ use super::{launch, tracee};
 #[derive(Debug, Default)]
 pub struct Clocks {
     prepared: Mutex<Option<Prepared>>,
-    in_force: Mutex<Option<InForce>>,
+    in_force: Mutex<BTreeMap<Owner, InForce>>,
+    owners: AtomicUsize,
+}
+
+/// One object of a clock fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Owner {
+    kind: &'static str,
+    instance: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -31,7 +40,6 @@ struct Prepared {
 /// A skew whose end has not been proved yet.
 #[derive(Debug)]
 struct InForce {
-    owner: &'static str,
     nodes: Vec<usize>,
     order: Order,
     log: Arc<Log>,
@@ -43,6 +51,11 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Clocks {
+    /// A new owner of skews.
+    pub(super) fn owner(&self, kind: &'static str) -> Owner {
+        Owner { kind, instance: self.owners.fetch_add(1, Ordering::Relaxed) }
+    }
+
     /// Creates the control pages, and has the nodes started with the preload library.
     pub(crate) fn prepare(&self, cluster: &dyn Cluster) -> Result<(), String> {
         self.pages(cluster)?;
@@ -91,15 +104,18 @@ impl Clocks {
     }
 
     /// Skews the clocks of these nodes.
-    pub(super) fn begin(&self, owner: &'static str, nodes: &[usize], order: Order) -> Result<Value, String> {
+    pub(super) fn begin(&self, owner: Owner, nodes: &[usize], order: Order) -> Result<Value, String> {
         let start = Instant::now();
         let prepared = lock(&self.prepared).clone().ok_or("the clocks were not set up for skewing")?;
         let mut in_force = lock(&self.in_force);
-        if let Some(other) = in_force.as_ref().filter(|skew| skew.owner != owner) {
-            return Err(format!("{} is in force", other.owner));
+        let shares_a_node = |skew: &InForce| skew.nodes.iter().any(|node| nodes.contains(node));
+        if let Some((other, _)) =
+            in_force.iter().find(|(other, skew)| **other != owner && shares_a_node(skew))
+        {
+            return Err(format!("{} is in force", other.kind));
         }
         // Ends an earlier skew by this fault that was not healed.
-        if let Some(skew) = in_force.take() {
+        if let Some(skew) = in_force.remove(&owner) {
             right_clocks(&prepared, skew);
         }
         let chosen: Vec<Arc<Node>> =
@@ -114,8 +130,7 @@ impl Clocks {
             }
             Shape::Drift { ppm } => Setting::from_now(0, ppm, order.monotonic),
         };
-        let skew = in_force.insert(InForce {
-            owner,
+        let skew = in_force.entry(owner).or_insert(InForce {
             nodes: nodes.to_vec(),
             order,
             log: Arc::clone(&log),
@@ -148,27 +163,29 @@ impl Clocks {
         Ok(installed)
     }
 
-    /// Checks the clocks of all nodes.
-    pub(super) fn look(&self, owner: &str) -> Probe {
+    /// Checks the clocks of all nodes, except those that other injections skew.
+    pub(super) fn look(&self, owner: Owner) -> Probe {
         let Some(prepared) = lock(&self.prepared).clone() else {
             return Probe { proved: false, seen: json!([]) };
         };
-        let nodes: Vec<&Node> = prepared.nodes.iter().map(AsRef::as_ref).collect();
-        let (chosen, order, log) = match lock(&self.in_force).as_ref().filter(|skew| skew.owner == owner) {
-            Some(skew) => (skew.nodes.clone(), skew.order, Arc::clone(&skew.log)),
-            None => return Probe { proved: false, seen: json!([]) },
-        };
-        match check(&nodes, &chosen, Some(order), Some(&log)) {
+        // Held during the check, so that no other skew begins or ends meanwhile.
+        let in_force = lock(&self.in_force);
+        let Some(skew) = in_force.get(&owner) else { return Probe { proved: false, seen: json!([]) } };
+        let of_others =
+            |node| in_force.iter().any(|(other, skew)| *other != owner && skew.nodes.contains(&node));
+        let nodes: Vec<&Node> =
+            prepared.nodes.iter().map(AsRef::as_ref).filter(|n| !of_others(n.index)).collect();
+        match check(&nodes, &skew.nodes, Some(skew.order), Some(&skew.log)) {
             Ok(Checked { proved, seen }) => Probe { proved, seen },
             Err(why) => Probe::failed(&why),
         }
     }
 
     /// Ends this fault's skew, and checks the clocks. Also returns their offsets during the skew.
-    pub(super) fn end(&self, owner: &str) -> Result<(Probe, Vec<ClockOffset>), String> {
+    pub(super) fn end(&self, owner: Owner) -> Result<(Probe, Vec<ClockOffset>), String> {
         let Some(prepared) = lock(&self.prepared).clone() else { return Ok((nothing_skewed(), Vec::new())) };
         let mut in_force = lock(&self.in_force);
-        let Some(skew) = in_force.as_mut().filter(|skew| skew.owner == owner) else {
+        let Some(skew) = in_force.get_mut(&owner) else {
             return Ok((nothing_skewed(), Vec::new()));
         };
         skew.threads.clear();
@@ -176,9 +193,9 @@ impl Clocks {
             prepared.nodes.iter().map(AsRef::as_ref).filter(|n| skew.nodes.contains(&n.index)).collect();
         chosen.iter().for_each(|node| node.page.set(Setting::default()));
         let Checked { proved, seen } = check(&chosen, &[], None, Some(&skew.log))?;
-        let samples = skew.log.take_samples(owner);
+        let samples = skew.log.take_samples(owner.kind);
         if proved {
-            *in_force = None;
+            in_force.remove(&owner);
         }
         Ok((Probe { proved, seen }, samples))
     }

@@ -74,12 +74,9 @@ pub(super) struct Patched {
 
 /// Whether the vDSO of this kernel can be patched.
 pub(super) fn supported() -> Result<(), String> {
-    match own_plan() {
-        Some(_) => Ok(()),
-        None => Err("cannot patch this kernel's vDSO: run on another kernel, or without \
-                     clock faults"
-            .to_owned()),
-    }
+    own_plan().map(drop).map_err(|why| {
+        format!("cannot patch this kernel's vDSO ({why}): run on another kernel, or without clock faults")
+    })
 }
 
 /// Traces processes in a thread of its own: when the thread ends, the kernel detaches it from all processes, also after
@@ -98,13 +95,14 @@ pub(super) fn preload_pages() -> Vec<u8> {
 }
 
 /// The plan for the vDSO of this process. Most other processes on this machine have the same one.
-fn own_plan() -> Option<&'static Plan> {
-    static PLAN: OnceLock<Option<Plan>> = OnceLock::new();
+fn own_plan() -> Result<&'static Plan, &'static String> {
+    static PLAN: OnceLock<Result<Plan, String>> = OnceLock::new();
     let make = || {
-        let maps = Maps::of(std::process::id() as i32).ok()?;
-        let mut image = vec![0; usize::try_from(maps.vdso.1 - maps.vdso.0).ok()?];
-        File::open("/proc/self/mem").ok()?.read_exact_at(&mut image, maps.vdso.0).ok()?;
-        Plan::of(&image).ok()
+        let maps = Maps::of(std::process::id() as i32).map_err(|_| "/proc does not show it")?;
+        let mut image = vec![0; (maps.vdso.1 - maps.vdso.0) as usize];
+        let read = File::open("/proc/self/mem").and_then(|file| file.read_exact_at(&mut image, maps.vdso.0));
+        read.map_err(|e| format!("/proc/self/mem: {e}"))?;
+        Plan::of(&image)
     };
     PLAN.get_or_init(make).as_ref()
 }
@@ -165,7 +163,7 @@ pub(super) fn patch(pid: i32, file: &Path) -> Result<Patched, Trouble> {
     let (vdso, end) = maps.vdso;
     let mut image = vec![0; usize::try_from(end - vdso).unwrap_or_default()];
     session.read(vdso, &mut image)?;
-    let plan = own_plan().filter(|plan| plan.fits(&image)).ok_or_else(|| {
+    let plan = own_plan().ok().filter(|plan| plan.fits(&image)).ok_or_else(|| {
         Trouble::Failed("cannot patch its vDSO; 32-bit programs are not supported".to_owned())
     })?;
     let place = maps.hole().ok_or_else(|| Trouble::Failed("there is no room near its vDSO".to_owned()))?;

@@ -54,6 +54,8 @@ struct About<'a> {
     /// The target of a rename.
     to: Option<(INodeNo, &'a OsStr)>,
     space: Space,
+    /// The handle of a file whose data it writes back.
+    syncs: Option<u64>,
 }
 
 /// Whether a call allocates space.
@@ -93,7 +95,7 @@ fn answer<T, R: Refuse>(done: Result<T, Errno>, reply: R, tell: impl FnOnce(R, T
 
 impl<'a> About<'a> {
     fn file(call: Call, request: &Request, ino: INodeNo) -> Self {
-        About { call, pid: request.pid(), ino, name: None, to: None, space: Space::None }
+        About { call, pid: request.pid(), ino, name: None, to: None, space: Space::None, syncs: None }
     }
 
     fn named(call: Call, request: &Request, directory: INodeNo, name: &'a OsStr) -> Self {
@@ -138,11 +140,17 @@ impl Served {
         };
         let asked = Asked { call: about.call, names: &names, needs_space: &needs_space };
         let strike = self.hazards.rules.strike(&asked);
+        let About { syncs, pid, .. } = about;
         let act = move |core: &Core, strike: &Strike| match strike.error {
-            Some(errno) => reply.refuse(errno),
+            Some(errno) => {
+                if let Some(handle) = syncs {
+                    core.fail_sync(handle, pid);
+                }
+                reply.refuse(errno);
+            }
             None => act(core, strike, reply),
         };
-        if strike.waits.is_empty() { act(&self.core, &strike) } else { self.later(about.pid, strike, act) }
+        if strike.waits.is_empty() { act(&self.core, &strike) } else { self.later(pid, strike, act) }
     }
 
     fn later(&self, pid: u32, strike: Strike, act: impl FnOnce(&Core, &Strike) + Send + 'static) {

@@ -7,6 +7,7 @@ mod programs;
 mod random;
 mod real;
 mod speed;
+mod syncs;
 
 use std::net::Ipv4Addr;
 use std::os::fd::BorrowedFd;
@@ -19,38 +20,15 @@ use ordeal_core::{BoxFuture, Cluster, ClusterSpec, Fabric, Launch, LaunchChange,
 
 use super::{Disk, Disks, Unsynced, few_files};
 
-const INSIDE: &str = "ORDEAL_DISK_TEST_INSIDE";
 /// The timeout of every wait in a test.
 const BOUND: Duration = Duration::from_secs(10);
 
-/// Runs the body of this crate's test `name` in new mount and PID namespaces, in which it starts this program again. If
-/// the machine does not permit that, prints the reason and passes.
-fn sandboxed(name: &str, body: impl FnOnce()) {
-    if std::env::var_os(INSIDE).is_some() {
-        return body();
-    }
-    let mut flags = vec!["--mount", "--pid", "--fork", "--mount-proc", "--kill-child"];
-    if !nix::unistd::geteuid().is_root() {
-        flags.extend(["--user", "--map-root-user"]);
-    }
-    let allowed = Command::new("unshare").args(&flags).arg("true").output();
-    if !allowed.as_ref().is_ok_and(|o| o.status.success()) {
-        return say(&format!("{name}: skipped, no namespaces here: {allowed:?}"));
-    }
+/// Runs the body of a test in new namespaces, if this machine has FUSE.
+fn sandboxed(body: impl FnOnce()) {
     if let Some(why) = crate::machine().no_fuse {
-        return say(&format!("{name}: skipped: {why}"));
+        ordeal_testing::skip(why);
     }
-    let output = Command::new("unshare")
-        .args(&flags)
-        .arg(std::env::current_exe().expect("this program"))
-        .args(["--exact", &format!("disk::tests::{name}"), "--nocapture"])
-        .env(INSIDE, "1")
-        .output()
-        .expect("unshare runs");
-    let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "inside: {}\n{out}\n{err}", output.status);
-    assert!(out.contains("1 passed"), "`name` must be the name of the test:\n{out}");
-    out.lines().filter(|line| line.starts_with("  ")).for_each(say);
+    ordeal_testing::in_namespaces(body);
 }
 
 /// Prints a line of test output.
@@ -179,7 +157,7 @@ fn a_low_limit_on_open_files_causes_a_warning() {
 
 #[test]
 fn disks_are_mounted_once_and_keep_existing_files() {
-    sandboxed("disks_are_mounted_once_and_keep_existing_files", || {
+    sandboxed(|| {
         let home = tempfile::tempdir().unwrap();
         let node = |index: usize| NodeSpec {
             index,

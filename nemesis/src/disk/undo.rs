@@ -5,7 +5,7 @@
 //! no merging, and memory is only used for unsynced data.
 //!
 //! Invariant: the synced contents of a page below the size `synced` are in `before` if the page has been changed,
-//! otherwise in the file.
+//! otherwise in the file. The exception is data that was dropped after a failed sync.
 //!
 //! With torn writes, some of the changed pages survive. Three rules limit the result to states that a journalling file
 //! system (ext4 `data=ordered`, XFS) can leave:
@@ -22,6 +22,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use nix::fcntl::{FallocateFlags, fallocate};
 use ordeal_core::Rng;
+
+use super::writeback::{Extents, Writeback};
 
 /// Contents survive in units of this many bytes.
 pub(super) const PAGE: u64 = 4096;
@@ -43,6 +45,7 @@ struct Changes {
     low: u64,
     /// By page number, the synced contents of each changed page, up to `synced`.
     before: BTreeMap<u64, Box<[u8]>>,
+    writeback: Writeback,
 }
 
 /// What one file lost when the power failed.
@@ -59,7 +62,7 @@ pub(super) struct Loss {
 impl Content {
     /// A fully synced file of this size.
     pub(super) fn synced(ino: u64, size: u64) -> Arc<Self> {
-        let changes = Changes { size, synced: size, low: size, before: BTreeMap::new() };
+        let changes = Changes { size, synced: size, low: size, ..Changes::default() };
         Arc::new(Content { ino, changes: Mutex::new(changes) })
     }
 
@@ -81,7 +84,7 @@ impl Content {
     pub(super) fn unsynced_bytes(&self) -> u64 {
         let changes = self.changes();
         let changed: usize = changes.before.values().map(|bytes| bytes.len()).sum();
-        changed as u64 + changes.size.saturating_sub(changes.synced)
+        changed as u64 + changes.size.saturating_sub(changes.synced) + changes.writeback.dropped_bytes()
     }
 
     pub(super) fn write(&self, file: &File, at: u64, data: &[u8]) -> io::Result<()> {
@@ -122,9 +125,35 @@ impl Content {
         Ok(())
     }
 
-    /// Makes the current contents durable.
-    pub(super) fn sync(&self) {
+    /// Records that a sync by this thread has failed.
+    pub(super) fn fail_sync(&self, thread: u32) {
         let mut changes = self.changes();
+        let mut unsynced = Extents::default();
+        for (page, bytes) in changes.before.range(..changes.low.div_ceil(PAGE)) {
+            let start = page * PAGE;
+            let end = changes.low.min(start + PAGE);
+            unsynced.set(start..end, bytes[..(end - start) as usize].to_vec());
+        }
+        unsynced.set(changes.low..changes.size, Vec::new());
+        changes.writeback.failed(thread, unsynced);
+    }
+
+    /// Makes the pages of a range durable. If that depends on the file's size, all of its contents become durable.
+    pub(super) fn sync_range(&self, at: u64, end: u64, thread: u32) {
+        let mut changes = self.changes();
+        if end > changes.low || changes.low < changes.synced {
+            drop(changes);
+            return self.sync(thread);
+        }
+        for page in at / PAGE..end.div_ceil(PAGE) {
+            changes.before.remove(&page);
+        }
+    }
+
+    /// Makes the current contents durable, at the request of this thread.
+    pub(super) fn sync(&self, thread: u32) {
+        let mut changes = self.changes();
+        changes.writeback.synced(thread);
         changes.before.clear();
         changes.synced = changes.size;
         changes.low = changes.size;
@@ -140,19 +169,24 @@ impl Content {
         } else {
             changes.with_cut(file, torn, rng, &mut loss)?
         };
+        loss.pages += std::mem::take(&mut changes.writeback).roll_back(file, end)?;
         loss.tail_bytes = size.saturating_sub(end);
-        *changes = Changes { size: end, synced: end, low: end, before: BTreeMap::new() };
+        *changes = Changes { size: end, synced: end, low: end, ..Changes::default() };
         Ok(loss)
     }
 }
 
 impl Changes {
     fn is_clean(&self) -> bool {
-        self.before.is_empty() && self.size == self.synced && self.low == self.synced
+        self.before.is_empty()
+            && self.size == self.synced
+            && self.low == self.synced
+            && !self.writeback.has_dropped()
     }
 
     /// Saves the synced contents of pages that are about to change.
     fn put_aside(&mut self, file: &File, at: u64, bytes: u64) -> io::Result<()> {
+        self.writeback.replaced(at..at.saturating_add(bytes));
         let end = at.saturating_add(bytes).min(self.synced);
         if at >= end {
             return Ok(());

@@ -4,7 +4,8 @@
 //! Mechanism: a trap in the node's disk ([`crate::disk::Disk::arm`]) holds the call back while
 //! [`crate::lifecycle::trigger`] kills the node. Of several nodes, only the first to reach the point dies, or several
 //! if they reach it simultaneously.
-//! Proof: see [`crate::lifecycle`]. If no node reaches the point within half the fault's duration, that is an error.
+//! Proof: see [`crate::lifecycle`]. If no node reaches the point within half the fault's duration, that is an error
+//! (but see [`super::adaptive`]).
 //! Source: Alagappan et al., Correlated Crash Vulnerabilities, OSDI 2016.
 
 use std::collections::BTreeMap;
@@ -12,18 +13,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::words::{log_between, share};
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, Rng, Words, names};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
+use super::adaptive::{Fallback, unmarked};
 use super::{NodeChoice, checked_share, disks_of, draw_seed, read_path_and_seed, take_call};
 use crate::args::parse;
 use crate::disk::{Armed, Call, Disk, Lost, Sprung, Trap};
 use crate::lifecycle::KilledNodes;
 use crate::lifecycle::trigger::{Trigger, triggers};
 use crate::node_fault::{NodeFault, Setup, on_nodes};
-use crate::nodes::some_running;
+use crate::nodes::{Running, some_running};
 use crate::processes::blocking;
 use crate::{FaultContext, selection};
 
@@ -40,6 +42,7 @@ pub(crate) fn build(context: &Arc<FaultContext>) -> Box<dyn Fault> {
         context: Arc::clone(context),
         killed_nodes: KilledNodes::default(),
         lost: Mutex::default(),
+        fallback: Fallback::default(),
     };
     on_nodes((NAME, ABOUT), Setup::Disks(Arc::clone(context)), fault)
 }
@@ -49,6 +52,7 @@ struct CrashPoint {
     killed_nodes: KilledNodes,
     /// What the disks of the killed nodes lost, with `power`.
     lost: Mutex<BTreeMap<usize, Lost>>,
+    fallback: Fallback,
 }
 
 #[derive(Deserialize)]
@@ -74,7 +78,7 @@ struct Armament {
 
 impl Args {
     fn read(args: &Value) -> Result<Self, String> {
-        let read: Args = parse(args, EXPECTED)?;
+        let read: Args = parse(&unmarked(args), EXPECTED)?;
         checked_share("torn", read.torn, args)?;
         match read.nth {
             0 => Err(format!("expected {EXPECTED}, found {}", names::named(args))),
@@ -84,6 +88,27 @@ impl Args {
 }
 
 impl CrashPoint {
+    /// Sets the traps, and waits until one has killed its node. Returns the killed nodes, and the trap of the first.
+    async fn kill_at_call(
+        &self,
+        cluster: &dyn Cluster,
+        args: &Args,
+        alive: Vec<Running>,
+        disks: &[(usize, Arc<Disk>)],
+        limit: Duration,
+    ) -> Result<(Vec<usize>, Vec<Armament>), String> {
+        let (triggers, watch) = triggers(alive);
+        let mut armaments: Vec<Armament> = Vec::new();
+        for trigger in triggers {
+            let Some((node, disk)) = disks.iter().find(|(node, _)| *node == trigger.node()) else { continue };
+            let armed = disk.arm(trap(args, trigger));
+            armaments.push(Armament { node: *node, armed });
+        }
+        let disarm = |first: Option<usize>| armaments.retain(|armament| Some(armament.node) == first);
+        let killed = watch.first(cluster, &self.killed_nodes, limit, disarm).await?;
+        Ok((killed, armaments))
+    }
+
     async fn cut_power(
         &self,
         args: &Args,
@@ -145,22 +170,24 @@ impl NodeFault for CrashPoint {
         Args::read(args).map(drop)
     }
 
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Stopped]
+    }
+
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let args = Args::read(&step.args)?;
+        let mut args = Args::read(&step.args)?;
         let nodes = selection::resolve(&step.args, cluster).await?;
         let (alive, down) = some_running(cluster, &nodes, 0).await?;
         self.lost.lock().await.clear();
         let disks = disks_of(&self.context.disks, &nodes)?;
-        let (triggers, watch) = triggers(alive);
-        let mut armaments: Vec<Armament> = Vec::new();
-        for trigger in triggers {
-            let Some((node, disk)) = disks.iter().find(|(node, _)| *node == trigger.node()) else { continue };
-            let armed = disk.arm(trap(&args, trigger));
-            armaments.push(Armament { node: *node, armed });
+        let mut limit = Duration::from_millis(step.for_ms / 2);
+        let (mut killed, mut armaments) =
+            self.kill_at_call(cluster, &args, alive.clone(), &disks, limit).await?;
+        if let Some(timeout) = self.fallback.timeout(&step.args).filter(|_| killed.is_empty()) {
+            (args.call, args.nth, limit) = (Call::Write, 1, timeout);
+            (killed, armaments) = self.kill_at_call(cluster, &args, alive, &disks, limit).await?;
         }
-        let limit = Duration::from_millis(step.for_ms / 2);
-        let disarm = |first: Option<usize>| armaments.retain(|armament| Some(armament.node) == first);
-        let killed = watch.first(cluster, &self.killed_nodes, limit, disarm).await?;
+        self.fallback.record(!killed.is_empty());
         if killed.is_empty() {
             let path = args.path.as_deref().unwrap_or("*");
             let call = format!("{:?}", args.call).to_lowercase();

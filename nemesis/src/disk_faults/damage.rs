@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, Rng, Words, names};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
@@ -83,6 +83,10 @@ impl NodeFault for Damaging {
 
     fn check(&self, args: &Value) -> Result<(), String> {
         (self.kind.check)(args)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Stopped, Effect::Restarted, Effect::DataDamaged, Effect::MayExit]
     }
 
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ordeal_core::words::share;
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, Rng, Words, names};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -136,6 +136,10 @@ impl NodeFault for PowerLoss {
 
     fn check(&self, args: &Value) -> Result<(), String> {
         self.torn_and_seed(args).map(drop)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Stopped]
     }
 
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, Rng, names};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, names};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -37,6 +37,7 @@ pub(crate) fn build(context: &Arc<FaultContext>) -> Box<dyn Fault> {
         context: Arc::clone(context),
         killed_nodes: KilledNodes::default(),
         done: Mutex::default(),
+        copied: Mutex::default(),
     };
     on_nodes((NAME, ABOUT), Setup::Disks(Arc::clone(context)), fault)
 }
@@ -45,6 +46,8 @@ struct Rollback {
     context: Arc<FaultContext>,
     killed_nodes: KilledNodes,
     done: Mutex<Vec<Done>>,
+    /// The nodes of which this injection may have made a copy.
+    copied: Mutex<Vec<usize>>,
 }
 
 /// A node that was rolled back.
@@ -91,6 +94,10 @@ impl NodeFault for Rollback {
         parse::<Args>(args, r#"{"nodes": …}"#).map(drop)
     }
 
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        vec![Effect::Stopped, Effect::Restarted, Effect::DataDamaged, Effect::MayExit]
+    }
+
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
         let start = Instant::now();
         self.check(&step.args)?;
@@ -98,6 +105,7 @@ impl NodeFault for Rollback {
         let mut done = self.done.lock().await;
         done.clear();
         let killed = self.killed_nodes.kill(cluster, &nodes, Termination::KILL).await?;
+        self.copied.lock().await.extend(&killed.nodes);
         let disks = disks_of(&self.context.disks, &killed.nodes)?;
         for (node, disk) in &disks {
             let copy = copy_of(cluster, *node)?;
@@ -143,11 +151,13 @@ impl NodeFault for Rollback {
         let mut done = self.done.lock().await;
         let nodes: Vec<usize> = done.iter().map(|done| done.node).collect();
         let probe = start_those_down(&self.killed_nodes, cluster, &nodes).await?;
-        for node in 0..cluster.spec().nodes.len() {
+        let mut copied = self.copied.lock().await;
+        for &node in &*copied {
             let copy = copy_of(cluster, node)?;
             let removed = blocking(move || remove(&copy).map_err(|e| (copy, e))).await?;
             removed.map_err(|(copy, e)| format!("cannot remove {}: {e}", copy.display()))?;
         }
+        copied.clear();
         done.clear();
         Ok(probe)
     }

@@ -17,10 +17,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::words::share;
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, Rng, Words};
+use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
+use super::adaptive::{Fallback, unmarked};
 use super::damage::{WATCH, started_json};
 use super::{NodeChoice, disks_of, read_path_and_seed, take_call};
 use crate::disk::{Call, Disk, Rule};
@@ -69,6 +70,7 @@ struct Ruled {
     context: Arc<FaultContext>,
     killed_nodes: KilledNodes,
     active: Mutex<Option<Active>>,
+    fallback: Fallback,
 }
 
 /// The rules that are set.
@@ -102,11 +104,33 @@ pub(crate) fn build(kind: &'static RuleKind, context: &Arc<FaultContext>) -> Box
         context: Arc::clone(context),
         killed_nodes: KilledNodes::default(),
         active: Mutex::default(),
+        fallback: Fallback::default(),
     };
     on_nodes((kind.name, kind.about), Setup::Disks(Arc::clone(context)), fault)
 }
 
 impl Ruled {
+    /// Sets the rule, and waits until it has affected a call or a node has exited. Returns whether that was in time.
+    async fn apply(
+        &self,
+        cluster: &dyn Cluster,
+        active: &Active,
+        (rule, seed): (&Rule, u64),
+        limit: Duration,
+    ) -> bool {
+        for (node, disk) in &active.disks {
+            disk.set_rules(self.kind.name, vec![rule.clone()], seed.wrapping_add(*node as u64));
+        }
+        let start = Instant::now();
+        while !any(&active.affected(self.kind.name)) && active.ended(cluster).is_empty() {
+            if start.elapsed() >= limit {
+                return false;
+            }
+            tokio::time::sleep(POLL).await;
+        }
+        true
+    }
+
     /// [`RuleKind::observe`] on the first of the disks.
     async fn observe(&self, cluster: &dyn Cluster, active: &Active) -> Option<Probe> {
         let observe = self.kind.observe?;
@@ -138,28 +162,36 @@ impl NodeFault for Ruled {
     }
 
     fn check(&self, args: &Value) -> Result<(), String> {
-        (self.kind.rule)(args).map(drop)
+        (self.kind.rule)(&unmarked(args)).map(drop)
+    }
+
+    fn effects(&self, _: &Value) -> Vec<Effect> {
+        match self.kind.after {
+            After::GoOn => vec![Effect::Slowed],
+            After::Restart => vec![Effect::Starved, Effect::MayExit],
+            After::RestartDamaged => vec![Effect::DataDamaged, Effect::MayExit],
+        }
     }
 
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let (rule, seed) = (self.kind.rule)(&step.args)?;
+        let args = unmarked(&step.args);
+        let (rule, seed) = (self.kind.rule)(&args)?;
         let nodes = selection::resolve(&step.args, cluster).await?;
         let disks = disks_of(&self.context.disks, &nodes)?;
         let (alive, down) = running(cluster, &nodes).await?;
         let lives = alive.into_iter().map(|life| (life.node, life)).collect();
         let mut active = self.active.lock().await;
-        let active = active.insert(Active { args: step.args.clone(), disks, lives });
-        for (node, disk) in &active.disks {
-            if self.kind.after != After::GoOn {
-                cluster.expect_death(*node);
-            }
-            disk.set_rules(self.kind.name, vec![rule.clone()], seed.wrapping_add(*node as u64));
+        let active = active.insert(Active { args, disks, lives });
+        if self.kind.after != After::GoOn {
+            nodes.iter().for_each(|&node| cluster.expect_death(node));
         }
-        let start = Instant::now();
-        let limit = Duration::from_millis(step.for_ms / 2);
-        let waits = || !any(&active.affected(self.kind.name)) && active.ended(cluster).is_empty();
-        while waits() && start.elapsed() < limit {
-            tokio::time::sleep(POLL).await;
+        let (start, limit) = (Instant::now(), Duration::from_millis(step.for_ms / 2));
+        let affected = self.apply(cluster, active, (&rule, seed), limit).await;
+        if let Some(limit) =
+            self.fallback.timeout(&step.args).filter(|_| !affected && self.kind.observe.is_none())
+        {
+            let rule = Rule { calls: vec![Call::Write, Call::Fsync], chance: 1.0, ..rule };
+            self.apply(cluster, active, (&rule, seed), limit).await;
         }
         Ok(json!({ "nodes": nodes, "down": down, "waited_ms": start.elapsed().as_millis() as u64 }))
     }
@@ -176,6 +208,7 @@ impl NodeFault for Ruled {
             probe.proved = observed.proved;
             probe.seen["own_call"] = observed.seen;
         }
+        self.fallback.record(probe.proved);
         if !probe.proved {
             probe.seen["error"] = json!("the nodes made no access to their files that it affects");
         }
@@ -184,15 +217,11 @@ impl NodeFault for Ruled {
 
     async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
         let name = self.kind.name;
-        for node in 0..cluster.spec().nodes.len() {
-            if let Ok(disk) = self.context.disks.of(node) {
-                disk.clear_rules(name);
-            }
-        }
         let mut state = self.active.lock().await;
         let Some(active) = state.as_ref() else {
             return Ok(Probe { proved: true, seen: json!({ "nodes": [] }) });
         };
+        active.disks.iter().for_each(|(_, disk)| disk.clear_rules(name));
         let nodes: Vec<usize> = active.disks.iter().map(|(node, _)| *node).collect();
         let before = active.affected(name);
         tokio::time::sleep(QUIET).await;

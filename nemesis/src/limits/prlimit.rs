@@ -71,21 +71,49 @@ fn soft_in(limits: &str, resource: Resource) -> Option<u64> {
 
 /// Sets the soft limit, at most to the hard one. Returns false if the process has exited.
 pub(crate) fn set_soft(resource: Resource, pid: i32, soft: u64) -> Result<bool, String> {
-    let fail = |e: io::Error| match e.raw_os_error() {
-        Some(libc::ESRCH) => Ok(false),
-        _ => Err(format!("cannot limit process {pid}: {e}")),
+    let set = || prlimit(resource, pid, soft);
+    match set().or_else(|e| if e.raw_os_error() == Some(libc::EPERM) { as_owner(pid, set) } else { Err(e) }) {
+        Ok(()) => Ok(true),
+        Err(e) if e.raw_os_error() == Some(libc::ESRCH) || e.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(e) => Err(format!("cannot limit process {pid}: {e}")),
+    }
+}
+
+/// Calls `act` in a thread with the real user and group of the process. Without `CAP_SYS_RESOURCE`, as in most
+/// containers, root can change the limits of a node that it started as another user only as that user.
+fn as_owner(pid: i32, act: impl FnOnce() -> io::Result<()> + Send) -> io::Result<()> {
+    const UNCHANGED: libc::c_long = -1;
+    let status = fs::read(format!("/proc/{pid}/status"))?;
+    let status = String::from_utf8_lossy(&status);
+    let switched = || {
+        for (field, call) in [("Gid:", libc::SYS_setresgid), ("Uid:", libc::SYS_setresuid)] {
+            let real = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
+            let real: libc::c_long = real.and_then(|id| id.parse().ok()).ok_or(io::ErrorKind::InvalidData)?;
+            // SAFETY: the call takes three numbers. The C library's wrapper would change all threads.
+            if unsafe { libc::syscall(call, real, UNCHANGED, UNCHANGED) } != 0 {
+                return Err(io::Error::last_os_error());
+            }
+        }
+        act()
     };
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().spawn_scoped(scope, switched)?;
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+fn prlimit(resource: Resource, pid: i32, soft: u64) -> io::Result<()> {
     let mut now = libc::rlimit64 { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: the kernel reads nothing and writes one struct, which is ours.
     if unsafe { libc::prlimit64(pid, resource.number(), std::ptr::null(), &raw mut now) } != 0 {
-        return fail(io::Error::last_os_error());
+        return Err(io::Error::last_os_error());
     }
     let new = libc::rlimit64 { rlim_cur: soft.min(now.rlim_max), ..now };
     // SAFETY: the kernel reads one struct, which is ours, and writes nothing.
     if unsafe { libc::prlimit64(pid, resource.number(), &raw const new, std::ptr::null_mut()) } != 0 {
-        return fail(io::Error::last_os_error());
+        return Err(io::Error::last_os_error());
     }
-    Ok(true)
+    Ok(())
 }
 
 #[cfg(test)]
@@ -100,6 +128,22 @@ mod tests {
         assert_eq!(soft_in(text, Resource::FileDescriptors), Some(1024));
         assert_eq!(soft_in(text, Resource::AddressSpace), Some(libc::RLIM_INFINITY));
         assert_eq!(soft_in("", Resource::AddressSpace), None);
+    }
+
+    #[test]
+    fn root_limits_the_processes_of_other_users() {
+        use std::os::unix::process::CommandExt;
+
+        let Ok(mut child) = std::process::Command::new("sleep").arg("60").uid(4_321).gid(4_322).spawn()
+        else {
+            ordeal_testing::skip("only root can start a process as another user");
+        };
+        let (pid, own) = (child.id() as i32, nix::unistd::getuid());
+        let set = set_soft(Resource::FileDescriptors, pid, 17);
+        let limit = soft(Resource::FileDescriptors, pid);
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert_eq!((set, limit, nix::unistd::getuid()), (Ok(true), Some(17), own));
     }
 
     #[test]

@@ -160,7 +160,6 @@ impl<'a> Trial<'a> {
         let begin = Instant::now();
         let spacing = |burst: &Burst| burst.spread.div_f64(burst.count.max(1) as f64);
         let mut next: Vec<(Instant, u64)> = links.iter().map(|_| (begin, 0)).collect();
-        let mut last = begin;
         while let Some(due) = next.iter().zip(links).filter(|(n, l)| n.1 < l.1.count).map(|(n, _)| n.0).min()
         {
             let now = Instant::now();
@@ -178,20 +177,28 @@ impl<'a> Trial<'a> {
                     // After a long delay, the burst doesn't catch up: too many datagrams at once would overflow
                     // buffers.
                     *at = (*at + spacing(burst)).max(now.checked_sub(CATCH_UP).unwrap_or(now));
-                    last = Instant::now() + burst.wait;
                 }
             }
             // Arrivals must be timed promptly, even while sending is late.
             self.receive_until(now)?;
         }
-        while Instant::now() < last && !self.complete(links) {
-            self.receive_until(last)?;
+        let sent = Instant::now();
+        while let Some(wait) = self.longest_wait(links) {
+            // After a stall of this thread, datagrams are waiting although the deadline has passed.
+            let is_over = sent.elapsed() >= wait;
+            self.receive_until(sent + wait)?;
+            if is_over {
+                break;
+            }
         }
         Ok(())
     }
 
-    fn complete(&self, links: &[(Link, Burst)]) -> bool {
-        links.iter().all(|(link, _)| self.seen.get(link).is_none_or(|seen| seen.lost() == 0))
+    /// The longest wait of the links on which datagrams are missing.
+    fn longest_wait(&self, links: &[(Link, Burst)]) -> Option<Duration> {
+        let incomplete =
+            links.iter().filter(|(link, _)| self.seen.get(link).is_some_and(|seen| seen.lost() > 0));
+        incomplete.map(|(_, burst)| burst.wait).max()
     }
 
     fn send(&mut self, link: Link, bytes: usize) {

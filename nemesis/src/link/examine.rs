@@ -6,25 +6,31 @@
 //! Gone: checks all links that were affected. Without other faults, everything must arrive once, intact and in order;
 //! otherwise, the effect itself must be absent.
 
-use ordeal_core::{LinkRule, Probe};
+use std::time::Duration;
+
+use ordeal_core::{Distribution, LinkRule, Probe};
 use serde_json::{Value, json};
 
 use super::burst::{Burst, Seen, Trial};
-use super::judge::{Case, Verdict};
+use super::judge::{Case, Verdict, loss_by};
 use super::kinds::{Effect, Means};
 use super::refused::refused;
 use super::segments;
 use crate::ends::{Link, Links, name, names};
-use crate::in_force::{InForce, add};
+use crate::in_force::{InForce, add, delay_us_max};
 use crate::sockets::Sockets;
 
 /// The maximum number of links that are checked for an effect, and that a report contains.
 const PROBED_MAX: usize = 4;
-/// The maximum number of rounds.
-const ROUNDS_MAX: usize = 3;
+/// The number of rounds after which a link that shows the opposite of what is expected ends the examination.
+const ROUNDS: usize = 3;
+/// The maximum number of rounds if the results are only unclear, as on a busy machine.
+const ROUNDS_MAX: usize = 6;
+/// How much longer to wait for a datagram that no fault drops, so that it is not taken for lost on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(1);
 /// The maximum number of datagrams per second, over all links, to leave room for the nodes' own packets.
 const DATAGRAMS_A_SECOND_MAX: f64 = 8_000.0;
-/// How much the rate of datagrams is reduced in each further round: a busy machine may have been too slow.
+/// How much the rate of datagrams is reduced in further rounds: a busy machine may have been too slow.
 const CALMER: f64 = 4.0;
 
 /// The fault to examine, and the means.
@@ -132,17 +138,19 @@ impl Examination<'_> {
             .min_by_key(|&link| self.others(link) != LinkRule::default());
         let mut looks: Vec<Look> = chosen.into_iter().map(|link| Look::at(link, true)).collect();
         let mut control = None;
-        for _ in 0..ROUNDS_MAX {
+        for round in 1..=ROUNDS_MAX {
             let (settled, open): (Vec<Look>, Vec<Look>) = looks.into_iter().partition(Look::settled);
             let mut tried = open.clone();
             tried.extend(unaffected.map(|link| Look::at(link, false)));
-            self.measure(&mut tried, true, DATAGRAMS_A_SECOND_MAX)?;
+            let calmer = if round == 1 { 1.0 } else { CALMER };
+            self.measure(&mut tried, true, DATAGRAMS_A_SECOND_MAX / calmer)?;
             control = tried.pop_if(|look| !look.affected);
             // What happens on an unaffected link too has another cause, so this round is ignored.
             let spoilt = control.as_ref().is_some_and(Look::disturbed);
             looks = if spoilt { open } else { tried };
             looks.extend(settled);
-            if looks.iter().all(|look| look.settled() || look.masked()) {
+            let refuted = round >= ROUNDS && looks.iter().any(|look| look.verdict == Verdict::Absent);
+            if refuted || looks.iter().all(|look| look.settled() || look.masked()) {
                 break;
             }
         }
@@ -169,7 +177,7 @@ impl Examination<'_> {
         let mut clean = 0;
         let mut left: Vec<Look> = affected.iter().map(|&link| Look::at(link, false)).collect();
         let mut datagrams_a_second = DATAGRAMS_A_SECOND_MAX;
-        for _ in 0..ROUNDS_MAX {
+        for round in 1..=ROUNDS_MAX {
             // Datagrams of the last round may have been affected before the fault was removed.
             left = left.into_iter().map(|look| Look::at(look.link, false)).collect();
             self.measure(&mut left, false, datagrams_a_second)?;
@@ -180,7 +188,8 @@ impl Examination<'_> {
                 look.verdict != Verdict::Absent || alone && !look.untouched()
             });
             clean += before - left.len();
-            if left.iter().all(Look::masked) {
+            let refuted = round >= ROUNDS && left.iter().any(|look| look.verdict == Verdict::There);
+            if refuted || left.iter().all(Look::masked) {
                 break;
             }
         }
@@ -266,14 +275,26 @@ impl Examination<'_> {
         Ok(())
     }
 
+    /// Extends the wait of a burst if all its datagrams are expected to arrive.
+    fn awaited(&self, look: &Look, burst: Burst) -> Burst {
+        let all = if look.affected { add(&look.others, self.rule) } else { look.others.clone() };
+        // Waiting for the tail of a Pareto distribution would only delay the healing.
+        if loss_by(&all) != Some(0.0) || all.distribution == Distribution::Pareto {
+            return burst;
+        }
+        Burst { wait: burst.wait.max(Duration::from_micros(delay_us_max(&all))) + PATIENCE, ..burst }
+    }
+
     fn fire(
         &self,
         looks: &mut [Look],
         burst: fn(&LinkRule, &LinkRule) -> Burst,
         enough: fn(&LinkRule, &std::collections::BTreeMap<Link, Seen>) -> bool,
     ) -> Result<(), String> {
-        let links: Vec<(Link, Burst)> =
-            looks.iter().map(|look| (look.link, burst(self.rule, &look.others))).collect();
+        let links: Vec<(Link, Burst)> = looks
+            .iter()
+            .map(|look| (look.link, self.awaited(look, burst(self.rule, &look.others))))
+            .collect();
         let mut trial = Trial::new(self.sockets, links.iter().map(|(link, _)| *link));
         trial.fire(&links, |seen| enough(self.rule, seen))?;
         for look in looks.iter_mut() {

@@ -9,7 +9,7 @@
 //!
 //! Directions are relative to the named nodes.
 
-use ordeal_core::{Cluster, End, Rng, Words, names};
+use ordeal_core::{End, Rng, Words, names};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -76,9 +76,8 @@ struct Primary {
 
 /// Checks a selection before the run, so not what `primary` resolves to.
 pub(crate) fn check(which: &Value, nodes: usize) -> Result<(), String> {
-    let parsed = Which::deserialize(which).map_err(|_| expected(None, which))?;
     // Any node can stand for the primary here.
-    links(&parsed, &[0], nodes).map(drop).map_err(|why| expected(Some(&why), which))
+    resolve(which, &[0], nodes).map(drop)
 }
 
 fn expected(why: Option<&str>, which: &Value) -> String {
@@ -86,23 +85,10 @@ fn expected(why: Option<&str>, which: &Value) -> String {
     format!("{why}{EXPECTED}, found {}", names::named(which))
 }
 
-/// The links selected now; at least one. Also returns the primaries, for the history.
-pub(crate) async fn resolve(which: &Value, cluster: &dyn Cluster) -> Result<(Links, Value), String> {
+/// The selected links among this number of nodes; at least one.
+pub(crate) fn resolve(which: &Value, primaries: &[usize], nodes: usize) -> Result<Links, String> {
     let parsed = Which::deserialize(which).map_err(|_| expected(None, which))?;
-    let mut told = json!({});
-    let primaries = match parsed {
-        Which::Primary(_) => {
-            let primaries = selection::primaries(cluster).await?;
-            match primaries.guessed {
-                true => told["primary_unknown"] = json!(true),
-                false => told["primaries"] = json!(primaries.nodes),
-            }
-            primaries.nodes
-        }
-        _ => Vec::new(),
-    };
-    let links = links(&parsed, &primaries, cluster.spec().nodes.len());
-    Ok((links.map_err(|why| expected(Some(&why), which))?, told))
+    links(&parsed, primaries, nodes).map_err(|why| expected(Some(&why), which))
 }
 
 fn links(which: &Which, primaries: &[usize], nodes: usize) -> Result<Links, String> {

@@ -24,8 +24,8 @@ use tokio::runtime::Handle;
 use crate::ends::Links;
 use crate::netns;
 
-/// Our chains for incoming and outgoing packets, and the built-in chains that call them.
-const CHAINS: [(&str, &str); 2] = [("ORDEAL", "INPUT"), ("ORDEAL-OUT", "OUTPUT")];
+/// The chain for incoming packets; that for outgoing ones ends in `-OUT`. Partitions that overlap have their own.
+pub(crate) const CHAIN: &str = "ORDEAL";
 /// The answers to rejected packets.
 const ANSWERS: [&str; 2] = ["-p tcp --tcp-flags RST RST", "-p icmp --icmp-type destination-unreachable"];
 /// The longest wait for the rules of all nodes.
@@ -34,6 +34,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Cuts exactly these links. `hook`: the chains must be installed first.
 pub(crate) async fn stop_packets(
     program: &Path,
+    chain: &str,
     cluster: &dyn Cluster,
     cuts: &Links,
     reject: bool,
@@ -48,15 +49,15 @@ pub(crate) async fn stop_packets(
                 (from, End::Clients) if from == End::Node(node) => Some(Stop::To(spec.clients)),
                 _ => None,
             });
-            script(stopped, reject, hook)
+            script(chain, stopped, reject, hook)
         })
         .collect();
     restore(program, cluster, scripts).await
 }
 
 /// Removes all cuts; fine if there are none.
-pub(crate) async fn flush(program: &Path, cluster: &dyn Cluster) -> Result<(), String> {
-    let none = cluster.spec().nodes.iter().map(|_| script(std::iter::empty(), false, false));
+pub(crate) async fn flush(program: &Path, chain: &str, cluster: &dyn Cluster) -> Result<(), String> {
+    let none = cluster.spec().nodes.iter().map(|_| script(chain, std::iter::empty(), false, false));
     restore(program, cluster, none.collect()).await
 }
 
@@ -67,23 +68,25 @@ enum Stop {
 }
 
 /// The input of `iptables-restore`. Declaring an existing chain empties it.
-fn script(stopped: impl Iterator<Item = Stop>, reject: bool, hook: bool) -> String {
+fn script(chain: &str, stopped: impl Iterator<Item = Stop>, reject: bool, hook: bool) -> String {
+    let outgoing = format!("{chain}-OUT");
+    let chains = [(chain, "INPUT"), (&outgoing, "OUTPUT")];
     let mut script = "*filter\n".to_owned();
-    for (chain, _) in CHAINS {
+    for (chain, _) in chains {
         _ = writeln!(script, ":{chain} - [0:0]");
     }
-    for (chain, hooked) in CHAINS.iter().filter(|_| hook) {
+    for (chain, hooked) in chains.iter().filter(|_| hook) {
         _ = writeln!(script, "-A {hooked} -j {chain}");
     }
-    for (chain, _) in CHAINS.iter().filter(|_| reject) {
+    for (chain, _) in chains.iter().filter(|_| reject) {
         for answer in ANSWERS {
             _ = writeln!(script, "-A {chain} {answer} -j RETURN");
         }
     }
     for stop in stopped {
         let packets = match stop {
-            Stop::From(ip) => format!("{} -s {ip}", CHAINS[0].0),
-            Stop::To(ip) => format!("{} -d {ip}", CHAINS[1].0),
+            Stop::From(ip) => format!("{chain} -s {ip}"),
+            Stop::To(ip) => format!("{outgoing} -d {ip}"),
         };
         if reject {
             _ = writeln!(script, "-A {packets} -p tcp -j REJECT --reject-with tcp-reset");
@@ -150,17 +153,17 @@ mod tests {
         let ips = [Ipv4Addr::new(10, 78, 0, 1), Ipv4Addr::new(10, 78, 0, 254)];
         let stopped = || [Stop::From(ips[0]), Stop::To(ips[1])].into_iter();
         assert_eq!(
-            script(stopped(), false, true),
+            script(CHAIN, stopped(), false, true),
             "*filter\n:ORDEAL - [0:0]\n:ORDEAL-OUT - [0:0]\n-A INPUT -j ORDEAL\n-A OUTPUT -j ORDEAL-OUT\n\
              -A ORDEAL -s 10.78.0.1 -j DROP\n-A ORDEAL-OUT -d 10.78.0.254 -j DROP\nCOMMIT\n"
         );
         let empty = "*filter\n:ORDEAL - [0:0]\n:ORDEAL-OUT - [0:0]\nCOMMIT\n";
-        assert_eq!(script(std::iter::empty(), false, false), empty);
+        assert_eq!(script(CHAIN, std::iter::empty(), false, false), empty);
     }
 
     #[test]
     fn answers_pass_before_anything_is_rejected() {
-        let script = script([Stop::From(Ipv4Addr::new(10, 78, 0, 1))].into_iter(), true, false);
+        let script = script(CHAIN, [Stop::From(Ipv4Addr::new(10, 78, 0, 1))].into_iter(), true, false);
         let at = |text: &str| script.find(text).unwrap_or_else(|| panic!("{text} is missing in {script}"));
         let tcp = at("-A ORDEAL -s 10.78.0.1 -p tcp -j REJECT --reject-with tcp-reset\n");
         assert!(at("-A ORDEAL -p tcp --tcp-flags RST RST -j RETURN\n") < tcp);

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::NAME;
 use crate::ends::{Link, Links, all, name, names};
-use crate::in_force::{InForce, delay_us_max, only_delays};
+use crate::in_force::{InForce, MASKED, delay_us_max, only_delays};
 use crate::link::segments::{NotConnected, dial, listen};
 use crate::sockets::Sockets;
 
@@ -116,6 +116,7 @@ fn conclude(
     }
     if !cut_seen {
         report["cut_masked_by_others"] = json!(true);
+        report["error"] = json!(MASKED);
     }
     Round { proved: lost.is_empty() && leaked.is_empty() && cut_seen && heal_seen, seen: report }
 }

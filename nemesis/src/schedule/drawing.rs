@@ -43,13 +43,20 @@ const QUIET_MS: (u64, u64) = (500, 1_300);
 /// How long a period without faults lasts, before its quiet time.
 const RECOVERY_MS: (u64, u64) = (2_000, 5_000);
 /// The average length of a period, with its quiet time.
-const PERIOD_MS: u64 = 3_400;
+const PERIOD_MS: u64 = {
+    let [short, medium, long] = FAULT_MS;
+    (mean(short) + mean(medium) + mean(long)) / 3 + mean(QUIET_MS)
+};
 /// The last period in each group of this size has no fault.
 const GROUP: usize = 10;
 /// The probability that a period gets a card of a deck even if that is not necessary.
 const TAKES_PART: f64 = 0.6;
 /// The probability that it gets one more kind without an exclusion group.
 const ONE_MORE: f64 = 0.4;
+
+const fn mean((least, most): (u64, u64)) -> u64 {
+    (least + most) / 2
+}
 
 /// A period before it is scaled to the available time.
 pub(super) struct Period {

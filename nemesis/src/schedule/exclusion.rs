@@ -1,10 +1,8 @@
 //! Which steps of a schedule exclude each other, so that they can't be active at the same time.
 
-use std::collections::BTreeMap;
-
 use ordeal_core::FaultStep;
 
-use crate::Excludes;
+use crate::{Excludes, locks};
 
 /// How long, at most, before the nodes go down a fault begins if [`find_alive`] moves it.
 const LEAD_MS: u64 = 500;
@@ -20,28 +18,49 @@ fn class(step: &FaultStep) -> &str {
         .unwrap_or(&step.fault)
 }
 
-/// Whether two steps exclude each other and overlap. Unknown, so false, for steps with a trigger.
-pub(super) fn exclude(a: &FaultStep, b: &FaultStep) -> bool {
-    let ends = |step: &FaultStep| step.at_ms.saturating_add(step.for_ms);
-    let timed = a.trigger.is_none() && b.trigger.is_none();
-    timed && class(a) == class(b) && a.at_ms < ends(b) && b.at_ms < ends(a)
+fn end_ms(step: &FaultStep) -> u64 {
+    step.at_ms.saturating_add(step.for_ms)
 }
 
-/// Refuses a schedule, sorted by time, in which a fault begins while one that it excludes is still active.
+/// Unknown, so false, for steps with a trigger.
+fn overlap(a: &FaultStep, b: &FaultStep) -> bool {
+    a.trigger.is_none() && b.trigger.is_none() && a.at_ms < end_ms(b) && b.at_ms < end_ms(a)
+}
+
+/// Whether a drawn step overlaps with another one of its kind or exclusion group, on whatever nodes. It need not make
+/// room for faults that wait for their turn.
+pub(super) fn exclude(drawn: &FaultStep, other: &FaultStep) -> bool {
+    overlap(drawn, other) && (drawn.fault == other.fault || crate::class(&drawn.fault) == Some(class(other)))
+}
+
+/// Whether two steps need the same lock at the same time.
+pub(super) fn conflict(a: &FaultStep, b: &FaultStep) -> bool {
+    overlap(a, b) && {
+        let held = locks::planned(a);
+        locks::planned(b).iter().any(|lock| held.iter().any(|held| held.conflicts(lock)))
+    }
+}
+
+/// Refuses a schedule, sorted by time, in which a fault begins while one that it excludes is still active on one of its
+/// nodes.
 ///
 /// # Errors
 /// Which one, and when.
 pub fn once_at_a_time(steps: &[FaultStep]) -> Result<(), String> {
-    let mut last: BTreeMap<&str, &FaultStep> = BTreeMap::new();
+    let mut active: Vec<&FaultStep> = Vec::new();
     for step in steps.iter().filter(|step| step.trigger.is_none()) {
-        if let Some(before) = last.insert(class(step), step).filter(|before| exclude(before, step)) {
-            let before_ms = before.at_ms.saturating_add(before.for_ms);
+        active.retain(|before| end_ms(before) > step.at_ms);
+        if let Some(before) = active.iter().find(|before| conflict(before, step)) {
             return Err(format!(
-                "{} would begin at {} ms, but it excludes {}, which lasts until {before_ms} ms: \
-                 shorten it with `for`",
-                step.fault, step.at_ms, before.fault
+                "{} would begin at {} ms, but it excludes {}, which lasts until {} ms and uses the same \
+                 nodes: shorten it with `for`, or select other nodes",
+                step.fault,
+                step.at_ms,
+                before.fault,
+                end_ms(before)
             ));
         }
+        active.push(step);
     }
     Ok(())
 }
@@ -49,6 +68,10 @@ pub fn once_at_a_time(steps: &[FaultStep]) -> Result<(), String> {
 /// Ensures, if there is time, that one fault of this kind begins while no node is killed or stopped: a fault on a dead
 /// node proves nothing. Moves it to shortly before the nodes go down.
 pub(super) fn find_alive(steps: &mut [FaultStep], kind: &str) {
+    // It was drawn for a time without any other fault that stops nodes.
+    if crate::class(kind) == Excludes::Lives.class() {
+        return;
+    }
     let ends_lives = |step: &FaultStep| {
         step.trigger.is_none() && class(step) == Excludes::Lives.class().unwrap_or_default()
     };
@@ -56,7 +79,7 @@ pub(super) fn find_alive(steps: &mut [FaultStep], kind: &str) {
         steps.iter().filter(|s| ends_lives(s)).map(|s| (s.at_ms, s.at_ms.saturating_add(s.for_ms))).collect();
     let down = |at_ms: u64| lives.iter().find(|(from, to)| (*from..*to).contains(&at_ms));
     let of_kind = |step: &&FaultStep| step.fault == kind;
-    if steps.iter().filter(of_kind).any(|step| ends_lives(step) || down(step.at_ms).is_none()) {
+    if steps.iter().filter(of_kind).any(|step| down(step.at_ms).is_none()) {
         return;
     }
     for at in 0..steps.len() {

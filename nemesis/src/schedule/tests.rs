@@ -191,10 +191,11 @@ fn faults_with_fixed_times_keep_their_times_and_arguments() {
 #[test]
 fn overlapping_faults_that_exclude_each_other_are_refused() {
     for text in [
-        "kill at 1s for 5s; kill at 3s",
-        "kill at 1s for 5s; pause at 3s",
-        "clock-step at 1s for 5s; clock-drift at 3s",
-        "kill at 1s for 5s; kill after 9 writes; kill at 3s",
+        "kill(n1, n2) at 1s for 5s; kill(n2) at 3s",
+        "kill(all) at 1s for 5s; pause(n2) at 3s",
+        "kill(n1) at 1s for 9s; kill(n2) at 2s; rolling-restart(n3, n1) at 5s",
+        "clock-step(n1) at 1s for 5s; clock-drift(n1) at 3s",
+        "kill(3) at 1s for 5s; kill after 9 writes; kill(3) at 3s",
     ] {
         let error = plan(text, 20_000, 1).unwrap_err();
         assert!(error.contains("lasts until"), "{text}: {error}");
@@ -203,8 +204,36 @@ fn overlapping_faults_that_exclude_each_other_are_refused() {
     let kill = made_room.iter().find(|s| s.fault == "kill").unwrap();
     assert!(made_room.iter().all(|s| s.fault != "pause" || !exclude(s, kill)), "{made_room:?}");
     assert!(made_room.iter().any(|s| s.fault == "partition" && s.at_ms > 5_000 && s.at_ms < 15_000));
-    assert!(plan("kill at 0s until end; pause", 20_000, 1).unwrap_err().contains("no time for pause"));
+    assert!(
+        plan("kill(n1) at 0s until end; pause(n1)", 20_000, 1).unwrap_err().contains("no time for pause")
+    );
     assert!(plan("kill(n9)", 20_000, 1).unwrap_err().contains("kill: "));
+}
+
+#[test]
+fn faults_on_different_nodes_and_faults_on_links_may_overlap() {
+    for text in [
+        "kill(n1) at 1s for 4s; pause(n2) at 2s for 2s",
+        "kill(n1) at 1s for 4s; kill(n2) at 2s for 4s",
+        "disk-full(n1) at 1s for 5s; kill(n2) at 2s for 1s",
+        "delay(100ms, n1) at 1s for 4s; delay(20ms, n2) at 2s for 2s",
+        "partition(n1) at 1s for 4s; partition(n2) at 2s",
+        "kill(one) at 1s for 4s; kill(one) at 2s; pause(n2) at 3s",
+        "kill(n1) at 0s until end; pause(n2)",
+    ] {
+        for seed in 0..50 {
+            let steps = with(text, 20_000, seed);
+            assert!(steps[1].at_ms < steps[0].at_ms + steps[0].for_ms, "{text}: {steps:?}");
+        }
+    }
+}
+
+#[test]
+fn a_drawn_replacement_makes_room_for_a_kill_with_a_fixed_time() {
+    for seed in 0..50 {
+        let steps = with("replace; kill(n1) at 5s for 5s", 30_000, seed);
+        assert!(steps.windows(2).all(|w| w[0].at_ms + w[0].for_ms <= w[1].at_ms), "{steps:?}");
+    }
 }
 
 #[test]

@@ -72,9 +72,10 @@ mod tests {
 
     #[test]
     fn clocks_advance() {
+        let before = Instant::now();
         let clock = Clock::new(false);
         let first = clock.now();
-        assert!(clock.now() >= first && first < Duration::from_secs(1));
+        assert!(clock.now() >= first && first <= before.elapsed());
         assert!(Clock::new(true).now() > Duration::from_secs(1_000_000_000), "since 1970");
     }
 }

@@ -12,6 +12,7 @@
 use std::pin::Pin;
 
 mod bugs;
+mod compat;
 mod error;
 mod extract;
 mod id;

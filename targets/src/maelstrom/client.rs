@@ -19,6 +19,8 @@ use super::{CLIENTS_PORT, MaelstromWorkload};
 const DEFINITE: [u64; 8] = [1, 10, 11, 12, 14, 20, 21, 22];
 const TXN_CONFLICT: u64 = 30;
 const KEY_DOES_NOT_EXIST: u64 = 20;
+/// The requests for which a key that does not exist is an answer.
+const READS: [&str; 3] = ["read", "poll", "list_committed_offsets"];
 
 /// The prefix of errors that a node answered with.
 const ERROR: &str = "error ";
@@ -45,8 +47,21 @@ pub struct MaelstromClient {
 
 /// Returns a field that answers of this type must have.
 fn part(answer: &Value, name: &str) -> Result<Value, RequestError> {
-    let missing = || RequestError::Unknown(format!("{}: {answer} has no `{name}`", wire::CLIENT_ERROR));
-    answer.get(name).cloned().ok_or_else(missing)
+    answer.get(name).cloned().ok_or_else(|| malformed(&format!("`{name}`"), answer))
+}
+
+/// Returns a field that is null if the answer has nothing in its place.
+fn nullable(answer: &Value, name: &str) -> Result<Value, RequestError> {
+    let is_reserved = |field: &String| ["type", "msg_id", "in_reply_to"].contains(&field.as_str());
+    match answer.as_object().is_some_and(|fields| fields.keys().all(is_reserved)) {
+        true => Ok(Value::Null),
+        false => part(answer, name),
+    }
+}
+
+fn malformed(expected: &str, answer: &Value) -> RequestError {
+    let answer = wire::quote(answer.to_string().as_bytes());
+    RequestError::Unknown(format!("{}: expected an answer with {expected}, not {answer}", wire::CLIENT_ERROR))
 }
 
 /// Why there is no usable answer.
@@ -116,18 +131,19 @@ impl MaelstromClient {
             }
         };
         let lost =
-            |e: std::io::Error| RequestError::Unknown(format!("the connection to {} broke: {e}", self.node));
+            |e: std::io::Error| RequestError::Unknown(format!("the connection to the node broke: {e}"));
         connection.write_all(line(&self.name, &self.node, &body).as_bytes()).await.map_err(lost)?;
         let mut text = String::new();
         loop {
             text.clear();
-            if connection.read_line(&mut text).await.map_err(lost)? == 0 {
-                return Err(RequestError::Unknown(format!("{} closed the connection", self.node)));
+            connection.read_line(&mut text).await.map_err(lost)?;
+            if !text.ends_with('\n') {
+                return Err(RequestError::Unknown("the node closed the connection".to_owned()));
             }
-            let message: Value =
-                serde_json::from_str(&text).map_err(|e| RequestError::Unknown(format!("{e}: {text}")))?;
+            let message: Value = serde_json::from_str(&text)
+                .map_err(|e| malformed(&format!("valid JSON ({e})"), &text.as_str().into()))?;
             let answer = &message["body"];
-            if answer["in_reply_to"] != body["msg_id"] {
+            if answer["in_reply_to"].as_f64() != body["msg_id"].as_f64() {
                 continue;
             }
             self.connection = Some(connection);
@@ -143,21 +159,18 @@ impl MaelstromClient {
         match answer["type"].as_str() {
             Some(kind) if kind == expected => Ok(answer.clone()),
             Some("error") => {
-                let code = answer["code"].as_u64().unwrap_or(u64::MAX);
+                let code = answer["code"].as_f64().map_or(u64::MAX, |code| code as u64);
                 let text = answer["text"].as_str().unwrap_or("no text");
                 let why = format!("{ERROR}{code}: {text}");
                 match DEFINITE.contains(&code) || code == TXN_CONFLICT {
-                    true if code == KEY_DOES_NOT_EXIST && asked["type"] == "read" => {
+                    true if code == KEY_DOES_NOT_EXIST && READS.iter().any(|read| asked["type"] == *read) => {
                         Err(RequestError::Missing)
                     }
                     true => Err(RequestError::Failed(why)),
                     false => Err(RequestError::Unknown(why)),
                 }
             }
-            _ => Err(RequestError::Unknown(format!(
-                "{}: expected an answer of type {expected}, not {answer}",
-                wire::CLIENT_ERROR
-            ))),
+            _ => Err(malformed(&format!("the type {expected}"), answer)),
         }
     }
 
@@ -165,16 +178,16 @@ impl MaelstromClient {
     async fn act(&mut self, op: &Op) -> Result<Value, RequestError> {
         let key = op.key.as_ref().map_or(Value::Null, |key| json!(key));
         let value = &op.value;
-        let field = |answer: Result<Value, RequestError>, name: &str| part(&answer?, name);
+        let field = |answer: Result<Value, RequestError>, name: &str| nullable(&answer?, name);
         // As in Maelstrom: a node that answers with an error may have kept the value all the same.
         let doubted = |answer: Result<Value, RequestError>| match answer {
             Err(RequestError::Failed(why)) if why.starts_with(ERROR) => Err(RequestError::Unknown(why)),
             other => other.map(|_| Value::Null),
         };
         match (self.workload.name, &*op.f) {
-            ("echo", _) => field(self.ask(json!({ "type": "echo", "echo": value })).await, "echo"),
+            ("echo", _) => part(&self.ask(json!({ "type": "echo", "echo": value })).await?, "echo"),
             ("unique-ids", _) => {
-                let id = field(self.ask(json!({ "type": "generate" })).await, "id")?;
+                let id = part(&self.ask(json!({ "type": "generate" })).await?, "id")?;
                 // An id can be any JSON value, even a number with more digits than a `Value` keeps.
                 let whole = id.is_u64() || id.is_i64() || id.is_string();
                 Ok(if whole { id } else { self.written("id").unwrap_or_else(|| id.to_string()).into() })
@@ -223,7 +236,10 @@ impl MaelstromClient {
         if !self.assigned {
             // The offsets are not checked, because Maelstrom permits any that are low enough to miss no message.
             let list = json!({ "type": "list_committed_offsets", "keys": [log] });
-            self.ask(list).await.map_err(|error| error.of("list_committed_offsets"))?;
+            match self.ask(list).await {
+                Ok(_) | Err(RequestError::Missing) => {}
+                Err(error) => return Err(error.of("list_committed_offsets")),
+            }
             self.assigned = true;
         }
         let messages = self.poll(log, from).await?;
@@ -236,8 +252,22 @@ impl MaelstromClient {
 
     /// Messages of a log from an offset on, each with its own offset.
     async fn poll(&mut self, log: &str, from: u64) -> Result<Value, RequestError> {
-        let answer = self.ask(json!({ "type": "poll", "offsets": { log: from } })).await?;
-        Ok(part(&answer, "msgs")?.get(log).cloned().unwrap_or_else(|| json!([])))
+        let answer = match self.ask(json!({ "type": "poll", "offsets": { log: from } })).await {
+            Err(RequestError::Missing) => return Ok(json!([])),
+            answer => answer?,
+        };
+        let logs = nullable(&answer, "msgs")?;
+        // Some languages write an empty map like an empty list.
+        if !logs.is_object() && !logs.is_null() && logs != json!([]) {
+            return Err(malformed("an object as `msgs`", &answer));
+        }
+        // Checked at once, because further requests depend on the offsets.
+        let poll = Op { f: "poll".into(), key: None, value: from.into() };
+        let result = json!({ "type": "ok", "value": logs[log] }).to_string();
+        match wire::outcome(self.calls, &poll, result.as_bytes()) {
+            Outcome::Ok(messages) => Ok(messages),
+            Outcome::Fail(why) | Outcome::Info(why) => Err(RequestError::Unknown(why)),
+        }
     }
 
     async fn read_log(&mut self, log: &str) -> Result<Value, RequestError> {
@@ -248,8 +278,9 @@ impl MaelstromClient {
             let last = messages.last().and_then(|message| message.get(0)?.as_u64());
             // A node that returns the same messages again would cause an endless loop.
             let Some(last) = last.filter(|last| *last >= from) else { return Ok(all.into()) };
-            all.extend(messages.iter().map(|message| message[1].clone()));
-            from = last + 1;
+            let new = messages.iter().filter(|message| message[0].as_u64() >= Some(from));
+            all.extend(new.map(|message| message[1].clone()));
+            from = last.saturating_add(1);
         }
     }
 }
@@ -303,6 +334,32 @@ mod tests {
             "poll" => json!({ "type": "poll_ok", "msgs": { "7": [[4, 40], [6, 41]] } }),
             "list_committed_offsets" => json!({ "type": "list_committed_offsets_ok", "offsets": {} }),
             _ => json!({ "type": "commit_offsets_ok" }),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_log_is_empty_only_if_the_node_says_so() {
+        let read = Op::new("read", ordeal_core::Key::Int(7), Value::Null);
+        let empty: [fn(&str) -> Value; 4] = [
+            |_| json!({ "type": "error", "code": 20 }),
+            |_| json!({ "type": "poll_ok", "msgs": { "7": null } }),
+            |_| json!({ "type": "poll_ok", "msgs": null }),
+            |_| json!({ "type": "poll_ok" }),
+        ];
+        for answer in empty {
+            assert_eq!(client_of(answer).await.invoke(&read).await, Outcome::Ok(json!([])));
+        }
+        let malformed: [fn(&str) -> Value; 3] = [
+            |_| json!({ "type": "poll_ok", "msgs": { "7": [40, 41] } }),
+            |_| json!({ "type": "poll_ok", "msgs": [[0, 40]] }),
+            |_| json!({ "type": "poll_ok", "messages": { "7": [[0, 40]] } }),
+        ];
+        for answer in malformed {
+            let outcome = client_of(answer).await.invoke(&read).await;
+            assert!(
+                matches!(&outcome, Outcome::Fail(why) if why.starts_with(wire::CLIENT_ERROR)),
+                "{outcome:?}"
+            );
         }
     }
 

@@ -5,9 +5,12 @@
 //! `lin-tso`) outside all nodes ([`services`]). [`client`] translates the operations of a standard object.
 
 pub mod client;
+mod connections;
 mod message;
+pub(crate) mod network;
 pub mod relay;
 pub mod services;
+pub(crate) mod traffic;
 
 /// A workload of Maelstrom.
 #[derive(Clone, Copy, Debug)]

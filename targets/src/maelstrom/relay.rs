@@ -8,32 +8,28 @@ use std::collections::HashMap;
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
-use std::os::fd::AsRawFd;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use nix::errno::Errno;
-use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
+use ordeal_workloads::objects::wire;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::connections::{Link, link, serve_each, whole_lines};
 use super::message::{Message, line};
+use super::network::Network;
 use super::services::NAMES;
+use super::traffic::Traffic;
 use super::{CLIENTS_PORT, NODES_PORT};
+use crate::LINE_BYTES_MAX;
 
 /// The hidden command under which the harness runs itself as a relay: settings as JSON, then the node's own command.
 pub const COMMAND: &str = "__maelstrom-node";
-/// A message that is not acknowledged within this time is lost.
-const LOST_AFTER: Duration = Duration::from_secs(1);
 /// A node that has not answered `init` or `topology` within this time is reported in its log.
 const REMIND_AFTER: Duration = Duration::from_secs(2);
-/// The pause after a connection that could not be accepted.
-const RETRY_PAUSE: Duration = Duration::from_millis(10);
-/// How many messages can wait for a connection.
-const QUEUE_MAX: usize = 10_000;
 /// The name of the client that initialises nodes.
 const HARNESS: &str = "c0";
 
@@ -50,23 +46,40 @@ pub struct Settings {
     pub topology: bool,
 }
 
+/// The first argument of [`COMMAND`]: the settings, and the properties of the network.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Argument {
+    #[serde(flatten)]
+    pub(crate) settings: Settings,
+    #[serde(default)]
+    pub(crate) network: Network,
+}
+
 /// The state that all threads share.
 struct Relay {
     id: String,
     /// Sends lines to the node's standard input.
     node: Sender<String>,
     /// Send lines to the other nodes and the services, by name.
-    links: HashMap<String, SyncSender<String>>,
+    links: HashMap<String, Link>,
     /// Send lines to the clients, by name.
     clients: Mutex<HashMap<String, Sender<String>>>,
     messages: AtomicU64,
+}
+
+/// Runs the command of a node until it ends, in a grid without latency.
+///
+/// # Errors
+/// If it cannot run.
+pub fn run(settings: &Settings, command: &[OsString]) -> Result<ExitStatus, String> {
+    run_with(&Argument { settings: settings.clone(), network: Network::default() }, command)
 }
 
 /// Runs the command of a node until it ends.
 ///
 /// # Errors
 /// If it cannot run.
-pub fn run(settings: &Settings, command: &[OsString]) -> Result<ExitStatus, String> {
+pub fn run_with(argument: &Argument, command: &[OsString]) -> Result<ExitStatus, String> {
     let (program, args) = command.split_first().ok_or("the node has no program")?;
     let mut child = Command::new(program)
         .args(args)
@@ -74,7 +87,7 @@ pub fn run(settings: &Settings, command: &[OsString]) -> Result<ExitStatus, Stri
         .stdout(Stdio::piped())
         .spawn()
         .map_err(|e| format!("cannot start {}: {e}", program.display()))?;
-    let done = carry(settings, &mut child);
+    let done = carry(argument, &mut child);
     if done.is_err() {
         let _ = child.kill();
     }
@@ -82,7 +95,7 @@ pub fn run(settings: &Settings, command: &[OsString]) -> Result<ExitStatus, Stri
     done.map(|()| status)
 }
 
-fn carry(settings: &Settings, child: &mut Child) -> Result<(), String> {
+fn carry(Argument { settings, network }: &Argument, child: &mut Child) -> Result<(), String> {
     let (Some(mut stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
         return Err("the node has no standard input or output".to_owned());
     };
@@ -92,9 +105,10 @@ fn carry(settings: &Settings, child: &mut Child) -> Result<(), String> {
     let (node, to_node) = channel::<String>();
     let mut links = HashMap::new();
     for (name, ip) in settings.nodes.iter().filter(|(name, _)| *name != settings.id) {
-        links.insert(name.clone(), link(SocketAddr::new(*ip, NODES_PORT), None));
+        links.insert(name.clone(), link(SocketAddr::new(*ip, NODES_PORT), network.latency, None));
     }
-    let services = link(settings.services, Some(node.clone()));
+    // The request also takes the time of its answer.
+    let services = link(settings.services, network.latency * 2, Some(node.clone()));
     links.extend(NAMES.map(|name| (name.to_owned(), services.clone())));
     let relay = Arc::new(Relay {
         id: settings.id.clone(),
@@ -114,79 +128,8 @@ fn carry(settings: &Settings, child: &mut Child) -> Result<(), String> {
         }
     });
     accept(from_nodes, Callers::Nodes, &relay);
-    let topology = settings.topology.then(|| topology(&names));
+    let topology = settings.topology.then(|| network.topology.of(&names));
     relay.read(stdout, topology.as_ref(), || listen(CLIENTS_PORT))
-}
-
-/// The neighbours of each node in a grid, as usual in Maelstrom.
-fn topology(names: &[&str]) -> Value {
-    let side = (1..).find(|side| side * side >= names.len()).unwrap_or(1);
-    let near = |at: usize| {
-        let (row, column) = (at / side, at % side);
-        let around = [
-            (row.wrapping_sub(1), column),
-            (row + 1, column),
-            (row, column.wrapping_sub(1)),
-            (row, column + 1),
-        ];
-        let inside = around.into_iter().filter(|(_, column)| *column < side);
-        inside
-            .filter_map(|(row, column)| names.get(row.checked_mul(side)?.checked_add(column)?))
-            .collect::<Vec<_>>()
-    };
-    names.iter().enumerate().map(|(at, name)| ((*name).to_owned(), json!(near(at)))).collect()
-}
-
-/// Starts a thread that sends lines to an address, and forwards what comes back.
-fn link(to: SocketAddr, back: Option<Sender<String>>) -> SyncSender<String> {
-    let (sender, lines) = sync_channel::<String>(QUEUE_MAX);
-    std::thread::spawn(move || {
-        let mut connection: Option<TcpStream> = None;
-        while let Ok(line) = lines.recv() {
-            // The other end may have restarted; a line sent to the old one would be lost although the network works.
-            connection = connection.filter(is_open);
-            if connection.is_none() {
-                connection = connect(to, back.clone());
-            }
-            match connection.as_mut().map(|stream| stream.write_all(line.as_bytes())) {
-                Some(Ok(())) => {}
-                Some(Err(_)) => connection = None,
-                // Lines that have waited in the meantime are lost as well.
-                None => lines.try_iter().for_each(drop),
-            }
-        }
-    });
-    sender
-}
-
-/// Whether the other end has not closed the connection. Consumes no data and does not change the socket's mode, because
-/// another thread may be reading from it.
-fn is_open(stream: &TcpStream) -> bool {
-    let flags = MsgFlags::MSG_PEEK | MsgFlags::MSG_DONTWAIT;
-    matches!(recv(stream.as_raw_fd(), &mut [0], flags), Ok(1..) | Err(Errno::EAGAIN))
-}
-
-/// The complete lines of a connection. A last line that was cut off is dropped.
-fn whole_lines(stream: impl Read) -> impl Iterator<Item = String> {
-    let mut stream = BufReader::new(stream);
-    std::iter::from_fn(move || {
-        let mut line = String::new();
-        stream.read_line(&mut line).ok()?;
-        line.ends_with('\n').then_some(line)
-    })
-}
-
-fn connect(to: SocketAddr, back: Option<Sender<String>>) -> Option<TcpStream> {
-    let stream = TcpStream::connect_timeout(&to, LOST_AFTER).ok()?;
-    stream.set_nodelay(true).ok()?;
-    stream.set_write_timeout(Some(LOST_AFTER)).ok()?;
-    setsockopt(&stream, sockopt::TcpUserTimeout, &(LOST_AFTER.as_millis() as u32)).ok()?;
-    if let Some(back) = back {
-        let answers = stream.try_clone().ok()?;
-        let pass_on = move || whole_lines(answers).map_while(|line| back.send(line).ok()).for_each(drop);
-        std::thread::Builder::new().spawn(pass_on).ok()?;
-    }
-    Some(stream)
 }
 
 /// Who connects to a port of the relay.
@@ -202,22 +145,6 @@ fn accept(listener: TcpListener, callers: Callers, relay: &Arc<Relay>) {
     std::thread::spawn(move || {
         serve_each(&listener, || true, move |stream| relay.take_from(stream, callers));
     });
-}
-
-/// Serves each connection in a thread of its own, until `goes_on` is false when a connection arrives.
-pub(super) fn serve_each(
-    listener: &TcpListener,
-    goes_on: impl Fn() -> bool,
-    serve: impl Fn(&TcpStream) + Clone + Send + 'static,
-) {
-    for stream in listener.incoming().take_while(|_| goes_on()) {
-        let serve = serve.clone();
-        let start = |stream: TcpStream| std::thread::Builder::new().spawn(move || serve(&stream)).map(drop);
-        // Without free file descriptors or threads, nobody can connect until there are some again.
-        if stream.and_then(start).is_err() {
-            std::thread::sleep(RETRY_PAUSE);
-        }
-    }
 }
 
 impl Relay {
@@ -267,12 +194,14 @@ impl Relay {
         open: impl Fn() -> Result<TcpListener, String>,
     ) -> Result<(), String> {
         let mut waits_for = Some(("init_ok", remind("init", REMIND_AFTER, eprintln)));
-        for line in BufReader::new(stdout).lines() {
-            let line = line.map_err(|e| format!("cannot read what the node prints: {e}"))?;
-            if line.trim().is_empty() {
+        let (mut stdout, mut traffic) = (BufReader::new(stdout), Traffic::open(&self.id));
+        while let Some(line) = next_line(&mut stdout)? {
+            let line = wire::trimmed(&line);
+            if line.is_empty() {
                 continue;
             }
-            let mut message: Message<'_> = serde_json::from_str(&line).map_err(|e| {
+            let mut message: Message<'_> = serde_json::from_slice(line).map_err(|e| {
+                let line = wire::quote(line);
                 format!("standard output is for messages only ({{\"src\", \"dest\", \"body\"}}), not {line:?}: {e}")
             })?;
             if message.dest == HARNESS {
@@ -297,29 +226,46 @@ impl Relay {
                 continue;
             }
             message.id = self.messages.fetch_add(1, Ordering::Relaxed);
-            self.send(&message);
+            self.send(&message, &mut traffic);
         }
         Ok(())
     }
 
-    fn send(&self, message: &Message<'_>) {
+    fn send(&self, message: &Message<'_>, traffic: &mut Traffic) {
         let dest = &*message.dest;
         if let Some(link) = self.links.get(dest) {
-            // A full queue loses messages, as a network does.
-            let _ = link.try_send(message.line());
+            traffic.count(if NAMES.contains(&dest) { 2 } else { 1 });
+            link.send(message.line());
         } else if dest == self.id {
+            traffic.count(1);
             self.to_node(message.line());
         } else if let Some(client) = self.clients().get(dest) {
             let _ = client.send(message.line());
-        } else if dest.starts_with('c') {
+        } else if dest.strip_prefix('c').is_some_and(|number| number.parse::<u64>().is_ok()) {
             // It may be a client of another node, or have disconnected.
             let others = self.links.iter().filter(|(name, _)| !NAMES.contains(&name.as_str()));
-            others.for_each(|(_, link)| _ = link.try_send(message.line()));
+            others.for_each(|(_, link)| link.send(message.line()));
         } else {
-            eprintln(&format!(
-                "ordeal: dropped a message to {dest:?}, which is not a node, a client or a service"
-            ));
+            let remedy = match dest {
+                "n0" => "add `first-node = 0` to the manifest, which names nodes from n0, as Maelstrom does",
+                _ => "use the `node_ids` of `init`, or start more nodes with `--nodes`",
+            };
+            let dest = wire::quote(dest.as_bytes());
+            let what = format!("a message to {dest:?}, which is not a node, a client or a service: {remedy}");
+            eprintln(&format!("ordeal: dropped {what}"));
+            traffic.note_dropped(what);
         }
+    }
+}
+
+/// The next line that the node prints; `None` at the end.
+fn next_line(stdout: &mut impl BufRead) -> Result<Option<Vec<u8>>, String> {
+    let mut line = Vec::new();
+    match stdout.take(LINE_BYTES_MAX).read_until(b'\n', &mut line).map(|length| length as u64) {
+        Ok(0) => Ok(None),
+        Ok(LINE_BYTES_MAX) => Err(format!("a message is longer than {} MiB", LINE_BYTES_MAX >> 20)),
+        Ok(_) => Ok(Some(line)),
+        Err(e) => Err(format!("cannot read what the node prints: {e}")),
     }
 }
 
@@ -365,21 +311,5 @@ mod tests {
         let _open = remind("init", Duration::from_millis(1), move |text| say.send(text.to_owned()).unwrap());
         let all: Vec<String> = said.iter().collect();
         assert!(all.len() == 1 && all[0].contains("`init` was not answered"), "{all:?}");
-    }
-
-    #[test]
-    fn neighbours_in_the_topology_are_mutual() {
-        for n in 1..=12 {
-            let names: Vec<String> = (1..=n).map(|n| format!("n{n}")).collect();
-            let names: Vec<&str> = names.iter().map(|name| &**name).collect();
-            let topology = topology(&names);
-            let near = |name: &str| topology[name].as_array().unwrap().clone();
-            for name in &names {
-                for other in near(name) {
-                    assert!(near(other.as_str().unwrap()).contains(&json!(name)), "{topology}");
-                }
-                assert!(n == 1 || !near(name).is_empty(), "{topology}");
-            }
-        }
     }
 }

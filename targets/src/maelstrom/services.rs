@@ -13,8 +13,8 @@ use ordeal_core::Rng;
 use serde_json::{Value, json};
 
 use super::SERVICES_PORT;
+use super::connections::serve_each;
 use super::message::{Message, error, line, reply};
-use super::relay::serve_each;
 
 /// Their names.
 pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];

@@ -12,10 +12,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{BoxFuture, Client, Op, Outcome, PROXY_VARIABLES};
 use ordeal_workloads::objects::{Call, wire};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+
+use super::conduct::Conduct;
+use crate::LINE_BYTES_MAX;
 
 /// The version of the protocol. Clients can read it in their environment.
 pub const PROTOCOL: u32 = 1;
@@ -23,8 +26,6 @@ pub const PROTOCOL: u32 = 1;
 const POLL_EVERY: Duration = Duration::from_millis(2);
 /// How long a client may take to exit when there are no more operations.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The longest answer, in bytes.
-const ANSWER_BYTES_MAX: u64 = 64 << 20;
 /// How much of a client's last error is quoted, in characters.
 const QUOTE_CHARS_MAX: usize = 300;
 
@@ -53,6 +54,8 @@ pub struct CommandClient {
     running: Option<Running>,
     /// Whether the program was started, but has not read its first operation.
     starting: Arc<AtomicBool>,
+    /// `None` outside a run, where no fault can explain an exit.
+    conduct: Option<Conduct>,
 }
 
 struct Running {
@@ -63,10 +66,62 @@ struct Running {
     busy: bool,
 }
 
+/// Why a request got no answer.
+enum NoAnswer {
+    /// The program printed this before it had read the request.
+    Surplus(Vec<u8>),
+    /// A line that begins like this is too long.
+    TooLong(String),
+    /// The program closed its input or output, after this incomplete line.
+    Closed(String),
+}
+
+impl Running {
+    /// Sends a request, and returns the next line that is not blank.
+    async fn exchange(&mut self, request: &[u8], starting: &AtomicBool) -> Result<Vec<u8>, NoAnswer> {
+        let closed = |_| NoAnswer::Closed(String::new());
+        // What a new process prints first counts as its answer, however early it comes.
+        if !starting.load(Ordering::Relaxed) {
+            let in_pipe = rustix::io::ioctl_fionread(self.stdout.get_ref()).unwrap_or(0);
+            let mut waiting = vec![0; self.stdout.buffer().len() + in_pipe as usize];
+            self.stdout.read_exact(&mut waiting).await.map_err(closed)?;
+            if !wire::trimmed(&waiting).is_empty() {
+                return Err(NoAnswer::Surplus(waiting));
+            }
+        }
+        self.stdin.write_all(request).await.map_err(closed)?;
+        while starting.load(Ordering::Relaxed) {
+            // It has started when it has read the line from the pipe, or closed it.
+            let unread = rustix::io::ioctl_fionread(&self.stdin).unwrap_or(0);
+            if unread == 0 || self.child.try_wait().is_ok_and(|status| status.is_some()) {
+                starting.store(false, Ordering::Relaxed);
+            } else {
+                tokio::time::sleep(POLL_EVERY).await;
+            }
+        }
+        let (mut stdout, mut line) = ((&mut self.stdout).take(LINE_BYTES_MAX), Vec::new());
+        while wire::trimmed(&line).is_empty() {
+            line.clear();
+            stdout.read_until(b'\n', &mut line).await.map_err(closed)?;
+            if line.last() != Some(&b'\n') {
+                let why = if stdout.limit() == 0 { NoAnswer::TooLong } else { NoAnswer::Closed };
+                return Err(why(wire::quote(&line)));
+            }
+        }
+        Ok(line)
+    }
+}
+
 impl CommandClient {
     /// A client for an object with these operations. The program starts with the first operation.
     pub fn new(program: Arc<Program>, calls: &'static [Call]) -> Self {
-        CommandClient { program, calls, running: None, starting: Arc::default() }
+        CommandClient { program, calls, running: None, starting: Arc::default(), conduct: None }
+    }
+
+    /// Makes it one of the clients of a run.
+    pub(super) fn in_run(mut self, conduct: Conduct) -> Self {
+        self.conduct = Some(conduct);
+        self
     }
 
     async fn ask(&mut self, op: &Op) -> Outcome {
@@ -83,39 +138,71 @@ impl CommandClient {
         let mut line = wire::request(op);
         line.push(b'\n');
         running.busy = true;
-        let mut answer = Vec::new();
-        let exchanged = async {
-            running.stdin.write_all(&line).await?;
-            while self.starting.load(Ordering::Relaxed) {
-                // It has started when it has read the line from the pipe, or closed it.
-                let unread = rustix::io::ioctl_fionread(&running.stdin).unwrap_or(0);
-                let ended = running.child.try_wait().is_ok_and(|status| status.is_some());
-                if unread == 0 || ended {
-                    self.starting.store(false, Ordering::Relaxed);
-                } else {
-                    tokio::time::sleep(POLL_EVERY).await;
-                }
-            }
-            let mut stdout = (&mut running.stdout).take(ANSWER_BYTES_MAX);
-            stdout.read_until(b'\n', &mut answer).await
-        };
-        let exchanged = exchanged.await;
+        let exchanged = running.exchange(&line, &self.starting).await;
         running.busy = false;
-        if exchanged.is_err() || answer.last() != Some(&b'\n') {
-            let why = self.why_it_ended(&answer).await;
-            return wire::client_error(self.calls, op, &why);
-        }
-        let outcome = wire::outcome(self.calls, op, &answer);
-        let failed = |why: &str| why.starts_with(wire::CLIENT_ERROR);
-        if matches!(&outcome, Outcome::Fail(why) | Outcome::Info(why) if failed(why)) {
+        let why = match exchanged {
+            Ok(answer) => return self.outcome(op, &answer),
+            Err(NoAnswer::Surplus(output)) => {
+                let why = format!("it printed more than one line for an operation: {}", wire::quote(&output));
+                self.retire(output);
+                why
+            }
+            Err(NoAnswer::TooLong(beginning)) => {
+                self.running = None;
+                format!("its answer is longer than {} MiB: {beginning}", LINE_BYTES_MAX >> 20)
+            }
+            Err(NoAnswer::Closed(half)) => {
+                let why = self.why_it_ended(half).await;
+                if self.conduct.as_ref().is_some_and(|conduct| !conduct.note_exit(&op.f)) {
+                    return wire::unknown(self.calls, op, format!("client exited: {why}"));
+                }
+                why
+            }
+        };
+        wire::client_error(self.calls, op, &why)
+    }
+
+    fn outcome(&mut self, op: &Op, answer: &[u8]) -> Outcome {
+        let outcome = match &self.conduct {
+            Some(conduct) => {
+                conduct.note_answer(&op.f);
+                conduct.decoder.outcome(self.calls, op, answer)
+            }
+            None => wire::outcome(self.calls, op, answer),
+        };
+        if matches!(&outcome, Outcome::Fail(why) | Outcome::Info(why) if why.starts_with(wire::CLIENT_ERROR))
+        {
             // It is unknown to which operation its next line would belong.
-            self.running = None;
+            match wire::is_result(answer) {
+                true => self.retire(Vec::new()),
+                false => self.running = None,
+            }
         }
         outcome
     }
 
+    /// Closes the program's input, so that it can exit cleanly, and looks for a surplus answer in the rest of its
+    /// output, which begins with `rest`. If an answer is outstanding, the program is killed.
+    fn retire(&mut self, mut rest: Vec<u8>) {
+        let (running, runtime) = (self.running.take(), tokio::runtime::Handle::try_current());
+        let (Some(Running { mut child, stdin, stdout, busy: false }), Ok(runtime)) = (running, runtime)
+        else {
+            return;
+        };
+        drop(stdin);
+        let conduct = self.conduct.clone();
+        runtime.spawn(async move {
+            let mut stdout = stdout.take(LINE_BYTES_MAX);
+            let exit = async { tokio::join!(stdout.read_to_end(&mut rest), child.wait()) };
+            let _ = tokio::time::timeout(EXIT_TIMEOUT, exit).await;
+            if let Some(conduct) = conduct {
+                conduct.note_surplus(&rest);
+            }
+        });
+    }
+
     /// Why the program closed its output: how it ended, and its last error.
-    async fn why_it_ended(&mut self, answer: &[u8]) -> String {
+    async fn why_it_ended(&mut self, half: String) -> String {
         let name = self.program.path.display();
         let status = match self.running.take() {
             Some(mut running) => tokio::time::timeout(EXIT_TIMEOUT, running.child.wait()).await,
@@ -125,7 +212,6 @@ impl CommandClient {
             Ok(Ok(status)) => format!("{name} ended ({status}) without an answer"),
             _ => format!("{name} closed its output without an answer"),
         };
-        let half = String::from_utf8_lossy(answer).trim().to_owned();
         let half = if half.is_empty() { half } else { format!(", having printed {half}") };
         match self.program.last_error() {
             Some(error) => format!("{how}{half}; it said: {error}"),
@@ -135,20 +221,26 @@ impl CommandClient {
 }
 
 impl Program {
+    pub(super) fn command(&self) -> Command {
+        let mut command = Command::new(&self.path);
+        for name in PROXY_VARIABLES {
+            command.env_remove(name);
+        }
+        command.args(&self.args).envs(self.env.iter().cloned()).current_dir(&self.folder).kill_on_drop(true);
+        command
+    }
+
     fn start(&self) -> Result<Running, String> {
         let cannot = |e: std::io::Error| format!("cannot start {}: {e}", self.path.display());
         let stderr = match &self.complaints {
             Some(file) => Stdio::from(File::options().create(true).append(true).open(file).map_err(cannot)?),
             None => Stdio::null(),
         };
-        let mut child = Command::new(&self.path)
-            .args(&self.args)
-            .envs(self.env.iter().map(|(name, value)| (name, value)))
-            .current_dir(&self.folder)
+        let mut child = self
+            .command()
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(stderr)
-            .kill_on_drop(true)
             .spawn()
             .map_err(cannot)?;
         match (child.stdin.take(), child.stdout.take()) {
@@ -165,7 +257,7 @@ impl Program {
         let length = file.metadata().ok()?.len();
         file.seek(SeekFrom::Start(length.saturating_sub(TAIL_BYTES))).ok()?;
         let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes).ok()?;
+        file.take(TAIL_BYTES).read_to_end(&mut bytes).ok()?;
         let text = String::from_utf8_lossy(&bytes);
         let last = text.lines().rev().map(str::trim).find(|line| !line.is_empty())?;
         Some(last.chars().take(QUOTE_CHARS_MAX).collect())
@@ -183,18 +275,8 @@ impl Client for CommandClient {
 }
 
 impl Drop for CommandClient {
-    /// Closes the program's input, so that it can exit cleanly. If an answer is outstanding, the program is killed.
     fn drop(&mut self) {
-        if let (Some(running), Ok(runtime)) = (self.running.take(), tokio::runtime::Handle::try_current())
-            && !running.busy
-        {
-            let Running { mut child, stdin, stdout, .. } = running;
-            drop(stdin);
-            runtime.spawn(async move {
-                let _ = tokio::time::timeout(EXIT_TIMEOUT, child.wait()).await;
-                drop(stdout);
-            });
-        }
+        self.retire(Vec::new());
     }
 }
 
@@ -307,6 +389,39 @@ mod tests {
             for checker in workload.checkers(&plan) {
                 let finding = checker.check(&history);
                 assert_ne!(finding.verdict, Verdict::Invalid, "{}: {finding:?}", entry.name);
+            }
+        }
+    }
+
+    /// The errors of successive reads through this script, as a client of a run.
+    async fn errors(script: &str, reads: usize, home: &std::path::Path) -> Vec<String> {
+        let calls = ordeal_workloads::find("register").unwrap().calls;
+        let client = CommandClient::new(program("/bin/sh", &["-c", script, r#"{"type":"ok"}"#], None), calls);
+        let mut client = client.in_run(Conduct::default().at(home.to_owned()));
+        let mut errors = Vec::new();
+        for _ in 0..reads {
+            if let Outcome::Fail(why) = client.invoke(&Op::new("read", Key::Int(1), Value::Null)).await {
+                errors.push(why);
+            }
+        }
+        errors
+    }
+
+    #[tokio::test]
+    async fn only_a_breach_of_the_protocol_is_an_error_of_the_client() {
+        let home = tempfile::tempdir().unwrap();
+        let exited = "client exited";
+        for (script, reads, expected) in [
+            (r#"printf '\357\273\277\n'; while read op; do printf '\n%s\n\r\n' "$0"; done"#, 3, &[][..]),
+            (r#"while read op; do printf '%s\n%s\n' "$0" "$0"; done"#, 2, &["client error: it printed more"]),
+            ("read op; exec cat /dev/zero", 1, &["client error: its answer is longer than 64 MiB"]),
+            (r#"read op; echo "$0"; read op"#, 6, &[exited; 3]),
+            ("read op", 3, &[exited, exited, "client error"]),
+        ] {
+            let errors = errors(script, reads, home.path()).await;
+            assert_eq!(errors.len(), expected.len(), "{script}: {errors:?}");
+            for (error, expected) in errors.iter().zip(expected) {
+                assert!(error.starts_with(expected) && error.len() < 1_000, "{script}: {error}");
             }
         }
     }

@@ -1,12 +1,10 @@
 //! The commands and texts of a manifest for one node, with their placeholders filled in.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 
 use ordeal_core::{ClusterSpec, NodeSpec, TargetError};
 
 use super::Manifest;
-use crate::programs;
 
 /// The placeholders that every text can use. `ordeal new target` and the manual list the same.
 pub(super) const PLACEHOLDERS: [&str; 9] =
@@ -108,14 +106,4 @@ impl Values {
 
 fn is_word(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_ascii_lowercase() || c == '_' || c == '-')
-}
-
-/// The absolute path of a program. A name with a slash is relative to the manifest's folder; any other is looked up
-/// there first, then in PATH.
-pub(super) fn find_program(name: &str, folder: &Path) -> Option<PathBuf> {
-    let beside = folder.join(name);
-    if beside.is_file() || name.contains('/') {
-        return Some(beside).filter(|path| path.is_file());
-    }
-    programs::find(name)
 }

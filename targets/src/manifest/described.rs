@@ -15,18 +15,20 @@ use tokio::task::JoinSet;
 
 use super::client::{CommandClient, PROTOCOL, Program};
 use super::commands::Values;
+use super::conduct::Conduct;
 use super::ready::{self, Ready, Sign};
-use super::{Manifest, Process};
+use super::run::NO_TIMEOUT;
+use super::{Manifest, Process, text};
 use crate::maelstrom::client::MaelstromClient;
-use crate::maelstrom::{self, relay, services};
+use crate::maelstrom::network::Network;
+use crate::maelstrom::{self, relay, services, traffic};
 use crate::membership::Requests;
+use crate::primaries::PrimaryPoll;
 
 /// The timeout of `setup`.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(120);
 /// The timeout of `join` and `leave`.
 const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
-/// The timeout of `primary`.
-const PRIMARY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A system as its manifest describes it.
 pub(super) struct Described {
@@ -48,6 +50,10 @@ pub(super) struct Described {
     requests: Requests,
     /// Maelstrom's services, once a node was started.
     services: Mutex<Option<services::Running>>,
+    /// The network of Maelstrom's nodes.
+    network: Network,
+    conduct: Conduct,
+    primaries: PrimaryPoll,
 }
 
 impl Described {
@@ -59,7 +65,7 @@ impl Described {
     ) -> Result<Self, TargetError> {
         let read = |(name, template): (&String, &String)| {
             let path = manifest.folder.join(template);
-            let text = std::fs::read_to_string(&path);
+            let text = text::read(&path);
             let text =
                 text.map_err(|e| manifest.refuse(&format!("[files] {name}: {}: {e}", path.display())))?;
             Ok((name.clone(), text))
@@ -70,6 +76,8 @@ impl Described {
             let command = std::iter::once(program.clone()).chain(manifest.args.iter().cloned()).collect();
             processes.push(Process { command, env: BTreeMap::new() });
         }
+        let network = Network::of(|name| options.get(name).filter(|_| manifest.is_network_option(name)));
+        let network = network.map_err(|why| manifest.refuse(&why))?;
         let described = Described {
             names: served.iter().map(|entry| entry.name).collect(),
             manifest,
@@ -82,6 +90,9 @@ impl Described {
             logs: Mutex::default(),
             requests: Requests::default(),
             services: Mutex::default(),
+            network,
+            conduct: Conduct::default(),
+            primaries: PrimaryPoll::new(),
         };
         described.check_programs()?;
         Ok(described)
@@ -159,16 +170,22 @@ impl Described {
         known.unwrap_or_else(|| ClusterSpec { nodes: vec![node.clone()], founders: 1, clients: node.ip })
     }
 
+    /// The name of a node in Maelstrom's messages.
+    fn maelstrom_name(&self, node: &NodeSpec) -> String {
+        self.manifest.first_node.map_or_else(|| node.id.clone(), |first| format!("n{}", first + node.index))
+    }
+
     /// Wraps the command of a Maelstrom node in its relay.
     fn relayed(&self, node: &NodeSpec, cluster: &ClusterSpec, launch: Launch) -> Launch {
         let settings = relay::Settings {
-            id: node.id.clone(),
-            nodes: cluster.nodes.iter().map(|node| (node.id.clone(), node.ip.into())).collect(),
+            id: self.maelstrom_name(node),
+            nodes: cluster.nodes.iter().map(|node| (self.maelstrom_name(node), node.ip.into())).collect(),
             services: SocketAddr::from((cluster.services(), maelstrom::SERVICES_PORT)),
             topology: self.manifest.maelstrom.iter().any(|w| w.name == "broadcast"),
         };
         // Plain data can always be serialised.
-        let settings = serde_json::to_string(&settings).unwrap_or_default();
+        let settings =
+            serde_json::to_string(&relay::Argument { settings, network: self.network }).unwrap_or_default();
         let own = [relay::COMMAND.to_owned(), settings, launch.program.to_string_lossy().into_owned()];
         Launch {
             program: self.ordeal.clone(),
@@ -179,28 +196,22 @@ impl Described {
 
     async fn is_ready(&self, node: &NodeSpec) -> Result<(), String> {
         let address = self.address(node);
-        let sign = async {
-            if !self.manifest.maelstrom.is_empty() {
-                return ready::port(SocketAddr::from((node.ip, maelstrom::CLIENTS_PORT))).await;
+        if !self.manifest.maelstrom.is_empty() {
+            return ready::port(SocketAddr::from((node.ip, maelstrom::CLIENTS_PORT))).await;
+        }
+        match &self.manifest.ready {
+            None => ready::port(address).await,
+            Some(Ready::Path(path)) => ready::path(address, path).await,
+            Some(Ready::Sign(Sign::Port(port))) => ready::port(SocketAddr::from((node.ip, *port))).await,
+            Some(Ready::Sign(Sign::Log(text))) => {
+                let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+                ready::log(node, text, logs.get(&node.index).copied().unwrap_or_default())
             }
-            match &self.manifest.ready {
-                None => ready::port(address).await,
-                Some(Ready::Path(path)) => ready::path(address, path).await,
-                Some(Ready::Sign(Sign::Port(port))) => ready::port(SocketAddr::from((node.ip, *port))).await,
-                Some(Ready::Sign(Sign::Log(text))) => {
-                    let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
-                    ready::log(node, text, logs.get(&node.index).copied().unwrap_or_default())
-                }
-                Some(Ready::Sign(Sign::Command(command))) => {
-                    let program = self.harness_command(command, node, &self.cluster(node));
-                    program.map_err(|e| e.to_string())?.run(ready::TIMEOUT).await
-                }
+            Some(Ready::Sign(Sign::Command(command))) => {
+                let program = self.harness_command(command, node, &self.cluster(node));
+                program.map_err(|e| e.to_string())?.run(NO_TIMEOUT).await
             }
-        };
-        let answered = tokio::time::timeout(ready::TIMEOUT, sign).await;
-        answered.unwrap_or_else(|_| {
-            Err(format!("{}: no answer within {} ms", node.id, ready::TIMEOUT.as_millis()))
-        })
+        }
     }
 }
 
@@ -248,6 +259,9 @@ impl Target for Described {
         let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
         logs.insert(node.index, ready::log_lengths(node));
         if !self.manifest.maelstrom.is_empty() {
+            if let Err(error) = traffic::prepare(ready::home(node), self.manifest.user.is_some()) {
+                tracing::error!(%error, "cannot record the node's messages");
+            }
             let mut running = self.services.lock().unwrap_or_else(PoisonError::into_inner);
             if running.is_none() {
                 *running = services::start()
@@ -283,13 +297,15 @@ impl Target for Described {
             return Err(crate::not_served(&self.manifest.name, workload, self.workloads()));
         };
         if let Some(maelstrom) = self.manifest.maelstrom.iter().find(|w| w.object == workload) {
-            return Ok(Box::new(MaelstromClient::new(maelstrom, entry.calls, node)));
+            let node = NodeSpec { id: self.maelstrom_name(node), ..node.clone() };
+            return Ok(Box::new(MaelstromClient::new(maelstrom, entry.calls, &node)));
         }
         if let Some(command) = &self.manifest.client {
             let mut program = self.harness_command(command, node, &self.cluster(node))?;
             program.env.push(("ORDEAL_WORKLOAD".to_owned(), workload.to_owned()));
             program.complaints = Some(ready::home(node).join("clients.log"));
-            return Ok(Box::new(CommandClient::new(Arc::new(program), entry.calls)));
+            let conduct = self.conduct.at(ready::home(node).to_owned());
+            return Ok(Box::new(CommandClient::new(Arc::new(program), entry.calls).in_run(conduct)));
         }
         match entry.client {
             Some(client) => Ok(client(self.address(node))),
@@ -320,6 +336,15 @@ impl Target for Described {
     fn settle_ms(&self) -> u64 {
         let spread = self.manifest.maelstrom.iter().any(|w| w.single || w.name == "kafka");
         self.manifest.settle_ms.unwrap_or(if spread { maelstrom::SETTLE_MS } else { 0 })
+    }
+
+    fn writable(&self, node: &NodeSpec) -> Option<Vec<PathBuf>> {
+        self.manifest.read_only.then(|| {
+            // Wrong placeholders are refused before a node starts.
+            let values = self.values(node, &self.cluster(node)).ok();
+            let paths = values.and_then(|values| values.fill_all(&self.manifest.writable).ok());
+            paths.iter().flatten().map(|path| self.manifest.folder.join(path)).collect()
+        })
     }
 
     fn stop_signal(&self) -> Option<&str> {
@@ -367,11 +392,9 @@ impl Primary for Described {
                 let command = self.manifest.primary.as_ref();
                 let program = command.and_then(|command| self.harness_command(command, node, cluster).ok());
                 let index = node.index;
-                asked.spawn(async move { program?.run(PRIMARY_TIMEOUT).await.is_ok().then_some(index) });
+                asked.spawn(async move { program?.run(NO_TIMEOUT).await.is_ok().then_some(index) });
             }
-            let mut primaries: Vec<usize> = asked.join_all().await.into_iter().flatten().collect();
-            primaries.sort_unstable();
-            primaries
+            self.primaries.ask(asked).await
         })
     }
 }

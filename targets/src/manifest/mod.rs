@@ -18,30 +18,33 @@
 mod actions;
 pub mod client;
 mod commands;
+mod conduct;
 mod described;
+mod promises;
 mod ready;
 mod run;
+mod text;
 mod valid;
 mod versions;
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Check, CheckTime, Plan, Target, TargetError, Workload};
+use ordeal_core::{Check, CheckTime, Plan, Target, TargetError};
 use ordeal_workloads::Entry;
 use serde::Deserialize;
 use serde_json::Value;
 
 use self::actions::ActionConfig;
-use self::commands::find_program;
 use self::described::Described;
+use self::promises::Answers;
 use self::ready::Ready;
 pub use self::valid::plain_name;
 use self::versions::VersionConfig;
 pub use self::versions::{BINARY, VERSION};
 use crate::Config;
-use crate::maelstrom::MaelstromWorkload;
+use crate::maelstrom::{MaelstromWorkload, network};
+use crate::programs::{self, is_executable};
 
 /// The default number of nodes.
 const NODES: usize = 3;
@@ -56,6 +59,8 @@ pub struct Manifest {
     pub name: String,
     /// How its nodes communicate, if not over the network.
     protocol: Option<Protocol>,
+    /// The number in the first node's name in Maelstrom's messages.
+    first_node: Option<usize>,
     /// The default workload.
     #[serde(default)]
     pub workload: String,
@@ -82,6 +87,11 @@ pub struct Manifest {
     #[serde(default)]
     files: BTreeMap<String, String>,
     user: Option<String>,
+    /// Whether nodes can write only to their own folders, and to `writable`.
+    #[serde(default)]
+    read_only: bool,
+    #[serde(default)]
+    writable: Vec<String>,
     #[serde(default)]
     peer: String,
     port: Option<u16>,
@@ -114,6 +124,11 @@ pub struct Manifest {
     /// What the system promises, where its workloads have a choice.
     #[serde(default)]
     promise: BTreeMap<String, Value>,
+    /// The operations that the system lacks.
+    #[serde(default)]
+    without: Vec<String>,
+    #[serde(default)]
+    answers: Answers,
     /// The user's own checks.
     #[serde(default)]
     check: Vec<CheckConfig>,
@@ -165,10 +180,6 @@ struct OptionConfig {
     values: Vec<String>,
 }
 
-fn is_executable(path: &Path) -> bool {
-    path.metadata().is_ok_and(|metadata| metadata.permissions().mode() & 0o111 != 0)
-}
-
 fn usual_nodes() -> usize {
     NODES
 }
@@ -180,11 +191,12 @@ impl Manifest {
     /// If it cannot be read, or is invalid.
     pub fn read(path: &Path) -> Result<Manifest, TargetError> {
         let path = if path.is_dir() { path.join(FILE) } else { path.to_path_buf() };
-        let wrong = |why: String| TargetError::Unsupported(format!("{}: {why}", path.display()));
+        let wrong =
+            |why: String| TargetError::Unsupported(format!("{}: {}", path.display(), text::shortened(&why)));
         if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
             return Err(wrong("it must be a regular file, because it is read again for each run".to_owned()));
         }
-        let text = std::fs::read_to_string(&path).map_err(|e| wrong(e.to_string()))?;
+        let text = text::read(&path).map_err(|e| wrong(e.to_string()))?;
         let mut manifest: Manifest = toml::from_str(&text).map_err(|e| wrong(e.to_string()))?;
         let absolute = std::path::absolute(&path).map_err(|e| wrong(e.to_string()))?;
         manifest.folder = absolute.parent().unwrap_or(&absolute).to_path_buf();
@@ -201,12 +213,22 @@ impl Manifest {
     /// The default faults for its nodes; `None`: those of the workload.
     pub fn usual_faults(&self) -> Option<&'static str> {
         // Maelstrom never kills nodes, and few nodes written for it store anything on disk.
-        (self.protocol == Some(Protocol::Maelstrom)).then_some("partition, pause")
+        self.speaks_maelstrom().then_some("partition, pause")
+    }
+
+    /// Whether its nodes speak Maelstrom's protocol.
+    pub fn speaks_maelstrom(&self) -> bool {
+        self.protocol == Some(Protocol::Maelstrom)
+    }
+
+    /// Whether this option configures Maelstrom's network. The manifest's own options take precedence.
+    fn is_network_option(&self, name: &str) -> bool {
+        self.speaks_maelstrom() && network::OPTIONS.contains(&name) && !self.options.contains_key(name)
     }
 
     /// An error about this system.
     fn refuse(&self, why: &str) -> TargetError {
-        TargetError::Unsupported(format!("{}: {why}", self.name))
+        TargetError::Unsupported(text::shortened(&format!("{}: {why}", self.name)))
     }
 
     /// The workloads that it serves, the default first.
@@ -274,7 +296,9 @@ impl Manifest {
     /// All options with their values, and the settings of the version.
     fn chosen(&self, config: &Config) -> Result<BTreeMap<String, String>, TargetError> {
         let version = (!self.versions.is_empty()).then_some(VERSION);
-        let is_known = |name: &str| self.options.contains_key(name) || version == Some(name);
+        let is_known = |name: &str| {
+            self.options.contains_key(name) || version == Some(name) || self.is_network_option(name)
+        };
         if let Some(name) = config.options.keys().find(|name| !is_known(name)) {
             let known = crate::known(name, self.options.keys().map(String::as_str).chain(version));
             return Err(self.refuse(&format!("its manifest has no option `{name}`{known}")));
@@ -293,34 +317,13 @@ impl Manifest {
         });
         let chosen: BTreeMap<String, String> = chosen.collect::<Result<_, _>>()?;
         let of_version = self.version_values(config.option(VERSION))?;
-        Ok(chosen.into_iter().chain(of_version).collect())
-    }
-
-    /// The promises as text, for the plan.
-    pub fn promised(&self) -> BTreeMap<String, String> {
-        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        self.promise.iter().map(|(name, value)| (name.clone(), text(value))).collect()
-    }
-
-    /// Checks that one of the workloads has each promise that is made here.
-    fn check_promise(&self, served: &[&'static Entry]) -> Result<(), TargetError> {
-        let workloads: Vec<Box<dyn Workload>> = served.iter().map(|entry| (entry.build)()).collect();
-        let promises: Vec<_> = workloads.iter().flat_map(|workload| workload.promises()).collect();
-        for (name, value) in self.promised() {
-            let Some(promise) = promises.iter().find(|promise| promise.name == name) else {
-                let known = crate::listed(promises.iter().map(|promise| promise.name));
-                return Err(
-                    self.refuse(&format!("its workloads have no promise `{name}`; they have {known}"))
-                );
-            };
-            (promise.check)(&value).map_err(|why| self.refuse(&format!("[promise] {name}: {why}")))?;
-        }
-        Ok(())
+        let of_network = config.options.clone().into_iter().filter(|(name, _)| self.is_network_option(name));
+        Ok(chosen.into_iter().chain(of_version).chain(of_network).collect())
     }
 
     /// The absolute path of a program.
     fn find(&self, name: &str) -> Result<PathBuf, TargetError> {
-        let found = find_program(name, &self.folder);
+        let found = programs::find(name, &self.folder);
         if let Some(path) = found.as_ref().filter(|path| !is_executable(path)) {
             return Err(self.refuse(&format!("{0} is not executable: run `chmod +x {0}`", path.display())));
         }
@@ -415,6 +418,24 @@ mod tests {
     "#;
 
     #[test]
+    fn writable_paths_are_those_of_each_node() {
+        let node = &cluster().nodes[1];
+        assert_eq!(target(OWN).unwrap().writable(node), None);
+        let manifest =
+            read(&format!("read-only = true\nwritable = [\"/srv/{{id}}\", \"cache\"]{OWN}")).unwrap();
+        let expected = vec!["/srv/n2".into(), manifest.folder.join("cache")];
+        assert_eq!(manifest.target(&Config::default()).unwrap().writable(node), Some(expected));
+    }
+
+    #[test]
+    fn huge_input_gives_a_short_error() {
+        let refused = read(&format!("name = {}", "x".repeat(400_000))).unwrap_err().to_string();
+        assert!(refused.len() < 3_000 && refused.contains("line 1"), "{refused}");
+        let endless = target(&format!("{OWN}[files]\na = \"/dev/zero\"")).err().unwrap().to_string();
+        assert!(endless.contains("larger than 16 MiB"), "{endless}");
+    }
+
+    #[test]
     fn the_manual_explains_every_key() {
         let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/README.md")).unwrap();
         let refused = toml::from_str::<Manifest>("no-such-key = 1").unwrap_err().to_string();
@@ -446,6 +467,11 @@ mod tests {
             ("reads = \"linearizable\"", "reads = \"fresh\"", "expected linearizable or stale, not `fresh`"),
             ("reads =", "level =", "have no promise `level`; they have reads"),
             ("ready =", "stop-signal = \"TERM\"\n        ready =", "one of SIGTERM, SIGINT"),
+            ("ready =", "without = [\"cas\"]\nready =", "has no operation `cas`; it has add, read"),
+            ("ready =", "answers = \"leader\"\nready =", "expected `all` or `primary`"),
+            ("ready =", "writable = [\"/srv\"]\nready =", "needs `read-only = true`"),
+            ("ready =", "read-only = true\nwritable = [\"{di}\"]\nready =", "unknown placeholder {di}"),
+            ("ready =", "first-node = 0\nready =", "needs `protocol = \"maelstrom\"`"),
             ("options.mode", "options.ip", "an option cannot be called `ip`"),
             (
                 "[options.mode]",

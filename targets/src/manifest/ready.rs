@@ -1,18 +1,17 @@
-//! Checks whether a node is ready.
+//! Checks whether a node is ready. The runner limits the time of each check.
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::time::Duration;
 
 use ordeal_core::NodeSpec;
-use ordeal_workloads::http::HttpClient;
+use ordeal_workloads::http::{HttpClient, Method};
 use serde::Deserialize;
 use tokio::net::TcpStream;
 
-/// The timeout of one readiness check.
-pub(super) const TIMEOUT: Duration = Duration::from_millis(500);
+/// How much of a log is in memory at a time.
+const PIECE_BYTES: u64 = 1 << 20;
 /// The logs of a node that are searched for a text.
 const LOGS: [&str; 2] = ["stdout.log", "stderr.log"];
 
@@ -55,7 +54,7 @@ pub(super) async fn port(address: SocketAddr) -> Result<(), String> {
 /// As [`port`].
 pub(super) async fn path(address: SocketAddr, path: &str) -> Result<(), String> {
     let asked = format!("GET http://{address}{path}");
-    match HttpClient::new(address).get(path).await {
+    match crate::probe::send(&mut HttpClient::new(address), Method::GET, path, &[]).await {
         Ok(reply) if (200..=299).contains(&reply.status) => Ok(()),
         Ok(reply) => Err(format!("{asked}: {}", reply.quote())),
         Err(e) => Err(format!("{asked}: {e}")),
@@ -72,15 +71,24 @@ pub(super) fn log_lengths(node: &NodeSpec) -> [u64; 2] {
 /// # Errors
 /// If it has not.
 pub(super) fn log(node: &NodeSpec, text: &str, since: [u64; 2]) -> Result<(), String> {
-    let printed = LOGS.iter().zip(since).any(|(name, length)| {
-        let mut bytes = Vec::new();
-        let read = File::open(home(node).join(name)).and_then(|mut log| {
-            log.seek(SeekFrom::Start(length))?;
-            log.read_to_end(&mut bytes)
-        });
-        read.is_ok() && String::from_utf8_lossy(&bytes).contains(text)
-    });
+    let mut logs = LOGS.iter().zip(since);
+    let printed = logs.any(|(name, from)| contains(&home(node).join(name), from, text).unwrap_or(false));
     if printed { Ok(()) } else { Err(format!("{} has not printed `{text}`", node.id)) }
+}
+
+/// Whether the file has this text after its first `from` bytes.
+fn contains(path: &Path, from: u64, text: &str) -> std::io::Result<bool> {
+    let mut file = File::open(path)?;
+    for start in (from..=file.metadata()?.len()).step_by(PIECE_BYTES as usize) {
+        let mut piece = Vec::new();
+        file.seek(SeekFrom::Start(start))?;
+        // Pieces overlap, because the text may cross their border.
+        (&file).take(PIECE_BYTES + text.len() as u64).read_to_end(&mut piece)?;
+        if String::from_utf8_lossy(&piece).contains(text) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The directory of a node's logs.

@@ -5,13 +5,16 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt};
-use tokio::process::Command;
 
 use super::client::Program;
-use super::commands::find_program;
+use crate::programs;
 
 /// How much of a failed command's output is quoted, in characters.
 const QUOTE_CHARS_MAX: usize = 500;
+/// How much of the end of each output stream is kept, in bytes.
+const TAIL_BYTES: usize = 4096;
+/// The timeout for a command whose caller limits its time.
+pub(super) const NO_TIMEOUT: Duration = Duration::MAX;
 
 impl Program {
     /// The program of a command, to be started in this folder.
@@ -20,7 +23,7 @@ impl Program {
     /// If the program is missing.
     pub fn found(command: &[String], folder: &Path) -> Result<Program, String> {
         let (name, args) = command.split_first().ok_or("a command needs at least one word")?;
-        let path = find_program(name, folder).ok_or_else(|| {
+        let path = programs::find(name, folder).ok_or_else(|| {
             format!("there is no program {name}, neither in {} nor in PATH", folder.display())
         })?;
         let (args, folder) = (args.to_vec(), folder.to_path_buf());
@@ -34,14 +37,11 @@ impl Program {
     pub(super) async fn run(&self, timeout: Duration) -> Result<(), String> {
         let name = self.path.display();
         let cannot = |e: std::io::Error| format!("cannot start {name}: {e}");
-        let mut program = Command::new(&self.path)
-            .args(&self.args)
-            .envs(self.env.iter().map(|(name, value)| (name, value)))
-            .current_dir(&self.folder)
+        let mut program = self
+            .command()
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            .kill_on_drop(true)
             .spawn()
             .map_err(cannot)?;
         let (stdout, stderr) = (program.stdout.take(), program.stderr.take());
@@ -64,10 +64,24 @@ impl Program {
     }
 }
 
-/// Appends the program's output until it ends.
-async fn read(stream: Option<impl AsyncRead + Unpin>, to: &mut Vec<u8>) -> std::io::Result<()> {
-    match stream {
-        Some(mut stream) => stream.read_to_end(to).await.map(drop),
-        None => Ok(()),
+/// Reads the program's output until it ends, and keeps its end.
+async fn read(stream: Option<impl AsyncRead + Unpin>, tail: &mut Vec<u8>) -> std::io::Result<()> {
+    let Some(mut stream) = stream else { return Ok(()) };
+    tail.reserve(4 * TAIL_BYTES);
+    while stream.read_buf(tail).await? > 0 {
+        tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_the_end_of_the_output_is_kept() {
+        let (output, mut tail) = ("y\n".repeat(1 << 20) + "the end", Vec::new());
+        read(Some(output.as_bytes()), &mut tail).await.unwrap();
+        assert!(tail.ends_with(b"the end") && tail.capacity() < 1 << 16);
     }
 }

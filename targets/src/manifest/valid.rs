@@ -7,7 +7,7 @@ use ordeal_core::Plan;
 use super::actions::ActionConfig;
 use super::commands::Values;
 use super::ready::{Ready, Sign};
-use super::{CheckConfig, Manifest, Protocol, commands};
+use super::{CheckConfig, Manifest, commands};
 use crate::maelstrom;
 
 /// The signals that can ask a program to exit.
@@ -34,8 +34,20 @@ impl Manifest {
             self.workload =
                 first.ok_or("`workload` is missing: what should the system be tested with?")?.clone();
         }
-        if self.protocol == Some(Protocol::Maelstrom) {
+        if self.speaks_maelstrom() {
             self.translate_workloads()?;
+        }
+        match self.first_node {
+            Some(_) if !self.speaks_maelstrom() => {
+                return Err("`first-node` needs `protocol = \"maelstrom\"`".to_owned());
+            }
+            Some(first @ 2..) => return Err(format!("`first-node` must be 0 or 1, not {first}")),
+            _ => {}
+        }
+        if !self.read_only && !self.writable.is_empty() {
+            return Err(
+                "`writable` needs `read-only = true`; without it, nodes can write everywhere".to_owned()
+            );
         }
         self.check_commands()?;
         self.check_lifecycle()?;
@@ -71,6 +83,7 @@ impl Manifest {
     /// Refuses misspelt placeholders in commands that run later; those of nodes are refused when a node is launched.
     fn check_placeholders(&self) -> Result<(), String> {
         let values = Values::unknown(self);
+        values.fill_all(&self.writable).map_err(|why| format!("`writable`: {why}"))?;
         self.own_commands().try_for_each(|(key, command)| {
             values.fill_all(command).map(drop).map_err(|why| format!("{key}: {why}"))
         })

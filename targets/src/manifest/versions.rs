@@ -1,7 +1,6 @@
 //! The versions of a system: those that its manifest lists, or any program for its option `binary`.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -130,10 +129,7 @@ impl Manifest {
     /// The settings that change in an upgrade.
     fn upgrade(&self, from: &str, to: &str) -> Result<BTreeMap<String, String>, TargetError> {
         if self.versions.is_empty() {
-            let program = Path::new(to);
-            // A program's path is relative to the user's current directory.
-            let to = std::path::absolute(program).ok().filter(|_| to.contains('/'));
-            let to = to.map_or_else(|| program.display().to_string(), |path| path.display().to_string());
+            let to = crate::program_or_name(to).map_err(|e| self.refuse(&format!("{to}: {e}")))?;
             self.find(&to)?;
             return Ok([(BINARY.to_owned(), to)].into());
         }

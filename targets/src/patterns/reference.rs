@@ -16,7 +16,7 @@ use clap::{ArgMatches, Command};
 use ordeal_core::{
     BoxFuture, Bug, Client, ClusterSpec, Launch, Membership, NodeSpec, Primary, Target, TargetError, Versions,
 };
-use ordeal_workloads::http::HttpClient;
+use ordeal_workloads::http::{HttpClient, Method};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
@@ -29,8 +29,8 @@ use crate::{Config, Entry};
 /// The port that nodes listen on, for clients and for one another.
 pub(crate) const PORT: u16 = 8080;
 
-/// The timeout of a request for a node's state.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeout of asking a node whether it leads.
+const LEADS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a pattern adds to its entry in the registry: data and stateless functions, so that an entry is a constant.
 #[derive(Clone, Copy)]
@@ -279,12 +279,13 @@ pub(crate) async fn leads(address: SocketAddr, path: &str) -> bool {
     struct Status {
         leads: bool,
     }
-    probe(address, path).await.is_some_and(|status: Status| status.leads)
+    let status = tokio::time::timeout(LEADS_TIMEOUT, probe(address, path)).await;
+    status.ok().flatten().is_some_and(|status: Status| status.leads)
 }
 
-/// A node's answer about its state; `None` if it is late or has another form.
+/// A node's answer about its state; `None` if there is none or it has another form.
 async fn probe<T: DeserializeOwned>(address: SocketAddr, path: &str) -> Option<T> {
     let mut http = HttpClient::new(address);
-    let reply = tokio::time::timeout(PROBE_TIMEOUT, http.get(path)).await.ok()?.ok()?;
+    let reply = crate::probe::send(&mut http, Method::GET, path, &[]).await.ok()?;
     serde_json::from_slice(&reply.body).ok().filter(|_| reply.status == 200)
 }

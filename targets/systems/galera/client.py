@@ -54,17 +54,35 @@ def read(sql, _):
 
 
 DO = {"txn": append, "open": open_accounts, "transfer": transfer, "read": read}
-connection = None
+connection, first_view = None, None
+
+
+def view():
+    """Identifies the node's current view of the cluster."""
+    with connection.cursor() as sql:
+        sql.execute("SHOW STATUS LIKE 'wsrep_cluster_conf_id'")
+        return sql.fetchone()
+
+
+def stayed_in_cluster():
+    """A node that loses the cluster during a commit can report a conflict without knowing the outcome."""
+    try:
+        # Makes SHOW wait for the cluster.
+        connection.query("SET wsrep_sync_wait = 8")
+        return view() == first_view
+    except (pymysql.Error, OSError):
+        return False
 
 
 def answer(op):
-    global connection
+    global connection, first_view
     committing = False
     try:
         if connection is None:
             connection = pymysql.connect(
                 host=IP, user="root", database="test", connect_timeout=TIMEOUT_S, read_timeout=TIMEOUT_S, write_timeout=TIMEOUT_S
             )
+            first_view = view()
         with connection.cursor() as sql:
             sql.execute("BEGIN")
             value = DO[op["f"]](sql, op.get("value"))
@@ -72,11 +90,11 @@ def answer(op):
             sql.execute("COMMIT")
         return {"type": "ok", "value": value}
     except (pymysql.Error, OSError, Refused) as error:
+        certain = not committing or (ROLLED_BACK in error.args and stayed_in_cluster())
         # The server rolls back what the lost connection had begun.
         if connection is not None:
             connection.close()
         connection = None
-        certain = not committing or ROLLED_BACK in error.args
         return {"type": "fail" if certain else "info", "error": str(error)}
 
 

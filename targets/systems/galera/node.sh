@@ -1,5 +1,6 @@
 #!/bin/sh
-# Prepares a node, then becomes its server: node.sh DATA_DIR ID
+# Prepares a node, then becomes its server: node.sh DATA_DIR ID IP PEERS
+PATH=$PATH:/usr/sbin
 cd "$1" || exit 1
 config=--defaults-file=$1/my.cnf
 begin=
@@ -10,6 +11,7 @@ if grep -qs 'safe_to_bootstrap: 1' db/grastate.dat; then
 elif [ -e db ]; then
     # After a crash, the position of the last transaction must be recovered from the database.
     begin=$(galera_recovery "$config")
+    begin="$begin $("$(dirname "$0")/bootstrap.py" "$3" "$4" "$begin")" || exit 1
 elif [ "$2" = n1 ]; then
     # The other nodes copy this node's database.
     mariadb-install-db --no-defaults --datadir="$1/db" --skip-test-db --extra-file="$1/schema.sql" || exit 1

@@ -29,8 +29,10 @@ def do(nats, f, subject, value):
     if f in ("append", "add"):
         return nats.publish(subject, str(value))
     if f == "poll":
-        return [[place, int(text)] for place, text in nats.messages(subject, max(value, 1), 10)]
-    return [int(text) for _, text in nats.messages(subject)]
+        return [[place, int(text)] for place, text in nats.messages(subject, max(value, 1), 10) if text]
+    # Reads of a log must not go back in time, which Direct Get alone does not promise (NATS's ADR-31).
+    messages = nats.current_messages(subject) if WORKLOAD == "log" else nats.messages(subject)
+    return [int(text) for _, text in messages if text]
 
 
 def answer(op):

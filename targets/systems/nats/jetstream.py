@@ -2,8 +2,11 @@
 import json
 import socket
 import time
+import uuid
 
 STREAM = {"name": "ordeal", "subjects": ["log.*", "set.*"], "allow_direct": True}
+# The server refuses more.
+COPIES_MAX = 5
 
 
 class Refused(Exception):
@@ -22,7 +25,8 @@ class Connection:
         self.socket = socket.create_connection((ip, 4222), self.left())
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.reader = self.socket.makefile("rb")
-        self.inbox = "answer." + "-".join(str(part) for part in self.socket.getsockname()).replace(".", "-")
+        # Unique in the cluster. The local address is not: connections to different servers can share a port.
+        self.inbox = f"answer.{uuid.uuid4().hex}"
         self.send('CONNECT {"verbose": false, "headers": true, "no_responders": true}', f"SUB {self.inbox}.* 1")
 
     def left(self):
@@ -38,7 +42,7 @@ class Connection:
     def receive(self, length=None):
         self.socket.settimeout(self.left())
         data = self.reader.readline() if length is None else self.reader.read(length + 2)
-        if not data.endswith(b"\r\n"):
+        if not data.endswith(b"\r\n") or length not in (None, len(data) - 2):
             raise ConnectionError("the connection was closed")
         return data[:-2].decode()
 
@@ -71,6 +75,7 @@ class Connection:
 
     def make_stream(self, copies):
         """Creates the stream, unless it exists."""
+        copies = min(copies, COPIES_MAX)
         self.ask_json(f"$JS.API.STREAM.CREATE.{STREAM['name']}", json.dumps({**STREAM, "num_replicas": copies}))
 
     def publish(self, subject, text):
@@ -78,16 +83,30 @@ class Connection:
         return self.ask_json(subject, text)["seq"]
 
     def messages(self, subject, start=1, most=None):
-        """The sequence numbers and texts of the stream's messages, from `start` on."""
+        """The sequence numbers and texts of the stream's messages, from `start` on. Any replica may answer."""
         found, more = [], True
         while more:
             request = {"seq": start, "next_by_subj": subject, "batch": most or 1000}
+            last = 0
             for status, headers, text in self.ask(f"$JS.API.DIRECT.GET.{STREAM['name']}", json.dumps(request)):
+                if int(headers.get("Nats-Last-Sequence", last)) != last:
+                    raise Unsure("a part of the answer was lost between the servers")
                 if status:
                     break
-                found.append((int(headers["Nats-Sequence"]), text))
+                last = int(headers["Nats-Sequence"])
+                found.append((last, text))
             if status[:3] not in ("204", "404"):
                 raise Unsure(status)
             more = most is None and int(headers.get("Nats-Num-Pending", 0)) > 0
             start = found[-1][0] + 1 if found else start
         return found
+
+    def current_messages(self, subject):
+        """All messages up to an empty one that is appended now, so that a replica that lags cannot shorten them."""
+        end, found, last = self.publish(subject, ""), [], 0
+        while True:
+            found += self.messages(subject, last + 1)
+            last = found[-1][0] if found else 0
+            if last >= end:
+                return found
+            time.sleep(0.02)

@@ -9,6 +9,10 @@ import time
 import psycopg2
 from psycopg2 import extensions
 
+# The user's settings of libpq, such as PGDATABASE, are meant for other servers.
+for name in [name for name in os.environ if name.startswith("PG")]:
+    del os.environ[name]
+
 IP = sys.argv[1]
 # A set needs only single statements.
 ISOLATION = "serializable" if os.environ["ORDEAL_WORKLOAD"] == "append" else "read committed"

@@ -10,6 +10,7 @@ from pika.exceptions import AMQPError, UnroutableError
 
 IP, KIND = sys.argv[1:]
 TIMEOUT_S = 1
+PREFETCH_MAX = 65535
 ARGUMENTS = {"x-queue-type": "quorum"} if KIND == "quorum" else {}
 DURABLE = pika.BasicProperties(delivery_mode=2)
 
@@ -29,6 +30,17 @@ def connect():
 def take(queue, at_most):
     """Messages of the queue, and the delivery tag that acknowledges them all."""
     values, last = [], None
+    if at_most > 1 and (waiting := channel.queue_declare(queue, passive=True).method.message_count):
+        # In bulk, because a round trip for each message takes too long.
+        channel.basic_qos(prefetch_count=min(waiting, PREFETCH_MAX))
+        for method, _, body in channel.consume(queue, inactivity_timeout=TIMEOUT_S / 4):
+            if method is None:
+                break
+            values.append(int(body))
+            last = method.delivery_tag
+            if len(values) == waiting:
+                break
+        channel.cancel()
     while len(values) < at_most:
         method, _, body = channel.basic_get(queue)
         if method is None:
@@ -49,6 +61,9 @@ def answer(op):
         if queue not in declared:
             channel.queue_declare(queue, durable=True, arguments=ARGUMENTS)
             declared.add(queue)
+        if f == "drain":
+            # It takes several round trips, so connecting does not count.
+            signal.setitimer(signal.ITIMER_REAL, TIMEOUT_S, 0.2)
         if f == "enqueue":
             asked = True
             channel.basic_publish("", queue, str(op["value"]), DURABLE, mandatory=True)

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::body::or_empty;
+
 /// A request for a transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transfer {
@@ -47,6 +49,7 @@ pub(super) struct Receipt {
 /// Accounts at one moment; null if an account does not exist.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Balances {
+    #[serde(deserialize_with = "or_empty")]
     pub(super) balances: BTreeMap<String, Option<Account>>,
 }
 
@@ -61,8 +64,11 @@ pub(super) struct Owned {
 /// The partition map, and the partitions of the requested accounts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Partitions {
+    #[serde(deserialize_with = "or_empty")]
     pub(super) partitions: Vec<Owned>,
     /// All members.
+    #[serde(deserialize_with = "or_empty")]
     pub(super) nodes: Vec<String>,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) accounts: BTreeMap<String, u64>,
 }

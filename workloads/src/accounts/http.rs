@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 
 use super::AccountOp;
 use super::answers::{Account, Balances, Partitions, Receipt};
+use crate::body::parse;
 use crate::http::{Effect, HttpClient, Method, kept, outcome};
+use crate::mismatch::Fields;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
@@ -25,7 +27,16 @@ impl AccountsClient {
             AccountOp::Open(id, opening) => {
                 let body = json!({ "request_id": opening.request_id, "id": id, "balance": opening.balance });
                 let answer = http.json(Method::POST, "/accounts", &body).await;
-                outcome(Effect::Mutation, answer, kept::<Account>)
+                outcome(Effect::Mutation, answer, |body| {
+                    let account: Account = parse(body)?;
+                    let mut fields = Fields::default();
+                    fields.equal("balance", account.balance, opening.balance).equal(
+                        "version",
+                        account.version,
+                        1,
+                    );
+                    Ok(fields.output(account))
+                })
             }
             AccountOp::Transfer(transfer) => {
                 let answer = http.json(Method::POST, "/transfers", &transfer).await;
@@ -38,11 +49,29 @@ impl AccountsClient {
             },
             AccountOp::Balances(ids) | AccountOp::Snapshot(ids) => {
                 let answer = http.get(&format!("/balances?ids={}", ids.join(","))).await;
-                outcome(Effect::Read, answer, kept::<Balances>)
+                outcome(Effect::Read, answer, |body| {
+                    let mut found: Balances = parse(body)?;
+                    // An omitted account is a null: it does not exist.
+                    for id in ids {
+                        found.balances.entry(id).or_default();
+                    }
+                    Ok(json!(found))
+                })
             }
             AccountOp::Partitions(ids) => {
                 let answer = http.get(&format!("/partitions?ids={}", ids.join(","))).await;
-                outcome(Effect::Read, answer, kept::<Partitions>)
+                outcome(Effect::Read, answer, |body| {
+                    let map: Partitions = parse(body)?;
+                    let mut fields = Fields::default();
+                    for partition in map.accounts.values() {
+                        let exists = map.partitions.iter().any(|owned| owned.partition == *partition);
+                        fields.require(exists, "accounts", partition, "one of the partitions");
+                    }
+                    for owned in &map.partitions {
+                        fields.require(owned.epoch > 0, "epoch", owned.epoch, "at least 1");
+                    }
+                    Ok(fields.output(map))
+                })
             }
         }
     }

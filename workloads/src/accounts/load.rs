@@ -19,9 +19,8 @@ const ACCOUNTS_PER_READ: u64 = 3;
 const TOO_MUCH: f64 = 0.04;
 /// Added to the amount of such a transfer.
 const TOO_LARGE: i64 = 100_000_000_000_000;
-/// How often a transfer is sent again after it succeeded, and after its outcome was unknown.
+/// How often a transfer is sent again after it succeeded.
 const AGAIN: f64 = 0.12;
-const AGAIN_IF_UNKNOWN: f64 = 0.7;
 /// How often an earlier successful transfer is sent again, and how many are remembered.
 const LATE: f64 = 0.2;
 const REMEMBERED: usize = 300;
@@ -137,12 +136,7 @@ impl Generator for Load {
             ("transfer", kind, _) => {
                 let Ok(op) = AccountOp::try_from(&op) else { return };
                 let made = kind == EventKind::Ok && event.value["request_id"].is_string();
-                let chance = match kind {
-                    EventKind::Info => AGAIN_IF_UNKNOWN,
-                    _ if made => AGAIN,
-                    _ => 0.0,
-                };
-                if self.rng.chance(chance) {
+                if made && self.rng.chance(AGAIN) {
                     self.next_up.push_back(op.clone());
                 }
                 if made {

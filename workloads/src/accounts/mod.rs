@@ -15,14 +15,19 @@ mod load;
 pub use answers::{Opening, Transfer};
 pub use http::client;
 
-use ordeal_checkers::Stats;
-use ordeal_core::{Checker, EachThread, Event, EventKind, Generator, Key, Op, Plan, Sequence, Workload};
+use ordeal_core::{
+    Checker, EachThread, EndState, Event, EventKind, Generator, Key, Op, Plan, Sequence, Workload,
+};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::NotMine;
 use crate::adapter::Adapter;
+use crate::catching_up::{Progress, end_state};
+use crate::draw::fresh_id;
 use crate::objects::bank;
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 use checkers::{Effects, Order, PartitionMoves};
 
 /// The workload's name.
@@ -136,6 +141,9 @@ fn balances_of(answer: &Value) -> Option<Map<String, Value>> {
     accounts.map(|(id, account)| Some((id.clone(), there(account)?))).collect()
 }
 
+/// The requests that the load retries.
+const RETRIES: Retries = Retries::at_any_node(&["transfer"]);
+
 /// The `accounts` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Accounts;
@@ -144,7 +152,7 @@ impl Workload for Accounts {
     named_by_constants!();
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(load::Load::new(plan))
+        RETRIES.around(load::Load::new(plan))
     }
 
     /// Every node returns the partition map, a snapshot, and each account.
@@ -160,17 +168,26 @@ impl Workload for Accounts {
         SETTLED_MS
     }
 
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(end_state(&Accounts, plan, progress))
+    }
+
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        Some(AccountOp::Open(id.clone(), Opening { request_id: id, balance: 0 }).into())
+    }
+
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let accounts = account_count(plan);
         let opened = all_accounts(plan).into_iter().map(|id| (id, json!(OPENING)));
         let bank = bank::checker(Value::Object(opened.collect()));
-        vec![
+        let own: Vec<Box<dyn Checker>> = vec![
             Box::new(Adapter { checker: bank, adapt: as_bank_read }),
             Box::new(Effects { accounts }),
             Box::new(Order),
             Box::new(PartitionMoves { initial_members: plan.nodes }),
-            Box::new(Stats),
-        ]
+        ];
+        with_shared_checkers(own, &[], |_, _| Vec::new())
     }
 
     fn functions(&self) -> Vec<&'static str> {
@@ -184,4 +201,12 @@ impl Workload for Accounts {
     fn usual_faults(&self) -> Option<&'static str> {
         Some("partition, kill, join")
     }
+}
+
+/// Partitions must have moved until their counts differ by at most one.
+fn progress(op: &Op, output: &Value) -> Option<Progress> {
+    let partitions = output["partitions"].as_array().filter(|_| op.f == "partitions")?;
+    let count = |node: &Value| partitions.iter().filter(|owned| owned["node"] == *node).count() as u64;
+    let counts = output["nodes"].as_array()?.iter().map(count);
+    Some(Progress::Unfinished((counts.clone().max()? - counts.min()?).saturating_sub(1)))
 }

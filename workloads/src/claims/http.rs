@@ -1,5 +1,6 @@
 //! The client of the `claims` contract (`openapi.yaml`).
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use ordeal_core::{BoxFuture, Client, Op, Outcome};
@@ -7,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Adjustment, ClaimOp, Confirmation, Document, FIRST_PREMIUM, NewClaim};
+use crate::body::{or_empty, parse};
 use crate::http::{Effect, HttpClient, HttpError, Method, Reply, kept, outcome};
+use crate::mismatch::Fields;
 
 /// The length of a document, in bytes.
 const DOCUMENT_BYTES: usize = 400;
@@ -37,8 +40,7 @@ struct Policy {
 #[derive(Serialize, Deserialize)]
 struct PolicyAt {
     version: u64,
-    /// Null if there is no policy. The field itself is required.
-    #[serde(deserialize_with = "Option::deserialize")]
+    /// Null if there is no policy.
     policy: Option<Policy>,
 }
 
@@ -46,7 +48,6 @@ struct PolicyAt {
 #[derive(Serialize, Deserialize)]
 struct Terms {
     version: u64,
-    #[serde(deserialize_with = "Option::deserialize")]
     policy: Option<Policy>,
     node: String,
 }
@@ -55,6 +56,32 @@ struct Terms {
 struct ClaimAt {
     version: u64,
     status: String,
+    #[serde(skip_serializing)]
+    claim: String,
+    policy: String,
+    amount: i64,
+    #[serde(deserialize_with = "or_empty")]
+    confirmations: BTreeMap<String, Option<String>>,
+}
+
+/// Parses the response about this claim.
+fn claim_at(claim: &str, body: &[u8]) -> Result<Value, serde_json::Error> {
+    let mut at: ClaimAt = parse(body)?;
+    at.confirmations.retain(|_, verdict| verdict.is_some());
+    Ok(Fields::default().equal("claim", &*at.claim, claim).output(&at))
+}
+
+/// Parses the response to a change of the holder.
+fn changed_policy(holder: &str, body: &[u8]) -> Result<Value, serde_json::Error> {
+    let at: PolicyAt = parse(body)?;
+    let mut fields = Fields::default();
+    match &at.policy {
+        Some(policy) => {
+            fields.equal("holder", &*policy.holder, holder).equal("changed", policy.changed, at.version)
+        }
+        None => fields.require(false, "policy", "null", "the new policy"),
+    };
+    Ok(fields.output(at))
 }
 
 #[derive(Serialize, Deserialize)]
@@ -81,6 +108,7 @@ struct Listed {
 
 #[derive(Deserialize)]
 struct List {
+    #[serde(deserialize_with = "or_empty")]
     documents: Vec<Listed>,
     terms: Terms,
 }
@@ -88,7 +116,8 @@ struct List {
 #[derive(Serialize, Deserialize)]
 struct Adjusted {
     version: u64,
-    premiums: serde_json::Map<String, Value>,
+    #[serde(deserialize_with = "or_empty")]
+    premiums: BTreeMap<String, i64>,
 }
 
 /// A document in the history. Its text is only included if it is not the one that was added.
@@ -117,7 +146,7 @@ impl ClaimsClient {
             ClaimOp::PutPolicy(policy, holder) => {
                 let body = json!({ "request_id": holder, "holder": holder, "premium": FIRST_PREMIUM });
                 let answer = http.json(Method::PUT, &format!("/policies/{policy}"), &body).await;
-                outcome(Effect::Mutation, answer, kept::<PolicyAt>)
+                outcome(Effect::Mutation, answer, |body| changed_policy(holder, body))
             }
             ClaimOp::ReadPolicy(policy) => {
                 let answer = http.get(&format!("/policies/{policy}?from=core")).await;
@@ -131,39 +160,52 @@ impl ClaimsClient {
                 let text = text_of(document);
                 let body = json!({ "request_id": document, "version": version, "text": text });
                 let answer = http.json(Method::POST, &format!("/policies/{policy}/documents"), &body).await;
-                outcome(Effect::Mutation, answer, kept::<Added>)
+                outcome(Effect::Mutation, answer, |body| {
+                    let added: Added = parse(body)?;
+                    let mut fields = Fields::default();
+                    fields.equal("document", &added.document, document).equal(
+                        "version",
+                        added.version,
+                        *version,
+                    );
+                    Ok(fields.output(added))
+                })
             }
             ClaimOp::ReadDocuments(policy) => {
                 let answer = http.get(&format!("/policies/{policy}/documents")).await;
                 outcome(Effect::Read, answer, |body| {
-                    let List { documents, terms } = serde_json::from_slice(body)?;
+                    let List { documents, terms } = parse(body)?;
+                    let mut fields = Fields::default();
+                    fields.sorted("documents", documents.iter().map(|listed| &listed.document));
                     let seen = |d: Listed| seen(d.document, d.version, &d.text);
                     let documents: Vec<Value> = documents.into_iter().map(seen).collect();
-                    Ok(json!({ "documents": documents, "terms": terms }))
+                    Ok(fields.output(json!({ "documents": documents, "terms": terms })))
                 })
             }
             ClaimOp::ReadDocument(policy, document) => {
                 let answer = http.get(&format!("/policies/{policy}/documents/{document}")).await;
                 found(answer, |body| {
-                    let Text { document, version, text, terms } = serde_json::from_slice(body)?;
-                    let mut value = seen(document, version, &text);
+                    let Text { document: name, version, text, terms } = parse(body)?;
+                    let mut value = seen(document.clone(), version, &text);
                     value["terms"] = json!(terms);
-                    Ok(value)
+                    Ok(Fields::default().equal("document", &name, document).output(value))
                 })
             }
             ClaimOp::Submit(claim, NewClaim { request_id, policy, amount }) => {
                 let body =
                     json!({ "request_id": request_id, "claim": claim, "policy": policy, "amount": amount });
                 let answer = http.json(Method::POST, "/claims", &body).await;
-                outcome(Effect::Mutation, answer, kept::<ClaimAt>)
+                outcome(Effect::Mutation, answer, |body| claim_at(claim, body))
             }
             ClaimOp::Confirm(claim, said) => {
                 let Confirmation { request_id, department, verdict } = said;
                 let body = json!({ "request_id": request_id, "department": department, "verdict": verdict });
                 let answer = http.json(Method::POST, &format!("/claims/{claim}/confirmations"), &body).await;
-                outcome(Effect::Mutation, answer, kept::<ClaimAt>)
+                outcome(Effect::Mutation, answer, |body| claim_at(claim, body))
             }
-            ClaimOp::ReadClaim(claim) => found(http.get(&format!("/claims/{claim}")).await, kept::<ClaimAt>),
+            ClaimOp::ReadClaim(claim) => {
+                found(http.get(&format!("/claims/{claim}")).await, |body| claim_at(claim, body))
+            }
             ClaimOp::Adjust(Adjustment { id, amount, policies }) => {
                 let body = json!({ "request_id": id, "amount": amount, "policies": policies });
                 let answer = http.json(Method::POST, "/premium-adjustments", &body).await;

@@ -83,7 +83,7 @@ pub(super) struct Load {
     version: u64,
     /// Existing documents: policy, document.
     documents: VecDeque<(String, String)>,
-    /// Adjustments to be retried: all with an unknown outcome, and some others.
+    /// Acknowledged adjustments to send again.
     retries: VecDeque<Op>,
     /// The pending adjustment of each client.
     adjusting: HashMap<u64, Op>,
@@ -223,21 +223,16 @@ impl Generator for Load {
         {
             self.retries.push_back(adjust);
         }
-        match (event.kind, &*event.f) {
-            (EventKind::Info, "adjust") => {
-                self.retries.push_back(Op { f: event.f.clone(), key: None, value: event.value.clone() });
-            }
-            (EventKind::Ok, f) => {
-                if let Some(version) = event.value["version"].as_u64() {
-                    self.version = self.version.max(version);
-                }
-                let Some(Key::Text(policy)) = &event.key else { return };
-                match f {
-                    "put-policy" => drop(self.open.insert(policy.clone())),
-                    "add-document" => self.remember(policy, &event.value),
-                    _ => {}
-                }
-            }
+        if event.kind != EventKind::Ok {
+            return;
+        }
+        if let Some(version) = event.value["version"].as_u64() {
+            self.version = self.version.max(version);
+        }
+        let Some(Key::Text(policy)) = &event.key else { return };
+        match &*event.f {
+            "put-policy" => drop(self.open.insert(policy.clone())),
+            "add-document" => self.remember(policy, &event.value),
             _ => {}
         }
     }

@@ -13,12 +13,16 @@ mod load;
 
 pub use http::client;
 
-use ordeal_checkers::{Claim, Linearizable, SetDurability, Stats};
-use ordeal_core::{Checker, EachThread, Generator, Key, Op, Plan, Sequence, Workload};
+use ordeal_checkers::{Claim, Linearizable, SetDurability};
+use ordeal_core::{Checker, EachThread, EndState, Generator, Key, Op, Plan, Sequence, Workload};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::catching_up::{Progress, end_state};
+use crate::draw::fresh_id;
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 
 /// The workload's name.
 pub const NAME: &str = "claims";
@@ -159,6 +163,9 @@ fn claim_name(policy: u64, n: u64) -> String {
     format!("c{policy}-{n}")
 }
 
+/// The requests that the load retries.
+const RETRIES: Retries = Retries::at_any_node(&["put-policy", "add-document", "submit", "confirm", "adjust"]);
+
 /// The `claims` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Claims;
@@ -167,7 +174,7 @@ impl Workload for Claims {
     named_by_constants!();
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(load::Load::new(plan))
+        RETRIES.around(load::Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -187,16 +194,26 @@ impl Workload for Claims {
         }))
     }
 
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(end_state(&Claims, plan, progress))
+    }
+
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        Some(ClaimOp::PutPolicy(id.clone(), id).into())
+    }
+
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
-        vec![
+        let own: Vec<Box<dyn Checker>> = vec![
             Box::new(Linearizable::new(Claim).only(|f| matches!(f, "submit" | "confirm" | "read"))),
             Box::new(checkers::Decisions),
             Box::new(checkers::CoreVersions),
             Box::new(checkers::Premiums),
             Box::new(checkers::Documents),
             Box::new(SetDurability::new("add-document", "read-documents").in_field("documents")),
-            Box::new(Stats),
-        ]
+        ];
+        // `Premiums` compares the attempts of an adjustment itself.
+        with_shared_checkers(own, &["put-policy", "add-document", "submit", "confirm"], checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {
@@ -217,4 +234,13 @@ impl Workload for Claims {
     fn mutates(&self, f: &str) -> bool {
         matches!(f, "put-policy" | "add-document" | "submit" | "confirm" | "adjust")
     }
+}
+
+/// Data nodes must reach the version of the core.
+fn progress(op: &Op, output: &Value) -> Option<Progress> {
+    let version = match &*op.f {
+        "read-documents" => &output["terms"]["version"],
+        _ => &output["version"],
+    };
+    Some(Progress::counter("core", version.as_u64()?))
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::body::or_empty;
+
 /// A version vector: how many updates of each warehouse have been seen; none of a missing warehouse.
 pub(super) type Vector = BTreeMap<String, u64>;
 
@@ -26,6 +28,7 @@ pub(super) struct Done {
     pub(super) warehouse: String,
     pub(super) number: u64,
     /// Right after the update.
+    #[serde(deserialize_with = "or_empty")]
     pub(super) vector: Vector,
     /// Right after the update.
     pub(super) level: i64,
@@ -41,8 +44,10 @@ impl Done {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Stock {
     pub(super) level: i64,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) vector: Vector,
     pub(super) rule: Rule,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) siblings: Vec<Sibling>,
 }
 
@@ -63,6 +68,7 @@ pub(super) struct Sibling {
     pub(super) number: u64,
     pub(super) request_id: String,
     pub(super) counted: i64,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) vector: Vector,
 }
 

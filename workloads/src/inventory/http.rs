@@ -8,8 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::InventoryOp;
-use super::answers::{Done, Stock, request_id};
-use crate::http::{Effect, HttpClient, Method, judge, kept, outcome, result};
+use super::answers::{Done, Stock, number_of, request_id};
+use crate::body::{or_empty, parse};
+use crate::http::{Effect, HttpClient, Method, endless, judge, outcome, result};
+use crate::mismatch::Fields;
 
 /// The most pages of conflicts that are read.
 const PAGES_MAX: usize = 1_000;
@@ -37,8 +39,8 @@ struct Count {
 
 #[derive(Deserialize)]
 struct Conflicts {
+    #[serde(deserialize_with = "or_empty")]
     conflicts: Vec<Conflict>,
-    #[serde(deserialize_with = "Option::deserialize")]
     next: Option<u64>,
 }
 
@@ -54,6 +56,12 @@ struct Dot {
     number: u64,
 }
 
+/// Parses the response to an update, which is the last one of its warehouse in the vector.
+fn done(body: &[u8]) -> Result<Value, serde_json::Error> {
+    let done: Done = parse(body)?;
+    Ok(Fields::default().equal("number", done.number, number_of(&done.vector, &done.warehouse)).output(&done))
+}
+
 impl InventoryClient {
     async fn ask(&mut self, op: InventoryOp) -> Outcome {
         let http = &mut self.http;
@@ -61,16 +69,20 @@ impl InventoryClient {
             InventoryOp::Move { sku, delta, request } => {
                 let body = Movement { request_id: request_id(request), delta };
                 let answer = http.json(Method::POST, &format!("/stock/{sku}/movements"), &body).await;
-                outcome(Effect::Mutation, answer, kept::<Done>)
+                outcome(Effect::Mutation, answer, done)
             }
             InventoryOp::Count { sku, level, request } => {
                 let body = Count { request_id: request_id(request), level };
                 let answer = http.json(Method::PUT, &format!("/stock/{sku}/count"), &body).await;
-                outcome(Effect::Mutation, answer, kept::<Done>)
+                outcome(Effect::Mutation, answer, done)
             }
             InventoryOp::Read { sku } => {
                 let answer = http.get(&format!("/stock/{sku}")).await;
-                outcome(Effect::Read, answer, kept::<Stock>)
+                outcome(Effect::Read, answer, |body| {
+                    let stock: Stock = parse(body)?;
+                    let warehouses = stock.siblings.iter().map(|sibling| &sibling.warehouse);
+                    Ok(Fields::default().sorted("siblings", warehouses).output(&stock))
+                })
             }
             InventoryOp::Conflicts => self.conflicts().await.map_or_else(|failed| failed, Outcome::Ok),
         }
@@ -82,7 +94,7 @@ impl InventoryClient {
         let mut from = 0;
         for _ in 0..PAGES_MAX {
             let answer = self.http.get(&format!("/conflicts?from={from}")).await;
-            let page: Conflicts = result(Effect::Read, judge(answer), |body| serde_json::from_slice(body))?;
+            let page: Conflicts = result(Effect::Read, judge(answer), parse)?;
             for Conflict { sku, stock_takes } in page.conflicts {
                 let pair = stock_takes.map(|Dot { warehouse, number }| json!([warehouse, number]));
                 found.entry(sku).or_default().push(json!(pair));
@@ -92,7 +104,7 @@ impl InventoryClient {
                 None => return Ok(json!(found)),
             }
         }
-        Err(Outcome::Fail(format!("there are more than {PAGES_MAX} pages of conflicts")))
+        Err(endless(PAGES_MAX))
     }
 }
 

@@ -13,10 +13,8 @@ const COUNTS: u64 = 10;
 /// The largest movement and the largest count.
 const MOVED_MAX: u64 = 50;
 const COUNTED_MAX: u64 = 500;
-/// How often an update is sent again after it succeeded, and after its outcome was unknown. A response may get lost on
-/// its way to the client, so a retry must have no second effect.
+/// How often an update is sent again after it succeeded, as after a lost response.
 const AGAIN: f64 = 0.08;
-const AGAIN_IF_UNKNOWN: f64 = 0.5;
 
 /// The load.
 pub(super) struct Load {
@@ -76,12 +74,7 @@ impl Generator for Load {
             return;
         };
         let Some((node, op)) = self.open.remove(&process) else { return };
-        let chance = match event.kind {
-            EventKind::Ok if event.value.get("vector").is_some() => AGAIN,
-            EventKind::Info => AGAIN_IF_UNKNOWN,
-            _ => 0.0,
-        };
-        if self.rng.chance(chance) {
+        if event.kind == EventKind::Ok && event.value.get("vector").is_some() && self.rng.chance(AGAIN) {
             self.again.insert(node, op);
         }
     }

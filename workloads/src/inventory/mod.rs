@@ -15,11 +15,15 @@ mod load;
 
 pub use http::client;
 
-use ordeal_checkers::{Convergence, Stats};
-use ordeal_core::{Checker, EachThread, Generator, Key, Op, Plan, Sequence, Workload};
+use ordeal_checkers::Convergence;
+use ordeal_core::{Checker, EachThread, EndState, Generator, Key, Op, Plan, Sequence, Workload};
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::catching_up::{Progress, end_state};
+use crate::draw::fresh_id;
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 use answers::Rule;
 use checkers::{Availability, Conflicts, Levels, Sessions};
 use load::Load;
@@ -122,6 +126,9 @@ fn asked(value: &Value) -> Option<(i64, u64)> {
     }
 }
 
+/// At another warehouse, a retry would be a separate update.
+const RETRIES: Retries = Retries::at_same_node(&["move", "count"]);
+
 /// The `inventory` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Inventory;
@@ -130,7 +137,7 @@ impl Workload for Inventory {
     named_by_constants!();
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Load::new(plan))
+        RETRIES.around(Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -145,15 +152,24 @@ impl Workload for Inventory {
         CONVERGENCE_MS
     }
 
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(end_state(&Inventory, plan, progress))
+    }
+
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        Some(InventoryOp::Move { sku: id, delta: 1, request: u64::MAX - attempt }.into())
+    }
+
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
-        vec![
+        let own: Vec<Box<dyn Checker>> = vec![
             Box::new(Convergence::new(["read"])),
             Box::new(Levels),
             Box::new(Conflicts),
             Box::new(Sessions),
             Box::new(Availability),
-            Box::new(Stats),
-        ]
+        ];
+        with_shared_checkers(own, &[], checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {
@@ -163,4 +179,16 @@ impl Workload for Inventory {
     fn mutates(&self, f: &str) -> bool {
         matches!(f, "move" | "count")
     }
+}
+
+/// Every warehouse must have seen all updates and all conflicts.
+fn progress(op: &Op, output: &Value) -> Option<Progress> {
+    let (object, counters) = match &op.key {
+        Some(sku) => (sku.to_string(), &output["vector"]),
+        None => (op.f.to_string(), output),
+    };
+    let count = |value: &Value| value.as_u64().or_else(|| Some(value.as_array()?.len() as u64));
+    let counters =
+        counters.as_object()?.iter().filter_map(|(name, value)| Some((name.clone(), count(value)?)));
+    Some(Progress::Counters(object, counters.collect()))
 }

@@ -3,12 +3,13 @@
 use std::net::SocketAddr;
 
 use ordeal_core::{BoxFuture, Client, Op, Outcome};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::IotOp;
-use crate::http::{Effect, Failure, HttpClient, Method, Reply, judge, outcome, result};
+use crate::body::{or_empty, parse, parse_untyped, without_byte_order_mark};
+use crate::http::{Effect, Failure, HttpClient, Method, Reply, endless, judge, outcome, result};
+use crate::mismatch::Fields;
 
 /// The page size when a whole list is read; the largest that the contract allows.
 const PAGE: usize = 1_000;
@@ -30,6 +31,8 @@ struct IotClient {
 /// A machine after a transition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Done {
+    #[serde(skip_serializing)]
+    machine: String,
     state: String,
     index: u64,
     term: u64,
@@ -38,6 +41,8 @@ struct Done {
 /// The current state of a machine.
 #[derive(Serialize, Deserialize)]
 struct Standing {
+    #[serde(skip_serializing)]
+    machine: String,
     state: String,
     index: u64,
 }
@@ -48,12 +53,23 @@ struct Page {
     from: u64,
     next: u64,
     applied: u64,
-    #[serde(alias = "entries", alias = "events")]
+    #[serde(alias = "entries", alias = "events", deserialize_with = "or_empty")]
     items: Vec<Value>,
 }
 
-fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, serde_json::Error> {
-    serde_json::from_slice(body)
+impl Page {
+    /// Checks the range of a page of this list against the request and the items.
+    fn check(&self, path: &str, from: Option<u64>, fields: &mut Fields) {
+        let Page { next, applied, .. } = *self;
+        fields.equal("from", self.from, from.unwrap_or(self.from));
+        let last = self.items.last().and_then(|item| item["index"].as_u64()).unwrap_or(0);
+        fields.require(applied >= last, "applied", applied, format_args!("at least {last}"));
+        if path == "/events" {
+            fields.equal("next", next, self.from.saturating_add(self.items.len() as u64));
+        } else if self.items.len() < PAGE {
+            fields.require(next > applied, "next", next, format_args!("above {applied} on the last page"));
+        }
+    }
 }
 
 impl IotClient {
@@ -62,15 +78,18 @@ impl IotClient {
             IotOp::Reading { machine, request, sensor, kind, value, again } => {
                 let path = format!("/machines/{machine}/readings");
                 let body = json!({ "request_id": request, "sensor": sensor, "kind": kind, "value": value });
-                self.change(&path, &body, *again).await
+                self.change(machine, &path, &body, *again).await
             }
             IotOp::Reset { machine, request, again } => {
                 let path = format!("/machines/{machine}/reset");
-                self.change(&path, &json!({ "request_id": request }), *again).await
+                self.change(machine, &path, &json!({ "request_id": request }), *again).await
             }
             IotOp::Read { machine } => {
                 let answer = self.http.get(&format!("/machines/{machine}")).await;
-                outcome(Effect::Read, answer, |body| serde_json::to_value(read::<Standing>(body)?))
+                outcome(Effect::Read, answer, |body| {
+                    let standing: Standing = parse(body)?;
+                    Ok(Fields::default().equal("machine", &standing.machine, machine).output(&standing))
+                })
             }
             IotOp::PollEvents { consumer, from } => self.poll("/events", *consumer, *from).await,
             IotOp::PollLog { consumer, from } => self.poll("/log", *consumer, *from).await,
@@ -82,21 +101,29 @@ impl IotClient {
 
     /// Sends a change. If the outcome is unknown, it is sent once more; with `again`, also if it succeeded. The request
     /// id prevents a second effect.
-    async fn change(&mut self, path: &str, body: &Value, again: bool) -> Outcome {
+    async fn change(&mut self, machine: &str, path: &str, body: &Value, again: bool) -> Outcome {
         let classified = match self.send(path, body).await {
             // If the retry certainly had no effect, the outcome of the first attempt is still unknown.
             Err(unknown @ Failure::Unknown(_)) => self.send(path, body).await.map_err(|_| unknown),
             known => known,
         };
-        let done: Done = match result(Effect::Mutation, classified, read) {
+        let done: Done = match result(Effect::Mutation, classified, parse) {
             Ok(done) => done,
             Err(outcome) => return outcome,
         };
         let mut answer = json!(done);
+        let mut fields = Fields::default();
+        fields.equal("machine", &*done.machine, machine);
         if again && let Ok(reply) = self.send(path, body).await {
-            answer["again"] = read::<Done>(&reply.body).map_or(Value::Null, |done| json!(done));
+            match result(Effect::Mutation, Ok(reply), parse::<Done>) {
+                Ok(again) => {
+                    fields.equal("machine", &*again.machine, machine);
+                    answer["again"] = json!(again);
+                }
+                Err(outcome) => return outcome,
+            }
         }
-        Outcome::Ok(answer)
+        Outcome::Ok(fields.output(answer))
     }
 
     async fn send(&mut self, path: &str, body: &Value) -> Result<Reply, Failure> {
@@ -107,9 +134,12 @@ impl IotClient {
     async fn poll(&mut self, path: &str, consumer: usize, from: u64) -> Outcome {
         let answer = self.http.get(&format!("{path}?from={from}")).await;
         outcome(Effect::Read, answer, |body| {
-            let mut page = json!(read::<Page>(body)?);
+            let page: Page = parse_untyped(body)?;
+            let mut fields = Fields::default();
+            page.check(path, Some(from), &mut fields);
+            let mut page = json!(page);
             page["consumer"] = json!(consumer);
-            Ok(page)
+            Ok(fields.output(page))
         })
     }
 
@@ -118,20 +148,23 @@ impl IotClient {
         let path = format!("/events/stream?from={from}&limit={LISTENS_TO}&for_ms={LISTENS_MS}");
         let answer = self.http.get(&path).await;
         outcome(Effect::Read, answer, |body| {
-            let items = messages(body)?;
+            let mut fields = Fields::default();
+            let items = messages(body, &mut fields)?;
             let last = items.iter().filter_map(|event| event["number"].as_u64()).max();
             let next = last.map_or(from, |last| from.max(last + 1));
-            Ok(json!({ "consumer": consumer, "from": from, "next": next, "items": items }))
+            Ok(fields.output(json!({ "consumer": consumer, "from": from, "next": next, "items": items })))
         })
     }
 
     /// Reads all pages.
     async fn whole(&mut self, path: &str) -> Result<Value, Outcome> {
+        let mut fields = Fields::default();
         let mut whole: Option<Page> = None;
         for _ in 0..PAGES_MAX {
             let from = whole.as_ref().map_or_else(String::new, |page| format!("&from={}", page.next));
             let answer = self.http.get(&format!("{path}?consistency=strong&limit={PAGE}{from}")).await;
-            let page: Page = result(Effect::Read, judge(answer), read)?;
+            let page: Page = result(Effect::Read, judge(answer), parse_untyped)?;
+            page.check(path, whole.as_ref().map(|before| before.next), &mut fields);
             let is_last = page.items.len() < PAGE;
             whole = Some(match whole {
                 None => page,
@@ -141,20 +174,36 @@ impl IotClient {
                 }
             });
             if is_last {
-                return Ok(json!(whole));
+                return Ok(fields.output(whole));
             }
         }
-        Err(Outcome::Fail(format!("{path} has more than {PAGES_MAX} pages")))
+        Err(endless(PAGES_MAX))
     }
 }
 
 /// The `data` fields of server-sent events (WHATWG HTML, section 9.2); in this contract they have one line each.
-fn messages(body: &[u8]) -> Result<Vec<Value>, serde_json::Error> {
-    let text = String::from_utf8_lossy(body);
-    text.lines()
-        .filter_map(|line| line.strip_prefix("data:"))
-        .map(|data| serde_json::from_str(data.trim()))
-        .collect()
+fn messages(body: &[u8], fields: &mut Fields) -> Result<Vec<Value>, serde_json::Error> {
+    let text = String::from_utf8_lossy(without_byte_order_mark(body));
+    let (mut events, mut id, mut data) = (Vec::new(), "", None);
+    for line in text.lines().chain([""]) {
+        match line.split_once(':').unwrap_or((line, "")) {
+            ("id", value) => id = value.trim(),
+            ("data", value) if data.is_none() => data = Some(parse_untyped::<Value>(value.as_bytes())?),
+            _ if line.is_empty() => {
+                if let Some(event) = data.take() {
+                    fields.equal("id", id, &event["number"].to_string());
+                    events.push(event);
+                }
+            }
+            ("" | "event" | "retry", _) => {}
+            _ => {
+                return Err(serde::de::Error::custom(
+                    "expected server-sent events with one line of data each",
+                ));
+            }
+        }
+    }
+    Ok(events)
 }
 
 impl Client for IotClient {

@@ -16,13 +16,15 @@ pub use http::client;
 pub use op::IotOp;
 
 use ordeal_checkers::models::machine::Threshold;
-use ordeal_checkers::{Linearizable, Machine, Stats};
+use ordeal_checkers::{Linearizable, Machine};
 use ordeal_core::{
-    Ask, Checker, EachThread, Event, EventKind, Generator, Next, Plan, Rng, Sequence, Workload,
+    Ask, Checker, EachThread, Event, EventKind, Generator, Next, Op, Plan, Rng, Sequence, Workload,
 };
 use serde_json::Value;
 
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, fresh_id, only_reads};
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 
 /// The workload's name.
 pub const NAME: &str = "iot";
@@ -51,6 +53,9 @@ const HALT_OF_TEN: u64 = 2;
 /// How often a request is sent again after it succeeded.
 const AGAIN: f64 = 0.1;
 
+/// The requests that the load retries.
+const RETRIES: Retries = Retries::at_any_node(&[op::READING, op::RESET]);
+
 /// The `iot` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Iot;
@@ -63,7 +68,7 @@ impl Workload for Iot {
     named_by_constants!();
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Load {
+        RETRIES.around(Load {
             rng: Rng::fork(plan.seed, "operations"),
             machines: Keys::new(plan.keys),
             thresholds: Machine::default().thresholds().to_vec(),
@@ -83,16 +88,21 @@ impl Workload for Iot {
         }))
     }
 
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        Some(IotOp::Reset { machine: id.clone(), request: id, again: false }.into())
+    }
+
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
-        vec![
+        let own: Vec<Box<dyn Checker>> = vec![
             Box::new(
                 Linearizable::new(Machine::default()).only(|f| matches!(f, "reading" | "reset" | "read")),
             ),
             Box::new(checkers::TransitionLog),
             Box::new(checkers::EventStream),
             Box::new(checkers::Answers),
-            Box::new(Stats),
-        ]
+        ];
+        with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {

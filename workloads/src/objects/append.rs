@@ -3,8 +3,8 @@
 //! Promise: strictly serializable, or the isolation level `level`. The elements of a list reveal the order of its
 //! writes, so every history can be decided.
 
-use ordeal_checkers::{ListAppend, Stats};
-use ordeal_core::{Checker, Generator, Plan, Promise, Workload};
+use ordeal_checkers::ListAppend;
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 
 use super::{Answer, Call, Missing, transactions};
 
@@ -34,21 +34,25 @@ pub const CALLS: &[Call] = &[Call {
 pub struct Append;
 
 impl Workload for Append {
-    described_by_constants!();
-
-    fn promises(&self) -> &'static [Promise] {
-        transactions::PROMISES
-    }
+    described_by_constants!(transactions::PROMISE);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(transactions::Load::new(plan, "append"))
     }
 
-    fn final_generator(&self, _plan: &Plan) -> Box<dyn Generator> {
-        transactions::final_reads()
+    fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        transactions::FinalReads::new(plan).next_round()
+    }
+
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(Box::new(transactions::FinalReads::new(plan)))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(transactions::final_write(plan, attempt, "append"))
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        vec![Box::new(ListAppend::new(transactions::level(plan))), Box::new(Stats)]
+        transactions::checkers(plan, Box::new(ListAppend::new(transactions::level(plan))))
     }
 }

@@ -4,9 +4,11 @@
 //! isolation is sufficient.
 
 use ordeal_checkers::{Bank, Convergence, Options, Stats};
-use ordeal_core::{Ask, Checker, EachThread, Generator, Next, Op, Plan, Rng, Sequence, Workload};
+use ordeal_core::{Ask, Checker, EachThread, EndState, Generator, Next, Op, Plan, Rng, Sequence, Workload};
 use serde_json::{Map, Value, json};
 
+use super::abilities::supports;
+use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer};
 use crate::draw::only_reads;
 
@@ -84,7 +86,7 @@ impl Workload for Accounts {
     described_by_constants!();
 
     fn opening(&self, plan: &Plan) -> Vec<Op> {
-        vec![op("open", balances(plan))]
+        Vec::from_iter(supports(plan, "open").then(|| op("open", balances(plan))))
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -94,6 +96,16 @@ impl Workload for Accounts {
 
     fn final_generator(&self, _plan: &Plan) -> Box<dyn Generator> {
         Box::new(EachThread::new(|| Sequence::new(vec![op("read", Value::Null)])))
+    }
+
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(replicas(&Accounts, plan, Contents::Any))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        // An account may be empty, so each pass over the nodes takes another one.
+        let from = attempt / plan.all_nodes().max(1) as u64 % accounts(plan);
+        Some(op("transfer", json!({ "from": from, "to": (from + 1) % accounts(plan), "amount": 1 })))
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {

@@ -4,9 +4,10 @@
 //! shows how many additions took effect. With `amounts=any`, counters also decrease.
 
 use ordeal_checkers::{Convergence, Counter, CounterBounds, EventualCounter, Linearizable, Stats};
-use ordeal_core::{Checker, Generator, Op, Plan, Promise, Workload};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 use serde_json::json;
 
+use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer, one_of, read_all, reads_and_writes};
 
 /// The workload's name.
@@ -30,20 +31,18 @@ pub const CALLS: &[Call] = &[
 /// The names of the promises: when reads must include additions, and which amounts are added.
 const READS: &str = "reads";
 const AMOUNTS: &str = "amounts";
-const PROMISES: &[Promise] = &[
-    Promise {
-        name: READS,
-        about: "`linearizable`: reads include every acknowledged addition; `eventual`: only the final reads do",
-        default: "linearizable",
-        check: |text| one_of(text, &["linearizable", "eventual"]),
-    },
-    Promise {
-        name: AMOUNTS,
-        about: "`one`: every addition is 1; `any`: additions can be negative",
-        default: "one",
-        check: |text| one_of(text, &["one", "any"]),
-    },
-];
+const READS_PROMISE: Promise = Promise {
+    name: READS,
+    about: "`linearizable`: reads include every acknowledged addition; `eventual`: only the final reads do",
+    default: "linearizable",
+    check: |text| one_of(text, &["linearizable", "eventual"]),
+};
+const AMOUNTS_PROMISE: Promise = Promise {
+    name: AMOUNTS,
+    about: "`one`: every addition is 1; `any`: additions can be negative",
+    default: "one",
+    check: |text| one_of(text, &["one", "any"]),
+};
 /// The range of additions with `amounts=any`, as in Maelstrom.
 const DELTAS: (i64, i64) = (-5, 4);
 
@@ -55,11 +54,7 @@ const READS_ONE_IN: u64 = 4;
 pub struct Counters;
 
 impl Workload for Counters {
-    described_by_constants!();
-
-    fn promises(&self) -> &'static [Promise] {
-        PROMISES
-    }
+    described_by_constants!(READS_PROMISE, AMOUNTS_PROMISE);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         let any = plan.promise.get(AMOUNTS).is_some_and(|amounts| amounts == "any");
@@ -72,6 +67,14 @@ impl Workload for Counters {
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
         read_all(plan, "read")
+    }
+
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(replicas(&Counters, plan, Contents::Sum))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(Op::new("add", super::final_key(plan, attempt), json!(1)))
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {

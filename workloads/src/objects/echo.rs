@@ -94,27 +94,31 @@ impl Intake for Work {
             return;
         };
         self.answered += 1;
-        if answer == op.input() {
+        // Maelstrom records the whole body of the reply.
+        if answer == op.input() || answer.get("echo") == Some(op.input()) {
             return;
         }
         self.wrong += 1;
         if self.reported.len() < REPORTED_MAX {
-            self.reported.push(Anomaly {
-                name: "wrong-echo".to_owned(),
-                message: format!(
-                    "{} with {} instead of {}.",
-                    answered(op),
-                    quoted(answer),
-                    quoted(op.input())
-                ),
-                key: None,
-                events: [Some(op.invoke), op.complete]
-                    .into_iter()
-                    .flatten()
-                    .map(|event| event.index)
-                    .collect(),
-                details: Value::Null,
-            });
+            self.reported.push(
+                Anomaly {
+                    name: "wrong-echo".to_owned(),
+                    message: format!(
+                        "{} with {} instead of {}.",
+                        answered(op),
+                        quoted(answer),
+                        quoted(op.input())
+                    ),
+                    key: None,
+                    events: [Some(op.invoke), op.complete]
+                        .into_iter()
+                        .flatten()
+                        .map(|event| event.index)
+                        .collect(),
+                    details: Value::Null,
+                }
+                .blaming(op.index()),
+            );
         }
     }
 

@@ -10,12 +10,13 @@ use crate::http::{HttpClient, Method, judge};
 
 /// A client of the node at `base`, for an object with these operations.
 pub fn client(base: SocketAddr, calls: &'static [Call]) -> Box<dyn Client> {
-    Box::new(ObjectClient { http: HttpClient::new(base), calls })
+    Box::new(ObjectClient { http: HttpClient::new(base), calls, decoder: wire::Decoder::default() })
 }
 
 struct ObjectClient {
     http: HttpClient,
     calls: &'static [Call],
+    decoder: wire::Decoder,
 }
 
 impl Client for ObjectClient {
@@ -23,7 +24,7 @@ impl Client for ObjectClient {
         Box::pin(async move {
             let answer = self.http.send(Method::POST, "/op", wire::request(op)).await;
             match judge(answer) {
-                Ok(reply) => wire::outcome(self.calls, op, &reply.body),
+                Ok(reply) => self.decoder.outcome(self.calls, op, &reply.body),
                 Err(failure) => failure.outcome(wire::effect(self.calls, op)),
             }
         })

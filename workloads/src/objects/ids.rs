@@ -44,15 +44,23 @@ impl Workload for Ids {
         Box::new(Sequence::new(Vec::new()))
     }
 
+    fn final_write(&self, _plan: &Plan, _attempt: u64) -> Option<Op> {
+        Some(generate())
+    }
+
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         vec![Box::new(UniqueIds::default()), Box::new(Stats)]
     }
+}
+
+fn generate() -> Op {
+    Op { f: "generate".into(), key: None, value: Value::Null }
 }
 
 struct Load;
 
 impl Generator for Load {
     fn next(&mut self, _ask: Ask) -> Next {
-        Next::Op(Op { f: "generate".into(), key: None, value: Value::Null })
+        Next::Op(generate())
     }
 }

@@ -42,7 +42,7 @@ pub const CALLS: &[Call] = &[
 ];
 
 const LEASE_MS: &str = "lease-ms";
-const PROMISES: &[Promise] = &[Promise {
+const PROMISE: Promise = Promise {
     name: LEASE_MS,
     about: "how long a lock is valid if it is not renewed, in milliseconds",
     default: "until its client dies",
@@ -50,7 +50,7 @@ const PROMISES: &[Promise] = &[Promise {
         Ok(ms) if ms > 0 => Ok(()),
         _ => Err(format!("expected milliseconds, not `{text}`")),
     },
-}];
+};
 
 /// The most locks, so that several clients compete for the same one.
 const LOCKS_MAX: u64 = 4;
@@ -62,11 +62,7 @@ const TURNS: u64 = 2;
 pub struct Locks;
 
 impl Workload for Locks {
-    described_by_constants!();
-
-    fn promises(&self) -> &'static [Promise] {
-        PROMISES
-    }
+    described_by_constants!(PROMISE);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         let rng = Rng::fork(plan.seed, "operations");
@@ -76,6 +72,10 @@ impl Workload for Locks {
     /// None: a client that held a lock at the end of the load may hold it forever.
     fn final_generator(&self, _plan: &Plan) -> Box<dyn Generator> {
         Box::new(Sequence::new(Vec::new()))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(Op::new("acquire", super::final_key(plan, attempt), Value::Null))
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {

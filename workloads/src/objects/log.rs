@@ -4,10 +4,12 @@
 //! read may lag behind.
 
 use ordeal_checkers::{LogOffsets, LogPrefix, SetDurability, Stats};
-use ordeal_core::{Ask, Checker, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Workload};
+use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Workload};
 use serde_json::{Value, json};
 use std::collections::HashMap;
 
+use super::abilities::supports;
+use super::end_state::{Contents, replicas};
 use super::{Answer, Call, Missing, are_integers, is_integer, is_integer_or_null, read_all};
 use crate::draw::{Keys, only_reads};
 
@@ -81,6 +83,7 @@ impl Workload for Logs {
             rng: Rng::fork(plan.seed, "operations"),
             keys: Keys::new(plan.keys),
             nodes: plan.nodes,
+            has_poll: supports(plan, "poll"),
             appended: 0,
             newest: HashMap::new(),
         })
@@ -90,13 +93,22 @@ impl Workload for Logs {
         read_all(plan, "read")
     }
 
-    fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
-        vec![
-            Box::new(LogPrefix::default()),
-            Box::new(LogOffsets),
-            Box::new(SetDurability::new("append", "read")),
-            Box::new(Stats),
-        ]
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(replicas(&Logs, plan, Contents::Elements))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(super::final_write(plan, attempt, "append"))
+    }
+
+    fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
+        let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(LogPrefix::default())];
+        if supports(plan, "poll") {
+            checkers.push(Box::new(LogOffsets));
+        }
+        checkers.push(Box::new(SetDurability::new("append", "read")));
+        checkers.push(Box::new(Stats));
+        checkers
     }
 }
 
@@ -104,6 +116,7 @@ struct Load {
     rng: Rng,
     keys: Keys,
     nodes: usize,
+    has_poll: bool,
     /// The last value appended; every entry is unique in a run.
     appended: i64,
     /// The newest offset that an append or a poll returned, for each log.
@@ -114,10 +127,11 @@ impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let key = Key::Int(self.keys.next(&mut self.rng) as i64);
         let appends = if only_reads(ask, self.nodes) { 0 } else { APPENDS };
-        let draw = self.rng.below(READS + POLLS + appends);
+        let polls = if self.has_poll { POLLS } else { 0 };
+        let draw = self.rng.below(READS + polls + appends);
         Next::Op(if draw < READS {
             Op::new("read", key, Value::Null)
-        } else if draw < READS + POLLS {
+        } else if draw < READS + polls {
             let newest = self.newest.get(&key).copied().unwrap_or(0);
             let from = newest.saturating_sub(self.rng.below(BACK));
             Op::new("poll", key, json!(from))

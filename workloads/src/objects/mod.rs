@@ -5,9 +5,14 @@
 //! JSON (see [`wire`]). Use cases check their parts with the same checkers.
 
 /// The methods of [`ordeal_core::Workload`] that all objects implement alike, from the constants of their modules.
+/// The arguments are the object's own promises.
 macro_rules! described_by_constants {
-    () => {
+    ($($promise:expr),*) => {
         named_by_constants!();
+
+        fn promises(&self) -> &'static [ordeal_core::Promise] {
+            &[$($promise,)* super::abilities::WITHOUT, super::abilities::ANSWERS]
+        }
 
         fn functions(&self) -> Vec<&'static str> {
             CALLS.iter().map(|call| call.f).collect()
@@ -19,10 +24,12 @@ macro_rules! described_by_constants {
     };
 }
 
+mod abilities;
 pub mod append;
 pub mod bank;
 pub mod counter;
 pub mod echo;
+mod end_state;
 mod http;
 pub mod ids;
 pub mod lock;
@@ -75,7 +82,7 @@ pub struct Answer {
 /// What it means if the response to a successful operation has no value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Missing {
-    /// An error of the client.
+    /// An error of the client, unless the output can be null or empty.
     Refused,
     /// The output is null.
     Null,
@@ -97,6 +104,21 @@ fn read_all(plan: &Plan, f: &'static str) -> Box<dyn Generator> {
     Box::new(EachThread::new(move || {
         Sequence::new((0..keys).map(|key| Op::new(f, Key::Int(key), Value::Null)).collect())
     }))
+}
+
+/// Above every key and value of a load, and within 32 bits.
+const UNUSED: u64 = 2_000_000_000;
+
+/// The key for an attempt at the final write. Every second pass over the nodes takes a key of the load instead of a
+/// fresh one, because some systems have only the keys that their set-up created.
+fn final_key(plan: &Plan, attempt: u64) -> Key {
+    let fresh = (attempt / plan.all_nodes().max(1) as u64).is_multiple_of(2);
+    Key::Int(if fresh { (plan.keys + attempt) as i64 } else { 0 })
+}
+
+/// An attempt at the final write, for a function that takes a unique number.
+fn final_write(plan: &Plan, attempt: u64, f: &'static str) -> Op {
+    Op::new(f, final_key(plan, attempt), (UNUSED + attempt).into())
 }
 
 /// Generates reads and writes of random keys. One in `reads_one_in` operations is a read, and all are for clients that
@@ -134,9 +156,9 @@ impl<W: FnMut(&mut Rng, Key) -> Op + Send> Generator for ReadsAndWrites<W> {
     }
 }
 
-/// The checker that the final reads of all nodes agree; `None` if there is only one node.
+/// The checker that the final reads of all nodes agree; `None` if only one node answers.
 pub(crate) fn convergence(plan: &Plan, convergence: Convergence) -> Option<Box<dyn Checker>> {
-    (plan.all_nodes() > 1).then(|| Box::new(convergence) as Box<dyn Checker>)
+    (plan.all_nodes() > 1 && !plan.only_primary_answers()).then(|| Box::new(convergence) as Box<dyn Checker>)
 }
 
 fn is_integer(value: &Value) -> bool {

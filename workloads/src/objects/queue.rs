@@ -3,11 +3,15 @@
 //! Promise: every acknowledged value is dequeued, and no value that was never enqueued. A value may be delivered twice,
 //! unless `delivery=exactly-once` is promised.
 
+mod backlog;
+
 use ordeal_checkers::{Stats, TotalQueue};
-use ordeal_core::{Ask, Checker, Generator, Key, Next, Op, Plan, Promise, Rng, Workload};
+use ordeal_core::{Ask, Checker, EndState, Generator, Key, Next, Op, Plan, Promise, Rng, Workload};
 use serde_json::{Value, json};
 
-use super::{Answer, Call, DONE, Missing, are_integers, is_integer_or_null, one_of, read_all};
+use self::backlog::Backlog;
+use super::abilities::supports;
+use super::{Answer, Call, DONE, Missing, are_integers, is_integer_or_null, one_of};
 use crate::draw::Keys;
 
 /// The workload's name.
@@ -46,31 +50,35 @@ pub const CALLS: &[Call] = &[
 ];
 
 const DELIVERY: &str = "delivery";
-const PROMISES: &[Promise] = &[Promise {
+const PROMISE: Promise = Promise {
     name: DELIVERY,
     about: "`exactly-once`: no value is delivered twice; `at-least-once`: values may be",
     default: "at-least-once",
     check: |text| one_of(text, &["exactly-once", "at-least-once"]),
-}];
+};
 
 /// The workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Queues;
 
 impl Workload for Queues {
-    described_by_constants!();
-
-    fn promises(&self) -> &'static [Promise] {
-        PROMISES
-    }
+    described_by_constants!(PROMISE);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         let rng = Rng::fork(plan.seed, "operations");
-        Box::new(Load { rng, keys: Keys::new(plan.keys), put: 0 })
+        Box::new(Load { rng, keys: Keys::new(plan.keys), has_dequeue: supports(plan, "dequeue"), put: 0 })
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        read_all(plan, "drain")
+        Backlog::new(plan).next_round()
+    }
+
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(Box::new(Backlog::new(plan)))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(super::final_write(plan, attempt, "enqueue"))
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
@@ -82,6 +90,7 @@ impl Workload for Queues {
 struct Load {
     rng: Rng,
     keys: Keys,
+    has_dequeue: bool,
     /// The last value enqueued; every value is unique in a run.
     put: i64,
 }
@@ -89,7 +98,7 @@ struct Load {
 impl Generator for Load {
     fn next(&mut self, _ask: Ask) -> Next {
         let key = Key::Int(self.keys.next(&mut self.rng) as i64);
-        if self.rng.below(2) == 0 {
+        if self.has_dequeue && self.rng.below(2) == 0 {
             return Next::Op(Op::new("dequeue", key, Value::Null));
         }
         self.put += 1;

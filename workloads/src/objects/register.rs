@@ -8,9 +8,11 @@ use std::collections::HashMap;
 
 use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Convergence, Linearizable, Stats, VersionedRegister};
-use ordeal_core::{Ask, Checker, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Workload};
+use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Workload};
 use serde_json::{Value, json};
 
+use super::abilities::supports;
+use super::end_state::{Contents, replicas};
 use super::{Answer, Call, Missing, convergence, is_integer_or_null, read_all};
 use crate::NotMine;
 use crate::draw::{Keys, only_reads};
@@ -138,6 +140,14 @@ impl Workload for Register {
         read_all(plan, "read")
     }
 
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(replicas(&Register, plan, Contents::Any))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(super::final_write(plan, attempt, "write"))
+    }
+
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let mut checkers: Vec<Box<dyn Checker>> =
             vec![Box::new(Linearizable::new(VersionedRegister::default())), Box::new(Stats)];
@@ -151,6 +161,7 @@ struct Load {
     rng: Rng,
     keys: Keys,
     nodes: usize,
+    has_cas: bool,
     /// The last value written; every value is unique in a run.
     value: i64,
     /// The last two observed values of each register, the newest first.
@@ -163,6 +174,7 @@ impl Load {
             rng: Rng::fork(plan.seed, "operations"),
             keys: Keys::new(plan.keys),
             nodes: plan.nodes,
+            has_cas: supports(plan, "cas"),
             value: 0,
             seen: HashMap::new(),
         }
@@ -181,6 +193,7 @@ impl Generator for Load {
         let op = if draw < READS || only_reads(ask, self.nodes) {
             RegisterOp::Read { key }
         } else if let Some(seen) = self.seen.get(&key).copied()
+            && self.has_cas
             && draw >= READS + WRITES
         {
             let from = seen[usize::from(self.rng.below(OLD_ONE_IN) == 0)];

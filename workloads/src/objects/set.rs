@@ -4,9 +4,10 @@
 //! stale, unless `reads=linearizable` is promised.
 
 use ordeal_checkers::{Convergence, GrowSet, Linearizable, SetDurability, SetFull, Stats};
-use ordeal_core::{Checker, Generator, Op, Plan, Promise, Workload};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 use serde_json::json;
 
+use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, are_integers, convergence, one_of, read_all, reads_and_writes};
 
 /// The workload's name.
@@ -34,12 +35,12 @@ pub const CALLS: &[Call] = &[
 
 /// Whether a read may miss an element that was acknowledged, or returned by another read, before it began.
 const READS: &str = "reads";
-const PROMISES: &[Promise] = &[Promise {
+const PROMISE: Promise = Promise {
     name: READS,
     about: "`linearizable`: a read returns every element that was there before it began; `stale`: it may miss some",
     default: "stale",
     check: |text| one_of(text, &["linearizable", "stale"]),
-}];
+};
 
 /// One in this many operations is a read, for clients that also write.
 const READS_ONE_IN: u64 = 5;
@@ -54,11 +55,7 @@ pub(crate) fn linearizable(add: &'static str, read: &'static str) -> Box<dyn Che
 pub struct Set;
 
 impl Workload for Set {
-    described_by_constants!();
-
-    fn promises(&self) -> &'static [Promise] {
-        PROMISES
-    }
+    described_by_constants!(PROMISE);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         // Every element is unique in a run.
@@ -71,6 +68,14 @@ impl Workload for Set {
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
         read_all(plan, "read")
+    }
+
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(replicas(&Set, plan, Contents::Elements))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(super::final_write(plan, attempt, "add"))
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {

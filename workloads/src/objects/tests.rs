@@ -1,10 +1,13 @@
+mod end_state;
+mod mutation;
+
 use std::collections::HashMap;
 use std::task::{Context, Poll, Waker};
 
 use ordeal_core::memory::{self, MemoryTarget};
 use ordeal_core::{
-    Ask, Client, Event, EventKind, Finding, Generator, History, Key, Next, NodeSpec, Op, Outcome, Phase,
-    Plan, Process, Target, Verdict,
+    Ask, Client, EndState, Event, EventKind, Finding, Generator, History, Key, Next, NodeSpec, Op, Outcome,
+    Phase, Plan, Process, Target, Verdict,
 };
 use serde_json::{Value, json};
 
@@ -26,6 +29,7 @@ struct Run {
     target: MemoryTarget,
     clients: HashMap<usize, Box<dyn Client>>,
     events: Vec<Event>,
+    end_state: Option<Box<dyn EndState>>,
 }
 
 impl Run {
@@ -58,41 +62,59 @@ impl Run {
     fn ask_all(&mut self, thread: usize, load: &mut dyn Generator) -> bool {
         let next = load.next(Ask { process: thread as u64, thread, node: thread % 3 });
         if let Next::Op(op) = &next {
-            load.observe(&self.ask(thread, op));
+            let completion = self.ask(thread, op);
+            load.observe(&completion);
+            self.end_state.iter_mut().for_each(|state| state.observe(op, &completion));
         }
         next != Next::Exhausted
     }
 }
 
+fn plan(workload: &str) -> Plan {
+    Plan { nodes: 3, keys: 5, seed: 7, ..Plan::nothing(workload, "memory") }
+}
+
 /// What the checkers find in a run against the memory target.
 fn findings(entry: &Entry, bug: Option<&str>) -> Vec<Finding> {
+    let plan = plan(entry.name);
+    let findings = check(&plan, &record(&plan, bug, OPERATIONS));
+    findings.iter().for_each(says_what_is_wrong);
+    findings
+}
+
+fn check(plan: &Plan, history: &History) -> Vec<Finding> {
+    let checkers = (find(&plan.workload).unwrap().build)().checkers(plan);
+    checkers.iter().map(|checker| checker.check(history)).collect()
+}
+
+/// The history of a run against the memory target.
+fn record(plan: &Plan, bug: Option<&str>, operations: usize) -> History {
+    let entry = find(&plan.workload).unwrap();
     let workload = (entry.build)();
-    let plan = Plan { nodes: 3, keys: 5, seed: 7, ..Plan::nothing(entry.name, "memory") };
     let target = MemoryTarget::new(bug).unwrap();
-    let mut run = Run { workload: entry.name, target, clients: HashMap::new(), events: Vec::new() };
+    let mut run = Run {
+        workload: entry.name,
+        target,
+        clients: HashMap::new(),
+        events: Vec::new(),
+        end_state: workload.end_state(plan),
+    };
     let phase = |phase: Phase| Op { f: "phase".into(), key: None, value: json!(phase.as_str()) };
     let enter = |run: &mut Run, at| {
         let phase = phase(at);
         run.record(Process::nemesis(), EventKind::Info, &phase, phase.value.clone());
     };
     enter(&mut run, Phase::Load);
-    workload.opening(&plan).iter().for_each(|op| drop(run.ask(0, op)));
-    let mut load = workload.generator(&plan);
-    (0..OPERATIONS).for_each(|n| _ = run.ask_all(n % CLIENTS, &mut *load));
-    if !matches!(
-        workload.final_generator(&plan).next(Ask { process: 0, thread: 0, node: 0 }),
-        Next::Exhausted
-    ) {
+    workload.opening(plan).iter().for_each(|op| drop(run.ask(0, op)));
+    let mut load = workload.generator(plan);
+    (0..operations).for_each(|n| _ = run.ask_all(n % CLIENTS, &mut *load));
+    if let Some(end_state) = &mut run.end_state {
+        let mut last = end_state.next_round();
         enter(&mut run, Phase::FinalReads);
-        let mut last = workload.final_generator(&plan);
         (0..3).for_each(|thread| while run.ask_all(thread, &mut *last) {});
     }
     enter(&mut run, Phase::Stop);
-    let history = History { events: run.events, truncated: None };
-    let findings: Vec<Finding> =
-        workload.checkers(&plan).iter().map(|checker| checker.check(&history)).collect();
-    findings.iter().for_each(says_what_is_wrong);
-    findings
+    History { events: run.events, truncated: None }
 }
 
 #[test]
@@ -159,7 +181,6 @@ fn results_are_interpreted_as_in_the_manual() {
         Outcome::Ok(json!(5))
     );
     for (op, wrong) in [
-        (&read, r#"{"type":"ok"}"#),
         (&read, r#"{"type":"ok","value":"7"}"#),
         (&read, r#"{"ok":7}"#),
         (&read, "connected to 10.78.0.1"),
@@ -186,6 +207,7 @@ fn a_client_that_holds_a_lock_is_not_replaced() {
         target: MemoryTarget::new(None).unwrap(),
         clients: HashMap::new(),
         events: Vec::new(),
+        end_state: None,
     };
     load.observe(&run.ask(4, &op));
     assert!(!load.may_go(4) && load.may_go(5));

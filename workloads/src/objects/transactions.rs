@@ -3,22 +3,23 @@
 //! As in Jepsen, only a few keys are in use at a time, and each is replaced after some writes. So transactions
 //! conflict, and reads stay short.
 
-use std::collections::HashMap;
+mod durability;
 
-use ordeal_checkers::Level;
-use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Promise, Rng};
+use ordeal_checkers::{Level, Stats};
+use ordeal_core::{Ask, Checker, Generator, Key, Next, Op, Plan, Promise, Rng};
 use serde_json::{Value, json};
 
+pub(super) use self::durability::FinalReads;
 use crate::draw::only_reads;
 
 const LEVEL: &str = "level";
-/// The promises of both workloads.
-pub(super) const PROMISES: &[Promise] = &[Promise {
+/// The promise of both workloads.
+pub(super) const PROMISE: Promise = Promise {
     name: LEVEL,
     about: "an isolation level, from read-uncommitted to strict-serializable (see checkers/README.md)",
     default: "strict-serializable",
     check: |text| Level::named(text).map(drop),
-}];
+};
 
 /// The promised isolation level.
 pub(super) fn level(plan: &Plan) -> Level {
@@ -85,38 +86,26 @@ fn transaction(steps: Vec<Value>) -> Op {
     Op { f: "txn".into(), key: None, value: steps.into() }
 }
 
-/// The keys that one final transaction reads.
-const BATCH: u64 = 64;
-
-/// Every node reads all keys that were ever written.
-pub(super) fn final_reads() -> Box<dyn Generator> {
-    Box::new(FinalReads { read: HashMap::new(), written: 0 })
+/// The checkers of a workload, given that of its isolation level.
+pub(super) fn checkers(plan: &Plan, isolation: Box<dyn Checker>) -> Vec<Box<dyn Checker>> {
+    let mut checkers = vec![isolation];
+    if keeps_writes(plan) {
+        checkers.push(Box::new(durability::Durability));
+    }
+    checkers.push(Box::new(Stats));
+    checkers
 }
 
-struct FinalReads {
-    /// How many batches each thread has read.
-    read: HashMap<usize, u64>,
-    /// The number of batches up to the last one in which any read found something.
-    written: u64,
+/// Whether every committed write must show in the end. Weaker levels allow lost updates.
+fn keeps_writes(plan: &Plan) -> bool {
+    level(plan) >= Level::SnapshotIsolation
 }
 
-impl Generator for FinalReads {
-    fn next(&mut self, ask: Ask) -> Next {
-        let batch = self.read.entry(ask.thread).or_default();
-        if *batch > self.written {
-            return Next::Exhausted;
-        }
-        let keys = *batch * BATCH..(*batch + 1) * BATCH;
-        *batch += 1;
-        Next::Op(transaction(keys.map(|key| json!(["r", key, null])).collect()))
-    }
-
-    fn observe(&mut self, event: &Event) {
-        let steps = event.value.as_array().into_iter().flatten().filter(|_| event.kind == EventKind::Ok);
-        let empty = |value: &Value| value.is_null() || value.as_array().is_some_and(Vec::is_empty);
-        let written = steps.filter(|step| !empty(&step[2])).filter_map(|step| step[1].as_u64());
-        self.written = written.map(|key| key / BATCH + 1).fold(self.written, u64::max);
-    }
+/// An attempt at the final write, with this function as the writing step.
+pub(super) fn final_write(plan: &Plan, attempt: u64, write: &str) -> Op {
+    let unused = super::UNUSED + attempt;
+    let key = if super::final_key(plan, attempt) == Key::Int(0) { 0 } else { unused };
+    transaction(vec![json!([write, key, unused])])
 }
 
 /// Whether the value is a list of steps with three parts each.

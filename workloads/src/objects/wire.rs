@@ -9,9 +9,18 @@
 //! `ok`: the operation took effect. `fail`: it certainly did not. `info`: unknown. Any other result, and a value that
 //! is invalid for the operation, is an error of the client, and the operation may have taken effect.
 
+#[cfg(test)]
+mod tests;
+mod value;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use ordeal_core::{Key, Op, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::{Call, Missing};
 use crate::http::{Effect, Failure};
@@ -20,6 +29,8 @@ use crate::http::{Effect, Failure};
 pub const CLIENT_ERROR: &str = ordeal_core::CLIENT_ERROR;
 /// The most characters of a result that are quoted.
 const QUOTE_CHARS_MAX: usize = 200;
+/// The fields of a Jepsen operation that cannot hold its output.
+const OTHER_FIELDS: [&str; 7] = ["type", "f", "key", "process", "time", "index", "node"];
 
 #[derive(Serialize)]
 struct Request<'a> {
@@ -38,14 +49,28 @@ pub fn request(op: &Op) -> Vec<u8> {
 }
 
 #[derive(Deserialize)]
-struct Reply {
+struct Reply<'a> {
     #[serde(rename = "type")]
     kind: Kind,
     /// `Some(null)` if the field is present and null.
-    #[serde(default, deserialize_with = "said")]
-    value: Option<Value>,
+    #[serde(default, borrow, deserialize_with = "present")]
+    value: Option<&'a RawValue>,
     #[serde(default)]
-    error: Option<Value>,
+    error: Value,
+    /// The function and key, if the client repeats the request.
+    #[serde(default)]
+    f: Value,
+    #[serde(default)]
+    key: Value,
+}
+
+impl Reply<'_> {
+    /// Whether it repeats the function or key of another operation.
+    fn is_for_other(&self, calls: &[Call], op: &Op) -> bool {
+        let other_key =
+            matches!((self.key.as_i64(), &op.key), (Some(key), Some(Key::Int(own))) if key != *own);
+        other_key || calls.iter().any(|call| self.f == call.f && call.f != op.f)
+    }
 }
 
 #[derive(Deserialize)]
@@ -56,45 +81,96 @@ enum Kind {
     Info,
 }
 
-fn said<'de, D: serde::Deserializer<'de>>(value: D) -> Result<Option<Value>, D::Error> {
-    Value::deserialize(value).map(Some)
+fn present<'de, D: serde::Deserializer<'de>>(value: D) -> Result<Option<&'de RawValue>, D::Error> {
+    <&RawValue>::deserialize(value).map(Some)
+}
+
+/// A line without its byte order mark and the white space around it.
+pub fn trimmed(line: &[u8]) -> &[u8] {
+    let line = line.trim_ascii();
+    line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii()
+}
+
+/// Whether a line has the form of a result, of whatever operation.
+pub fn is_result(line: &[u8]) -> bool {
+    serde_json::from_slice::<Reply<'_>>(trimmed(line)).is_ok()
 }
 
 /// The outcome of an operation, from the result that the client returned.
 pub fn outcome(calls: &[Call], op: &Op, answer: &[u8]) -> Outcome {
-    let call = calls.iter().find(|call| call.f == op.f);
-    let wrong = |why: String| client_error(calls, op, &format!("{why}: {}", quote(answer)));
-    let reply: Reply = match serde_json::from_slice(answer) {
-        Ok(reply) => reply,
-        Err(e) => {
-            return wrong(format!("its answer is not {{\"type\": \"ok\", \"fail\" or \"info\", …}} ({e})"));
+    Decoder::default().outcome(calls, op, answer)
+}
+
+/// Reads successive results of one system. Its clones share what it has learnt.
+#[derive(Clone, Debug, Default)]
+pub struct Decoder {
+    /// Whether a write has returned `[version, value]`. Only then can the `[old, new]` of a `cas` be such a pair.
+    has_versions: Arc<AtomicBool>,
+}
+
+impl Decoder {
+    /// As [`outcome`].
+    pub fn outcome(&self, calls: &[Call], op: &Op, answer: &[u8]) -> Outcome {
+        let answer = trimmed(answer);
+        let outcome = interpret(calls, op, answer, self.has_versions.load(Ordering::Relaxed));
+        if op.f == "write" && matches!(outcome, Ok(Outcome::Ok(Value::Array(_)))) {
+            self.has_versions.store(true, Ordering::Relaxed);
         }
-    };
-    let error = match reply.error {
-        None | Some(Value::Null) => "the client gave no reason".to_owned(),
-        Some(Value::String(error)) => error,
-        Some(other) => other.to_string(),
+        outcome.unwrap_or_else(|why| client_error(calls, op, &format!("{why}: {}", quote(answer))))
+    }
+}
+
+fn interpret(calls: &[Call], op: &Op, answer: &[u8], has_versions: bool) -> Result<Outcome, String> {
+    let reply: Reply<'_> = serde_json::from_slice(answer)
+        .map_err(|e| format!("its answer is not {{\"type\": \"ok\", \"fail\" or \"info\", …}} ({e})"))?;
+    if reply.is_for_other(calls, op) {
+        return Err("its answer has the \"f\" or \"key\" of another operation".to_owned());
+    }
+    let error = || match &reply.error {
+        Value::Null => "the client gave no reason".to_owned(),
+        Value::String(error) => error.clone(),
+        other => other.to_string(),
     };
     match reply.kind {
-        Kind::Fail => return Outcome::Fail(error),
-        Kind::Info => return Failure::Unknown(error).outcome(effect(calls, op)),
+        Kind::Fail => return Ok(Outcome::Fail(error())),
+        Kind::Info => return Ok(unknown(calls, op, error())),
         Kind::Ok => {}
     }
-    let Some(Call { answer: expected, .. }) = call else {
-        return Outcome::Ok(reply.value.unwrap_or_else(|| op.value.clone()));
+    let Some(call) = calls.iter().find(|call| call.f == op.f) else {
+        let value = reply.value.and_then(|raw| serde_json::from_str(raw.get()).ok());
+        return Ok(Outcome::Ok(value.unwrap_or_else(|| op.value.clone())));
     };
-    match (reply.value, expected.missing) {
-        (Some(value), Missing::Refused) if (expected.fits)(&value) => Outcome::Ok(value),
-        (Some(value), _) if !value.is_null() && (expected.fits)(&value) => Outcome::Ok(value),
-        (None | Some(Value::Null), Missing::Null) => Outcome::Ok(Value::Null),
-        (None | Some(Value::Null), Missing::Repeated) => Outcome::Ok(op.value.clone()),
-        _ => wrong(format!("the \"value\" of `{}` must be {}", op.f, expected.what)),
+    if reply.value.is_none()
+        && call.answer.missing == Missing::Refused
+        && let Some(field) = stray_field(answer)
+    {
+        return Err(format!(
+            "the answer to `{}` has \"{}\", but no \"value\"",
+            op.f,
+            quote(field.as_bytes())
+        ));
     }
+    let may_echo = reply.f == call.f || (call.f == "cas" && !has_versions);
+    value::output(call, &op.value, reply.value, may_echo)
+        .map(Outcome::Ok)
+        .map_err(|expected| format!("the \"value\" of `{}` must be {expected}", op.f))
+}
+
+/// A field that may hold the output under a wrong name, so that an omitted `value` need not mean null.
+fn stray_field(answer: &[u8]) -> Option<String> {
+    let mut fields: BTreeMap<String, Value> = serde_json::from_slice(answer).ok()?;
+    fields.retain(|name, value| !OTHER_FIELDS.contains(&name.as_str()) && !value.is_null() && *value != "");
+    fields.into_keys().next()
+}
+
+/// The outcome of an operation that may have taken effect, if it can have any.
+pub fn unknown(calls: &[Call], op: &Op, why: String) -> Outcome {
+    Failure::Unknown(why).outcome(effect(calls, op))
 }
 
 /// The outcome of an operation in which the client failed.
 pub fn client_error(calls: &[Call], op: &Op, why: &str) -> Outcome {
-    Failure::Unknown(format!("{CLIENT_ERROR}: {why}")).outcome(effect(calls, op))
+    unknown(calls, op, format!("{CLIENT_ERROR}: {why}"))
 }
 
 /// Whether the operation can change anything.
@@ -102,8 +178,8 @@ pub(super) fn effect(calls: &[Call], op: &Op) -> Effect {
     if super::mutates(calls, &op.f) { Effect::Mutation } else { Effect::Read }
 }
 
-/// The beginning of an invalid result.
-fn quote(bytes: &[u8]) -> String {
+/// The beginning of an invalid result, for an error message.
+pub fn quote(bytes: &[u8]) -> String {
     // A character has at most four bytes.
     let head = &bytes[..bytes.len().min(QUOTE_CHARS_MAX * 4)];
     String::from_utf8_lossy(head).trim().chars().take(QUOTE_CHARS_MAX).collect()

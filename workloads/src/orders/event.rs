@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::body::or_empty;
+
 /// An event at a source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
@@ -15,7 +17,7 @@ pub struct Event {
     /// The time by the clock of the source, in milliseconds.
     pub timestamp: u64,
     /// The events that must be processed before.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_empty")]
     pub depends_on: Vec<String>,
     /// What happened.
     #[serde(flatten)]
@@ -90,11 +92,8 @@ pub(super) enum Taken {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Outcome {
     pub(super) status: Status,
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) price: Option<u64>,
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) promotion: Option<String>,
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) reason: Option<Reason>,
 }
 
@@ -150,7 +149,6 @@ pub(super) struct Order {
     #[serde(flatten)]
     pub(super) outcome: Outcome,
     /// The position in the sequence.
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) position: Option<u64>,
 }
 
@@ -175,6 +173,7 @@ pub(super) struct Step {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Steps {
     pub(super) node: String,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) events: Vec<Step>,
 }
 

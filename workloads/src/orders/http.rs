@@ -4,11 +4,12 @@ use std::net::SocketAddr;
 
 use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use serde::Deserialize;
-use serde_json::json;
 
 use super::OrderOp;
 use super::event::{Answer, NodeStatus, Order, Step, Steps, Stock};
-use crate::http::{Effect, HttpClient, Method, judge, kept, outcome, result};
+use crate::body::{or_empty, parse};
+use crate::http::{Effect, HttpClient, Method, endless, judge, kept, outcome, result};
+use crate::mismatch::Fields;
 
 /// The page size of polls.
 const POLLED: u64 = 100;
@@ -27,9 +28,23 @@ struct OrdersClient {
 #[derive(Deserialize)]
 struct Page {
     node: String,
+    #[serde(deserialize_with = "or_empty")]
     events: Vec<Step>,
-    #[serde(deserialize_with = "Option::deserialize")]
+    from: u64,
     next: Option<u64>,
+}
+
+impl Page {
+    /// Checks that the page begins at this position and has no gaps.
+    fn check(&self, from: u64, fields: &mut Fields) {
+        fields.equal("from", self.from, from);
+        let mut next = from;
+        for step in &self.events {
+            fields.equal("position", step.position, next);
+            next = next.saturating_add(1);
+        }
+        fields.equal("next", self.next.unwrap_or(next), next);
+    }
 }
 
 impl OrdersClient {
@@ -48,7 +63,12 @@ impl OrdersClient {
             }
             OrderOp::Processed(from) => {
                 let answer = http.get(&format!("/processed?from={from}&limit={POLLED}")).await;
-                outcome(Effect::Read, answer, kept::<Steps>)
+                outcome(Effect::Read, answer, |body| {
+                    let page: Page = parse(body)?;
+                    let mut fields = Fields::default();
+                    page.check(from, &mut fields);
+                    Ok(fields.output(Steps { node: page.node, events: page.events }))
+                })
             }
             OrderOp::Sequence => self.sequence().await.unwrap_or_else(|failed| failed),
             OrderOp::Status => outcome(Effect::Read, http.get("/status").await, kept::<NodeStatus>),
@@ -57,18 +77,20 @@ impl OrdersClient {
 
     /// Reads the whole sequence, page by page.
     async fn sequence(&mut self) -> Result<Outcome, Outcome> {
+        let mut fields = Fields::default();
         let mut from = 0;
         let mut events = Vec::new();
         for _ in 0..PAGES_MAX {
             let answer = self.http.get(&format!("/processed?from={from}")).await;
-            let page: Page = result(Effect::Read, judge(answer), |body| serde_json::from_slice(body))?;
+            let page: Page = result(Effect::Read, judge(answer), parse)?;
+            page.check(from, &mut fields);
             events.extend(page.events);
             match page.next {
                 Some(next) => from = next,
-                None => return Ok(Outcome::Ok(json!(Steps { node: page.node, events }))),
+                None => return Ok(Outcome::Ok(fields.output(Steps { node: page.node, events }))),
             }
         }
-        Err(Outcome::Fail(format!("the sequence has more than {PAGES_MAX} pages")))
+        Err(endless(PAGES_MAX))
     }
 }
 

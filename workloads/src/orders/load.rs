@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use ordeal_core::{Ask, Event as Happened, EventKind, Generator, Next, Op, Plan, Rng};
 
 use super::{Event, OrderOp, What, sku_name, window_ms};
+use crate::http::ended_with_status;
 
 /// The start of event time; above zero, because some clocks are behind.
 const EPOCH_MS: u64 = 1_000_000;
@@ -36,9 +37,8 @@ const AT_AN_EDGE: f64 = 0.2;
 /// How often an order depends on a promotion of its SKU, and on an event that never arrives.
 const DEPENDENT: f64 = 0.3;
 const ORPHANED: f64 = 0.03;
-/// How often an event is sent again: after it succeeded, after its outcome was unknown, and after it was refused.
+/// How often an event is sent again: after it succeeded, and after it was refused.
 const AGAIN: f64 = 0.1;
-const AGAIN_IF_UNKNOWN: f64 = 0.6;
 const AGAIN_IF_REFUSED: f64 = 0.4;
 /// How many promotions per SKU, and how many orders, are remembered.
 const PROMOTIONS_KEPT: usize = 4;
@@ -226,11 +226,10 @@ impl Load {
     }
 
     fn sent(&mut self, event: Event, how: &Happened) {
-        let refused = how.error.as_deref().is_some_and(|why| why.starts_with("HTTP 429"));
+        let refused = ended_with_status(how, 429);
         self.refusals += u64::from(refused);
         let (chance, delay_ms) = match (how.kind, how.value["status"].as_str()) {
             (EventKind::Ok, Some("accepted" | "late")) => (AGAIN, self.window_ms * 3),
-            (EventKind::Info, _) => (AGAIN_IF_UNKNOWN, self.window_ms),
             (EventKind::Fail, _) if refused => (AGAIN_IF_REFUSED, self.window_ms / 4),
             (EventKind::Fail, _) => (AGAIN_IF_REFUSED, self.window_ms / 2),
             _ => return,

@@ -18,12 +18,15 @@ mod load;
 pub use event::{Event, What};
 pub use http::client;
 
-use ordeal_checkers::Stats;
-use ordeal_core::{Checker, Generator, Key, Op, Plan, Workload};
+use ordeal_core::{Checker, EndState, Generator, Key, Op, Plan, Workload};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::catching_up::{Progress, end_state};
+use crate::draw::fresh_id;
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 use checkers::{Delays, Outcomes, Promises, Sequences};
 
 /// The workload's name.
@@ -102,6 +105,9 @@ fn sku_name(n: u64) -> String {
     format!("p{n}")
 }
 
+/// The requests that the load retries.
+const RETRIES: Retries = Retries::at_any_node(&["send"]);
+
 /// The `orders` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Orders;
@@ -110,7 +116,7 @@ impl Workload for Orders {
     named_by_constants!();
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(load::Load::new(plan))
+        RETRIES.around(load::Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -123,15 +129,35 @@ impl Workload for Orders {
         checkers::quiet_ms(window_ms(plan))
     }
 
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(end_state(&Orders, plan, progress))
+    }
+
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        let what = What::Stock { sku: id.clone(), delta: 1 };
+        // Far ahead, so that it is not late. A single source does not advance event time.
+        Some(
+            OrderOp::Send(Event {
+                id,
+                source: "final".to_owned(),
+                timestamp: 1 << 40,
+                depends_on: Vec::new(),
+                what,
+            })
+            .into(),
+        )
+    }
+
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let nodes = plan.nodes;
-        vec![
+        let own: Vec<Box<dyn Checker>> = vec![
             Box::new(Sequences { nodes }),
             Box::new(Promises),
             Box::new(Outcomes),
             Box::new(Delays { nodes }),
-            Box::new(Stats),
-        ]
+        ];
+        with_shared_checkers(own, &[], checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {
@@ -145,4 +171,14 @@ impl Workload for Orders {
     fn usual_faults(&self) -> Option<&'static str> {
         Some("partition, kill, clock-step, clock-drift")
     }
+}
+
+/// Every node must have drained its buffer, and processed as many events as any other.
+fn progress(op: &Op, output: &Value) -> Option<Progress> {
+    Some(match &*op.f {
+        "status" => Progress::Unfinished(output["buffered"].as_u64()?),
+        "sequence" => Progress::counter("sequence", output["events"].as_array()?.len() as u64),
+        "stock" => Progress::counter("sequence", output["processed"].as_u64()?),
+        _ => return None,
+    })
 }

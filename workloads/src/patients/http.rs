@@ -1,24 +1,36 @@
 //! The client of the `patients` contract (`openapi.yaml`).
 
+use std::collections::{HashMap, VecDeque};
+use std::fmt;
 use std::net::SocketAddr;
 
 use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::PatientOp;
+use crate::body::{or_empty, parse, parse_nullable};
 use crate::http::{Effect, HttpClient, Method, outcome};
+use crate::mismatch::Fields;
 
 /// All kinds of entries in the contract.
 const KINDS: [&str; 3] = ["history", "lab", "prescription"];
+/// One in this many reads of entries asks for their content too.
+const FULL_ONE_IN: u64 = 16;
+/// How many summaries of a patient a client remembers.
+const SUMMARIES_MAX: usize = 16;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(PatientsClient { http: HttpClient::new(base) })
+    Box::new(PatientsClient { http: HttpClient::new(base), summaries: HashMap::new(), entry_reads: 0 })
 }
 
 struct PatientsClient {
     http: HttpClient,
+    /// The latest summaries of each patient that this client has seen.
+    summaries: HashMap<String, Summaries>,
+    entry_reads: u64,
 }
 
 #[derive(Serialize)]
@@ -40,15 +52,88 @@ struct Entry {
 }
 
 #[derive(Deserialize)]
-struct Entries {
-    entries: Vec<Value>,
+#[serde(bound = "")]
+struct Entries<T: DeserializeOwned> {
+    #[serde(deserialize_with = "or_empty")]
+    entries: Vec<T>,
 }
 
 #[derive(Deserialize)]
 struct Summary {
-    /// Null before the first write. The field itself is required.
-    #[serde(deserialize_with = "Option::deserialize")]
+    /// Null before the first write.
     text: Option<String>,
+    version: Option<Version>,
+}
+
+#[derive(Deserialize)]
+struct FullEntry {
+    entry: String,
+    kind: String,
+    text: String,
+}
+
+#[derive(Deserialize)]
+struct Written {
+    version: Version,
+}
+
+#[derive(PartialEq, Deserialize)]
+struct Version {
+    counter: u64,
+    node: String,
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {}", self.counter, self.node)
+    }
+}
+
+/// Texts with their versions, the newest first.
+#[derive(Default)]
+struct Summaries(VecDeque<(String, Version)>);
+
+impl Summaries {
+    /// The output for this summary. A version identifies its write, and so does a text.
+    fn output(&mut self, text: &str, version: Version) -> Value {
+        let mut fields = Fields::default();
+        match self.0.iter().find(|known| known.0 == text || known.1 == version) {
+            Some((known_text, known_version)) => {
+                let expected = format_args!("different from that of `{known_text}`");
+                fields.equal("version", &version, known_version).require(
+                    known_text == text,
+                    "version",
+                    &version,
+                    expected,
+                );
+            }
+            None => {
+                self.0.push_front((text.to_owned(), version));
+                self.0.truncate(SUMMARIES_MAX);
+            }
+        }
+        fields.output(text)
+    }
+}
+
+fn kind_of(entry: &str) -> &'static str {
+    KINDS[entry.len() % KINDS.len()]
+}
+
+/// Parses entries, with or without their content.
+fn entry_ids(body: &[u8]) -> Result<Value, serde_json::Error> {
+    let mut fields = Fields::default();
+    let ids = match parse::<Entries<String>>(body) {
+        Ok(ids) => ids.entries,
+        Err(_) => {
+            let full = parse::<Entries<FullEntry>>(body)?.entries;
+            for FullEntry { entry, kind, text } in &full {
+                fields.equal("kind", &**kind, kind_of(entry)).equal("text", text, entry);
+            }
+            full.into_iter().map(|full| full.entry).collect()
+        }
+    };
+    Ok(fields.sorted("entries", ids.iter()).output(&ids))
 }
 
 impl PatientsClient {
@@ -57,30 +142,46 @@ impl PatientsClient {
         let http = &mut self.http;
         match op {
             PatientOp::AppendEntry { patient, entry } => {
-                let body =
-                    NewEntry { request_id: entry, kind: KINDS[entry.len() % KINDS.len()], text: entry };
+                let body = NewEntry { request_id: entry, kind: kind_of(entry), text: entry };
                 let path = format!("/patients/{patient}/entries");
                 let answer = http.json(Method::POST, &path, &body).await;
                 outcome(Effect::Mutation, answer, |body| {
-                    serde_json::from_slice(body).map(|e: Entry| Value::String(e.entry))
+                    parse(body)
+                        .map(|e: Entry| Fields::default().equal("entry", &e.entry, entry).output(entry))
                 })
             }
             PatientOp::ReadEntries { patient } => {
-                let answer = http.get(&format!("/patients/{patient}/entries")).await;
-                outcome(Effect::Read, answer, |body| {
-                    serde_json::from_slice(body).map(|e: Entries| Value::Array(e.entries))
-                })
+                let query = if self.entry_reads.is_multiple_of(FULL_ONE_IN) { "?full=true" } else { "" };
+                self.entry_reads += 1;
+                outcome(
+                    Effect::Read,
+                    http.get(&format!("/patients/{patient}/entries{query}")).await,
+                    entry_ids,
+                )
             }
             PatientOp::WriteSummary { patient, text } => {
                 let body = NewSummary { request_id: text, text };
                 let path = format!("/patients/{patient}/summary");
                 let answer = http.json(Method::PUT, &path, &body).await;
-                outcome(Effect::Mutation, answer, |_| Ok(Value::String(text.clone())))
+                outcome(Effect::Mutation, answer, |body| {
+                    let Written { version } = parse(body)?;
+                    Ok(self.summaries.entry(patient.clone()).or_default().output(text, version))
+                })
             }
             PatientOp::ReadSummary { patient } => {
                 let answer = http.get(&format!("/patients/{patient}/summary")).await;
                 outcome(Effect::Read, answer, |body| {
-                    serde_json::from_slice(body).map(|s: Summary| s.text.map_or(Value::Null, Value::String))
+                    let Summary { text, version } = parse_nullable(body, "text")?;
+                    Ok(match (text, version) {
+                        (Some(text), Some(version)) => {
+                            self.summaries.entry(patient.clone()).or_default().output(&text, version)
+                        }
+                        (None, None) => Value::Null,
+                        (text, _) => {
+                            let field = if text.is_some() { "version" } else { "text" };
+                            Fields::default().require(false, field, "null", "set after a write").output(text)
+                        }
+                    })
                 })
             }
         }

@@ -11,13 +11,15 @@ mod http;
 
 pub use http::client;
 
-use ordeal_checkers::{Convergence, SetDurability, Stats};
+use ordeal_checkers::{Convergence, SetDurability};
 use ordeal_core::{Ask, Checker, EachThread, Generator, Key, Next, Op, Plan, Rng, Sequence, Workload};
 use serde_json::Value;
 
 use crate::NotMine;
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, fresh_id, only_reads};
 use crate::objects::{convergence, register, set};
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 
 /// The workload's name.
 pub const NAME: &str = "patients";
@@ -89,6 +91,9 @@ impl TryFrom<&Op> for PatientOp {
     }
 }
 
+/// At another clinic, the retry of a summary may be a second write.
+const RETRIES: Retries = Retries::at_same_node(&["append-entry", "write-summary"]);
+
 /// The `patients` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Patients;
@@ -97,7 +102,7 @@ impl Workload for Patients {
     named_by_constants!();
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Load {
+        RETRIES.around(Load {
             rng: Rng::fork(plan.seed, "operations"),
             patients: Keys::new(plan.keys),
             nodes: plan.nodes,
@@ -119,15 +124,19 @@ impl Workload for Patients {
         }))
     }
 
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        Some(PatientOp::AppendEntry { patient: id.clone(), entry: id }.into())
+    }
+
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let mut checkers = vec![
             set::linearizable("append-entry", "read-entries"),
             register::linearizable("read-summary", "write-summary"),
             Box::new(SetDurability::new("append-entry", "read-entries")),
-            Box::new(Stats),
         ];
         checkers.extend(convergence(plan, Convergence::new(["read-entries", "read-summary"]).as_sets()));
-        checkers
+        with_shared_checkers(checkers, RETRIES.functions, |_, _| Vec::new())
     }
 
     fn functions(&self) -> Vec<&'static str> {

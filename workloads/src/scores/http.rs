@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Score, ScoreOp};
-use crate::http::{Effect, Failure, HttpClient, HttpError, Method, Reply, judge, outcome, result};
+use crate::body::{or_empty, parse};
+use crate::http::{Effect, Failure, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
+use crate::mismatch::Fields;
 
 /// The most pages of one stream that are read.
 const PAGES_MAX: usize = 10_000;
@@ -54,16 +56,15 @@ struct Written {
 #[derive(Deserialize)]
 struct Standing {
     sequence: u64,
-    /// Null before the first goal. The field itself is required.
-    #[serde(deserialize_with = "Option::deserialize")]
+    /// Null before the first goal.
     score: Option<ScoreBody>,
     hit: bool,
 }
 
 #[derive(Deserialize)]
 struct Page {
+    #[serde(deserialize_with = "or_empty")]
     events: Vec<Event>,
-    #[serde(deserialize_with = "Option::deserialize")]
     next: Option<u64>,
 }
 
@@ -79,8 +80,10 @@ impl ScoresClient {
     async fn ask(&mut self, of: &str, op: ScoreOp) -> Outcome {
         match op {
             ScoreOp::Goal(score) => self.tell(of, &score).await,
-            ScoreOp::Read => standing(self.http.get(&format!("/matches/{of}")).await),
-            ScoreOp::ReadDatabase => standing(self.http.get(&format!("/matches/{of}?from=database")).await),
+            ScoreOp::Read => standing(self.http.get(&format!("/matches/{of}")).await, true),
+            ScoreOp::ReadDatabase => {
+                standing(self.http.get(&format!("/matches/{of}?from=database")).await, false)
+            }
             ScoreOp::Events(from) => self.events(of, from).await.map_or_else(|failed| failed, Outcome::Ok),
         }
     }
@@ -95,16 +98,25 @@ impl ScoresClient {
             Err(unknown @ Failure::Unknown(_)) => self.send(&path, &body).await.map_err(|_| unknown),
             known => known,
         };
-        let written = result(Effect::Mutation, classified, |body| serde_json::from_slice(body));
+        let written = result(Effect::Mutation, classified, parse);
         let Written { sequence, score: stored } = match written {
             Ok(written) => written,
             Err(outcome) => return outcome,
         };
-        if number(&score.2).is_some_and(|n| n % SENT_AGAIN_ONE_IN == 0) {
-            // The response does not matter: a second effect would appear in the stream.
-            let _ = self.send(&path, &body).await;
+        let mut fields = Fields::default();
+        fields.equal("score", json!(Score::from(stored)), json!(score));
+        if number(&score.2).is_some_and(|n| n % SENT_AGAIN_ONE_IN == 0)
+            && let Ok(reply) = self.send(&path, &body).await
+        {
+            let again: Written = match result(Effect::Mutation, Ok(reply), parse) {
+                Ok(again) => again,
+                Err(outcome) => return outcome,
+            };
+            let expected = format_args!("{sequence}, as before the goal was sent again");
+            fields.require(again.sequence == sequence, "sequence", again.sequence, expected);
+            fields.equal("score", json!(Score::from(again.score)), json!(score));
         }
-        Outcome::Ok(json!([sequence, Score::from(stored)]))
+        Outcome::Ok(fields.output((sequence, score)))
     }
 
     async fn send(&mut self, path: &str, body: &NewScore<'_>) -> Result<Reply, Failure> {
@@ -117,7 +129,7 @@ impl ScoresClient {
         let mut from = first;
         for _ in 0..PAGES_MAX {
             let answer = self.http.get(&format!("/matches/{of}/events?from={from}")).await;
-            let page: Page = result(Effect::Read, judge(answer), |body| serde_json::from_slice(body))?;
+            let page: Page = result(Effect::Read, judge(answer), parse)?;
             for Event { sequence, request_id, score } in page.events {
                 events.push(json!([sequence, Score::from(score), request_id]));
             }
@@ -126,7 +138,7 @@ impl ScoresClient {
                 None => return Ok(Value::Array(events)),
             }
         }
-        Err(Outcome::Fail(format!("there are more than {PAGES_MAX} pages of events")))
+        Err(endless(PAGES_MAX))
     }
 }
 
@@ -135,10 +147,18 @@ fn number(goal: &str) -> Option<usize> {
     goal.strip_prefix('g')?.parse().ok()
 }
 
-fn standing(answer: Result<Reply, HttpError>) -> Outcome {
+fn standing(answer: Result<Reply, HttpError>, may_hit: bool) -> Outcome {
     outcome(Effect::Read, answer, |body| {
-        let Standing { sequence, score, hit } = serde_json::from_slice(body)?;
-        Ok(json!([sequence, score.map(Score::from), hit]))
+        let Standing { sequence, score, hit } = parse(body)?;
+        let mut fields = Fields::default();
+        fields.require(may_hit || !hit, "hit", hit, "false for a read of the database");
+        fields.require(
+            score.is_none() == (sequence == 0),
+            "sequence",
+            sequence,
+            "0 if and only if there is no score",
+        );
+        Ok(fields.output((sequence, score.map(Score::from), hit)))
     })
 }
 

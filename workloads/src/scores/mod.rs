@@ -14,12 +14,15 @@ mod load;
 pub use http::client;
 
 use ordeal_checkers::models::RegisterNames;
-use ordeal_checkers::{Convergence, Linearizable, Stats, VersionedRegister};
+use ordeal_checkers::{Convergence, Linearizable, VersionedRegister};
 use ordeal_core::{Checker, EachThread, Generator, Key, Op, Plan, Sequence, Workload};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::draw::fresh_id;
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 use checkers::{Feeds, Hits, Viewers, answered};
 use load::Load;
 
@@ -92,6 +95,9 @@ fn match_name(n: u64) -> String {
     format!("m{n}")
 }
 
+/// The requests that the load retries.
+const RETRIES: Retries = Retries::at_any_node(&["goal"]);
+
 /// The `scores` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Scores;
@@ -100,7 +106,7 @@ impl Workload for Scores {
     named_by_constants!();
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Load::new(plan))
+        RETRIES.around(Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -113,17 +119,22 @@ impl Workload for Scores {
         }))
     }
 
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        Some(ScoreOp::Goal(Score(1, 0, id.clone())).on(id))
+    }
+
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         let names = RegisterNames { read: "read".into(), write: "goal".into(), cas: None };
         let register = VersionedRegister { names };
-        vec![
+        let own: Vec<Box<dyn Checker>> = vec![
             Box::new(answered(Linearizable::new(register).only(|f| matches!(f, "goal" | "read")))),
             Box::new(answered(Convergence::new(["read", "read-database", "events"]))),
             Box::new(Feeds),
             Box::new(Viewers),
             Box::new(Hits),
-            Box::new(Stats),
-        ]
+        ];
+        with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {

@@ -1,5 +1,6 @@
 //! The client of the `stocks` contract (`openapi.yaml`).
 
+use std::collections::HashMap;
 use std::net::SocketAddr;
 
 use ordeal_core::{BoxFuture, Client, Op, Outcome};
@@ -7,21 +8,27 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::StockOp;
-use crate::http::{Effect, HttpClient, Method, judge, outcome, result};
+use crate::body::{or_empty, parse, parse_nullable};
+use crate::http::{Effect, HttpClient, Method, endless, judge, outcome, result};
+use crate::mismatch::Fields;
 
 /// The most pages of an audit feed that are read.
 const PIECES_MAX: usize = 10_000;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(StocksClient { http: HttpClient::new(base) })
+    Box::new(StocksClient { http: HttpClient::new(base), name: None, local_tokens: HashMap::new() })
 }
 
 struct StocksClient {
     http: HttpClient,
+    /// The name of the node in the first lease that it was granted.
+    name: Option<String>,
+    /// The newest token of each symbol in a local read.
+    local_tokens: HashMap<String, u64>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, Deserialize)]
 struct Token {
     token: u64,
 }
@@ -34,41 +41,54 @@ struct NewPrice {
 }
 
 #[derive(Deserialize)]
+struct Released {
+    released: u64,
+}
+
+#[derive(Deserialize)]
 struct Grant {
+    holder: String,
     token: u64,
 }
 
 #[derive(Deserialize)]
 struct Lease {
-    #[serde(deserialize_with = "Option::deserialize")]
     token: Option<u64>,
-    #[serde(deserialize_with = "Option::deserialize")]
     holder: Option<String>,
 }
 
 #[derive(Deserialize)]
 struct Quote {
     token: u64,
-    /// Null before the first update. The field itself is required.
-    #[serde(deserialize_with = "Option::deserialize")]
+    /// Null before the first update.
     price: Option<u64>,
 }
 
 #[derive(Deserialize)]
 struct Feed {
+    #[serde(deserialize_with = "or_empty")]
     entries: Vec<Entry>,
 }
 
 #[derive(Deserialize)]
 struct Entry {
     position: u64,
+    request_id: String,
     token: u64,
     price: u64,
 }
 
-/// Parses a lease.
-fn granted(body: &[u8]) -> Result<Value, serde_json::Error> {
-    serde_json::from_slice(body).map(|Grant { token }| json!(token))
+/// Parses a lease of the node with this name. A renewal keeps its token.
+fn granted(body: &[u8], name: &mut Option<String>, renewed: Option<u64>) -> Result<Value, serde_json::Error> {
+    let Grant { holder, token } = parse(body)?;
+    let mut fields = Fields::default();
+    fields.equal("holder", &holder, name.get_or_insert_with(|| holder.clone()));
+    Ok(fields.equal("token", token, renewed.unwrap_or(token)).output(token))
+}
+
+/// Prices are unique, so they identify their requests.
+fn request_id(price: u64) -> String {
+    format!("u{price}")
 }
 
 impl StocksClient {
@@ -78,38 +98,55 @@ impl StocksClient {
         match op {
             StockOp::Acquire => {
                 let answer = http.send(Method::POST, &lease, Vec::new()).await;
-                outcome(Effect::Mutation, answer, granted)
+                outcome(Effect::Mutation, answer, |body| granted(body, &mut self.name, None))
             }
             StockOp::Renew(token) => {
                 let answer = http.json(Method::PUT, &lease, &Token { token }).await;
-                outcome(Effect::Mutation, answer, granted)
+                outcome(Effect::Mutation, answer, |body| granted(body, &mut self.name, Some(token)))
             }
             StockOp::Release(token) => {
                 let answer = http.json(Method::DELETE, &lease, &Token { token }).await;
-                outcome(Effect::Mutation, answer, |_| Ok(json!(token)))
+                outcome(Effect::Mutation, answer, |body| {
+                    let Released { released } = parse(body)?;
+                    Ok(Fields::default().equal("released", released, token).output(token))
+                })
             }
             StockOp::Lookup => {
                 let answer = http.get(&lease).await;
                 outcome(Effect::Read, answer, |body| {
-                    let Lease { token, holder } = serde_json::from_slice(body)?;
-                    Ok(token.zip(holder).map_or(Value::Null, |lease| json!(lease)))
+                    let Lease { token, holder } = parse_nullable(body, "token")?;
+                    let field = if token.is_some() { "holder" } else { "token" };
+                    let mut fields = Fields::default();
+                    fields.require(token.is_some() == holder.is_some(), field, "null", "set for a lease");
+                    Ok(fields.output(token.zip(holder)))
                 })
             }
             StockOp::Update { token, price: new } => {
-                let body = NewPrice { request_id: format!("u{new}"), price: new, token };
+                let body = NewPrice { request_id: request_id(new), price: new, token };
                 let answer = http.json(Method::PUT, &price, &body).await;
-                outcome(Effect::Mutation, answer, |_| Ok(json!([token, new])))
+                outcome(Effect::Mutation, answer, |body| {
+                    let accepted: Token = parse(body)?;
+                    Ok(Fields::default().equal("token", accepted.token, token).output([token, new]))
+                })
             }
             StockOp::Read => {
                 let answer = http.get(&format!("{price}?consistency=strong")).await;
                 outcome(Effect::Read, answer, |body| {
-                    serde_json::from_slice(body).map(|Quote { token, price }| json!([token, price]))
+                    let Quote { token, price } = parse(body)?;
+                    let local = self.local_tokens.get(symbol).copied().unwrap_or(0);
+                    let expected = format_args!("at least {local}, as in an earlier local read");
+                    Ok(Fields::default()
+                        .require(token >= local, "token", token, expected)
+                        .output((token, price)))
                 })
             }
             StockOp::ReadLocal => {
                 let answer = http.get(&format!("{price}?consistency=local")).await;
                 outcome(Effect::Read, answer, |body| {
-                    serde_json::from_slice(body).map(|Quote { price, .. }| json!(price))
+                    let Quote { token, price } = parse(body)?;
+                    let newest = self.local_tokens.entry(symbol.to_owned()).or_default();
+                    *newest = token.max(*newest);
+                    Ok(json!(price))
                 })
             }
             StockOp::Audit => self.audit(symbol).await,
@@ -118,27 +155,26 @@ impl StocksClient {
 
     /// Reads the whole feed, page by page.
     async fn audit(&mut self, symbol: &str) -> Outcome {
+        let mut fields = Fields::default();
         let mut feed: Vec<(u64, u64)> = Vec::new();
         for _ in 0..PIECES_MAX {
             let from = feed.len() as u64;
             let classified = judge(self.http.get(&format!("/audit/{symbol}?from={from}")).await);
-            let piece = result(Effect::Read, classified, |body| serde_json::from_slice::<Feed>(body));
+            let piece = result(Effect::Read, classified, parse::<Feed>);
             let entries = match piece {
                 Ok(Feed { entries }) => entries,
                 Err(failed) => return failed,
             };
             if entries.is_empty() {
-                return Outcome::Ok(json!(feed));
+                return Outcome::Ok(fields.output(feed));
             }
             for (entry, position) in entries.into_iter().zip(from..) {
-                if entry.position != position {
-                    let found = entry.position;
-                    return Outcome::Fail(format!("entry {position} of the feed has the position {found}"));
-                }
+                fields.equal("position", entry.position, position);
+                fields.equal("request_id", entry.request_id, request_id(entry.price));
                 feed.push((entry.token, entry.price));
             }
         }
-        Outcome::Fail(format!("the feed has more than {PIECES_MAX} pages"))
+        endless(PIECES_MAX)
     }
 }
 

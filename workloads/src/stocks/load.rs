@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Plan, Rng};
 
 use super::{StockOp, coordinators, two_numbers};
 use crate::draw::{Keys, only_reads};
@@ -140,32 +140,55 @@ impl Generator for Load {
     }
 }
 
-/// The final reads: strong and local reads of every price at every price node, with its audit feeds, and a lookup of
-/// every lease at every coordinator.
+/// The final reads: every node looks up every lease, and price nodes also return their audit feeds and the prices. A
+/// symbol without a holder and without any price was never in use: no node can serve it, so its price is not read.
 pub(super) struct Finals {
     coordinators: usize,
     symbols: u64,
-    /// The number of reads that each thread has made.
-    done: HashMap<usize, u64>,
+    threads: HashMap<usize, Progress>,
+}
+
+/// The final reads of one thread.
+#[derive(Default)]
+struct Progress {
+    process: u64,
+    symbol: u64,
+    /// The number of reads of this symbol so far.
+    step: usize,
+    no_holder: bool,
+    no_prices: bool,
 }
 
 impl Finals {
     pub(super) fn new(plan: &Plan) -> Self {
-        Finals { coordinators: coordinators(plan), symbols: plan.keys, done: HashMap::new() }
-    }
-
-    fn op(&self, node: usize, at: u64) -> Option<Op> {
-        let all = [StockOp::Read, StockOp::ReadLocal, StockOp::Audit];
-        let asked = if node < self.coordinators { &[StockOp::Lookup][..] } else { &all };
-        let (symbol, which) = (at / asked.len() as u64, at as usize % asked.len());
-        (symbol < self.symbols).then(|| asked[which].clone().on(format!("s{symbol}")))
+        Finals { coordinators: coordinators(plan), symbols: plan.keys, threads: HashMap::new() }
     }
 }
 
 impl Generator for Finals {
     fn next(&mut self, ask: Ask) -> Next {
-        let at = *self.done.get(&ask.thread).unwrap_or(&0);
-        self.done.insert(ask.thread, at + 1);
-        self.op(ask.node, at).map_or(Next::Exhausted, Next::Op)
+        let all = [StockOp::Lookup, StockOp::Audit, StockOp::Read, StockOp::ReadLocal];
+        let reads = if ask.node < self.coordinators { &all[..1] } else { &all };
+        let at = self.threads.entry(ask.thread).or_default();
+        if at.step >= reads.len() || (at.no_holder && at.no_prices) {
+            *at = Progress { symbol: at.symbol + 1, ..Progress::default() };
+        }
+        if at.symbol >= self.symbols {
+            return Next::Exhausted;
+        }
+        at.process = ask.process;
+        at.step += 1;
+        Next::Op(reads[at.step - 1].clone().on(format!("s{}", at.symbol)))
+    }
+
+    fn observe(&mut self, event: &Event) {
+        let is_its = |at: &&mut Progress| at.step > 0 && event.process.client() == Some(at.process);
+        match (self.threads.values_mut().find(is_its), event.kind, &*event.f) {
+            (Some(at), EventKind::Ok, "lookup") => at.no_holder = event.value.is_null(),
+            (Some(at), EventKind::Ok, "audit") => {
+                at.no_prices = event.value.as_array().is_some_and(Vec::is_empty);
+            }
+            _ => {}
+        }
     }
 }

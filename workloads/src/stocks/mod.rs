@@ -14,11 +14,14 @@ mod load;
 pub use http::client;
 
 use ordeal_checkers::models::RegisterNames;
-use ordeal_checkers::{Linearizable, Register, Staleness, Stats};
+use ordeal_checkers::{Linearizable, Register, Staleness};
 use ordeal_core::{Checker, Generator, Key, Op, Plan, Workload};
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::draw::fresh_id;
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 use checkers::{AuditFeeds, FencingTokens, Takeover, prices};
 use load::{Finals, Load};
 
@@ -130,6 +133,9 @@ fn two_numbers(value: &Value) -> Option<(u64, u64)> {
     }
 }
 
+/// A token belongs to one node. Nodes remember 256 updates of a symbol; the rest is a margin for those in flight.
+const RETRIES: Retries = Retries { later_per_key_max: Some(128), ..Retries::at_same_node(&["update"]) };
+
 /// The `stocks` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stocks;
@@ -145,11 +151,16 @@ impl Workload for Stocks {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Load::new(plan))
+        RETRIES.around(Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(Finals::new(plan))
+    }
+
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        Some(StockOp::Acquire.on(id))
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
@@ -158,14 +169,15 @@ impl Workload for Stocks {
         let staleness = option(plan, STALENESS_MS, USUAL_STALENESS_MS);
         let lease = option(plan, LEASE_MS, USUAL_LEASE_MS);
         let register = Register { names: names("read"), ..Register::default() };
-        vec![
+        let price_nodes = plan.nodes.saturating_sub(coordinators(plan));
+        let own: Vec<Box<dyn Checker>> = vec![
             Box::new(FencingTokens),
             Box::new(prices(Linearizable::new(register).only(|f| matches!(f, "read" | "update")))),
             Box::new(prices(Staleness::new(names("read-local")).max_ms(Some(staleness)))),
-            Box::new(AuditFeeds { price_nodes: plan.nodes.saturating_sub(coordinators(plan)) }),
-            Box::new(Takeover { lease_ms: lease }),
-            Box::new(Stats),
-        ]
+            Box::new(AuditFeeds { price_nodes }),
+            Box::new(Takeover { lease_ms: lease, price_nodes }),
+        ];
+        with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::body::or_empty;
+
 /// The owner that served a customer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct By {
@@ -30,7 +32,6 @@ pub(super) struct Customer {
     pub(super) by: By,
     /// The number of calls according to the response.
     pub(super) version: u64,
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) plan: Option<String>,
     pub(super) balance: i64,
     pub(super) calls: Vec<u64>,
@@ -40,8 +41,10 @@ pub(super) struct Customer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Routing {
     pub(super) epoch: u64,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) shards: Vec<Shard>,
     /// The data nodes.
+    #[serde(deserialize_with = "or_empty")]
     pub(super) nodes: Vec<String>,
 }
 
@@ -50,10 +53,8 @@ pub(super) struct Routing {
 pub(super) struct Shard {
     pub(super) shard: u64,
     /// The first customer; `None` if unbounded.
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) from: Option<String>,
     /// The first customer after the range; `None` if unbounded.
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) to: Option<String>,
     pub(super) node: String,
     pub(super) epoch: u64,
@@ -62,6 +63,7 @@ pub(super) struct Shard {
 /// The load of all data nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Load {
+    #[serde(deserialize_with = "or_empty")]
     pub(super) nodes: Vec<NodeLoad>,
 }
 
@@ -72,8 +74,8 @@ pub(super) struct NodeLoad {
     pub(super) capacity: f64,
     pub(super) rate: f64,
     /// The age of this report; `None` if the node has not reported.
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) age_ms: Option<u64>,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) shards: Vec<Held>,
 }
 

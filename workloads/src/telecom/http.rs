@@ -9,15 +9,17 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{BoxFuture, CLIENT_ERROR, Client, Op, Outcome};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::TelecomOp;
 use super::answers::{Customer, Done, Load, Routing, Visited, in_order, plan_of, request_id, request_of};
 use super::load::VISIT_EVERY_MS;
+use crate::body::{or_empty, parse};
 use crate::http::{Effect, Failure, HttpClient, HttpError, Method, Reply, judge, kept, outcome, result};
+use crate::mismatch::Fields;
 
 /// The most requests for one operation, including redirects and retries after temporary errors.
 const ATTEMPTS_MAX: usize = 10;
@@ -44,14 +46,13 @@ struct TelecomClient {
 /// The cached routing table.
 #[derive(Clone, Deserialize)]
 struct Table {
+    #[serde(deserialize_with = "or_empty")]
     shards: Vec<Entry>,
 }
 
 #[derive(Clone, Deserialize)]
 struct Entry {
-    #[serde(deserialize_with = "Option::deserialize")]
     from: Option<String>,
-    #[serde(deserialize_with = "Option::deserialize")]
     to: Option<String>,
     address: SocketAddr,
     epoch: u64,
@@ -77,6 +78,7 @@ struct NewCall {
 struct CustomerBody {
     #[serde(flatten)]
     customer: CustomerFields,
+    #[serde(deserialize_with = "or_empty")]
     calls: Vec<Call>,
 }
 
@@ -85,7 +87,6 @@ struct CustomerFields {
     #[serde(flatten)]
     by: super::answers::By,
     version: u64,
-    #[serde(deserialize_with = "Option::deserialize")]
     plan: Option<String>,
     balance: i64,
 }
@@ -93,15 +94,53 @@ struct CustomerFields {
 #[derive(Deserialize)]
 struct Call {
     id: String,
+    cost: i64,
 }
 
 /// Parses a customer.
-fn customer(body: &[u8]) -> Result<Customer, serde_json::Error> {
-    let CustomerBody { customer: CustomerFields { by, version, plan, balance }, calls } =
-        serde_json::from_slice(body)?;
-    let unknown = |id: &str| serde::de::Error::custom(format!("unknown call {id:?}"));
-    let calls = calls.iter().map(|call| request_of(&call.id).ok_or_else(|| unknown(&call.id)));
-    Ok(Customer { by, version, plan, balance, calls: calls.collect::<Result<_, _>>()? })
+fn customer(body: &[u8], fields: &mut Fields) -> Result<Customer, serde_json::Error> {
+    let CustomerBody { customer: CustomerFields { by, version, plan, balance }, calls } = parse(body)?;
+    let mut requests = Vec::with_capacity(calls.len());
+    for call in &calls {
+        let request = request_of(&call.id);
+        fields.require(request.is_some(), "calls", &call.id, "the id of a request");
+        requests.extend(request);
+    }
+    let due = calls.iter().fold(0_i64, |sum, call| sum.saturating_sub(call.cost));
+    fields.require(balance == due, "balance", balance, format_args!("{due}, by the costs of the calls"));
+    Ok(Customer { by, version, plan, balance, calls: requests })
+}
+
+/// Parses the routing table.
+fn routing_table(body: &[u8]) -> Result<Value, serde_json::Error> {
+    // The addresses are not recorded, but clients must be able to use them.
+    parse::<Table>(body)?;
+    let routing: Routing = parse(body)?;
+    let mut fields = Fields::default();
+    let mut before = None;
+    for shard in &routing.shards {
+        let from = shard.from.as_deref().map(in_order);
+        fields.require(
+            before <= from,
+            "shards",
+            format_args!("shard {}", shard.shard),
+            "earlier, by its range",
+        );
+        fields.require(
+            shard.epoch <= routing.epoch,
+            "epoch",
+            routing.epoch,
+            format_args!("at least {}", shard.epoch),
+        );
+        fields.require(routing.nodes.contains(&shard.node), "node", &shard.node, "one of the data nodes");
+        before = from;
+    }
+    Ok(fields.output(&routing))
+}
+
+/// Whether a read was answered, but the response could not be parsed.
+fn is_client_error(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::Fail(why) if why.starts_with(CLIENT_ERROR))
 }
 
 /// The destination of a request: the node, and the epoch to name.
@@ -113,7 +152,7 @@ fn location(reply: &Reply) -> Option<To> {
     struct Redirect {
         location: String,
     }
-    let Redirect { location } = serde_json::from_slice(&reply.body).ok().filter(|_| reply.status == 307)?;
+    let Redirect { location } = parse(&reply.body).ok().filter(|_| reply.status == 307)?;
     let (address, path) = location.strip_prefix("http://")?.split_once('/')?;
     let epoch = path.split_once("?epoch=").and_then(|(_, epoch)| epoch.parse().ok());
     Some((address.parse().ok()?, epoch))
@@ -135,14 +174,11 @@ impl TelecomClient {
                 result(Effect::Mutation, self.at_owner(&customer, body).await, kept::<Done>)
                     .map_or_else(|failed| failed, Outcome::Ok)
             }
-            TelecomOp::Read(name) => match self.read(&name).await {
-                Ok(customer) => Outcome::Ok(json!(customer)),
-                Err(failed) => failed,
-            },
-            TelecomOp::FinalRead(name) => Outcome::Ok(json!(self.read_with_retries(&name).await)),
-            TelecomOp::Routing => outcome(Effect::Read, self.get("/routing").await, kept::<Routing>),
+            TelecomOp::Read(name) => self.output_of_read(&name).await,
+            TelecomOp::FinalRead(name) => self.read_with_retries(&name).await,
+            TelecomOp::Routing => outcome(Effect::Read, self.get("/routing").await, routing_table),
             TelecomOp::Load => outcome(Effect::Read, self.get("/load").await, kept::<Load>),
-            TelecomOp::Visit(_, customers) => Outcome::Ok(json!(self.visit(&customers).await)),
+            TelecomOp::Visit(_, customers) => self.visit(&customers).await,
         }
     }
 
@@ -150,36 +186,50 @@ impl TelecomClient {
         self.link(self.base).get(path).await
     }
 
-    async fn read(&mut self, name: &str) -> Result<Customer, Outcome> {
-        result(Effect::Read, self.at_owner(name, Vec::new()).await, customer)
+    async fn read(&mut self, name: &str, fields: &mut Fields) -> Result<Customer, Outcome> {
+        result(Effect::Read, self.at_owner(name, Vec::new()).await, |body| customer(body, fields))
     }
 
-    /// Reads a customer that may be moving; `None` if no node serves it for a while.
-    async fn read_with_retries(&mut self, name: &str) -> Option<Customer> {
+    async fn output_of_read(&mut self, name: &str) -> Outcome {
+        let mut fields = Fields::default();
+        match self.read(name, &mut fields).await {
+            Ok(customer) => Outcome::Ok(fields.output(customer)),
+            Err(failed) => failed,
+        }
+    }
+
+    /// Reads a customer that may be moving; the output is null if no node serves it for a while.
+    async fn read_with_retries(&mut self, name: &str) -> Outcome {
         let end = Instant::now() + FINAL_READ_TIMEOUT;
         loop {
-            match self.read(name).await {
-                Ok(customer) => return Some(customer),
-                Err(_) if Instant::now() < end => sleep(PAUSE).await,
-                Err(_) => return None,
+            let outcome = self.output_of_read(name).await;
+            if matches!(outcome, Outcome::Ok(_)) || is_client_error(&outcome) {
+                return outcome;
             }
+            if Instant::now() >= end {
+                return Outcome::Ok(Value::Null);
+            }
+            sleep(PAUSE).await;
         }
     }
 
     /// Reads these customers at regular intervals, and counts which nodes serve them.
-    async fn visit(&mut self, customers: &[String]) -> Visited {
+    async fn visit(&mut self, customers: &[String]) -> Outcome {
+        let mut fields = Fields::default();
         let start = Instant::now();
         let every = Duration::from_millis(VISIT_EVERY_MS);
         let end = start + every * 2 * customers.len() as u32;
         let mut served = BTreeMap::new();
         for (n, name) in (0..).zip(customers) {
             sleep_until((start + every * n).min(end)).await;
-            if let Ok(Ok(customer)) = timeout_at(end, self.read(name)).await {
-                *served.entry(customer.by.node).or_default() += 1;
+            match timeout_at(end, self.read(name, &mut fields)).await {
+                Ok(Ok(customer)) => *served.entry(customer.by.node).or_default() += 1,
+                Ok(Err(failed)) if is_client_error(&failed) => return failed,
+                _ => {}
             }
         }
         let unserved = customers.len() as u64 - served.values().sum::<u64>();
-        Visited { served, unserved }
+        Outcome::Ok(fields.output(Visited { served, unserved }))
     }
 
     /// Sends a request to the customer's owner; with a body, it is a change.
@@ -227,7 +277,7 @@ impl TelecomClient {
     /// Fetches the routing table. If that fails, the old one stays.
     async fn learn(&mut self) {
         let reply = self.get("/routing").await.ok().filter(|reply| reply.status == 200);
-        if let Some(table) = reply.and_then(|reply| serde_json::from_slice(&reply.body).ok()) {
+        if let Some(table) = reply.and_then(|reply| parse(&reply.body).ok()) {
             self.table = Some(table);
         }
     }

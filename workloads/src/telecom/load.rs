@@ -18,9 +18,8 @@ const LOADS: u64 = 2;
 const COST_MAX: u64 = 500;
 /// How many other retries must be queued before one is sent, so that its customer may have moved in the meantime.
 const WAITING: usize = 25;
-/// How often a request is sent again after it succeeded, and after its outcome was unknown.
+/// How often a request is sent again after it succeeded.
 const AGAIN_IF_DONE: f64 = 0.1;
-const AGAIN_IF_UNKNOWN: f64 = 0.5;
 
 /// The load.
 pub(super) struct Load {
@@ -81,12 +80,8 @@ impl Generator for Load {
             return;
         };
         let Some(op) = self.open.remove(&process) else { return };
-        let chance = match event.kind {
-            EventKind::Ok => AGAIN_IF_DONE,
-            EventKind::Info => AGAIN_IF_UNKNOWN,
-            _ => 0.0,
-        };
-        if self.rng.chance(chance)
+        if event.kind == EventKind::Ok
+            && self.rng.chance(AGAIN_IF_DONE)
             && let Ok(TelecomOp::Put { customer, request, cost }) = TelecomOp::try_from(&op)
         {
             self.again.push_back(TelecomOp::Again { customer, request, cost });

@@ -17,12 +17,15 @@ mod load;
 
 pub use http::client;
 
-use ordeal_checkers::{AppendList, Linearizable, Stats};
+use ordeal_checkers::{AppendList, Linearizable};
 use ordeal_core::{Checker, Generator, Key, Op, Plan, Workload};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::draw::fresh_id;
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 use checkers::{Balance, Handovers, Leftovers, Owners, Records, Routings, as_list};
 
 /// The workload's name.
@@ -128,6 +131,9 @@ impl TryFrom<&Op> for TelecomOp {
     }
 }
 
+/// The requests that the load retries.
+const RETRIES: Retries = Retries::at_any_node(&["put"]);
+
 /// The `telecom` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Telecom;
@@ -140,16 +146,24 @@ impl Workload for Telecom {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(load::Load::new(plan))
+        RETRIES.around(load::Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(load::Finals::new(plan))
     }
 
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        Some(
+            TelecomOp::Put { customer: format!("{}/{id}", REGIONS[0]), request: u64::MAX - attempt, cost: 0 }
+                .into(),
+        )
+    }
+
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let calls = Linearizable::new(AppendList).only(|f| matches!(f, "append" | "read"));
-        vec![
+        let own: Vec<Box<dyn Checker>> = vec![
             Box::new(as_list(calls)),
             Box::new(Records),
             Box::new(Owners),
@@ -157,8 +171,8 @@ impl Workload for Telecom {
             Box::new(Balance { parts: load::parts(plan) }),
             Box::new(Leftovers),
             Box::new(Handovers),
-            Box::new(Stats),
-        ]
+        ];
+        with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {

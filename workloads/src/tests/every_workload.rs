@@ -128,3 +128,15 @@ fn systems_get_the_time_to_settle_that_their_contracts_permit() {
     narrow.options.insert("window-ms".to_owned(), "100".to_owned());
     assert_eq!(build("orders").settle_ms(&narrow), 3_000);
 }
+
+#[test]
+fn the_final_write_is_to_a_fresh_key() {
+    for entry in cases() {
+        let workload = build(entry.name);
+        let write = workload.final_write(&plan(entry.name, 1), 0).unwrap();
+        assert!(
+            workload.mutates(&write.f) && draw(entry.name, 1).iter().all(|op| op.key != write.key),
+            "{write:?}"
+        );
+    }
+}

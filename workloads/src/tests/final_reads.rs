@@ -2,9 +2,10 @@
 
 use std::collections::HashSet;
 
-use ordeal_core::{Generator, Next, Op, Plan};
+use ordeal_core::{Generator, Key, Next, Op, Plan};
+use serde_json::json;
 
-use super::{KEYS, ask, build, plan};
+use super::{KEYS, ask, build, ok, plan};
 use crate::telecom::{TelecomOp, balance_ms};
 
 fn finals(workload: &str) -> Box<dyn Generator> {
@@ -49,7 +50,23 @@ fn coordinators_return_leases_and_price_nodes_return_prices() {
     // One of three nodes is a coordinator.
     let mut finals = finals("stocks");
     covers_every_key(&mut *finals, 0, &["lookup"]);
-    covers_every_key(&mut *finals, 1, &["read", "read-local", "audit"]);
+    covers_every_key(&mut *finals, 1, &["lookup", "read", "read-local", "audit"]);
+}
+
+#[test]
+fn only_the_price_of_a_symbol_that_was_never_in_use_is_not_read() {
+    for (lease, feed, then) in [
+        (json!(null), json!([]), "lookup"),
+        (json!([7, "n2"]), json!([]), "read"),
+        (json!(null), json!([[7, 1]]), "read"),
+    ] {
+        let mut finals = finals("stocks");
+        for output in [lease, feed] {
+            let Next::Op(op) = finals.next(ask(1)) else { panic!("the reads ended") };
+            finals.observe(&ok(1, &op, output));
+        }
+        assert_eq!(first(&reads_by(&mut *finals, 1), 1), [then]);
+    }
 }
 
 #[test]
@@ -97,4 +114,36 @@ fn shards_get_a_long_steady_load_and_every_customer_is_read() {
     let ms = visits as u64 / 4 * 25;
     assert!((ms + ms / 2).abs_diff(balance_ms(&plan)) < 500, "{ms}");
     assert_eq!(read.len() as u64, 4 * KEYS);
+}
+
+#[test]
+fn reads_are_repeated_while_a_node_lags_behind() {
+    let map = |last| json!({"nodes": ["n1", "n2"], "partitions": [{"node": "n1"}, {"node": last}]});
+    let copies = |status| json!({"copies": {"k": {"status": status}}});
+    let (vector, version) = (json!({"vector": {"n2": 1}}), json!({"version": 5}));
+    // An operation of the load with its output, and a final read that lags behind and then catches up.
+    let cases = [
+        ("inventory", "move", vector.clone(), "read", [json!({"vector": {}}), vector]),
+        ("claims", "submit", version.clone(), "read-copy", [json!({"version": 4}), version]),
+        ("accounts", "partitions", map("n1"), "partitions", [map("n1"), map("n2")]),
+        ("orders", "send", json!({}), "status", [json!({"buffered": 1}), json!({"buffered": 0})]),
+        (
+            "trades",
+            "settle",
+            json!({"status": "pending"}),
+            "copies",
+            [copies("confirmed"), copies("settled")],
+        ),
+    ];
+    for (workload, earlier, output, read, rounds) in cases {
+        let mut state = build(workload).end_state(&plan(workload, 1)).unwrap();
+        let [earlier, read] = [earlier, read].map(|f| Op::new(f, Key::Text("k".to_owned()), json!(null)));
+        state.observe(&earlier, &ok(0, &earlier, output));
+        let outstanding = rounds.map(|output| {
+            state.next_round();
+            state.observe(&read, &ok(1, &read, output));
+            state.outstanding()
+        });
+        assert_eq!(outstanding, [1, 0], "{workload}");
+    }
 }

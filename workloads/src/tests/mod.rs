@@ -3,7 +3,11 @@
 mod every_workload;
 mod final_reads;
 mod loads;
+mod mutations;
 mod operations;
+mod recording;
+mod retries;
+pub(crate) mod tape;
 
 use ordeal_core::{Ask, Event, EventKind, Next, Op, Plan, Process, Workload};
 use serde_json::{Value, json};

@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::body::or_empty;
+
 /// The details of a trade.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Details {
@@ -50,7 +52,6 @@ impl fmt::Display for Status {
 pub(super) struct Answer {
     pub(super) correlation_id: String,
     pub(super) status: Status,
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) details: Option<Details>,
 }
 
@@ -58,10 +59,8 @@ pub(super) struct Answer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Copy {
     pub(super) status: Status,
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) details: Option<Details>,
     /// The details that the node itself has confirmed.
-    #[serde(deserialize_with = "Option::deserialize")]
     pub(super) vote: Option<Details>,
     pub(super) settlement_confirmed: bool,
 }
@@ -79,6 +78,7 @@ pub(super) struct OwnCopy {
 pub(super) struct Copies {
     pub(super) node: String,
     pub(super) role: String,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) copies: BTreeMap<String, Copy>,
 }
 
@@ -96,6 +96,7 @@ pub(super) struct Booking {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Ledger {
     pub(super) node: String,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) bookings: Vec<Booking>,
 }
 
@@ -112,5 +113,6 @@ pub(super) struct Pending {
 pub(super) struct WaitingList {
     /// The longest time that a request may wait.
     pub(super) expiry_ms: u64,
+    #[serde(deserialize_with = "or_empty")]
     pub(super) pending: Vec<Pending>,
 }

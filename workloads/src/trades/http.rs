@@ -8,11 +8,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::TradeOp;
-use super::answers::{Answer, Booking, Copies, Copy, Details, Ledger, OwnCopy, WaitingList};
-use crate::http::{Effect, HttpClient, Method, judge, kept, outcome, result};
+use super::answers::{Answer, Booking, Copies, Copy, Details, Ledger, OwnCopy, Status, WaitingList};
+use crate::body::{or_empty, parse};
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
+use crate::mismatch::Fields;
 
 /// The most pages of a list that are read.
 const PAGES_MAX: usize = 1_000;
+/// The ages in a waiting list may have been measured one after another, up to this far apart.
+const AGE_SLACK_MS: u64 = 200;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
@@ -34,24 +38,51 @@ struct NewTrade {
 struct CopiesPage {
     node: String,
     role: String,
-    copies: Vec<CopyOf>,
-    #[serde(deserialize_with = "Option::deserialize")]
+    #[serde(deserialize_with = "or_empty")]
+    copies: Vec<CopyOf<Copy>>,
     next: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct CopyOf {
+struct CopyOf<T> {
     correlation_id: String,
     #[serde(flatten)]
-    copy: Copy,
+    copy: T,
 }
 
 #[derive(Deserialize)]
 struct LedgerPage {
     node: String,
+    #[serde(deserialize_with = "or_empty")]
     bookings: Vec<Booking>,
-    #[serde(deserialize_with = "Option::deserialize")]
     next: Option<u64>,
+}
+
+/// The outcome of a change, which is pending if the HTTP status is 202, and otherwise has at least the status `done`.
+fn changed(response: Result<Reply, HttpError>, done: Status) -> Outcome {
+    let code = response.as_ref().map_or(0, |reply| reply.status);
+    outcome(Effect::Mutation, response, |body| {
+        let answer: Answer = parse(body)?;
+        let (holds, expected) = match (code, done) {
+            (202, _) => (answer.status == Status::Pending, "pending"),
+            (_, Status::Settled) => (answer.status == done, "settled"),
+            _ => (answer.status >= done, "a decision"),
+        };
+        let mut fields = Fields::default();
+        fields.require(holds, "status", answer.status, format_args!("{expected} with HTTP status {code}"));
+        check_details(answer.status, answer.details.as_ref(), &mut fields);
+        Ok(fields.output(answer))
+    })
+}
+
+/// A trade that is confirmed or settled has details.
+fn check_details(status: Status, details: Option<&Details>, fields: &mut Fields) {
+    fields.require(
+        status < Status::Confirmed || details.is_some(),
+        "details",
+        "null",
+        format_args!("set once {status}"),
+    );
 }
 
 impl TradesClient {
@@ -61,45 +92,80 @@ impl TradesClient {
             TradeOp::Submit(correlation_id, details) => {
                 let body = NewTrade { correlation_id, details };
                 let answer = http.json(Method::POST, "/trades", &body).await;
-                outcome(Effect::Mutation, answer, kept::<Answer>)
+                changed(answer, Status::Rejected)
             }
             TradeOp::Settle(trade) => {
                 let answer =
                     http.send(Method::POST, &format!("/trades/{trade}/settlement"), Vec::new()).await;
-                outcome(Effect::Mutation, answer, kept::<Answer>)
+                changed(answer, Status::Settled)
             }
             TradeOp::Read(trade) => {
-                outcome(Effect::Read, http.get(&format!("/trades/{trade}")).await, kept::<Answer>)
+                outcome(Effect::Read, http.get(&format!("/trades/{trade}")).await, |body| {
+                    let answer: Answer = parse(body)?;
+                    let mut fields = Fields::default();
+                    if let Some(details) = &answer.details {
+                        fields.require(
+                            answer.status >= Status::Confirmed,
+                            "details",
+                            details,
+                            "null unless confirmed",
+                        );
+                    }
+                    check_details(answer.status, answer.details.as_ref(), &mut fields);
+                    Ok(fields.output(answer))
+                })
             }
             TradeOp::Copy(trade) => {
                 let answer = http.get(&format!("/trades/{trade}?from=local")).await;
-                outcome(Effect::Read, answer, kept::<OwnCopy>)
+                outcome(Effect::Read, answer, |body| {
+                    let CopyOf::<OwnCopy> { correlation_id, copy: own } = parse(body)?;
+                    let mut fields = Fields::default();
+                    check_details(own.copy.status, own.copy.details.as_ref(), &mut fields);
+                    Ok(fields.equal("correlation_id", correlation_id, trade).output(own))
+                })
             }
-            TradeOp::WaitingList => {
-                outcome(Effect::Read, http.get("/waiting-list").await, kept::<WaitingList>)
-            }
+            TradeOp::WaitingList => outcome(Effect::Read, http.get("/waiting-list").await, |body| {
+                let list: WaitingList = parse(body)?;
+                let mut fields = Fields::default();
+                for pair in list.pending.windows(2) {
+                    let (older, newer) = (pair[0].age_ms, pair[1].age_ms);
+                    let holds = newer <= older.saturating_add(AGE_SLACK_MS);
+                    fields.require(
+                        holds,
+                        "age_ms",
+                        format_args!("{older}, {newer}"),
+                        "sorted with the oldest first",
+                    );
+                }
+                Ok(fields.output(list))
+            }),
             TradeOp::Copies => self.copies().await.map_or_else(|failed| failed, Outcome::Ok),
             TradeOp::Ledger => self.ledger().await.map_or_else(|failed| failed, Outcome::Ok),
         }
     }
 
     async fn page<T: for<'d> Deserialize<'d>>(&mut self, path: &str) -> Result<T, Outcome> {
-        result(Effect::Read, judge(self.http.get(path).await), |body| serde_json::from_slice(body))
+        result(Effect::Read, judge(self.http.get(path).await), parse)
     }
 
     /// Reads all copies, page by page.
     async fn copies(&mut self) -> Result<Value, Outcome> {
         let mut path = "/copies".to_owned();
+        let mut fields = Fields::default();
         let mut copies = BTreeMap::new();
         for _ in 0..PAGES_MAX {
             let page: CopiesPage = self.page(&path).await?;
+            fields.sorted("copies", page.copies.iter().map(|of| &of.correlation_id));
+            for CopyOf { copy, .. } in &page.copies {
+                check_details(copy.status, copy.details.as_ref(), &mut fields);
+            }
             copies.extend(page.copies.into_iter().map(|of| (of.correlation_id, of.copy)));
             match page.next {
                 Some(next) => path = format!("/copies?after={next}"),
-                None => return Ok(json!(Copies { node: page.node, role: page.role, copies })),
+                None => return Ok(fields.output(Copies { node: page.node, role: page.role, copies })),
             }
         }
-        Err(Outcome::Fail(format!("there are more than {PAGES_MAX} pages of copies")))
+        Err(endless(PAGES_MAX))
     }
 
     /// Reads the whole ledger, page by page.
@@ -114,7 +180,7 @@ impl TradesClient {
                 None => return Ok(json!(Ledger { node: page.node, bookings })),
             }
         }
-        Err(Outcome::Fail(format!("there are more than {PAGES_MAX} pages of the ledger")))
+        Err(endless(PAGES_MAX))
     }
 }
 

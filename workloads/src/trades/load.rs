@@ -15,7 +15,7 @@ const VOLUME_MAX: u64 = 1_000;
 /// How often a new trade gets concurrent submissions with other details, and the most of these.
 const CONTESTED: f64 = 0.12;
 const RIVALS_MAX: u64 = 3;
-/// How often a request is sent again after it succeeded, and while its result is unknown.
+/// How often a request is sent again after it succeeded, and while it is pending.
 const AGAIN: f64 = 0.08;
 const AGAIN_IF_UNDECIDED: f64 = 0.5;
 /// How often any trade is settled, instead of a confirmed one.
@@ -138,7 +138,7 @@ impl Generator for Load {
             return;
         };
         let chance = match (event.kind, event.value["status"].as_str()) {
-            (EventKind::Info, _) | (EventKind::Ok, Some("pending")) => AGAIN_IF_UNDECIDED,
+            (EventKind::Ok, Some("pending")) => AGAIN_IF_UNDECIDED,
             (EventKind::Ok, Some(_)) => AGAIN,
             _ => 0.0,
         };

@@ -20,12 +20,15 @@ mod load;
 pub use answers::Details;
 pub use http::client;
 
-use ordeal_checkers::Stats;
-use ordeal_core::{Checker, Generator, Key, Op, Plan, Workload};
+use ordeal_core::{Checker, EndState, Generator, Key, Op, Plan, Workload};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::catching_up::{Progress, end_state};
+use crate::draw::fresh_id;
+use crate::responses::with_shared_checkers;
+use crate::retries::Retries;
 use checkers::{Answers, Copies, Decisions, Ledgers, WaitingLists};
 
 /// The workload's name.
@@ -98,6 +101,9 @@ impl TryFrom<&Op> for TradeOp {
     }
 }
 
+/// The requests that the load retries.
+const RETRIES: Retries = Retries::at_any_node(&["submit", "settle"]);
+
 /// The `trades` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Trades;
@@ -106,7 +112,7 @@ impl Workload for Trades {
     named_by_constants!();
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(load::Load::new(plan))
+        RETRIES.around(load::Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -117,15 +123,24 @@ impl Workload for Trades {
         CONVERGENCE_MS
     }
 
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(end_state(&Trades, plan, progress))
+    }
+
+    fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
+        let id = fresh_id(attempt);
+        Some(TradeOp::Submit(id.clone(), Details { price: 1, volume: 1, counterparty: id }).into())
+    }
+
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        vec![
+        let own: Vec<Box<dyn Checker>> = vec![
             Box::new(Decisions),
             Box::new(Answers),
             Box::new(Copies { nodes: plan.nodes }),
             Box::new(Ledgers { nodes: plan.nodes }),
             Box::new(WaitingLists),
-            Box::new(Stats),
-        ]
+        ];
+        with_shared_checkers(own, &[], checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {
@@ -135,4 +150,30 @@ impl Workload for Trades {
     fn mutates(&self, f: &str) -> bool {
         matches!(f, "submit" | "settle")
     }
+}
+
+/// Every node must know the result of each accepted request and have executed it, and nothing may wait.
+fn progress(op: &Op, output: &Value) -> Option<Progress> {
+    const DECIDED: u64 = 1;
+    const SETTLED: u64 = 2;
+    let stage = |copy: &Value| match copy["status"].as_str() {
+        Some("settled") => SETTLED,
+        Some("confirmed" | "rejected") => DECIDED,
+        _ => 0,
+    };
+    let stages = match &*op.f {
+        "waiting-list" => return Some(Progress::Unfinished(output["pending"].as_array()?.len() as u64)),
+        "ledger" => {
+            let bookings = output["bookings"].as_array()?.iter();
+            let executed = bookings.map(|booking| (booking["correlation_id"].to_string(), 1));
+            return Some(Progress::Counters("ledger".to_owned(), executed.collect()));
+        }
+        "submit" => [(op.key.as_ref()?.to_string(), DECIDED)].into(),
+        "settle" => [(op.key.as_ref()?.to_string(), SETTLED)].into(),
+        "copies" => {
+            output["copies"].as_object()?.iter().map(|(trade, copy)| (trade.clone(), stage(copy))).collect()
+        }
+        _ => return None,
+    };
+    Some(Progress::Counters("trades".to_owned(), stages))
 }

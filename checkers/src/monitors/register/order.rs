@@ -1,5 +1,7 @@
 //! Extends an order of the calls that change a register to an order of all calls.
 
+use ordeal_core::sorting;
+
 use super::calls::{Act, Call};
 use super::values::INITIAL;
 
@@ -46,7 +48,7 @@ pub(super) fn complete(calls: &[Call], changes: &[u32]) -> Option<Vec<u32>> {
         });
     }
     let mut placed: Vec<(u32, u32)> = place_of.into_iter().zip(reads).collect();
-    placed.sort_by_key(|&(place, _)| place);
+    sorting::sort_by_key(&mut placed, |&(place, _)| place);
     let mut placed = placed.into_iter().peekable();
     let mut order = Vec::with_capacity(calls.len());
     for (place, &change) in (0..).zip(changes) {

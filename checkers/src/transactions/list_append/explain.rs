@@ -1,7 +1,6 @@
 //! Descriptions of violations.
 
-use ordeal_core::{Anomaly, Key};
-use serde_json::json;
+use ordeal_core::Anomaly;
 
 use super::direct::Direct;
 use super::edges::last_writer;
@@ -11,6 +10,7 @@ use crate::models::Atom;
 use crate::transactions::graph::{Edge, Kind};
 use crate::transactions::level::Visibility;
 use crate::transactions::steps::Txn;
+use crate::transactions::versions::anomaly;
 use crate::words::quoted;
 
 /// The number of elements shown before the relevant one.
@@ -142,17 +142,7 @@ impl Analysis {
     }
 
     fn anomaly(&self, name: &str, key: u32, message: String, of: &[Txn]) -> Anomaly {
-        let key = match self.key(key) {
-            Atom::NULL => None,
-            atom => Some(atom.as_int().map_or_else(|| Key::Text(atom.to_string()), Key::Int)),
-        };
-        Anomaly {
-            name: name.to_owned(),
-            message,
-            key,
-            events: of.iter().flat_map(Txn::events).collect(),
-            details: json!(null),
-        }
+        anomaly(name, self.key(key), message, of)
     }
 
     fn incompatible(&self, odd: &OddRead) -> Anomaly {

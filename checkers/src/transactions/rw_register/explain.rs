@@ -5,7 +5,7 @@ use std::collections::{HashSet, VecDeque};
 use ordeal_core::Anomaly;
 use serde_json::json;
 
-use super::super::cycles::{Cycle, call, tidy};
+use super::super::cycles::{Cycle, call, tidy, weakest_kind};
 use super::super::graph::{Edge, Kind};
 use super::super::steps::Txn;
 use super::super::versions::{Raw, Versions};
@@ -24,6 +24,8 @@ struct Because {
     members: Vec<u32>,
     /// Whether a conclusion required trying both alternatives.
     tried: bool,
+    /// The kinds of edges that the conclusions rest on.
+    premises: Vec<Kind>,
 }
 
 /// A refutation, and the history that it refers to.
@@ -58,15 +60,15 @@ pub(super) fn anomaly(
     let because = words.because(&cycle);
     let name = match because.tried {
         true => "nonserializable".to_owned(),
-        false if overwrites => cycle.name().replacen("G0", "G-single", 1),
-        false => cycle.name(),
+        false if overwrites => cycle.name_given(&because.premises).replacen("G0", "G-single", 1),
+        false => cycle.name_given(&because.premises),
     };
     let did = |t| whole.did(words.whole(t));
     let mut anomaly = cycle.anomaly(name, &raw.txns, |e| words.key(e), |e| words.why(e), did);
     if overwrites && cycle.edges.len() == 2 {
         call(&mut anomaly, "lost update");
     }
-    let Because { told: because, members, tried } = because;
+    let Because { told: because, members, tried, .. } = because;
     if tried {
         anomaly.message = format!(
             "{} Not all of this follows directly: where the results leave open which write came first, both \
@@ -200,6 +202,9 @@ impl Words<'_> {
                 };
                 let text = format!("{} before {}: {why}", self.name(step.from), self.name(step.to));
                 let (from, to) = (self.whole(step.from), self.whole(step.to));
+                if from != to {
+                    because.premises.push(weakest_kind(&step, &self.raw.txns));
+                }
                 if from != to && because.told.len() < REASONS && !because.told.contains(&text) {
                     because.told.push(text);
                     because.members.extend([from, to]);

@@ -101,12 +101,16 @@ impl Versions {
     }
 }
 
-/// An anomaly about one key.
+/// An anomaly about one key, which blames the last of these transactions.
 pub(crate) fn anomaly(name: &str, key: Atom, message: String, of: &[Txn]) -> Anomaly {
     let key = match key {
         Atom::NULL => None,
         key => Some(key.as_int().map_or_else(|| Key::Text(key.to_string()), Key::Int)),
     };
     let events = of.iter().flat_map(Txn::events).collect();
-    Anomaly { name: name.to_owned(), message, key, events, details: json!(null) }
+    let anomaly = Anomaly { name: name.to_owned(), message, key, events, details: json!(null) };
+    match of.last() {
+        Some(txn) => anomaly.blaming(txn.index),
+        None => anomaly,
+    }
 }

@@ -21,6 +21,7 @@
 
 mod clocks;
 mod edges;
+mod lists;
 #[cfg(test)]
 mod tests;
 
@@ -36,6 +37,7 @@ use crate::models::Atom;
 use crate::words::{count, quoted};
 use crate::{About, Budget, Options};
 pub(super) use edges::Derived;
+pub(crate) use lists::RegistersOrLists;
 
 /// Registry entry.
 pub(crate) const READ_COMMITTED: About = About {

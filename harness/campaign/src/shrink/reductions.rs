@@ -7,8 +7,8 @@ mod faults;
 use ordeal_core::{FaultStep, Plan, Trigger, names};
 use serde_json::json;
 
-pub(crate) use self::faults::close_gaps;
 pub use self::faults::end_load_at;
+pub(crate) use self::faults::{can_aim_at_a_write, close_gaps};
 use super::{Candidate, Moment, Step};
 
 /// A smaller plan.
@@ -20,12 +20,14 @@ pub(super) struct Proposal {
     pub(super) number: Option<u64>,
 }
 
-/// The reductions in the order in which they are tried: first those that shorten all later runs.
-pub(super) const REDUCTIONS: [fn(&Step) -> Vec<Proposal>; 19] = [
-    only_one_fault,
-    only_until_seen,
-    only_one_fault_at_its_time,
-    one_fault_after_a_write,
+pub(super) type Reduction = fn(&Step) -> Vec<Proposal>;
+
+/// The reductions that are tried first, because they shorten all later runs most.
+pub(super) const SHORTCUTS: &[Reduction] =
+    &[only_one_fault, only_until_seen, only_one_fault_at_its_time, one_fault_after_a_write];
+
+/// The reductions that follow, in order. They remove faults gradually.
+pub(super) const GRADUAL: &[Reduction] = &[
     half_of_the_faults,
     without_one_fault,
     simpler_load,
@@ -44,11 +46,6 @@ pub(super) const REDUCTIONS: [fn(&Step) -> Vec<Proposal>; 19] = [
     fewer_writes_first,
 ];
 
-/// The index of [`half_of_the_faults`] in [`REDUCTIONS`]: from here on, faults are removed gradually.
-pub(super) const SEVERAL_FAULTS: usize = 4;
-
-/// Faults that can hit the node that has just acknowledged a write.
-pub(crate) const AIMED: [&str; 3] = ["kill", "pause", "power-loss"];
 /// How much later a violation may occur in another run.
 const MARGIN_MS: u64 = 1_000;
 /// The load to keep before the first fault, and after the last one, so that a bug still shows.
@@ -163,7 +160,7 @@ fn after_a_write(step: &Step) -> Vec<Proposal> {
                 }
             })
         };
-        let there = AIMED.contains(&&*fault.fault).then(|| injected(Some("that-node")));
+        let there = can_aim_at_a_write(fault).then(|| injected(Some("that-node")));
         there.into_iter().chain([injected(None)])
     };
     suspects.into_iter().take(SUSPECTS).flat_map(after_a_write).collect()

@@ -22,11 +22,11 @@ pub(crate) struct CheckArgs {
     /// The model or checker for a file, e.g. register
     #[arg(long, conflicts_with = "workload")]
     pub(crate) model: Option<String>,
-    /// Use the checkers of this workload
+    /// Use the checkers of this workload, or of Maelstrom's
     #[arg(long)]
     pub(crate) workload: Option<String>,
     /// Rename operations, e.g. get=read,put=write
-    #[arg(long = "as", value_name = "THEIRS=OURS", value_delimiter = ',', conflicts_with = "workload")]
+    #[arg(long = "as", value_name = "THEIRS=OURS", value_delimiter = ',')]
     pub(crate) renamed: Vec<String>,
     /// The file's format, if it is not recognised
     #[arg(long, value_parser = format)]
@@ -50,8 +50,8 @@ pub(crate) struct CheckArgs {
     #[arg(long)]
     pub(crate) all: bool,
     /// The isolation level to check, e.g. serializable
-    #[arg(long, value_parser = Level::named)]
-    pub(crate) level: Option<Level>,
+    #[arg(long, value_parser = isolation)]
+    pub(crate) level: Option<Isolation>,
     /// Allow no stale reads (sets), no duplicates (queues)
     #[arg(long)]
     pub(crate) strict: bool,
@@ -81,6 +81,21 @@ pub(crate) struct CheckArgs {
     /// The verdict that is a success: valid or invalid
     #[arg(long, value_enum, default_value = "valid", hide_possible_values = true, hide_default_value = true)]
     pub(crate) expect: Expect,
+}
+
+/// The value of `--level`.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Isolation {
+    pub(crate) level: Level,
+    /// Whether lost updates are excluded in addition.
+    pub(crate) has_stable_cursors: bool,
+}
+
+fn isolation(name: &str) -> Result<Isolation, String> {
+    match name {
+        "cursor-stability" => Ok(Isolation { level: Level::ReadCommitted, has_stable_cursors: true }),
+        _ => Level::named(name).map(|level| Isolation { level, has_stable_cursors: false }),
+    }
 }
 
 #[derive(Debug, clap::Args)]

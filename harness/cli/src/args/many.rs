@@ -121,6 +121,9 @@ pub(crate) struct ShrinkArgs {
     /// The directory for the result; an earlier search there continues [default: results/shrink/TIME]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+    /// Arguments of `ordeal run` that change the plan, such as `--target ./mine`
+    #[arg(last = true, value_name = "RUN ARGUMENTS")]
+    pub(crate) run: Vec<String>,
 }
 
 #[derive(Debug, clap::Args)]

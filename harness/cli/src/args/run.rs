@@ -18,7 +18,7 @@ pub(crate) struct RunArgs {
     pub(crate) target: Option<String>,
     /// Run this command instead of a workload, such as the system's own test suite. `ORDEAL_NODES` holds the nodes'
     /// addresses; the exit code is the verdict
-    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["plan", "workload", "rate", "concurrency", "keys", "max_outage", "warmup"])]
+    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["workload", "availability", "rate", "concurrency", "keys", "max_outage", "warmup"])]
     pub(crate) load: Option<String>,
     /// Start the target with this planted bug (see `ordeal list bugs`), or with `none`
     #[arg(long)]
@@ -42,7 +42,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "FILE")]
     pub(crate) pcap: Option<PathBuf>,
     /// Number of nodes in the cluster [default: the target's]
-    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
+    #[arg(long, alias = "node-count", value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
     pub(crate) nodes: Option<u8>,
     /// Number of additional nodes, which the `join` fault adds during the run [default: the target's]
     #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u8).range(0..=i64::from(NODES_MAX)))]
@@ -60,11 +60,12 @@ pub(crate) struct RunArgs {
     /// Operations per second over all clients, or `max` [default: 200]
     #[arg(long, value_parser = rate)]
     pub(crate) rate: Option<Rate>,
-    /// Number of concurrent clients; client i talks to node i mod nodes, counting nodes that join [default: 4 per node]
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=i64::from(CLIENTS_MAX)))]
-    pub(crate) concurrency: Option<u16>,
+    /// Number of concurrent clients, or `2n` for two per node; client i talks to node i mod nodes, counting nodes that
+    /// join [default: 4n]
+    #[arg(long, value_parser = concurrency)]
+    pub(crate) concurrency: Option<Concurrency>,
     /// Number of keys (objects) that the clients use [default: 20]
-    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=KEYS_MAX))]
+    #[arg(long, alias = "key-count", value_parser = clap::value_parser!(u64).range(1..=KEYS_MAX))]
     pub(crate) keys: Option<u64>,
     /// Timeout of an operation; after it, the outcome of one that can change something counts as unknown [default: 2s]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
@@ -72,10 +73,22 @@ pub(crate) struct RunArgs {
     /// Timeout for the nodes to become ready, at the start and after the faults [default: 60s]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) ready_timeout: Option<Duration>,
-    /// Fail the run if an outage lasts longer than this. In an outage, most operations at more than half of the nodes
-    /// fail or take far longer than usual; time in which faults leave no working majority of the nodes does not count
+    /// Fail the run if an outage lasts longer than this. In an outage, no read or no write succeeds, or most operations
+    /// at more than half of the nodes fail or are slow. Time in which faults leave no working majority does not count
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) max_outage: Option<Duration>,
+    /// Fail the run unless this share of the operations succeeds: `total`, or a number from 0 to 1
+    #[arg(long, value_name = "SHARE")]
+    pub(crate) availability: Option<String>,
+    /// For Maelstrom's nodes: the delay of every message between nodes and services [default: 0]
+    #[arg(long, value_name = "MILLISECONDS")]
+    pub(crate) latency: Option<String>,
+    /// For Maelstrom's nodes: the neighbours in `broadcast`: grid, line, total, tree2, tree3 or tree4 [default: grid]
+    #[arg(long)]
+    pub(crate) topology: Option<String>,
+    /// Maelstrom's name for `--promise level=LEVEL`
+    #[arg(long, value_name = "LEVEL")]
+    pub(crate) consistency_models: Option<String>,
     /// The seed of all random choices [default: random; it is printed]
     #[arg(long)]
     pub(crate) seed: Option<u64>,
@@ -96,8 +109,9 @@ pub(crate) struct RunArgs {
     /// the prefix `load:` during the load, with `healed:` on the healed system; may be repeated
     #[arg(long, value_name = "COMMAND")]
     pub(crate) check: Vec<String>,
-    /// Run this plan.json; other options override it. Its faults stay unless `--faults` is given
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "target", "upgrade", "roll_back"])]
+    /// Run this plan.json; other options override it. Its faults stay unless `--faults` is given. For a plan from
+    /// another machine, `--target` names the manifest on this one
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "upgrade", "roll_back"])]
     pub(crate) plan: Option<PathBuf>,
     /// Print the plan and exit
     #[arg(long)]
@@ -122,6 +136,27 @@ pub(crate) struct RunArgs {
     /// The verdict that counts as success; `invalid` swaps the exit codes 0 and 1
     #[arg(long, value_enum, default_value = "valid")]
     pub(crate) expect: Expect,
+}
+
+/// A number of clients.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Concurrency {
+    clients: u16,
+    per_node: bool,
+}
+
+impl Concurrency {
+    pub(crate) fn for_nodes(self, nodes: usize) -> usize {
+        usize::from(self.clients) * if self.per_node { nodes } else { 1 }
+    }
+}
+
+/// Reads `10` or `2n`.
+fn concurrency(text: &str) -> Result<Concurrency, String> {
+    match text.strip_suffix('n').unwrap_or(text).parse() {
+        Ok(clients @ 1..=CLIENTS_MAX) => Ok(Concurrency { clients, per_node: text.ends_with('n') }),
+        _ => Err(format!("expected 1 to {CLIENTS_MAX} clients, or a number per node like 2n, not `{text}`")),
+    }
 }
 
 /// Additional files for the verdict.

@@ -21,7 +21,7 @@ pub(crate) const RATE_MAX: f64 = 10_000_000.0;
 
 /// Reads the duration of the load; a number without a unit means seconds.
 pub(super) fn load_time(text: &str) -> Result<Duration, String> {
-    let is_number = !text.is_empty() && text.chars().all(|c| c.is_ascii_digit());
+    let is_number = !text.is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.');
     if is_number { duration(&format!("{text}s")) } else { duration(text) }
 }
 
@@ -47,21 +47,11 @@ pub(super) fn upgrade(text: &str) -> Result<Upgrade, String> {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Rate(pub(crate) Option<f64>);
 
-/// Reads `500ms`, `30s`, `2m` or `1h`.
+/// Reads `500ms`, `2.5s`, `2m` or `1h`.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let expected = || format!("expected a duration like 500ms, 30s, 2m or 1h, not `{text}`");
-    let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(expected)?;
-    let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().map_err(|_| expected())?;
-    let unit_ms = match unit {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        _ => return Err(expected()),
-    };
-    let ms = number.checked_mul(unit_ms).filter(|ms| *ms <= TIME_MS_MAX);
-    ms.map(Duration::from_millis).ok_or_else(|| "at most 168h".to_owned())
+    let ms = ordeal_core::words::time_us(text).ok_or_else(expected)?.div_ceil(1_000);
+    (ms <= TIME_MS_MAX).then(|| Duration::from_millis(ms)).ok_or_else(|| "at most 168h".to_owned())
 }
 
 /// Reads `500MB`, `2GB` or `1GiB`.
@@ -139,8 +129,9 @@ mod tests {
     #[test]
     fn durations_sizes_and_rates_are_read_strictly() {
         assert_eq!(duration("500ms"), Ok(Duration::from_millis(500)));
+        assert_eq!(load_time("2.5"), Ok(Duration::from_millis(2_500)));
         assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
-        for bad in ["", "5", "s", "-1s", "1.5s", "3 s", "99999999999999999999s", "1000h"] {
+        for bad in ["", "5", "s", "-1s", "1.5.s", "3 s", "99999999999999999999s", "1000h"] {
             assert!(duration(bad).is_err(), "{bad}");
         }
         assert_eq!((size("2GB"), size("1KiB")), (Ok(2_000_000_000), Ok(1024)));

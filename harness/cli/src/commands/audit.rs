@@ -24,9 +24,14 @@ use crate::exit::{Exit, UsageError, eprint, print, usage};
 use crate::progress::Counted;
 use crate::resolve::this_program;
 use crate::runs::{Campaign, Job, Next, carry_out};
+use crate::terminal::argument;
 use crate::{index, summaries};
 
 pub(crate) fn main(args: &AuditArgs) -> anyhow::Result<Exit> {
+    audit(args).inspect_err(|error| summaries::write_error(&args.summaries, error))
+}
+
+fn audit(args: &AuditArgs) -> anyhow::Result<Exit> {
     let candidates = candidates(args)?;
     if let Some(file) = &args.table {
         place::is_in(file)?;
@@ -56,7 +61,7 @@ pub(crate) fn main(args: &AuditArgs) -> anyhow::Result<Exit> {
         || format!("## Audit\n\n{table}"),
     );
     if interrupted {
-        eprint(&format!("ordeal: interrupted; continue with --out {}", dir.display()));
+        eprint(&format!("ordeal: interrupted; continue with --out {}", argument(&dir)));
         return Ok(Exit::Undecided);
     }
     Ok(Exit::of(audit::verdict(&rows), false))

@@ -1,23 +1,25 @@
 //! `ordeal check` and `ordeal report`: check a recorded run again, or a history file in any known format.
 
+mod selection;
+
 use std::fs::File;
 use std::io::Write;
 use std::path::Path;
 
 use anyhow::Context;
-use ordeal_checkers::{Budget, Choice, JUDGES, JudgeEntry, MODELS, Options, Renamed, Strangers};
-use ordeal_core::{Checker, Judgement, Limits, Plan, Totals, names};
-use ordeal_formats::{Profile, ReadOptions};
+use ordeal_checkers::Strangers;
+use ordeal_core::{Checker, Finding, Judgement, Totals, Verdict};
 use ordeal_judge::{HistoryJudged, add_cited, judge_history};
-use ordeal_report::{Judged, Operations};
+use ordeal_report::{Judged, Operations, plain, plain_json};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 
+use self::selection::{limits, refuse_unused_options};
 use crate::args::{CheckArgs, Expect, ReportArgs};
-use crate::exit::{Exit, UsageError, eprint, print, usage};
-use crate::file::{self, peak_memory_mb};
+use crate::exit::{Exit, eprint, print, usage};
+use crate::file::{self, Rereadable, peak_memory_mb};
 use crate::progress::Watcher;
-use crate::{index, judge, memory, resolve, signals, store, summaries};
+use crate::{index, judge, memory, signals, store, summaries};
 
 /// The measurement that holds the linearization found by a checker.
 const ORDER: &str = "linearization";
@@ -28,7 +30,7 @@ pub(crate) fn report(args: &ReportArgs) -> anyhow::Result<Exit> {
 }
 
 pub(crate) fn main(args: &CheckArgs) -> anyhow::Result<Exit> {
-    judge_and_write(args, None)
+    judge_and_write(args, None).inspect_err(|error| summaries::write_error(&args.summaries, error))
 }
 
 fn judge_and_write(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Result<Exit> {
@@ -43,6 +45,7 @@ fn judge_and_write(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Res
         true if RunDir::open(&args.path).plan().exists() => check_run(args, report)?,
         true => match store::history(&args.path)? {
             Some(history) => {
+                let history = selection::stored_file(args, history);
                 eprint(&format!("ordeal: checking {}", history.display()));
                 check_file(args, &history, report)?
             }
@@ -51,14 +54,6 @@ fn judge_and_write(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Res
         false => check_file(args, &args.path, report)?,
     };
     Ok(Exit::of(judgement.verdict, args.expect == Expect::Invalid))
-}
-
-fn limits(args: &CheckArgs) -> Limits {
-    Limits {
-        time_ms: args.time_limit.map(|limit| limit.as_millis() as u64),
-        memory_bytes: args.memory_limit,
-        all: args.all,
-    }
 }
 
 fn check_run(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Result<Judgement> {
@@ -94,11 +89,12 @@ fn check_run(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Result<Ju
 }
 
 fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> anyhow::Result<Judgement> {
-    let options = ReadOptions { format: args.format, independent: args.independent };
+    let options = selection::read_options(args);
     signals::end_with("ordeal: interrupted before there was a verdict".to_owned())?;
-    let (reader, reading) = file::open_watched(path, &options)?;
+    let input = Rereadable::new(path, options);
+    let (reader, reading) = input.open()?;
     let profile = reader.profile();
-    let checkers = judges(args, &profile)?;
+    let checkers = selection::checkers(args, &profile)?;
     // Created first, so that a path that cannot be written fails before the work, not after it.
     let order = args.order.as_deref().map(create_order).transpose()?;
     let watcher = Watcher::judging(reading);
@@ -110,6 +106,11 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
         let _ = std::fs::remove_file(order);
     }
     let mut file = judged?;
+    if let Some(finding) = file.findings.first_mut()
+        && let Some(violation) = first_violation(input, path, &selection::rechecks(args, &profile, finding)?)?
+    {
+        *finding = violation;
+    }
     if args.workload.is_some() && profile.null_is_unknown {
         Strangers::doubt(&mut file.findings);
     }
@@ -119,7 +120,7 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
         write_order(file, order, &mut judgement)?;
     }
     for note in &file.notes {
-        eprint(&format!("ordeal: {}: {note}", path.display()));
+        eprint(&format!("ordeal: {}: {}", path.display(), plain(note)));
     }
     add_cited(path, &options, &judgement, &mut file.history, report.is_some());
     ordeal_report::note_faults(&mut judgement, &file.history);
@@ -134,6 +135,20 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
         write_page(&report.output.clone().unwrap_or_else(|| beside.into()), &judged, &file.operations)?;
     }
     Ok(judgement)
+}
+
+/// Reads a history again for these checkers, if there are any.
+fn first_violation(
+    input: Rereadable<'_>,
+    path: &Path,
+    checkers: &[Box<dyn Checker>],
+) -> anyhow::Result<Option<Finding>> {
+    if checkers.is_empty() {
+        return Ok(None);
+    }
+    let Some(reader) = input.reopen()? else { return Ok(None) };
+    let findings = file::or_usage(path, judge_history(reader, checkers, false))?.findings;
+    Ok(findings.into_iter().find(|finding| finding.verdict == Verdict::Invalid))
 }
 
 fn write_page(page: &Path, judged: &Judged<'_>, operations: &Operations) -> anyhow::Result<()> {
@@ -172,90 +187,6 @@ fn timing(file: &HistoryJudged) -> Value {
     })
 }
 
-/// The checkers requested, else the one that the file's format implies.
-fn judges(args: &CheckArgs, profile: &Profile) -> anyhow::Result<Vec<Box<dyn Checker>>> {
-    if let Some(name) = &args.workload {
-        refuse_unused_options(args, &format!("the checkers of `{name}`"), &[])?;
-        let workload = resolve::find_workload(name)?;
-        let mut checkers = workload.checkers(&Plan::nothing(name, ""));
-        checkers.push(Box::new(Strangers::new(workload.functions())));
-        checkers.iter_mut().for_each(|checker| checker.limit(&limits(args)));
-        return Ok(checkers);
-    }
-    let Some(name) = args.model.as_deref().or(profile.model) else {
-        return usage(format!(
-            "a history file in the format `{}` needs --model or --workload",
-            profile.format.name()
-        ));
-    };
-    let entry = ordeal_checkers::judge_named(name).ok_or_else(|| {
-        let known: Vec<_> = MODELS.iter().chain(JUDGES).map(|entry| entry.about.name).collect();
-        let meant = names::meant(name, known.iter().copied());
-        UsageError(format!("there is no model `{name}`{meant}; there are: {}", known.join(", ")))
-    })?;
-    refuse_unused_options(args, &format!("`{}`", entry.about.name), entry.takes)?;
-    let made = entry.held(&judge_options(args, profile, entry), renamed(args)?);
-    let mut judge = made.map_err(|why| UsageError(format!("`{name}`: {why}")))?;
-    judge.limit(&limits(args));
-    Ok(vec![judge])
-}
-
-/// The operations renamed with `--as`.
-fn renamed(args: &CheckArgs) -> anyhow::Result<Renamed> {
-    let pair = |text: &String| match text.split_once('=') {
-        Some((there, here)) if !there.is_empty() && !here.is_empty() => {
-            Ok((there.to_owned(), here.to_owned()))
-        }
-        _ => usage(format!("--as takes THEIRS=OURS, like get=read, not `{text}`")),
-    };
-    args.renamed.iter().map(pair).collect()
-}
-
-/// Refuses options that the checker would silently ignore.
-fn refuse_unused_options(args: &CheckArgs, whom: &str, takes: &[Choice]) -> anyhow::Result<()> {
-    let given = [
-        ("--initial", Choice::Initial, args.initial.is_some()),
-        ("--order", Choice::Order, args.order.is_some()),
-        ("--level", Choice::Level, args.level.is_some()),
-        ("--strict", Choice::Strict, args.strict),
-        ("--overdraft", Choice::Overdraft, args.overdraft),
-        ("--max-versions", Choice::Staleness, args.max_versions.is_some()),
-        ("--max-staleness", Choice::Staleness, args.max_staleness.is_some()),
-        ("--lease", Choice::Lease, args.lease.is_some()),
-    ];
-    for (flag, choice, is_given) in given {
-        if is_given && !takes.contains(&choice) {
-            let takers = MODELS.iter().chain(JUDGES).filter(|other| other.takes.contains(&choice));
-            let takers: Vec<_> = takers.map(|other| other.about.name).collect();
-            return usage(format!("{flag} does not apply to {whom}; it is for {}", takers.join(", ")));
-        }
-    }
-    Ok(())
-}
-
-fn judge_options(args: &CheckArgs, profile: &Profile, entry: &JudgeEntry) -> Options {
-    let Limits { time_ms, memory_bytes, all } = limits(args);
-    let budget = Budget::default();
-    Options {
-        budget: Budget {
-            time_ms: time_ms.unwrap_or(budget.time_ms),
-            memory_bytes: memory_bytes.unwrap_or(budget.memory_bytes),
-            shrink_ms: args.shrink_limit.map_or(budget.shrink_ms, |limit| limit.as_millis() as u64),
-        },
-        all,
-        order: args.order.is_some(),
-        level: args.level.unwrap_or_default(),
-        strict: args.strict,
-        overdraft: args.overdraft,
-        max_versions: args.max_versions,
-        max_ms: args.max_staleness.map(|bound| bound.as_millis() as u64),
-        lease_ms: args.lease.map(|bound| bound.as_millis() as u64),
-        initial: args.initial.clone().or_else(|| profile.initial(entry.about.name)),
-        null_is_unknown: profile.null_is_unknown,
-        failed_cas_proves: profile.failed_cas_proves,
-    }
-}
-
 /// Creates the file for the order; an existing file is refused.
 fn create_order(path: &Path) -> anyhow::Result<File> {
     File::create_new(path).or_else(|e| usage(format!("--order: {}: {e}", path.display())))
@@ -279,11 +210,11 @@ fn show(args: &CheckArgs, judged: &Judged<'_>, timing: &Value) -> anyhow::Result
         true if args.json => {
             let mut judgement = summaries::json(judged)?;
             judgement["timing"] = timing.clone();
-            serde_json::to_string_pretty(&judgement)? + "\n"
+            plain_json(&serde_json::to_string_pretty(&judgement)?).into_owned() + "\n"
         }
         true => format!("{}  timing {timing}\n", summaries::printed(judged, false)?),
     };
     print(&text);
-    summaries::write(&args.summaries, judged);
+    summaries::write(&args.summaries, judged, args.expect);
     Ok(())
 }

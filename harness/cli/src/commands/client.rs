@@ -1,29 +1,36 @@
 //! `ordeal client check`: tests whether a program follows the client protocol, with or without a running system.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use ordeal_core::{Client, Plan};
+use ordeal_core::{Client, PROXY_VARIABLES, Plan};
 use ordeal_targets::manifest::client::{CommandClient, PROTOCOL, Program};
 use ordeal_workloads::Entry;
 
+use crate::args::KEYS_MAX;
 use crate::exit::{Exit, UsageError, print, usage};
-use crate::tryout::{Tried, try_out};
+use crate::resolve::{OP_TIMEOUT_MS, check_promise, draw_seed};
+use crate::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
 
-pub(crate) fn check(command: &[String]) -> anyhow::Result<Exit> {
+pub(crate) fn check(command: &[String], without: &[String]) -> anyhow::Result<Exit> {
     let objects = || ordeal_workloads::WORKLOADS.iter().filter(|entry| !entry.calls.is_empty());
     let named = objects().find(|entry| command.first().is_some_and(|first| first == entry.name));
     let command = &command[usize::from(named.is_some())..];
     if command.is_empty() {
         return usage("give the client's command after the object".to_owned());
     }
+    let has_all = |entry: &&Entry| without.iter().all(|f| entry.calls.iter().any(|call| call.f == f));
+    if !named.map_or_else(|| objects().any(|entry| has_all(&entry)), |entry| has_all(&entry)) {
+        return usage("--without: the object has no such operation; see `ordeal list workloads`");
+    }
     let program = Program::found(command, &std::env::current_dir()?).map_err(UsageError)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (entry, tried) = match named {
-        Some(entry) => (entry, runtime.block_on(ask(entry, &program))?),
+        Some(entry) => (entry, runtime.block_on(ask(entry, &program, without))?),
         None => runtime.block_on(async {
             let mut first = None;
-            for entry in objects() {
-                let tried = ask(entry, &program).await?;
+            for entry in objects().filter(has_all) {
+                let tried = ask(entry, &program, without).await?;
                 if tried.exit() == Exit::Valid {
                     return anyhow::Ok((entry, tried));
                 }
@@ -53,7 +60,7 @@ pub(crate) fn check(command: &[String]) -> anyhow::Result<Exit> {
 }
 
 /// Tries the program as a client of this object.
-async fn ask(entry: &'static Entry, program: &Program) -> anyhow::Result<Tried> {
+async fn ask(entry: &'static Entry, program: &Program, without: &[String]) -> anyhow::Result<Tried> {
     let complaints = tempfile::NamedTempFile::new()?;
     let env = [
         ("ORDEAL_PROTOCOL", PROTOCOL.to_string()),
@@ -61,12 +68,24 @@ async fn ask(entry: &'static Entry, program: &Program) -> anyhow::Result<Tried> 
         ("ORDEAL_NODE", "127.0.0.1".to_owned()),
         ("ORDEAL_NODES", "127.0.0.1".to_owned()),
     ];
+    // Outside the sandbox, the system may be behind a proxy.
+    let proxies = PROXY_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var(name).ok()?)));
     let program = Arc::new(Program {
-        env: env.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
+        env: env.into_iter().chain(proxies).map(|(name, value)| (name.to_owned(), value)).collect(),
         complaints: Some(complaints.path().to_path_buf()),
         ..program.clone()
     });
-    let plan = Plan { keys: 2, op_timeout_ms: 2_000, seed: 1, ..Plan::nothing(entry.name, "client") };
+    let mut plan =
+        Plan { keys: KEYS, op_timeout_ms: OP_TIMEOUT_MS, seed: 1, ..Plan::nothing(entry.name, "client") };
+    if !without.is_empty() {
+        plan.promise.insert("without".to_owned(), without.join(","));
+    }
+    // The system may still have the keys of earlier checks.
+    let first_key = KEY_RANGE + (draw_seed() % KEYS_MAX) as i64;
     let connect = |_| Ok(Box::new(CommandClient::new(Arc::clone(&program), entry.calls)) as Box<dyn Client>);
-    try_out(&*(entry.build)(), &plan, connect).await
+    let workload = (entry.build)();
+    check_promise(&*workload, &plan.promise)?;
+    Tryout { workload: &*workload, plan: &plan, first_key, settle: Duration::ZERO, connect: &connect }
+        .run()
+        .await
 }

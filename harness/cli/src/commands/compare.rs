@@ -1,25 +1,21 @@
 //! `ordeal compare`: compares several runs of two builds, and finds the significant differences.
 
 mod figures;
+mod settings;
+mod table;
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
-use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use ordeal_campaign::{difference, mean};
-use ordeal_core::Verdict;
+use ordeal_report::plain;
 
-use self::figures::{FIGURES, Ran, column};
+use self::figures::Ran;
 use crate::args::{CompareArgs, RunArgs, run_arguments};
 use crate::exit::{Exit, UsageError, eprint, print, usage};
 use crate::runs::{self, Campaign, Job, Next, carry_out};
 use crate::{index, resolve};
-
-/// The confidence that no figure is reported as different if none is. The error probability is divided among the
-/// figures (Bonferroni).
-const CONFIDENCE: f64 = 0.95;
 
 pub(crate) fn main(args: &CompareArgs) -> anyhow::Result<Exit> {
     let folders = match args.run.is_empty() {
@@ -30,12 +26,12 @@ pub(crate) fn main(args: &CompareArgs) -> anyhow::Result<Exit> {
         },
     };
     let [a, b] = [read_all(&folders[0])?, read_all(&folders[1])?];
-    if let Some(other) = a.iter().chain(&b).find(|run| run.what != a[0].what) {
-        return usage(format!("these runs have different settings: `{}` and `{}`", a[0].what, other.what));
+    if let Some(what) = settings::difference([&a, &b]) {
+        return usage(format!("these runs have different settings, so they cannot be compared: {what}"));
     }
-    let (table, worse) = table([&args.a, &args.b], [&a, &b]);
-    print(&table);
-    Ok(if worse { Exit::Violation } else { Exit::Valid })
+    let (table, exit) = table::table([&args.a, &args.b], [&a, &b]);
+    print(&plain(&table));
+    Ok(exit)
 }
 
 /// The run in this folder, or all those directly in it.
@@ -136,44 +132,4 @@ fn version_option(run: &RunArgs) -> anyhow::Result<&'static str> {
 /// Whether `NAME=VALUE` has this name.
 fn is_of(text: &str, name: &str) -> bool {
     text.split_once('=').is_some_and(|(of, _)| of == name)
-}
-
-/// The table, and whether the second build is worse in anything.
-fn table(names: [&String; 2], runs: [&[Ran]; 2]) -> (String, bool) {
-    let mut out = String::new();
-    let violations = runs.map(|runs| runs.iter().filter(|run| run.verdict == Verdict::Invalid).count());
-    let mut worse = violations[1] * runs[0].len() > violations[0] * runs[1].len();
-    // Writing to a string cannot fail.
-    let mut line = |text: String| _ = writeln!(out, "{}", text.trim_end());
-    for (place, letter) in ["A", "B"].into_iter().enumerate() {
-        let (name, runs, invalid) = (names[place], runs[place].len(), violations[place]);
-        line(format!("{letter}: {name}, {runs} runs, {invalid} with a violation"));
-    }
-    line(format!("   {}\n", runs[0][0].what));
-    line(format!("{:<40} {:>10} {:>10}   {}", "", "A", "B", "difference"));
-    let confidence = 1.0 - (1.0 - CONFIDENCE) / FIGURES.len() as f64;
-    for (place, figure) in FIGURES.iter().enumerate() {
-        let [a, b] = runs.map(|runs| column(runs, place));
-        if a.is_empty() || b.is_empty() {
-            line(format!("{:<40} not measured in these runs", figure.name));
-            continue;
-        }
-        let told = match difference(&a, &b, figure.step, confidence) {
-            None => "needs at least two runs of each".to_owned(),
-            Some(by) => {
-                let word = match by.direction() {
-                    None => "no clear difference",
-                    Some(more) if more == figure.more_is_better => "B is better",
-                    Some(_) => {
-                        worse = true;
-                        "B is worse"
-                    }
-                };
-                format!("{:+.1} to {:+.1}: {word}", by.from, by.to)
-            }
-        };
-        line(format!("{:<40} {:>10.1} {:>10.1}   {told}", figure.name, mean(&a), mean(&b)));
-    }
-    line("\nDifferences are between the means, with 95 % confidence for all of them together.".to_owned());
-    (out, worse)
 }

@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use ordeal_core::{Event, EventKind, Process};
 use ordeal_formats::{Format, ReadOptions};
+use ordeal_report::plain_json;
 use ordeal_runner::RunDir;
 use ordeal_simulator::write_edn;
 
@@ -28,7 +29,11 @@ pub(crate) fn main(args: &ExportArgs) -> anyhow::Result<Exit> {
     let mut write = |event: &Event| {
         match args.format {
             ExportFormat::Csv => write_row(&mut text, event),
-            ExportFormat::Edn => write_edn(&mut text, event, true),
+            ExportFormat::Edn => {
+                let mut line = String::new();
+                write_edn(&mut line, event, true);
+                text.push_str(&plain_json(&line));
+            }
         }
         print_piece(&mut text);
     };
@@ -94,14 +99,7 @@ fn write_cell(out: &mut String, text: &str) {
     let quote = if text.contains(['"', ',', '\n']) { "\"" } else { "" };
     out.push_str(quote);
     out.push_str(if is_formula { "'" } else { "" });
-    for c in text.chars() {
-        match c {
-            '"' => out.push_str("\"\""),
-            '\n' => out.push(c),
-            c if c.is_control() => _ = write!(out, "\\u{:04x}", u32::from(c)),
-            c => out.push(c),
-        }
-    }
+    out.push_str(&plain_json(text).replace('"', "\"\""));
     out.push_str(quote);
 }
 

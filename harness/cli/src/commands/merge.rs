@@ -1,6 +1,6 @@
 //! `ordeal merge`: combines the parts of a search or an audit that ran on several machines.
 //!
-//! Parts are independent: missing ones do not change the results of the others.
+//! Parts are independent: missing ones do not change the results of the others, but the whole cannot pass without them.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,9 +13,12 @@ use super::audit::parts;
 use super::search::found::{self, Found};
 use crate::args::{MergeArgs, shard};
 use crate::exit::{Exit, UsageError, eprint, print, usage};
+use crate::terminal::warn;
 
 /// A search or an audit without `--shard`.
 const WHOLE: Shard = Shard { part: 1, parts: 1 };
+/// The most missing parts that are named.
+const NAMED_MAX: usize = 20;
 
 /// The contents of a part's file.
 enum Contents {
@@ -50,7 +53,15 @@ pub(crate) fn main(args: &MergeArgs) -> anyhow::Result<Exit> {
             other.shard
         ));
     }
-    let parts = once(read);
+    let (parts, missing) = once(read);
+    Ok(match combine(parts)? {
+        Exit::Valid if missing > 0 => Exit::Undecided,
+        exit => exit,
+    })
+}
+
+/// Prints the result of these parts.
+fn combine(parts: Vec<Part>) -> anyhow::Result<Exit> {
     let Some(first) = parts.first() else { return usage("name the directories of the parts") };
     if let Contents::Audit(settings) = &first.contents {
         let dirs: Vec<&Path> = parts.iter().map(|part| &*part.dir).collect();
@@ -91,8 +102,8 @@ fn read(dir: &Path) -> anyhow::Result<Part> {
     Ok(Part { dir, shard, what, contents: Contents::Audit(settings) })
 }
 
-/// Removes duplicate parts, and reports them and the missing ones.
-fn once(read: Vec<Part>) -> Vec<Part> {
+/// Removes duplicate parts, and reports them and the missing ones. Also returns how many are missing.
+fn once(read: Vec<Part>) -> (Vec<Part>, usize) {
     let of = read.first().map_or(0, |part| part.shard.parts);
     let mut parts: BTreeMap<u32, Part> = BTreeMap::new();
     for part in read {
@@ -106,10 +117,12 @@ fn once(read: Vec<Part>) -> Vec<Part> {
             None => _ = parts.insert(part.shard.part, part),
         }
     }
-    let missing = (1..=of).filter(|number| !parts.contains_key(number));
-    let missing: Vec<String> = missing.map(|number| format!("{number}/{of}")).collect();
-    if !missing.is_empty() {
-        eprint(&format!("ordeal: missing parts: {}", missing.join(", ")));
+    let missing = of as usize - parts.len();
+    if missing > 0 {
+        let named = (1..=of).filter(|number| !parts.contains_key(number)).take(NAMED_MAX);
+        let mut named: Vec<String> = named.map(|number| format!("{number}/{of}")).collect();
+        named.extend((missing > NAMED_MAX).then(|| format!("and {} more", missing - NAMED_MAX)));
+        warn(&format!("ordeal: missing parts: {}; the whole cannot pass without them", named.join(", ")));
     }
-    parts.into_values().collect()
+    (parts.into_values().collect(), missing)
 }

@@ -28,7 +28,7 @@ pub(crate) fn target(folder: &Path, from: Option<&str>) -> anyhow::Result<Exit> 
     }
     // Fails if the folder exists: nothing is overwritten.
     fs::create_dir(folder).map_err(refused)?;
-    system.write_to(folder).and_then(|()| name_after(folder)).map_err(refused)?;
+    system.write_to(folder).and_then(|()| adapt(folder)).map_err(refused)?;
     let at = folder.display();
     let at = if folder.is_absolute() { at.to_string() } else { format!("./{at}") };
     print(&format!(
@@ -38,17 +38,15 @@ pub(crate) fn target(folder: &Path, from: Option<&str>) -> anyhow::Result<Exit> 
     Ok(Exit::Valid)
 }
 
-/// Names the system in this folder after the folder.
-fn name_after(folder: &Path) -> io::Result<()> {
+/// Names the system in this folder after the folder, and makes its nodes read-only.
+fn adapt(folder: &Path) -> io::Result<()> {
     let name = plain_name(&folder.file_name().unwrap_or_default().to_string_lossy());
     let manifest = folder.join("target.toml");
     let text = fs::read_to_string(&manifest)?;
     // The first name is that of the system; others follow, for example those of its actions.
-    let parts = text.split_once("\nname = \"").and_then(|(head, rest)| Some((head, rest.split_once('"')?.1)));
-    match parts {
-        Some((head, tail)) if !name.is_empty() => {
-            fs::write(&manifest, format!("{head}\nname = \"{name}\"{tail}"))
-        }
-        _ => Ok(()),
-    }
+    let parts = text.split_once("\nname = \"").and_then(|(head, rest)| Some((head, rest.split_once('"')?)));
+    let Some((head, (old, tail))) = parts else { return Ok(()) };
+    let name = if name.is_empty() { old } else { &name };
+    let read_only = if text.contains("\nread-only =") { "" } else { "\nread-only = true" };
+    fs::write(&manifest, format!("{head}\nname = \"{name}\"{read_only}{tail}"))
 }

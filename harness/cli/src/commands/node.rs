@@ -12,7 +12,12 @@ pub(crate) fn main(args: &NodeArgs) -> anyhow::Result<Exit> {
     let reference = |entry: &&ordeal_targets::Entry| entry.node_command().is_some();
     let Some(entry) = ordeal_targets::find(&args.pattern).filter(reference) else {
         let known: Vec<_> = ordeal_targets::TARGETS.iter().filter(reference).map(|t| t.name).collect();
-        return usage(format!("`{}` is no reference target; there are: {}", args.pattern, known.join(", ")));
+        let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
+        return usage(format!(
+            "`{}` is no reference target; there are: {known}{}",
+            args.pattern,
+            ordeal_targets::BUILD_HINT
+        ));
     };
     // The harness collects the node's standard error.
     tracing_subscriber::fmt()
@@ -33,7 +38,7 @@ pub(crate) fn main(args: &NodeArgs) -> anyhow::Result<Exit> {
 /// Runs a node that speaks Maelstrom's protocol, and exits with the status of its program.
 pub(crate) fn maelstrom(settings: &str, command: &[OsString]) -> anyhow::Result<Exit> {
     let settings = serde_json::from_str(settings)?;
-    let status = relay::run(&settings, command).map_err(anyhow::Error::msg)?;
+    let status = relay::run_with(&settings, command).map_err(anyhow::Error::msg)?;
     std::process::exit(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)));
 }
 

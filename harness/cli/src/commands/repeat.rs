@@ -11,7 +11,7 @@ use ordeal_core::Verdict;
 use ordeal_report::plain;
 
 use crate::args::RepeatArgs;
-use crate::exit::{Exit, UsageError, eprint, print, usage};
+use crate::exit::{Exit, UsageError, eprint, print};
 use crate::progress::Counted;
 use crate::runs::{self, Campaign, Job, Next, Ran, Source, carry_out, parallel_runs, why_not_run};
 use crate::{index, stamp};
@@ -19,10 +19,7 @@ use crate::{index, stamp};
 pub(crate) fn main(args: &RepeatArgs) -> anyhow::Result<Exit> {
     let source = Source::read(&args.source)?;
     let anomalies = source.anomalies(args.anomaly.as_ref());
-    let (mut arguments, run) = source.repeated(&args.run)?;
-    if run.out.is_some() || run.dry_run {
-        return usage("arguments after `--` change the plan: leave out --out and --dry-run");
-    }
+    let (mut arguments, run, _) = source.repeated(&args.run)?;
     if run.stop_at_violation.is_none() && !anomalies.is_empty() {
         arguments.push(format!("--stop-at-violation={}", anomalies.join(",")).into());
     }
@@ -66,7 +63,9 @@ impl Campaign for Repeat {
 
     fn next(&mut self) -> anyhow::Result<Next<u32>> {
         // Stop if most runs cannot be carried out.
-        if self.begun == self.runs || self.counts.not_run.len() as u32 > self.counts.runs {
+        if self.begun == self.runs
+            || self.counts.not_run.len() as u32 > self.counts.runs + self.counts.undecided
+        {
             return Ok(Next::Done);
         }
         self.begun += 1;
@@ -89,7 +88,7 @@ impl Campaign for Repeat {
 /// The outcomes of the runs.
 #[derive(Default)]
 struct Counts {
-    /// Runs that reached their end or have a violation.
+    /// Runs that are valid or invalid.
     runs: u32,
     failed: u32,
     undecided: u32,
@@ -106,22 +105,20 @@ impl Counts {
             self.not_run.push(why_not_run(out));
             return format!("not carried out: {}", why_not_run(out));
         };
-        if let (Some(why), true) = (&ran.cut_short, ran.anomalies.is_empty()) {
-            return why.clone();
+        let verdict = ran.judgement.verdict;
+        if matches!(verdict, Verdict::Unknown | Verdict::Vacuous) {
+            self.undecided += 1;
+            return ran.cut_short.unwrap_or_else(|| verdict.as_str().to_owned());
         }
         self.runs += 1;
-        match ran.judgement.verdict {
-            Verdict::Invalid => self.failed += 1,
-            Verdict::Valid => {}
-            Verdict::Unknown | Verdict::Vacuous => self.undecided += 1,
-        }
+        self.failed += u32::from(verdict == Verdict::Invalid);
         let seen = ran.seen(out);
         for name in &ran.anomalies {
             let after_s = seen.get(name).map(|seen| seen.after_s);
             self.anomalies.entry(name.clone()).or_default().push(after_s);
         }
         match ran.anomalies.is_empty() {
-            true => ran.judgement.verdict.as_str().to_owned(),
+            true => verdict.as_str().to_owned(),
             false => ran.anomalies.join(", "),
         }
     }
@@ -150,7 +147,10 @@ impl Counts {
             out += &format!("{share} runs fail; {}\n", share.in_words());
         }
         if self.undecided > 0 {
-            out += &format!("   {} undecided; `ordeal show` prints the reason\n", self.undecided);
+            out += &format!(
+                "   {} undecided, not counted above; `ordeal show` prints the reason\n",
+                self.undecided
+            );
         }
         if let Some(why) = self.not_run.first() {
             out += &format!("   {} could not be carried out: {why}\n", self.not_run.len());
@@ -159,11 +159,35 @@ impl Counts {
     }
 
     fn exit(&self) -> Exit {
-        match (self.failed, self.runs) {
+        let share = Share { hits: self.failed, runs: self.runs };
+        match (self.failed, self.runs + self.undecided) {
             (0, 0) if !self.not_run.is_empty() => Exit::Harness,
-            (0, runs) if runs == self.undecided => Exit::Undecided,
-            (0, _) => Exit::Valid,
+            (0, _) if share.is_representative(self.undecided + self.not_run.len() as u32) => Exit::Valid,
+            (0, _) => Exit::Undecided,
             _ => Exit::Violation,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::{Finding, Judgement};
+
+    use super::*;
+
+    #[test]
+    fn undecided_runs_are_not_passes() {
+        let mut counts = Counts::default();
+        for (verdict, exit) in [
+            (Verdict::Unknown, Exit::Undecided),
+            (Verdict::Valid, Exit::Valid),
+            (Verdict::Vacuous, Exit::Undecided),
+        ] {
+            let judgement = Judgement::of(vec![Finding::new("check", verdict, "")]);
+            counts.add(Some(Ran { judgement, anomalies: Vec::new(), cut_short: None }), Path::new(""));
+            assert_eq!(counts.exit(), exit);
+        }
+        let text = counts.text(&[]);
+        assert!(text.starts_with("0 of 1 runs fail; below 95 %") && text.contains("2 undecided"), "{text}");
     }
 }

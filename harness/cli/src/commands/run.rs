@@ -18,9 +18,14 @@ use crate::args::{Expect, RunArgs};
 use crate::exit::{Exit, UsageError, eprint, print};
 use crate::progress::Watcher;
 use crate::resolve::{Resolved, resolve, this_program};
+use crate::terminal::argument;
 use crate::{early, index, judge, signals, summaries};
 
 pub(crate) fn main(args: &RunArgs) -> anyhow::Result<Exit> {
+    run(args).inspect_err(|error| summaries::write_error(&args.summaries, error))
+}
+
+fn run(args: &RunArgs) -> anyhow::Result<Exit> {
     let resolved = resolve(args)?;
     let plan = resolved.plan.to_json();
     if args.dry_run {
@@ -61,7 +66,7 @@ pub(crate) fn main(args: &RunArgs) -> anyhow::Result<Exit> {
             Entered::Inside => {}
             Entered::Outside(Ok(code)) => return Ok(Exit::from_code(code)),
             Entered::Outside(Err(signal)) => {
-                let at = dir.path().display();
+                let at = argument(dir.path());
                 anyhow::bail!(
                     "the harness was killed by {signal}; check what it recorded with `ordeal check {at}`"
                 )
@@ -95,7 +100,7 @@ fn inside(resolved: Resolved, dir: &RunDir, args: &RunArgs) -> anyhow::Result<Ju
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start threads")?;
     let progress = Arc::new(Progress::default());
     let watcher = Watcher::start(Arc::clone(&progress));
-    let (place, at_place) = (dir.path().display().to_string(), dir.clone());
+    let (place, at_place) = (argument(dir.path()), dir.clone());
     let ran = runtime.block_on(async {
         let mut interrupt = signals::interrupted(move |again| on_signal(again, &place))?;
         if let Some(anomalies) = &args.stop_at_violation {
@@ -119,7 +124,15 @@ fn inside(resolved: Resolved, dir: &RunDir, args: &RunArgs) -> anyhow::Result<Ju
             interrupt,
         };
         let (plan, interrupt) = (audit.plan.clone(), audit.interrupt.clone());
-        ordeal_runner::run(audit).await?;
+        match ordeal_runner::run(audit).await {
+            // The verdict names the cause and its remedy.
+            Err(ordeal_runner::RunError::NoContact(_))
+                if ordeal_judge::has_misaddressed_messages(dir, &plan) =>
+            {
+                return Ok(());
+            }
+            ran => _ = ran?,
+        }
         ordeal_runner::checks::run_finished(&plan, dir, &interrupt).await;
         Ok::<_, anyhow::Error>(())
     });
@@ -136,7 +149,7 @@ fn inside(resolved: Resolved, dir: &RunDir, args: &RunArgs) -> anyhow::Result<Ju
     judge::save(dir, &judged);
     let shown = judged.judged(dir);
     print(&summaries::printed(&shown, args.json)?);
-    summaries::write(&args.summaries, &shown);
+    summaries::write(&args.summaries, &shown, args.expect);
     let judgement = judged.judgement;
     if judgement.verdict == Verdict::Valid
         && !args.keep_data

@@ -145,7 +145,9 @@ fn headline(judgement: &Judgement, anomaly: &str) -> String {
         let anomaly = finding.anomalies.iter().find(|seen| seen.name == anomaly)?;
         Some(Finding { anomalies: vec![anomaly.clone()], ..finding.clone() })
     });
-    ordeal_report::headline(&Judgement::of(one.into_iter().collect())).unwrap_or_default()
+    // The anomaly that ended the load may be in no finding.
+    let one = one.map(|finding| Judgement::of(vec![finding]));
+    ordeal_report::headline(one.as_ref().unwrap_or(judgement)).unwrap_or_default()
 }
 
 impl Campaign for Search {

@@ -20,6 +20,7 @@ use self::journal::{Begun, Journal};
 use crate::args::ShrinkArgs;
 use crate::exit::{Exit, eprint, print, usage};
 use crate::runs::{self, Campaign, Job, Next, Ran, Source, carry_out, parallel_runs, why_not_run};
+use crate::terminal::argument;
 use crate::{index, stamp};
 
 /// Number of fresh runs that measure the result.
@@ -32,7 +33,6 @@ const FOR_MEASURING: f64 = 0.2;
 pub(crate) fn main(args: &ShrinkArgs) -> anyhow::Result<Exit> {
     let source = Source::read(&args.dir)?;
     let begun = begin(args, &source)?;
-    source.repeated(&[])?;
     let dir = args.out.clone().unwrap_or_else(|| Path::new("results/shrink").join(stamp::now()));
     let journal = Journal::open(&dir, &begun)?;
     eprint(&format!("ordeal: shrinking {} in {}", args.dir.display(), dir.display()));
@@ -53,7 +53,14 @@ pub(crate) fn main(args: &ShrinkArgs) -> anyhow::Result<Exit> {
         run_time: Duration::ZERO,
         runs: 0,
     };
-    let again = format!("`ordeal shrink {} --out {}` continues", args.dir.display(), dir.display());
+    let changes: String =
+        args.run.iter().map(|word| format!(" {}", ordeal_report::shell_word(word))).collect();
+    let dashes = if changes.is_empty() { "" } else { " --" };
+    let again = format!(
+        "`ordeal shrink {} --out {}{dashes}{changes}` continues",
+        argument(&args.dir),
+        argument(&dir)
+    );
     let interrupted =
         carry_out(&mut search, jobs).with_context(|| format!("the search stopped, and {again}"))?;
     let found = result::write(&search, &args.dir)?;
@@ -70,7 +77,7 @@ pub(crate) fn main(args: &ShrinkArgs) -> anyhow::Result<Exit> {
 
 /// The plan to shrink, and the anomaly that must remain.
 fn begin(args: &ShrinkArgs, source: &Source) -> anyhow::Result<Begun> {
-    let at = args.dir.display();
+    let at = argument(&args.dir);
     let Some(ran) = &source.ran else {
         return usage(format!(
             "{at} has no verdict, so the anomaly to reproduce is unknown: check it with `ordeal check`, or run the plan first"
@@ -91,7 +98,8 @@ fn begin(args: &ShrinkArgs, source: &Source) -> anyhow::Result<Begun> {
         return usage(format!("{at} has no `{anomaly}`; it has: {}", ran.anomalies.join(", ")));
     }
     let seen = complete(&anomaly);
-    Ok(Begun { plan: source.plan.clone(), anomaly, seen })
+    let (.., plan) = source.repeated(&args.run)?;
+    Ok(Begun { plan, anomaly, seen })
 }
 
 /// A search in progress.

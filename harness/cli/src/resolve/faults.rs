@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use ordeal_core::{Plan, Regions, Target, TargetError, Workload};
+use ordeal_core::{Effect, Effects, Plan, Regions, Target, TargetError, Workload};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, RunFacts, Setting, When};
 use ordeal_targets::manifest::Manifest;
 
@@ -40,7 +40,7 @@ pub(super) fn joining(
     usual: Option<usize>,
     duration_ms: u64,
 ) -> anyhow::Result<usize> {
-    let mut joins = asked.iter().filter(|clause| clause.kind.name == ordeal_nemesis::JOIN).peekable();
+    let mut joins = asked.iter().filter(|clause| clause.kind.adds_a_node()).peekable();
     if joins.peek().is_none() {
         return match args.join.unwrap_or(0) {
             0 => Ok(0),
@@ -149,9 +149,10 @@ fn keep_faults(resolved: &mut Resolved, args: &RunArgs, context: &Arc<FaultConte
     let plan = &mut resolved.plan;
     // Faults added by hand may be out of order.
     plan.faults.sort_by_key(|step| step.at_ms);
+    let adds_a_node = |name: &String| ordeal_nemesis::find(name).is_some_and(Kind::adds_a_node);
     ordeal_nemesis::once_at_a_time(&plan.faults)
         .and_then(|()| ordeal_nemesis::no_more_than_can_join(&plan.faults, plan.joining))
-        .and_then(|()| match plan.joining > 0 && !plan.all_fault_kinds().contains(&"join".to_owned()) {
+        .and_then(|()| match plan.joining > 0 && !plan.all_fault_kinds().iter().any(adds_a_node) {
             true => Err("`joining` has no effect without a `join` fault; add one".to_owned()),
             false => Ok(()),
         })
@@ -198,7 +199,8 @@ fn check_steps(resolved: &Resolved) -> anyhow::Result<()> {
         if let (Some(actions), Some(action)) = (resolved.target.actions(), step.args["action"].as_str()) {
             actions.check(action).map_err(wrong)?;
         }
-        let version = step.args["version"].as_str().filter(|_| step.fault == ordeal_nemesis::UPGRADE);
+        let version =
+            step.args["version"].as_str().filter(|_| Effects::of_step(step).has(Effect::VersionChanged));
         let Some(version) = version else { continue };
         let is_known = |target: &Arc<dyn Target>| {
             target.versions().is_some_and(|versions| versions.current() == version)

@@ -26,13 +26,18 @@ pub(super) fn apply(plan: &mut Plan, args: &RunArgs) -> anyhow::Result<()> {
         let binary = std::path::absolute(binary).with_context(|| binary.display().to_string())?;
         plan.options.insert("binary".to_owned(), binary.display().to_string());
     }
-    if let Some(mode) = &args.read_mode {
-        plan.options.insert("read-mode".to_owned(), mode.clone());
-    }
+    let given = |(name, value): (&str, &Option<String>)| Some((name.to_owned(), value.clone()?));
+    let options = [("read-mode", &args.read_mode), ("latency", &args.latency), ("topology", &args.topology)];
+    plan.options.extend(options.into_iter().filter_map(given));
     plan.promise.extend(pairs("--promise", &args.promise)?);
+    if args.consistency_models.as_ref().is_some_and(|levels| levels.contains(',')) {
+        return usage("--consistency-models: name only the strongest level, which includes the weaker ones");
+    }
+    let promises =
+        [("level", &args.consistency_models), (ordeal_judge::AVAILABILITY.name, &args.availability)];
+    plan.promise.extend(promises.into_iter().filter_map(given));
     plan.regions = args.regions.clone().or(plan.regions.take());
     plan.nodes = args.nodes.map_or(plan.nodes, usize::from);
-    plan.concurrency = args.concurrency.map_or(plan.concurrency, usize::from);
     if let Some(Rate(rate)) = args.rate {
         plan.rate = rate;
     }
@@ -43,6 +48,9 @@ pub(super) fn apply(plan: &mut Plan, args: &RunArgs) -> anyhow::Result<()> {
     plan.max_outage_ms = args.max_outage.map(|limit| limit.as_millis() as u64).or(plan.max_outage_ms);
     plan.seed = args.seed.unwrap_or(plan.seed);
     for text in &args.check {
+        // It replaces a check of the same name whose program is not on this machine.
+        let name = own_check(text, &[]).name;
+        plan.checks.retain(|check| check.name != name || super::moved::missing_path(check).is_none());
         plan.checks.push(own_check(text, &plan.checks));
     }
     let before = plan.faults.len();

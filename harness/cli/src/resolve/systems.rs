@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use ordeal_core::{Plan, Target, names};
+use ordeal_targets::BUILD_HINT;
 use ordeal_targets::manifest::Manifest;
-use tempfile::TempDir;
 
-use super::this_program;
+use super::{Scratch, this_program};
 use crate::exit::{UsageError, usage};
 
 /// A target of the registry, or one that a manifest describes.
@@ -16,10 +16,18 @@ pub(super) enum System {
     Known(&'static ordeal_targets::Entry),
     /// The name in plans (an absolute path, or the name of a system that ships with Ordeal), the manifest, and the
     /// temporary folder of a system that ships with Ordeal.
-    Described(String, Box<Manifest>, Option<TempDir>),
+    Described(String, Box<Manifest>, Option<Scratch>),
 }
 
 impl System {
+    /// Its name in plans.
+    pub(super) fn name(&self) -> &str {
+        match self {
+            System::Known(entry) => entry.name,
+            System::Described(name, ..) => name,
+        }
+    }
+
     /// The manifest, unless the target is in the registry.
     pub(super) fn manifest(&self) -> Option<&Manifest> {
         match self {
@@ -52,7 +60,7 @@ pub(super) fn find_target(name: &str) -> anyhow::Result<System> {
     }
     let read = |path: &Path| Manifest::read(path).map_err(|e| UsageError(e.to_string()));
     if let Some(shipped) = ordeal_targets::shipped::find(name) {
-        let files = tempfile::tempdir().context("cannot create a directory for the system's files")?;
+        let files = Scratch::new().context("cannot create a directory for the system's files")?;
         shipped.write_to(files.path()).context("cannot write the system's files")?;
         let manifest = read(files.path())?;
         return Ok(System::Described(name.to_owned(), Box::new(manifest), Some(files)));
@@ -66,7 +74,7 @@ pub(super) fn find_target(name: &str) -> anyhow::Result<System> {
         known.chain(ordeal_targets::shipped::SYSTEMS.iter().map(|system| system.name)).collect();
     let meant = names::meant(name, known.iter().copied());
     usage(format!(
-        "there is no target `{name}`{meant}; there are: {}, manifests ending in .toml, and their folders",
+        "there is no target `{name}`{meant}; there are: {}, manifests ending in .toml, and their folders{BUILD_HINT}",
         known.join(", ")
     ))
 }
@@ -77,7 +85,10 @@ pub(crate) fn version_option(target: &str) -> anyhow::Result<Option<&'static str
 }
 
 /// The target of a plan, and the temporary folder that it needs, if any.
-pub(super) fn build_target(plan: &Plan) -> anyhow::Result<(Arc<dyn Target>, Option<TempDir>)> {
+pub(super) fn build_target(
+    system: System,
+    plan: &Plan,
+) -> anyhow::Result<(Arc<dyn Target>, Option<Scratch>)> {
     let config = ordeal_targets::Config {
         bug: plan.bug.clone(),
         options: plan.options.clone(),
@@ -85,7 +96,7 @@ pub(super) fn build_target(plan: &Plan) -> anyhow::Result<(Arc<dyn Target>, Opti
         joining: plan.joining,
         ordeal: this_program()?,
     };
-    let (target, files) = match find_target(&plan.target)? {
+    let (target, files) = match system {
         System::Known(entry) => {
             entry.bug_shows_in(plan.bug.as_deref(), &plan.workload).map_err(|e| UsageError(e.to_string()))?;
             (entry.configure(&config), None)

@@ -16,12 +16,11 @@ use crate::{file, judge};
 #[derive(Clone, Debug)]
 pub(crate) struct Ran {
     pub(crate) judgement: Judgement,
-    /// The names of the anomalies, without duplicates, in the order of the findings.
+    /// The names of the anomalies, without duplicates, in the order of the findings. If the run is invalid, they
+    /// include the one that ended its load: the whole history may show its cause as another anomaly.
     pub(crate) anomalies: Vec<String>,
     /// Why the run did not reach its end; `None` if it did.
     pub(crate) cut_short: Option<String>,
-    /// The anomaly that ended the load of such a run. The whole history may show its cause as another anomaly.
-    pub(crate) stopped_at: Option<String>,
 }
 
 impl Ran {
@@ -34,14 +33,15 @@ impl Ran {
                 anomalies.push(anomaly.name.clone());
             }
         }
+        if judgement.verdict == Verdict::Invalid {
+            anomalies.extend(stopped_at(run).filter(|anomaly| !anomalies.contains(anomaly)));
+        }
         let is_cut_short = |finding: &&Finding| {
             finding.checker == ordeal_judge::COMPLETE && finding.verdict != Verdict::Valid
         };
         let end = judgement.findings.iter().find(is_cut_short);
-        let stopped_at = end.and_then(|finding| finding.measurements.get(ordeal_judge::STOPPED_AT)?.as_str());
-        let stopped_at = stopped_at.map(str::to_owned);
         let cut_short = end.map(|finding| finding.summary.clone());
-        Some(Ran { judgement, anomalies, cut_short, stopped_at })
+        Some(Ran { judgement, anomalies, cut_short })
     }
 
     /// When each anomaly was first complete, by name, as far as the history tells. The history is read once, and only
@@ -61,6 +61,17 @@ impl Ran {
         }
         seen.into_iter().map(|(name, complete_ns)| (name, starts.until(complete_ns))).collect()
     }
+}
+
+/// The anomaly that ended the load early. The verdict only names it if the final reads were skipped.
+fn stopped_at(run: &Path) -> Option<String> {
+    let mut found = None;
+    let read = file::open(&RunDir::open(run).history(), &ReadOptions::default()).ok()?.events(&mut |event| {
+        if let Some(HarnessEvent::StoppedAtViolation { anomaly }) = HarnessEvent::of(event) {
+            found = Some(anomaly);
+        }
+    });
+    read.ok().and(found)
 }
 
 fn violations(judgement: &Judgement) -> impl Iterator<Item = &Anomaly> {

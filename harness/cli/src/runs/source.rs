@@ -44,13 +44,16 @@ impl Source {
         }
     }
 
-    /// The arguments of `ordeal run` that repeat the plan with these changes. They are resolved here first, so that an
+    /// The arguments of `ordeal run` that repeat the plan with these changes, and the changed plan. So an
     /// impossible plan fails before anything is started.
-    pub(crate) fn repeated(&self, changes: &[String]) -> anyhow::Result<(Vec<OsString>, RunArgs)> {
+    pub(crate) fn repeated(&self, changes: &[String]) -> anyhow::Result<(Vec<OsString>, RunArgs, Plan)> {
         let mut arguments = vec!["--plan".into(), self.file.clone().into_os_string()];
         arguments.extend(changes.iter().map(OsString::from));
         let run = run_arguments(arguments.clone())?;
-        resolve(&run)?;
-        Ok((arguments, run))
+        if run.out.is_some() || run.dry_run {
+            return usage("arguments after `--` change the plan: leave out --out and --dry-run");
+        }
+        let plan = resolve(&run)?.plan;
+        Ok((arguments, run, plan))
     }
 }

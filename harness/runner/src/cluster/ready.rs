@@ -1,20 +1,28 @@
 //! Waits until nodes are ready, and explains why they are not.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 use super::LocalCluster;
 use crate::Progress;
-use crate::last_words::last_said;
+use crate::last_words::{last_lines, last_said};
 use crate::listening::listening;
 
 /// Interval between readiness checks.
 const READY_POLL: Duration = Duration::from_millis(20);
 /// After this time, the progress shows what the run is waiting for.
 const SAY_AFTER: Duration = Duration::from_secs(3);
-/// Timeout of a readiness check.
-const READY_TIMEOUT: Duration = Duration::from_millis(1000);
+/// The first timeout of a readiness check that is repeated: one that hangs must not delay the next for long.
+const FIRST_TIMEOUT: Duration = Duration::from_secs(1);
+/// The factor by which that timeout grows whenever it expires, because the check may just be slow.
+const TIMEOUT_GROWTH: u32 = 10;
+/// Timeout of a single readiness check.
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout of a check that only explains why a node is not ready.
+const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What to do about a node that exits while the run waits for all nodes to be ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +46,14 @@ impl LocalCluster {
             true => "; a node's program must run in the foreground",
             false => "",
         };
-        let lines = last_said(&self.dir.node(id));
+        let mut lines = last_said(&self.dir.node(id));
+        for log in self.spec.nodes.iter().filter(|n| n.id == id).flat_map(|n| self.target.logs(n)) {
+            let end = last_lines(&log);
+            if !end.is_empty() {
+                lines.push(format!("{}:", log.file_name().unwrap_or_default().to_string_lossy()));
+                lines.extend(end);
+            }
+        }
         match lines.is_empty() {
             true => format!("{ended} and printed nothing{foreground}"),
             false => format!("{ended}{foreground}; the end of its log:\n    {}", lines.join("\n    ")),
@@ -52,7 +67,10 @@ impl LocalCluster {
             return String::new();
         };
         let target = self.versions.target(node.index);
-        let asked = tokio::time::timeout(READY_TIMEOUT, target.why_unready(node)).await.ok().flatten();
+        let asked = tokio::time::timeout(EXPLAIN_TIMEOUT, target.why_unready(node)).await;
+        let asked = asked.unwrap_or_else(|_| {
+            Some(format!("its readiness check did not end within {} s", EXPLAIN_TIMEOUT.as_secs()))
+        });
         let listens = self.listens(node.index).filter(|_| asked.is_some());
         [asked, listens].into_iter().flatten().map(|said| said + "; ").collect()
     }
@@ -79,23 +97,24 @@ impl LocalCluster {
     /// Waits until all members are ready. Returns the ids of those that are not when `timeout` expires or the run is
     /// interrupted.
     pub(crate) async fn wait_ready(
-        &self,
+        self: &Arc<Self>,
         timeout: Duration,
         dead: Dead,
         interrupt: &watch::Receiver<bool>,
         progress: &Progress,
     ) -> Vec<String> {
         let begun = tokio::time::Instant::now();
-        let (deadline, mut said) = (begun + timeout, false);
+        let deadline = begun + timeout.max(FIRST_TIMEOUT);
         let mut waiting: Vec<usize> = (0..self.standing.members()).collect();
+        // Dropping these cancels the checks that are in progress.
+        let (mut checks, mut explanation, mut explained) = (JoinSet::new(), JoinSet::new(), false);
+        for &node in &waiting {
+            checks.spawn(Arc::clone(self).until_ready(node));
+        }
         loop {
-            let mut still = Vec::new();
-            for &index in &waiting {
-                if !self.ready(index).await {
-                    still.push(index);
-                }
+            if let Ok(Some(Ok(ready))) = tokio::time::timeout(READY_POLL, checks.join_next()).await {
+                waiting.retain(|&node| node != ready);
             }
-            waiting = still;
             let down = |&i: &usize| self.init_pid(i).is_none();
             let hopeless = match dead {
                 Dead::GiveUp => waiting.iter().any(down),
@@ -103,19 +122,36 @@ impl LocalCluster {
             };
             let over = *interrupt.borrow() || tokio::time::Instant::now() >= deadline;
             if let Some(&first) = waiting.first()
-                && !said
+                && !explained
                 && begun.elapsed() >= SAY_AFTER
             {
-                said = true;
-                let id = &self.spec.nodes[first].id;
-                let last = last_said(&self.dir.node(id)).pop();
-                progress.wait(Some(not_ready_yet(id, &self.why_unready(id).await, last.as_deref())));
+                explained = true;
+                let cluster = Arc::clone(self);
+                explanation.spawn(async move {
+                    let id = &cluster.spec.nodes[first].id;
+                    let last = last_said(&cluster.dir.node(id)).pop();
+                    not_ready_yet(id, &cluster.why_unready(id).await, last.as_deref())
+                });
             }
-            if waiting.is_empty() || hopeless || over {
+            if let Some(Ok(text)) = explanation.try_join_next() {
+                progress.wait(Some(text));
+            }
+            if checks.is_empty() || hopeless || over {
                 progress.wait(None);
                 return waiting.iter().map(|&i| self.spec.nodes[i].id.clone()).collect();
             }
-            tokio::time::sleep(READY_POLL).await;
+        }
+    }
+
+    /// Checks the node until it is ready, and returns it.
+    async fn until_ready(self: Arc<Self>, node: usize) -> usize {
+        let (target, mut timeout) = (self.versions.target(node), FIRST_TIMEOUT);
+        loop {
+            match tokio::time::timeout(timeout, target.ready(&self.spec.nodes[node])).await {
+                Ok(true) => return node,
+                Ok(false) => tokio::time::sleep(READY_POLL).await,
+                Err(_) => timeout *= TIMEOUT_GROWTH,
+            }
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, ClusterSpec, Fabric, Fault, HarnessEvent, LinkRule, Regions, Rng};
+use ordeal_core::{BoxFuture, Cluster, ClusterSpec, Fabric, HarnessEvent, LinkRule, Regions, Rng};
 use tokio::time::Instant;
 
 use super::{Audit, RunError};
@@ -54,18 +54,11 @@ pub(super) fn start_cluster<'a>(
             stop_cluster(audit, &handle).await;
             return Err(error.warned(&handle.0.warnings()));
         }
-        let classes = audit.faults.iter().map(|fault| class(audit, &**fault));
-        let classes = Arc::new(classes.map(|class| (class, tokio::sync::Mutex::default())).collect());
-        let driver = Driver { journal, cluster: handle, progress: Arc::clone(&audit.progress), classes };
-        let primary = driver.has_primary().await;
-        tracing::info!(nodes = spec.nodes.len(), primary, "the cluster is ready");
-        Ok(Some(driver))
+        // A target learns from this query how long its probe takes on a healthy cluster.
+        let primaries = handle.primaries().await;
+        tracing::info!(nodes = spec.nodes.len(), ?primaries, "the cluster is ready");
+        Ok(Some(Driver::new(audit, journal, handle)))
     })
-}
-
-/// The exclusion group of a fault, or its own name if it has none.
-pub(super) fn class(audit: &Audit, fault: &dyn Fault) -> &'static str {
-    (audit.class)(fault.name()).unwrap_or(fault.name())
 }
 
 /// Prepares the faults, starts all nodes, and waits until they are ready.

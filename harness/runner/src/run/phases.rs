@@ -1,16 +1,15 @@
 //! The phases between the start and the stop of the cluster.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Ask, CheckTime, FaultStep, HarnessEvent, Next, Phase, Trigger};
+use ordeal_core::{CheckTime, HarnessEvent, Phase};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::lifecycle::{class, settle};
-use super::{Audit, RunError};
-use crate::drive::{Driver, wait_until};
+use super::lifecycle::settle;
+use super::{Audit, RunError, end_state};
+use crate::drive::{Driver, lanes, wait_until};
 use crate::load::{Clients, LoadError, Source};
 use crate::{Journal, Progress, checks};
 
@@ -72,9 +71,7 @@ pub(super) async fn work(
     }
     phases.enter(Phase::Heal).await?;
     if let Some(driver) = driver {
-        for fault in &audit.faults {
-            driver.heal(&**fault).await?;
-        }
+        driver.heal_all().await?;
     }
     if *audit.interrupt.borrow() {
         return phases.interrupted().await;
@@ -83,38 +80,12 @@ pub(super) async fn work(
     if let Some(driver) = driver {
         settle(&driver.cluster.0, audit, &phases.journal).await?;
     }
-    let asker = Ask { process: 0, thread: 0, node: 0 };
-    let has_final_reads = audit.workload.final_generator(plan).next(asker) != Next::Exhausted;
-    let has_checks = plan.checks.iter().any(|check| check.when == CheckTime::Healed);
-    if driver.is_some() && (has_final_reads || has_checks) {
-        wait_for_replicas(audit).await;
-    }
-    if has_final_reads {
-        read_end_state(audit, clients, phases).await?;
-    }
+    end_state::observe(audit, clients, driver.is_some(), phases).await?;
     if *audit.interrupt.borrow() {
         return phases.interrupted().await;
     }
     run_checks(audit, CheckTime::Healed, &audit.interrupt).await;
-    Ok(())
-}
-
-/// Waits for as long as replicas may take to agree once all faults are healed.
-async fn wait_for_replicas(audit: &Audit) {
-    let wait_ms = audit.workload.settle_ms(&audit.plan).max(audit.target.settle_ms());
-    wait_until(Instant::now() + Duration::from_millis(wait_ms), &mut audit.interrupt.clone()).await;
-}
-
-/// Runs the final reads twice.
-async fn read_end_state(audit: &Audit, clients: &Arc<Clients>, phases: &Phases) -> Result<(), RunError> {
-    let plan = &audit.plan;
-    // A write that timed out may remain half-finished on some nodes until a read completes it. The first round of reads
-    // does that, and the second one records the end state. Operations that have not succeeded by the deadline are tried
-    // once more in the second round.
-    let deadline = Instant::now() + Duration::from_millis(plan.ready_timeout_ms);
-    final_reads(audit, clients, deadline).await?;
-    phases.enter(Phase::FinalReads).await?;
-    final_reads(audit, clients, deadline).await
+    end_state::write(audit, clients).await
 }
 
 /// Runs the user's checks for this stage, concurrently.
@@ -157,13 +128,8 @@ async fn load(
         }
         let mut faults = tokio::task::JoinSet::new();
         for (driver, fault) in driver.iter().flat_map(|driver| audit.faults.iter().map(|f| (*driver, f))) {
-            let mut by_trigger: BTreeMap<Option<&Trigger>, Vec<FaultStep>> = BTreeMap::new();
-            for step in plan.faults.iter().filter(|step| step.fault == fault.name()) {
-                by_trigger.entry(step.trigger.as_ref()).or_default().push(step.clone());
-            }
-            for steps in by_trigger.into_values() {
-                let class = class(audit, &**fault);
-                faults.spawn(driver.clone().drive(Arc::clone(fault), class, steps, start, stop.clone()));
+            for steps in lanes(plan.faults.iter().filter(|step| step.fault == fault.name())) {
+                faults.spawn(driver.clone().drive(Arc::clone(fault), steps, start, stop.clone()));
             }
         }
         let own_load = async {
@@ -181,13 +147,6 @@ async fn load(
     };
     let loaded = async { Ok(clients.load(source, plan.concurrency, &stop).await?) };
     tokio::try_join!(loaded, break_things).map(|_| ())
-}
-
-/// Runs one round of final reads.
-async fn final_reads(audit: &Audit, clients: &Arc<Clients>, deadline: Instant) -> Result<(), RunError> {
-    let plan = &audit.plan;
-    let source = Arc::new(Source::new(audit.workload.final_generator(plan), None, plan.seed));
-    Ok(clients.final_reads(&source, &audit.interrupt, deadline).await?)
 }
 
 /// A flag that becomes true at `deadline`, or earlier after an interrupt, the end of the load command, or a violation.

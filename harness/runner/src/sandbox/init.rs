@@ -37,6 +37,7 @@ use ordeal_core::{DISK_FILES, DISK_KIND, Home, Launch};
 use super::SandboxError;
 use super::enter::{file_limits, make_mounts_private, mount_proc};
 use super::places::separate;
+use super::read_only::{WRITABLE, restrict};
 
 /// The hidden command under which the harness runs itself as a node's init.
 pub const INIT_COMMAND: &str = "__init";
@@ -131,7 +132,7 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
         .and_then(|()| mount_proc())
         .and_then(|()| unmount_other_disks())
         .and_then(|own| separate(&texts, own));
-    if let Err(e) = prepared {
+    if let Err(e) = prepared.map_err(|e| e.to_string()).and_then(|()| restrict()) {
         say(report, &format!("error {e}"));
         return CANNOT_START;
     }
@@ -166,7 +167,7 @@ fn start(program: &OsStr, args: &[OsString]) -> Result<Vec<Pid>, String> {
         _ => None,
     };
     let prepared = |mut command: Command| {
-        command.env_remove(HOME);
+        command.env_remove(HOME).env_remove(WRITABLE);
         if let Some(user) = &user {
             command.uid(user.uid.as_raw()).gid(user.gid.as_raw());
         }

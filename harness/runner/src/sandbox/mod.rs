@@ -1,4 +1,5 @@
-//! The sandbox: namespaces around a run, so that it can neither touch the host nor leave anything behind.
+//! The sandbox: namespaces around a run, which keep it away from the host's network and processes. Files are protected
+//! only if the target asks for it.
 //!
 //! `ordeal run` enters user, mount, IPC, network and PID namespaces before it starts anything (as root, it skips the
 //! user namespace). Inside, the harness is process 1: when it exits, for whatever reason, the kernel kills all other
@@ -11,12 +12,14 @@ mod net;
 mod netlink;
 mod offload;
 mod places;
+mod read_only;
 mod switch;
 
 pub use enter::{Entered, enter};
 pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};
 pub use net::{HARNESS_IP, Network, Wiring, node_ip};
 pub(crate) use places::{Named, OWN_TMP, name_nodes};
+pub(crate) use read_only::WRITABLE;
 
 use std::path::PathBuf;
 

@@ -102,10 +102,7 @@ impl Network {
         let done = inside(self.node(from), || {
             let netlink = Netlink::open()?;
             let interface = if_nametoindex(NODE_INTERFACE)?;
-            match cut {
-                true => netlink.pin_neighbour(interface, node_ip(to), UNUSED_MAC),
-                false => netlink.forget_neighbour(interface, node_ip(to)),
-            }
+            netlink.pin_neighbour(interface, node_ip(to), if cut { UNUSED_MAC } else { mac(to as u8 + 1) })
         });
         done.map_err(|e| format!("the link from {} to {}: {e}", names::node(from), names::node(to)))
     }
@@ -157,7 +154,7 @@ fn bridge(nodes: &[OwnedFd]) -> nix::Result<()> {
     netlink.add_address(bridge, SERVICES_IP, PREFIX_BITS)?;
     for (i, node) in nodes.iter().enumerate() {
         netlink.add_veth(&node_veth(i, node.as_fd()), Some(bridge))?;
-        inside(node.as_fd(), || configure(NODE_INTERFACE, node_ip(i)))?;
+        inside(node.as_fd(), || configure_node(i, nodes.len()))?;
     }
     Ok(())
 }
@@ -194,7 +191,7 @@ fn switch_ends(nodes: &[OwnedFd]) -> nix::Result<SwitchEnds> {
     for (i, node) in nodes.iter().enumerate() {
         inside(node.as_fd(), || {
             segment_in_software(NODE_INTERFACE)?;
-            configure(NODE_INTERFACE, node_ip(i))
+            configure_node(i, nodes.len())
         })?;
     }
     segment_in_software(HARNESS_INTERFACE)?;
@@ -215,6 +212,15 @@ fn veth<'a>(number: u8, peer: &'static str, peer_network: BorrowedFd<'a>) -> Vet
 fn mac(number: u8) -> [u8; 6] {
     let [a, b, c, d, e] = MAC_PREFIX;
     [a, b, c, d, e, number]
+}
+
+/// Configures a node's interface in the calling thread's namespace. Its peers are permanent neighbours: all namespaces
+/// share a limit of learned ones, by default 1,024, which 33 nodes would exceed.
+fn configure_node(index: usize, nodes: usize) -> nix::Result<()> {
+    configure(NODE_INTERFACE, node_ip(index))?;
+    let (netlink, interface) = (Netlink::open()?, if_nametoindex(NODE_INTERFACE)?);
+    let mut peers = (0..nodes).filter(|peer| *peer != index);
+    peers.try_for_each(|peer| netlink.pin_neighbour(interface, node_ip(peer), mac(peer as u8 + 1)))
 }
 
 /// Assigns the address of an interface in the calling thread's namespace, and brings it up.

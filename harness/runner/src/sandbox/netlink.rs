@@ -12,7 +12,6 @@ use nix::sys::socket::{
 const RTM_NEWLINK: u16 = 16;
 const RTM_NEWADDR: u16 = 20;
 const RTM_NEWNEIGH: u16 = 28;
-const RTM_DELNEIGH: u16 = 29;
 const NLMSG_ERROR: u16 = 2;
 
 const NLM_F_REQUEST: u16 = 0x001;
@@ -172,15 +171,6 @@ impl Netlink {
     pub(super) fn pin_neighbour(&self, index: u32, ip: Ipv4Addr, mac: [u8; 6]) -> nix::Result<()> {
         let message = Message::new(RTM_NEWNEIGH, NLM_F_CREATE | NLM_F_REPLACE).bytes(&neighbour(index));
         self.ask(message.attribute(NDA_DST, &ip.octets()).attribute(NDA_LLADDR, &mac))
-    }
-
-    /// Removes a neighbour, so that its MAC address is learned again.
-    pub(super) fn forget_neighbour(&self, index: u32, ip: Ipv4Addr) -> nix::Result<()> {
-        let message = Message::new(RTM_DELNEIGH, 0).bytes(&neighbour(index));
-        match self.ask(message.attribute(NDA_DST, &ip.octets())) {
-            Err(Errno::ENOENT) => Ok(()),
-            other => other,
-        }
     }
 }
 

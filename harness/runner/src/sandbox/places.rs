@@ -17,8 +17,8 @@ use super::SandboxError;
 
 /// The directory that a node sees as `/tmp`, in its own directory.
 pub(crate) const OWN_TMP: &str = "tmp";
-const TMP: &str = "/tmp";
-const SHARED_MEMORY: &str = "/dev/shm";
+pub(super) const TMP: &str = "/tmp";
+pub(super) const SHARED_MEMORY: &str = "/dev/shm";
 const HOSTS: &str = "/etc/hosts";
 /// Anyone may write, but only delete their own files.
 const OF_ALL: u32 = 0o1777;
@@ -73,7 +73,7 @@ fn reached(held: &File) -> PathBuf {
     PathBuf::from(format!("/proc/self/fd/{}", held.as_raw_fd()))
 }
 
-fn bind(what: &Path, at: &Path) -> std::io::Result<()> {
+pub(super) fn bind(what: &Path, at: &Path) -> std::io::Result<()> {
     let flags = MsFlags::MS_BIND | MsFlags::MS_REC;
     Ok(mount(Some(what), at, None::<&str>, flags, None::<&str>)?)
 }

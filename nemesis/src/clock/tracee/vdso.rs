@@ -1,12 +1,13 @@
 //! The vDSO: kernel code that is mapped into every process, so that programs can read clocks without a system call.
 //!
 //! Its functions are found in its table of dynamic symbols. The first instructions of each are replaced by a jump, and
-//! moved to the code page, with their relative addresses corrected.
+//! moved to the code page, with their relative addresses corrected. On some kernels, such as Ubuntu's 5.15, a function is
+//! only a jump to the code that does the work.
 //! Source: vdso(7), elf(5).
 
 use iced_x86::{
     BlockEncoder, BlockEncoderOptions, Code, Decoder, DecoderOptions, FlowControl, Instruction,
-    InstructionBlock, OpKind,
+    InstructionBlock, Mnemonic, OpKind,
 };
 
 use super::stub;
@@ -70,30 +71,15 @@ impl Plan {
     fn replace(&mut self, symbol: &Symbol, entry: usize, relocated: Option<usize>) -> Result<(), String> {
         let end = symbol.at + symbol.bytes;
         let body = self.image.get(symbol.at..end).ok_or("lies outside")?;
-        let (vdso, at) = (PLANNED_BELOW, PLANNED_BELOW + symbol.at as u64);
-        let all: Vec<Instruction> = Decoder::with_ip(64, body, at, DecoderOptions::NONE).iter().collect();
-        let mut moved = Vec::new();
-        let mut replaced = 0;
-        for instruction in &all {
-            if replaced >= JUMP_BYTES {
-                break;
-            }
-            // After any other instruction, control could return into the overwritten ones.
-            if instruction.is_invalid() || instruction.flow_control() != FlowControl::Next {
-                return Err(format!("does not begin like a function: {:?}", instruction.code()));
-            }
-            replaced += instruction.len();
-            moved.push(*instruction);
-        }
+        let at = PLANNED_BELOW + symbol.at as u64;
+        let (moved, replaced) = prologue(&self.image[symbol.at..], at)?;
         let inside = at + 1..at + replaced as u64;
-        let is_near = |i: &Instruction| i.op_count() > 0 && i.op0_kind() == OpKind::NearBranch64;
-        if replaced < JUMP_BYTES || all.iter().any(|i| is_near(i) && inside.contains(&i.near_branch_target()))
-        {
-            return Err("has no room for a jump".to_owned());
+        let enters =
+            |i: Instruction| i.op0_kind() == OpKind::NearBranch64 && inside.contains(&i.near_branch_target());
+        if Decoder::with_ip(64, body, at, DecoderOptions::NONE).iter().any(enters) {
+            return Err("jumps back into its first instructions".to_owned());
         }
         if let Some(place) = relocated {
-            let on = Instruction::with_branch(Code::Jmp_rel32_64, vdso + (symbol.at + replaced) as u64);
-            moved.push(on.map_err(|e| e.to_string())?);
             self.relocate(&moved, place)?;
         }
         self.functions.push(Function { at: symbol.at, replaced, entry });
@@ -188,6 +174,32 @@ impl Plan {
     }
 }
 
+/// The instructions that a jump overwrites in the function at this address, ending with a jump to where it continues;
+/// and how many bytes they occupied.
+fn prologue(code: &[u8], at: u64) -> Result<(Vec<Instruction>, usize), String> {
+    let mut decoder = Decoder::with_ip(64, code, at, DecoderOptions::NONE);
+    let (mut moved, mut target) = (Vec::new(), None);
+    while decoder.position() < JUMP_BYTES {
+        let instruction = decoder.decode();
+        if target.is_some() {
+            // A short jump leaves room only if padding follows.
+            if !matches!(instruction.mnemonic(), Mnemonic::Nop | Mnemonic::Int3) {
+                return Err("has no room for a jump".to_owned());
+            }
+        } else if instruction.is_jmp_short_or_near() {
+            target = Some(instruction.near_branch_target());
+        } else if !instruction.is_invalid() && instruction.flow_control() == FlowControl::Next {
+            moved.push(instruction);
+        } else {
+            // Control could return into the overwritten instructions.
+            return Err(format!("begins with an instruction that cannot be moved: {:?}", instruction.code()));
+        }
+    }
+    let jump = Instruction::with_branch(Code::Jmp_rel32_64, target.unwrap_or(decoder.ip()));
+    moved.push(jump.map_err(|e| e.to_string())?);
+    Ok((moved, decoder.position()))
+}
+
 /// The target of the jump at this address, if there is one.
 pub(super) fn jump_target(at: u64, bytes: [u8; JUMP_BYTES]) -> Option<u64> {
     let [JUMP, distance @ ..] = bytes else { return None };
@@ -258,4 +270,52 @@ fn symbols(image: &[u8]) -> Option<Vec<Symbol>> {
         }
     }
     Some(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ENDBR64: [u8; 4] = [0xf3, 0x0f, 0x1e, 0xfa];
+
+    /// Patches a function with this code. Returns where its relocated beginning continues, relative to the function.
+    fn continues_at(function: &[u8]) -> Result<i64, String> {
+        let (at, place) = (0x400, 0x800);
+        let (page, vdso) = (0x7f00_0123_4000, 0x7f00_0000_0000);
+        let mut plan = Plan {
+            image: [&vec![0xcc; at], function].concat(),
+            functions: Vec::new(),
+            code: vec![0; PAGE_BYTES],
+            distances: Vec::new(),
+            syscall: 0,
+        };
+        plan.replace(&Symbol { name: String::new(), at, bytes: function.len() }, 0, Some(place))?;
+        let code = plan.code(page, vdso);
+        let mut decoder = Decoder::with_ip(64, &code[place..], page + place as u64, DecoderOptions::NONE);
+        let jump = decoder.iter().find(Instruction::is_jmp_near).unwrap();
+        Ok(jump.near_branch_target().wrapping_sub(vdso + at as u64) as i64)
+    }
+
+    #[test]
+    fn a_leading_jump_keeps_its_target() {
+        let back = [JUMP, 0x00, 0xff, 0xff, 0xff];
+        assert_eq!(continues_at(&back), Ok(5 - 0x100));
+        assert_eq!(continues_at(&[&ENDBR64[..], &back].concat()), Ok(9 - 0x100));
+        assert_eq!(continues_at(&[&ENDBR64[..], &[0xeb, 0x10]].concat()), Ok(6 + 0x10));
+        assert_eq!(continues_at(&[0xeb, 0x10, 0xcc, 0x66, 0x90]), Ok(2 + 0x10), "padding makes room");
+        assert_eq!(continues_at(&[0x55, 0x48, 0x89, 0xe5, 0x41, 0x57, 0xc3]), Ok(6), "an ordinary prologue");
+    }
+
+    #[test]
+    fn functions_that_a_jump_would_break_are_refused() {
+        for (function, why) in [
+            (&[0xeb, 0x10, 0x55, 0x55, 0x55][..], "no room"),
+            (&[0x55, 0xc3, 0x90, 0x90, 0x90], "cannot be moved"),
+            (&[0x55], "cannot be moved"),
+            (&[0x55, 0x55, 0x55, 0x55, 0x55, 0xeb, 0xfb], "jumps back"),
+        ] {
+            let error = continues_at(function).unwrap_err();
+            assert!(error.contains(why), "{function:x?}: {error}");
+        }
+    }
 }

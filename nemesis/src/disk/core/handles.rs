@@ -6,7 +6,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use nix::dir::Type;
@@ -28,6 +28,8 @@ pub(in super::super) enum Handle {
         file: File,
         /// Its unsynced changes.
         content: Arc<Content>,
+        /// The thread whose synchronous write is in progress, or 0.
+        writer: AtomicU32,
     },
     /// A directory, with its entries as of when it was last read from the beginning: a reader must get every entry that
     /// isn't removed meanwhile exactly once.
@@ -85,7 +87,7 @@ impl Core {
     pub(in super::super) fn open(&self, ino: u64, writable: bool) -> Result<u64, Errno> {
         let _alive = self.alive()?;
         let (file, content) = self.opened(ino, writable)?;
-        Ok(self.keep(Handle::File { file, content }))
+        Ok(self.keep(Handle::File { file, content, writer: AtomicU32::new(0) }))
     }
 
     fn opened(&self, ino: u64, writable: bool) -> Result<(File, Arc<Content>), Errno> {
@@ -111,7 +113,7 @@ impl Core {
     pub(in super::super) fn keep_new(&self, ino: u64, file: OwnedFd) -> Result<u64, Errno> {
         let file = File::from(file);
         let content = self.content(ino, &file)?;
-        Ok(self.keep(Handle::File { file, content }))
+        Ok(self.keep(Handle::File { file, content, writer: AtomicU32::new(0) }))
     }
 
     pub(in super::super) fn open_directory(&self, ino: u64) -> u64 {
@@ -120,7 +122,7 @@ impl Core {
 
     pub(in super::super) fn release(&self, handle: u64) {
         let handle = self.handles.write().unwrap_or_else(PoisonError::into_inner).remove(&handle);
-        let Some(Handle::File { file, content }) = handle.and_then(Arc::into_inner) else { return };
+        let Some(Handle::File { file, content, .. }) = handle.and_then(Arc::into_inner) else { return };
         // A deleted file has nothing to lose.
         let gone = file.metadata().is_ok_and(|m| m.nlink() == 0);
         let ino = content.ino;
@@ -139,7 +141,7 @@ impl Core {
     ) -> Result<T, Errno> {
         let _alive = self.alive()?;
         match &*self.handle(handle)? {
-            Handle::File { file, content } => act(file, content).map_err(|e| number(&e)),
+            Handle::File { file, content, .. } => act(file, content).map_err(|e| number(&e)),
             Handle::Directory { .. } => Err(Errno::EISDIR),
         }
     }
@@ -161,16 +163,17 @@ impl Core {
         })
     }
 
-    /// Writes and, with `sync`, syncs afterwards.
+    /// Writes and, with `sync`, syncs what was written. `thread`: the caller.
     pub(in super::super) fn write(
         &self,
         handle: u64,
         at: u64,
         data: &[u8],
         sync: Option<Fsync>,
+        thread: u32,
     ) -> Result<(), Errno> {
+        let end = at + data.len() as u64;
         self.file(handle, |file, content| {
-            let end = at + data.len() as u64;
             let takes_space = end > content.size() || has_hole(file, at, end);
             content.write(file, at, data)?;
             if takes_space {
@@ -178,7 +181,20 @@ impl Core {
             }
             Ok(())
         })?;
-        sync.map_or(Ok(()), |sync| self.sync(handle, sync))
+        let Some(sync) = sync else { return Ok(()) };
+        if let Handle::File { writer, .. } = &*self.handle(handle)? {
+            writer.store(thread, Ordering::Relaxed);
+        }
+        self.sync_with(handle, sync, |content| content.sync_range(at, end, thread))
+    }
+
+    /// Whether this thread's fsync is the one with which the kernel ends a synchronous write. FUSE omits its range, so
+    /// serving it would sync more than the program asked for.
+    pub(in super::super) fn ends_write(&self, handle: u64, thread: u32) -> bool {
+        self.handle(handle).is_ok_and(|handle| match &*handle {
+            Handle::File { writer, .. } => writer.swap(0, Ordering::Relaxed) == thread && thread != 0,
+            Handle::Directory { .. } => false,
+        })
     }
 
     fn resize_one(&self, file: &File, content: &Content, to: u64) -> std::io::Result<()> {
@@ -214,11 +230,22 @@ impl Core {
         })
     }
 
-    /// Syncs a file or a directory.
-    pub(in super::super) fn sync(&self, handle: u64, sync: Fsync) -> Result<(), Errno> {
+    /// Records that this thread's sync of a file has failed.
+    pub(in super::super) fn fail_sync(&self, handle: u64, thread: u32) {
+        if let Ok(Handle::File { content, .. }) = self.handle(handle).as_deref() {
+            content.fail_sync(thread);
+        }
+    }
+
+    /// Syncs a file or a directory. `thread`: the caller.
+    pub(in super::super) fn sync(&self, handle: u64, sync: Fsync, thread: u32) -> Result<(), Errno> {
+        self.sync_with(handle, sync, |content| content.sync(thread))
+    }
+
+    fn sync_with(&self, handle: u64, sync: Fsync, store: impl FnOnce(&Content)) -> Result<(), Errno> {
         let _alive = self.alive()?;
         if let Handle::File { content, .. } = &*self.handle(handle)? {
-            content.sync();
+            store(content);
             if sync == Fsync::Data && !self.journalled().contains(&content.ino) {
                 return Ok(());
             }

@@ -250,9 +250,9 @@ impl Filesystem for Served {
             O_SYNC => Some(Fsync::All),
             bits => (bits & O_DSYNC != 0).then_some(Fsync::Data),
         };
-        let size = data.len() as u32;
+        let (size, thread) = (data.len() as u32, request.pid());
         if self.quiet() {
-            let written = self.core.write(handle.0, at, data, sync);
+            let written = self.core.write(handle.0, at, data, sync, thread);
             return answer(written, reply, |reply, ()| reply.written(size));
         }
         let space = Space::For { handle: handle.0, at, bytes: u64::from(size) };
@@ -260,7 +260,7 @@ impl Filesystem for Served {
         let about = About::file(Call::Write, request, ino).taking(space);
         self.serve(about, reply, move |core, strike, reply| {
             strike.flip(&mut data);
-            let written = core.write(handle.0, at, &data, sync);
+            let written = core.write(handle.0, at, &data, sync, thread);
             answer(written, reply, |reply, ()| reply.written(size));
         });
     }
@@ -285,9 +285,16 @@ impl Filesystem for Served {
 
     fn fsync(&self, request: &Request, ino: INodeNo, handle: FileHandle, data: bool, reply: ReplyEmpty) {
         let sync = if data { Fsync::Data } else { Fsync::All };
-        self.serve(About::file(Call::Fsync, request, ino), reply, move |core, _, reply| {
-            answer(core.sync(handle.0, sync), reply, |reply, ()| reply.ok());
-        });
+        let thread = request.pid();
+        let syncs = (!self.core.ends_write(handle.0, thread)).then_some(handle.0);
+        self.serve(
+            About { syncs, ..About::file(Call::Fsync, request, ino) },
+            reply,
+            move |core, _, reply| {
+                let synced = syncs.map_or(Ok(()), |handle| core.sync(handle, sync, thread));
+                answer(synced, reply, |reply, ()| reply.ok());
+            },
+        );
     }
 
     fn opendir(&self, _: &Request, ino: INodeNo, _: OpenFlags, reply: ReplyOpen) {
@@ -312,8 +319,9 @@ impl Filesystem for Served {
     }
 
     fn fsyncdir(&self, request: &Request, ino: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
+        let thread = request.pid();
         self.serve(About::file(Call::Fsync, request, ino), reply, move |core, _, reply| {
-            answer(core.sync(handle.0, Fsync::All), reply, |reply, ()| reply.ok());
+            answer(core.sync(handle.0, Fsync::All, thread), reply, |reply, ()| reply.ok());
         });
     }
 

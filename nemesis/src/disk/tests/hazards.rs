@@ -28,7 +28,7 @@ fn append(path: &Path) -> File {
 
 #[test]
 fn only_matching_calls_fail() {
-    sandboxed("hazards::only_matching_calls_fail", || {
+    sandboxed(|| {
         let home = Home::new();
         fs::create_dir(home.path("d")).unwrap();
         let mut log = append(&home.path("d/x.wal"));
@@ -71,7 +71,7 @@ fn only_matching_calls_fail() {
 
 #[test]
 fn a_full_disk_refuses_calls_that_need_space() {
-    sandboxed("hazards::a_full_disk_refuses_calls_that_need_space", || {
+    sandboxed(|| {
         let home = Home::new();
         fs::write(home.path("file"), vec![1; 8192]).unwrap();
         let file = File::options().write(true).open(home.path("file")).unwrap();
@@ -94,7 +94,7 @@ fn a_full_disk_refuses_calls_that_need_space() {
 
 #[test]
 fn delayed_calls_do_not_delay_others() {
-    sandboxed("hazards::delayed_calls_do_not_delay_others", || {
+    sandboxed(|| {
         let home = Home::new();
         let delay = |us: u64| rule(&[Call::Fsync], Some("slow*"), Action::Delay { us });
         // One file each, because the kernel serialises the syncs of a file.
@@ -127,7 +127,7 @@ fn delayed_calls_do_not_delay_others() {
 
 #[test]
 fn bits_flip_in_reads_and_writes_only_while_a_rule_is_set() {
-    sandboxed("hazards::bits_flip_in_reads_and_writes_only_while_a_rule_is_set", || {
+    sandboxed(|| {
         let home = Home::new();
         let good = vec![0x55; 16 * 4096];
         fs::write(home.path("file"), &good).unwrap();

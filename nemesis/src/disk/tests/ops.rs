@@ -92,7 +92,10 @@ impl Ops for Direct {
 
     fn write(&mut self, handle: usize, at: u64, data: &[u8], sync: bool) {
         let sync = sync.then_some(Fsync::Data);
-        self.core.write(self.handles[&handle].1, at, data, sync).unwrap();
+        self.core.write(self.handles[&handle].1, at, data, sync, 0).unwrap();
+        if let Some(sync) = sync {
+            self.core.sync(self.handles[&handle].1, sync, 0).unwrap();
+        }
     }
 
     fn punch(&mut self, handle: usize, at: u64, bytes: u64) {
@@ -117,13 +120,13 @@ impl Ops for Direct {
     }
 
     fn sync(&mut self, handle: usize) {
-        self.core.sync(self.handles[&handle].1, Fsync::All).unwrap();
+        self.core.sync(self.handles[&handle].1, Fsync::All, 0).unwrap();
     }
 
     fn sync_directory(&mut self, name: &Path) {
         let ino = self.find(name);
         let handle = self.core.open_directory(ino);
-        self.core.sync(handle, Fsync::All).unwrap();
+        self.core.sync(handle, Fsync::All, 0).unwrap();
         self.core.release(handle);
     }
 
@@ -201,7 +204,8 @@ impl Ops for Mounted {
             let again = OpenOptions::new().write(true).custom_flags(nix::libc::O_DSYNC).open(again);
             // An unlinked file cannot always be opened again.
             if let Ok(again) = again {
-                return again.write_all_at(data, at).unwrap();
+                again.write_all_at(data, at).unwrap();
+                return again.sync_data().unwrap();
             }
         }
         file.write_all_at(data, at).unwrap();

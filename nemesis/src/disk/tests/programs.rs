@@ -34,7 +34,7 @@ const LOG: &str =
 
 #[test]
 fn a_trap_kills_at_exactly_the_nth_call() {
-    sandboxed("programs::a_trap_kills_at_exactly_the_nth_call", || {
+    sandboxed(|| {
         for nth in [1, 5, 12] {
             let home = Home::new();
             let (started, group) = std::sync::mpsc::channel::<i32>();
@@ -82,9 +82,9 @@ print(db.execute('select count(*) from t').fetchone()[0] if tables else 0)";
 
 #[test]
 fn sqlite_keeps_synced_transactions() {
-    sandboxed("programs::sqlite_keeps_synced_transactions", || {
+    sandboxed(|| {
         if !has_python("sqlite3") {
-            return say("  skipped, no python3 with sqlite3");
+            ordeal_testing::skip("no python3 with sqlite3");
         }
         for (synchronous, torn) in [("full", 0.0), ("full", 0.5), ("off", 0.0)] {
             let home = Home::new();
@@ -141,9 +141,9 @@ os.kill(os.getpid(), 9)";
 
 #[test]
 fn file_locks_work() {
-    sandboxed("programs::file_locks_work", || {
+    sandboxed(|| {
         if !has_python("fcntl") {
-            return say("  skipped, no python3");
+            ordeal_testing::skip("no python3");
         }
         let home = Home::new();
         assert_eq!(shell(&format!("python3 - <<'END'\n{LOCKS}\nEND"), &home.path("")), "ok\n");
@@ -152,9 +152,9 @@ fn file_locks_work() {
 
 #[test]
 fn msync_syncs_changes_of_mapped_files() {
-    sandboxed("programs::msync_syncs_changes_of_mapped_files", || {
+    sandboxed(|| {
         if !has_python("mmap") {
-            return say("  skipped, no python3");
+            ordeal_testing::skip("no python3");
         }
         let home = Home::new();
         start("python3", &["-c", MAPPED], &home).wait().unwrap();
@@ -173,7 +173,7 @@ fn msync_syncs_changes_of_mapped_files() {
 
 #[test]
 fn an_unpacked_archive_is_identical() {
-    sandboxed("programs::an_unpacked_archive_is_identical", || {
+    sandboxed(|| {
         let home = Home::new();
         // Hundreds of files, with links, a pipe, a sparse file, and unusual modes and times.
         let source = home.outside("source");
@@ -205,10 +205,10 @@ fn an_unpacked_archive_is_identical() {
 
 #[test]
 fn git_works_on_a_disk() {
-    sandboxed("programs::git_works_on_a_disk", || {
+    sandboxed(|| {
         let home = Home::new();
         if !Command::new("git").arg("--version").output().is_ok_and(|o| o.status.success()) {
-            return say("  skipped, no git");
+            ordeal_testing::skip("no git");
         }
         let script = "git init -q r; cd r; git config user.email a@b; git config user.name n
             for i in $(seq 30); do mkdir -p d$i; seq $i 500 > d$i/f; git add .; git commit -qm $i; done

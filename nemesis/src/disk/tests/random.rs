@@ -214,7 +214,7 @@ fn is_torn_from(found: &[u8], file: &Contents) -> bool {
 
 #[test]
 fn a_mounted_disk_matches_the_model() {
-    sandboxed("random::a_mounted_disk_matches_the_model", || {
+    sandboxed(|| {
         let mut ops = Mounted { home: Home::new(), handles: HashMap::new() };
         for seed in 0..300 {
             let rng = &mut Rng::new(seed);

@@ -22,7 +22,7 @@ fn append(path: &Path) -> File {
 
 #[test]
 fn a_mounted_disk_is_an_ordinary_file_system() {
-    sandboxed("real::a_mounted_disk_is_an_ordinary_file_system", || {
+    sandboxed(|| {
         let home = Home::new();
         // Appends through two handles alternately.
         let (mut one, mut two) = (append(&home.path("log")), append(&home.path("log")));
@@ -115,7 +115,7 @@ fn a_mounted_disk_is_an_ordinary_file_system() {
 
 #[test]
 fn large_directories_are_listed_completely_while_files_are_removed() {
-    sandboxed("real::large_directories_are_listed_completely_while_files_are_removed", || {
+    sandboxed(|| {
         let home = Home::new();
         let names: BTreeSet<String> = (0..3_000).map(|i| format!("file-with-a-long-name-{i}")).collect();
         for name in &names {
@@ -138,7 +138,7 @@ fn large_directories_are_listed_completely_while_files_are_removed() {
 
 #[test]
 fn only_synced_records_survive() {
-    sandboxed("real::only_synced_records_survive", || {
+    sandboxed(|| {
         let home = Home::new();
         for (name, sync_every, flags, survive) in [
             ("each", 1, 0, 400),
@@ -169,7 +169,7 @@ fn only_synced_records_survive() {
 
 #[test]
 fn directory_operations_survive_only_if_a_sync_follows() {
-    sandboxed("real::directory_operations_survive_only_if_a_sync_follows", || {
+    sandboxed(|| {
         let home = Home::new();
         fs::write(home.path("config"), "old").unwrap();
         fs::create_dir(home.path("gone")).unwrap();
@@ -196,7 +196,7 @@ fn directory_operations_survive_only_if_a_sync_follows() {
 
 #[test]
 fn fdatasync_after_overwriting_in_place_syncs_no_directory_operations() {
-    sandboxed("real::fdatasync_after_overwriting_in_place_syncs_no_directory_operations", || {
+    sandboxed(|| {
         let home = Home::new();
         fs::write(home.path("log"), vec![0; 16 * 4096]).unwrap();
         fs::write(home.path("tmp"), "new").unwrap();
@@ -230,7 +230,7 @@ fn fdatasync_after_overwriting_in_place_syncs_no_directory_operations() {
 
 #[test]
 fn torn_writes_keep_some_pages() {
-    sandboxed("real::torn_writes_keep_some_pages", || {
+    sandboxed(|| {
         let home = Home::new();
         fs::write(home.path("file"), vec![b'A'; 64 * 4096]).unwrap();
         let file = File::options().write(true).open(home.path("file")).unwrap();
@@ -250,7 +250,7 @@ fn torn_writes_keep_some_pages() {
 
 #[test]
 fn files_can_be_changed_while_the_disk_is_offline() {
-    sandboxed("real::files_can_be_changed_while_the_disk_is_offline", || {
+    sandboxed(|| {
         let home = Home::new();
         fs::write(home.path("file"), "unsynced").unwrap();
         fs::write(home.path("gone"), "").unwrap();
@@ -274,7 +274,7 @@ fn files_can_be_changed_while_the_disk_is_offline() {
 
 #[test]
 fn writes_through_an_old_mount_fail() {
-    sandboxed("real::writes_through_an_old_mount_fail", || {
+    sandboxed(|| {
         let home = Home::new();
         let mut old = append(&home.path("log"));
         old.write_all(b"synced").unwrap();
@@ -302,7 +302,7 @@ fn writes_through_an_old_mount_fail() {
 
 #[test]
 fn a_hundred_crashes_leave_nothing_behind() {
-    sandboxed("real::a_hundred_crashes_leave_nothing_behind", || {
+    sandboxed(|| {
         let count = |path: &str| fs::read_dir(path).unwrap().count();
         let alone = count("/proc/self/task");
         let home = Home::new();

@@ -33,7 +33,7 @@ fn round_trips() -> f64 {
 
 #[test]
 fn figures() {
-    sandboxed("speed::figures", || {
+    sandboxed(|| {
         let start = Instant::now();
         let home = Home::new();
         say(&format!("  mount {:.1?}", start.elapsed()));

@@ -4,14 +4,17 @@
 //! disproves it. Other faults can only make them slower, except reordering: datagrams that overtake aren't delayed, and
 //! are ignored.
 
+use std::time::Duration;
+
 use ordeal_core::words::{log_between, time_us};
 use ordeal_core::{Distribution, LinkRule, Rng, Words};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Effect, Means, ms_to_us, spread_out, us_to_ms};
+use super::{ARRIVAL, Effect, Means, ms_to_us, spread_out, us_to_ms};
 use crate::args::parse;
 use crate::in_force::delay_us_max;
+use crate::link::burst::Burst;
 use crate::link::judge::{Case, Verdict};
 
 const EXPECTED: &str = r#"{"delay_ms": 100, "jitter_ms": 20, "distribution": "uniform", "normal" or "pareto"}, the last two optional"#;
@@ -28,7 +31,7 @@ pub(crate) static DELAY: Effect = Effect {
     draw,
     read,
     rule,
-    means: Means::Datagrams(|rule, others| spread_out(60, rule, others)),
+    means: Means::Datagrams(burst),
     judge,
 };
 
@@ -95,6 +98,13 @@ fn rule(parameters: &Value) -> Result<LinkRule, String> {
     Ok(LinkRule { delay_us, jitter_us, distribution, ..LinkRule::default() })
 }
 
+/// Waits at least for the ordered delays, however long they are.
+fn burst(rule: &LinkRule, others: &LinkRule) -> Burst {
+    let burst = spread_out(60, rule, others);
+    let ordered_us = rule.delay_us + rule.jitter_us + others.delay_us + others.jitter_us;
+    Burst { wait: burst.wait.max(ARRIVAL + Duration::from_micros(ordered_us)), ..burst }
+}
+
 /// The shortest possible delay; for a normal distribution, the shortest plausible one.
 fn least_us(rule: &LinkRule) -> u64 {
     let deviations = if rule.distribution == Distribution::Normal { 5 } else { 1 };
@@ -135,6 +145,13 @@ fn judge(case: &Case<'_>) -> Verdict {
 mod tests {
     use super::*;
     use crate::link::burst::{Arrival, Seen};
+
+    #[test]
+    fn long_delays_are_waited_for() {
+        let delay = |delay_us| LinkRule { delay_us, ..LinkRule::default() };
+        assert!(burst(&delay(4_700_000), &delay(0)).wait > Duration::from_millis(4_700));
+        assert!(burst(&delay(60_000_000), &delay(500_000)).wait > Duration::from_millis(60_500));
+    }
 
     fn after(delays_us: &[u64]) -> Seen {
         let arrivals = delays_us.iter().enumerate();

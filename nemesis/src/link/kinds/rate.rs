@@ -1,6 +1,7 @@
 //! `rate`: a link has limited bandwidth, from the start or growing from a hundredth of it.
 //!
-//! Recognised by sending a multiple of the rate, of which no more arrives than the rate allows.
+//! Recognised by sending a multiple of the rate, of which no more arrives than the rate allows. A busy machine
+//! can make any link that slow on average, but never faster: so a few datagrams in a row that are too fast disprove it.
 
 use ordeal_core::words::{log_between, time_us};
 use ordeal_core::{LinkRule, Rng, Words};
@@ -23,8 +24,11 @@ const STREAM: Duration = Duration::from_millis(250);
 const ROW: u64 = 60;
 const ROW_OF_RAMP: u64 = 800;
 const DATAGRAM_BYTES_MAX: u64 = 1_200;
-/// A median delay of more than this means that packets are queued.
+/// How long a queue the datagrams must be able to cause, to prove a limit.
 const QUEUED_US: u64 = 40_000;
+/// By which factor, and by how many datagrams, a limited link may seem to exceed its rate.
+const TOLERANCE: f64 = 1.25;
+const TOLERATED_DATAGRAMS: f64 = 3.0;
 /// The part of a ramp that is measured: its beginning, when hardly anything gets through.
 const RAMP_US_MAX: u64 = 1_000_000;
 
@@ -96,6 +100,18 @@ fn stream(rule: &LinkRule, others: &LinkRule) -> Burst {
     }
 }
 
+/// By how many datagrams some consecutive ones exceed what a link can carry if each takes `each_us`. `times_us`: when
+/// each entered and left the link, in the order of sending.
+fn surplus(times_us: impl IntoIterator<Item = (u64, u64)>, each_us: f64) -> f64 {
+    let (mut free_us, mut left_us, mut most_us) = (0.0_f64, 0, 0.0_f64);
+    for (sent_us, at_us) in times_us {
+        free_us = free_us.max(sent_us as f64) + each_us;
+        left_us = at_us.max(left_us);
+        most_us = most_us.max(free_us - left_us as f64);
+    }
+    most_us / each_us
+}
+
 fn judge(case: &Case<'_>) -> Verdict {
     let (seen, others) = (case.seen, case.others);
     let rate = case.rule.rate_bps.unwrap_or_default() as f64;
@@ -109,19 +125,22 @@ fn judge(case: &Case<'_>) -> Verdict {
     let carried = (bits - one) / window_s;
     let sent_s = seen.sent_us.last().zip(seen.sent_us.first()).map_or(0, |(l, f)| l - f).max(1) as f64 / 1e6;
     let offered = seen.sent() as f64 * one / sent_s;
-    if carried > 2.0 * rate {
+    let each_us = one / (TOLERANCE * rate) * 1e6;
+    let mut times_us: Vec<(u64, u64)> = seen.arrivals.iter().map(|a| (a.sent_us, a.at_us)).collect();
+    times_us.sort_unstable();
+    if carried > 2.0 * rate || surplus(times_us, each_us) > TOLERATED_DATAGRAMS {
         return Verdict::Absent;
+    }
+    // A busy machine sends in spurts. One that would have disproved the limit by far is enough.
+    let spurt = surplus(seen.sent_us.iter().map(|&us| (us, us)), each_us) - TOLERATED_DATAGRAMS;
+    if *others == LinkRule::default() && spurt * each_us >= QUEUED_US as f64 {
+        return Verdict::There;
     }
     // The reduction must not be explained by loss or jitter of other faults.
     let spared = loss_by(&LinkRule { rate_bps: None, ..others.clone() }).map_or(0.0, |loss| 1.0 - loss);
     let spread = sent_s / (sent_s + (8 * others.jitter_us + others.reorder_us) as f64 / 1e6);
-    // A busy machine may send little more than the rate. Then a queue that is emptied at this rate proves the limit.
-    let queued = *others == LinkRule::default()
-        && carried >= 0.8 * rate
-        && seen.delays_us()[seen.arrivals.len() / 2] >= QUEUED_US;
-    let excess = if queued { 1.2 } else { 2.0 };
-    let held_back = offered * spared * spread > excess * carried && others.rate_bps.is_none();
-    if held_back && carried <= 1.25 * rate { Verdict::There } else { Verdict::Unclear }
+    let held_back = offered * spared * spread > 2.0 * carried && others.rate_bps.is_none();
+    if held_back && carried <= TOLERANCE * rate { Verdict::There } else { Verdict::Unclear }
 }
 
 #[cfg(test)]
@@ -129,31 +148,42 @@ mod tests {
     use super::*;
     use crate::link::burst::{Arrival, Seen};
 
-    /// A stream of 4 Mbit/s for 250 ms, of which `of_ten` in ten datagrams arrive, within `ms`.
-    fn seen(of_ten: u64, ms: u64) -> Seen {
-        let sent: Vec<u64> = (0..100).map(|n| n * 2_500).collect();
-        let count = of_ten * 10;
-        let arrivals =
-            (0..count).map(|n| Arrival { number: n, sent_us: n * 2_500, at_us: n * ms * 1_000 / count });
-        Seen { arrivals: arrivals.collect(), sent_us: sent, bytes: count * 1_250, ..Seen::default() }
+    /// Judges a limit of 1 Mbit/s by 100 datagrams, of which each takes 10 ms at that rate. `sent_us`: when the n-th
+    /// is sent; `each_us`: how long the link really takes for one; `stall_us`: until when the receiver sleeps.
+    fn judged(sent_us: fn(u64) -> u64, each_us: u64, stall_us: u64, others: &LinkRule) -> Verdict {
+        let mut seen = Seen { sent_us: (0..100).map(sent_us).collect(), ..Seen::default() };
+        let mut free_us = 0;
+        for (number, &sent_us) in (0..).zip(&seen.sent_us) {
+            if free_us <= sent_us + 200_000 {
+                free_us = sent_us.max(free_us) + each_us;
+                seen.arrivals.push(Arrival { number, sent_us, at_us: free_us.max(stall_us) });
+                seen.bytes += 1_250;
+            }
+        }
+        judge(&Case { rule: &rule(&json!({"kbit": 1_000})).unwrap(), others, seen: &seen })
     }
 
     #[test]
     fn a_rate_is_recognised_by_its_throughput() {
-        let rule = rule(&json!({"kbit": 1_000})).unwrap();
-        let judged = |seen: &Seen, others: &LinkRule| judge(&Case { rule: &rule, others, seen });
+        let (steady, none) = (|n| n * 2_500, LinkRule::default());
+        assert_eq!(judged(steady, 10_000, 0, &none), Verdict::There);
+        assert_eq!(judged(steady, 10, 0, &none), Verdict::Absent);
+        assert_eq!(judged(steady, 6_600, 0, &none), Verdict::Absent, "one and a half times the rate");
+        let loss = |loss| LinkRule { loss, ..LinkRule::default() };
+        assert_eq!(judged(steady, 10_000, 0, &loss(0.1)), Verdict::There);
+        assert_eq!(judged(steady, 10_000, 0, &loss(0.7)), Verdict::Unclear, "the other fault explains it");
+    }
+
+    #[test]
+    fn a_busy_machine_neither_hides_a_limit_nor_feigns_one() {
         let none = LinkRule::default();
-        assert_eq!(judged(&seen(5, 450), &none), Verdict::There);
-        assert_eq!(judged(&seen(10, 250), &none), Verdict::Absent);
-        assert_eq!(judged(&seen(4, 250), &none), Verdict::Unclear, "one and a half times the rate");
-        let loss = LinkRule { loss: 0.7, ..none.clone() };
-        assert_eq!(judged(&seen(3, 350), &loss), Verdict::Unclear, "the other fault explains it");
-        assert_eq!(judged(&Seen::default(), &none), Verdict::Unclear);
-        let rule = super::rule(&json!({"kbit": 2_500})).unwrap();
-        let judged = |seen: &Seen| judge(&Case { rule: &rule, others: &none, seen });
-        assert_eq!(judged(&seen(7, 280)), Verdict::There, "a queue of 50 ms");
-        assert_eq!(judged(&seen(6, 240)), Verdict::There, "the same queue, with more loss");
-        assert_eq!(judged(&seen(7, 190)), Verdict::Unclear, "no queue");
+        // Half the rate on average.
+        let spurts = |n| n / 20 * 400_000 + n % 20 * 2_500;
+        for stall_us in [0, 300_000] {
+            assert_eq!(judged(spurts, 10_000, stall_us, &none), Verdict::There);
+            assert_eq!(judged(spurts, 10, stall_us, &none), Verdict::Absent);
+        }
+        assert_eq!(judged(|n| n * 20_000, 10, 0, &none), Verdict::Unclear, "the rate was never exceeded");
     }
 
     #[test]

@@ -128,6 +128,7 @@ impl PriceNode {
         let Some(found) = newest else {
             return Ok((None, recent));
         };
+        recent.keep_confirmed(&found.request_id);
         let cell = Cell { version: Version { token, seq: 0 }, ..found };
         match self.replicate(symbol, &cell, false).await {
             Ok(true) => Ok((Some(cell), recent)),

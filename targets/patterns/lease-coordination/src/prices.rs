@@ -50,6 +50,16 @@ impl Recent {
         }
     }
 
+    /// Forgets the requests that may never have taken effect, so that their retries are not acknowledged. A holder
+    /// writes only after its previous write was confirmed, so that concerns the last write of each token, unless the
+    /// new holder has `recovered` it.
+    pub(crate) fn keep_confirmed(&mut self, recovered: &Id) {
+        let versions: Vec<Version> = self.0.iter().map(|(_, version)| *version).collect();
+        let has_successor =
+            |of: &Version| versions.iter().any(|later| later.token == of.token && later.seq > of.seq);
+        self.0.retain(|(id, version)| id == recovered || has_successor(version));
+    }
+
     /// Adds the requests that another node remembers.
     pub(crate) fn merge(&mut self, other: Recent) {
         let mut all: Vec<_> = self.0.drain(..).chain(other.0).collect();
@@ -118,6 +128,15 @@ mod tests {
     fn cell(token: u64, seq: u64) -> Cell {
         let request_id = format!("r-{token}-{seq}").parse().unwrap();
         Cell { version: Version { token, seq }, price: token * 100 + seq, request_id }
+    }
+
+    #[test]
+    fn a_new_holder_forgets_writes_that_only_a_minority_may_have() {
+        let cells = [cell(7, 1), cell(7, 2), cell(9, 1)];
+        let mut recent = Recent::default();
+        cells.iter().for_each(|cell| recent.push(cell.request_id.clone(), cell.version));
+        recent.keep_confirmed(&cells[2].request_id);
+        assert_eq!(cells.map(|cell| recent.get(&cell.request_id).is_some()), [true, false, true]);
     }
 
     #[test]

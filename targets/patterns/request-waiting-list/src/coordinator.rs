@@ -125,7 +125,9 @@ impl Coordinator {
     /// Reads the status of a trade from this node's copy.
     pub(crate) fn read_local(&self, trade: Id) -> Result<Answer, ApiError> {
         let copy = self.requests.cluster.store.copy(&trade).map_err(not_done)?;
-        Ok(Answer::local(trade, copy))
+        let answer = Answer::local(trade, copy);
+        let confirmed = matches!(answer.status, Status::Confirmed | Status::Settled);
+        Ok(Answer { details: answer.details.filter(|_| confirmed), ..answer })
     }
 
     /// Settles a confirmed trade.

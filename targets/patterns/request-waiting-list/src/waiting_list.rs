@@ -165,7 +165,10 @@ impl WaitingList {
             let correlation_id = waiting.trade.clone();
             Pending { correlation_id, waits_for: waiting.purpose, age_ms, heard, needed }
         });
-        shown.collect()
+        // A request may have been paused between reading the clock and entering the list.
+        let mut shown: Vec<Pending> = shown.collect();
+        shown.sort_by_key(|pending| std::cmp::Reverse(pending.age_ms));
+        shown
     }
 }
 

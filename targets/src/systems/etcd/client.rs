@@ -28,7 +28,7 @@ impl Settings {
 
 /// A connection to one node.
 pub(super) struct EtcdClient {
-    http: HttpClient,
+    pub(super) http: HttpClient,
     settings: Arc<Settings>,
 }
 

@@ -17,7 +17,6 @@ mod tests;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use ordeal_core::{
     BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Outcome, Primary, Target, TargetError, Versions,
@@ -25,23 +24,19 @@ use ordeal_core::{
 use ordeal_workloads::http::{HttpClient, Method};
 use ordeal_workloads::objects::{append, lock, set};
 use ordeal_workloads::register;
-use tokio::task::JoinSet;
-use tokio::time::timeout;
 
 use self::client::{EtcdClient, Settings};
 use self::objects::{Object, ObjectClient};
-use self::program::{find_program, for_processor};
+use self::program::{for_processor, supported_etcd};
 use crate::manifest::BINARY;
-use crate::{Config, Entry, Kind, OptionSpec};
+use crate::primaries::PrimaryPoll;
+use crate::{Config, Entry, Kind, OptionSpec, probe};
 
 const NAME: &str = "etcd";
 
 /// etcd's standard ports.
 const CLIENT_PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;
-
-/// The timeout of a request for a node's state.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The most guards that a transaction can carry: etcd allows 128 compares (`--max-txn-ops`), and a compare-and-set
 /// needs one itself.
@@ -94,6 +89,7 @@ struct Etcd {
     settings: Arc<Settings>,
     /// Whether it syncs its writes.
     fsync: bool,
+    leaders: PrimaryPoll,
 }
 
 /// Whether an option has the first of two values, which is its default.
@@ -116,6 +112,7 @@ impl Etcd {
         Ok(Etcd {
             binary: config.option(BINARY).map(str::to_owned),
             program: OnceLock::new(),
+            leaders: PrimaryPoll::new(),
             settings: Arc::new(Settings::new(serializable, guards)),
             fsync: first_of(config, FSYNC, ["on", "off"])?,
         })
@@ -125,7 +122,7 @@ impl Etcd {
         if let Some(found) = self.program.get() {
             return Ok(found.clone());
         }
-        let found = find_program(self.binary.as_deref())?;
+        let found = supported_etcd(self.binary.as_deref())?;
         Ok(self.program.get_or_init(|| found).clone())
     }
 }
@@ -169,13 +166,12 @@ impl Target for Etcd {
     fn ready<'a>(&'a self, node: &'a NodeSpec) -> BoxFuture<'a, bool> {
         // Its own report that it is healthy, and a read through it that needs a leader and a quorum.
         let probe = async move {
-            let mut http = HttpClient::new(address(node));
-            let health = http.get("/health").await;
-            let healthy = health.is_ok_and(|r| r.status == 200 && api::is_healthy(&r.body));
             let mut client = EtcdClient::new(address(node), Arc::new(Settings::new(false, 0)));
+            let health = probe::send(&mut client.http, Method::GET, "/health", &[]).await;
+            let healthy = health.is_ok_and(|r| r.status == 200 && api::is_healthy(&r.body));
             healthy && matches!(client.read("ordeal/ready").await, Outcome::Ok(_))
         };
-        Box::pin(async move { timeout(PROBE_TIMEOUT, probe).await.unwrap_or(false) })
+        Box::pin(probe)
     }
 
     fn client(&self, workload: &str, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
@@ -207,6 +203,7 @@ impl Versions for Etcd {
         let other = Etcd {
             binary: Some(version.to_owned()),
             program: OnceLock::new(),
+            leaders: PrimaryPoll::new(),
             settings: Arc::clone(&self.settings),
             fsync: self.fsync,
         };
@@ -217,32 +214,18 @@ impl Versions for Etcd {
 
 impl Primary for Etcd {
     fn primaries<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Vec<usize>> {
-        let mut asked: JoinSet<Option<usize>> = cluster
-            .nodes
-            .iter()
-            .map(|node| {
-                let (index, address) = (node.index, address(node));
-                async move {
-                    let leads = timeout(PROBE_TIMEOUT, leads(address)).await.unwrap_or(false);
-                    leads.then_some(index)
-                }
-            })
-            .collect();
-        Box::pin(async move {
-            let mut leaders = Vec::new();
-            while let Some(answer) = asked.join_next().await {
-                leaders.extend(answer.ok().flatten());
-            }
-            leaders.sort_unstable();
-            leaders
-        })
+        let probes = cluster.nodes.iter().map(|node| {
+            let (index, address) = (node.index, address(node));
+            async move { leads(address).await.then_some(index) }
+        });
+        Box::pin(self.leaders.ask(probes.collect()))
     }
 }
 
 /// Whether the node considers itself the leader.
 async fn leads(address: SocketAddr) -> bool {
     let mut http = HttpClient::new(address);
-    let status = http.send(Method::POST, "/v3/maintenance/status", b"{}".to_vec());
+    let status = probe::send(&mut http, Method::POST, "/v3/maintenance/status", b"{}");
     status.await.is_ok_and(|r| r.status == 200 && api::is_leader(&r.body))
 }
 

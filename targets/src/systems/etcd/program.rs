@@ -1,7 +1,6 @@
 //! Finds the etcd program, and the environment that it needs.
 
 use std::io::Read;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -17,13 +16,10 @@ const OLDEST: (u32, u32) = (3, 4);
 const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The absolute path of the program. One that reports an older version is refused.
-pub(super) fn find_program(given: Option<&str>) -> Result<PathBuf, TargetError> {
+pub(super) fn supported_etcd(given: Option<&str>) -> Result<PathBuf, TargetError> {
     let found = match given {
-        Some(path) if path.contains('/') || Path::new(path).is_file() => {
-            Some(PathBuf::from(path)).filter(|path| path.is_file())
-        }
-        Some(name) => programs::find(name),
-        None => programs::find(NAME),
+        Some(name) => programs::find(name, Path::new("")),
+        None => programs::installed(NAME),
     };
     let found = found.and_then(|p| std::path::absolute(p).ok()).ok_or_else(|| TargetError::Missing {
         program: given.unwrap_or(NAME).to_owned(),
@@ -31,7 +27,7 @@ pub(super) fn find_program(given: Option<&str>) -> Result<PathBuf, TargetError> 
             "apt-get install etcd-server, or pass the path of its program, as in --{BINARY} PATH or --upgrade etcd..PATH"
         ),
     })?;
-    if found.metadata().is_ok_and(|file| file.permissions().mode() & 0o111 == 0) {
+    if !programs::is_executable(&found) {
         return Err(TargetError::Unsupported(format!("{} is not executable", found.display())));
     }
     match said_version(&found).as_deref().and_then(version) {

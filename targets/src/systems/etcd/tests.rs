@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Child, Command, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use ordeal_core::Op;
 use ordeal_workloads::http::{Failure, Reply};
@@ -71,7 +71,7 @@ async fn ask(client: &mut Box<dyn Client>, op: RegisterOp) -> Outcome {
 
 #[tokio::test]
 async fn registers_count_their_versions() {
-    if find_program(None).is_err() {
+    if supported_etcd(None).is_err() {
         println!("etcd is not installed: nothing tested here");
         return;
     }
@@ -121,7 +121,7 @@ fn options_are_checked() {
         Err(e) => e.to_string(),
         Ok(_) => panic!("{options:?} was accepted"),
     };
-    let missing = find_program(Some("/nonexistent/etcd")).unwrap_err().to_string();
+    let missing = supported_etcd(Some("/nonexistent/etcd")).unwrap_err().to_string();
     assert!(missing.contains("/nonexistent/etcd is not installed") && missing.contains("apt-get install"));
     assert!(refusal(&[("read-mode", "fast")]).contains("linearizable or serializable"));
     assert!(refusal(&[("txn-guards", "128")]).contains("0 to 127"));
@@ -135,7 +135,7 @@ fn an_etcd_without_the_gateway_is_refused_with_the_remedy() {
         let program = dir.path().join(name);
         std::fs::write(&program, format!("#!/bin/sh\n{script}\n")).unwrap();
         std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
-        find_program(program.to_str())
+        supported_etcd(program.to_str())
     };
     let refusal = found("old", "echo 'etcd Version: 3.3.25'; echo 'Git SHA: 1'").unwrap_err().to_string();
     assert!(refusal.contains("etcd 3.3") && refusal.contains("--binary"), "{refusal}");

@@ -18,7 +18,8 @@ use ordeal_checkers::Phases;
 use ordeal_checkers::words::quoted;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
-    Anomaly, Checker, Event, FaultReport, Finding, HarnessEvent, History, Operation, judge_operations, names,
+    Anomaly, Checker, Effect, Effects, Event, FaultReport, Finding, HarnessEvent, History, Operation,
+    judge_operations, names,
 };
 
 use super::super::answers::{Owned, Partitions};
@@ -148,7 +149,7 @@ impl PartitionMoves {
 /// The events of the harness that make nodes leave.
 fn departures(history: &History) -> impl Iterator<Item = &Event> {
     let leaves = |event: &&Event| match HarnessEvent::of(event) {
-        Some(HarnessEvent::Inject { fault, .. }) => ["leave", "replace"].contains(&&*fault),
+        Some(HarnessEvent::Inject { .. }) => Effects::of(event).has(Effect::Leaves),
         _ => false,
     };
     history.events.iter().filter(leaves)
@@ -156,22 +157,22 @@ fn departures(history: &History) -> impl Iterator<Item = &Event> {
 
 /// Whether this event says that a node was added.
 fn has_joined(event: &Event) -> bool {
-    matches!(HarnessEvent::of(event), Some(HarnessEvent::Injected(report)) if is_join(&report))
+    matches!(HarnessEvent::of(event), Some(HarnessEvent::Injected(report)) if is_join(event, &report))
 }
 
-fn is_join(report: &FaultReport) -> bool {
-    report.fault == "join" && report.proved
+fn is_join(event: &Event, report: &FaultReport) -> bool {
+    report.proved && Effects::of(event).has(Effect::Joins)
 }
 
 /// The nodes that had been added when the harness recorded this event.
 fn taken_in(event: &Event) -> Range<usize> {
     match HarnessEvent::of(event) {
-        Some(HarnessEvent::Injected(report)) if is_join(&report) => {
+        Some(HarnessEvent::Injected(report)) if is_join(event, &report) => {
             let node = report.installed["node"].as_str().and_then(names::index);
             node.map_or(0..0, |node| node..node + 1)
         }
         // All nodes that exist by then, whether or not their own injection was verified.
-        Some(HarnessEvent::Healed(report)) if is_join(&report) => {
+        Some(HarnessEvent::Healed(report)) if is_join(event, &report) => {
             0..report.seen["nodes"].as_u64().map_or(0, |nodes| nodes as usize)
         }
         _ => 0..0,

@@ -12,7 +12,7 @@ use super::*;
 type Answered = (StatusCode, Json<Value>);
 
 fn account(id: &str, balance: i64) -> Value {
-    json!({"id": id, "balance": balance, "version": 2})
+    json!({"id": id, "balance": balance, "version": 1})
 }
 
 fn refused(status: StatusCode, definite: bool) -> Answered {

@@ -5,6 +5,9 @@
 //! confirmation had begun and did not certainly fail. Once two departments were acknowledged with the same verdict,
 //! every later response must have that decision. The linearizability checker detects the same and more; this one needs
 //! no search, and its messages are about claims.
+//!
+//! The confirmations in a response were all requested (`invented-confirmation`), and include every one that was
+//! acknowledged or returned at the same or an earlier core version (`lost-confirmation`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +32,12 @@ struct ClaimFacts<'a> {
     confirmations: Vec<(Confirmation, &'a Operation<'a>)>,
     /// The responses that contain a status.
     seen: Vec<(String, &'a Operation<'a>)>,
+    /// The responses that list the confirmations, each with its core version.
+    listed: Vec<(u64, Verdicts, &'a Operation<'a>)>,
 }
+
+/// The verdict of each department that has given one.
+type Verdicts = BTreeMap<String, String>;
 
 impl Checker for Decisions {
     fn name(&self) -> String {
@@ -59,12 +67,16 @@ fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), Str
     #[derive(Deserialize)]
     struct Seen {
         status: String,
+        version: Option<u64>,
+        /// Older histories lack them.
+        confirmations: Option<Verdicts>,
     }
     if op.f() == "confirm" {
         facts.confirmations.push((argument(op)?, op));
     }
-    if let Some(Some(Seen { status })) = result::<Option<Seen>>(op)? {
+    if let Some(Some(Seen { status, version, confirmations })) = result::<Option<Seen>>(op)? {
         facts.seen.push((status, op));
+        facts.listed.extend(version.zip(confirmations).map(|(version, verdicts)| (version, verdicts, op)));
     }
     Ok(())
 }
@@ -113,7 +125,49 @@ fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
         );
         anomalies.push(anomaly_of("approved-and-rejected", Some(claim), message, &[approved, rejected]));
     }
+    anomalies.extend(invented(claim, facts));
+    anomalies.extend(lost(claim, facts));
     anomalies
+}
+
+/// The first response with a confirmation that nobody had requested.
+fn invented(claim: &str, facts: &ClaimFacts<'_>) -> Option<Anomaly> {
+    facts.listed.iter().find_map(|(_, verdicts, op)| {
+        let possible =
+            facts.confirmations.iter().filter(|(_, by)| by.kind() != EventKind::Fail && by.call < op.ret);
+        let (department, verdict) = verdicts
+            .iter()
+            .find(|listed| !possible.clone().any(|(sent, _)| (&sent.department, &sent.verdict) == *listed))?;
+        let message =
+            format!("{} with `{verdict}` of {department}, which nobody had requested.", answered(op));
+        Some(anomaly_of("invented-confirmation", Some(claim), message, &[op]))
+    })
+}
+
+/// The first response without a confirmation that the claim had at that core version.
+fn lost(claim: &str, facts: &ClaimFacts<'_>) -> Option<Anomaly> {
+    let mut since = BTreeMap::new();
+    for (version, verdicts, op) in &facts.listed {
+        let own = facts.confirmations.iter().find(|(_, by)| by.index() == op.index());
+        for confirmation in verdicts.iter().chain(own.map(|(sent, _)| (&sent.department, &sent.verdict))) {
+            let first = since.entry(confirmation).or_insert((version, *op));
+            if version < first.0 {
+                *first = (version, *op);
+            }
+        }
+    }
+    facts.listed.iter().find_map(|(version, verdicts, op)| {
+        let mut due = since.iter().filter(|(_, (first, _))| *first <= version);
+        let ((department, verdict), (first, by)) =
+            due.find(|((department, verdict), _)| verdicts.get(*department) != Some(*verdict))?;
+        let message = format!(
+            "{} without `{verdict}` of {department} at core version {version}, though {} had it at version \
+             {first}.",
+            answered(op),
+            which(by)
+        );
+        Some(anomaly_of("lost-confirmation", Some(claim), message, &[by, op]))
+    })
 }
 
 fn cite(

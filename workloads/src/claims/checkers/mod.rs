@@ -1,6 +1,7 @@
 //! The checkers of `claims`: decisions follow the verdicts, responses match the core version that they name, each
 //! premium adjustment is applied once and completely, and documents are never lost.
 
+mod constants;
 mod decisions;
 mod documents;
 mod premiums;
@@ -8,6 +9,7 @@ mod versions;
 
 use std::collections::BTreeMap;
 
+pub(super) use constants::constants;
 pub(super) use decisions::Decisions;
 pub(super) use documents::Documents;
 use ordeal_checkers::{FINAL_READS, Phases};

@@ -5,7 +5,7 @@ use ordeal_core::{Checker, Event, EventKind, Process, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::checked;
+use crate::by_hand::{self, Written, checked};
 
 /// Builds a history of sequential operations, unless their events are added separately.
 #[derive(Default)]
@@ -61,7 +61,8 @@ impl Script {
     }
 
     fn confirm(self, department: &str, verdict: &str, kind: EventKind, status: &str) -> Self {
-        let input = json!({ "request_id": "r", "department": department, "verdict": verdict });
+        let request_id = format!("r{}", self.process);
+        let input = json!({ "request_id": request_id, "department": department, "verdict": verdict });
         self.op("confirm", "c1", input, kind, json!({ "status": status, "version": 1 }))
     }
 
@@ -364,4 +365,31 @@ fn a_document_that_is_lost_or_changed_is_found() {
     finds(&Documents, &listed(added(), &[document("d1", 4)]), "changed-document");
     let other = json!({ "document": "d1", "version": 3, "other_text": "x" });
     finds(&Documents, &added().ok("read-document", "p1", json!("d1"), other), "changed-document");
+}
+
+#[test]
+fn confirmations_are_neither_lost_nor_invented() {
+    let names = |confirmations: Value| {
+        let input = &json!({"request_id": "r1", "department": "finance", "verdict": "approve"});
+        let [confirmed, read] = [json!({"finance": "approve"}), confirmations]
+            .map(|listed| json!({"version": 3, "status": "submitted", "confirmations": listed}));
+        let confirm = Written {
+            process: 0,
+            node: "n1",
+            f: "confirm",
+            key: Some("c1"),
+            input,
+            ms: (0, 5),
+            kind: "ok",
+            output: &confirmed,
+        };
+        let read = Written { f: "read", input: &Value::Null, ms: (10, 15), output: &read, ..confirm };
+        by_hand::said(&Decisions, &by_hand::history([confirm, read], vec![])).1
+    };
+    assert!(names(json!({"finance": "approve"})).is_empty());
+    assert_eq!(names(json!({})), ["lost-confirmation"]);
+    assert_eq!(
+        names(json!({"finance": "approve", "approval": "reject"})),
+        ["invented-confirmation", "lost-confirmation"]
+    );
 }

@@ -66,17 +66,27 @@ async fn document(Path((_, id)): Path<(String, String)>) -> Answer {
     }
 }
 
+fn recorded_claim() -> Value {
+    json!({ "version": 6, "status": "submitted", "policy": "p1", "amount": 5, "confirmations": {} })
+}
+
+fn claim_response(claim: &str) -> Answer {
+    let mut body = recorded_claim();
+    body["claim"] = json!(claim);
+    ok(body)
+}
+
 async fn submit(Json(body): Json<Value>) -> Answer {
     match body["claim"].as_str().unwrap() {
         "c9" => (StatusCode::CONFLICT, Json(json!({ "error": "there is one", "definite": true }))),
-        claim => ok(json!({ "version": 6, "claim": claim, "status": "submitted", "amount": body["amount"] })),
+        claim => claim_response(claim),
     }
 }
 
 async fn claim(Path(id): Path<String>) -> Answer {
     match id.as_str() {
         "c9" => absent(),
-        _ => ok(json!({ "version": 7, "status": "approved", "confirmations": { "finance": "approve" } })),
+        _ => claim_response(&id),
     }
 }
 
@@ -139,7 +149,7 @@ async fn responses_are_parsed_as_in_the_contract() {
             }),
         ),
         (ClaimOp::ReadDocument(p1(), "d9".to_owned()), Value::Null),
-        (ClaimOp::ReadClaim("c1".to_owned()), json!({ "version": 7, "status": "approved" })),
+        (ClaimOp::ReadClaim("c1".to_owned()), recorded_claim()),
         (ClaimOp::ReadClaim("c9".to_owned()), Value::Null),
         (
             ClaimOp::Adjust(Adjustment { id: "a1".to_owned(), amount: 7, policies: vec![p1()] }),
@@ -158,7 +168,7 @@ async fn refusals_are_definite_and_timeouts_are_not() {
     let refused = ask(&mut client, ClaimOp::Submit("c9".to_owned(), new.clone())).await;
     assert!(matches!(refused, Outcome::Fail(_)), "{refused:?}");
     let taken = ask(&mut client, ClaimOp::Submit("c1".to_owned(), new)).await;
-    assert_eq!(taken, Outcome::Ok(json!({ "version": 6, "status": "submitted" })));
+    assert_eq!(taken, Outcome::Ok(recorded_claim()));
     let (request_id, department, verdict) = ("r2".to_owned(), "finance".to_owned(), "approve".to_owned());
     let said = Confirmation { request_id, department, verdict };
     let late = ask(&mut client, ClaimOp::Confirm("c1".to_owned(), said)).await;

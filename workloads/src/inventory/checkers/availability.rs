@@ -1,35 +1,45 @@
 //! Availability: during a partition, every warehouse keeps accepting updates, on either side.
 //!
-//! A warehouse has stopped accepting updates if it accepted none of several requests over at least a second. That need
-//! not be the whole partition, because a system may take time to detect it. To avoid false positives, a warehouse is
-//! not checked while another fault affects it, or while it is partitioned from its clients; requests that never reached
-//! it are ignored.
+//! A warehouse has stopped accepting updates if it refuses several in a row for a second, or lets its clients wait for
+//! three. That need not be the whole partition, because a system may take time to detect it. If a shorter wait lasts
+//! until the healing, a slow disk may be the cause: once leaves the verdict unknown, twice is a violation.
+//!
+//! A warehouse is not checked while it is cut off from its clients, while another fault affects it, or after such a
+//! fault until it has answered again.
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::words::count;
-use ordeal_core::{Checker, FaultWindow, Finding, History, Operation, Timeline, judge_operations};
-use serde_json::{Value, json};
+use ordeal_checkers::words::{count, seconds};
+use ordeal_core::{
+    CLIENT_ERROR, Checker, Effect, Finding, History, Injection, Operation, Timeline, judge_operations,
+};
 
 use crate::report::{Report, node, with_input};
 
 const NAME: &str = "availability";
-/// A warehouse has stopped accepting updates if it accepted none of at least this many in a row.
-const ASKED_MIN: usize = 4;
-/// These updates must cover at least this time, because a slow disk can delay updates.
-const REFUSED_NS_MIN: u64 = 1_000_000_000;
+/// Shorter times without an accepted update are ignored.
+const UNAVAILABLE_NS_MIN: u64 = 1_000_000_000;
+/// It is a violation if this many updates in a row fail, or if clients wait this long.
+const REFUSED_MIN: usize = 4;
+const WAITED_NS_MIN: u64 = 3_000_000_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) struct Availability;
 
+fn is_partition(injection: &Injection) -> bool {
+    injection.proved && injection.effects.has(Effect::LinkCut)
+}
+
 /// Whether the fault may have prevented requests to this node, or its responses.
-fn affects(window: &FaultWindow, node: &str) -> bool {
-    if window.fault != "partition" || window.installed.is_null() {
-        return window.nodes().next().is_none() || window.nodes().any(|hit| hit == node);
+fn affects(injection: &Injection, node: &str) -> bool {
+    if !is_partition(injection) {
+        let hit = injection.effects.all_nodes();
+        return hit.is_empty() || hit.contains(node);
     }
-    let links = window.installed["cut"].as_array().into_iter().flatten().filter_map(Value::as_array);
-    let mut cut_off = links.filter(|ends| ends.contains(&json!("clients")));
-    cut_off.any(|ends| ends.contains(&json!(node)))
+    injection
+        .effects
+        .links(Effect::LinkCut)
+        .any(|link| link == ("clients", node) || link == (node, "clients"))
 }
 
 impl Checker for Availability {
@@ -39,77 +49,125 @@ impl Checker for Availability {
 
     fn check(&self, history: &History) -> Finding {
         judge_operations(NAME, history, |operations| {
-            check_operations(operations, &Timeline::of(&history.events).faults)
+            check_operations(operations, &Timeline::of(&history.events).injections)
         })
     }
 }
 
-fn check_operations(operations: Vec<Operation<'_>>, windows: &[FaultWindow]) -> Finding {
-    let mut updates: BTreeMap<&str, Vec<Operation<'_>>> = BTreeMap::new();
-    for op in operations.into_iter().filter(|op| matches!(op.f(), "move" | "count")) {
-        updates.entry(node(&op)).or_default().push(op);
+fn check_operations(operations: Vec<Operation<'_>>, injections: &[Injection]) -> Finding {
+    let mut by_node: BTreeMap<&str, Vec<Operation<'_>>> = BTreeMap::new();
+    for op in operations.into_iter().filter(|op| op.complete.is_some()) {
+        by_node.entry(node(&op)).or_default().push(op);
     }
-    let (mut partitions, mut checked, mut accepted) = (0, 0, 0);
-    let mut report = Report::default();
-    for (at, window) in windows.iter().enumerate() {
-        let proved = !window.installed.is_null();
-        if window.fault != "partition" || !proved {
-            continue;
-        }
-        partitions += 1;
-        for (node, updates) in &updates {
-            let others = windows.iter().enumerate().filter(|(other, _)| *other != at);
-            let affected = others.map(|(_, other)| other).any(|w| w.overlaps(window) && affects(w, node));
-            let during: Vec<&Operation<'_>> = updates.iter().filter(|op| within(op, window)).collect();
-            if affected || affects(window, node) || during.len() < ASKED_MIN {
-                continue;
-            }
-            checked += 1;
-            accepted += during.iter().filter(|op| op.output().is_some()).count();
-            if let Some(refused) = refused(&during) {
-                let (first, last) = (refused[0], refused[refused.len() - 1]);
-                report.note("stopped-accepting", None, &[first, last], || {
-                    format!(
-                        "{node} accepted none of {} updates during a partition, from {} to {}.",
-                        refused.len(),
-                        with_input(first),
-                        with_input(last)
-                    )
-                });
+    let partitions: Vec<&Injection> = injections.iter().filter(|injection| is_partition(injection)).collect();
+    let (mut checked, mut accepted, mut report) = (0, 0, Report::default());
+    for (node, operations) in &by_node {
+        // The end of the last partition in which clients waited until the healing.
+        let mut hung_until_ns = None;
+        for partition in &partitions {
+            let Some(from_ns) = checked_from_ns(node, operations, partition, injections) else { continue };
+            let during = from_ns..partition.healing_ns;
+            let updates = operations
+                .iter()
+                .filter(|op| matches!(op.f(), "move" | "count") && during.contains(&op.invoke.time));
+            let gaps = gaps(updates.clone(), during.end);
+            checked += usize::from(!gaps.is_empty());
+            accepted += updates.filter(|op| op.output().is_some() && ended_ns(op) < during.end).count();
+            for gap in gaps.iter().filter(|gap| gap.to_ns - gap.from_ns >= UNAVAILABLE_NS_MIN) {
+                let hangs = gap.to_ns == during.end && gap.waited_ns >= UNAVAILABLE_NS_MIN;
+                let hangs_again =
+                    hangs && hung_until_ns.replace(gap.to_ns).is_some_and(|ns| ns < partition.from_ns);
+                let what = format!(
+                    "{node} accepted no update for {} of a partition",
+                    seconds(gap.to_ns - gap.from_ns)
+                );
+                if gap.refused >= REFUSED_MIN || gap.waited_ns >= WAITED_NS_MIN || hangs_again {
+                    let mut shown_by = vec![&gap.first, &gap.last];
+                    shown_by.dedup_by_key(|op| op.index());
+                    report.note("stopped-accepting", None, &shown_by, || {
+                        format!("{what}, starting with {}.", with_input(&gap.first))
+                    });
+                    break;
+                } else if hangs {
+                    report.undecided(format!("{what}, which then ended; use longer partitions"));
+                }
             }
         }
     }
-    let summary = match partitions {
+    let summary = match partitions.len() {
         0 => "there was no partition".to_owned(),
-        _ => format!(
+        n => format!(
             "{}: availability checked {}, {} accepted",
-            count(partitions, "partition"),
+            count(n, "partition"),
             count(checked, "time"),
             count(accepted, "update")
         ),
     };
     report
         .finding(NAME, summary, false)
-        .with("partitions", partitions)
+        .with("partitions", partitions.len())
         .with("warehouses_judged", checked)
         .with("accepted_during_partitions", accepted)
 }
 
-/// Whether the operation reached the node, and ran entirely while the partition was in force.
-fn within(op: &Operation<'_>, window: &FaultWindow) -> bool {
-    let Some(complete) = op.complete else { return false };
-    let not_sent = complete.error.as_ref().is_some_and(|why| why.starts_with("not sent"));
-    !not_sent && op.invoke.time >= window.in_force_ns && complete.time <= window.healing_ns
+fn ended_ns(op: &Operation<'_>) -> u64 {
+    op.complete.map_or(u64::MAX, |end| end.time)
 }
 
-/// The first run of updates, large and long enough, of which none was accepted.
-fn refused<'o, 'h>(during: &'o [&'h Operation<'h>]) -> Option<&'o [&'h Operation<'h>]> {
-    let mut rows = during.split(|op| op.output().is_some());
-    rows.find(|row| match row {
-        [first, .., last] => {
-            let ended_ns = last.complete.map_or(last.invoke.time, |e| e.time);
-            row.len() >= ASKED_MIN && ended_ns.saturating_sub(first.invoke.time) >= REFUSED_NS_MIN
-        }
-        _ => false,
-    })
+/// From when on the node must be available in this partition, if at all.
+fn checked_from_ns(
+    node: &str,
+    operations: &[Operation<'_>],
+    partition: &Injection,
+    all: &[Injection],
+) -> Option<u64> {
+    let excuses = all.iter().filter(|fault| fault.from_ns < partition.healing_ns && affects(fault, node));
+    let Some(healed_ns) = excuses.map(|fault| fault.to_ns).max() else { return Some(partition.in_force_ns) };
+    let answered = operations.iter().find(|op| op.invoke.time > healed_ns && op.output().is_some())?;
+    Some(ended_ns(answered).max(partition.in_force_ns))
+}
+
+/// A time in which a node received updates but accepted none.
+struct Gap<'h> {
+    first: Operation<'h>,
+    last: Operation<'h>,
+    from_ns: u64,
+    to_ns: u64,
+    /// For how much of this time at least one update was pending.
+    waited_ns: u64,
+    /// How many updates failed or timed out in this time.
+    refused: usize,
+}
+
+/// The gaps before each acceptance and before the healing. An update counts in the gap in which it was invoked.
+fn gaps<'o, 'h: 'o>(
+    updates: impl Iterator<Item = &'o Operation<'h>> + Clone,
+    healing_ns: u64,
+) -> Vec<Gap<'h>> {
+    // A response that the client could not parse may have been an acceptance.
+    let may_be_accepted = |op: &Operation<'_>| {
+        let error = op.complete.and_then(|end| end.error.as_ref());
+        op.output().is_some() || error.is_some_and(|why| why.starts_with(CLIENT_ERROR))
+    };
+    let mut ends_ns: Vec<u64> =
+        updates.clone().filter(|op| may_be_accepted(op)).map(ended_ns).chain([healing_ns]).collect();
+    ends_ns.sort_unstable();
+    let mut gaps = BTreeMap::new();
+    for op in updates {
+        let from_ns = op.invoke.time;
+        let end_ns = ends_ns[ends_ns.partition_point(|end_ns| *end_ns < from_ns)];
+        let gap = gaps.entry(end_ns).or_insert(Gap {
+            first: *op,
+            last: *op,
+            from_ns,
+            to_ns: from_ns,
+            waited_ns: 0,
+            refused: 0,
+        });
+        let to_ns = ended_ns(op).min(end_ns).max(gap.to_ns);
+        gap.waited_ns += to_ns - from_ns.max(gap.to_ns);
+        gap.refused += usize::from(ended_ns(op) < end_ns);
+        (gap.last, gap.to_ns) = (*op, to_ns);
+    }
+    gaps.into_values().collect()
 }

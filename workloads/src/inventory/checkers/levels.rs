@@ -8,7 +8,8 @@
 //! - the rule: the one that the contract defines for the SKU;
 //! - that all nodes return the same state for the same vector.
 //!
-//! Right after a stock-take, the level is the count. The final reads include every update that was acknowledged before.
+//! Right after a stock-take, the level is the count; after a movement, it is what a read would return. The final reads
+//! include every update that was acknowledged before.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -100,6 +101,7 @@ fn check_operations(operations: &[Operation<'_>], phases: &Phases<'_>) -> Findin
         let Some(sku) = Sku::of(key, updates, &gathered, &mut report) else { continue };
         reads_checked += reads.len();
         sku.counted_levels(&mut report);
+        sku.check_updates(&mut report);
         ambiguous += sku.check_reads(&reads, phases, &mut report);
     }
     if unread > 0 && acknowledged > 0 && reads_checked > 0 {
@@ -198,23 +200,66 @@ impl<'g, 'h> Sku<'g, 'h> {
             }
             self.all_were_asked(op, stock, report);
             self.siblings(op, stock, report);
-            let (least, most) = self.level(stock);
-            ambiguous += usize::from(least != most);
-            if !(least..=most).contains(&stock.level) {
-                let due = if least == most { format!("{least}") } else { format!("{least} to {most}") };
-                report.note("wrong-level", Some(self.key), &[op], || {
-                    format!(
-                        "{} with the level {}, but the updates that it counts make {due}.",
-                        answered(op),
-                        stock.level
-                    )
-                });
-            }
+            ambiguous += usize::from(self.check_level(op, stock, report));
             if phases.is_final(op.invoke) {
                 self.nothing_is_lost(op, stock, report);
             }
         }
         ambiguous
+    }
+
+    /// Checks the level; returns whether a range of levels is possible.
+    fn check_level(&self, op: &Operation<'h>, stock: &Stock, report: &mut Report) -> bool {
+        let (least, most) = self.level(stock);
+        if !(least..=most).contains(&stock.level) {
+            let due = if least == most { format!("{least}") } else { format!("{least} to {most}") };
+            report.note("wrong-level", Some(self.key), &[op], || {
+                format!(
+                    "{} with the level {}, but the updates that it counts make {due}.",
+                    answered(op),
+                    stock.level
+                )
+            });
+        }
+        least != most
+    }
+
+    /// Checks the vectors in the responses to updates, and the levels after movements whose siblings are known.
+    fn check_updates(&self, report: &mut Report) {
+        let unknown_counts = self.updates.unknown().filter(|update| update.counted.is_some());
+        let known_until = unknown_counts.map(|update| update.op.call).min().unwrap_or(u64::MAX);
+        for (update, done) in self.updates.done() {
+            let stock = Stock {
+                level: done.level,
+                vector: done.vector.clone(),
+                rule: rule(&self.key.to_string()),
+                siblings: self.siblings_at(&done.vector),
+            };
+            self.all_were_asked(&update.op, &stock, report);
+            if update.counted.is_none() && update.op.ret < known_until {
+                self.check_level(&update.op, &stock, report);
+            }
+        }
+    }
+
+    /// The acknowledged stock-takes in this vector that no other one had seen.
+    fn siblings_at(&self, vector: &Vector) -> Vec<Sibling> {
+        let latest = vector.iter().filter_map(|(warehouse, number)| {
+            self.counts.range((warehouse.clone(), 0)..=(warehouse.clone(), *number)).next_back()
+        });
+        let latest: Vec<_> = latest.collect();
+        let is_replaced =
+            |dot: &Dot| latest.iter().any(|(other, (_, done))| *other != dot && contains(&done.vector, dot));
+        let siblings = latest.iter().filter(|(dot, _)| !is_replaced(dot));
+        siblings
+            .map(|(_, (update, done))| Sibling {
+                warehouse: done.warehouse.clone(),
+                number: done.number,
+                request_id: request_id(update.request),
+                counted: update.counted.unwrap_or_default(),
+                vector: done.vector.clone(),
+            })
+            .collect()
     }
 
     /// Whether each update in the vector may be one that a client requested.

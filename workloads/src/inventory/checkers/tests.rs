@@ -30,9 +30,14 @@ fn check(checker: &impl Checker, history: &History) -> Said {
 /// An update at this node, by its own client. Its number is the node's entry in the vector.
 #[allow(clippy::needless_pass_by_value, reason = "it is written as json! where it is called")]
 fn update(f: &'static str, node: &'static str, from: u64, asked: [i64; 2], vector: Value) -> Line {
-    // The level right after a stock-take is the count; after a movement it is not checked.
+    // The level right after a stock-take is the count; after the first movement, it is its amount.
     let done = json!({"warehouse": node, "number": vector[node], "vector": vector, "level": asked[0]});
     (1_000 + asked[1] as u64, node, f, json!(asked), from, "ok", done)
+}
+
+fn leaving(level: i64, mut update: Line) -> Line {
+    update.6["level"] = json!(level);
+    update
 }
 
 fn unknown(f: &'static str, node: &'static str, from: u64, asked: [i64; 2]) -> Line {
@@ -59,7 +64,7 @@ fn counted_on_both_sides() -> Vec<Line> {
         update("count", "n1", 20, [7, 2], json!({"n1": 2})),
         update("move", "n2", 10, [-4, 3], json!({"n2": 1})),
         update("count", "n2", 20, [9, 4], json!({"n2": 2})),
-        update("move", "n2", 30, [1, 5], json!({"n2": 3})),
+        leaving(10, update("move", "n2", 30, [1, 5], json!({"n2": 3}))),
     ]
 }
 
@@ -83,6 +88,7 @@ fn levels_that_follow_from_the_updates_are_valid() {
         let mut lines = lines.clone();
         lines[1] = update("count", "n1", 20, [30, 2], json!({"n1": 2}));
         lines[3] = update("count", "n2", 20, [2, 4], json!({"n2": 2}));
+        lines[4].6["level"] = json!(3);
         lines
     };
     let of_p = |level| {
@@ -120,7 +126,7 @@ fn updates_of_unknown_outcome_permit_a_range_of_levels() {
         update("move", "n1", 10, [10, 1], json!({"n1": 1})),
         unknown("move", "n1", 20, [5, 2]),
         unknown("move", "n1", 20, [-3, 3]),
-        update("move", "n1", 30, [1, 4], json!({"n1": 3})),
+        leaving(16, update("move", "n1", 30, [1, 4], json!({"n1": 3}))),
     ];
     // Number 2 is one of the two updates of unknown outcome.
     for (level, verdict) in [(16, Verdict::Valid), (8, Verdict::Valid), (7, Verdict::Invalid)] {
@@ -310,4 +316,35 @@ fn a_warehouse_that_stops_accepting_in_a_partition_is_found() {
     for (at, (lines, faults)) in fine.into_iter().enumerate() {
         assert_eq!(all(lines, faults), VALID, "case {at}");
     }
+}
+
+#[test]
+fn a_warehouse_that_hangs_is_as_unavailable_as_one_that_refuses() {
+    let verdict = |kind, times: &[(u64, u64)], partitions: &[(u64, u64)]| {
+        let value = &json!([1, 1]);
+        let written = times.iter().zip(0..).map(|(ms, process)| Written {
+            process,
+            node: "n2",
+            f: "move",
+            key: Some("m0"),
+            input: value,
+            ms: *ms,
+            kind,
+            output: value,
+        });
+        let faults = partitions
+            .iter()
+            .flat_map(|(from, to)| fault("partition", &json!({"cut": [[0, 1]]}), *from, *to));
+        check(&Availability, &by_hand::history(written, faults.collect())).0
+    };
+    assert_eq!(verdict("info", &[(600, 2_600), (2_610, 4_610)], &[(500, 4_000)]), Verdict::Invalid);
+    assert_eq!(
+        verdict("ok", &[(600, 4_100)], &[(500, 4_000)]),
+        Verdict::Invalid,
+        "answered after the healing"
+    );
+    assert_eq!(verdict("ok", &[(600, 2_000), (2_010, 3_900)], &[(500, 4_000)]), Verdict::Valid, "only slow");
+    let twice = [(600, 2_600), (5_600, 7_600)];
+    assert_eq!(verdict("info", &twice, &[(500, 2_000)]), Verdict::Unknown);
+    assert_eq!(verdict("info", &twice, &[(500, 2_000), (5_500, 7_000)]), Verdict::Invalid);
 }

@@ -11,7 +11,7 @@ use crate::report::{Report, node, place_at, with_input};
 
 /// An update with all its attempts.
 pub(super) struct Update<'h> {
-    /// The first attempt.
+    /// The first acknowledged attempt, or else the first one.
     pub(super) op: Operation<'h>,
     /// The quantity of a movement; 0 for a stock-take.
     pub(super) delta: i64,
@@ -44,6 +44,10 @@ impl<'h> AllUpdates<'h> {
             if let (Some(key), Some(asked)) = (op.key(), asked(op.input())) {
                 gathered.take(key, *op, asked, report);
             }
+        }
+        // Responses about a SKU without updates are checked too.
+        for key in operations.iter().filter_map(Operation::key) {
+            gathered.skus.entry(key).or_default();
         }
         gathered
     }
@@ -78,7 +82,7 @@ impl<'h> AllUpdates<'h> {
                     )
                 });
             }
-            (None, Some(done)) => update.done = Some(done),
+            (None, Some(done)) => (update.op, update.done) = (op, Some(done)),
             _ => {}
         }
     }

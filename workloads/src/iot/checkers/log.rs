@@ -25,7 +25,7 @@ use super::agreed::Agreed;
 use super::observed::{Observed, Page, Request, Transition};
 use crate::iot::op::{READING, RESET};
 use crate::real_time::went_back;
-use crate::report::{Report, acknowledged, answered, which};
+use crate::report::{Report, acknowledged, answered, node, which};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::iot) struct TransitionLog;
@@ -123,19 +123,19 @@ impl Work<'_> {
     }
 
     fn shrunk(&self, report: &mut Report) {
-        let mut nodes: BTreeMap<&str, Vec<&Page<'_, Transition>>> = BTreeMap::new();
-        for page in &self.seen.log {
-            nodes.entry(page.op.invoke.node.as_deref().unwrap_or_default()).or_default().push(page);
+        let of_log = self.seen.log.iter().map(|page| (&page.op, page.applied));
+        let of_events = self.seen.events.iter().map(|page| (&page.op, page.applied));
+        let mut nodes: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+        for (op, applied) in of_log.chain(of_events) {
+            nodes.entry(node(op)).or_default().extend(applied.map(|applied| (op, applied)));
         }
         for pages in nodes.into_values() {
-            for (before, after) in went_back(pages, |page| &page.op, |page| page.applied) {
-                report.note("log-shrunk", None, &[&before.op, &after.op], || {
+            for ((before, more), (after, less)) in went_back(pages, |(op, _)| op, |(_, applied)| *applied) {
+                report.note("log-shrunk", None, &[before, after], || {
                     format!(
-                        "{} with {} transitions applied, after {} had shown {}.",
-                        answered(&after.op),
-                        after.applied.unwrap_or(0),
-                        which(&before.op),
-                        before.applied.unwrap_or(0)
+                        "{} with {less} transitions applied, after {} had shown {more}.",
+                        answered(after),
+                        which(before)
                     )
                 });
             }

@@ -9,11 +9,13 @@
 
 mod agreed;
 mod answers;
+mod constants;
 mod events;
 mod log;
 mod observed;
 
 pub(super) use answers::Answers;
+pub(super) use constants::constants;
 pub(super) use events::EventStream;
 pub(super) use log::TransitionLog;
 

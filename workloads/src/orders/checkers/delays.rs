@@ -15,6 +15,7 @@ use super::super::event::{Status, Taken};
 use super::drain::Drain;
 use super::marks::Marks;
 use super::observed::{Observed, ended_ns};
+use crate::http::ended_with_status;
 use crate::report::{Report, anomaly_of, answered, node};
 
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +48,7 @@ impl Delays {
         let delays_ms = delays_ms(observed);
         let full = observed.sent.values().flat_map(|sent| &sent.attempts).filter(|attempt| {
             let end = attempt.op.complete.filter(|end| end.kind == EventKind::Fail);
-            end.and_then(|end| end.error.as_deref()).is_some_and(|why| why.starts_with("HTTP 429"))
+            end.is_some_and(|end| ended_with_status(end, 429))
         });
         let fullest = observed.statuses.iter().map(|(status, ..)| status.buffered).max().unwrap_or(0);
         let at = |percent: usize| delays_ms.get(delays_ms.len() * percent / 100).copied();

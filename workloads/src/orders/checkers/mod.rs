@@ -4,6 +4,7 @@
 //!   event time, and `drain.rs` when the buffer must be drained.
 //! - Each of the other files checks one promise.
 
+mod constants;
 mod delays;
 mod drain;
 mod marks;
@@ -13,6 +14,7 @@ mod promises;
 mod rules;
 mod sequences;
 
+pub(super) use constants::constants;
 pub(super) use delays::Delays;
 pub(super) use drain::quiet_ms;
 pub(super) use outcomes::Outcomes;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::Phases;
-use ordeal_core::{EventKind, History, Key, Operation};
+use ordeal_core::{EventKind, History, Key, Operation, sorting};
 use serde::Deserialize;
 
 use super::super::Event;
@@ -96,7 +96,7 @@ impl<'a> Observed<'a> {
                 observed.unread.push(why);
             }
         }
-        observed.finals.sort_by_key(|of| std::cmp::Reverse(of.steps.len()));
+        sorting::sort_by_key(&mut observed.finals, |of| std::cmp::Reverse(of.steps.len()));
         observed
     }
 

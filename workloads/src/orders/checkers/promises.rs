@@ -5,7 +5,7 @@
 //! - No watermark is higher than the accepted events, and the periods without any, permit (`watermark-too-high`).
 //! - No event at or before the watermark, or its lower bound, is accepted (`accepted-too-late`).
 
-use ordeal_core::{Anomaly, Checker, Finding, History, Operation, judge_operations};
+use ordeal_core::{Anomaly, Checker, Finding, History, Operation, judge_operations, sorting};
 
 use super::super::event::{Answer, Taken};
 use super::marks::Marks;
@@ -54,7 +54,7 @@ fn check_observed(observed: &Observed<'_>) -> Finding {
         watermark(status.watermark, op, &marks, window_ms, &mut found);
     }
     // The earliest anomaly is reported first.
-    found.sort_by_key(|anomaly| anomaly.events.last().copied());
+    sorting::sort_by_key(&mut found, |anomaly| anomaly.events.last().copied());
     let checked = format!("{taken} events accepted, {refused} late, {again} retries answered");
     Report::of(found, &observed.unread)
         .finding(NAME, checked, taken == 0 || refused == 0 || again == 0)

@@ -57,7 +57,9 @@ async fn summary(State(all): State<Records>, Path(id): Path<String>) -> Json<Val
     let text = all.lock().unwrap().entry(id.clone()).or_default().summary.clone();
     match id.as_str() {
         "garbled" => Json(json!({"summary": "in another field"})),
-        _ => Json(json!({"text": text, "version": null})),
+        _ => {
+            Json(json!({"text": text, "version": text.as_ref().map(|_| json!({"counter": 1, "node": "n1"}))}))
+        }
     }
 }
 

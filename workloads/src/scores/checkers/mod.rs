@@ -1,5 +1,6 @@
 //! The checkers of `scores`, and what they share.
 
+mod constants;
 mod feeds;
 mod hits;
 mod viewers;
@@ -8,6 +9,7 @@ use ordeal_core::{Checker, Event, EventKind, Operation};
 use serde::Deserialize;
 use serde_json::Value;
 
+pub(super) use constants::constants;
 pub(super) use feeds::Feeds;
 pub(super) use hits::Hits;
 pub(super) use viewers::Viewers;

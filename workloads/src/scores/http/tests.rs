@@ -34,7 +34,7 @@ async fn tell(State(asked): State<Asked>, Path(of): Path<String>, Json(body): Js
 async fn show(Path(of): Path<String>, Query(query): Query<Value>) -> Json<Value> {
     Json(match (of.as_str(), query["from"].as_str()) {
         ("new", _) => json!({ "sequence": 0, "score": null, "hit": false }),
-        ("garbled", _) => json!({ "sequence": 0, "hit": false }),
+        ("garbled", _) => json!({ "hit": false }),
         (_, Some("database")) => {
             json!({ "sequence": 2, "score": { "home": 1, "away": 1, "event": "g2" }, "hit": false })
         }

@@ -1,12 +1,14 @@
 //! The checkers of `stocks`.
 
 mod audit;
+mod constants;
 mod takeover;
 mod tokens;
 
 use ordeal_core::{Checker, Event, EventKind};
 
 pub(super) use audit::AuditFeeds;
+pub(super) use constants::constants;
 pub(super) use takeover::Takeover;
 pub(super) use tokens::FencingTokens;
 

@@ -2,16 +2,17 @@
 //!
 //! Promise: within the duration of a lease plus one renewal period. The time is measured for every verified kill and
 //! pause. It is a violation only if nothing else explains it: the fault affected a single node, no other fault was in
-//! force, and another node was refused the lease long after the promised time.
+//! force, and long after the promised time, lookups show that the lease is still the old one or stays free. A refused
+//! acquisition proves nothing, because a third node may have taken over.
 
 use std::collections::BTreeMap;
 
 use ordeal_checkers::words::count;
 use ordeal_core::{
-    Anomaly, Checker, EventKind, FaultWindow, Finding, History, Key, Operation, Timeline, judge_operations,
+    Anomaly, Checker, Effect, Finding, History, Injection, Key, Operation, Timeline, judge_operations,
 };
 
-use crate::report::{Report, anomaly, node, which};
+use crate::report::{Report, anomaly, answered, node};
 use crate::stocks::two_numbers;
 
 const NAME: &str = "takeover";
@@ -24,12 +25,13 @@ const TIMES_LATE_MIN: u64 = 3;
 pub(in super::super) struct Takeover {
     /// The duration of a lease.
     pub(in super::super) lease_ms: u64,
+    pub(in super::super) price_nodes: usize,
 }
 
-/// An operation on a symbol that used a token, or was refused the lease.
+/// An operation on a symbol that used a token, or found no lease.
 struct Act<'h> {
     op: Operation<'h>,
-    /// `None` if the lease was refused.
+    /// `None` if no node held the lease.
     token: Option<u64>,
     /// Whether it shows that the node held the lease.
     holds: bool,
@@ -45,8 +47,8 @@ fn act<'h>(op: Operation<'h>) -> Option<Act<'h>> {
     let (token, holds) = match (op.f(), op.output()) {
         ("acquire" | "renew", Some(token)) => (token.as_u64(), true),
         ("update", Some(written)) => (two_numbers(written).map(|(token, _)| token), true),
+        ("lookup", Some(lease)) if lease.is_null() => (None, false),
         ("read" | "lookup", Some(shown)) => (Some(shown.get(0)?.as_u64()?), false),
-        ("acquire", None) if op.kind() == EventKind::Fail => (None, false),
         _ => return None,
     };
     Some(Act { op, token, holds })
@@ -59,13 +61,13 @@ impl Checker for Takeover {
 
     fn check(&self, history: &History) -> Finding {
         judge_operations(NAME, history, |operations| {
-            self.check_operations(operations, &Timeline::of(&history.events).faults)
+            self.check_operations(operations, &Timeline::of(&history.events).injections)
         })
     }
 }
 
 impl Takeover {
-    fn check_operations(&self, operations: Vec<Operation<'_>>, windows: &[FaultWindow]) -> Finding {
+    fn check_operations(&self, operations: Vec<Operation<'_>>, windows: &[Injection]) -> Finding {
         let mut symbols: BTreeMap<Option<&Key>, Vec<Act<'_>>> = BTreeMap::new();
         for op in operations {
             if let Some(act) = act(op) {
@@ -74,11 +76,14 @@ impl Takeover {
         }
         let (mut took_ms, mut report) = (Vec::new(), Report::default());
         for (at, window) in windows.iter().enumerate() {
-            if !matches!(&*window.fault, "kill" | "pause") || window.nodes().next().is_none() {
+            if !window.proved
+                || !(window.effects.has(Effect::Stopped) || window.effects.has(Effect::Suspended))
+            {
                 continue;
             }
             let others = windows.iter().enumerate().filter(|(other, _)| *other != at);
-            let alone = window.nodes().count() == 1
+            let alone = window.effects.all_nodes().len() == 1
+                && !window.effects.has(Effect::Restarted)
                 && !others.map(|(_, other)| other).any(|other| other.overlaps(window));
             for (key, acts) in &symbols {
                 if let Some(holding) = holding(acts, window) {
@@ -94,10 +99,10 @@ impl Takeover {
 }
 
 /// The operation with the newest token before the fault, if it shows that a node affected by the fault held the lease.
-fn holding<'a, 'h>(acts: &'a [Act<'h>], window: &FaultWindow) -> Option<&'a Act<'h>> {
+fn holding<'a, 'h>(acts: &'a [Act<'h>], window: &Injection) -> Option<&'a Act<'h>> {
     let before = acts.iter().filter(|act| act.ended_ns() < window.from_ns);
     let last = before.filter(|act| act.token.is_some()).max_by_key(|act| (act.token, act.holds))?;
-    (last.holds && window.nodes().any(|hit| hit == node(&last.op))).then_some(last)
+    (last.holds && window.effects.all_nodes().contains(node(&last.op))).then_some(last)
 }
 
 /// How long after this time, in milliseconds, a newer token was first used.
@@ -108,36 +113,43 @@ fn next_holder(acts: &[Act<'_>], holding: &Act<'_>, from_ns: u64) -> Option<f64>
 }
 
 impl Takeover {
-    /// The anomaly if another node should have got the lease by then but was refused.
+    /// The anomaly if another node should have got the lease by then.
     fn late(
         &self,
         key: Option<&Key>,
         acts: &[Act<'_>],
         holding: &Act<'_>,
-        window: &FaultWindow,
+        window: &Injection,
     ) -> Option<Anomaly> {
         let promised_ms = self.lease_ms + self.lease_ms / 3;
         let clearly_ns = (TIMES_LATE_MIN * promised_ms + ALLOWANCE_MS) * 1_000_000;
-        let late_ns = window.from_ns.saturating_add(clearly_ns);
-        let refused = acts.iter().find(|act| {
-            act.token.is_none()
-                && act.op.invoke.time > late_ns
-                && act.ended_ns() < window.to_ns
-                && !window.nodes().any(|hit| hit == node(&act.op))
-        })?;
-        let by_then = |act: &Act<'_>| act.token > holding.token && act.op.invoke.time < refused.ended_ns();
-        if acts.iter().any(by_then) {
+        let late_ns = window.in_force_ns.saturating_add(clearly_ns);
+        if late_ns >= window.healing_ns {
             return None;
         }
-        let after_ms = (refused.op.invoke.time - window.from_ns) / 1_000_000;
+        let newer = acts.iter().filter(|act| act.token > holding.token);
+        let taken_ns = newer.map(|act| act.op.invoke.time).min().unwrap_or(u64::MAX);
+        let lookups = acts.iter().filter(|act| {
+            act.op.f() == "lookup" && act.op.invoke.time > late_ns && act.ended_ns() < taken_ns
+        });
+        // A lease is free for a moment between two holders, and no node can take it without a majority.
+        let stays_free = || {
+            let mut free =
+                lookups.clone().filter(|act| act.token.is_none() && act.ended_ns() < window.healing_ns);
+            let since_ns = free.next().filter(|_| self.price_nodes > 2)?.ended_ns();
+            free.find(|act| act.op.invoke.time > since_ns + promised_ms * 1_000_000)
+        };
+        let lookup = lookups.clone().find(|act| act.token == holding.token).or_else(stays_free)?;
+        let after_ms = (lookup.op.invoke.time - window.in_force_ns) / 1_000_000;
         let message = format!(
-            "{} was refused {after_ms} ms after the {} of {}, which held the lease, though another node had \
-             to get it within {promised_ms} ms.",
-            which(&refused.op),
+            "{} with {} lease {after_ms} ms after the {} of its holder {}, though another node had to get it \
+             within {promised_ms} ms.",
+            answered(&lookup.op),
+            if lookup.token.is_some() { "the old" } else { "a free" },
             window.fault,
             node(&holding.op)
         );
-        Some(anomaly("no-takeover", key, &[&holding.op, &refused.op], message))
+        Some(anomaly("no-takeover", key, &[&holding.op, &lookup.op], message))
     }
 }
 

@@ -128,10 +128,27 @@ fn fault(fault: &str, nodes: &Value, from: u64, to: u64) -> Vec<Value> {
     ]
 }
 
-const TAKEOVER: Takeover = Takeover { lease_ms: 1_500 };
+const TAKEOVER: Takeover = Takeover { lease_ms: 1_500, price_nodes: 3 };
 
 fn refused(node: &'static str, from: u64) -> Line {
     (node, "acquire", Value::Null, from, from + 5, "fail", Value::Null)
+}
+
+fn lookup(from: u64, lease: Value) -> Line {
+    ("n1", "lookup", Value::Null, from, from + 5, "ok", lease)
+}
+
+#[test]
+fn only_lookups_prove_that_no_node_took_over() {
+    let verdict = |takeover: Takeover, later: &[Line]| {
+        let lines = [&[acquire("n4", 10, 7)], later].concat();
+        check(&takeover, &history(&lines, fault("kill", &json!([3]), 100, 20_000))).0
+    };
+    assert_eq!(verdict(TAKEOVER, &[refused("n6", 9_500), lookup(12_000, json!([9, "n5"]))]), Verdict::Valid);
+    let free = [lookup(9_500, Value::Null), lookup(9_600, Value::Null), lookup(12_000, Value::Null)];
+    assert_eq!(verdict(TAKEOVER, &free), Verdict::Invalid);
+    assert_eq!(verdict(TAKEOVER, &free[..2]), Verdict::Valid);
+    assert_eq!(verdict(Takeover { price_nodes: 2, ..TAKEOVER }, &free), Verdict::Valid);
 }
 
 #[test]
@@ -145,7 +162,7 @@ fn a_takeover_is_measured() {
 
 #[test]
 fn a_late_takeover_with_another_explanation_is_no_violation() {
-    let lines = [acquire("n4", 10, 7), refused("n5", 9_500)];
+    let lines = [acquire("n4", 10, 7), lookup(9_500, json!([7, "n4"]))];
     let hit = |from, to| fault("pause", &json!([3]), from, to);
     let late = check(&TAKEOVER, &history(&lines, hit(100, 20_000)));
     assert_eq!(late, (Verdict::Invalid, vec!["no-takeover".to_owned()]));

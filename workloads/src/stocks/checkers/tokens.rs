@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::words::count;
 use ordeal_core::sorting::sort_by_numbers;
-use ordeal_core::{Checker, Finding, History, Key, Operation, judge_operations};
+use ordeal_core::{Checker, Finding, History, Key, Operation, judge_operations, names};
 
 use crate::real_time::went_back;
 use crate::report::{Report, answered, node, with_input};
@@ -100,6 +100,26 @@ fn holders(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) -> usize {
                     act.token,
                     with_input(&first.op),
                     with_input(&act.op)
+                )
+            });
+        }
+    }
+    for lookup in acts.iter().filter(|act| act.op.f() == "lookup") {
+        // A system may have its own names for nodes.
+        let named = lookup
+            .op
+            .output()
+            .and_then(|lease| lease[1].as_str())
+            .filter(|name| names::index(name).is_some());
+        if let (Some(named), Some(first)) = (named, holders.get(&lookup.token))
+            && named != node(&first.op)
+        {
+            report.note("token-of-two", key, &[&first.op, &lookup.op], || {
+                format!(
+                    "{} that {named} holds token {}, but {} used it.",
+                    answered(&lookup.op),
+                    lookup.token,
+                    with_input(&first.op)
                 )
             });
         }

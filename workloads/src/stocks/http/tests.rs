@@ -38,7 +38,7 @@ async fn release(Json(body): Json<Value>) -> Answer {
 async fn lookup(Path(symbol): Path<String>) -> Answer {
     match &*symbol {
         "free" => ok(json!({"holder": null, "token": null})),
-        "garbled" => ok(json!({})),
+        "garbled" => ok(json!({"lease": 7})),
         _ => ok(json!({"holder": "n4", "token": 7})),
     }
 }
@@ -57,8 +57,7 @@ async fn read(Query(query): Query<Vec<(String, String)>>) -> Answer {
 }
 
 async fn audit(Path(symbol): Path<String>, Query(query): Query<Vec<(String, u64)>>) -> Answer {
-    let entry =
-        |position: u64| json!({"position": position, "token": 7, "price": position + 1, "request_id": "r"});
+    let entry = |n: u64| json!({"position": n, "token": 7, "price": n + 1, "request_id": request_id(n + 1)});
     let from = query[0].1;
     match (&*symbol, from) {
         (_, 0) => ok(json!({"entries": [entry(0), entry(1)]})),
@@ -105,8 +104,8 @@ async fn refusals_are_definite_and_timeouts_are_not() {
     assert!(matches!(held, Outcome::Fail(_)), "{held:?}");
     let slow = client.invoke(&StockOp::Acquire.on("slow".to_owned())).await;
     assert!(matches!(slow, Outcome::Info(_)), "{slow:?}");
-    for (asked, symbol) in [(StockOp::Lookup, "garbled"), (StockOp::Audit, "gap")] {
-        let unread = client.invoke(&asked.on(symbol.to_owned())).await;
-        assert!(matches!(unread, Outcome::Fail(_)), "{unread:?}");
-    }
+    let unread = client.invoke(&StockOp::Lookup.on("garbled".to_owned())).await;
+    assert!(matches!(unread, Outcome::Fail(_)), "{unread:?}");
+    let gap = client.invoke(&StockOp::Audit.on("gap".to_owned())).await;
+    assert!(matches!(&gap, Outcome::Ok(feed) if feed["mismatch"]["field"] == "position"), "{gap:?}");
 }

@@ -1,6 +1,7 @@
 //! The checkers of `telecom`, and what they share.
 
 mod balance;
+mod constants;
 mod handovers;
 mod leftovers;
 mod owners;
@@ -8,6 +9,7 @@ mod records;
 mod routings;
 
 pub(super) use balance::Balance;
+pub(super) use constants::constants;
 pub(super) use handovers::Handovers;
 pub(super) use leftovers::Leftovers;
 use ordeal_core::{Checker, Event, EventKind, Key, Operation};

@@ -28,14 +28,14 @@ fn check_operations(operations: &[Operation<'_>]) -> Finding {
     let answers = Answers::of(operations);
     let mut anomalies: Vec<Anomaly> =
         answers.routings.iter().filter_map(|(routing, op)| uncovered(routing, op)).collect();
-    let old = went_back(&answers.routings, |(_, op)| op, |(routing, _)| routing.epoch);
-    for ((newer, earlier), (older, op)) in old {
+    let of_tables = answers.routings.iter().map(|(routing, op)| (routing.epoch, *op));
+    let received = of_tables.chain(answers.served().map(|(_, by, op)| (by.epoch, op)));
+    let old = went_back(received, |(_, op)| op, |(epoch, _)| *epoch);
+    for ((newer, earlier), (older, op)) in old.into_iter().filter(|(_, (_, op))| op.f() == "routing") {
         let message = format!(
-            "{} with the old epoch {}, after {} had shown the newer epoch {}.",
+            "{} with the old epoch {older}, after {} had shown the newer epoch {newer}.",
             answered(op),
-            older.epoch,
-            which(earlier),
-            newer.epoch
+            which(earlier)
         );
         anomalies.push(anomaly_of("routing-went-back", None, message, &[earlier, op]));
     }

@@ -1,6 +1,7 @@
 //! The checkers of `trades`, and what they share.
 
 mod answers;
+mod constants;
 mod copies;
 mod decisions;
 mod ledgers;
@@ -9,6 +10,7 @@ mod waiting_lists;
 use std::collections::BTreeMap;
 
 pub(super) use answers::Answers;
+pub(super) use constants::constants;
 pub(super) use copies::Copies;
 pub(super) use decisions::Decisions;
 pub(super) use ledgers::Ledgers;

@@ -274,6 +274,9 @@ fn waiting(from: u64, ages_ms: &[u64]) -> Line {
 
 #[test]
 fn no_request_waits_too_long_or_at_the_end() {
+    assert_eq!(check(&WaitingLists, &[waiting(10, &[3]), waiting(950, &[])]), found("invented-entry"));
+    let request: [Line; 1] = [(1, "n1", "settle", Some("t1"), Value::Null, 1, "info", Value::Null)];
+    let check = |checker: &WaitingLists, lines: &[Line]| check(checker, &[&request[..], lines].concat());
     assert_eq!(check(&WaitingLists, &[waiting(10, &[3, 800]), waiting(950, &[])]), VALID);
     assert_eq!(check(&WaitingLists, &[waiting(10, &[1_301]), waiting(950, &[])]), found("entry-too-old"));
     assert_eq!(check(&WaitingLists, &[waiting(10, &[]), waiting(950, &[5])]), found("entry-leaked"));

@@ -1,10 +1,13 @@
 //! No request waits longer than the node permits (`entry-too-old`), and none is left at the end (`entry-leaked`).
+//! Every entry is about a trade that a client has named (`invented-entry`).
+
+use std::collections::HashSet;
 
 use ordeal_checkers::Phases;
 use ordeal_core::{Checker, Finding, History, Operation, Verdict, judge_operations};
 
 use super::super::answers::WaitingList;
-use super::conclude;
+use super::{conclude, trade_of};
 use crate::report::{anomaly_of, answered, result};
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -26,6 +29,7 @@ impl Checker for WaitingLists {
 
 fn check_operations(history: &History, operations: &[Operation<'_>]) -> Finding {
     let phases = Phases::of(history);
+    let requested: HashSet<&str> = operations.iter().filter_map(trade_of).collect();
     let (mut anomalies, mut unread, mut entries, mut finals) = (Vec::new(), Vec::new(), 0, 0);
     for op in operations.iter().filter(|op| op.f() == "waiting-list") {
         let list = match result::<WaitingList>(op) {
@@ -41,6 +45,10 @@ fn check_operations(history: &History, operations: &[Operation<'_>]) -> Finding 
         for entry in list.pending {
             entries += 1;
             let trade = Some(&*entry.correlation_id);
+            if !requested.contains(&*entry.correlation_id) {
+                let message = format!("{} with a request for this trade, which nobody sent.", answered(op));
+                anomalies.push(anomaly_of("invented-entry", trade, message, &[op]));
+            }
             if entry.age_ms > list.expiry_ms + SLACK_MS {
                 let message = format!(
                     "{} with a request that has waited {} ms for {}, though {} ms is the limit.",

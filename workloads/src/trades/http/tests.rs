@@ -28,6 +28,7 @@ fn answered(name: &str) -> Answered {
         "no-majority" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
         "failing" => refused(StatusCode::INTERNAL_SERVER_ERROR, false),
         "garbled" => (StatusCode::OK, Json(json!({"status": "confirmed"}))),
+        "t2" => (StatusCode::OK, Json(trade(name, "settled", Some(&details())))),
         "slow" => (StatusCode::ACCEPTED, Json(trade(name, "pending", Some(&details())))),
         _ => (StatusCode::OK, Json(trade(name, "confirmed", Some(&details())))),
     }
@@ -113,7 +114,7 @@ async fn responses_are_parsed_as_in_the_contract() {
     let cases = [
         (TradeOp::Submit("t1".to_owned(), details()), confirmed.clone()),
         (TradeOp::Submit("slow".to_owned(), details()), trade("slow", "pending", Some(&details()))),
-        (TradeOp::Settle("t1".to_owned()), confirmed.clone()),
+        (TradeOp::Settle("t2".to_owned()), trade("t2", "settled", Some(&details()))),
         (TradeOp::Read("t1".to_owned()), confirmed),
         (TradeOp::Read("unheard-of".to_owned()), trade("unheard-of", "none", None)),
         (TradeOp::Copy("t1".to_owned()), own),

@@ -1,5 +1,7 @@
 //! The calls in order of time, with a slot for each running call and a class for each open one.
 
+use ordeal_core::sorting;
+
 use super::super::calls::{Act, Call, Calls};
 use super::super::values::NONE;
 
@@ -50,7 +52,7 @@ impl<'a> Problem<'a> {
             into: Vec::new(),
         };
         let mut open: Vec<u32> = (0..calls.len() as u32).filter(|&i| calls[i as usize].is_open()).collect();
-        open.sort_by_key(|&i| calls[i as usize].act);
+        sorting::sort_by_key(&mut open, |&i| calls[i as usize].act);
         for i in open {
             let act = calls[i as usize].act;
             if !problem.classes.last().is_some_and(|class| belongs(class, act)) {

@@ -1,6 +1,6 @@
 //! Changes to the fault schedule of a plan.
 
-use ordeal_core::{FaultStep, Plan};
+use ordeal_core::{Effect, Effects, FaultStep, Plan};
 use serde_json::{Value, json};
 
 /// Arguments that are lists of nodes, or of links, and can be shortened.
@@ -18,6 +18,16 @@ pub(super) fn in_words(fault: &FaultStep) -> String {
     }
 }
 
+/// Whether the fault may hit the node that has just acknowledged a write instead of its own: it stops or suspends
+/// selected nodes, and has no lasting effect on them.
+pub(crate) fn can_aim_at_a_write(fault: &FaultStep) -> bool {
+    let effects = Effects::of_step(fault);
+    let has_any = |these: &[Effect]| these.iter().any(|&effect| effects.has(effect));
+    !fault.args["nodes"].is_null()
+        && has_any(&[Effect::Stopped, Effect::Suspended])
+        && !has_any(&[Effect::DataDamaged, Effect::Leaves, Effect::VersionChanged])
+}
+
 /// Removes kinds of fault, and joining nodes, that the schedule no longer uses.
 pub(super) fn tidy(plan: &mut Plan) {
     let faults = &plan.faults;
@@ -28,7 +38,7 @@ pub(super) fn tidy(plan: &mut Plan) {
 
 /// Without a `join` fault, no nodes join.
 fn without_idle_nodes(plan: &mut Plan) {
-    if !plan.faults.iter().any(|fault| fault.fault == "join") {
+    if !plan.faults.iter().any(|fault| Effects::of_step(fault).has(Effect::Joins)) {
         plan.joining = 0;
     }
 }

@@ -19,9 +19,7 @@ pub(super) fn read(run: &Path, candidate: &Candidate) -> Option<Ran> {
     let ran = runs::Ran::read(run)?;
     let found_after_s = ran.seen(run).into_values().map(|seen| seen.after_s).min_by(f64::total_cmp);
     let is_whole = ran.cut_short.is_none();
-    let mut anomalies = ran.anomalies;
-    anomalies.extend(ran.stopped_at.filter(|anomaly| !anomalies.contains(anomaly)));
-    let ran = Ran::of(ran.judgement.verdict, candidate.subject.bug, anomalies, found_after_s);
+    let ran = Ran::of(ran.judgement.verdict, candidate.subject.bug, ran.anomalies, found_after_s);
     let is_decided = matches!(ran.outcome, Outcome::Caught | Outcome::FalsePositive);
     (is_whole || is_decided).then_some(ran)
 }

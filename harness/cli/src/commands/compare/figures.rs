@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use ordeal_core::{Verdict, VerdictFile};
+use ordeal_core::{Phase, Phases, Plan, Verdict, VerdictFile};
+use ordeal_formats::ReadOptions;
 use ordeal_runner::RunDir;
-use ordeal_targets::manifest::{BINARY, VERSION};
 use serde_json::Value;
 
-use crate::{judge, resolve};
+use crate::{file, judge, resolve};
 
 /// A figure.
 pub(super) struct Figure {
@@ -51,8 +51,7 @@ pub(super) const FIGURES: &[Figure] = &[
 /// A checked run.
 pub(super) struct Ran {
     pub(super) verdict: Verdict,
-    /// The settings that must be equal: all but the version and the seed.
-    pub(super) what: String,
+    pub(super) plan: Plan,
     /// In the order of [`FIGURES`].
     values: Vec<Option<f64>>,
 }
@@ -63,39 +62,34 @@ impl Ran {
         let run = RunDir::open(dir);
         let plan = resolve::read_plan(&run.plan())?;
         let VerdictFile { judgement, .. } = judge::read_verdict(&run)?;
+        let planned_s = plan.duration_ms as f64 / 1e3;
+        let load_s = measured_load_s(&run).map_or(planned_s, |s| s.min(planned_s)).max(0.001);
         let value = |figure: &Figure| {
             let finding = judgement.findings.iter().find(|finding| finding.checker == figure.place.0)?;
             let all = Value::Object(finding.measurements.clone().into_iter().collect());
             let value = all.pointer(figure.place.1)?.as_f64()?;
-            Some((figure.of)(value, plan.duration_ms.max(1) as f64 / 1e3))
+            Some((figure.of)(value, load_s))
         };
-        // These options select the version, which may differ.
-        let options = plan.options.iter().filter(|(name, _)| ![VERSION, BINARY].contains(&name.as_str()));
-        let options: Vec<String> = options.map(|(name, value)| format!(" -o {name}={value}")).collect();
-        let rate = plan.rate.map_or("as fast as possible".to_owned(), |rate| format!("{rate} a second"));
-        let faults =
-            if plan.fault_kinds.is_empty() { "none".to_owned() } else { plan.fault_kinds.join(", ") };
-        let what = format!(
-            "{} on {}{}, {} nodes, {} clients, {} keys, {rate}, {} ms, faults: {faults}",
-            plan.workload,
-            system(&plan.target),
-            options.concat(),
-            plan.all_nodes(),
-            plan.concurrency,
-            plan.keys,
-            plan.duration_ms,
-        );
-        Ok(Ran { verdict: judgement.verdict, what, values: FIGURES.iter().map(value).collect() })
+        Ok(Ran { verdict: judgement.verdict, plan, values: FIGURES.iter().map(value).collect() })
     }
 }
 
-/// The name of a system, without the path of its manifest.
-fn system(target: &str) -> &str {
-    let folder = target.strip_suffix("/target.toml").unwrap_or(target);
-    folder.rsplit('/').next().unwrap_or(folder)
+/// How long the load lasted, since it may have ended early; `None` if the history doesn't tell.
+fn measured_load_s(run: &RunDir) -> Option<f64> {
+    let (mut phases, mut last_ns) = (Phases::default(), 0);
+    let read = file::open(&run.history(), &ReadOptions::default()).ok()?.events(&mut |event| {
+        phases.take(event);
+        last_ns = event.time;
+    });
+    read.ok()?;
+    let (_, began_ns, lasted_ns) = phases.lasted().find(|(phase, ..)| *phase == Phase::Load)?;
+    Some(lasted_ns.unwrap_or(last_ns.saturating_sub(began_ns)) as f64 / 1e9)
 }
 
-/// One figure of all runs that have it.
-pub(super) fn column(runs: &[Ran], figure: usize) -> Vec<f64> {
-    runs.iter().filter_map(|run| run.values[figure]).collect()
+/// The seeds of all runs that have a figure, in ascending order, and their values.
+pub(super) fn column(runs: &[Ran], figure: usize) -> (Vec<u64>, Vec<f64>) {
+    let mut values: Vec<_> =
+        runs.iter().filter_map(|run| Some((run.plan.seed, run.values[figure]?))).collect();
+    values.sort_by_key(|(seed, _)| *seed);
+    values.into_iter().unzip()
 }

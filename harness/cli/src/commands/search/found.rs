@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use crate::args::shard;
 use crate::exit::Exit;
 use crate::judge;
+use crate::terminal::argument;
 
 /// The file in the directory of a search.
 pub(in crate::commands) const FILE: &str = "search.json";
@@ -50,6 +51,9 @@ impl Found {
         if found.is_empty() {
             return match runs {
                 0 => format!("No run came to a verdict.{undecided}\n"),
+                _ if self.exit() == Exit::Undecided => {
+                    format!("{share} runs fail.{undecided} That is too many to call the search a pass.\n")
+                }
                 _ => format!("{share} runs fail; the failure rate is {}.{undecided}\n", share.in_words()),
             };
         }
@@ -65,7 +69,7 @@ impl Found {
                 smallest.headline,
                 count(smallest.faults, "fault"),
                 smallest.load_ms as f64 / 1e3,
-                dir.join(&smallest.run).display(),
+                argument(dir.join(&smallest.run)),
             );
         }
         text
@@ -74,7 +78,7 @@ impl Found {
     pub(in crate::commands) fn exit(&self) -> Exit {
         match &self.violations {
             all if !all.found.is_empty() => Exit::Violation,
-            all if all.runs > 0 => Exit::Valid,
+            all if all.share().is_representative(all.undecided) => Exit::Valid,
             _ => Exit::Undecided,
         }
     }

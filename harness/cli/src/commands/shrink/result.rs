@@ -4,12 +4,19 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context;
+use ordeal_campaign::Share;
 use ordeal_core::{Limits, Plan, Timeline};
 use ordeal_report::{count, plain};
 use ordeal_runner::RunDir;
 
-use super::{Search, places, words};
+use super::{MEASURED, Search, places, words};
 use crate::judge;
+use crate::summaries::code_block;
+use crate::terminal::argument;
+
+/// The result is meant to be attached to bug reports.
+const BEFORE_SHARING: &str = "Before you share this directory, check it for secrets: it has the values of options, the \
+                              arguments of faults, and the nodes' logs and data.";
 
 /// The summary of the result.
 pub(super) struct Found {
@@ -48,30 +55,39 @@ pub(super) fn write(search: &Search, original: &Path) -> anyhow::Result<Found> {
     let mut text = format!("{}: {share} runs fail with `{anomaly}`.\n", words::faults(plan, &faults));
     text += &format!("{}; {}\n", share.in_words(), size(plan));
     let bound = search.shrinker.settings().bound;
-    let fails = share.rate() >= bound;
-    if !fails {
-        text += &format!(
-            "That is below the required {:.0} %: allow more time with --budget, or lower --failure-rate.\n",
-            bound * 100.0
-        );
+    let shortfall = shortfall(best.measured.share(), bound);
+    if let Some(why) = &shortfall {
+        text += why;
     } else if search.shrinker.steps().len() == 1 {
         text += "No smaller plan was found that fails as often.\n";
     }
-    let text = plain(&text);
     let steps = search.shrinker.steps().iter().skip(1);
     let steps: String =
         steps.map(|step| format!("- {} ({} runs failed)\n", step.reduction, step.tally.share())).collect();
-    let page = format!(
-        "```text\n{}\nRun again:     ordeal run --plan plan.json\nFailure rate:  ordeal repeat .\n\nReductions from {}:\n{}```\n\n{report}",
-        quoted(&text),
-        quoted(&original.display().to_string()),
-        quoted(&steps),
-    );
+    let summary = code_block(&format!(
+        "{text}\nRun again:     ordeal run --plan plan.json\nFailure rate:  ordeal repeat .\n\nReductions from {}:\n{steps}",
+        original.display(),
+    ));
+    let page = format!("{summary}\n{BEFORE_SHARING}\n\n{report}");
     let readme = search.dir.join("README.md");
     fs::write(&readme, page).with_context(|| readme.display().to_string())?;
     search.journal.tidy();
-    let text = format!("{text}Run again: ordeal run --plan {at}/plan.json\nReport: {at}/report.html\n");
-    Ok(Found { text, fails })
+    let text = format!(
+        "{text}Run again: ordeal run --plan {}\nReport: {at}/report.html\n{BEFORE_SHARING}\n",
+        argument(dir.plan())
+    );
+    Ok(Found { text: plain(&text).into_owned(), fails: shortfall.is_none() })
+}
+
+/// Why the measuring runs do not show that the result fails often enough; `None` if they do, however the missing ones
+/// would end.
+fn shortfall(measured: Share, bound: f64) -> Option<String> {
+    let suffice = |hits| Share { hits, runs: MEASURED }.rate() >= bound;
+    let missing = MEASURED.saturating_sub(measured.runs);
+    (!suffice(measured.hits)).then(|| match suffice(measured.hits + missing) {
+        true => format!("Not confirmed: {missing} of the {MEASURED} runs that measure the result are missing. Allow more time with --budget.\n"),
+        false => format!("That is below the required {:.0} %: allow more time with --budget, or lower --failure-rate.\n", bound * 100.0),
+    })
 }
 
 /// Describes the load of a plan.
@@ -102,7 +118,18 @@ fn replace_with(dir: &Path, run: &Path) -> anyhow::Result<()> {
     moved().with_context(|| format!("cannot move {} to {}", run.display(), dir.display()))
 }
 
-/// Text that cannot end its Markdown code block.
-fn quoted(text: &str) -> String {
-    plain(text).replace("```", "'''")
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_few_failing_runs_do_not_confirm_the_result() {
+        let why = |hits, runs| shortfall(Share { hits, runs }, 0.8);
+        assert_eq!((why(8, 10), why(8, 8)), (None, None));
+        for (hits, runs, words) in
+            [(0, 0, "10 of the 10"), (2, 2, "8 of the 10"), (7, 10, "below"), (0, 3, "below")]
+        {
+            assert!(why(hits, runs).unwrap().contains(words), "{hits} of {runs}");
+        }
+    }
 }

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{FaultStep, FaultWindow, Plan, fault_in_words};
+use ordeal_core::{Effect, Effects, FaultStep, FaultWindow, Plan, fault_in_words};
 
-/// Faults that are verbs, and need no preposition before the nodes.
-const VERBS: [&str; 6] = ["kill", "pause", "partition", "join", "replace", "leave"];
 /// More faults than this are only counted.
 const LISTED_MAX: usize = 3;
 
@@ -65,7 +63,13 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
         _ if whom.is_empty() || whom.starts_with("on ") => words.clone(),
         _ => {
             let whom = listed(&whom.split(' ').collect::<Vec<_>>());
-            let joint = if VERBS.contains(&name) { "" } else { "on " };
+            // Compound names are nouns, and actions and damage apply to a node's data.
+            let effects = Effects::of_step(step);
+            let is_verb = !name.contains('-')
+                && !effects.has(Effect::Operated)
+                && !effects.has(Effect::DataDamaged)
+                && !whom.contains('→');
+            let joint = if is_verb { "" } else { "on " };
             format!("{name} {joint}{whom}")
         }
     };

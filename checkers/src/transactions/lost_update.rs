@@ -1,0 +1,120 @@
+//! Lost updates: two committed transactions read the same version of a key, and both then write the key.
+//!
+//! Cursor stability is read committed without them (Adya 1999). A version is identified by a register's value, or by a
+//! list's last element. A value that is written several times may be replaced as often.
+//!
+//! Time and memory O(steps).
+
+use std::collections::HashMap;
+
+use ordeal_core::sorting::sort_by_number;
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict, sorting};
+use serde_json::Value;
+
+use super::steps::{Step, Txn, steps};
+use super::versions::anomaly;
+use crate::About;
+use crate::models::Atom;
+use crate::streaming::{Streaming, Work, start};
+use crate::words::{count, quoted};
+
+/// Registry entry.
+pub(crate) const ABOUT: About = About {
+    name: "lost-update",
+    about: "no two transactions read the same version of a key and both write the key",
+};
+
+/// The number of lost updates reported.
+const REPORTED: usize = 8;
+
+/// Checks for lost updates.
+pub(crate) struct LostUpdate {
+    /// The value of registers before the first write.
+    pub(crate) initial: Atom,
+}
+
+impl Checker for LostUpdate {
+    fn name(&self) -> String {
+        ABOUT.name.to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        start(self)
+    }
+}
+
+/// A value of a key.
+#[derive(Default)]
+pub(crate) struct Version {
+    /// How often it may have been written.
+    writes: usize,
+    /// The committed transactions that read it, and then wrote the key.
+    updaters: Vec<Txn>,
+}
+
+impl Streaming for LostUpdate {
+    type Kept = HashMap<(Atom, Atom), Version>;
+
+    fn take(&self, work: &mut Work<Self::Kept>, op: &Operation<'_>) {
+        if op.kind() == EventKind::Fail {
+            return;
+        }
+        // The first read of each key, until the transaction writes the key.
+        let mut reads: HashMap<Atom, Option<&Value>> = HashMap::new();
+        let result = steps(op, |step, key, value| {
+            if step == Step::Read {
+                reads.entry(key).or_insert(Some(value));
+                return Ok(());
+            }
+            work.kept.entry((key, value.into())).or_default().writes += 1;
+            if let Some(read) = reads.insert(key, None).flatten().filter(|_| op.kind() == EventKind::Ok) {
+                let version = match read.as_array().filter(|_| step == Step::Append) {
+                    Some(list) => list.last().map_or(Atom::NULL, Atom::from),
+                    None => read.into(),
+                };
+                work.kept.entry((key, version)).or_default().updaters.push(Txn::of(op));
+            }
+            Ok(())
+        });
+        if result.is_err() {
+            work.trouble.note(op, || {
+                "expected a transaction of reads, writes or appends, with its results".to_owned()
+            });
+        }
+    }
+
+    fn conclude(&self, work: Work<Self::Kept>) -> Finding {
+        if work.kept.is_empty() {
+            return Finding::new(ABOUT.name, Verdict::Vacuous, "nothing was written");
+        }
+        let updates = count(work.kept.values().map(|version| version.updaters.len()).sum(), "update");
+        let mut lost: Vec<_> = work.kept.into_iter().collect();
+        lost.retain(|((_, value), version)| {
+            version.updaters.len() > (version.writes + usize::from(*value == self.initial)).max(1)
+        });
+        sorting::sort_by_key(&mut lost, |(version, _)| *version);
+        let mut finding = match lost.len() {
+            0 => Finding::new(ABOUT.name, Verdict::Valid, format!("no lost update ({updates})")),
+            n => {
+                Finding::new(ABOUT.name, Verdict::Invalid, format!("{} ({updates})", count(n, "lost update")))
+            }
+        };
+        let reported = lost.into_iter().take(REPORTED);
+        finding.anomalies =
+            reported.map(|((key, value), version)| describe(key, value, version.updaters)).collect();
+        finding
+    }
+}
+
+fn describe(key: Atom, value: Atom, mut updaters: Vec<Txn>) -> Anomaly {
+    sort_by_number(&mut updaters, |txn| txn.index);
+    let (first, last) = (updaters[0], updaters[updaters.len() - 1]);
+    let message = format!(
+        "key {key}: {} read the version {} and replaced it at {}, but so did {}.",
+        last.full_name(),
+        quoted(value),
+        last.at(),
+        first.full_name()
+    );
+    anomaly(ABOUT.name, key, message, &[first, last])
+}

@@ -1,0 +1,75 @@
+//! Lets the checkers of weak levels take histories of lists, too.
+
+use ordeal_core::{Checker, Finding, Intake, Limits, Operation};
+
+use super::{Isolation, WeakIsolation};
+use crate::Options;
+use crate::transactions::steps::{Step, steps};
+use crate::transactions::{Level, ListAppend};
+
+/// Checks a weak level on registers or on lists, whichever the history writes first.
+pub(crate) struct RegistersOrLists {
+    registers: WeakIsolation,
+    lists: ListAppend,
+}
+
+impl RegistersOrLists {
+    pub(crate) fn new(isolation: Isolation, options: &Options) -> Self {
+        let level = match isolation {
+            Isolation::ReadCommitted => Level::ReadCommitted,
+            Isolation::ReadAtomic => Level::ReadAtomic,
+            Isolation::Causal => Level::Causal,
+        };
+        RegistersOrLists {
+            registers: WeakIsolation::new(isolation).with_options(options),
+            lists: ListAppend::with_options(&Options { level, ..options.clone() }),
+        }
+    }
+}
+
+impl Checker for RegistersOrLists {
+    fn name(&self) -> String {
+        self.registers.name()
+    }
+
+    fn limit(&mut self, limits: &Limits) {
+        self.registers.limit(limits);
+        self.lists.limit(limits);
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::new(Both {
+            registers: self.registers.intake()?,
+            lists: self.lists.intake()?,
+            first_write: None,
+        }))
+    }
+}
+
+struct Both<'c> {
+    registers: Box<dyn Intake + 'c>,
+    lists: Box<dyn Intake + 'c>,
+    first_write: Option<Step>,
+}
+
+impl Intake for Both<'_> {
+    fn take(&mut self, op: &Operation<'_>) {
+        if self.first_write.is_none() {
+            // The checkers report malformed steps.
+            let _ = steps(op, |step, _, _| {
+                self.first_write = self.first_write.or((step != Step::Read).then_some(step));
+                Ok(())
+            });
+        }
+        if self.first_write != Some(Step::Append) {
+            self.registers.take(op);
+        }
+        if self.first_write != Some(Step::Write) {
+            self.lists.take(op);
+        }
+    }
+
+    fn finish(self: Box<Self>) -> Finding {
+        if self.first_write == Some(Step::Append) { self.lists.finish() } else { self.registers.finish() }
+    }
+}

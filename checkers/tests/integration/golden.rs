@@ -1,0 +1,307 @@
+//! Golden histories, `golden/CHECKER/VERDICT/CASE.jsonl`: the checker must return the verdict that the folder is named
+//! after.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use ordeal_checkers::wording::first_sentence;
+use ordeal_checkers::{
+    Budget, CHECKERS, Convergence, Crashes, Faults, JUDGES, JudgeEntry, Linearizable, MODELS, Options,
+    Outage, Recovery, Register, judge_named, panics_in_log,
+};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Judgement, Verdict};
+
+/// The checker for each folder.
+fn checkers() -> Vec<(String, Box<dyn Checker>)> {
+    let mut checkers: Vec<(String, Box<dyn Checker>)> = Vec::new();
+    let registered = |entry: &JudgeEntry| (entry.judge)(&Options::default()).unwrap();
+    checkers
+        .extend(MODELS.iter().map(|model| (format!("linearizable-{}", model.about.name), registered(model))));
+    checkers.extend(JUDGES.iter().map(|checker| (checker.about.name.to_owned(), registered(checker))));
+    let faults = Faults::new(vec!["partition".to_owned(), "kill".to_owned()]);
+    checkers.push(("faults".to_owned(), Box::new(faults)));
+    checkers.push(("faults-none-planned".to_owned(), Box::new(Faults::default())));
+    checkers.push(("crashes".to_owned(), Box::new(Crashes)));
+    checkers.push(("recovery".to_owned(), Box::new(Recovery)));
+    checkers.push(("outage".to_owned(), Box::new(Outage::new(Some(1_000)))));
+    checkers
+}
+
+fn golden() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("golden")
+}
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let mut entries: Vec<PathBuf> = fs::read_dir(folder)
+        .unwrap_or_else(|e| panic!("{}: {e}", folder.display()))
+        .map(|entry| entry.unwrap().path())
+        .collect();
+    entries.sort();
+    entries
+}
+
+fn name(path: &Path) -> &str {
+    path.file_name().unwrap().to_str().unwrap()
+}
+
+fn history(path: &Path) -> History {
+    let history = History::parse(&fs::read_to_string(path).unwrap()).unwrap();
+    let dense = (0..).zip(&history.events).all(|(i, e)| e.index == i);
+    assert!(dense, "{}: indices", path.display());
+    history
+}
+
+fn finding(folder: &str, case: &str) -> Finding {
+    let path = golden().join(folder).join(case).with_extension("jsonl");
+    let checkers = checkers();
+    let checker = checkers.iter().find(|j| j.0 == folder).unwrap();
+    checker.1.check(&history(&path))
+}
+
+#[test]
+fn every_golden_history_gets_the_verdict_of_its_folder() {
+    let checkers = checkers();
+    let folders = entries(&golden());
+    let known: Vec<&str> = folders.iter().map(|f| name(f)).collect();
+    for (folder, _) in &checkers {
+        assert!(known.iter().any(|k| k == folder), "no golden histories for {folder}");
+    }
+    for folder in &folders {
+        let checker = checkers.iter().find(|j| j.0 == name(folder));
+        let checker = &checker.unwrap_or_else(|| panic!("no checker for {}", folder.display())).1;
+        for verdict in entries(folder) {
+            for file in entries(&verdict) {
+                let history = history(&file);
+                let finding = checker.check(&history);
+                assert_eq!(finding.verdict.as_str(), name(&verdict), "{}: {finding:#?}", file.display());
+                assert_eq!(finding, checker.check(&history), "the same history must get the same finding");
+                let backwards = backwards(checker.as_ref(), &history, &finding);
+                assert_eq!(gist(&finding), gist(&backwards), "the order of operations must not matter");
+                check_form(&finding, &history, &file);
+            }
+        }
+    }
+}
+
+/// The finding of a checker that takes the operations in reverse order.
+fn backwards(checker: &dyn Checker, history: &History, otherwise: &Finding) -> Finding {
+    let (Some(mut intake), Ok(operations)) = (checker.intake(), history.operations()) else {
+        return otherwise.clone();
+    };
+    history.events.iter().filter(|e| e.process.client().is_none()).for_each(|e| intake.mark(e));
+    operations.iter().rev().for_each(|op| intake.take(op));
+    intake.finish()
+}
+
+/// The verdict, and the events cited for the most severe anomaly. The rest may depend on which of two contradictory
+/// answers was taken first.
+fn gist(finding: &Finding) -> (Verdict, Option<(&str, BTreeSet<u64>)>) {
+    let cited = |a: &Anomaly| a.events.iter().copied().collect();
+    let gravest = finding.anomalies.first().map(|a| (a.name.as_str(), cited(a)));
+    (finding.verdict, gravest)
+}
+
+/// Checks that must hold for every finding.
+fn check_form(finding: &Finding, history: &History, file: &Path) {
+    let at = file.display();
+    assert!(!finding.summary.is_empty(), "{at}: the summary is empty");
+    let violated = finding.verdict == Verdict::Invalid;
+    assert_eq!(violated, !finding.anomalies.is_empty(), "{at}: only invalid findings have anomalies");
+    for anomaly in &finding.anomalies {
+        assert!(!anomaly.events.is_empty(), "{at}: cites nothing");
+        for index in &anomaly.events {
+            assert!((*index as usize) < history.events.len(), "{at}: cites {index}");
+        }
+        // Of a cycle or of replicas that differ, no single operation is wrong.
+        let is_collective =
+            ["cycle", "answers", "core"].iter().any(|field| anomaly.details.get(field).is_some());
+        let is_invocation = |index: u64| history.events[index as usize].kind == EventKind::Invoke;
+        match anomaly.blamed() {
+            Some(index) => {
+                assert!(anomaly.events.contains(&index) && is_invocation(index), "{at}: blames {index}");
+            }
+            None => assert!(is_collective || judge_named(&finding.checker).is_none(), "{at}: blames nothing"),
+        }
+        first_sentence(anomaly).unwrap_or_else(|why| panic!("{at}: {}: {why}", anomaly.name));
+    }
+    let text = serde_json::to_string(finding).unwrap();
+    assert_eq!(
+        &serde_json::from_str::<Finding>(&text).unwrap(),
+        finding,
+        "{at}: changed by a round trip through JSON"
+    );
+}
+
+#[test]
+fn every_registered_checker_and_model_has_golden_histories() {
+    let folders: Vec<String> = entries(&golden()).iter().map(|f| name(f).to_owned()).collect();
+    for checker in CHECKERS.iter().filter(|c| !c.name.contains("MODEL")) {
+        assert!(folders.iter().any(|f| f == checker.name), "{}", checker.name);
+    }
+    for model in MODELS {
+        let folder = format!("linearizable-{}", model.about.name);
+        assert!(folders.contains(&folder), "{folder}");
+    }
+    for checker in JUDGES {
+        assert!(folders.iter().any(|f| f == checker.about.name), "{}", checker.about.name);
+    }
+}
+
+#[test]
+fn every_checker_has_a_registered_name() {
+    for (_, checker) in checkers() {
+        let name = checker.name();
+        let model = MODELS.iter().any(|m| name == format!("linearizable({})", m.about.name));
+        let checker = JUDGES.iter().any(|j| j.about.name == name);
+        assert!(model || checker || CHECKERS.iter().any(|c| c.name == name), "{name}");
+    }
+}
+
+#[test]
+fn no_checker_panics_on_an_empty_history_or_calls_it_valid() {
+    for (folder, checker) in checkers() {
+        let verdict = checker.check(&History::default()).verdict;
+        let expected = match &*folder {
+            "faults-none-planned" => Verdict::Valid,
+            _ => Verdict::Vacuous,
+        };
+        assert_eq!(verdict, expected, "{folder}");
+    }
+}
+
+#[test]
+fn an_undecided_checker_does_not_mask_a_violation() {
+    let invalid = finding("linearizable-register", "invalid/stale-read");
+    let unknown = finding("recovery", "unknown/one-node-stays-away");
+    let vacuous = finding("stats", "vacuous/empty");
+    let judgement = Judgement::of(vec![vacuous, invalid, unknown]);
+    assert_eq!(judgement.verdict, Verdict::Invalid);
+}
+
+#[test]
+fn a_stale_read_is_explained() {
+    let finding = finding("linearizable-register", "invalid/stale-read");
+    let anomaly = &finding.anomalies[0];
+    assert_eq!(anomaly.name, "nonlinearizable");
+    assert_eq!(
+        anomaly.message,
+        "key 1: n2 answered `read 1` at 0.006 s, although n1 had acknowledged `write 2` 1.0 ms before it was \
+         asked. `read 1` (client 1 on n2, 0.005000 to 0.006000 s) cannot be placed in any order: when it \
+         ended, the only possible states were 2. These 3 operations alone prove the violation, whatever else \
+         took effect and when: `write 1` (client 0 on n1, 0.001000 to 0.002000 s); `write 2` (client 0 on \
+         n1, 0.003000 to 0.004000 s); `read 1` (client 1 on n2, 0.005000 to 0.006000 s)."
+    );
+    assert_eq!(anomaly.events, [0, 1, 2, 3, 4, 5]);
+    assert_eq!(anomaly.details["longest_order"]["total"], 2);
+}
+
+#[test]
+fn a_lost_element_names_its_addition_and_the_read_that_lacks_it() {
+    let finding = finding("set-durability", "invalid/lost");
+    let anomaly = &finding.anomalies[0];
+    assert_eq!(anomaly.name, "lost-element");
+    assert_eq!(
+        anomaly.message,
+        "key 1: n2 acknowledged `add 2` at 0.006 s, but the final `read` on n2 at 0.017 s misses it."
+    );
+    assert_eq!(anomaly.events, [4, 5, 15, 16]);
+    let names = |case| {
+        let finding = self::finding("set-durability", case);
+        finding.anomalies.iter().map(|a| a.name.clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(names("invalid/resurrected"), ["resurrected-element"]);
+    assert_eq!(names("invalid/unexpected"), ["unexpected-element"]);
+    assert_eq!(names("invalid/duplicate"), ["duplicate-element"]);
+}
+
+#[test]
+fn a_divergence_names_the_replica_and_the_difference() {
+    let behind = finding("convergence", "invalid/one-replica-is-behind");
+    assert_eq!(
+        behind.anomalies[0].message,
+        "key 1: n3 answered `read` at 0.010 s with `[0,null]`, but n1, n2 with `[1,1]`, after everything was \
+         healed. n1, n2 answered [1,1]; n3 answered [0,null]."
+    );
+    let missing = finding("convergence", "invalid/an-element-is-missing");
+    assert!(missing.anomalies[0].message.contains("n2 lacks 2"), "{}", missing.anomalies[0].message);
+}
+
+#[test]
+fn convergence_can_compare_as_sets() {
+    let path = golden().join("convergence/valid/all-agree.jsonl");
+    let text = fs::read_to_string(path).unwrap();
+    let mixed = text.replacen("[1,1],\"key\":1,\"node\":\"n3\"", "[1],\"key\":1,\"node\":\"n3\"", 1);
+    assert_ne!(text, mixed);
+    let history = History::parse(&mixed).unwrap();
+    assert_eq!(Convergence::new(["read"]).check(&history).verdict, Verdict::Invalid);
+    let as_sets = Convergence::new(["read"]).as_sets();
+    assert_eq!(as_sets.check(&history).verdict, Verdict::Valid);
+}
+
+#[test]
+fn statistics_are_counted_by_function_and_phase() {
+    let finding = finding("stats", "valid/failures-are-no-violation");
+    let m = &finding.measurements;
+    assert_eq!(m["by_function"]["write"]["fail"], 1);
+    assert_eq!(m["by_phase"]["load"]["invoked"], 3);
+    assert_eq!(m["by_phase_and_function"]["load"]["write"]["ok"], 1);
+    assert_eq!(m["by_function"]["read"]["latency_ms_p99"], 1.0);
+    assert!((m["availability"].as_f64().unwrap() - 2.0 / 3.0).abs() < 1e-9);
+    assert_eq!(m["errors"][0]["error"], "refused");
+}
+
+#[test]
+fn a_crash_quotes_the_end_of_the_log() {
+    let finding = finding("crashes", "invalid/exit");
+    let anomaly = &finding.anomalies[0];
+    assert_eq!(anomaly.name, "crash");
+    assert!(anomaly.message.starts_with("n2 ended by itself"), "{}", anomaly.message);
+    assert!(anomaly.message.ends_with("index out of bounds"), "{}", anomaly.message);
+    assert_eq!(panics_in_log("n2", "thread 'main' panicked at src/main.rs:3:5:\n").len(), 1);
+}
+
+#[test]
+fn problems_with_faults_are_in_the_summary() {
+    let unverified = finding("faults", "vacuous/a-fault-without-teeth");
+    assert_eq!(unverified.summary, "never verified to have taken effect: partition (all links answer)");
+    let skipped = finding("faults", "vacuous/an-event-that-never-came");
+    let never = "partition was not injected: the load ended before 100 writes were acknowledged (37 were)";
+    assert_eq!(skipped.summary, never);
+    let partly = finding("faults", "valid/one-injection-was-skipped");
+    let one = "all healed; 1 injection of kill skipped: the load ended before a node logged `x`";
+    assert!(partly.summary.ends_with(one), "{}", partly.summary);
+    let standing = finding("faults", "unknown/heal-not-proved");
+    assert!(standing.summary.contains("heal-not-proved at event 11: still cut"), "{}", standing.summary);
+}
+
+#[test]
+fn without_time_or_memory_the_verdict_is_unknown() {
+    let path = golden().join("linearizable-register/invalid/two-cas-from-one-value.jsonl");
+    let history = history(&path);
+    let starved = |time_ms, memory_bytes| {
+        let budget = Budget { time_ms, memory_bytes, ..Budget::default() };
+        let checker = Linearizable::new(Register::default()).with_budget(budget);
+        checker.check(&history)
+    };
+    for (finding, why) in [(starved(0, 1 << 30), "out of time"), (starved(60_000, 0), "out of memory")] {
+        assert_eq!(finding.verdict, Verdict::Unknown);
+        assert!(finding.summary.contains(why), "{}", finding.summary);
+        assert!(finding.summary.contains("after 0 of 3 completed operations"), "{}", finding.summary);
+    }
+    assert_eq!(starved(60_000, 1 << 30).verdict, Verdict::Invalid);
+}
+
+#[test]
+fn stable_latencies_leave_out_the_warm_up() {
+    let summary = finding("set-full", "valid/replicas-lag-while-they-settle").summary;
+    assert!(summary.ends_with("stable latency: median 2 ms, p95 5 ms, max 5 ms"), "{summary}");
+}
+
+#[test]
+fn an_anomaly_blames_the_read_and_shows_how_the_set_changed() {
+    let anomaly = &finding("linearizable-grow-set", "invalid/an-element-is-missing").anomalies[0];
+    assert_eq!(anomaly.blamed(), Some(2));
+    let change = &anomaly.details["longest_order"]["last"][0]["change"];
+    assert_eq!(*change, serde_json::json!({ "added": ["1"], "removed": [] }));
+}

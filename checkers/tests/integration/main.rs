@@ -1,0 +1,20 @@
+//! Integration tests of the checkers. They form one program, so that they are linked once.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on may panic")]
+
+#[macro_use]
+extern crate ordeal_testing;
+
+mod brute_force;
+mod faults;
+mod fuzz;
+mod golden;
+mod judges;
+mod linearizability;
+mod models;
+mod simulated;
+mod transactions_corpora;
+
+fn main() -> std::process::ExitCode {
+    ordeal_testing::main()
+}

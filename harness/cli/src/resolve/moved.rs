@@ -1,0 +1,93 @@
+//! Plans from another machine or folder, whose absolute paths must follow the target to its new place.
+
+use std::path::Path;
+
+use ordeal_core::{Check, Plan};
+use serde_json::Value;
+
+use super::systems::{System, find_target};
+use crate::exit::{UsageError, eprint, usage};
+
+/// The system of a plan. If `target` is given, it replaces the plan's.
+pub(super) fn system_of(plan: &mut Plan, target: Option<&str>) -> anyhow::Result<System> {
+    let Some(target) = target else {
+        if is_missing(&plan.target) {
+            return usage(format!(
+                "the plan's target {} does not exist here; name your copy with `--target ./mine` (for `repeat` and \
+                 `shrink`: `-- --target ./mine`)",
+                plan.target
+            ));
+        }
+        return find_target(&plan.target);
+    };
+    let system = find_target(target)?;
+    let old = std::mem::replace(&mut plan.target, system.name().to_owned());
+    let (from, to) = (folder(&old), folder(system.name()));
+    let of_faults = plan.faults.iter_mut().filter_map(|step| step.args.as_object_mut()).flatten();
+    let of_faults =
+        of_faults.filter_map(|(_, value)| if let Value::String(text) = value { Some(text) } else { None });
+    let of_checks = plan.checks.iter_mut().flat_map(|check| &mut check.command);
+    for word in of_checks.chain(plan.options.values_mut()).chain(of_faults) {
+        if let Some(new) = follow(path_in(word), from, to) {
+            *word = word.replacen(path_in(word), &new, 1);
+        }
+    }
+    if let Some(manifest) = system.manifest() {
+        for new in manifest.checks().map_err(|e| UsageError(e.to_string()))? {
+            if let Some(check) = plan.checks.iter_mut().find(|check| check.name == new.name) {
+                *check = new;
+            }
+        }
+    }
+    Ok(system)
+}
+
+/// Warns of commands of the plan that cannot run here.
+pub(super) fn warn_of_missing_paths(plan: &Plan) {
+    for check in &plan.checks {
+        if let Some(path) = missing_path(check) {
+            let flag = if check.name == Plan::LOAD { "--load" } else { "--check" };
+            eprint(&format!(
+                "ordeal: the plan's `{}` uses {path}, which does not exist here; give the command again with {flag}",
+                check.name
+            ));
+        }
+    }
+}
+
+/// A path in the command of a check that does not exist.
+pub(super) fn missing_path(check: &Check) -> Option<&str> {
+    // A word may also be a script that begins with the path of a program.
+    let is_script =
+        |path: &str| path.split_once(' ').is_some_and(|(program, _)| Path::new(program).is_file());
+    check.command.iter().map(|word| path_in(word)).find(|path| is_missing(path) && !is_script(path))
+}
+
+fn is_missing(path: &str) -> bool {
+    path.starts_with('/') && !Path::new(path).exists()
+}
+
+/// The quoted program with which a script of `--check` begins, else the whole word.
+fn path_in(word: &str) -> &str {
+    word.strip_prefix('\'').and_then(|rest| rest.split_once('\'')).map_or(word, |(path, _)| path)
+}
+
+/// The folder of a target, which may not exist.
+fn folder(target: &str) -> &Path {
+    let path = Path::new(target);
+    path.parent().filter(|_| target.ends_with(".toml") || path.is_file()).unwrap_or(path)
+}
+
+/// The file that is to the folder `to` what `path` was to `from`, if there is one. Files outside `from` stay if they
+/// still exist.
+fn follow(path: &str, from: &Path, to: &Path) -> Option<String> {
+    let old = Path::new(path);
+    if !from.is_absolute() || !to.is_absolute() || !(old.starts_with(from) || is_missing(path)) {
+        return None;
+    }
+    let to = to.canonicalize().ok()?;
+    let mut folders = from.ancestors().zip(to.ancestors());
+    let new = folders.find_map(|(from, to)| Some(to.join(old.strip_prefix(from).ok()?)))?;
+    // A quotation mark would end the path in a script.
+    new.to_str().filter(|text| new.exists() && !text.contains('\'')).map(str::to_owned)
+}

@@ -1,0 +1,25 @@
+//! Integration tests of the program `ordeal`. They form one program, so that they are linked once.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on may panic")]
+
+#[macro_use]
+extern crate ordeal_testing;
+
+mod browser;
+mod campaigns;
+mod commands;
+mod common;
+mod corpora;
+mod end_state;
+mod faults;
+mod foreign;
+mod maelstrom;
+mod memory;
+mod record;
+mod sentences;
+mod systems;
+mod tidy;
+
+fn main() -> std::process::ExitCode {
+    ordeal_testing::main()
+}

@@ -1,0 +1,91 @@
+//! One injection of a fault: its id, what it locks while it is active, and its record in a timeline.
+
+use std::ops::Deref;
+
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::{Effects, Event, FaultWindow};
+
+/// The number of an injection within its run: the field `id` of its events.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+pub struct InjectionId(u64);
+
+impl InjectionId {
+    /// The id with this number.
+    pub fn new(number: u64) -> Self {
+        InjectionId(number)
+    }
+
+    /// The id in an event that injects or heals a fault. Histories of earlier versions have none; there, at most one
+    /// injection of a kind is active at a time.
+    pub fn of(event: &Event) -> Option<Self> {
+        event.value["id"].as_u64().map(InjectionId)
+    }
+}
+
+/// An injection in a history: its window, to which it dereferences, with its id and effects.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Injection {
+    /// Its id. Injections without one are numbered from 1 in the order of their start.
+    pub id: InjectionId,
+    /// Its times, and whether it was proved.
+    pub window: FaultWindow,
+    /// What it did or, unless it was proved, may have done.
+    pub effects: Effects,
+}
+
+impl Deref for Injection {
+    type Target = FaultWindow;
+
+    fn deref(&self) -> &FaultWindow {
+        &self.window
+    }
+}
+
+/// Something that only one injection can use at a time, such as the processes of a node or its clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lock {
+    resource: &'static str,
+    node: Option<usize>,
+}
+
+impl Lock {
+    /// A resource of one node.
+    pub fn node(resource: &'static str, node: usize) -> Self {
+        Lock { resource, node: Some(node) }
+    }
+
+    /// A resource in the whole cluster.
+    pub fn cluster(resource: &'static str) -> Self {
+        Lock { resource, node: None }
+    }
+
+    /// Whether two injections cannot hold these locks at the same time.
+    pub fn conflicts(&self, other: &Lock) -> bool {
+        self.resource == other.resource && self.node.zip(other.node).is_none_or(|(a, b)| a == b)
+    }
+}
+
+/// The target of an injection that is about to begin: see [`crate::Fault::aim`].
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Aim {
+    /// The arguments, with selections such as `primary` resolved to nodes.
+    pub args: Value,
+    /// What the injection holds until it is healed.
+    pub locks: Vec<Lock>,
+}
+
+impl Aim {
+    /// An injection with these arguments and locks.
+    pub fn new(args: Value, locks: Vec<Lock>) -> Self {
+        Aim { args, locks }
+    }
+
+    /// The nodes of its locks.
+    pub fn nodes(&self) -> Vec<usize> {
+        self.locks.iter().filter_map(|lock| lock.node).collect()
+    }
+}

@@ -1,0 +1,61 @@
+//! What the runner records about a run as a whole. These events are not part of [`crate::HarnessEvent`], because
+//! programs match that exhaustively.
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::{Event, EventKind, Process};
+
+/// An observation of the runner. In a history, it belongs to the process `nemesis`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "f", content = "value", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum RunEvent {
+    /// The harness did not run for some time before this event.
+    Stalled {
+        /// For how long.
+        for_ms: u64,
+    },
+    /// The runner stopped repeating the final reads.
+    Settled {
+        /// The time from the first round to the end of the last.
+        after_ms: u64,
+        /// The number of rounds.
+        rounds: u64,
+        /// What the last round still lacked; see [`crate::EndState::outstanding`].
+        outstanding: u64,
+    },
+    /// The result of the write to the healed system.
+    FinalWrite {
+        /// The last attempt and its node, in words.
+        operation: String,
+        /// The time since the first attempt.
+        after_ms: u64,
+        /// Why the last attempt failed; `None` if it succeeded.
+        error: Option<String>,
+    },
+}
+
+impl RunEvent {
+    /// Parses an event of a history; `None` if it is of another kind.
+    pub fn of(event: &Event) -> Option<RunEvent> {
+        let Process::Named(_) = event.process else { return None };
+        serde_json::from_value(json!({ "f": event.f, "value": event.value })).ok()
+    }
+
+    /// The history event at this time. Its index is assigned when it is written.
+    pub fn at(&self, time_ns: u64) -> Event {
+        let mut parts = json!(self);
+        Event {
+            index: 0,
+            time: time_ns,
+            process: Process::nemesis(),
+            kind: EventKind::Info,
+            f: parts["f"].as_str().unwrap_or_default().to_owned().into(),
+            value: parts["value"].take(),
+            key: None,
+            node: None,
+            error: None,
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! The share of the load's operations that must succeed, as with Maelstrom's `--availability`.
+//!
+//! Faults between nodes excuse nothing. Failures do not count while a fault keeps the node itself from answering, nor
+//! do errors of the client.
+
+use std::collections::BTreeMap;
+
+use ordeal_checkers::words::{quoted, seconds};
+use ordeal_core::{
+    Anomaly, CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase,
+    Phases, Plan, Promise, Timeline, Verdict,
+};
+
+/// The promise, which every workload accepts.
+pub const AVAILABILITY: Promise = Promise {
+    name: "availability",
+    about: "the share of operations that succeed: `total`, or a number from 0 to 1",
+    default: "0",
+    check: |text| {
+        share(text).map(drop).ok_or_else(|| format!("expected `total` or a number from 0 to 1, not `{text}`"))
+    },
+};
+
+/// The effects under which a node need not answer.
+const DISABLING: [Effect; 7] = [
+    Effect::Stopped,
+    Effect::Restarted,
+    Effect::Suspended,
+    Effect::Slowed,
+    Effect::Starved,
+    Effect::MayExit,
+    Effect::Leaves,
+];
+
+fn share(text: &str) -> Option<f64> {
+    if text == "total" { Some(1.0) } else { text.parse().ok().filter(|share| (0.0..=1.0).contains(share)) }
+}
+
+/// Checks that at least this share of the operations succeeded.
+pub(crate) struct Availability(f64);
+
+impl Availability {
+    /// `None` if the plan promises none.
+    pub(crate) fn of(plan: &Plan) -> Option<Self> {
+        share(plan.promise.get(AVAILABILITY.name)?).map(Availability)
+    }
+}
+
+impl Checker for Availability {
+    fn name(&self) -> String {
+        AVAILABILITY.name.to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::new(Outcomes { promised: self.0, ..Outcomes::default() }))
+    }
+}
+
+#[derive(Default)]
+struct Outcomes {
+    promised: f64,
+    phases: Phases,
+    marks: Vec<Event>,
+    nodes: BTreeMap<String, NodeOutcomes>,
+}
+
+#[derive(Default)]
+struct NodeOutcomes {
+    /// When each successful operation ended.
+    successes_ns: Vec<u64>,
+    failures: Vec<Failure>,
+}
+
+struct Failure {
+    from_ns: u64,
+    to_ns: u64,
+    events: [u64; 2],
+    /// The function and the error.
+    text: String,
+}
+
+impl NodeOutcomes {
+    /// Removes the failures that a fault forced, and returns their number.
+    fn excuse(&mut self, node: &str, injections: &[Injection]) -> usize {
+        self.successes_ns.sort_unstable();
+        let before = self.failures.len();
+        for injection in injections.iter().filter(|injection| disables(injection, node)) {
+            // A node needs time to start, so the excuse lasts until its next success.
+            let next = self.successes_ns.partition_point(|time_ns| *time_ns < injection.to_ns);
+            let until_ns = self.successes_ns.get(next).copied().unwrap_or(u64::MAX);
+            self.failures.retain(|failure| failure.to_ns < injection.from_ns || failure.from_ns > until_ns);
+        }
+        before - self.failures.len()
+    }
+}
+
+fn disables(injection: &Injection, node: &str) -> bool {
+    let effects = &injection.effects;
+    let mut links = effects.links(Effect::LinkCut).chain(effects.links(Effect::LinkDegraded));
+    links.any(|link| link == ("clients", node) || link == (node, "clients"))
+        || DISABLING.into_iter().any(|effect| effects.may_affect(effect, node))
+}
+
+impl Intake for Outcomes {
+    fn take(&mut self, op: &Operation<'_>) {
+        let Some(end) = op.complete.filter(|_| self.phases.at(op.invoke) < Some(Phase::Settle)) else {
+            return;
+        };
+        let node = self.nodes.entry(op.invoke.node.as_deref().unwrap_or("a node").to_owned()).or_default();
+        let error = end.error.as_deref().unwrap_or("no reason");
+        if end.kind == EventKind::Ok {
+            node.successes_ns.push(end.time);
+        } else if !error.starts_with(CLIENT_ERROR) {
+            node.failures.push(Failure {
+                from_ns: op.invoke.time,
+                to_ns: end.time,
+                events: [op.invoke.index, end.index],
+                text: format!("{} ({})", quoted(op.f()), quoted(error)),
+            });
+        }
+    }
+
+    fn mark(&mut self, event: &Event) {
+        self.phases.take(event);
+        self.marks.push(event.clone());
+    }
+
+    fn finish(mut self: Box<Self>) -> Finding {
+        let injections = Timeline::of(&self.marks).injections;
+        let excused: usize = self.nodes.iter_mut().map(|(name, node)| node.excuse(name, &injections)).sum();
+        let succeeded: usize = self.nodes.values().map(|node| node.successes_ns.len()).sum();
+        let failures =
+            self.nodes.iter().flat_map(|(name, node)| node.failures.iter().map(move |op| (name, op)));
+        let all = succeeded + failures.clone().count();
+        if all == 0 {
+            return Finding::new(AVAILABILITY.name, Verdict::Vacuous, "no operation reached a working node");
+        }
+        let share = succeeded as f64 / all as f64;
+        let required = (self.promised * 1e8).round() / 1e6;
+        let counts = format!("{succeeded} of {all} operations succeeded, and {required} % must");
+        let mut finding = Finding::new(AVAILABILITY.name, Verdict::Valid, &counts).with("ok_fraction", share);
+        if excused > 0 {
+            finding.summary += &format!("; {excused} more failed at nodes that a fault kept from answering");
+        }
+        let first = failures.min_by_key(|(_, failure)| failure.from_ns);
+        let Some((node, first)) = first.filter(|_| share < self.promised) else { return finding };
+        if self.promised < 1.0 && self.phases.began(Phase::Heal).is_none() {
+            finding.verdict = Verdict::Unknown;
+            finding.summary += ", but the load did not reach its end";
+            return finding;
+        }
+        finding.verdict = Verdict::Invalid;
+        finding.anomalies.push(Anomaly {
+            name: "unavailable".to_owned(),
+            message: format!(
+                "{node} did not serve {} at {}. Only {counts}.",
+                first.text,
+                seconds(first.from_ns)
+            ),
+            key: None,
+            events: first.events.to_vec(),
+            details: Default::default(),
+        });
+        finding
+    }
+}

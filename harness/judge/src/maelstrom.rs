@@ -1,0 +1,110 @@
+//! Nodes that speak Maelstrom's protocol: their names, how many messages they sent, and messages to nodes that do not
+//! exist. Each node's relay keeps a record of these.
+
+use ordeal_checkers::words::count;
+use ordeal_core::{
+    Checker, Event, Finding, Intake, Operation, Phase, Phases, Plan, Verdict, Workload, names,
+};
+use ordeal_runner::RunDir;
+
+use crate::records::record;
+
+const NAME: &str = "maelstrom";
+/// The record in a node's folder: one field per line.
+const FILE: &str = "maelstrom.txt";
+
+/// A field of the record of each node that has it, with the node.
+fn fields(dir: &RunDir, plan: &Plan, name: &str) -> Vec<(String, String)> {
+    let field = |node: String| {
+        let text = record(dir, &node, FILE)?;
+        let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
+        Some((node, value.to_owned()))
+    };
+    (0..plan.all_nodes()).map(names::node).filter_map(field).collect()
+}
+
+/// The finding about a message to an unknown node, if there was one. Its sender expects another cluster than this one.
+pub(crate) fn misaddressed(dir: &RunDir, plan: &Plan) -> Option<Finding> {
+    let (node, what) = fields(dir, plan, "dropped").into_iter().next()?;
+    Some(Finding::new("node-names", Verdict::Unknown, format!("{node} sent {what}")))
+}
+
+/// Whether a Maelstrom node of this run sent a message to an unknown node, which can explain any failure.
+pub fn has_misaddressed_messages(dir: &RunDir, plan: &Plan) -> bool {
+    misaddressed(dir, plan).is_some()
+}
+
+/// Reports the nodes' names, and their messages per operation of the load.
+pub(crate) struct Messages {
+    /// Ordeal's name of each node, and Maelstrom's.
+    names: Vec<(String, String)>,
+    messages: usize,
+    /// The functions that can change something.
+    writes: Vec<&'static str>,
+}
+
+impl Messages {
+    /// `None` if the run had no such nodes.
+    pub(crate) fn of(dir: &RunDir, plan: &Plan, workload: &dyn Workload) -> Option<Self> {
+        let names = Some(fields(dir, plan, "name")).filter(|names| !names.is_empty())?;
+        let counts = fields(dir, plan, "messages").into_iter().filter_map(|(_, count)| count.parse().ok());
+        let writes = workload.functions().into_iter().filter(|f| workload.mutates(f)).collect();
+        Some(Messages { names, messages: counts.fold(0, usize::saturating_add), writes })
+    }
+
+    /// Which node is which, if the names differ.
+    fn renaming(&self) -> String {
+        match &self.names[..] {
+            [(node, own)] if node != own => format!("; {node} here is {own} in its messages and logs"),
+            [(first, own_first), .., (last, own_last)] if first != own_first => {
+                format!("; {first} to {last} here are {own_first} to {own_last} in their messages and logs")
+            }
+            _ => String::new(),
+        }
+    }
+}
+
+impl Checker for Messages {
+    fn name(&self) -> String {
+        NAME.to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::new(LoadCounts { checker: self, phases: Phases::default(), operations: 0, writes: 0 }))
+    }
+}
+
+struct LoadCounts<'a> {
+    checker: &'a Messages,
+    phases: Phases,
+    operations: usize,
+    writes: usize,
+}
+
+impl Intake for LoadCounts<'_> {
+    fn take(&mut self, op: &Operation<'_>) {
+        if self.phases.at(op.invoke) < Some(Phase::Settle) {
+            self.operations += 1;
+            self.writes += usize::from(self.checker.writes.contains(&op.f()));
+        }
+    }
+
+    fn mark(&mut self, event: &Event) {
+        self.phases.take(event);
+    }
+
+    fn finish(self: Box<Self>) -> Finding {
+        let messages = self.checker.messages;
+        let summary = format!("{} between servers", count(messages, "message"));
+        let mut finding = Finding::new(NAME, Verdict::Valid, summary).with("messages", messages);
+        for (unit, units) in [("operation", self.operations), ("write", self.writes)] {
+            if units > 0 {
+                let ratio = messages as f64 / units as f64;
+                finding.summary += &format!(", {ratio:.1} per {unit}");
+                finding = finding.with(&format!("messages_per_{unit}"), ratio);
+            }
+        }
+        finding.summary += &self.checker.renaming();
+        finding
+    }
+}

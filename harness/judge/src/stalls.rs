@@ -1,0 +1,110 @@
+//! Leaves violations undecided that a stall of the harness may have caused.
+
+use ordeal_checkers::words::{count, seconds};
+use ordeal_core::{Anomaly, Finding, History, Judgement, RunEvent, Verdict};
+
+/// The anomalies that mean that something did not happen in time. A lock is among them, because its lease ends if the
+/// client does not renew it.
+const TIME_BOUND: &[&str] = &[
+    "outage-too-long",
+    "unavailable",
+    "two-holders",
+    "no-takeover",
+    "stopped-accepting",
+    "entry-too-old",
+    "customer-unreachable",
+    "uneven-load",
+    "stale-too-long",
+];
+
+/// A period in which the harness did not run.
+struct Stall {
+    from_ns: u64,
+    to_ns: u64,
+}
+
+/// Removes the time-bound anomalies that overlap a stall, and adds a finding about the stalls. `history` has the events
+/// that the anomalies cite.
+pub(crate) fn excuse(judgement: &mut Judgement, history: &History) {
+    let stalls = history.events.iter().filter_map(|event| match RunEvent::of(event)? {
+        RunEvent::Stalled { for_ms } => Some(Stall {
+            from_ns: event.time.saturating_sub(for_ms.saturating_mul(1_000_000)),
+            to_ns: event.time,
+        }),
+        _ => None,
+    });
+    let stalls: Vec<Stall> = stalls.collect();
+    let Some(longest) = stalls.iter().max_by_key(|stall| stall.to_ns - stall.from_ns) else { return };
+    let mut findings = std::mem::take(&mut judgement.findings);
+    for finding in findings.iter_mut().filter(|finding| finding.verdict == Verdict::Invalid) {
+        let excused: Vec<Anomaly> =
+            finding.anomalies.extract_if(.., |anomaly| is_excused(anomaly, &stalls, history)).collect();
+        if let (Some(first), []) = (excused.first(), &finding.anomalies[..]) {
+            finding.verdict = Verdict::Unknown;
+            finding.summary = format!(
+                "{}, but Ordeal itself was stalled then; run again on a less busy machine",
+                first.sentence()
+            );
+        }
+    }
+    let summary = format!(
+        "{} of Ordeal itself, the longest from {} to {}",
+        count(stalls.len(), "stall"),
+        seconds(longest.from_ns),
+        seconds(longest.to_ns)
+    );
+    findings.push(Finding::new("stalls", Verdict::Valid, summary).with("stalls", stalls.len()));
+    *judgement = Judgement::of(findings);
+}
+
+/// Whether the anomaly is time-bound and a stall overlaps its events, or the period in its details. One without
+/// either concerns the whole run.
+fn is_excused(anomaly: &Anomaly, stalls: &[Stall], history: &History) -> bool {
+    if !TIME_BOUND.contains(&&*anomaly.name) {
+        return false;
+    }
+    let times = anomaly.events.iter().filter_map(|index| Some(history.event(*index)?.time));
+    let period = ["from_ms", "to_ms"].into_iter().filter_map(|end| anomaly.details[end].as_f64());
+    let times = times.chain(period.map(|ms| (ms * 1e6) as u64));
+    let (from_ns, to_ns) = (times.clone().min().unwrap_or(0), times.max().unwrap_or(u64::MAX));
+    stalls.iter().any(|stall| stall.from_ns <= to_ns && from_ns <= stall.to_ns)
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::{Event, HarnessEvent, Phase};
+
+    use super::*;
+
+    #[test]
+    fn only_time_bound_violations_that_overlap_a_stall_are_undecided() {
+        let event = |index: u64| {
+            let time_ns = index * 1_000_000_000;
+            let event = match index {
+                5 => RunEvent::Stalled { for_ms: 1_500 }.at(time_ns),
+                _ => HarnessEvent::Phase(Phase::Load).at(time_ns),
+            };
+            Event { index, ..event }
+        };
+        let history = History { events: (0..9).map(event).collect(), truncated: None };
+        for (anomalies, expected) in [
+            (&[("outage-too-long", [2, 3])][..], Verdict::Unknown),
+            (&[("two-holders", [1, 4])], Verdict::Unknown),
+            (&[("two-holders", [1, 3])], Verdict::Invalid),
+            (&[("two-holders", [2, 7]), ("two-holders", [6, 8])], Verdict::Invalid),
+            (&[("lost-element", [2, 7])], Verdict::Invalid),
+        ] {
+            let mut finding = Finding::new("checker", Verdict::Invalid, "");
+            for (name, events) in anomalies {
+                let details = (*name == "outage-too-long")
+                    .then(|| serde_json::json!({ "from_ms": 2000, "to_ms": 7000 }));
+                let anomaly =
+                    serde_json::json!({ "name": name, "message": "", "events": events, "details": details });
+                finding.anomalies.push(serde_json::from_value(anomaly).unwrap());
+            }
+            let mut judgement = Judgement::of(vec![finding]);
+            excuse(&mut judgement, &history);
+            assert_eq!(judgement.verdict, expected, "{anomalies:?}");
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Reads the output of a check, however long it is, and keeps a bounded part.
+
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::Write;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use ordeal_core::{Anomaly, Key};
+use serde_json::Value;
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
+use tokio::process::{ChildStderr, ChildStdout};
+
+const ANOMALIES_MAX: usize = 100;
+const LINE_BYTES_MAX: u64 = 64 << 10;
+/// Of the standard error, the log gets this much and the last lines.
+const LOG_BYTES_MAX: usize = 64 << 20;
+const LAST_LINES: usize = 50;
+/// The longest quote from the output, in characters.
+const QUOTE_CHARS_MAX: usize = 300;
+/// How long to read the standard error after the exit: a background process may hold it open.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// What is kept of the output.
+#[derive(Default)]
+pub(super) struct Output {
+    /// The first anomalies.
+    pub(super) anomalies: Vec<Anomaly>,
+    pub(super) anomaly_count: usize,
+    /// The last other lines that are not blank.
+    pub(super) stdout: VecDeque<String>,
+    pub(super) stderr: VecDeque<String>,
+}
+
+impl Output {
+    /// Reads until the program has exited, and copies its standard error to `log`.
+    pub(super) async fn collect(
+        stdout: ChildStdout,
+        stderr: ChildStderr,
+        mut log: File,
+        exit: impl Future<Output = std::io::Result<ExitStatus>>,
+    ) -> std::io::Result<(ExitStatus, Output)> {
+        let (mut output, mut stderr_bytes) = (Output::default(), 0);
+        let results = async {
+            each_line(stdout, |line| match anomaly(line) {
+                Some(anomaly) => {
+                    output.anomaly_count += 1;
+                    output.anomalies.extend((output.anomaly_count <= ANOMALIES_MAX).then_some(anomaly));
+                }
+                None => keep_last(&mut output.stdout, line),
+            })
+            .await;
+            exit.await
+        };
+        // The finding does not depend on the log, so errors in writing it are ignored.
+        let errors = each_line(stderr, |line| {
+            stderr_bytes += line.len() + 1;
+            if stderr_bytes <= LOG_BYTES_MAX {
+                let _ = writeln!(log, "{line}");
+            }
+            keep_last(&mut output.stderr, line);
+        });
+        let status = {
+            tokio::pin!(results, errors);
+            tokio::select! {
+                () = &mut errors => results.await,
+                status = &mut results => {
+                    let _ = tokio::time::timeout(LINGER, errors).await;
+                    status
+                }
+            }
+        };
+        if stderr_bytes > LOG_BYTES_MAX {
+            let _ =
+                writeln!(log, "[cut; the last lines follow]\n{}", output.stderr.make_contiguous().join("\n"));
+        }
+        Ok((status?, output))
+    }
+
+    /// The last lines of both streams.
+    pub(super) fn lines(&self) -> impl DoubleEndedIterator<Item = &str> {
+        self.stderr.iter().chain(&self.stdout).map(|line| line.trim())
+    }
+}
+
+/// Passes the beginning of each line to `take`, until the stream ends or fails.
+async fn each_line(stream: impl AsyncRead + Unpin, mut take: impl FnMut(&str)) {
+    let (mut stream, mut part, mut begins_line) = (BufReader::new(stream), Vec::new(), true);
+    while (&mut stream).take(LINE_BYTES_MAX).read_until(b'\n', &mut part).await.is_ok_and(|read| read > 0) {
+        if begins_line {
+            take(String::from_utf8_lossy(&part).trim_end());
+        }
+        begins_line = part.ends_with(b"\n");
+        part.clear();
+        // Clients share this thread.
+        tokio::task::consume_budget().await;
+    }
+}
+
+fn keep_last(lines: &mut VecDeque<String>, line: &str) {
+    if !line.is_empty() {
+        lines.push_back(line.chars().take(QUOTE_CHARS_MAX).collect());
+    }
+    if lines.len() > LAST_LINES {
+        lines.pop_front();
+    }
+}
+
+/// Parses a line that describes an anomaly.
+fn anomaly(line: &str) -> Option<Anomaly> {
+    let mut fields = match serde_json::from_str(line) {
+        Ok(Value::Object(fields)) => fields,
+        // An object that was too long to be read whole.
+        Err(e) if e.is_eof() && line.starts_with('{') && line.len() as u64 > LINE_BYTES_MAX / 2 => {
+            serde_json::Map::new()
+        }
+        _ => return None,
+    };
+    let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let name = fields.remove("anomaly").map_or_else(|| "anomaly".to_owned(), text);
+    let message = fields.remove("message").map(text);
+    let key = fields.remove("key").and_then(|key| serde_json::from_value::<Key>(key).ok());
+    let events = fields.remove("events").and_then(|events| serde_json::from_value(events).ok());
+    let details = if fields.is_empty() { Value::Null } else { Value::Object(fields) };
+    let message = message.unwrap_or_else(|| line.chars().take(QUOTE_CHARS_MAX).collect());
+    Some(Anomaly { name, message, key, events: events.unwrap_or_default(), details })
+}

@@ -1,0 +1,201 @@
+//! Injects faults, heals them by id, and records both in the history. It has no schedule of its own.
+//!
+//! An object of a fault serves one injection at a time. Objects are reused, and more are made when injections of one
+//! kind overlap.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use ordeal_core::{
+    Aim, Effect, Effects, Fault, FaultReport, FaultStep, HarnessEvent, InjectionId, Probe, fault_in_words,
+};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::locks::Ticket;
+use crate::cluster::Handle;
+use crate::{Journal, Progress, RecorderError};
+
+/// Permission for one injection: its target, with the locks granted.
+pub(super) struct Permit {
+    pub(super) aim: Aim,
+    pub(super) ticket: Ticket,
+    /// The cluster as the fault sees it.
+    pub(super) cluster: Handle,
+}
+
+/// All injections of a run.
+pub(super) struct Injections {
+    journal: Journal,
+    cluster: Handle,
+    progress: Arc<Progress>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Each object of a fault, with its last injection.
+    objects: Vec<(Arc<dyn Fault>, InjectionId)>,
+    injections: BTreeMap<InjectionId, Entry>,
+}
+
+struct Entry {
+    fault: Arc<dyn Fault>,
+    effects: Effects,
+    /// Its locks, while it is active.
+    ticket: Option<Ticket>,
+    in_force_since: Option<Instant>,
+    healing_proved: bool,
+}
+
+impl State {
+    /// Assigns an idle object of this kind to the injection.
+    fn assign(&mut self, kind: &Arc<dyn Fault>, id: InjectionId) -> Option<Arc<dyn Fault>> {
+        let mut in_use = false;
+        for (fault, last) in self.objects.iter_mut().filter(|(fault, _)| fault.name() == kind.name()) {
+            if self.injections[last].ticket.is_none() {
+                *last = id;
+                return Some(Arc::clone(fault));
+            }
+            in_use = true;
+        }
+        let fault = if in_use { kind.another()?.into() } else { Arc::clone(kind) };
+        self.objects.push((Arc::clone(&fault), id));
+        Some(fault)
+    }
+
+    /// The kind of a fault that began after this operator's action, and stopped, suspended or cut off one of its nodes.
+    fn interrupter(&self, id: InjectionId) -> Option<&'static str> {
+        let interrupts = |later: &&Entry| {
+            self.injections[&id].effects.nodes(Effect::Operated).any(|node| {
+                let effects = [Effect::Stopped, Effect::Suspended, Effect::LinkCut];
+                effects.into_iter().any(|effect| later.effects.may_affect(effect, node))
+            })
+        };
+        let mut later = self.injections.range(id..).skip(1).map(|(_, later)| later);
+        later.find(interrupts).map(|later| later.fault.name())
+    }
+}
+
+impl Injections {
+    pub(super) fn new(journal: Journal, cluster: Handle, progress: Arc<Progress>) -> Self {
+        Injections { journal, cluster, progress, state: Mutex::default() }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Injects the step and probes it. The injection must be healed even if it failed. `None`: it was skipped.
+    ///
+    /// Must not be cancelled: healing must find a complete fault or none.
+    pub(super) async fn inject(
+        &self,
+        kind: &Arc<dyn Fault>,
+        step: &FaultStep,
+        Permit { aim, ticket, cluster }: Permit,
+    ) -> Result<Option<InjectionId>, RecorderError> {
+        let effects = kind.effects(&step.args);
+        let intended = Effects::new(&effects, &json!({ "nodes": aim.nodes() }));
+        let Some((id, fault)) = self.begin(kind, intended, ticket) else {
+            return self.skip(step, "another one of its kind was active".to_owned()).await.map(|()| None);
+        };
+        self.record(id, &HarnessEvent::Inject { fault: step.fault.clone(), args: step.args.clone() }).await?;
+        let aimed = FaultStep { args: aim.args, ..step.clone() };
+        let mut report = FaultReport { fault: step.fault.clone(), ..FaultReport::default() };
+        match fault.inject(&cluster, &aimed).await {
+            Ok(installed) => {
+                self.update(id, |entry| {
+                    entry.effects = Effects::new(&effects, &installed);
+                    entry.in_force_since = Some(Instant::now());
+                });
+                self.progress.fault(fault.name(), id, Some(fault_in_words(fault.name(), &installed)));
+                let Probe { proved, seen } = fault.probe(&self.cluster).await;
+                report = FaultReport { installed, proved, seen, ..report };
+            }
+            Err(error) => report.error = Some(error),
+        }
+        // To interrupt an action is the purpose of such a schedule.
+        if let Some(other) = self.state().interrupter(id).filter(|_| !report.proved) {
+            let error = report.error.take().map_or_else(|| report.seen["error"].clone(), Value::from);
+            let seen = json!({ "interrupted_by": other, "error": error });
+            report = FaultReport { installed: aimed.args, proved: true, seen, ..report };
+        }
+        tracing::info!(?id, ?report, "inject");
+        self.record(id, &HarnessEvent::Injected(report)).await?;
+        Ok(Some(id))
+    }
+
+    fn begin(
+        &self,
+        kind: &Arc<dyn Fault>,
+        effects: Effects,
+        ticket: Ticket,
+    ) -> Option<(InjectionId, Arc<dyn Fault>)> {
+        let mut state = self.state();
+        let id = InjectionId::new(state.injections.len() as u64 + 1);
+        let fault = state.assign(kind, id)?;
+        let entry = Entry {
+            fault: Arc::clone(&fault),
+            effects,
+            ticket: Some(ticket),
+            in_force_since: None,
+            healing_proved: false,
+        };
+        state.injections.insert(id, entry);
+        Some((id, fault))
+    }
+
+    /// When the injection was complete; `None` if it failed.
+    pub(super) fn in_force_since(&self, id: InjectionId) -> Option<Instant> {
+        self.state().injections[&id].in_force_since
+    }
+
+    /// Records why a step was not injected.
+    pub(super) async fn skip(&self, step: &FaultStep, why: String) -> Result<(), RecorderError> {
+        let (fault, args) = (step.fault.clone(), step.args.clone());
+        let report = FaultReport { fault, args, error: Some(why), ..FaultReport::default() };
+        self.journal.note(&HarnessEvent::Injected(report)).await
+    }
+
+    /// Heals an active injection, and releases its locks. Must not be cancelled.
+    pub(super) async fn heal(&self, id: InjectionId) -> Result<(), RecorderError> {
+        let fault = Arc::clone(&self.state().injections[&id].fault);
+        let name = fault.name().to_owned();
+        self.record(id, &HarnessEvent::Heal { fault: name.clone() }).await?;
+        let report = match fault.heal(&self.cluster).await {
+            Ok(Probe { proved, seen }) => FaultReport { fault: name, proved, seen, ..FaultReport::default() },
+            Err(error) => FaultReport { fault: name, error: Some(error), ..FaultReport::default() },
+        };
+        self.progress.fault(fault.name(), id, None);
+        tracing::info!(?id, ?report, "heal");
+        let proved = report.proved;
+        self.record(id, &HarnessEvent::Healed(report)).await?;
+        self.update(id, |entry| (entry.ticket, entry.healing_proved) = (None, proved));
+        Ok(())
+    }
+
+    /// Heals the last injection of each object again, and all whose healing was not proved: other faults may have
+    /// prevented it, or hidden a part of the result. Call it when no injection is active.
+    pub(super) async fn heal_again(&self) -> Result<(), RecorderError> {
+        let ids: Vec<InjectionId> = {
+            let state = self.state();
+            let is_last = |id| state.objects.iter().any(|(_, last)| *last == id);
+            let due = state.injections.iter().filter(|(id, entry)| !entry.healing_proved || is_last(**id));
+            due.map(|(id, _)| *id).collect()
+        };
+        for id in ids {
+            self.heal(id).await?;
+        }
+        Ok(())
+    }
+
+    fn update(&self, id: InjectionId, change: impl FnOnce(&mut Entry)) {
+        self.state().injections.entry(id).and_modify(change);
+    }
+
+    async fn record(&self, id: InjectionId, event: &HarnessEvent) -> Result<(), RecorderError> {
+        let event = event.of_injection(self.journal.now(), id, &self.state().injections[&id].effects);
+        self.journal.record(event).await
+    }
+}

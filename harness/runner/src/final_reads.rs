@@ -1,0 +1,65 @@
+//! One round of final reads. Each read is repeated until it succeeds or the time is up.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ordeal_core::{CLIENT_ERROR, EventKind};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use crate::backoff::Backoff;
+use crate::load::{Clients, HOPELESS, LoadError, Source, Worker, join_workers};
+
+/// After the deadline, a worker tries each remaining read once, and ends when failures have taken this long in all.
+const OVERTIME: Duration = Duration::from_secs(5);
+
+/// The settings of a round.
+#[derive(Clone)]
+pub(crate) struct Round {
+    /// When retries end.
+    pub(crate) deadline: Instant,
+    /// Whether one worker looks for the node that answers. Otherwise, each node has a worker.
+    pub(crate) only_primary: bool,
+    pub(crate) stop: watch::Receiver<bool>,
+}
+
+impl Round {
+    /// Runs the reads. If a node has not joined, an initial member takes its place.
+    pub(crate) async fn run(&self, clients: &Arc<Clients>, reads: Source) -> Result<(), LoadError> {
+        let (reads, mut tasks) = (Arc::new(reads), JoinSet::new());
+        let workers = if self.only_primary { 1 } else { clients.spec.nodes.len() };
+        for thread in 0..workers {
+            let (round, clients, reads) = (self.clone(), Arc::clone(clients), Arc::clone(&reads));
+            tasks.spawn(async move { round.read_all(Worker::new(&clients, &reads, thread)).await });
+        }
+        join_workers(&mut tasks).await
+    }
+
+    async fn read_all(&self, mut worker: Worker<'_>) -> Result<(), LoadError> {
+        let mut overtime = Duration::ZERO;
+        while overtime < OVERTIME
+            && let Some(op) = worker.next(&self.stop).await
+        {
+            // A client that answers at once would otherwise never let the others run.
+            tokio::task::consume_budget().await;
+            let (begun, mut backoff, mut client_errors) = (Instant::now(), Backoff::default(), 0);
+            loop {
+                let ended = worker.invoke(&op).await?;
+                if ended.kind == EventKind::Ok {
+                    break;
+                }
+                if self.only_primary {
+                    worker.move_on();
+                }
+                client_errors += usize::from(ended.error.is_some_and(|why| why.starts_with(CLIENT_ERROR)));
+                if client_errors >= HOPELESS || Instant::now() >= self.deadline || *self.stop.borrow() {
+                    overtime += begun.max(self.deadline).elapsed();
+                    break;
+                }
+                backoff.wait().await;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,92 @@
+//! A test runner for tests that depend on the machine. Rust's own runner can't skip a test that has started, so it
+//! reports one that lacks a program or a kernel feature as passed.
+//!
+//! A test program sets `harness = false`, replaces `#[test]` with `#[macro_use] extern crate ordeal_testing;`, and
+//! returns [`main`] from its own.
+
+mod child;
+mod needs;
+
+use std::cell::Cell;
+use std::panic::{catch_unwind, resume_unwind};
+use std::process::ExitCode;
+
+use libtest_mimic::{Arguments, Completion, Failed, Trial};
+
+pub use child::{in_namespaces, in_own_process};
+#[doc(hidden)]
+pub use inventory;
+pub use needs::{corpora, need_namespaces, need_program};
+pub use ordeal_test_attribute::test;
+
+/// If this environment variable is set, a test fails instead of being skipped.
+const NO_SKIP: &str = "ORDEAL_TEST_NO_SKIP";
+
+thread_local! {
+    /// The name of the test that this thread runs.
+    static CURRENT: Cell<&'static str> = const { Cell::new("") };
+}
+
+/// A registered test.
+#[doc(hidden)]
+pub struct Test {
+    pub path: &'static str,
+    pub ignored: bool,
+    pub body: fn(),
+}
+
+inventory::collect!(Test);
+
+/// What `#[test]` expands to.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! register {
+    ($(#[doc = $doc:literal])* #[ignore = $why:literal] fn $name:ident() $body:block) => {
+        fn $name() $body
+        $crate::register!($name, true);
+    };
+    ($(#[$attribute:meta])* fn $name:ident() $body:block) => {
+        $(#[$attribute])* fn $name() $body
+        $crate::register!($name, false);
+    };
+    ($name:ident, $ignored:literal) => {
+        $crate::inventory::submit!($crate::Test {
+            path: concat!(module_path!(), "::", stringify!($name)),
+            ignored: $ignored,
+            body: $name,
+        });
+    };
+}
+
+/// The payload with which a skipped test unwinds.
+struct Skipped(String);
+
+/// Ends the test as skipped. The reason says what is missing, and how to get it.
+pub fn skip(reason: impl Into<String>) -> ! {
+    resume_unwind(Box::new(Skipped(reason.into())))
+}
+
+/// Runs the tests that the command line selects.
+pub fn main() -> ExitCode {
+    let mut trials: Vec<Trial> = inventory::iter::<Test>.into_iter().map(trial).collect();
+    trials.sort_by(|a, b| a.name().cmp(b.name()));
+    let mut arguments = Arguments::from_args();
+    arguments.test_threads =
+        arguments.test_threads.or_else(|| std::env::var("RUST_TEST_THREADS").ok()?.parse().ok());
+    libtest_mimic::run(&arguments, trials).exit_code()
+}
+
+fn trial(test: &'static Test) -> Trial {
+    let name = test.path.split_once("::").map_or(test.path, |(_program, name)| name);
+    Trial::ignorable_test(name, move || run(name, test.body)).with_ignored_flag(test.ignored)
+}
+
+fn run(name: &'static str, body: fn()) -> Result<Completion, Failed> {
+    CURRENT.set(name);
+    let Err(payload) = catch_unwind(body) else { return Ok(Completion::Completed) };
+    let Skipped(reason) = *payload.downcast().unwrap_or_else(|panic| resume_unwind(panic));
+    match std::env::var_os(NO_SKIP) {
+        Some(_) => Err(format!("{NO_SKIP} forbids skipping this test: {reason}").into()),
+        None => Ok(Completion::ignored_with(format!("skipped: {reason}"))),
+    }
+}

@@ -1,0 +1,47 @@
+//! What tests need from the machine. No probe uses Ordeal's code, so a defect of Ordeal can't make a test skip.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::skip;
+
+/// The command that runs a program in new namespaces of all kinds that the sandbox uses.
+pub(crate) fn unshare() -> Command {
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "--net", "--pid", "--ipc", "--fork", "--mount-proc", "--kill-child"]);
+    if !nix::unistd::geteuid().is_root() {
+        command.args(["--user", "--map-root-user"]);
+    }
+    command
+}
+
+/// Skips the test unless the kernel lets this user create namespaces.
+pub fn need_namespaces() {
+    need_program("unshare", "util-linux");
+    let probe = unshare().arg("true").output().expect("unshare starts");
+    if !probe.status.success() {
+        let error = String::from_utf8_lossy(&probe.stderr);
+        skip(format!("{}; `ordeal doctor` says how to allow namespaces", error.trim()));
+    }
+}
+
+/// Skips the test unless this program, a name or an absolute path, is installed.
+pub fn need_program(program: &str, debian_package: &str) {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    if !std::env::split_paths(&path).any(|folder| folder.join(program).is_file()) {
+        skip(format!("{program} is not installed; Debian's package is {debian_package}"));
+    }
+}
+
+/// The folder with the public histories of other checkers, which are not part of the repository. Skips the test if
+/// there is none.
+pub fn corpora() -> PathBuf {
+    if let Some(folder) = std::env::var_os("ORDEAL_CORPORA") {
+        return folder.into();
+    }
+    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/corpora");
+    if !beside.is_dir() {
+        skip("set ORDEAL_CORPORA to the folder with the public histories; see checkers/README.md");
+    }
+    beside
+}

@@ -1,0 +1,133 @@
+//! Faults that wait for a call on a disk test nothing if the node never makes that call. If the user has left all
+//! arguments to chance, the plan says `"adaptive": true`: the fault then moves to nodes that write files, and settles
+//! for the next write if the drawn call does not come in time. If it was only requested as part of a group, the plan
+//! also says `"optional": true`: in a system without files, it then reports that it does not apply.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime};
+
+use ordeal_core::{Aim, Cluster};
+use serde_json::{Value, json};
+
+use super::rules::{disk_error, disk_full, slow_disk};
+use super::{crash_point, disks_of};
+use crate::disk::Disks;
+use crate::locks;
+use crate::processes::blocking;
+
+const FIELD: &str = "adaptive";
+const OPTIONAL: &str = "optional";
+/// A node is idle if its last write is this much older than the last one in the cluster.
+const IDLE: Duration = Duration::from_secs(5);
+/// The longest wait for the next write. It covers an election after the previous fault.
+const NEXT_WRITE_TIMEOUT: Duration = Duration::from_secs(3);
+/// The number of directory entries that are examined per node.
+const ENTRIES_MAX: usize = 5_000;
+
+/// Marks arguments that were all drawn, if this kind of fault can adapt.
+pub(crate) fn mark(kind: &str, by_name: bool, mut args: Value) -> Value {
+    if [crash_point::NAME, disk_error::KIND.name, disk_full::KIND.name, slow_disk::KIND.name].contains(&kind)
+    {
+        args[FIELD] = true.into();
+        args[OPTIONAL] = (!by_name).into();
+    }
+    args
+}
+
+pub(crate) fn is_set(args: &Value) -> bool {
+    args[FIELD] == true
+}
+
+/// The arguments without the marks.
+pub(super) fn unmarked(args: &Value) -> Value {
+    let mut args = args.clone();
+    if let Some(fields) = args.as_object_mut() {
+        fields.remove(FIELD);
+        fields.remove(OPTIONAL);
+    }
+    args
+}
+
+/// Decides whether a fault waits for the next write. It only does until it has taken effect once, because waiting
+/// delays the faults that follow.
+#[derive(Default)]
+pub(super) struct Fallback {
+    took_effect: AtomicBool,
+}
+
+impl Fallback {
+    /// How long to wait for the next write, if at all.
+    pub(super) fn timeout(&self, args: &Value) -> Option<Duration> {
+        (is_set(args) && !self.took_effect.load(Ordering::Relaxed)).then_some(NEXT_WRITE_TIMEOUT)
+    }
+
+    pub(super) fn record(&self, took_effect: bool) {
+        self.took_effect.fetch_or(took_effect, Ordering::Relaxed);
+    }
+}
+
+/// Aims a fault with marked arguments at nodes that write files.
+pub(crate) async fn aim(
+    kind: &'static str,
+    disks: &Disks,
+    cluster: &dyn Cluster,
+    args: &Value,
+    selected: &[usize],
+) -> Result<Aim, String> {
+    let disks = disks_of(disks, &Vec::from_iter(0..cluster.joined()))?;
+    let last_writes =
+        blocking(move || Vec::from_iter(disks.iter().map(|(_, disk)| last_write(disk.files())))).await?;
+    if args[OPTIONAL] == true && last_writes.iter().all(Option::is_none) {
+        cluster.note(
+            "not-applicable",
+            json!({ "fault": kind, "why": "no node has files in its data directory" }),
+        );
+        // It is still injected, but does not delay other faults.
+        return Ok(locks::aim_at(kind, &unmarked(args), selected));
+    }
+    Ok(locks::aim_at(kind, args, &choose(selected.to_vec(), &last_writes)))
+}
+
+/// The selected nodes if one of them writes files; otherwise, as many others that do.
+fn choose(selected: Vec<usize>, last_writes: &[Option<SystemTime>]) -> Vec<usize> {
+    let Some(&newest) = last_writes.iter().flatten().max() else { return selected };
+    let writes = |node: &usize| last_writes[*node].is_some_and(|last| last + IDLE >= newest);
+    let writing: Vec<usize> = (0..last_writes.len()).filter(writes).collect();
+    match selected.iter().any(|node| writing.contains(node)) {
+        true => selected,
+        false => writing.into_iter().take(selected.len()).collect(),
+    }
+}
+
+/// When a file below this directory was last modified. Blocks.
+fn last_write(root: &Path) -> Option<SystemTime> {
+    let (mut directories, mut last, mut left) = (vec![root.to_owned()], None, ENTRIES_MAX);
+    while let Some(directory) = directories.pop() {
+        // The node may delete anything meanwhile.
+        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten().take(left) {
+            left -= 1;
+            match entry.metadata() {
+                Ok(metadata) if metadata.is_dir() => directories.push(entry.path()),
+                Ok(metadata) if metadata.len() > 0 => last = last.max(metadata.modified().ok()),
+                _ => {}
+            }
+        }
+    }
+    last
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_that_write_take_the_place_of_idle_ones() {
+        let at = |seconds| Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
+        let last_writes = [None, at(1), at(59), at(60)];
+        assert_eq!(choose(vec![0], &last_writes), [2]);
+        assert_eq!(choose(vec![0, 1], &last_writes), [2, 3]);
+        assert_eq!(choose(vec![0, 3], &last_writes), [0, 3]);
+        assert_eq!(choose(vec![1], &[None, None]), [1]);
+    }
+}

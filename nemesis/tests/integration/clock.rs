@@ -1,0 +1,700 @@
+//! Tests of the clock faults with real processes: in several languages, and patched while running, after exec, or by
+//! inheritance from their parent.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use crate::cluster::{TestCluster, sandboxed, say, until};
+use nix::libc;
+use ordeal_core::{Cluster, Fault, FaultStep, Probe, names};
+use ordeal_nemesis::{FaultContext, find};
+use serde_json::{Value, json};
+
+const PYTHON: &str = "exec /usr/bin/python3 -c '
+import time
+while True:
+    print(time.time_ns(), time.monotonic_ns(), flush=True)
+    time.sleep(0.002)'";
+
+/// The script of a node that runs this test program, which is dynamically linked, in this role.
+fn rust(role: &str) -> &'static str {
+    let program = std::env::current_exe().expect("this program");
+    let script = format!("exec {} node {role}", program.display());
+    Box::leak(script.into_boxed_str())
+}
+
+/// The program of nodes with the script [`rust`].
+pub(crate) fn play_node(role: &str) -> ! {
+    match role {
+        "print" => loop {
+            print_clocks();
+            std::thread::sleep(Duration::from_millis(2));
+        },
+        "wait" => loop {
+            let (waited, error) = wait_a_second();
+            say(&format!("waited {} {error}", waited.as_millis()));
+        },
+        // Some threads read the clock all the time, while others start and exit.
+        "busy" => {
+            for _ in 0..3 {
+                std::thread::spawn(|| {
+                    loop {
+                        std::hint::black_box(now_ns(libc::CLOCK_REALTIME));
+                    }
+                });
+            }
+            loop {
+                std::thread::spawn(print_clocks).join().expect("no panic");
+            }
+        }
+        "cost" => loop {
+            const CALLS: u32 = 200_000;
+            let start = Instant::now();
+            for _ in 0..CALLS {
+                std::hint::black_box(now_ns(libc::CLOCK_REALTIME));
+            }
+            say(&format!("cost {}", start.elapsed().as_nanos() as f64 / f64::from(CALLS)));
+        },
+        _ => panic!("there is no role `{role}`"),
+    }
+}
+
+fn print_clocks() {
+    say(&format!("{} {}", now_ns(libc::CLOCK_REALTIME), now_ns(libc::CLOCK_MONOTONIC)));
+}
+
+fn now_ns(clock: libc::clockid_t) -> i64 {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the kernel writes one such structure there.
+    unsafe { libc::clock_gettime(clock, &raw mut time) };
+    time.tv_sec * 1_000_000_000 + time.tv_nsec
+}
+
+/// Waits for a condition that is never signalled, with a timeout one second from now by this process's real-time clock.
+/// Returns the actual duration and the error.
+fn wait_a_second() -> (Duration, i32) {
+    let mut mutex = libc::PTHREAD_MUTEX_INITIALIZER;
+    let mut condition = libc::PTHREAD_COND_INITIALIZER;
+    let until_ns = now_ns(libc::CLOCK_REALTIME) + 1_000_000_000;
+    let until = libc::timespec { tv_sec: until_ns / 1_000_000_000, tv_nsec: until_ns % 1_000_000_000 };
+    let start = Instant::now();
+    // SAFETY: both are initialised, and stay where they are.
+    let error = unsafe {
+        libc::pthread_mutex_lock(&raw mut mutex);
+        let error = libc::pthread_cond_timedwait(&raw mut condition, &raw mut mutex, &raw const until);
+        libc::pthread_mutex_unlock(&raw mut mutex);
+        error
+    };
+    (start.elapsed(), error)
+}
+
+fn context() -> Arc<FaultContext> {
+    Arc::new(FaultContext::default())
+}
+
+fn build(kind: &str, context: &Arc<FaultContext>) -> Box<dyn Fault> {
+    (find(kind).expect("registered").build)(context)
+}
+
+fn step_of(fault: &dyn Fault, args: &Value) -> FaultStep {
+    FaultStep { at_ms: 0, for_ms: 4_000, fault: fault.name().to_owned(), args: args.clone(), trigger: None }
+}
+
+/// Injects and probes. Panics if the fault is not proved.
+async fn inject(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> Probe {
+    let step = step_of(fault, &args);
+    let start = Instant::now();
+    let installed = fault.inject(cluster, &step).await.expect("injected");
+    let injected = start.elapsed();
+    let start = Instant::now();
+    let probe = fault.probe(cluster).await;
+    say(&format!(
+        "  {} {args}: inject {injected:.1?}, probe {:.1?}, {installed}",
+        fault.name(),
+        start.elapsed()
+    ));
+    assert!(probe.proved, "{args}: {}", probe.seen);
+    probe
+}
+
+async fn heal(fault: &dyn Fault, cluster: &TestCluster) -> Probe {
+    let start = Instant::now();
+    let probe = fault.heal(cluster).await.expect("healed");
+    say(&format!("  {} heal {:.1?}", fault.name(), start.elapsed()));
+    assert!(probe.proved, "{}", probe.seen);
+    for process in all_processes(&probe) {
+        let offset_us = process["offset_us"].as_i64().unwrap_or(0);
+        assert!(offset_us.abs() <= process["error_us"].as_i64().unwrap_or(0), "{}", probe.seen);
+    }
+    probe
+}
+
+fn all_processes(probe: &Probe) -> Vec<Value> {
+    let nodes = probe.seen.as_array().expect("nodes");
+    nodes.iter().flat_map(|node| node["processes"].as_array().expect("processes").clone()).collect()
+}
+
+/// The offsets of a node's clocks when it last printed them, in ms: real time, monotonic time. Too low by the age of
+/// the line, which is a few ms.
+fn printed_ms(cluster: &TestCluster, node: usize) -> Option<(i64, i64)> {
+    let text = std::fs::read_to_string(cluster.log_file(node, "stdout")).ok()?;
+    let line = text
+        .lines()
+        .rev()
+        .find(|line| line.split(' ').all(|word| word.len() > 5 && word.parse::<i64>().is_ok()))?;
+    let mut words = line.split(' ').map(|word| word.parse::<i64>().expect("a number"));
+    let real = words.next()? - now_ns(libc::CLOCK_REALTIME);
+    let mono = words.next().map_or(0, |mono| mono - now_ns(libc::CLOCK_MONOTONIC));
+    Some((real / 1_000_000, mono / 1_000_000))
+}
+
+/// Waits until a node prints clocks with about these offsets.
+async fn prints(cluster: &TestCluster, node: usize, off_ms: (i64, i64)) {
+    let near = |a: i64, b: i64| (a - b).abs() < 500;
+    let what = format!("node {node} to be off by {off_ms:?}, was {:?}", printed_ms(cluster, node));
+    until(&what, || printed_ms(cluster, node).is_some_and(|(r, m)| near(r, off_ms.0) && near(m, off_ms.1)))
+        .await;
+}
+
+/// The difference between the machine's real time and its monotonic time, by the most exact of many readings.
+fn host_ns() -> i64 {
+    let read = |_| {
+        let before = now_ns(libc::CLOCK_MONOTONIC);
+        let real = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_nanos() as i64;
+        (now_ns(libc::CLOCK_MONOTONIC) - before, real - before)
+    };
+    (0..100).map(read).min().expect("a reading").1
+}
+
+/// The number of this process's threads with this name.
+fn threads(name: &str) -> usize {
+    let tasks = std::fs::read_dir("/proc/self/task").expect("tasks");
+    let comm = |task: std::io::Result<std::fs::DirEntry>| {
+        std::fs::read_to_string(task.ok()?.path().join("comm")).ok()
+    };
+    tasks.filter_map(comm).filter(|comm| comm.trim_end() == name).count()
+}
+
+fn count(path: &str) -> usize {
+    std::fs::read_dir(path).expect("a directory").count()
+}
+
+/// Steps the clock of node 0 of two forwards and backwards. Checks both nodes by the fault's probe, and by the clocks
+/// that they print.
+async fn steps_bite_and_heal(cluster: &TestCluster, kind: &str) {
+    let context = context();
+    let fault = build(kind, &context);
+    assert!(!fault.probe(cluster).await.proved, "nothing is skewed yet");
+    assert!(fault.heal(cluster).await.expect("healed").proved, "healing needs no injection");
+    let host = host_ns();
+    for offset_ms in [60_000, -1_800_000] {
+        let probe = inject(&*fault, cluster, json!({"nodes": [0], "offset_ms": offset_ms})).await;
+        let skewed = &probe.seen[0];
+        let measured_us = skewed["offset_us"].as_i64().expect("measured");
+        assert!((measured_us - offset_ms * 1_000).abs() < 1_000, "{skewed}");
+        assert!(skewed["error_us"].as_i64().expect("measured") <= 100, "{skewed}");
+        assert!(skewed["monotonic_offset_us"].as_i64().expect("measured").abs() <= 100, "{skewed}");
+        assert_eq!(probe.seen[1]["skewed"], false);
+        prints(cluster, 0, (offset_ms, 0)).await;
+        prints(cluster, 1, (0, 0)).await;
+        heal(&*fault, cluster).await;
+        prints(cluster, 0, (0, 0)).await;
+        assert!(!fault.probe(cluster).await.proved, "the fault is healed");
+        heal(&*fault, cluster).await;
+    }
+    assert!((host_ns() - host).abs() < 50_000_000, "the machine's clock was changed");
+    assert_eq!(threads("clock-watch") + threads("clock-strobe") + threads("clock-trace"), 0);
+    let notes = cluster.notes.lock().expect("not poisoned");
+    assert!(
+        notes
+            .iter()
+            .any(|(f, note)| *f == "clock-offset" && note["node"] == "n1" && note["measured"] == true)
+    );
+}
+
+#[test]
+fn rust_sees_steps() {
+    sandboxed(async {
+        let cluster = TestCluster::started(2, rust("print"));
+        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
+        steps_bite_and_heal(&cluster, "clock-step").await;
+    });
+}
+
+#[test]
+fn rust_sees_steps_in_busy_and_short_lived_threads() {
+    sandboxed(async {
+        let cluster = TestCluster::started(2, rust("busy"));
+        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
+        steps_bite_and_heal(&cluster, "clock-step").await;
+    });
+}
+
+#[test]
+fn python_sees_steps() {
+    sandboxed(async {
+        if !Path::new("/usr/bin/python3").exists() {
+            ordeal_testing::skip("/usr/bin/python3 is not installed here");
+        }
+        let cluster = TestCluster::started(2, PYTHON);
+        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
+        steps_bite_and_heal(&cluster, "clock-step").await;
+    });
+}
+
+#[test]
+fn java_sees_steps() {
+    sandboxed(async {
+        if !(Path::new("/usr/bin/java").exists() && Path::new("/usr/bin/javac").exists()) {
+            ordeal_testing::skip("no JDK is installed here");
+        }
+        const SOURCE: &str = "public class Clock { public static void main(String[] a) throws Exception {
+            while (true) {
+                System.out.println(System.currentTimeMillis() * 1000000 + \" \" + System.nanoTime());
+                Thread.sleep(2);
+            } } }";
+        let script = format!("cat > Clock.java <<'END'\n{SOURCE}\nEND\nexec java -Xmx64m Clock.java");
+        let cluster = TestCluster::started(2, Box::leak(script.into_boxed_str()));
+        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
+        steps_bite_and_heal(&cluster, "clock-step").await;
+    });
+}
+
+/// Steps the clock of a static program, which prints it, by a minute, and heals that.
+async fn a_step_bites_in(program: &Path) {
+    let cluster = TestCluster::new(1, Box::leak(format!("exec {}", program.display()).into_boxed_str()));
+    let context = context();
+    let fault = build("clock-step", &context);
+    fault.prepare(&cluster).await.expect("prepared");
+    cluster.start(0).await.expect("started");
+    until("it prints", || printed_ms(&cluster, 0).is_some()).await;
+    inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
+    prints(&cluster, 0, (60_000, 0)).await;
+    heal(&*fault, &cluster).await;
+    prints(&cluster, 0, (0, 0)).await;
+}
+
+#[test]
+fn static_programs_see_steps() {
+    sandboxed(async {
+        const SOURCE: &str = "use std::time::*; fn main() { let start = Instant::now(); loop {
+            println!(\"{}\", SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos());
+            std::thread::sleep(Duration::from_millis(2)); std::hint::black_box(start.elapsed());
+        } }";
+        let home = tempfile::tempdir().expect("a directory");
+        let (source, program) = (home.path().join("clock.rs"), home.path().join("clock"));
+        std::fs::write(&source, SOURCE).expect("written");
+        let mut rustc = std::process::Command::new("rustc");
+        rustc.args(["-C", "target-feature=+crt-static", "-o"]).arg(&program).arg(&source);
+        let built = rustc.output();
+        if !built.as_ref().is_ok_and(|output| output.status.success()) {
+            ordeal_testing::skip(format!("no static program can be built here: {built:?}"));
+        }
+        a_step_bites_in(&program).await;
+    });
+}
+
+#[test]
+fn static_go_programs_see_steps() {
+    sandboxed(async {
+        const SOURCE: &str =
+            "package main; import (\"fmt\"; \"time\"); func main() { start := time.Now(); for {
+            fmt.Println(time.Now().UnixNano()); time.Sleep(2 * time.Millisecond); _ = time.Since(start) } }";
+        let home = tempfile::tempdir().expect("a directory");
+        let (source, program) = (home.path().join("clock.go"), home.path().join("clock"));
+        std::fs::write(&source, SOURCE).expect("written");
+        let mut go = std::process::Command::new("go");
+        go.args(["build", "-o"]).arg(&program).arg(&source).current_dir(home.path());
+        go.env("CGO_ENABLED", "0").env("GOCACHE", home.path().join("cache")).env("GO111MODULE", "off");
+        let built = go.output();
+        if !built.as_ref().is_ok_and(|output| output.status.success()) {
+            ordeal_testing::skip(format!("no Go program can be built here: {built:?}"));
+        }
+        a_step_bites_in(&program).await;
+    });
+}
+
+#[test]
+fn etcd_sees_steps() {
+    sandboxed(async {
+        if !Path::new("/usr/bin/etcd").exists() {
+            ordeal_testing::skip("etcd is not installed here");
+        }
+        let cluster = TestCluster::started(1, "exec /usr/bin/etcd --data-dir data/etcd");
+        let log = || std::fs::read_to_string(cluster.log_file(0, "stderr")).unwrap_or_default();
+        until("etcd serves", || log().contains("ready to serve")).await;
+        let context = context();
+        let fault = build("clock-step", &context);
+        for offset_ms in [3_600_000, -5_000, -400_000_000] {
+            inject(&*fault, &cluster, json!({"nodes": "all", "offset_ms": offset_ms})).await;
+            heal(&*fault, &cluster).await;
+        }
+        assert!(cluster.init_pid(0).is_some(), "it still runs: {}", log());
+    });
+}
+
+#[test]
+fn postgres_and_its_child_processes_see_steps() {
+    sandboxed(async {
+        const BIN: &str = "/usr/lib/postgresql/15/bin";
+        // Not in `$TMPDIR`: the path of the socket must be short, and accessible to another user.
+        let home = tempfile::tempdir_in("/tmp").expect("a directory");
+        // PostgreSQL refuses to run as root, and a rootless sandbox has no other user.
+        let chowned = std::os::unix::fs::chown(home.path(), Some(65_534), Some(65_534));
+        if !Path::new(BIN).exists() || chowned.is_err() {
+            ordeal_testing::skip("PostgreSQL 15 is not installed here, or there is no other user");
+        }
+        let script = format!(
+            "cd {} && as='setpriv --reuid 65534 --regid 65534 --clear-groups' &&
+            $as {BIN}/initdb -N -D data -U u >&2 &&
+            exec $as {BIN}/postgres -D data -c listen_addresses= -c unix_socket_directories=$PWD",
+            home.path().display()
+        );
+        let cluster = TestCluster::new(1, Box::leak(script.into_boxed_str()));
+        std::fs::set_permissions(cluster.home.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755))
+            .expect("chmod");
+        cluster.start(0).await.expect("started");
+        let log = || std::fs::read_to_string(cluster.log_file(0, "stderr")).unwrap_or_default();
+        // On a busy machine, this takes longer than the usual timeout.
+        let start = Instant::now();
+        while !log().contains("ready to accept connections") {
+            assert!(start.elapsed() < Duration::from_secs(60), "{}", log());
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        let context = context();
+        let fault = build("clock-step", &context);
+        // The possible offsets of its clock, in ms, given the times of the query and of the answer.
+        let ask = || {
+            let now_ms = || now_ns(libc::CLOCK_REALTIME) / 1_000_000;
+            let asked_ms = now_ms();
+            let output = std::process::Command::new(format!("{BIN}/psql"))
+                .arg("-h")
+                .arg(home.path())
+                .args(["-U", "u", "-d", "postgres", "-Atc"])
+                .arg("select (extract(epoch from clock_timestamp()) * 1000)::bigint")
+                .output()
+                .expect("psql runs");
+            let out = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+            let shown_ms = out.parse::<i64>().unwrap_or_else(|_| panic!("{output:?}"));
+            shown_ms - now_ms() - 1..=shown_ms - asked_ms + 1
+        };
+        let before =
+            all_processes(&inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await);
+        assert!(before.len() >= 5, "the postmaster and its helpers: {before:?}");
+        let off_ms = ask();
+        assert!(
+            off_ms.contains(&60_000) && !off_ms.contains(&0),
+            "a new back-end inherits the skew: {off_ms:?}"
+        );
+        heal(&*fault, &cluster).await;
+        let off_ms = ask();
+        assert!(off_ms.contains(&0) && !off_ms.contains(&60_000), "{off_ms:?}");
+        home.close().expect("removed");
+    });
+}
+
+#[test]
+fn a_strobe_alternates_between_both_times_until_it_is_healed() {
+    sandboxed(async {
+        let cluster = TestCluster::started(2, rust("print"));
+        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
+        let context = context();
+        let fault = build("clock-strobe", &context);
+        for (offset_ms, period_ms) in [(-3_600_000, 1), (20, 5), (60_000, 100)] {
+            let args = json!({"nodes": [1], "offset_ms": offset_ms, "period_ms": period_ms});
+            let probe = inject(&*fault, &cluster, args).await;
+            let process = &probe.seen[1]["processes"][0];
+            assert!(process["seen_right"] == true && process["seen_wrong"] == true, "{process}");
+            assert_eq!(threads("clock-strobe"), 1);
+        }
+        prints(&cluster, 1, (60_000, 0)).await;
+        prints(&cluster, 1, (0, 0)).await;
+        prints(&cluster, 1, (60_000, 0)).await;
+        prints(&cluster, 0, (0, 0)).await;
+        heal(&*fault, &cluster).await;
+        prints(&cluster, 1, (0, 0)).await;
+        assert_eq!(threads("clock-strobe") + threads("clock-watch"), 0);
+    });
+}
+
+#[test]
+fn the_offset_of_a_drift_grows() {
+    sandboxed(async {
+        let cluster = TestCluster::started(2, rust("print"));
+        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
+        let context = context();
+        let fault = build("clock-drift", &context);
+        for ppm in [100, -100, 500_000, -500_000] {
+            let first = inject(&*fault, &cluster, json!({"nodes": [0], "ppm": ppm})).await;
+            tokio::time::sleep(Duration::from_millis(50)).await;
+            let second = fault.probe(&cluster).await;
+            assert!(second.proved, "{}", second.seen);
+            let off_us = |probe: &Probe| probe.seen[0]["offset_us"].as_i64().expect("measured").abs();
+            assert!(off_us(&second) > off_us(&first), "{} {}", first.seen, second.seen);
+        }
+        until("a second is lost", || printed_ms(&cluster, 0).is_some_and(|(real, _)| real < -1_000)).await;
+        prints(&cluster, 1, (0, 0)).await;
+        heal(&*fault, &cluster).await;
+        prints(&cluster, 0, (0, 0)).await;
+    });
+}
+
+#[test]
+fn the_monotonic_clock_is_skewed_on_request() {
+    sandboxed(async {
+        let cluster = TestCluster::started(1, rust("print"));
+        until("it prints", || printed_ms(&cluster, 0).is_some()).await;
+        let context = Arc::new(FaultContext { clock_monotonic: true, ..FaultContext::default() });
+        let (step, strobe, drift) =
+            (build("clock-step", &context), build("clock-strobe", &context), build("clock-drift", &context));
+        assert_eq!(step.draw(&mut ordeal_core::Rng::new(1), 3, false)["monotonic"], true);
+        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 60_000, "monotonic": true})).await;
+        prints(&cluster, 0, (60_000, 60_000)).await;
+        let second = step_of(&*strobe, &json!({"nodes": [0], "offset_ms": 5, "period_ms": 5}));
+        let error = strobe.inject(&cluster, &FaultStep { for_ms: 20, ..second }).await.unwrap_err();
+        assert!(error.contains("clock-step is in force"));
+        assert!(strobe.heal(&cluster).await.unwrap().proved, "it has nothing to heal");
+        prints(&cluster, 0, (60_000, 60_000)).await;
+        heal(&*step, &cluster).await;
+        // To a time before the machine's boot, so the clock stays at 0.
+        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": -500_000_000, "monotonic": true})).await;
+        heal(&*step, &cluster).await;
+        inject(&*strobe, &cluster, json!({"nodes": [0], "offset_ms": 5, "period_ms": 5, "monotonic": true}))
+            .await;
+        heal(&*strobe, &cluster).await;
+        inject(&*drift, &cluster, json!({"nodes": [0], "ppm": 200, "monotonic": true})).await;
+        heal(&*drift, &cluster).await;
+        prints(&cluster, 0, (0, 0)).await;
+    });
+}
+
+/// Processes that start during a skew never see the true time.
+#[test]
+fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
+    sandboxed(async {
+        let cluster = TestCluster::new(2, "while :; do date +%s%N; done");
+        let context = context();
+        let (step, strobe, kill) =
+            (build("clock-step", &context), build("clock-strobe", &context), build("kill", &context));
+        for fault in [&step, &strobe, &step] {
+            fault.prepare(&cluster).await.expect("prepared");
+        }
+        for node in 0..2 {
+            cluster.start(node).await.expect("started");
+            let env = cluster.launch(node).expect("a launch").env;
+            assert_eq!(env.iter().filter(|(key, _)| key == "LD_PRELOAD").count(), 1, "{env:?}");
+        }
+        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
+        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": -600_000})).await;
+        let lines =
+            |node| std::fs::read_to_string(cluster.log_file(node, "stdout")).expect("a log").lines().count();
+        let from = lines(0) + 1;
+        let start = lines(1);
+        until("dates are printed", || lines(0) > from + 200 && lines(1) > start + 200).await;
+        for (node, from, off_ms) in [(0, from, -600_000), (1, start, 0)] {
+            let text = std::fs::read_to_string(cluster.log_file(node, "stdout")).expect("a log");
+            let now_ms = now_ns(libc::CLOCK_REALTIME) / 1_000_000;
+            for line in text.lines().skip(from).filter(|line| line.len() == 19) {
+                let off = line.parse::<i64>().expect("a number") / 1_000_000 - now_ms - off_ms;
+                assert!((-20_000..1_000).contains(&off), "node {node}: {line} is off by {off} ms");
+            }
+        }
+        kill.inject(&cluster, &step_of(&*kill, &json!({"nodes": [0]}))).await.expect("killed");
+        let from = lines(0);
+        assert!(kill.heal(&cluster).await.expect("started").proved);
+        until("dates are printed", || lines(0) > from + 50).await;
+        prints(&cluster, 0, (-600_000, 0)).await;
+        assert!(step.probe(&cluster).await.proved);
+        heal(&*step, &cluster).await;
+        prints(&cluster, 0, (0, 0)).await;
+        step.dismantle(&cluster).await.expect("dismantled");
+        strobe.dismantle(&cluster).await.expect("dismantled");
+        assert!(cluster.launch(0).expect("a launch").env.is_empty());
+        assert!(!cluster.home.path().join("n1/clock").exists());
+    });
+}
+
+/// Without the preload library, only the watching thread can patch new programs.
+#[test]
+fn programs_without_the_preload_library_are_patched() {
+    sandboxed(async {
+        let script = format!("sleep 1000 & while [ ! -e go ]; do sleep 0.01; done; {}", rust("print"));
+        let cluster = TestCluster::started(1, Box::leak(script.into_boxed_str()));
+        until("the sleeper runs", || !cluster.sleepers(0).is_empty()).await;
+        let context = context();
+        let (step, kill) = (build("clock-step", &context), build("kill", &context));
+        inject(&*step, &cluster, json!({"nodes": "all", "offset_ms": 60_000})).await;
+        std::fs::write(cluster.home.path().join("n1/go"), "").expect("written");
+        until("it is executed", || printed_ms(&cluster, 0).is_some()).await;
+        prints(&cluster, 0, (60_000, 0)).await;
+        assert!(step.probe(&cluster).await.proved);
+        // If all nodes are down, the injection waits for one.
+        heal(&*step, &cluster).await;
+        kill.inject(&cluster, &step_of(&*kill, &json!({"nodes": [0]}))).await.expect("killed");
+        let short = FaultStep { for_ms: 20, ..step_of(&*step, &json!({"nodes": [0], "offset_ms": 60_000})) };
+        assert!(step.inject(&cluster, &short).await.unwrap_err().contains("is down"));
+        let back = async {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            kill.heal(&cluster).await.expect("started")
+        };
+        tokio::join!(inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 60_000})), back);
+        prints(&cluster, 0, (60_000, 0)).await;
+        heal(&*step, &cluster).await;
+    });
+}
+
+#[test]
+fn waits_until_absolute_times_have_the_right_length() {
+    sandboxed(async {
+        let cluster = TestCluster::new(1, rust("wait"));
+        let context = context();
+        let fault = build("clock-step", &context);
+        fault.prepare(&cluster).await.expect("prepared");
+        cluster.start(0).await.expect("started");
+        let waits = || -> Vec<u64> {
+            let text = std::fs::read_to_string(cluster.log_file(0, "stdout")).unwrap_or_default();
+            let wait = |line: &str| line.strip_prefix("waited ")?.strip_suffix(" 110")?.parse().ok();
+            text.lines().filter_map(wait).collect()
+        };
+        // If the kernel got the skewed time, the wait would last a minute longer, or not at all.
+        for offset_ms in [60_000, -60_000] {
+            inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": offset_ms})).await;
+            // One wait began before the injection. A busy machine may prolong some of the others, but not all.
+            let begun = waits().len() + 1;
+            until("a wait has lasted a second", || waits().iter().skip(begun).any(|&ms| ms < 1_500)).await;
+            let waited_ms = &waits()[begun..];
+            say(&format!("  at {offset_ms} ms it waited {waited_ms:?} ms"));
+            assert!(waited_ms.iter().all(|&ms| ms >= 990), "{waited_ms:?}");
+        }
+        heal(&*fault, &cluster).await;
+    });
+}
+
+#[test]
+fn a_paused_node_is_skewed_and_stays_paused() {
+    sandboxed(async {
+        let cluster = TestCluster::started(1, rust("print"));
+        until("it prints", || printed_ms(&cluster, 0).is_some()).await;
+        let context = context();
+        let (step, pause) = (build("clock-step", &context), build("pause", &context));
+        for _ in 0..3 {
+            pause.inject(&cluster, &step_of(&*pause, &json!({"nodes": [0]}))).await.expect("paused");
+            inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
+            let probe = pause.probe(&cluster).await;
+            assert!(probe.proved, "{}", probe.seen);
+            assert!(pause.heal(&cluster).await.expect("resumed").proved);
+            prints(&cluster, 0, (60_000, 0)).await;
+            heal(&*step, &cluster).await;
+        }
+    });
+}
+
+#[test]
+fn a_changing_process_tree_is_skewed() {
+    sandboxed(async {
+        const BUSY: &str =
+            "setsid sh -c 'while :; do :; done' & (setsid sh -c 'while :; do /bin/true; done' &)
+            while :; do /bin/true; done";
+        let cluster = TestCluster::started(2, BUSY);
+        until("the whole tree runs", || (0..2).all(|node| cluster.pids(node).len() >= 3)).await;
+        let context = context();
+        let fault = build("clock-step", &context);
+        for _ in 0..5 {
+            let probe = inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
+            assert!(probe.seen[0]["processes"].as_array().expect("processes").len() >= 3, "{}", probe.seen);
+            heal(&*fault, &cluster).await;
+        }
+    });
+}
+
+#[test]
+fn a_thousand_skews_leave_nothing_behind() {
+    sandboxed(async {
+        let cluster = TestCluster::started(1, rust("print"));
+        until("it prints", || printed_ms(&cluster, 0).is_some()).await;
+        let context = context();
+        let fault = build("clock-step", &context);
+        let pid = cluster.init_pid(0).expect("runs");
+        let state = || {
+            let maps = std::fs::read_to_string(format!("/proc/{pid}/maps")).expect("maps").lines().count();
+            (maps, count(&format!("/proc/{pid}/fd")), count("/proc/self/fd"), threads("clock-watch"))
+        };
+        let once = || async {
+            let step = step_of(&*fault, &json!({"nodes": [0], "offset_ms": 60_000}));
+            fault.inject(&cluster, &step).await.expect("injected");
+            assert!(fault.heal(&cluster).await.expect("healed").proved);
+        };
+        once().await;
+        let before = state();
+        let start = Instant::now();
+        for _ in 0..1_000 {
+            once().await;
+        }
+        say(&format!("  inject and heal: {:.1?} each", start.elapsed() / 1_000));
+        assert_eq!(state(), before);
+    });
+}
+
+/// The maximum number of measurements until one is cheap.
+const MEASUREMENTS: usize = 20;
+
+/// Checks only that the clock is still read without a system call, not the machine's speed.
+#[test]
+fn reading_the_clock_stays_cheap() {
+    sandboxed(async {
+        let cluster = TestCluster::started(1, rust("cost"));
+        let costs = || -> Vec<f64> {
+            let text = std::fs::read_to_string(cluster.log_file(0, "stdout")).unwrap_or_default();
+            text.lines().filter_map(|line| line.strip_prefix("cost ")?.parse().ok()).collect()
+        };
+        let cheapest = || async {
+            let from = costs().len() + 1;
+            until("it is measured", || costs().len() >= from + 5).await;
+            costs()[from..].iter().copied().fold(f64::MAX, f64::min)
+        };
+        let plain = cheapest().await;
+        let context = context();
+        let fault = build("clock-step", &context);
+        inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
+        // Other load on the machine may slow down several measurements, but not all.
+        let is_cheap = || async {
+            for _ in 0..MEASUREMENTS {
+                let cost = cheapest().await;
+                say(&format!("  a reading takes {cost:.1} ns, {plain:.1} ns without the fault"));
+                if cost < plain + 200.0 {
+                    return true;
+                }
+            }
+            false
+        };
+        assert!(is_cheap().await, "while the clock is skewed");
+        heal(&*fault, &cluster).await;
+        assert!(is_cheap().await, "after healing");
+    });
+}
+
+#[test]
+fn invalid_plans_are_refused_with_the_expected_arguments() {
+    sandboxed(async {
+        let cluster = TestCluster::started(1, "exec sleep 1000");
+        let context = context();
+        let mut seen = BTreeSet::new();
+        for (kind, args) in [
+            ("clock-step", json!({"nodes": [0]})),
+            ("clock-step", json!({"nodes": [1], "offset_ms": 5})),
+            ("clock-strobe", json!({"nodes": "every", "offset_ms": 5, "period_ms": 5})),
+            ("clock-drift", json!({"nodes": [0], "offset_ms": 5})),
+        ] {
+            let fault = build(kind, &context);
+            let error = fault.inject(&cluster, &step_of(&*fault, &args)).await.unwrap_err();
+            assert!(
+                error.contains("expected") && error.contains(&names::named(&args).to_string()),
+                "{error}"
+            );
+            seen.insert(error);
+        }
+        assert_eq!(seen.len(), 4);
+    });
+}

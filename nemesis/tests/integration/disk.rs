@@ -1,0 +1,612 @@
+//! Tests of the disk faults with real processes that log what they have synced.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::cluster::{TestCluster, heal, inject, inject_for, sandboxed, say, until};
+use ordeal_core::{Cluster, Fault, Rng, Words, names};
+use ordeal_nemesis::{FaultContext, Group, find, machine};
+use serde_json::{Value, json};
+
+/// Waits for a file `go` in its directory, and checks all records in its log `wal`. If one is wrong, it reports that
+/// and exits or, if there is a file `repair`, deletes the rest of the log. Then it repeatedly appends a numbered record
+/// of 16 bytes, syncs it, and prints how many there are. It also writes to `junk`, which it never syncs.
+const WAL: &str = r#"exec python3 -uc '
+import os, sys, time, errno
+while not os.path.exists("go"): time.sleep(0.001)
+try:
+    fd = os.open("data/wal", os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o644)
+    junk = os.open("data/junk", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+    home = os.open("data", os.O_RDONLY)
+    os.fsync(home)
+    text = os.pread(fd, 1 << 28, 0)
+    n = 0
+    while text[n * 16:n * 16 + 16] == b"%015d\n" % n: n += 1
+    if n * 16 != len(text):
+        print("damaged after", n)
+        if not os.path.exists("repair"): sys.exit(4)
+        os.ftruncate(fd, n * 16)
+    print("recovered", n)
+    while True:
+        os.write(junk, b"j" * 100)
+        os.write(fd, b"%015d\n" % n)
+        os.fsync(fd)
+        n += 1
+        print("acked", n)
+        time.sleep(0.0005)
+except OSError as e:
+    print("failed", errno.errorcode[e.errno])
+    sys.exit(3)
+'"#;
+
+/// Syncs a file of 200 pages, then changes every page without syncing.
+const PAGES: &str = r#"exec python3 -uc '
+import os, time
+fd = os.open("data/pages", os.O_RDWR | os.O_CREAT, 0o644)
+if os.fstat(fd).st_size == 0:
+    os.write(fd, b"A" * 4096 * 200)
+    os.fsync(fd)
+    os.fsync(os.open("data", os.O_RDONLY))
+    for page in range(200): os.pwrite(fd, b"B" * 4096, page * 4096)
+    print("written")
+time.sleep(1000)
+'"#;
+
+/// Reads a file repeatedly, and prints whether it has the expected contents.
+const READER: &str = r#"exec python3 -uc '
+import os, time
+if not os.path.exists("data/file"):
+    with open("data/file", "wb") as f: f.write(b"A" * 40960)
+while True:
+    with open("data/file", "rb") as f: text = f.read()
+    print("flipped" if text != b"A" * 40960 else "right")
+    time.sleep(0.002)
+'"#;
+
+/// Refuses to start if its file is damaged.
+const STRICT: &str = r#"
+[ -e data/file ] || echo right > data/file
+[ "$(cat data/file)" = right ] || exit 4
+exec sleep 1000"#;
+
+/// Logs numbered steps, to both streams.
+const STEPS: &str = "i=0; while :; do i=$((i+1)); echo step $i of many; echo warn $i >&2; done";
+
+/// A cluster, and all disk faults for it.
+struct Bench {
+    cluster: TestCluster,
+    faults: BTreeMap<&'static str, Box<dyn Fault>>,
+}
+
+impl Bench {
+    /// Mounts all disks, and starts the nodes. `go`: also lets [`WAL`] begin.
+    async fn new(nodes: usize, script: &'static str, go: bool) -> Self {
+        let cluster = TestCluster::new(nodes, script);
+        let context = Arc::new(FaultContext::default());
+        let disks = ordeal_nemesis::all().iter().filter(|kind| kind.group == Group::Disk);
+        let faults: BTreeMap<_, _> = disks.map(|kind| (kind.name, (kind.build)(&context))).collect();
+        for fault in faults.values() {
+            fault.prepare(&cluster).await.expect("mounted");
+        }
+        let bench = Bench { cluster, faults };
+        for node in 0..nodes {
+            fs::create_dir_all(bench.home(node)).expect("a directory");
+            assert_eq!(bench.mounts(node), 1, "one for all faults together");
+            if go {
+                bench.go(node);
+            }
+            bench.cluster.start(node).await.expect("started");
+        }
+        bench
+    }
+
+    fn fault(&self, name: &str) -> &dyn Fault {
+        &*self.faults[name]
+    }
+
+    fn home(&self, node: usize) -> std::path::PathBuf {
+        self.cluster.home.path().join(&self.cluster.spec().nodes[node].id)
+    }
+
+    fn go(&self, node: usize) {
+        fs::write(self.home(node).join("go"), "").expect("a file");
+    }
+
+    /// How many file systems are mounted on the node's data.
+    fn mounts(&self, node: usize) -> usize {
+        let data = self.cluster.spec().nodes[node].data_dir.display().to_string();
+        let mounts = fs::read_to_string("/proc/self/mountinfo").expect("its list");
+        mounts.lines().filter(|line| line.split(' ').nth(4) == Some(&data)).count()
+    }
+
+    /// The number at the end of the last complete line that begins with this word; 0 if there is none.
+    fn last(&self, node: usize, word: &str) -> u64 {
+        let log = fs::read_to_string(self.cluster.log_file(node, "stdout")).unwrap_or_default();
+        let lines = log.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+        let line = lines.rev().find_map(|line| line.trim_end().strip_prefix(word));
+        line.and_then(|rest| rest.split_whitespace().last()?.parse().ok()).unwrap_or(0)
+    }
+
+    /// How many lines with this text the node has printed.
+    fn said(&self, node: usize, words: &str) -> usize {
+        let log = fs::read_to_string(self.cluster.log_file(node, "stdout")).unwrap_or_default();
+        log.lines().filter(|line| line.contains(words)).count()
+    }
+
+    fn acked(&self, node: usize) -> u64 {
+        self.last(node, "acked")
+    }
+
+    fn length(&self, node: usize, file: &str) -> u64 {
+        fs::metadata(self.cluster.spec().nodes[node].data_dir.join(file)).map_or(0, |m| m.len())
+    }
+
+    async fn writes_on(&self, node: usize) {
+        let before = self.acked(node);
+        until("the node writes", || self.acked(node) > before + 10).await;
+    }
+
+    async fn all_write_on(&self) {
+        for node in 0..self.cluster.spec().nodes.len() {
+            self.writes_on(node).await;
+        }
+    }
+
+    /// Kills all nodes, and unmounts the disks.
+    async fn end(self) {
+        for node in 0..self.cluster.spec().nodes.len() {
+            if let Some(init) = self.cluster.init_pid(node) {
+                let init = nix::unistd::Pid::from_raw(init);
+                nix::sys::signal::kill(init, nix::sys::signal::SIGKILL).expect("killed");
+            }
+            self.cluster.gone(node).await;
+        }
+        for _ in 0..2 {
+            for fault in self.faults.values() {
+                fault.dismantle(&self.cluster).await.expect("unmounted");
+            }
+        }
+        for node in 0..self.cluster.spec().nodes.len() {
+            assert_eq!(self.mounts(node), 0);
+        }
+    }
+}
+
+/// Runs the test in new namespaces, if this machine has FUSE and python3.
+fn with_disks(body: impl Future<Output = ()>) {
+    if let Some(why) = machine().no_fuse {
+        ordeal_testing::skip(why);
+    }
+    if std::process::Command::new("python3").arg("-V").output().is_err() {
+        ordeal_testing::skip("python3 is not installed here");
+    }
+    sandboxed(body);
+}
+
+#[test]
+fn a_power_loss_keeps_only_synced_data() {
+    with_disks(async {
+        let bench = Bench::new(3, WAL, true).await;
+        bench.all_write_on().await;
+        let fault = bench.fault("power-loss");
+        assert!(!fault.probe(&bench.cluster).await.proved, "no node has been killed yet");
+        assert!(heal(fault, &bench.cluster).await.proved, "healing works without an injection");
+        for args in [json!({"nodes": "all"}), json!({"nodes": [1]}), json!({"nodes": "all"})] {
+            bench.all_write_on().await;
+            let (installed, probe) = inject(fault, &bench.cluster, args).await.unwrap();
+            assert!(probe.proved, "{}", probe.seen);
+            assert!(installed.get("nothing_unsynced").is_none(), "{installed}");
+            for node in serde_json::from_value::<Vec<usize>>(installed["nodes"].clone()).unwrap() {
+                let (acked, kept) = (bench.acked(node), bench.length(node, "wal") / 16);
+                assert!(kept == acked || kept == acked + 1, "n{node} acked {acked}, kept {kept}");
+                assert_eq!(bench.length(node, "junk"), 0, "it was never synced");
+            }
+            let loss = &installed["losses"][0]["lost"];
+            assert!(loss["tail_bytes"].as_u64().unwrap() >= 1_000, "{loss}");
+            assert!(heal(fault, &bench.cluster).await.proved);
+            assert!(heal(fault, &bench.cluster).await.proved, "healing again works");
+            bench.all_write_on().await;
+        }
+        assert!((0..3).all(|node| bench.said(node, "damaged") == 0));
+        bench.end().await;
+    });
+}
+
+#[test]
+fn a_power_loss_without_unsynced_data_reports_that() {
+    with_disks(async {
+        let bench = Bench::new(2, "exec sleep 1000", true).await;
+        let fault = bench.fault("power-loss");
+        let (installed, probe) = inject(fault, &bench.cluster, json!({"nodes": [0]})).await.unwrap();
+        assert!(probe.proved && installed["nothing_unsynced"] == json!(true), "{installed}");
+        let error = inject(fault, &bench.cluster, json!({"nodes": [0]})).await.unwrap_err();
+        assert!(error.contains("already down"), "{error}");
+        assert!(heal(fault, &bench.cluster).await.proved);
+        bench.end().await;
+    });
+}
+
+#[test]
+fn torn_writes_keep_some_pages_completely() {
+    with_disks(async {
+        let bench = Bench::new(1, PAGES, true).await;
+        until("all is written", || bench.said(0, "written") == 1).await;
+        let fault = bench.fault("torn-write");
+        let args = json!({"nodes": "all", "torn": 0.5, "seed": 7});
+        let (installed, probe) = inject(fault, &bench.cluster, args).await.unwrap();
+        assert!(probe.proved, "{}", probe.seen);
+        let pages = fs::read(bench.cluster.spec().nodes[0].data_dir.join("pages")).unwrap();
+        assert_eq!(pages.len(), 200 * 4096);
+        assert!(pages.chunks(4096).all(|page| page.iter().all(|byte| *byte == page[0])), "a page is torn");
+        let kept = pages.chunks(4096).filter(|page| page[0] == b'B').count() as u64;
+        assert!((60..140).contains(&kept), "{kept}");
+        let lost = &installed["losses"][0]["lost"];
+        assert_eq!((&lost["pages_kept"], &lost["pages"]), (&json!(kept), &json!(200 - kept)));
+        assert!(heal(fault, &bench.cluster).await.proved);
+        bench.end().await;
+    });
+}
+
+#[test]
+fn the_node_sees_disk_errors_until_they_are_healed() {
+    with_disks(async {
+        let bench = Bench::new(2, WAL, true).await;
+        bench.all_write_on().await;
+        let fault = bench.fault("disk-error");
+        assert!(heal(fault, &bench.cluster).await.proved, "healing works without an injection");
+        let scope = |calls: Value, path: Value, errno: &str, chance: f64| json!({"nodes": [0], "calls": calls, "path": path, "errno": errno, "chance": chance, "seed": 1});
+        for (calls, path, errno) in [
+            (json!(["fsync"]), json!(null), "EIO"),
+            (json!(["write"]), json!("w?l"), "ENOSPC"),
+            (json!(["fsync", "write"]), json!("*al"), "EROFS"),
+        ] {
+            let failed = format!("failed {errno}");
+            let (_, probe) = inject(fault, &bench.cluster, scope(calls, path, errno, 0.5)).await.unwrap();
+            assert!(probe.proved, "{}", probe.seen);
+            until("the node has reported the error", || bench.said(0, &failed) == 1).await;
+            let acked = bench.acked(0);
+            assert!(bench.cluster.deaths_expected.lock().unwrap().contains(&0));
+            bench.writes_on(1).await;
+            assert!(heal(fault, &bench.cluster).await.proved);
+            bench.writes_on(0).await;
+            assert!(bench.last(0, "recovered") >= acked, "nothing acknowledged is lost");
+        }
+        // A rule that affects no call is not proved. It is waited for, but not for the fault's whole duration.
+        let args = scope(json!(["fsync"]), json!("no-such-file"), "EIO", 1.0);
+        let (installed, probe) = inject_for(fault, &bench.cluster, args, 4_000).await.unwrap();
+        assert!(!probe.proved, "{}", probe.seen);
+        assert!((2_000..4_000).contains(&installed["waited_ms"].as_u64().unwrap()), "{installed}");
+        let init = bench.cluster.init_pid(0);
+        assert!(heal(fault, &bench.cluster).await.proved);
+        assert_ne!(bench.cluster.init_pid(0), init, "healing always restarts the node");
+        bench.all_write_on().await;
+        bench.end().await;
+    });
+}
+
+#[test]
+fn a_full_disk_is_full_for_the_node_and_the_probe() {
+    with_disks(async {
+        let bench = Bench::new(2, WAL, true).await;
+        bench.all_write_on().await;
+        let fault = bench.fault("disk-full");
+        let args = json!({"nodes": [1], "path": null, "seed": 1});
+        let (_, probe) = inject(fault, &bench.cluster, args).await.unwrap();
+        assert!(probe.proved && probe.seen["own_call"]["blocks_available"] == 0, "{}", probe.seen);
+        until("the node has noticed", || bench.said(1, "failed ENOSPC") == 1).await;
+        let acked = bench.acked(1);
+        assert!(heal(fault, &bench.cluster).await.proved);
+        bench.all_write_on().await;
+        assert!(bench.last(1, "recovered") >= acked);
+        let data = &bench.cluster.spec().nodes[1].data_dir;
+        let left = fs::read_dir(data).unwrap().map(|e| e.unwrap().file_name()).collect::<Vec<_>>();
+        assert_eq!(left.len(), 2, "the fault has left no files: {left:?}");
+        bench.end().await;
+    });
+}
+
+#[test]
+fn a_slow_disk_delays_calls_by_the_requested_time() {
+    with_disks(async {
+        let bench = Bench::new(2, WAL, true).await;
+        bench.all_write_on().await;
+        let fault = bench.fault("slow-disk");
+        for calls in [json!(["fsync"]), json!(["write"]), json!([])] {
+            let args = json!({"nodes": [0], "calls": calls, "path": null, "delay_us": 50_000, "chance": 1.0, "seed": 1});
+            let (_, probe) = inject(fault, &bench.cluster, args).await.unwrap();
+            assert!(probe.proved, "{}", probe.seen);
+            let (acked, other, start) = (bench.acked(0), bench.acked(1), Instant::now());
+            until("it has acknowledged some", || bench.acked(0) >= acked + 5).await;
+            assert!(start.elapsed() >= Duration::from_millis(200), "{:?}", start.elapsed());
+            let is_faster = || bench.acked(1) - other > 4 * (bench.acked(0) - acked);
+            until("the other node is much faster", is_faster).await;
+            assert!(heal(fault, &bench.cluster).await.proved);
+            bench.all_write_on().await;
+        }
+        assert!(bench.cluster.deaths_expected.lock().unwrap().is_empty());
+        bench.end().await;
+    });
+}
+
+#[test]
+fn bits_flip_only_while_the_fault_is_active() {
+    with_disks(async {
+        let bench = Bench::new(1, READER, true).await;
+        until("it reads", || bench.said(0, "right") > 5).await;
+        let fault = bench.fault("bit-flip");
+        let args = json!({"nodes": [0], "path": "file", "chance": 1.0, "seed": 1});
+        let (_, probe) = inject(fault, &bench.cluster, args).await.unwrap();
+        assert!(probe.proved, "{}", probe.seen);
+        until("it notices", || bench.said(0, "flipped") > 3).await;
+        let probe = heal(fault, &bench.cluster).await;
+        assert!(probe.proved && probe.seen["nodes"][0]["runs"] == json!(true), "{}", probe.seen);
+        let (right, flipped) = (bench.said(0, "right"), bench.said(0, "flipped"));
+        until("it reads what was written", || bench.said(0, "right") > right + 5).await;
+        assert_eq!(bench.said(0, "flipped"), flipped);
+        bench.end().await;
+    });
+}
+
+#[test]
+fn a_node_detects_damaged_files_when_it_starts() {
+    with_disks(async {
+        let bench = Bench::new(2, WAL, true).await;
+        bench.all_write_on().await;
+        let rot = bench.fault("bit-rot");
+        assert!(heal(rot, &bench.cluster).await.proved, "healing works without an injection");
+        let args = json!({"nodes": [0], "path": "wal", "seed": 3});
+        let (installed, probe) = inject(rot, &bench.cluster, args).await.unwrap();
+        assert!(probe.proved, "{}", probe.seen);
+        until("it notices", || bench.said(0, "damaged") >= 1).await;
+        let at = installed["damaged"][0]["damaged"]["at"].as_u64().unwrap();
+        assert_eq!(bench.last(0, "damaged after"), at / 16);
+        until("it has exited because of that", || bench.cluster.init_pid(0).is_none()).await;
+        assert!(heal(rot, &bench.cluster).await.proved, "healing only restarts the node");
+        until("it notices again", || bench.said(0, "damaged") >= 2).await;
+        until("it has exited again", || bench.cluster.init_pid(0).is_none()).await;
+        fs::write(bench.home(0).join("repair"), "").unwrap();
+        bench.cluster.start(0).await.unwrap();
+        bench.all_write_on().await;
+
+        let truncate = bench.fault("truncate");
+        let args = json!({"nodes": [1], "path": "w*", "bytes": 33});
+        let (installed, probe) = inject(truncate, &bench.cluster, args).await.unwrap();
+        assert!(probe.proved, "{}", probe.seen);
+        let cut = &installed["damaged"][0]["damaged"];
+        assert_eq!(cut["before"].as_u64().unwrap() - cut["after"].as_u64().unwrap(), 33);
+        until("it notices", || bench.said(1, "damaged") >= 1).await;
+        assert!(heal(truncate, &bench.cluster).await.proved);
+        assert!(heal(truncate, &bench.cluster).await.proved, "healing again works");
+        bench.end().await;
+    });
+}
+
+#[test]
+fn a_node_that_refuses_to_start_with_damaged_data_is_reported() {
+    with_disks(async {
+        let bench = Bench::new(1, STRICT, true).await;
+        until("it has written", || bench.length(0, "file") == 6).await;
+        let truncate = bench.fault("truncate");
+        let args = json!({"nodes": [0], "path": "file", "bytes": 3});
+        let (_, probe) = inject(truncate, &bench.cluster, args).await.unwrap();
+        assert!(probe.proved, "{}", probe.seen);
+        until("it has exited because of that", || bench.cluster.init_pid(0).is_none()).await;
+        let probe = heal(truncate, &bench.cluster).await;
+        assert!(probe.proved && probe.seen[0]["refuses_to_start"] == json!(true), "{}", probe.seen);
+        bench.end().await;
+    });
+}
+
+#[test]
+fn a_rollback_reverts_recently_synced_data() {
+    with_disks(async {
+        let bench = Bench::new(2, WAL, true).await;
+        bench.all_write_on().await;
+        let fault = bench.fault("rollback");
+        assert!(heal(fault, &bench.cluster).await.proved, "healing works without an injection");
+        // Half of the duration is for the node to write something that is then rolled back.
+        let args = json!({"nodes": [0]});
+        let (installed, probe) = inject_for(fault, &bench.cluster, args, 5_000).await.unwrap();
+        assert!(probe.proved, "{}", probe.seen);
+        assert_eq!(probe.seen[0]["rolled_back"]["changed"], json!(2), "log and junk: {installed}");
+        until("it has started with the old files", || bench.said(0, "recovered") == 3).await;
+        let went_back = || {
+            let acked: Vec<u64> = fs::read_to_string(bench.cluster.log_file(0, "stdout"))
+                .unwrap()
+                .lines()
+                .filter_map(|line| line.strip_prefix("acked ")?.parse().ok())
+                .collect();
+            acked.windows(2).filter(|pair| pair[1] <= pair[0]).count()
+        };
+        until("it acknowledges the same numbers again", || went_back() == 1).await;
+        assert_eq!(bench.said(0, "damaged"), 0);
+        assert!(heal(fault, &bench.cluster).await.proved);
+        assert!(!bench.home(0).join("rollback-copy").exists());
+        bench.all_write_on().await;
+        bench.end().await;
+    });
+}
+
+#[test]
+fn a_crash_point_kills_at_exactly_the_nth_call() {
+    with_disks(async {
+        // At the third sync, two records are acknowledged. The third one is written, but a power loss reverts that.
+        for (call, nth, power, records) in [
+            ("fsync", 3, false, 3),
+            ("fsync", 3, true, 2),
+            ("write", 6, false, 5),
+            ("fsync", 1, true, 0),
+            ("fsync", 20, true, 19),
+        ] {
+            let bench = Bench::new(2, WAL, false).await;
+            let fault = bench.fault("crash-point");
+            let args = json!({"nodes": "all", "call": call, "path": "wal", "nth": nth, "power": power, "torn": 0.0, "seed": 1});
+            let go = async {
+                // The trap must be set before the node makes its first call.
+                tokio::time::sleep(Duration::from_millis(20)).await;
+                bench.go(1);
+            };
+            let (injected, ()) = tokio::join!(inject_for(fault, &bench.cluster, args, 10_000), go);
+            let (installed, probe) = injected.unwrap();
+            assert!(probe.proved && installed["killed"] == json!([1]), "{installed} {}", probe.seen);
+            assert_eq!(bench.acked(1), nth - 1, "{installed}");
+            assert_eq!(bench.length(1, "wal"), 16 * records, "{installed}");
+            assert_eq!(*bench.cluster.deaths_expected.lock().unwrap(), [1], "only the killed node");
+            assert_eq!(bench.said(1, "failed"), 0, "the node never gets the result of the call");
+            assert!(heal(fault, &bench.cluster).await.proved);
+            bench.go(0);
+            bench.all_write_on().await;
+            assert_eq!(bench.last(1, "recovered"), records);
+            bench.end().await;
+            // The next cluster needs the names of these interfaces.
+            for name in ["br0", "v0", "v1"] {
+                _ = std::process::Command::new("ip").args(["link", "del", name]).output();
+            }
+        }
+    });
+}
+
+#[test]
+fn a_crash_point_that_is_never_reached_is_an_error() {
+    with_disks(async {
+        let bench = Bench::new(1, WAL, true).await;
+        bench.all_write_on().await;
+        let fault = bench.fault("crash-point");
+        let args = json!({"nodes": [0], "call": "rename", "path": null, "nth": 1, "power": false, "torn": 0.0, "seed": 1});
+        let error = inject_for(fault, &bench.cluster, args, 1_000).await.unwrap_err();
+        assert!(error.contains("500 ms"), "{error}");
+        assert!(!fault.probe(&bench.cluster).await.proved);
+        assert!(heal(fault, &bench.cluster).await.proved);
+        let data = &bench.cluster.spec().nodes[0].data_dir;
+        fs::rename(data.join("junk"), data.join("renamed")).unwrap();
+        bench.all_write_on().await;
+        assert!(bench.cluster.deaths_expected.lock().unwrap().is_empty());
+        bench.end().await;
+    });
+}
+
+#[test]
+fn a_matching_line_kills_the_node_at_once() {
+    sandboxed(async {
+        let cluster = TestCluster::started(2, STEPS);
+        let fault = (find("crash-at-line").unwrap().build)(&Arc::default());
+        assert!(heal(&*fault, &cluster).await.proved, "healing works without an injection");
+        let rng = &mut Rng::new(1);
+        let error = fault.read(Words::parse("n1"), rng, 2, false).unwrap_err();
+        assert!(error.contains("line=text"), "{error}");
+        let error = inject(&*fault, &cluster, fault.draw(rng, 2, false)).await.unwrap_err();
+        assert!(error.contains("crash-at-line(line=text)"), "{error}");
+
+        let mut line_to_kill_us = Vec::new();
+        for words in ["n1, line=00 of many, stdout", "n2, line=warn", "line=7 of many, all, within=4s"] {
+            let args = fault.read(Words::parse(words), rng, 2, false).unwrap();
+            let (installed, probe) = inject(&*fault, &cluster, args).await.unwrap();
+            assert!(probe.proved, "{}", probe.seen);
+            line_to_kill_us.push(installed["line_to_kill_us"].as_u64().unwrap());
+            let node = installed["node"].as_u64().unwrap() as usize;
+            assert_eq!(*cluster.deaths_expected.lock().unwrap(), [node], "only the killed node");
+            cluster.deaths_expected.lock().unwrap().clear();
+            let other = cluster.init_pid(1 - node);
+            assert!(heal(&*fault, &cluster).await.proved);
+            assert!(cluster.init_pid(node).is_some() && cluster.init_pid(1 - node) == other);
+        }
+        // A busy machine may delay some kills, but not all.
+        assert!(line_to_kill_us.iter().any(|us| *us < 500_000), "{line_to_kill_us:?}");
+
+        let args = fault.read(Words::parse("all, line=no such line, within=50ms"), rng, 2, false).unwrap();
+        let start = Instant::now();
+        let error = inject(&*fault, &cluster, args).await.unwrap_err();
+        assert!(error.contains("`no such line`") && error.contains("within 50 ms"), "{error}");
+        assert!(
+            start.elapsed() < Duration::from_secs(5),
+            "`within` must shorten the wait, which is half the fault's duration without it"
+        );
+        assert!(cluster.deaths_expected.lock().unwrap().is_empty());
+        assert!(heal(&*fault, &cluster).await.proved);
+    });
+}
+
+#[test]
+fn fifty_faults_leave_nothing_behind() {
+    with_disks(async {
+        let bench = Bench::new(3, WAL, true).await;
+        for node in 0..3 {
+            fs::write(bench.home(node).join("repair"), "").unwrap();
+        }
+        bench.all_write_on().await;
+        let rng = &mut Rng::new(20);
+        let (mut kinds, mut bitten) = (Vec::new(), BTreeMap::<&str, usize>::new());
+        for _ in 0..50 {
+            if kinds.is_empty() {
+                kinds = bench.faults.keys().copied().collect();
+                rng.shuffle(&mut kinds);
+            }
+            let name = kinds.pop().unwrap();
+            let fault = bench.fault(name);
+            let args = fault.draw(rng, 3, false);
+            // A node needs time to start before there is anything to roll back.
+            let for_ms = if name == "rollback" { 2_000 } else { 500 };
+            match inject_for(fault, &bench.cluster, args.clone(), for_ms).await {
+                Ok((_, probe)) => *bitten.entry(name).or_default() += usize::from(probe.proved),
+                // These nodes never rename files, so such a crash point is never reached.
+                Err(why) => assert!(name == "crash-point" && why.contains("reached"), "{name} {args}: {why}"),
+            }
+            for _ in 0..2 {
+                let probe = heal(fault, &bench.cluster).await;
+                assert!(probe.proved, "{name} {args}: {}", probe.seen);
+            }
+            assert!((0..3).all(|node| bench.mounts(node) == 1), "{name} {args}");
+            bench.all_write_on().await;
+        }
+        say(&format!("  bitten: {bitten:?}"));
+        // Some rules may affect no call in half a second, by chance. These faults always have an effect.
+        for name in ["power-loss", "torn-write", "bit-rot", "truncate", "rollback", "disk-full"] {
+            assert!(bitten[name] >= 4, "{name}: {bitten:?}");
+        }
+        let files = fs::read_dir(bench.home(0)).unwrap().map(|e| e.unwrap().file_name());
+        let files: Vec<_> = files.filter(|name| name.to_string_lossy().contains("copy")).collect();
+        assert!(files.is_empty(), "{files:?}");
+        bench.end().await;
+    });
+}
+
+#[test]
+fn invalid_plans_are_refused_with_the_expected_arguments() {
+    with_disks(async {
+        let bench = Bench::new(2, "exec sleep 1000", true).await;
+        for (kind, args) in [
+            ("power-loss", json!({"nodes": "all", "torn": 0.5})),
+            ("torn-write", json!({"nodes": "all"})),
+            ("torn-write", json!({"nodes": "all", "torn": 1.5, "seed": 1})),
+            (
+                "disk-error",
+                json!({"nodes": [0], "calls": ["sync"], "path": null, "errno": "EIO", "chance": 1.0, "seed": 1}),
+            ),
+            (
+                "disk-error",
+                json!({"nodes": [0], "calls": [], "path": null, "errno": "EWHAT", "chance": 1.0, "seed": 1}),
+            ),
+            ("disk-full", json!({"nodes": [0]})),
+            (
+                "slow-disk",
+                json!({"nodes": [0], "calls": [], "path": null, "delay_us": 0, "chance": 1.0, "seed": 1}),
+            ),
+            ("bit-flip", json!({"nodes": [0], "path": null, "chance": -1.0, "seed": 1})),
+            ("bit-rot", json!({"nodes": [0], "seed": "x"})),
+            ("truncate", json!({"nodes": [0], "path": null, "bytes": 0})),
+            ("rollback", json!({"nodes": [0], "to": 1})),
+            (
+                "crash-point",
+                json!({"nodes": [0], "call": "fsync", "path": null, "nth": 0, "power": true, "torn": 0.0, "seed": 1}),
+            ),
+        ] {
+            let error = inject(bench.fault(kind), &bench.cluster, args.clone()).await.unwrap_err();
+            let found = names::named(&args).to_string();
+            assert!(error.contains("expected") && error.contains(&found), "{kind}: {error}");
+        }
+        assert!((0..2).all(|node| bench.cluster.init_pid(node).is_some()), "no node was affected");
+        bench.end().await;
+    });
+}

@@ -1,0 +1,68 @@
+//! What a manifest promises about its system: `[promise]`, `without` and `answers`.
+
+use std::collections::BTreeMap;
+
+use ordeal_core::{Plan, TargetError, Workload};
+use ordeal_workloads::Entry;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::Manifest;
+
+/// The nodes that answer clients.
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Answers {
+    #[default]
+    All,
+    Primary,
+}
+
+impl Manifest {
+    /// The promises that concern this workload, for its plan.
+    pub fn promised_for(&self, workload: &dyn Workload) -> BTreeMap<String, String> {
+        let mut promised = self.promised();
+        let mut without = workload.functions();
+        without.retain(|f| self.without.iter().any(|name| name == f));
+        if !without.is_empty() {
+            promised.insert("without".to_owned(), without.join(","));
+        }
+        if self.answers == Answers::Primary {
+            promised.insert(Plan::ANSWERS.to_owned(), "primary".to_owned());
+        }
+        promised.retain(|name, _| workload.promises().iter().any(|promise| promise.name == name));
+        promised
+    }
+
+    /// The table `[promise]`, as text.
+    pub fn promised(&self) -> BTreeMap<String, String> {
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        self.promise.iter().map(|(name, value)| (name.clone(), text(value))).collect()
+    }
+
+    /// Checks that one of the workloads has each promise that is made here.
+    pub(super) fn check_promise(&self, served: &[&'static Entry]) -> Result<(), TargetError> {
+        let workloads: Vec<Box<dyn Workload>> = served.iter().map(|entry| (entry.build)()).collect();
+        let promises: Vec<_> = workloads.iter().flat_map(|workload| workload.promises()).collect();
+        for (name, value) in self.promised() {
+            let Some(promise) = promises.iter().find(|promise| promise.name == name) else {
+                let known = crate::listed(promises.iter().map(|promise| promise.name));
+                return Err(
+                    self.refuse(&format!("its workloads have no promise `{name}`; they have {known}"))
+                );
+            };
+            (promise.check)(&value).map_err(|why| self.refuse(&format!("[promise] {name}: {why}")))?;
+        }
+        let functions = served.iter().flat_map(|entry| entry.calls).map(|call| call.f);
+        if functions.clone().next().is_none() && (self.answers != Answers::All || !self.without.is_empty()) {
+            return Err(self.refuse("`without` and `answers` need a standard object as the workload"));
+        }
+        match self.without.iter().find(|name| !functions.clone().any(|f| f == *name)) {
+            Some(name) => {
+                let known = crate::known(name, functions);
+                Err(self.refuse(&format!("`without`: the system has no operation `{name}`{known}")))
+            }
+            None => Ok(()),
+        }
+    }
+}

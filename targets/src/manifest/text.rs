@@ -1,0 +1,27 @@
+//! Reads the files of a manifest, and shortens the errors that quote them.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+/// The largest manifest or template.
+const BYTES_MAX: u64 = 16 << 20;
+/// The most characters of a line, and the most lines, of an error.
+const ERROR_CHARS_MAX: usize = 700;
+const ERROR_LINES_MAX: usize = 10;
+
+pub(super) fn read(path: &Path) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    if File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+        return Err(io::Error::other(format!("the file is larger than {} MiB", BYTES_MAX >> 20)));
+    }
+    String::from_utf8(bytes).map_err(io::Error::other)
+}
+
+pub(super) fn shortened(error: &str) -> String {
+    let cut = |line: &str| match line.char_indices().nth(ERROR_CHARS_MAX) {
+        Some((at, _)) => format!("{}…", line[..at].trim_end()),
+        None => line.to_owned(),
+    };
+    error.lines().take(ERROR_LINES_MAX).map(cut).collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,69 @@
+//! Parses response bodies, and accepts what JSON libraries commonly write if it is unambiguous: a byte order mark,
+//! `45.0` for 45, an omitted null, and null for an empty list or map.
+
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer};
+use serde_json::{Error, Value};
+
+/// From here on, a floating-point number may be a rounded integer.
+const INEXACT_MIN: f64 = (1_u64 << 53) as f64;
+
+pub(crate) fn without_byte_order_mark(body: &[u8]) -> &[u8] {
+    body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body)
+}
+
+/// Parses a body as `T`. Use [`parse_untyped`] if `T` contains a [`Value`].
+pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
+    serde_json::from_slice(body).or_else(|_| parse_untyped(body))
+}
+
+/// Like [`parse`], but also converts whole numbers to integers where `T` would take any number.
+pub(crate) fn parse_untyped<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
+    let mut value = serde_json::from_slice(without_byte_order_mark(body))?;
+    restore_integers(&mut value);
+    serde_json::from_value(value)
+}
+
+/// Parses a body whose fields may all be null. Without `field`, it must have no other content either: that would be
+/// a response in another format rather than an omitted null.
+pub(crate) fn parse_nullable<T: DeserializeOwned>(body: &[u8], field: &'static str) -> Result<T, Error> {
+    let value: Value = parse_untyped(body)?;
+    let is_empty = value.as_object().is_some_and(|fields| fields.values().all(Value::is_null));
+    if value.get(field).is_none() && !is_empty {
+        return Err(Error::missing_field(field));
+    }
+    serde_json::from_value(value)
+}
+
+/// For `deserialize_with`: a list or map that may be null if it is empty.
+pub(crate) fn or_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    from: D,
+) -> Result<T, D::Error> {
+    Option::deserialize(from).map(Option::unwrap_or_default)
+}
+
+fn restore_integers(value: &mut Value) {
+    match value {
+        Value::Number(number) => {
+            if let Some(whole) = number.as_f64().filter(|n| n.fract() == 0.0 && n.abs() < INEXACT_MIN) {
+                *value = Value::from(whole as i64);
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(restore_integers),
+        Value::Object(fields) => fields.values_mut().for_each(restore_integers),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_exact_whole_numbers_are_integers() {
+        assert_eq!(parse::<Vec<i64>>(b"[45.0, -1e3, 9007199254740993]").unwrap(), [45, -1000, (1 << 53) + 1]);
+        for ambiguous in ["45.5", "9007199254740994.0", "\"45\"", "null"] {
+            assert!(parse::<i64>(ambiguous.as_bytes()).is_err(), "{ambiguous}");
+        }
+    }
+}

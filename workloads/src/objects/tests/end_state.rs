@@ -1,0 +1,74 @@
+//! When replicas count as caught up, and systems that lack operations.
+
+use super::*;
+
+fn complete(state: &mut dyn EndState, f: &'static str, input: Value, kind: &str, output: &Value) {
+    let event = json!({ "index": 0, "time": 0, "process": 0, "type": kind, "f": f, "value": output });
+    state.observe(&Op::new(f, Key::Int(0), input), &serde_json::from_value(event).unwrap());
+}
+
+#[test]
+fn replicas_are_behind_until_they_agree_and_hold_what_was_acknowledged() {
+    // Each round has the answers of two nodes. Only the last one is settled.
+    for (name, write, read, rounds) in [
+        ("set", "add", "read", json!([[[1], [1]], [[1, 2], [1]], [[1, 2, 3], [1, 2]], [[1, 2], [2, 1]]])),
+        ("log", "append", "read", json!([[[], [1, 2]], [[1, 2, 3], [1, 2, 3]]])),
+        ("counter", "add", "read", json!([[1, 1], [3, 6], [3, 3]])),
+        ("register", "write", "read", json!([[1, 2], [2, 2]])),
+        ("queue", "enqueue", "drain", json!([[[1], []], [[], [2]]])),
+    ] {
+        let mut state = (find(name).unwrap().build)().end_state(&plan(name)).unwrap();
+        for (value, kind) in [(1, "ok"), (2, "ok"), (3, "info"), (4, "fail")] {
+            complete(&mut *state, write, json!(value), kind, &Value::Null);
+        }
+        let rounds = rounds.as_array().unwrap();
+        for (number, answers) in (1..).zip(rounds) {
+            state.next_round();
+            for answer in answers.as_array().unwrap() {
+                complete(&mut *state, read, Value::Null, "ok", answer);
+            }
+            assert_eq!(state.outstanding() == 0, number == rounds.len(), "{name}: {answers}");
+        }
+    }
+}
+
+#[test]
+fn final_transactions_read_exactly_the_keys_of_the_load() {
+    let mut state = (find("wr").unwrap().build)().end_state(&plan("wr")).unwrap();
+    complete(&mut *state, "txn", json!([["w", 70, 1]]), "info", &Value::Null);
+    let (mut reads, mut keys) = (state.next_round(), Vec::new());
+    while let Next::Op(op) = reads.next(Ask { process: 0, thread: 0, node: 0 }) {
+        keys.extend(op.value.as_array().unwrap().iter().filter_map(|step| step[1].as_u64()));
+    }
+    assert_eq!(keys, Vec::from_iter(0..=70));
+}
+
+#[test]
+fn a_system_without_an_optional_operation_passes() {
+    for (name, lacking) in [("register", "cas"), ("log", "poll"), ("queue", "dequeue"), ("queue", "drain")] {
+        let plan = Plan { promise: [("without".to_owned(), lacking.to_owned())].into(), ..plan(name) };
+        let history = record(&plan, None, 300);
+        assert!(history.events.iter().all(|event| event.f != lacking));
+        for finding in check(&plan, &history) {
+            assert_eq!(finding.verdict, Verdict::Valid, "without {lacking}: {finding:?}");
+        }
+    }
+}
+
+#[test]
+fn transactions_that_are_forgotten_in_the_end_are_lost_at_levels_without_real_time() {
+    for name in ["append", "wr"] {
+        let plan = Plan { promise: [("level".to_owned(), "serializable".to_owned())].into(), ..plan(name) };
+        let mut history = record(&plan, None, 100);
+        let settled = ordeal_core::RunEvent::Settled { after_ms: 1, rounds: 1, outstanding: 0 };
+        history.events.insert(0, settled.at(0));
+        assert!(check(&plan, &history).iter().all(|finding| finding.verdict == Verdict::Valid));
+        let last = history.events.iter_mut().rfind(|event| event.kind == EventKind::Ok).unwrap();
+        last.value.as_array_mut().unwrap().iter_mut().for_each(|step| step[2] = Value::Null);
+        let findings = check(&plan, &history);
+        findings.iter().for_each(says_what_is_wrong);
+        assert!(
+            findings.iter().flat_map(|finding| &finding.anomalies).any(|found| found.name == "lost-write")
+        );
+    }
+}

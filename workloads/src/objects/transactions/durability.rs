@@ -1,0 +1,184 @@
+//! Committed writes show in the final reads. An isolation level without real time does not ensure that: it lets a lost
+//! transaction count as the last one.
+
+use std::collections::{HashMap, HashSet};
+
+use ordeal_checkers::words::{Asked, count, seconds};
+use ordeal_core::{
+    Anomaly, Checker, EachThread, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation,
+    Phases, Plan, RunEvent, Sequence, Verdict,
+};
+use serde_json::{Value, json};
+
+use super::{keeps_writes, transaction};
+
+/// The keys that one final transaction reads.
+const BATCH: usize = 64;
+/// The number of keys that get an anomaly; the rest are only counted.
+const REPORTED: usize = 20;
+
+struct Write {
+    value: u64,
+    is_append: bool,
+    committed_ns: u64,
+    /// The invocation and the completion of its transaction.
+    events: [u64; 2],
+}
+
+/// The committed writes of each key.
+#[derive(Default)]
+struct Committed(HashMap<u64, Vec<Write>>);
+
+impl Committed {
+    fn add(&mut self, transaction: &Value, committed_ns: u64, events: [u64; 2]) {
+        for (key, step) in steps(transaction).filter(|(_, step)| step[0] != "r") {
+            let write = |value| Write { value, is_append: step[0] == "append", committed_ns, events };
+            self.0.entry(key).or_default().extend(step[2].as_u64().map(write));
+        }
+    }
+
+    /// The writes that a transaction of reads lacks, with their keys. A register lacks them only if it is still null or
+    /// 0, which no load writes: any other value may have replaced them.
+    fn missing<'a>(&'a self, reads: &'a Value) -> impl Iterator<Item = (u64, &'a Write)> {
+        steps(reads).flat_map(|(key, step)| {
+            let is_missing = |write: &&Write| match write.is_append {
+                true => {
+                    step[2].as_array().is_none_or(|list| list.iter().all(|element| *element != write.value))
+                }
+                false => step[2].is_null() || step[2] == 0,
+            };
+            self.0.get(&key).into_iter().flatten().filter(is_missing).map(move |write| (key, write))
+        })
+    }
+}
+
+/// The steps of a transaction, with their keys.
+fn steps(transaction: &Value) -> impl Iterator<Item = (u64, &Value)> {
+    transaction.as_array().into_iter().flatten().filter_map(|step| Some((step[1].as_u64()?, step)))
+}
+
+/// Every node reads the keys that the load has used, until it shows the committed writes.
+pub(crate) struct FinalReads {
+    keeps_writes: bool,
+    highest_key: u64,
+    committed: Committed,
+    /// What the current round lacks; `None` during the load.
+    missing: Option<u64>,
+}
+
+impl FinalReads {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        FinalReads {
+            keeps_writes: keeps_writes(plan),
+            highest_key: 0,
+            committed: Committed::default(),
+            missing: None,
+        }
+    }
+}
+
+impl EndState for FinalReads {
+    fn observe(&mut self, op: &Op, completion: &Event) {
+        self.highest_key = steps(&op.value).map(|(key, _)| key).fold(self.highest_key, u64::max);
+        if self.keeps_writes && completion.kind == EventKind::Ok {
+            match &mut self.missing {
+                Some(missing) => *missing += self.committed.missing(&completion.value).count() as u64,
+                // Events have no index before they are recorded.
+                None => self.committed.add(&op.value, completion.time, [0; 2]),
+            }
+        }
+    }
+
+    fn next_round(&mut self) -> Box<dyn Generator> {
+        self.missing = Some(0);
+        let steps: Vec<Value> = (0..=self.highest_key).map(|key| json!(["r", key, null])).collect();
+        let reads: Vec<Op> = steps.chunks(BATCH).map(|steps| transaction(steps.to_vec())).collect();
+        Box::new(EachThread::new(move || Sequence::new(reads.clone())))
+    }
+
+    fn outstanding(&self) -> u64 {
+        self.missing.unwrap_or(0)
+    }
+}
+
+/// Checks that the final reads show every committed write.
+pub(super) struct Durability;
+
+impl Checker for Durability {
+    fn name(&self) -> String {
+        "durability".to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::<Check>::default())
+    }
+}
+
+#[derive(Default)]
+struct Check {
+    phases: Phases,
+    /// Whether the run waited for replicas to catch up. Earlier releases and other tools did not.
+    settled: bool,
+    committed: Committed,
+    /// Each final transaction in words, its result and its events.
+    reads: Vec<(String, Value, [u64; 2])>,
+}
+
+impl Intake for Check {
+    fn take(&mut self, op: &Operation<'_>) {
+        let Some(end) = op.complete.filter(|end| end.kind == EventKind::Ok) else { return };
+        let events = [op.index(), end.index];
+        match self.phases.is_final(op.invoke) {
+            true => self.reads.push((Asked::of(op).named_at("txn"), end.value.clone(), events)),
+            false => self.committed.add(op.input(), end.time, events),
+        }
+    }
+
+    fn mark(&mut self, event: &Event) {
+        self.phases.take(event);
+        self.settled |= matches!(RunEvent::of(event), Some(RunEvent::Settled { .. }));
+    }
+
+    fn finish(self: Box<Self>) -> Finding {
+        let finding = |verdict, summary: &str| Finding::new(Durability.name(), verdict, summary);
+        if !self.settled {
+            return finding(
+                Verdict::Valid,
+                "does not apply: the history has no wait for replicas to catch up",
+            );
+        }
+        let (mut unread, mut lost, mut anomalies) =
+            (self.committed.0.keys().copied().collect::<HashSet<_>>(), HashSet::new(), Vec::new());
+        for (read, result, events) in &self.reads {
+            steps(result).for_each(|(key, _)| _ = unread.remove(&key));
+            for (key, write) in self.committed.missing(result) {
+                if lost.insert(key) && anomalies.len() < REPORTED {
+                    let (value, at) = (write.value, seconds(write.committed_ns));
+                    let anomaly = Anomaly {
+                        name: "lost-write".to_owned(),
+                        message: format!(
+                            "key {key}: `{value}` was committed at {at}, but the final {read} misses it."
+                        ),
+                        key: Some(Key::Int(key as i64)),
+                        events: [write.events, *events].concat(),
+                        details: Value::Null,
+                    };
+                    anomalies.push(anomaly.blaming(events[0]));
+                }
+            }
+        }
+        let keys = count(self.committed.0.len(), "key");
+        match (lost.len(), unread.len()) {
+            (0, 0) => {
+                finding(Verdict::Valid, &format!("the final reads show the committed writes of {keys}"))
+            }
+            (0, unread) => {
+                finding(Verdict::Vacuous, &format!("no final read succeeded of {unread} of {keys}"))
+            }
+            (lost, _) => Finding {
+                anomalies,
+                ..finding(Verdict::Invalid, &format!("{lost} of {keys} lost committed writes"))
+            },
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! The output of a successful operation, in the one form that checkers read.
+//!
+//! Other forms are accepted if they have only one meaning. Only the form is checked here: whether the system may return
+//! this value is up to the checkers.
+
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use crate::objects::{Call, Missing, append, are_integers, is_integer, is_integer_or_null};
+
+/// From here on, a float may be a rounded integer.
+const EXACT_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+
+/// The output of an operation with this input. `may_echo`: a value that equals the input may only repeat the request.
+///
+/// # Errors
+/// A description of what was expected.
+pub(super) fn output(
+    call: &Call,
+    input: &Value,
+    raw: Option<&RawValue>,
+    may_echo: bool,
+) -> Result<Value, &'static str> {
+    let expected = &call.answer;
+    if expected.missing == Missing::Repeated {
+        // Whatever else the driver returned, such as a number of rows, says nothing about the object.
+        return Ok(input.clone());
+    }
+    let text = raw.map_or("null", RawValue::get);
+    let mut value: Value = serde_json::from_str(text).map_err(|_| expected.what)?;
+    whole_numbers(&mut value);
+    if value.is_null() && expected.missing == Missing::Null {
+        return Ok(value);
+    }
+    if value.is_null() && !(expected.fits)(&value) {
+        value = Value::Array(Vec::new());
+    }
+    if !(expected.fits)(&value) {
+        return Err(expected.what);
+    }
+    let fits = match call.f {
+        // `[old, new]` must not be taken for `[version, value]`, nor an entry for its offset.
+        "cas" | "append" if may_echo && value == *input => return Ok(Value::Null),
+        "write" | "cas" if value.is_number() && value != *input.get(1).unwrap_or(input) => {
+            return Err("null, the value written, or [version, value]");
+        }
+        // Rounding would make different identifiers equal.
+        "generate" if value.is_f64() => return Ok(text.into()),
+        "echo" => raw.is_some(),
+        "poll" => items(&value).iter().all(|entry| is_integer(&entry[1])),
+        "txn" => are_same_steps(call, items(input), items(&value)),
+        // The only objects are balances, by the numbers of the accounts.
+        _ => value.as_object().is_none_or(|accounts| accounts.keys().all(|name| name.parse::<u64>().is_ok())),
+    };
+    if fits { Ok(value) } else { Err(expected.what) }
+}
+
+/// Replaces `45.0` with `45`, at any depth.
+fn whole_numbers(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(whole_numbers),
+        Value::Object(fields) => fields.values_mut().for_each(whole_numbers),
+        Value::Number(number) if number.is_f64() => {
+            if let Some(whole) = number.as_f64().filter(|n| n.fract() == 0.0 && n.abs() < EXACT_MAX) {
+                *value = (whole as i64).into();
+            }
+        }
+        _ => {}
+    }
+}
+
+fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Whether the steps of a transaction differ from those requested only in what they read.
+fn are_same_steps(call: &Call, requested: &[Value], returned: &[Value]) -> bool {
+    let of_lists = append::CALLS.iter().any(|txn| txn.value == call.value);
+    let is_read = |value: &Value| match of_lists {
+        true => value.is_null() || are_integers(value),
+        false => is_integer_or_null(value),
+    };
+    let is_same = |(asked, step): (&Value, &Value)| match asked[0] == "r" {
+        true => step[0] == "r" && step[1] == asked[1] && is_read(&step[2]),
+        false => step == asked,
+    };
+    requested.len() == returned.len() && requested.iter().zip(returned).all(is_same)
+}

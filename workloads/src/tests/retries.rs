@@ -1,0 +1,104 @@
+//! Retries in the loads, and how checkers see them.
+
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Mix, Next, Op, Rng, Verdict};
+use serde_json::{Value, json};
+
+use super::{ask, build, ok, plan};
+use crate::by_hand::{self, Written};
+use crate::retries::Retries;
+
+/// A load of writes with the values 1, 2, …
+fn writes(retries: Retries) -> Box<dyn Generator> {
+    let mut value = 0;
+    retries.around(Mix::new(Rng::new(1)).with(1, move |_, _| {
+        value += 1;
+        Op::new("write", Key::Int(0), json!(value))
+    }))
+}
+
+/// Runs one operation every 100 ms, at two nodes in turn; `outcome` takes the step.
+/// Returns the steps that sent `value`.
+fn steps_with(
+    load: &mut dyn Generator,
+    value: u64,
+    steps: usize,
+    outcome: impl Fn(usize) -> EventKind,
+) -> Vec<usize> {
+    let sends_it = |step: &usize| {
+        let node = step % 2;
+        let Next::Op(op) = load.next(ask(node)) else { panic!("the load ended") };
+        let (time, name) = (*step as u64 * 100_000_000, format!("n{}", node + 1));
+        load.observe(&Event {
+            kind: outcome(*step),
+            time,
+            node: Some(name.into()),
+            ..ok(node, &op, Value::Null)
+        });
+        op.value == value
+    };
+    (0..steps).filter(sends_it).collect()
+}
+
+#[test]
+fn an_unknown_request_is_retried_until_it_is_acknowledged_or_a_bound_is_reached() {
+    let attempts = |retries, down_until: usize| {
+        steps_with(&mut *writes(retries), 1, 1_000, |step| match step {
+            0 => EventKind::Info,
+            _ if step < down_until => EventKind::Fail,
+            _ => EventKind::Ok,
+        })
+    };
+    let same_node = Retries::at_same_node(&["write"]);
+    let healed = attempts(same_node, 100);
+    assert_eq!(healed.iter().filter(|step| **step >= 100).count(), 1, "{healed:?}");
+    assert!(healed.iter().all(|step| step % 2 == 0), "{healed:?}");
+    assert!(attempts(Retries::at_any_node(&["write"]), 100).iter().any(|step| step % 2 == 1));
+    assert_eq!(attempts(same_node, usize::MAX).len(), 17);
+    assert_eq!(attempts(Retries { later_per_key_max: Some(2), ..same_node }, 100), [0, 2]);
+    assert_eq!(attempts(Retries::at_any_node(&["other"]), 100), [0]);
+}
+
+#[test]
+fn acknowledged_requests_are_repeated_after_a_restart() {
+    let mut load = writes(Retries::at_same_node(&["write"]));
+    assert_eq!(steps_with(&mut *load, 8, 12, |_| EventKind::Ok), [7]);
+    let started = by_hand::event(0, &json!("nemesis"), "info", "node-started", &json!({ "node": "n2" }));
+    load.observe(&serde_json::from_value(started).unwrap());
+    let reader = Ask { node: 1, ..ask(3) };
+    assert!(matches!(load.next(reader), Next::Op(op) if op.value != 8), "it has not written before");
+    assert_eq!(steps_with(&mut *load, 8, 12, |_| EventKind::Ok), [1]);
+}
+
+#[test]
+fn all_attempts_of_a_request_have_one_effect() {
+    // Writes with their outcomes, and reads, one after another.
+    let cases: [(&[(&str, u64)], Verdict); 6] = [
+        (&[("ok", 1), ("ok", 2), ("ok", 1), ("read", 2)], Verdict::Valid),
+        (&[("ok", 1), ("ok", 2), ("ok", 1), ("read", 1)], Verdict::Invalid),
+        (&[("info", 1), ("fail", 1), ("ok", 2), ("read", 1)], Verdict::Valid),
+        (&[("info", 1), ("ok", 2), ("ok", 1), ("read", 2)], Verdict::Valid),
+        (&[("ok", 2), ("info", 1), ("ok", 1), ("read", 2)], Verdict::Invalid),
+        (&[("info", 1), ("read", 1), ("ok", 2), ("ok", 1), ("read", 1)], Verdict::Invalid),
+    ];
+    // The register checker of `patients` streams, that of `stocks` does not.
+    for (workload, write, read) in
+        [("patients", "write-summary", "read-summary"), ("stocks", "update", "read")]
+    {
+        for (steps, expected) in cases {
+            let value = |n: u64| if workload == "stocks" { json!([7, n]) } else { json!(format!("s{n}")) };
+            let values: Vec<Value> = steps.iter().map(|(_, n)| value(*n)).collect();
+            let written = steps.iter().zip(&values).zip(0..).map(|(((kind, _), output), process)| {
+                let (f, kind, input) =
+                    if *kind == "read" { (read, "ok", &Value::Null) } else { (write, *kind, output) };
+                let ms = (process * 10, process * 10 + 5);
+                Written { process, node: "n2", f, key: Some("k"), input, ms, kind, output }
+            });
+            let register = &build(workload).checkers(&plan(workload, 1))[1];
+            assert_eq!(
+                register.check(&by_hand::history(written, vec![])).verdict,
+                expected,
+                "{workload}: {steps:?}"
+            );
+        }
+    }
+}
