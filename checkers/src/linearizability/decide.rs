@@ -12,7 +12,7 @@ use super::problem::Problem;
 use super::search::{Runners, search, search_all};
 use super::shrink::{Core, shrink};
 use super::unexplained::unexplained;
-use crate::verify::{Proof, WAYS, verify_within};
+use super::verify::{Proof, WAYS, verify_within};
 use ordeal_core::sorting::sort_by_number;
 
 /// The result for one object.

@@ -7,8 +7,8 @@ use super::cite::{Citations, Cite};
 use super::decide::Violation;
 use super::object::States;
 use super::taken::Subject;
+use super::verify::{Gone, gone};
 use crate::models::members::change;
-use crate::verify::{Gone, gone};
 use crate::words::{Asked, cut, listed, of_key, quoted, seconds};
 
 /// The name of the anomaly.

@@ -3,9 +3,9 @@
 //!
 //! Each key, and each independent part of it, is checked on its own: a history is linearizable if and only if its part
 //! for each object is (Horn & Kroening 2015, P-compositionality). `intake` groups the calls by object, `work`
-//! distributes the objects to all cores, `decide` handles one object: by the model's monitor, whose answers are
-//! verified, or by `search`, which races `frontier` (breadth-first) against `depth` (depth-first). Both follow the
-//! rules of `engine`. From `work` on nothing depends on the type of the model: `object` abstracts from it. `shrink`
+//! distributes the objects to all cores, `decide` handles one object: by the model's monitor, whose answers `verify`
+//! checks, or by `search`, which races `frontier` (breadth-first) against `depth` (depth-first). Both follow the rules
+//! of `engine`. From `work` on nothing depends on the type of the model: `object` abstracts from it. `shrink`
 //! reduces a violation to a core, `finding` and `explain` describe it.
 
 mod bits;
@@ -35,6 +35,7 @@ mod taken;
 mod tests;
 mod unexplained;
 mod uses;
+pub mod verify;
 mod work;
 
 use ordeal_core::{Checker, Intake, Model};
@@ -43,7 +44,6 @@ use crate::{About, Options};
 pub use budget::Budget;
 pub use decide::{Decision, Violation, judge_calls};
 use intake::Taking;
-pub(crate) use object::{Object, States, Typed};
 
 /// Registry entry.
 pub const ABOUT: About = About {

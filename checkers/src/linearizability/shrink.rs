@@ -16,7 +16,7 @@ use super::object::Object;
 use super::outcome::Outcome;
 use super::problem::Problem;
 use super::search::{Runners, search};
-use crate::verify::{Proof, contradiction};
+use super::verify::{Proof, contradiction};
 
 /// Calls that contradict one another.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

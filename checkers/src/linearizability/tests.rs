@@ -9,10 +9,10 @@ use super::object::{Object, Typed};
 use super::outcome::Outcome;
 use super::problem::Problem;
 use super::search::{Runners, search};
+use super::verify::{Proof, verify};
 use super::work::{Plan, check_all};
 use crate::models::{Atom, Register, RegisterAction};
 use crate::testing::{brute_force, intervals};
-use crate::verify::{Proof, verify};
 
 /// Histories for each model and search.
 const HISTORIES: u64 = 30_000;

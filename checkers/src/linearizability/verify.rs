@@ -7,10 +7,10 @@
 
 use std::collections::{HashMap, HashSet};
 
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Answer, Model, Open, Timed};
 
-use crate::linearizability::{Object, States, Typed};
-use ordeal_core::sorting::sort_by_number;
+use super::object::{Object, States, Typed};
 
 /// The result of verifying an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub enum Proof {
 }
 
 /// The number of partial orders that a check of a contradiction may explore.
-pub(crate) const WAYS: usize = 1 << 20;
+pub(super) const WAYS: usize = 1 << 20;
 
 /// Verifies what `answer` says about `calls`.
 pub fn verify<M: Model>(model: &M, calls: &[Timed<M::Call>], answer: &Answer) -> Proof {
@@ -32,7 +32,7 @@ pub fn verify<M: Model>(model: &M, calls: &[Timed<M::Call>], answer: &Answer) ->
 }
 
 /// Like [`verify`], but explores at most this many partial orders.
-pub(crate) fn verify_within(ways: usize, object: &dyn Object, answer: &Answer) -> Proof {
+pub(super) fn verify_within(ways: usize, object: &dyn Object, answer: &Answer) -> Proof {
     match answer {
         Answer::Legal(order) => object.replay(order).map_or_else(Proof::Fails, |()| Proof::Holds),
         Answer::Illegal(core) => contradiction(object, core, ways),
@@ -50,7 +50,7 @@ struct Optional {
 type Way = (Vec<usize>, Vec<usize>, u32);
 
 /// Verifies that no order exists in which the calls of `core` keep to their times. Explores at most this many `ways`.
-pub(crate) fn contradiction(object: &dyn Object, core: &[u32], mut ways: usize) -> Proof {
+pub(super) fn contradiction(object: &dyn Object, core: &[u32], mut ways: usize) -> Proof {
     let kept: HashSet<usize> = core.iter().map(|&i| i as usize).collect();
     if kept.iter().any(|&i| i >= object.len()) {
         return Proof::Fails("the core names a call that does not exist".to_owned());
@@ -110,17 +110,17 @@ pub(crate) fn contradiction(object: &dyn Object, core: &[u32], mut ways: usize) 
 }
 
 /// A state that had certainly been replaced when a call needed it, by position.
-pub(crate) struct Gone {
+pub(super) struct Gone {
     /// The call that needs the state.
-    pub(crate) needy: u32,
+    pub(super) needy: u32,
     /// A call that shows another state and ended before `needy` began.
-    pub(crate) other: u32,
+    pub(super) other: u32,
 }
 
 /// Finds a call of the core that needs a state which had certainly been replaced by then: another call, which shows a
 /// different state, ended before it began, and every call that could have restored the state is in the core and ended
 /// before that other one began, or began too late.
-pub(crate) fn gone(object: &dyn Object, core: &[u32]) -> Option<Gone> {
+pub(super) fn gone(object: &dyn Object, core: &[u32]) -> Option<Gone> {
     if core.iter().any(|&at| at as usize >= object.len()) {
         return None;
     }
