@@ -1,58 +1,145 @@
-//! The registry of checkers and models.
+//! The registry of checkers and models: one table, from which the public lists are derived.
 
 use ordeal_core::{Checker, Finding, Model};
 use serde_json::Value;
 
-use crate::models::{self, Atom};
+use crate::models::Atom;
 use crate::options::{Choice, Options};
 use crate::transactions::lost_update::LostUpdate;
 use crate::transactions::weak::RegistersOrLists;
-use crate::transactions::{
-    self, Bank, Isolation, Level, ListAppend, LongFork, RwRegister, Sessions, initial_value,
-};
+use crate::transactions::{Isolation, initial_value};
 use crate::understood::{Functions, Renamed, Understood, suspected_initial};
-use crate::{
-    About, AppendList, Claim, Convergence, Counter, CounterBounds, EventualCounter, FencedLock, GrowSet,
-    Kafka, KeyValue, Ledger, Linearizable, Lock, LockExclusivity, LogOffsets, LogPrefix, Machine,
-    MultiRegister, PriorityQueue, Queue, Register, Set, SetDurability, SetFull, Stack, Staleness, Stats,
-    TotalQueue, Trade, UniqueIds, UnorderedQueue, VersionedRegister, convergence, counter_bounds, crashes,
-    eventual_counter, faults, kafka, linearizability, lock_exclusivity, log_offsets, log_prefix, outage,
-    recovery, set_durability, set_full, staleness, stats, total_queue, unique_ids,
+use crate::{About, Counter, Linearizable, Register, Staleness};
+
+/// Every checker and model, one per line: its description, aliases, operations, options and constructor.
+#[rustfmt::skip]
+const REGISTRY: &[Row] = {
+    use Functions::{All, Named, Transactions};
+    use crate::*;
+    &[
+        Row::Unselectable(linearizability::ABOUT),
+        judge(transactions::list_append::ABOUT, &["txn-append"], Transactions, &[Choice::Level], |options| made(ListAppend::with_options(options))),
+        judge(transactions::rw_register::ABOUT, &["txn-rw"], Transactions, &[Choice::Level, Choice::Initial], |options| made(RwRegister::new(Level::default()).with_options(options))),
+        judge(transactions::rw_register::SEQUENTIAL, &["sequential-consistency"], Transactions, INITIAL, |options| made(RwRegister::sequential().with_options(options))),
+        judge(transactions::weak::READ_COMMITTED, &["rc"], Transactions, INITIAL, |options| weak(Isolation::ReadCommitted, options)),
+        judge(transactions::weak::READ_ATOMIC, &["ra"], Transactions, INITIAL, |options| weak(Isolation::ReadAtomic, options)),
+        judge(transactions::weak::CAUSAL, &["causal-memory", "cc"], Transactions, INITIAL, |options| weak(Isolation::Causal, options)),
+        judge(transactions::sessions::ABOUT, &["sessions"], Transactions, INITIAL, |options| made(Sessions::default().with_options(options))),
+        judge(transactions::long_fork::ABOUT, &[], Named(&["txn"]), &[], |_| made(LongFork)),
+        judge(transactions::lost_update::ABOUT, &[], Transactions, INITIAL, |options| made(LostUpdate { initial: initial_value(options.initial.as_ref()) })),
+        judge(transactions::bank::ABOUT, &[], Named(&["transfer", "read"]), &[Choice::Initial, Choice::Overdraft], |options| made(Bank::default().with_options(options))),
+        judge(set_durability::ABOUT, &[], ADD_READ, &[], |_| made(SetDurability::new("add", "read"))),
+        judge(set_durability::ABOUT_LAST, &["eventual-set", "g-set"], ADD_READ, &[], |_| made(SetDurability::new("add", "read").last_read())),
+        judge(set_full::ABOUT, &[], ADD_READ, &[Choice::Strict], |options| made(SetFull::default().linearizable(options.strict))),
+        judge(total_queue::ABOUT, &[], Named(&["enqueue", "dequeue", "drain"]), &[Choice::Strict], |options| made(TotalQueue::default().exactly_once(options.strict))),
+        judge(counter_bounds::ABOUT, &[], ADD_READ, INITIAL, |options| made(CounterBounds::default().from(options.counter()?.initial))),
+        judge(eventual_counter::ABOUT, &["g-counter", "pn-counter"], ADD_READ, INITIAL, |options| made(EventualCounter::default().from(options.counter()?.initial))),
+        judge(unique_ids::ABOUT, &[], Named(&["generate"]), &[], |_| made(UniqueIds::default())),
+        judge(lock_exclusivity::ABOUT, &[], Named(&["acquire", "release"]), &[Choice::Lease], |options| made(LockExclusivity::default().lease_ms(options.lease_ms))),
+        judge(log_prefix::ABOUT, &[], Named(&["append", "read"]), &[], |_| made(LogPrefix::default())),
+        judge(log_offsets::ABOUT, &[], Named(&["append", "poll", "read"]), &[], |_| made(LogOffsets)),
+        judge(kafka::ABOUT, &["queue-log"], Named(&["send", "poll", "txn", "assign", "subscribe", "crash", "debug-topic-partitions"]), &[], |_| made(Kafka)),
+        judge(staleness::ABOUT, &["k-atomicity", "delta-atomicity"], READ_WRITE_CAS, &[Choice::Staleness, Choice::Initial], |options| made(options.staleness())),
+        judge(staleness::ABOUT_VERSIONED, &[], READ_WRITE_CAS, &[Choice::Staleness, Choice::Initial], |options| made(options.staleness().versioned())),
+        judge(convergence::ABOUT, &[], All, &[], |_| made(Convergence::new(["read"]))),
+        Row::Unselectable(faults::ABOUT),
+        Row::Unselectable(crashes::ABOUT),
+        Row::Unselectable(recovery::ABOUT),
+        Row::Unselectable(outage::ABOUT),
+        judge(stats::ABOUT, &[], All, &[], |_| made(Stats)),
+
+        model(models::register::ABOUT, &["cas-register", "cas"], READ_WRITE_CAS, ORDER_INITIAL, |options| linearizable(options.register(), options)),
+        model(models::versioned_register::ABOUT, &[], READ_WRITE_CAS, ORDER, |options| linearizable(VersionedRegister::default(), options)),
+        model(models::multi_register::ABOUT, &[], Named(&["txn"]), ORDER_INITIAL, |options| from_initial(MultiRegister::from_options, options)),
+        model(models::kv::ABOUT, &[], Named(&["put", "get", "append", "delete"]), ORDER, |options| linearizable(KeyValue, options)),
+        model(models::grow_set::ABOUT, &["gset"], ADD_READ, ORDER, |options| linearizable(GrowSet::default(), options)),
+        model(models::set::ABOUT, &["dset"], Named(&["add", "remove", "contains", "read"]), ORDER, |options| linearizable(Set, options)),
+        model(models::list::ABOUT, &["log", "append-log"], Named(&["append", "read"]), ORDER, |options| linearizable(AppendList, options)),
+        model(models::queue::ABOUT, &["fifo-queue"], Named(&["enqueue", "dequeue"]), ORDER, |options| linearizable(Queue, options)),
+        model(models::unordered_queue::ABOUT, &["bag"], Named(&["enqueue", "dequeue"]), ORDER, |options| linearizable(UnorderedQueue, options)),
+        model(models::stack::ABOUT, &[], Named(&["push", "pop"]), ORDER, |options| linearizable(Stack, options)),
+        model(models::priority_queue::ABOUT, &["priorityqueue"], Named(&["insert", "poll", "peek"]), ORDER, |options| linearizable(PriorityQueue, options)),
+        model(models::counter::ABOUT, &[], ADD_READ, ORDER_INITIAL, |options| from_initial(Counter::from_options, options)),
+        model(models::lock::ABOUT, &["mutex"], Named(&["acquire", "release"]), ORDER, |options| linearizable(Lock, options)),
+        model(models::fenced_lock::ABOUT, &["fenced"], Named(&["acquire", "release"]), ORDER, |options| linearizable(FencedLock, options)),
+        model(models::ledger::ABOUT, &[], Named(&["transfer", "read"]), ORDER_INITIAL, |options| from_initial(Ledger::from_options, options)),
+        model(models::claim::ABOUT, &[], Named(&["submit", "confirm", "read"]), ORDER, |options| linearizable(Claim, options)),
+        model(models::machine::ABOUT, &[], Named(&["reading", "reset", "read"]), ORDER, |options| linearizable(Machine::default(), options)),
+        model(models::trade::ABOUT, &[], Named(&["submit", "settle", "read"]), ORDER, |options| linearizable(Trade, options)),
+    ]
 };
 
 /// All checkers.
-pub const CHECKERS: &[About] = &[
-    linearizability::ABOUT,
-    transactions::list_append::ABOUT,
-    transactions::rw_register::ABOUT,
-    transactions::rw_register::SEQUENTIAL,
-    transactions::weak::READ_COMMITTED,
-    transactions::weak::READ_ATOMIC,
-    transactions::weak::CAUSAL,
-    transactions::sessions::ABOUT,
-    transactions::long_fork::ABOUT,
-    transactions::lost_update::ABOUT,
-    transactions::bank::ABOUT,
-    set_durability::ABOUT,
-    set_durability::ABOUT_LAST,
-    set_full::ABOUT,
-    total_queue::ABOUT,
-    counter_bounds::ABOUT,
-    eventual_counter::ABOUT,
-    unique_ids::ABOUT,
-    lock_exclusivity::ABOUT,
-    log_prefix::ABOUT,
-    log_offsets::ABOUT,
-    kafka::ABOUT,
-    staleness::ABOUT,
-    staleness::ABOUT_VERSIONED,
-    convergence::ABOUT,
-    faults::ABOUT,
-    crashes::ABOUT,
-    recovery::ABOUT,
-    outage::ABOUT,
-    stats::ABOUT,
-];
+pub const CHECKERS: &[About] = &checkers::<{ REGISTRY.len() - MODELS.len() }>();
+/// The models for checking linearizability.
+pub const MODELS: &[JudgeEntry] = &entries::<{ count(List::Models) }>(List::Models);
+/// The other checkers that can check a history file by name.
+pub const JUDGES: &[JudgeEntry] = &entries::<{ count(List::Judges) }>(List::Judges);
+
+/// A row of [`REGISTRY`].
+enum Row {
+    /// A model for the linearizability checker.
+    Model(JudgeEntry, Functions),
+    /// A checker that can be chosen by name.
+    Judge(JudgeEntry, Functions),
+    /// A checker that is only listed, because it needs a model or a run.
+    Unselectable(About),
+}
+
+#[derive(Clone, Copy)]
+enum List {
+    Models,
+    Judges,
+}
+
+impl Row {
+    const fn entry_in(&self, list: List) -> Option<JudgeEntry> {
+        match (self, list) {
+            (Row::Model(entry, _), List::Models) | (Row::Judge(entry, _), List::Judges) => Some(*entry),
+            _ => None,
+        }
+    }
+}
+
+// The public lists are constants, so these three cannot use iterators.
+
+const fn count(list: List) -> usize {
+    let (mut rows, mut count) = (REGISTRY, 0);
+    while let [row, rest @ ..] = rows {
+        count += row.entry_in(list).is_some() as usize;
+        rows = rest;
+    }
+    count
+}
+
+const fn entries<const N: usize>(list: List) -> [JudgeEntry; N] {
+    let mut entries = [JudgeEntry { about: BLANK, aliases: &[], takes: &[], judge: |_| unreachable!() }; N];
+    let (mut rows, mut filled) = (REGISTRY, 0);
+    while let [row, rest @ ..] = rows {
+        if let Some(entry) = row.entry_in(list) {
+            entries[filled] = entry;
+            filled += 1;
+        }
+        rows = rest;
+    }
+    entries
+}
+
+const fn checkers<const N: usize>() -> [About; N] {
+    let mut checkers = [BLANK; N];
+    let (mut rows, mut filled) = (REGISTRY, 0);
+    while let [row, rest @ ..] = rows {
+        if let Row::Judge(JudgeEntry { about, .. }, _) | Row::Unselectable(about) = row {
+            checkers[filled] = *about;
+            filled += 1;
+        }
+        rows = rest;
+    }
+    checkers
+}
+
+/// Initialises arrays whose elements are all overwritten.
+const BLANK: About = About { name: "", about: "" };
 
 impl Options {
     /// The initial state of a counter.
@@ -96,33 +183,15 @@ pub struct JudgeEntry {
 }
 
 impl JudgeEntry {
-    /// The operations that it supports.
+    /// The operations that it supports. An entry that is not registered is assumed to check transactions.
     pub fn functions(&self) -> Functions {
-        Functions::Named(match self.about.name {
-            "register" | "versioned-register" | "staleness" | "versioned-staleness" => {
-                &["read", "write", "cas"]
+        let registered = REGISTRY.iter().find_map(|row| match row {
+            Row::Model(entry, functions) | Row::Judge(entry, functions) => {
+                (entry.about.name == self.about.name).then_some(*functions)
             }
-            "multi-register" | "long-fork" => &["txn"],
-            "kv" => &["put", "get", "append", "delete"],
-            "grow-set" | "counter" | "counter-bounds" | "eventual-counter" | "set-full" | "set-final"
-            | "set-durability" => &["add", "read"],
-            "set" => &["add", "remove", "contains", "read"],
-            "list" | "log-prefix" => &["append", "read"],
-            "log-offsets" => &["append", "poll", "read"],
-            "kafka" => &["send", "poll", "txn", "assign", "subscribe", "crash", "debug-topic-partitions"],
-            "queue" | "unordered-queue" => &["enqueue", "dequeue"],
-            "total-queue" => &["enqueue", "dequeue", "drain"],
-            "stack" => &["push", "pop"],
-            "priority-queue" => &["insert", "poll", "peek"],
-            "lock" | "fenced-lock" | "lock-exclusivity" => &["acquire", "release"],
-            "ledger" | "bank" => &["transfer", "read"],
-            "claim" => &["submit", "confirm", "read"],
-            "machine" => &["reading", "reset", "read"],
-            "trade" => &["submit", "settle", "read"],
-            "unique-ids" => &["generate"],
-            "convergence" | "stats" => return Functions::All,
-            _ => return Functions::Transactions,
-        })
+            Row::Unselectable(_) => None,
+        });
+        registered.unwrap_or(Functions::Transactions)
     }
 
     /// The checker for histories of other tools: the verdict is unknown if it does not support all operations, after
@@ -156,51 +225,36 @@ impl JudgeEntry {
     }
 }
 
-const fn entry(
+const fn model(
     about: About,
     aliases: &'static [&'static str],
+    functions: Functions,
     takes: &'static [Choice],
     judge: fn(&Options) -> Made,
-) -> JudgeEntry {
-    JudgeEntry { about, aliases, takes, judge }
+) -> Row {
+    Row::Model(JudgeEntry { about, aliases, takes, judge }, functions)
 }
 
+const fn judge(
+    about: About,
+    aliases: &'static [&'static str],
+    functions: Functions,
+    takes: &'static [Choice],
+    judge: fn(&Options) -> Made,
+) -> Row {
+    Row::Judge(JudgeEntry { about, aliases, takes, judge }, functions)
+}
+
+/// The operations of registers.
+const READ_WRITE_CAS: Functions = Functions::Named(&["read", "write", "cas"]);
+/// The operations of counters and grow-only sets.
+const ADD_READ: Functions = Functions::Named(&["add", "read"]);
 /// Options of every linearizability checker.
 const ORDER: &[Choice] = &[Choice::Order];
 /// The same for models with a configurable initial state.
 const ORDER_INITIAL: &[Choice] = &[Choice::Order, Choice::Initial];
 /// Options of other checkers with a configurable initial value.
 const INITIAL: &[Choice] = &[Choice::Initial];
-
-/// The models for checking linearizability.
-pub const MODELS: &[JudgeEntry] = &[
-    entry(models::register::ABOUT, &["cas-register", "cas"], ORDER_INITIAL, |options| {
-        linearizable(options.register(), options)
-    }),
-    entry(models::versioned_register::ABOUT, &[], ORDER, |options| {
-        linearizable(VersionedRegister::default(), options)
-    }),
-    entry(models::multi_register::ABOUT, &[], ORDER_INITIAL, |options| {
-        from_initial(MultiRegister::from_options, options)
-    }),
-    entry(models::kv::ABOUT, &[], ORDER, |options| linearizable(KeyValue, options)),
-    entry(models::grow_set::ABOUT, &["gset"], ORDER, |options| linearizable(GrowSet::default(), options)),
-    entry(models::set::ABOUT, &["dset"], ORDER, |options| linearizable(Set, options)),
-    entry(models::list::ABOUT, &["log", "append-log"], ORDER, |options| linearizable(AppendList, options)),
-    entry(models::queue::ABOUT, &["fifo-queue"], ORDER, |options| linearizable(Queue, options)),
-    entry(models::unordered_queue::ABOUT, &["bag"], ORDER, |options| linearizable(UnorderedQueue, options)),
-    entry(models::stack::ABOUT, &[], ORDER, |options| linearizable(Stack, options)),
-    entry(models::priority_queue::ABOUT, &["priorityqueue"], ORDER, |options| {
-        linearizable(PriorityQueue, options)
-    }),
-    entry(models::counter::ABOUT, &[], ORDER_INITIAL, |options| from_initial(Counter::from_options, options)),
-    entry(models::lock::ABOUT, &["mutex"], ORDER, |options| linearizable(Lock, options)),
-    entry(models::fenced_lock::ABOUT, &["fenced"], ORDER, |options| linearizable(FencedLock, options)),
-    entry(models::ledger::ABOUT, &[], ORDER_INITIAL, |options| from_initial(Ledger::from_options, options)),
-    entry(models::claim::ABOUT, &[], ORDER, |options| linearizable(Claim, options)),
-    entry(models::machine::ABOUT, &[], ORDER, |options| linearizable(Machine::default(), options)),
-    entry(models::trade::ABOUT, &[], ORDER, |options| linearizable(Trade, options)),
-];
 
 fn linearizable<M: Model + 'static>(model: M, options: &Options) -> Made {
     made(Linearizable::new(model).with_options(options))
@@ -218,70 +272,6 @@ fn from_initial<M: Model + Default + 'static>(
     let model = options.initial.as_ref().map(make).transpose();
     linearizable(model.map_err(|why| format!("the initial state: {why}"))?.unwrap_or_default(), options)
 }
-
-/// The other checkers that can check a history file by name.
-pub const JUDGES: &[JudgeEntry] = &[
-    entry(transactions::list_append::ABOUT, &["txn-append"], &[Choice::Level], |options| {
-        made(ListAppend::with_options(options))
-    }),
-    entry(transactions::rw_register::ABOUT, &["txn-rw"], &[Choice::Level, Choice::Initial], |options| {
-        made(RwRegister::new(Level::default()).with_options(options))
-    }),
-    entry(transactions::rw_register::SEQUENTIAL, &["sequential-consistency"], INITIAL, |options| {
-        made(RwRegister::sequential().with_options(options))
-    }),
-    entry(transactions::weak::READ_COMMITTED, &["rc"], INITIAL, |options| {
-        weak(Isolation::ReadCommitted, options)
-    }),
-    entry(transactions::weak::READ_ATOMIC, &["ra"], INITIAL, |options| weak(Isolation::ReadAtomic, options)),
-    entry(transactions::weak::CAUSAL, &["causal-memory", "cc"], INITIAL, |options| {
-        weak(Isolation::Causal, options)
-    }),
-    entry(transactions::sessions::ABOUT, &["sessions"], INITIAL, |options| {
-        made(Sessions::default().with_options(options))
-    }),
-    entry(transactions::long_fork::ABOUT, &[], &[], |_| made(LongFork)),
-    entry(transactions::lost_update::ABOUT, &[], INITIAL, |options| {
-        made(LostUpdate { initial: initial_value(options.initial.as_ref()) })
-    }),
-    entry(transactions::bank::ABOUT, &[], &[Choice::Initial, Choice::Overdraft], |options| {
-        made(Bank::default().with_options(options))
-    }),
-    entry(set_full::ABOUT, &[], &[Choice::Strict], |options| {
-        made(SetFull::default().linearizable(options.strict))
-    }),
-    entry(set_durability::ABOUT_LAST, &["eventual-set", "g-set"], &[], |_| {
-        made(SetDurability::new("add", "read").last_read())
-    }),
-    entry(set_durability::ABOUT, &[], &[], |_| made(SetDurability::new("add", "read"))),
-    entry(total_queue::ABOUT, &[], &[Choice::Strict], |options| {
-        made(TotalQueue::default().exactly_once(options.strict))
-    }),
-    entry(counter_bounds::ABOUT, &[], INITIAL, |options| {
-        made(CounterBounds::default().from(options.counter()?.initial))
-    }),
-    entry(eventual_counter::ABOUT, &["g-counter", "pn-counter"], INITIAL, |options| {
-        made(EventualCounter::default().from(options.counter()?.initial))
-    }),
-    entry(unique_ids::ABOUT, &[], &[], |_| made(UniqueIds::default())),
-    entry(lock_exclusivity::ABOUT, &[], &[Choice::Lease], |options| {
-        made(LockExclusivity::default().lease_ms(options.lease_ms))
-    }),
-    entry(log_prefix::ABOUT, &[], &[], |_| made(LogPrefix::default())),
-    entry(log_offsets::ABOUT, &[], &[], |_| made(LogOffsets)),
-    entry(kafka::ABOUT, &["queue-log"], &[], |_| made(Kafka)),
-    entry(
-        staleness::ABOUT,
-        &["k-atomicity", "delta-atomicity"],
-        &[Choice::Staleness, Choice::Initial],
-        |options| made(options.staleness()),
-    ),
-    entry(staleness::ABOUT_VERSIONED, &[], &[Choice::Staleness, Choice::Initial], |options| {
-        made(options.staleness().versioned())
-    }),
-    entry(convergence::ABOUT, &[], &[], |_| made(Convergence::new(["read"]))),
-    entry(stats::ABOUT, &[], &[], |_| made(Stats)),
-];
 
 fn weak(isolation: Isolation, options: &Options) -> Made {
     made(RegistersOrLists::new(isolation, options))
