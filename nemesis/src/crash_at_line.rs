@@ -24,6 +24,8 @@ use crate::{FaultContext, selection};
 
 pub(crate) const NAME: &str = "crash-at-line";
 pub(crate) const ABOUT: &str = "kill a node right after it logs a line that contains the given text";
+/// Arguments for the nodes of `ordeal fault test`, which log this line.
+pub(crate) const EXAMPLE: &str = "n1, line=replaced the state";
 
 /// Poll interval for new lines.
 const POLL: Duration = Duration::from_millis(1);

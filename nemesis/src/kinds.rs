@@ -5,13 +5,10 @@ use std::sync::Arc;
 
 use ordeal_core::{Applies, Fault};
 
-use crate::disk_faults::damage::{bit_rot, truncate};
-use crate::disk_faults::rules::{bit_flip, disk_error, disk_full, slow_disk};
-use crate::disk_faults::{crash_point, damage, power_loss, rollback, rules};
-use crate::{
-    FaultContext, action, clock, crash_at_line, crash_loop, fd_limit, join, kill, leave, limits, link,
-    memory_limit, partition, pause, restart_with, rolling_restart, slow_process, upgrade,
-};
+use self::Severity::{Damaging, OnRequest, Survivable};
+// Globs, so that a new fault needs no import.
+use crate::disk_faults::*;
+use crate::*;
 
 /// A group of kinds; on the command line, its name stands for all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,52 +109,55 @@ const fn kind(
     Kind { name, about, group, excludes, severity, build }
 }
 
-/// The registry. A new fault is one file and one line here.
-#[rustfmt::skip]
-static KINDS: &[Kind] = {
-    use Excludes::{Clocks, Lives, LivesInTurn, Nothing};
-    use Group::{Clock, Disk, Link, Membership, Network, Process};
-    use Severity::{Damaging, OnRequest, Survivable};
-    &[
-        kind((kill::NAME, kill::ABOUT), Process, Lives, Survivable, kill::build),
-        kind((pause::NAME, pause::ABOUT), Process, Lives, Survivable, pause::build),
-        kind((rolling_restart::NAME, rolling_restart::ABOUT), Process, Lives, Survivable, rolling_restart::build),
-        kind((crash_loop::NAME, crash_loop::ABOUT), Process, Lives, Survivable, crash_loop::build),
-        kind((restart_with::NAME, restart_with::ABOUT), Process, Lives, OnRequest, restart_with::build),
-        kind((upgrade::NAME, upgrade::ABOUT), Process, LivesInTurn, OnRequest, upgrade::build),
-        kind((action::NAME, action::ABOUT), Process, Nothing, OnRequest, action::build),
-        kind((slow_process::NAME, slow_process::ABOUT), Process, Lives, Survivable, slow_process::build),
-        kind((memory_limit::KIND.name, memory_limit::KIND.about), Process, Lives, Survivable, |_| limits::build(&memory_limit::KIND)),
-        kind((fd_limit::KIND.name, fd_limit::KIND.about), Process, Lives, Survivable, |_| limits::build(&fd_limit::KIND)),
-        kind((crash_at_line::NAME, crash_at_line::ABOUT), Process, Lives, OnRequest, crash_at_line::build),
-        kind((partition::NAME, partition::ABOUT), Network, Nothing, Survivable, partition::build),
-        kind((link::DELAY.name, link::DELAY.about), Link, Nothing, Survivable, |context| link::build(&link::DELAY, context)),
-        kind((link::LOSS.name, link::LOSS.about), Link, Nothing, Survivable, |context| link::build(&link::LOSS, context)),
-        kind((link::DUPLICATE.name, link::DUPLICATE.about), Link, Nothing, Survivable, |context| link::build(&link::DUPLICATE, context)),
-        kind((link::REORDER.name, link::REORDER.about), Link, Nothing, Survivable, |context| link::build(&link::REORDER, context)),
-        kind((link::CORRUPT.name, link::CORRUPT.about), Link, Nothing, Survivable, |context| link::build(&link::CORRUPT, context)),
-        kind((link::CORRUPT_UNDETECTED.name, link::CORRUPT_UNDETECTED.about), Link, Nothing, Damaging, |context| link::build(&link::CORRUPT_UNDETECTED, context)),
-        kind((link::RATE.name, link::RATE.about), Link, Nothing, Survivable, |context| link::build(&link::RATE, context)),
-        kind((link::FLAP.name, link::FLAP.about), Link, Nothing, Survivable, |context| link::build(&link::FLAP, context)),
-        kind((link::RESET.name, link::RESET.about), Link, Nothing, Survivable, |context| link::build(&link::RESET, context)),
-        kind((clock::STEP, clock::STEP_ABOUT), Clock, Clocks, Survivable, clock::build_step),
-        kind((clock::STROBE, clock::STROBE_ABOUT), Clock, Clocks, Survivable, clock::build_strobe),
-        kind((clock::DRIFT, clock::DRIFT_ABOUT), Clock, Clocks, Survivable, clock::build_drift),
-        kind((power_loss::NAME, power_loss::ABOUT), Disk, Lives, Survivable, power_loss::build),
-        kind((power_loss::TORN_NAME, power_loss::TORN_ABOUT), Disk, Lives, Survivable, power_loss::build_torn),
-        kind((crash_point::NAME, crash_point::ABOUT), Disk, Lives, Survivable, crash_point::build),
-        kind((disk_error::KIND.name, disk_error::KIND.about), Disk, Lives, Survivable, |context| rules::build(&disk_error::KIND, context)),
-        kind((disk_full::KIND.name, disk_full::KIND.about), Disk, Lives, Survivable, |context| rules::build(&disk_full::KIND, context)),
-        kind((slow_disk::KIND.name, slow_disk::KIND.about), Disk, Nothing, Survivable, |context| rules::build(&slow_disk::KIND, context)),
-        kind((bit_flip::KIND.name, bit_flip::KIND.about), Disk, Lives, Damaging, |context| rules::build(&bit_flip::KIND, context)),
-        kind((bit_rot::KIND.name, bit_rot::KIND.about), Disk, Lives, Damaging, |context| damage::build(&bit_rot::KIND, context)),
-        kind((truncate::KIND.name, truncate::KIND.about), Disk, Lives, Damaging, |context| damage::build(&truncate::KIND, context)),
-        kind((rollback::NAME, rollback::ABOUT), Disk, Lives, Damaging, rollback::build),
-        kind((join::NAME, join::ABOUT), Membership, Nothing, Survivable, join::build),
-        kind((leave::LEAVE, leave::LEAVE_ABOUT), Membership, LivesInTurn, Survivable, leave::build_leave),
-        kind((leave::REPLACE, leave::REPLACE_ABOUT), Membership, LivesInTurn, Survivable, leave::build_replace),
-    ]
-};
+/// Defines `KINDS` and `EXAMPLES` from rows `kind(…)` or `kind(…) => EXAMPLE`. The example is no field of [`Kind`],
+/// since a new field would break programs that construct one.
+macro_rules! registry {
+    ($($kind:expr $(=> $example:expr)?,)*) => {
+        static KINDS: &[Kind] = &[$($kind),*];
+        static EXAMPLES: &[(&str, &str)] = &[$($(($kind.name, $example),)?)*];
+    };
+}
+
+// One line per fault. See "Adding a fault" in the README.
+registry! {
+    kind((kill::NAME, kill::ABOUT), Group::Process, Excludes::Lives, Survivable, kill::build),
+    kind((pause::NAME, pause::ABOUT), Group::Process, Excludes::Lives, Survivable, pause::build),
+    kind((rolling_restart::NAME, rolling_restart::ABOUT), Group::Process, Excludes::Lives, Survivable, rolling_restart::build),
+    kind((crash_loop::NAME, crash_loop::ABOUT), Group::Process, Excludes::Lives, Survivable, crash_loop::build),
+    kind((restart_with::NAME, restart_with::ABOUT), Group::Process, Excludes::Lives, OnRequest, restart_with::build) => restart_with::EXAMPLE,
+    kind((upgrade::NAME, upgrade::ABOUT), Group::Process, Excludes::LivesInTurn, OnRequest, upgrade::build),
+    kind((action::NAME, action::ABOUT), Group::Process, Excludes::Nothing, OnRequest, action::build),
+    kind((slow_process::NAME, slow_process::ABOUT), Group::Process, Excludes::Lives, Survivable, slow_process::build),
+    kind((memory_limit::KIND.name, memory_limit::KIND.about), Group::Process, Excludes::Lives, Survivable, |_| limits::build(&memory_limit::KIND)),
+    kind((fd_limit::KIND.name, fd_limit::KIND.about), Group::Process, Excludes::Lives, Survivable, |_| limits::build(&fd_limit::KIND)),
+    kind((crash_at_line::NAME, crash_at_line::ABOUT), Group::Process, Excludes::Lives, OnRequest, crash_at_line::build) => crash_at_line::EXAMPLE,
+    kind((partition::NAME, partition::ABOUT), Group::Network, Excludes::Nothing, Survivable, partition::build),
+    kind((link::DELAY.name, link::DELAY.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::DELAY, context)),
+    kind((link::LOSS.name, link::LOSS.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::LOSS, context)),
+    kind((link::DUPLICATE.name, link::DUPLICATE.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::DUPLICATE, context)),
+    kind((link::REORDER.name, link::REORDER.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::REORDER, context)),
+    kind((link::CORRUPT.name, link::CORRUPT.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::CORRUPT, context)),
+    kind((link::CORRUPT_UNDETECTED.name, link::CORRUPT_UNDETECTED.about), Group::Link, Excludes::Nothing, Damaging, |context| link::build(&link::CORRUPT_UNDETECTED, context)),
+    kind((link::RATE.name, link::RATE.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::RATE, context)),
+    kind((link::FLAP.name, link::FLAP.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::FLAP, context)),
+    kind((link::RESET.name, link::RESET.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::RESET, context)),
+    kind((clock::STEP, clock::STEP_ABOUT), Group::Clock, Excludes::Clocks, Survivable, clock::build_step),
+    kind((clock::STROBE, clock::STROBE_ABOUT), Group::Clock, Excludes::Clocks, Survivable, clock::build_strobe),
+    kind((clock::DRIFT, clock::DRIFT_ABOUT), Group::Clock, Excludes::Clocks, Survivable, clock::build_drift),
+    kind((power_loss::NAME, power_loss::ABOUT), Group::Disk, Excludes::Lives, Survivable, power_loss::build),
+    kind((power_loss::TORN_NAME, power_loss::TORN_ABOUT), Group::Disk, Excludes::Lives, Survivable, power_loss::build_torn),
+    kind((crash_point::NAME, crash_point::ABOUT), Group::Disk, Excludes::Lives, Survivable, crash_point::build),
+    kind((rules::disk_error::KIND.name, rules::disk_error::KIND.about), Group::Disk, Excludes::Lives, Survivable, |context| rules::build(&rules::disk_error::KIND, context)),
+    kind((rules::disk_full::KIND.name, rules::disk_full::KIND.about), Group::Disk, Excludes::Lives, Survivable, |context| rules::build(&rules::disk_full::KIND, context)),
+    kind((rules::slow_disk::KIND.name, rules::slow_disk::KIND.about), Group::Disk, Excludes::Nothing, Survivable, |context| rules::build(&rules::slow_disk::KIND, context)),
+    kind((rules::bit_flip::KIND.name, rules::bit_flip::KIND.about), Group::Disk, Excludes::Lives, Damaging, |context| rules::build(&rules::bit_flip::KIND, context)),
+    kind((damage::bit_rot::KIND.name, damage::bit_rot::KIND.about), Group::Disk, Excludes::Lives, Damaging, |context| damage::build(&damage::bit_rot::KIND, context)),
+    kind((damage::truncate::KIND.name, damage::truncate::KIND.about), Group::Disk, Excludes::Lives, Damaging, |context| damage::build(&damage::truncate::KIND, context)),
+    kind((rollback::NAME, rollback::ABOUT), Group::Disk, Excludes::Lives, Damaging, rollback::build),
+    kind((join::NAME, join::ABOUT), Group::Membership, Excludes::Nothing, Survivable, join::build),
+    kind((leave::LEAVE, leave::LEAVE_ABOUT), Group::Membership, Excludes::LivesInTurn, Survivable, leave::build_leave),
+    kind((leave::REPLACE, leave::REPLACE_ABOUT), Group::Membership, Excludes::LivesInTurn, Survivable, leave::build_replace),
+}
 
 /// All kinds of fault.
 pub fn all() -> &'static [Kind] {
@@ -168,6 +168,12 @@ impl Kind {
     /// Whether each injection adds a node to the cluster.
     pub fn adds_a_node(&self) -> bool {
         self.name == join::NAME
+    }
+
+    /// The arguments with which `ordeal fault test` injects it, as in brackets after its name. Empty if the fault can
+    /// draw all of its arguments.
+    pub fn example_args(&self) -> &'static str {
+        EXAMPLES.iter().find(|(name, _)| *name == self.name).map_or("", |(_, example)| example)
     }
 
     /// Builds the fault.
@@ -195,7 +201,9 @@ pub fn find(name: &str) -> Option<&'static Kind> {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Effects, FaultStep, Rng};
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use ordeal_core::{Effects, FaultStep, Rng, names};
     use serde_json::{Value, json};
 
     use super::*;
@@ -216,6 +224,67 @@ mod tests {
             // Nothing is derived for kinds that have always recorded their effects.
             assert!([declared, Effects::default()].contains(&Effects::of_step(&step)), "{step:?}");
         }
+    }
+
+    /// The arguments of one injection, from the kind's example.
+    fn example(kind: &Kind, rng: &mut Rng, nodes: usize) -> Value {
+        let context = FaultContext { actions: vec!["backup".to_owned()], ..FaultContext::default() };
+        let fault = (kind.build)(&Arc::new(context));
+        let clause = parse(&format!("{}({})", kind.name, kind.example_args())).unwrap().remove(0);
+        let args = fault.read(clause.words, rng, nodes, true);
+        args.unwrap_or_else(|why| panic!("`{}` needs example arguments in the registry: {why}", kind.name))
+    }
+
+    #[test]
+    fn every_kind_accepts_its_example_arguments() {
+        for kind in all() {
+            example(kind, &mut Rng::new(1), 5);
+        }
+    }
+
+    /// The fields that a plan would show as node numbers: in clusters of two sizes, their values reach exactly the
+    /// last index.
+    fn fields_with_node_numbers(draw: impl Fn(&mut Rng, usize) -> Value) -> BTreeSet<String> {
+        fn collect(value: &Value, path: &str, largest: &mut BTreeMap<String, u64>) {
+            match value {
+                Value::Object(fields) => {
+                    fields
+                        .iter()
+                        .for_each(|(name, value)| collect(value, &format!("{path}/{name}"), largest));
+                }
+                Value::Array(items) => items.iter().for_each(|item| collect(item, path, largest)),
+                _ => {
+                    let so_far = largest.entry(path.to_owned()).or_default();
+                    *so_far = value.as_u64().unwrap_or(0).max(*so_far);
+                }
+            }
+        }
+        let [small, large] = [5, 8].map(|nodes| {
+            let mut largest = BTreeMap::new();
+            for seed in 0..300 {
+                collect(&names::named(&draw(&mut Rng::new(seed), nodes)), "", &mut largest);
+            }
+            largest.retain(|_, largest| *largest == nodes as u64 - 1);
+            largest.into_keys().collect::<BTreeSet<_>>()
+        });
+        &small & &large
+    }
+
+    #[test]
+    fn arguments_hold_nodes_only_in_fields_that_plans_show_as_names() {
+        for kind in all() {
+            let fields = fields_with_node_numbers(|rng, nodes| example(kind, rng, nodes));
+            assert!(fields.is_empty(), "`{}` must use `nodes`, `node` or `links` for {fields:?}", kind.name);
+        }
+    }
+
+    #[test]
+    fn node_numbers_in_unknown_fields_are_detected() {
+        let fields = fields_with_node_numbers(|rng, nodes| {
+            let node = rng.below(nodes as u64);
+            json!({ "nodes": [node], "targets": [node], "via": { "relay": node }, "tries": rng.below(5) })
+        });
+        assert_eq!(Vec::from_iter(fields), ["/targets", "/via/relay"]);
     }
 
     #[test]

@@ -28,6 +28,8 @@ use crate::{FaultContext, selection};
 pub(crate) const NAME: &str = "restart-with";
 pub(crate) const ABOUT: &str =
     "restart nodes one by one with another program, arguments or environment; undone on heal";
+/// Arguments for the nodes of `ordeal fault test`.
+pub(crate) const EXAMPLE: &str = "n1, arg=--upgraded";
 
 const EXPECTED: &str = r#"{"nodes": …} with at least one of "program": "/path", "args": ["--flag"] and "env": {"K": "V"}, optionally with "signal": "SIGKILL""#;
 const WORDS: &str =
