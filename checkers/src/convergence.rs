@@ -13,8 +13,8 @@ use serde_json::{Map, Value, json};
 use crate::About;
 use crate::models::Atom;
 use crate::phases::FINAL_READS;
-use crate::recall::{Seen, Witnesses};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{OpRecord, Witnesses};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::words::{count, cut, listed, of_key, quoted};
 
 /// Registry entry.
@@ -62,7 +62,7 @@ impl Convergence {
 
 /// An answer, and the operation that got it.
 struct Answer {
-    op: Seen,
+    op: OpRecord,
     value: Value,
 }
 
@@ -94,8 +94,8 @@ impl Checker for Convergence {
 impl Streaming for Convergence {
     type Kept = Gathered;
 
-    fn take(&self, work: &mut Work<Gathered>, op: &Operation<'_>) {
-        let Work { who, phases, kept: gathered, .. } = work;
+    fn take(&self, work: &mut CheckState<Gathered>, op: &Operation<'_>) {
+        let CheckState { who, phases, kept: gathered, .. } = work;
         let node = op.invoke.node.as_deref();
         if let Some(node) = node.filter(|node| !gathered.nodes.contains(*node)) {
             gathered.nodes.insert(node.to_owned());
@@ -116,7 +116,7 @@ impl Streaming for Convergence {
         }
     }
 
-    fn conclude(&self, work: Work<Gathered>) -> Finding {
+    fn conclude(&self, work: CheckState<Gathered>) -> Finding {
         self.compare(&work.who, &work.kept)
     }
 }

@@ -14,8 +14,8 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::recall::{Keyed, Seen, Witnesses, ambiguous_null, distinct, name_of, with_counts};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, distinct, name_of, with_counts};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::words::{count, listed, of_key};
 use ordeal_core::sorting::sort_by_number;
 
@@ -84,7 +84,7 @@ struct Add {
 }
 
 struct Read {
-    op: Seen,
+    op: OpRecord,
     value: i64,
     /// Whether it returned null, which may stand for the initial value.
     is_null: bool,
@@ -95,7 +95,7 @@ struct Read {
 impl Streaming for CounterBounds {
     type Kept = Keyed<Counter>;
 
-    fn take(&self, work: &mut Work<Keyed<Counter>>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Keyed<Counter>>, op: &Operation<'_>) {
         if op.f() == self.add && op.kind() != EventKind::Fail {
             if let Some(amount) = work.trouble.amount(op) {
                 let add = Add { call: op.call, ret: op.ret, amount, index: op.index() };
@@ -110,7 +110,7 @@ impl Streaming for CounterBounds {
         }
     }
 
-    fn conclude(&self, work: Work<Keyed<Counter>>) -> Finding {
+    fn conclude(&self, work: CheckState<Keyed<Counter>>) -> Finding {
         let (mut adds, mut reads, mut out) = (0, 0, 0);
         let (mut windows, mut unread, mut anomalies) = (Vec::new(), Vec::new(), Vec::new());
         let mut undecided = None;

@@ -37,12 +37,12 @@ impl Checker for Crashes {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work::default()))
+        Some(Box::new(CrashReports::default()))
     }
 }
 
 #[derive(Default)]
-struct Work {
+struct CrashReports {
     /// Whether the history has any event.
     any: bool,
     anomalies: Vec<Anomaly>,
@@ -50,7 +50,7 @@ struct Work {
     excused: Vec<String>,
 }
 
-impl Intake for Work {
+impl Intake for CrashReports {
     fn take(&mut self, _: &Operation<'_>) {
         self.any = true;
     }
@@ -69,7 +69,7 @@ impl Intake for Work {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let Work { any, anomalies, excused } = *self;
+        let CrashReports { any, anomalies, excused } = *self;
         let (verdict, summary) = if !anomalies.is_empty() {
             (Verdict::Invalid, format!("{} of nodes", count(anomalies.len(), "unexpected exit")))
         } else if !excused.is_empty() {

@@ -18,8 +18,8 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::recall::{Keyed, Seen, Witnesses, ambiguous_null, distinct, name_of};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, distinct, name_of};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::words::{count, listed, of_key};
 
 /// Registry entry.
@@ -68,7 +68,7 @@ pub(crate) struct Counter {
 }
 
 struct Read {
-    op: Seen,
+    op: OpRecord,
     value: i128,
     /// Whether it returned null, which may stand for the initial value.
     is_null: bool,
@@ -107,7 +107,7 @@ impl Sums {
 impl Streaming for EventualCounter {
     type Kept = Keyed<Counter>;
 
-    fn take(&self, work: &mut Work<Keyed<Counter>>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Keyed<Counter>>, op: &Operation<'_>) {
         match (op.f(), op.output()) {
             ("add", _) if op.kind() != EventKind::Fail => {
                 if let Some(amount) = work.trouble.amount(op) {
@@ -132,7 +132,7 @@ impl Streaming for EventualCounter {
         }
     }
 
-    fn conclude(&self, work: Work<Keyed<Counter>>) -> Finding {
+    fn conclude(&self, work: CheckState<Keyed<Counter>>) -> Finding {
         let (mut adds, mut last, mut wrong) = (0, 0, 0);
         let (mut unread, mut anomalies) = (Vec::new(), Vec::new());
         let has_phases = work.phases.lasted().next().is_some();

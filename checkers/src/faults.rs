@@ -140,7 +140,7 @@ impl Checker for Faults {
     }
 }
 
-struct Work<'a> {
+struct InjectionTallies<'a> {
     checker: &'a Faults,
     tallies: BTreeMap<String, Tally>,
     /// The action of each injection that runs one, by kind of fault and id.
@@ -149,7 +149,7 @@ struct Work<'a> {
     versions: BTreeMap<String, Vec<(String, u64)>>,
 }
 
-impl Work<'_> {
+impl InjectionTallies<'_> {
     /// The kind of fault that a report is about.
     fn tally(&mut self, report: &FaultReport, event: &Event) -> &mut Tally {
         let fault = &report.fault;
@@ -169,7 +169,7 @@ impl Work<'_> {
     }
 }
 
-impl Intake for Work<'_> {
+impl Intake for InjectionTallies<'_> {
     fn take(&mut self, _: &Operation<'_>) {}
 
     fn mark(&mut self, event: &Event) {
@@ -209,10 +209,15 @@ impl Intake for Work<'_> {
 }
 
 impl Faults {
-    fn work(&self) -> Box<Work<'_>> {
+    fn work(&self) -> Box<InjectionTallies<'_>> {
         let planned = |kind: &String| (kind.clone(), Tally { planned: true, ..Tally::default() });
         let tallies = self.planned.iter().map(planned).collect();
-        Box::new(Work { checker: self, tallies, actions: BTreeMap::new(), versions: BTreeMap::new() })
+        Box::new(InjectionTallies {
+            checker: self,
+            tallies,
+            actions: BTreeMap::new(),
+            versions: BTreeMap::new(),
+        })
     }
 
     fn conclude(&self, tallies: &BTreeMap<String, Tally>) -> Finding {

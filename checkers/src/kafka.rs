@@ -36,8 +36,8 @@ use self::log::Log;
 use self::violations::Violations;
 use crate::About;
 use crate::models::{Atom, items};
-use crate::recall::Seen;
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::OpRecord;
+use crate::streaming::{CheckState, Streaming, start};
 use crate::words::count;
 
 /// Registry entry.
@@ -65,7 +65,7 @@ type Message = (Key, Option<u64>, Atom);
 
 /// The effects of one operation.
 pub(crate) struct Did {
-    op: Seen,
+    op: OpRecord,
     kind: EventKind,
     sent: Vec<Message>,
     /// The messages that each of its polls returned.
@@ -153,7 +153,7 @@ impl Did {
 impl Streaming for Kafka {
     type Kept = Vec<Did>;
 
-    fn take(&self, work: &mut Work<Vec<Did>>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Vec<Did>>, op: &Operation<'_>) {
         let mut did = Did {
             op: work.who.remember(op),
             kind: op.kind(),
@@ -185,8 +185,8 @@ impl Streaming for Kafka {
         }
     }
 
-    fn conclude(&self, work: Work<Vec<Did>>) -> Finding {
-        let Work { who, kept: mut all, .. } = work;
+    fn conclude(&self, work: CheckState<Vec<Did>>) -> Finding {
+        let CheckState { who, kept: mut all, .. } = work;
         sorting::sort_by_number(&mut all, |did| did.op.index());
         let logs = Log::all(&all, &who);
         let mut violations = Violations::new(who);

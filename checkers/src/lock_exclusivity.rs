@@ -21,8 +21,8 @@ use serde_json::{Value, json};
 
 use crate::About;
 use crate::models::{Atom, was_declined};
-use crate::recall::{Keyed, Seen, Witnesses, distinct, with_quantiles};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{Keyed, OpRecord, Witnesses, distinct, with_quantiles};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::words::{count, ms, of_key, seconds};
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
 
@@ -78,7 +78,7 @@ struct Lock {
 /// A successful acquisition, a release that may have taken effect, or any operation of unknown outcome.
 #[derive(Clone, Copy)]
 struct Act {
-    op: Seen,
+    op: OpRecord,
     process: u64,
     /// [`Atom::NULL`] without a token.
     token: Atom,
@@ -87,7 +87,7 @@ struct Act {
 impl Streaming for LockExclusivity {
     type Kept = Acts;
 
-    fn take(&self, work: &mut Work<Acts>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Acts>, op: &Operation<'_>) {
         if op.kind() == EventKind::Info {
             let act = Act { op: work.who.remember(op), process: op.process(), token: Atom::NULL };
             work.kept.gone.push(act);
@@ -102,8 +102,8 @@ impl Streaming for LockExclusivity {
         if op.f() == "acquire" { &mut lock.acquired } else { &mut lock.released }.push(act);
     }
 
-    fn conclude(&self, work: Work<Acts>) -> Finding {
-        let Work { who, kept: Acts { locks, gone }, .. } = work;
+    fn conclude(&self, work: CheckState<Acts>) -> Finding {
+        let CheckState { who, kept: Acts { locks, gone }, .. } = work;
         let mut total = Total::default();
         let gone = Ends::of(&gone, |act| act.process);
         for (key, mut lock) in locks.sorted() {
@@ -129,7 +129,7 @@ fn token_of(value: &Value) -> Atom {
 struct Holding {
     by: Act,
     /// The operation that ended it, if any.
-    end: Option<Seen>,
+    end: Option<OpRecord>,
     from: u64,
     /// [`Operation::OPEN`] if nothing ended it.
     to: u64,
@@ -180,7 +180,7 @@ impl<'a, K: Ord> Ends<'a, K> {
     }
 
     /// The first that began after this position.
-    fn first_after(&self, key: K, call: u64) -> Option<Seen> {
+    fn first_after(&self, key: K, call: u64) -> Option<OpRecord> {
         let place = |act: &Act| ((self.key)(act), act.op.call);
         let wanted = (key, call);
         let at = self.sorted.partition_point(|&i| place(&self.acts[i as usize]) <= wanted);

@@ -18,8 +18,8 @@ use serde_json::{Value, json};
 
 use crate::About;
 use crate::models::{Atom, items, whole_number};
-use crate::recall::{Keyed, Seen, blaming_last, distinct};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{Keyed, OpRecord, blaming_last, distinct};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::words::{count, of_key, quoted};
 
 /// Registry entry.
@@ -50,19 +50,19 @@ impl Checker for LogOffsets {
 pub(crate) struct Log {
     polls: usize,
     /// The first entry shown at each offset.
-    entries: BTreeMap<u64, (Atom, Seen)>,
+    entries: BTreeMap<u64, (Atom, OpRecord)>,
     /// Acknowledged appends by offset.
-    acknowledged: BTreeMap<u64, Seen>,
+    acknowledged: BTreeMap<u64, OpRecord>,
     /// Offsets that a poll skipped: from the first up to, but not including, the second.
-    gaps: Vec<(u64, u64, Seen)>,
+    gaps: Vec<(u64, u64, OpRecord)>,
     /// An offset, an entry that differs from the first one there, and the operation that showed it.
-    reused: Vec<(u64, Atom, Seen)>,
-    disordered: Vec<Seen>,
+    reused: Vec<(u64, Atom, OpRecord)>,
+    disordered: Vec<OpRecord>,
 }
 
 impl Log {
     /// Records that an answer shows this entry at this offset.
-    fn show(&mut self, offset: u64, entry: Atom, op: Seen) {
+    fn show(&mut self, offset: u64, entry: Atom, op: OpRecord) {
         match self.entries.entry(offset) {
             Entry::Vacant(place) => _ = place.insert((entry, op)),
             Entry::Occupied(mut place) => {
@@ -91,7 +91,7 @@ fn pair(value: &Value) -> Option<(u64, Atom)> {
 impl Streaming for LogOffsets {
     type Kept = Keyed<Log>;
 
-    fn take(&self, work: &mut Work<Keyed<Log>>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Keyed<Log>>, op: &Operation<'_>) {
         if op.kind() != EventKind::Ok {
             return;
         }
@@ -139,7 +139,7 @@ impl Streaming for LogOffsets {
         }
     }
 
-    fn conclude(&self, work: Work<Keyed<Log>>) -> Finding {
+    fn conclude(&self, work: CheckState<Keyed<Log>>) -> Finding {
         let (mut found, mut anomalies) = (0, Vec::new());
         let (mut polls, mut offsets) = (0, 0);
         let mut tell = |anomaly: Anomaly| {
@@ -177,7 +177,7 @@ impl Streaming for LogOffsets {
                 );
                 tell(anomaly("offset-reused", key, &message, &[by, op], *offset));
             }
-            sorting::sort_by_number(&mut log.disordered, Seen::index);
+            sorting::sort_by_number(&mut log.disordered, OpRecord::index);
             for poll in &log.disordered {
                 let message = format!(
                     "{} with offsets that do not grow.",
@@ -199,7 +199,7 @@ impl Streaming for LogOffsets {
     }
 }
 
-fn anomaly(name: &str, key: Option<&Key>, message: &str, shown_by: &[&Seen], offset: u64) -> Anomaly {
+fn anomaly(name: &str, key: Option<&Key>, message: &str, shown_by: &[&OpRecord], offset: u64) -> Anomaly {
     let anomaly = Anomaly {
         name: name.to_owned(),
         message: of_key(key) + message,

@@ -25,8 +25,8 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::recall::{AtomMap, Keyed, Seen, Witnesses, blaming_last, distinct, name_of};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses, blaming_last, distinct, name_of};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::words::{count, listed, of_key, quoted};
 use log::Log;
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
@@ -71,7 +71,7 @@ impl Checker for LogPrefix {
 impl Streaming for LogPrefix {
     type Kept = Keyed<Log>;
 
-    fn take(&self, work: &mut Work<Keyed<Log>>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Keyed<Log>>, op: &Operation<'_>) {
         if op.f() == self.append && op.kind() != EventKind::Fail {
             work.kept.of(op.key()).take_append(op, &mut work.who);
         } else if op.f() == self.read
@@ -82,8 +82,8 @@ impl Streaming for LogPrefix {
         }
     }
 
-    fn conclude(&self, work: Work<Keyed<Log>>) -> Finding {
-        let Work { who, phases, kept: logs, .. } = work;
+    fn conclude(&self, work: CheckState<Keyed<Log>>) -> Finding {
+        let CheckState { who, phases, kept: logs, .. } = work;
         let mut total = Total { read: &self.read, who, phases, ..Total::default() };
         for (key, mut log) in logs.sorted() {
             let key = key.as_ref();
@@ -158,7 +158,7 @@ impl Total<'_> {
         &mut self,
         wrong: Wrong,
         key: Option<&Key>,
-        ops: &[Seen],
+        ops: &[OpRecord],
         message: impl FnOnce(&Self) -> (String, Value),
     ) {
         let found = self.found.entry(wrong).or_default();
@@ -169,7 +169,7 @@ impl Total<'_> {
                 name: wrong.name().to_owned(),
                 message: of_key(key) + &message,
                 key: key.cloned(),
-                events: distinct(ops.iter().flat_map(Seen::cite)),
+                events: distinct(ops.iter().flat_map(OpRecord::cite)),
                 details,
             };
             self.anomalies.push((wrong, blaming_last(anomaly, ops)));
@@ -199,7 +199,7 @@ impl Total<'_> {
 
     /// Checks the reads of each node in order of time.
     fn shrunk(&mut self, key: Option<&Key>, log: &mut Log) {
-        let mut nodes: BTreeMap<u32, Vec<(Seen, usize)>> = BTreeMap::new();
+        let mut nodes: BTreeMap<u32, Vec<(OpRecord, usize)>> = BTreeMap::new();
         for read in &log.reads {
             if let Some(node) = self.who.node_of(&read.0) {
                 nodes.entry(node).or_default().push(*read);
@@ -209,7 +209,7 @@ impl Total<'_> {
             sort_by_numbers(&mut reads, |(op, _)| (op.call, op.index()));
             let mut ended = reads.clone();
             sort_by_numbers(&mut ended, |(op, _)| (op.ret, op.index()));
-            let (mut done, mut longest): (usize, Option<(Seen, usize)>) = (0, None);
+            let (mut done, mut longest): (usize, Option<(OpRecord, usize)>) = (0, None);
             for (op, length) in reads {
                 while let Some(before) = ended.get(done).filter(|(before, _)| before.precedes(&op)) {
                     longest = longest.filter(|longest| longest.1 >= before.1).or(Some(*before));
@@ -267,7 +267,7 @@ impl Total<'_> {
             if let Some((_, j)) = before.filter(|(there, j)| *there > at && log.placed[*j].0 < position) {
                 let (first, other, rival) = log.placed[j];
                 let shown = log.shown_by(at.max(before.map_or(at, |b| b.0)));
-                let ops: Vec<Seen> = [Some(rival), Some(op), shown].into_iter().flatten().collect();
+                let ops: Vec<OpRecord> = [Some(rival), Some(op), shown].into_iter().flatten().collect();
                 self.note(Wrong::Moved, key, &ops, |this| {
                     let message = format!(
                         "{value} of {} was given position {position}, but stands in the log before {other} \
@@ -291,7 +291,7 @@ impl Total<'_> {
         if self.phases.began(Phase::FinalReads).is_none_or(|began| log.changed >= Some(began)) {
             return;
         }
-        let mut last: HashMap<u32, (Seen, usize)> = HashMap::new();
+        let mut last: HashMap<u32, (OpRecord, usize)> = HashMap::new();
         for read in &log.reads {
             let is_final = self.phases.at_stamp(read.0.began_ns, read.0.index()) == Some(Phase::FinalReads);
             if let Some(node) = self.who.node_of(&read.0).filter(|_| is_final) {
@@ -301,7 +301,7 @@ impl Total<'_> {
                 }
             }
         }
-        let mut ends: Vec<(u32, (Seen, usize))> = last.into_iter().collect();
+        let mut ends: Vec<(u32, (OpRecord, usize))> = last.into_iter().collect();
         sort_by_numbers(&mut ends, |(_, (op, length))| (!(*length as u64), op.index()));
         let Some((longest, behind)) = ends.split_first().filter(|(_, others)| !others.is_empty()) else {
             return;

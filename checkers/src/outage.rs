@@ -77,7 +77,11 @@ impl Checker for ReadsAndWrites {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work { limit_ms: self.limit_ms, reads: self.reads.clone(), ..Work::default() }))
+        Some(Box::new(AvailabilityLog {
+            limit_ms: self.limit_ms,
+            reads: self.reads.clone(),
+            ..AvailabilityLog::default()
+        }))
     }
 }
 
@@ -87,12 +91,12 @@ impl Checker for Outage {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work { limit_ms: self.limit_ms, ..Work::default() }))
+        Some(Box::new(AvailabilityLog { limit_ms: self.limit_ms, ..AvailabilityLog::default() }))
     }
 }
 
 /// The relevant part of an operation.
-struct Seen {
+struct OpTiming {
     from_ns: u64,
     to_ns: u64,
     process: u32,
@@ -110,7 +114,7 @@ struct Seen {
     is_read: bool,
 }
 
-impl Seen {
+impl OpTiming {
     fn latency_ns(&self) -> u64 {
         self.to_ns.saturating_sub(self.counts_from_ns)
     }
@@ -130,7 +134,7 @@ enum Scope {
 }
 
 impl Scope {
-    fn includes(self, seen: &Seen) -> bool {
+    fn includes(self, seen: &OpTiming) -> bool {
         self == Scope::All || seen.is_read == (self == Scope::Reads)
     }
 }
@@ -144,10 +148,10 @@ struct Measured {
 }
 
 #[derive(Default)]
-struct Work {
+struct AvailabilityLog {
     limit_ms: Option<u64>,
     events: Vec<Event>,
-    operations: Vec<Seen>,
+    operations: Vec<OpTiming>,
     reads: Vec<&'static str>,
     functions: Vec<String>,
     nodes: Vec<String>,
@@ -162,9 +166,9 @@ fn place(names: &mut Vec<String>, name: &str) -> u16 {
     }) as u16
 }
 
-impl Intake for Work {
+impl Intake for AvailabilityLog {
     fn take(&mut self, op: &Operation<'_>) {
-        self.operations.push(Seen {
+        self.operations.push(OpTiming {
             from_ns: op.invoke.time,
             to_ns: op.complete.map_or(u64::MAX, |end| end.time),
             process: op.process() as u32,
@@ -188,7 +192,7 @@ impl Intake for Work {
     }
 }
 
-impl Work {
+impl AvailabilityLog {
     fn conclude(mut self) -> Finding {
         let timeline = Timeline::of(&self.events);
         let load = self.load(&timeline);
@@ -199,12 +203,12 @@ impl Work {
         let disturbed = merged(faults.iter().map(|fault| (fault.from_ns, fault.to_ns)).collect());
         let first_ns = disturbed.first().map_or(u64::MAX, |span| span.0);
         startup::deduct(&mut self.operations, first_ns);
-        let is_calm = |seen: &&Seen| {
+        let is_calm = |seen: &&OpTiming| {
             let after = disturbed.partition_point(|span| span.1 <= seen.from_ns);
             disturbed.get(after).is_none_or(|span| span.0 > seen.to_ns)
         };
-        let before: Vec<&Seen> = self.operations.iter().filter(|seen| seen.to_ns < first_ns).collect();
-        let calm: Vec<&Seen> = self.operations.iter().filter(is_calm).collect();
+        let before: Vec<&OpTiming> = self.operations.iter().filter(|seen| seen.to_ns < first_ns).collect();
+        let calm: Vec<&OpTiming> = self.operations.iter().filter(is_calm).collect();
         let usual = Usual::of(&before, &calm, self.functions.len());
         if self.operations.is_empty() {
             return Finding::new(ABOUT.name, Verdict::Vacuous, "there was no load");
@@ -342,8 +346,8 @@ impl Work {
             of_fault && event.time.saturating_add(slices::WIDTH_NS) >= span.0 && event.time <= span.1
         };
         let is_evidence =
-            |seen: &Seen| scope.includes(seen) && (seen.kind != EventKind::Ok || usual.is_bad(seen));
-        let within = |seen: &&Seen| is_evidence(seen) && overlap(span, (seen.from_ns, seen.to_ns)) > 0;
+            |seen: &OpTiming| scope.includes(seen) && (seen.kind != EventKind::Ok || usual.is_bad(seen));
+        let within = |seen: &&OpTiming| is_evidence(seen) && overlap(span, (seen.from_ns, seen.to_ns)) > 0;
         let bad = self.operations.iter().filter(within).take(CITED_MAX).map(|seen| seen.index);
         let mut events: Vec<u64> =
             self.events.iter().filter(around).map(|event| event.index).chain(bad).collect();

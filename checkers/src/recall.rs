@@ -18,7 +18,7 @@ const NEVER: u64 = u64::MAX;
 
 /// A remembered operation: its place in real time, and what it takes to cite it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Seen {
+pub(crate) struct OpRecord {
     /// When it began, as a position.
     pub(crate) call: u64,
     /// When it ended, as a position.
@@ -32,7 +32,7 @@ pub(crate) struct Seen {
     who: u32,
 }
 
-impl Seen {
+impl OpRecord {
     /// When it ended, in nanoseconds; `u64::MAX` if that is unknown.
     pub(crate) fn ended_ns(&self) -> u64 {
         self.ended_ns
@@ -51,12 +51,12 @@ impl Seen {
 
     /// An operation for tests, from one position to another.
     #[cfg(test)]
-    pub(crate) fn at(call: u64, ret: u64) -> Seen {
-        Seen { call, ret, began_ns: call, ended_ns: ret, index: call, completed_after: 0, who: 0 }
+    pub(crate) fn at(call: u64, ret: u64) -> OpRecord {
+        OpRecord { call, ret, began_ns: call, ended_ns: ret, index: call, completed_after: 0, who: 0 }
     }
 
     /// Whether it certainly ended before the other began.
-    pub(crate) fn precedes(&self, other: &Seen) -> bool {
+    pub(crate) fn precedes(&self, other: &OpRecord) -> bool {
         self.ret < other.call
     }
 }
@@ -72,7 +72,7 @@ pub(crate) struct Witnesses {
 
 impl Witnesses {
     /// Remembers an operation.
-    pub(crate) fn remember(&mut self, op: &Operation<'_>) -> Seen {
+    pub(crate) fn remember(&mut self, op: &Operation<'_>) -> OpRecord {
         let end = op.complete;
         let after = end.and_then(|e| u32::try_from(e.index.checked_sub(op.index())?).ok());
         let node = op.invoke.node.as_deref().map(|node| self.node(node));
@@ -82,7 +82,7 @@ impl Witnesses {
         if who == next {
             self.pairs.push(pair);
         }
-        Seen {
+        OpRecord {
             call: op.call,
             ret: op.ret,
             began_ns: op.invoke.time,
@@ -105,7 +105,7 @@ impl Witnesses {
     }
 
     /// The node that was asked, by number; `None` if the history does not name it.
-    pub(crate) fn node_of(&self, seen: &Seen) -> Option<u32> {
+    pub(crate) fn node_of(&self, seen: &OpRecord) -> Option<u32> {
         self.pairs.get(seen.who as usize).and_then(|pair| pair.1)
     }
 
@@ -115,12 +115,12 @@ impl Witnesses {
     }
 
     /// The client.
-    pub(crate) fn process(&self, seen: &Seen) -> u64 {
+    pub(crate) fn process(&self, seen: &OpRecord) -> u64 {
         self.pairs.get(seen.who as usize).map_or(u64::MAX, |pair| pair.0)
     }
 
     /// The operation as messages name it.
-    pub(crate) fn asked(&self, seen: &Seen) -> Asked<'_> {
+    pub(crate) fn asked(&self, seen: &OpRecord) -> Asked<'_> {
         Asked {
             client: self.process(seen),
             node: self.node_of(seen).map(|node| self.node_name(node).into()),
@@ -142,7 +142,7 @@ pub(crate) fn distinct(indices: impl Iterator<Item = u64>) -> Vec<u64> {
 }
 
 /// Blames the last of the operations that an anomaly cites: the one that contradicts the others.
-pub(crate) fn blaming_last(anomaly: Anomaly, cited: &[impl Borrow<Seen>]) -> Anomaly {
+pub(crate) fn blaming_last(anomaly: Anomaly, cited: &[impl Borrow<OpRecord>]) -> Anomaly {
     match cited.last() {
         Some(op) => anomaly.blaming(op.borrow().index()),
         None => anomaly,
@@ -154,7 +154,7 @@ pub(crate) fn blaming_last(anomaly: Anomaly, cited: &[impl Borrow<Seen>]) -> Ano
 pub(crate) struct Attempts {
     /// The one to cite: the first acknowledged one to end; else the first to begin that may have taken effect; else the
     /// first to begin.
-    pub(crate) best: Seen,
+    pub(crate) best: OpRecord,
     best_kind: EventKind,
     /// When the first one began, as a position.
     pub(crate) first_call: u64,
@@ -168,7 +168,7 @@ pub(crate) struct Attempts {
 
 impl Attempts {
     /// Starts with the first attempt taken.
-    pub(crate) fn new(op: Seen, kind: EventKind) -> Self {
+    pub(crate) fn new(op: OpRecord, kind: EventKind) -> Self {
         let mut attempts = Attempts {
             best: op,
             best_kind: EventKind::Fail,
@@ -182,7 +182,7 @@ impl Attempts {
     }
 
     /// Adds another attempt.
-    pub(crate) fn add(&mut self, op: Seen, kind: EventKind) {
+    pub(crate) fn add(&mut self, op: OpRecord, kind: EventKind) {
         self.first_call = self.first_call.min(op.call);
         if kind != EventKind::Fail {
             self.first_live_call = self.first_live_call.min(op.call);
@@ -191,7 +191,7 @@ impl Attempts {
         if kind == EventKind::Ok {
             self.acknowledged = self.acknowledged.saturating_add(1);
         }
-        let rank = |kind, op: &Seen| match kind {
+        let rank = |kind, op: &OpRecord| match kind {
             EventKind::Ok => (0, op.ret, op.index),
             EventKind::Fail => (2, op.call, op.index),
             _ => (1, op.call, op.index),
@@ -202,7 +202,7 @@ impl Attempts {
     }
 
     /// The first acknowledged one to end.
-    pub(crate) fn first_acknowledged(&self) -> Option<&Seen> {
+    pub(crate) fn first_acknowledged(&self) -> Option<&OpRecord> {
         (self.best_kind == EventKind::Ok).then_some(&self.best)
     }
 }
@@ -323,7 +323,7 @@ pub(crate) fn no_array(op: &Operation<'_>, answer: &Value) -> String {
 }
 
 /// Why a counter is undecided if this read of null cannot stand for its initial value.
-pub(crate) fn ambiguous_null(read: &Seen) -> String {
+pub(crate) fn ambiguous_null(read: &OpRecord) -> String {
     format!(
         "event {}: a read returned null after additions: either the counter was lost, or the read failed",
         read.index()

@@ -29,12 +29,12 @@ impl Checker for Recovery {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work::default()))
+        Some(Box::new(RecoveryLog::default()))
     }
 }
 
 #[derive(Default)]
-struct Work {
+struct RecoveryLog {
     /// Events of the harness.
     events: Vec<Event>,
     /// When operations succeeded.
@@ -43,7 +43,7 @@ struct Work {
     any: bool,
 }
 
-impl Intake for Work {
+impl Intake for RecoveryLog {
     fn take(&mut self, op: &Operation<'_>) {
         self.any = true;
         self.ok_ns.extend(op.complete.filter(|end| end.kind == EventKind::Ok).map(|end| end.time));

@@ -17,8 +17,8 @@ use serde_json::Value;
 use crate::About;
 use crate::models::Atom;
 use crate::phases::FINAL_READS;
-use crate::recall::{AtomMap, Attempts, Keyed, Seen, Witnesses, name_of};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{AtomMap, Attempts, Keyed, OpRecord, Witnesses, name_of};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
 use crate::words::{count, listed, quoted};
 use ordeal_core::sorting::sort_by_number;
@@ -75,8 +75,8 @@ impl SetDurability {
         who: &Witnesses,
         wrong: Wrong,
         element: Atom,
-        add: Option<&Seen>,
-        reads: &[Seen],
+        add: Option<&OpRecord>,
+        reads: &[OpRecord],
     ) -> String {
         let (add, read) = (add.map(|add| who.asked(add)), who.asked(&reads[0]));
         let (added, final_read) =
@@ -117,13 +117,13 @@ impl Checker for SetDurability {
 #[derive(Default)]
 pub(crate) struct Set {
     adds: AtomMap<Attempts>,
-    reads: Vec<(Seen, Vec<Atom>)>,
+    reads: Vec<(OpRecord, Vec<Atom>)>,
 }
 
 impl Streaming for SetDurability {
     type Kept = Keyed<Set>;
 
-    fn take(&self, work: &mut Work<Keyed<Set>>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Keyed<Set>>, op: &Operation<'_>) {
         if op.f() == self.add {
             let seen = work.who.remember(op);
             let adds = &mut work.kept.of(op.key()).adds;
@@ -140,7 +140,7 @@ impl Streaming for SetDurability {
         }
     }
 
-    fn conclude(&self, work: Work<Keyed<Set>>) -> Finding {
+    fn conclude(&self, work: CheckState<Keyed<Set>>) -> Finding {
         let mut total = Total::default();
         for (key, mut set) in work.kept.sorted() {
             sort_by_number(&mut set.reads, |(op, _)| op.index());
@@ -151,11 +151,11 @@ impl Streaming for SetDurability {
 }
 
 /// The flawed elements of one set, with the final reads that show each flaw.
-type Faults = BTreeMap<(Wrong, Atom), Vec<Seen>>;
+type Faults = BTreeMap<(Wrong, Atom), Vec<OpRecord>>;
 
 impl Set {
     /// Takes a final read; with `last_read`, drops all that cannot be the last one.
-    fn take_read(&mut self, op: Seen, elements: &[Value], last_read: bool) {
+    fn take_read(&mut self, op: OpRecord, elements: &[Value], last_read: bool) {
         if last_read {
             // Reads that overlap the one that began last are final too.
             let newest = self.reads.iter().map(|(read, _)| read.call).fold(op.call, u64::max);
@@ -213,7 +213,7 @@ impl Total {
         let faults: Vec<_> = set.faults().into_iter().collect();
         for found in faults.chunk_by(|a, b| a.0.0 == b.0.0) {
             let ((wrong, element), reads) = &found[0];
-            let flaw = |((_, element), reads): &((Wrong, Atom), Vec<Seen>)| {
+            let flaw = |((_, element), reads): &((Wrong, Atom), Vec<OpRecord>)| {
                 let add = set.adds.get(element).map(|adds| adds.best);
                 Flaw { value: *element, ops: add.into_iter().chain(reads.iter().copied()).collect() }
             };

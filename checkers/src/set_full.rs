@@ -26,8 +26,8 @@ use ordeal_core::{Checker, Finding, Intake, Key, Operation, Phase, Phases, Verdi
 
 use crate::About;
 use crate::models::{Atom, items};
-use crate::recall::{Keyed, Seen, Witnesses, name_of, no_array, with_quantiles};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{Keyed, OpRecord, Witnesses, name_of, no_array, with_quantiles};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
 use crate::words::{count, listed, quoted};
 use fate::{Fate, Set, Sight};
@@ -85,7 +85,7 @@ pub(crate) struct Sets {
 impl Streaming for SetFull {
     type Kept = Sets;
 
-    fn take(&self, work: &mut Work<Sets>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Sets>, op: &Operation<'_>) {
         let Sets { by_key, numbers } = &mut work.kept;
         if op.f() == self.add {
             let seen = work.who.remember(op);
@@ -106,7 +106,7 @@ impl Streaming for SetFull {
         }
     }
 
-    fn conclude(&self, work: Work<Sets>) -> Finding {
+    fn conclude(&self, work: CheckState<Sets>) -> Finding {
         let mut total = Total::default();
         for (key, set) in work.kept.by_key.sorted() {
             total.add(self, &work.who, &work.phases, key.as_ref(), &set);
@@ -228,8 +228,8 @@ impl SetFull {
         let element = sight.set.names[number as usize];
         let add = sight.set.adds[number as usize].as_ref().map(|adds| &adds.best);
         let added = format!("{} {element}", self.add);
-        let read = |op: &Seen| who.asked(op).named_at(&self.read);
-        let known_by = |known: &Seen| match add.filter(|add| add.index() == known.index()) {
+        let read = |op: &OpRecord| who.asked(op).named_at(&self.read);
+        let known_by = |known: &OpRecord| match add.filter(|add| add.index() == known.index()) {
             Some(add) => who.asked(add).did("acknowledged", &added),
             None => format!("{} showed {element}", read(known), element = quoted(element)),
         };
@@ -265,7 +265,7 @@ impl SetFull {
 /// The operations that show the flaw of an element.
 fn flaw(sight: &Sight<'_>, wrong: Wrong, number: u32) -> Flaw {
     let adds = &sight.set.adds[number as usize];
-    let mut ops: Vec<Seen> = adds.iter().map(|adds| adds.best).collect();
+    let mut ops: Vec<OpRecord> = adds.iter().map(|adds| adds.best).collect();
     match (wrong, sight.fate(number as usize)) {
         (Wrong::Duplicate, _) => {
             let shown = sight.set.duplicated.get(&number).and_then(|(_, at)| sight.read(*at));

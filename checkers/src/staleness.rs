@@ -28,8 +28,8 @@ use serde_json::Value;
 
 use crate::About;
 use crate::models::{Atom, RegisterNames, was_declined};
-use crate::recall::{Keyed, Seen, Witnesses};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{Keyed, OpRecord, Witnesses};
+use crate::streaming::{CheckState, Streaming, start};
 use ordeal_core::sorting::sort_by_number;
 use report::Report;
 
@@ -124,7 +124,7 @@ impl Register {
 
 /// A read or a write.
 struct Access {
-    op: Seen,
+    op: OpRecord,
     value: Atom,
     /// The version that it returned; 0 without versions.
     version: Option<u64>,
@@ -174,7 +174,7 @@ impl Staleness {
 impl Streaming for Staleness {
     type Kept = Keyed<Register>;
 
-    fn take(&self, work: &mut Work<Keyed<Register>>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Keyed<Register>>, op: &Operation<'_>) {
         let names = &self.names;
         let is_read = op.f() == names.read;
         if !is_read
@@ -198,7 +198,7 @@ impl Streaming for Staleness {
         }
     }
 
-    fn conclude(&self, work: Work<Keyed<Register>>) -> Finding {
+    fn conclude(&self, work: CheckState<Keyed<Register>>) -> Finding {
         let mut report = Report::new(self.name(), self.bounds, work.who, &self.names);
         for (key, mut register) in work.kept.sorted() {
             sort_by_number(&mut register.writes, |write| write.op.index());

@@ -38,7 +38,7 @@ impl Checker for Stats {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work::default()))
+        Some(Box::new(OutcomeTallies::default()))
     }
 }
 
@@ -54,7 +54,7 @@ struct Tally {
 }
 
 #[derive(Default)]
-struct Work {
+struct OutcomeTallies {
     phases: Phases,
     /// Short enough for a linear search.
     tallies: Vec<Tally>,
@@ -62,7 +62,7 @@ struct Work {
     errors: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
-impl Intake for Work {
+impl Intake for OutcomeTallies {
     fn take(&mut self, op: &Operation<'_>) {
         let phase = self.phases.at(op.invoke);
         let known = self.tallies.iter().position(|tally| tally.phase == phase && tally.f == op.f());
@@ -162,7 +162,7 @@ pub(crate) fn percentile(sorted: &[&[u64]], percent: usize) -> Option<u64> {
     Some(low)
 }
 
-impl Work {
+impl OutcomeTallies {
     fn conclude(&self) -> Finding {
         let mut by_function: BTreeMap<&str, Sum<'_>> = BTreeMap::new();
         let mut by_phase: BTreeMap<&str, Sum<'_>> = BTreeMap::new();

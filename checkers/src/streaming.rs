@@ -12,15 +12,15 @@ pub(crate) trait Streaming: Checker {
     type Kept: Default;
 
     /// Takes an operation, completed or open. Operations come in any order.
-    fn take(&self, work: &mut Work<Self::Kept>, op: &Operation<'_>);
+    fn take(&self, work: &mut CheckState<Self::Kept>, op: &Operation<'_>);
 
     /// Ends the check. If an operation was malformed, the finding only counts if it is a violation.
-    fn conclude(&self, work: Work<Self::Kept>) -> Finding;
+    fn conclude(&self, work: CheckState<Self::Kept>) -> Finding;
 }
 
 /// What a check has gathered so far.
 #[derive(Default)]
-pub(crate) struct Work<K> {
+pub(crate) struct CheckState<K> {
     pub(crate) who: Witnesses,
     pub(crate) phases: Phases,
     pub(crate) trouble: Trouble,
@@ -29,12 +29,12 @@ pub(crate) struct Work<K> {
 
 /// Starts a check, for [`Checker::intake`].
 pub(crate) fn start<C: Streaming>(checker: &C) -> Option<Box<dyn Intake + '_>> {
-    Some(Box::new(Check { checker, work: Work::default() }))
+    Some(Box::new(Check { checker, work: CheckState::default() }))
 }
 
 struct Check<'c, C: Streaming> {
     checker: &'c C,
-    work: Work<C::Kept>,
+    work: CheckState<C::Kept>,
 }
 
 impl<C: Streaming> Intake for Check<'_, C> {

@@ -26,8 +26,8 @@ use serde_json::Value;
 
 use crate::About;
 use crate::models::Atom;
-use crate::recall::{AtomMap, Attempts, Keyed, Seen, Witnesses, name_of, no_array};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{AtomMap, Attempts, Keyed, OpRecord, Witnesses, name_of, no_array};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
 use crate::words::{count, listed, quoted};
 use ordeal_core::sorting::sort_by_numbers;
@@ -90,11 +90,11 @@ pub(crate) struct Queue {
     numbers: AtomMap<u32>,
     values: Vec<Content>,
     /// Each time that a value came out after the first.
-    again: Vec<(u32, Seen)>,
+    again: Vec<(u32, OpRecord)>,
     /// Of the operations that found the queue empty or emptied it, the last to begin.
-    emptied: Option<Seen>,
+    emptied: Option<OpRecord>,
     /// Dequeues and drains of unknown outcome.
-    open_dequeues: Vec<Seen>,
+    open_dequeues: Vec<OpRecord>,
     open_drains: usize,
 }
 
@@ -102,7 +102,7 @@ struct Content {
     value: Atom,
     enqueued: Option<Attempts>,
     /// The first dequeue of it to end.
-    out: Option<Seen>,
+    out: Option<OpRecord>,
     times_out: u32,
 }
 
@@ -116,7 +116,7 @@ impl Queue {
         number
     }
 
-    fn enqueued(&mut self, value: Atom, op: Seen, kind: EventKind) {
+    fn enqueued(&mut self, value: Atom, op: OpRecord, kind: EventKind) {
         let number = self.number(value);
         match &mut self.values[number as usize].enqueued {
             Some(attempts) => attempts.add(op, kind),
@@ -124,7 +124,7 @@ impl Queue {
         }
     }
 
-    fn came_out(&mut self, value: Atom, op: Seen) {
+    fn came_out(&mut self, value: Atom, op: OpRecord) {
         let number = self.number(value);
         let content = &mut self.values[number as usize];
         content.times_out = content.times_out.saturating_add(1);
@@ -135,7 +135,7 @@ impl Queue {
         self.again.extend(later.map(|op| (number, op)));
     }
 
-    fn empty(&mut self, op: Seen) {
+    fn empty(&mut self, op: OpRecord) {
         if self.emptied.is_none_or(|last| (last.call, last.index()) < (op.call, op.index())) {
             self.emptied = Some(op);
         }
@@ -145,7 +145,7 @@ impl Queue {
 impl Streaming for TotalQueue {
     type Kept = Keyed<Queue>;
 
-    fn take(&self, work: &mut Work<Keyed<Queue>>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Keyed<Queue>>, op: &Operation<'_>) {
         let f = op.f();
         if f == self.enqueue {
             let seen = work.who.remember(op);
@@ -178,7 +178,7 @@ impl Streaming for TotalQueue {
         }
     }
 
-    fn conclude(&self, work: Work<Keyed<Queue>>) -> Finding {
+    fn conclude(&self, work: CheckState<Keyed<Queue>>) -> Finding {
         let mut total = Total::default();
         for (key, mut queue) in work.kept.sorted() {
             sort_by_numbers(&mut queue.again, |(number, op)| (u64::from(*number), op.index()));
@@ -350,7 +350,7 @@ impl TotalQueue {
 /// The operations that show the flaw of a value.
 fn flaw(queue: &Queue, wrong: Wrong, number: u32) -> Flaw {
     let content = &queue.values[number as usize];
-    let mut ops: Vec<Seen> = content.enqueued.iter().map(|attempts| attempts.best).collect();
+    let mut ops: Vec<OpRecord> = content.enqueued.iter().map(|attempts| attempts.best).collect();
     ops.extend(content.out);
     match wrong {
         Wrong::Lost => ops.extend(queue.emptied),

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use crate::About;
 use crate::models::Atom;
-use crate::recall::{AtomMap, Keyed, Seen, Witnesses};
-use crate::streaming::{Streaming, Work, start};
+use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::violations::{Fault, Flaw, LISTED, Wrong};
 use crate::words::{count, quoted};
 use ordeal_core::sorting::sort_by_number;
@@ -53,14 +53,14 @@ impl Checker for UniqueIds {
 pub(crate) struct Ids {
     /// The number of requests that did not fail.
     asked: usize,
-    first: AtomMap<Seen>,
-    again: Vec<(Atom, Seen)>,
+    first: AtomMap<OpRecord>,
+    again: Vec<(Atom, OpRecord)>,
 }
 
 impl Streaming for UniqueIds {
     type Kept = Keyed<Ids>;
 
-    fn take(&self, work: &mut Work<Keyed<Ids>>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Keyed<Ids>>, op: &Operation<'_>) {
         if op.f() != self.generate {
             return;
         }
@@ -79,7 +79,7 @@ impl Streaming for UniqueIds {
         }
     }
 
-    fn conclude(&self, work: Work<Keyed<Ids>>) -> Finding {
+    fn conclude(&self, work: CheckState<Keyed<Ids>>) -> Finding {
         let (mut asked, mut answers, mut duplicated) = (0, 0, 0);
         let mut range: Option<(Atom, Atom)> = None;
         let mut anomalies = Vec::new();
@@ -117,14 +117,14 @@ impl Streaming for UniqueIds {
 fn repeated(who: &Witnesses, generate: &str, key: Option<&Key>, ids: Ids) -> (usize, Option<Anomaly>) {
     let Ids { first, mut again, .. } = ids;
     sorting::sort_by_key(&mut again, |(id, op)| (*id, op.index()));
-    let repeats: Vec<&[(Atom, Seen)]> = again.chunk_by(|a, b| a.0 == b.0).collect();
+    let repeats: Vec<&[(Atom, OpRecord)]> = again.chunk_by(|a, b| a.0 == b.0).collect();
     if repeats.is_empty() {
         return (0, None);
     }
-    let flaw = |repeat: &&[(Atom, Seen)]| {
-        let mut ops: Vec<Seen> = repeat.iter().take(LISTED).map(|r| r.1).collect();
+    let flaw = |repeat: &&[(Atom, OpRecord)]| {
+        let mut ops: Vec<OpRecord> = repeat.iter().take(LISTED).map(|r| r.1).collect();
         ops.extend(first.get(&repeat[0].0));
-        sort_by_number(&mut ops, Seen::index);
+        sort_by_number(&mut ops, OpRecord::index);
         Flaw { value: repeat[0].0, ops }
     };
     let flaws: Vec<Flaw> = repeats.iter().take(LISTED).map(flaw).collect();

@@ -6,7 +6,7 @@ use ordeal_core::{Anomaly, Finding, Key};
 use serde_json::{Value, json};
 
 use crate::models::Atom;
-use crate::recall::{Attempts, Seen, blaming_last, distinct};
+use crate::recall::{Attempts, OpRecord, blaming_last, distinct};
 use crate::words::of_key;
 use ordeal_core::sorting::sort_by_number;
 
@@ -29,7 +29,7 @@ pub(crate) enum Wrong {
 
 impl Wrong {
     /// What is wrong with a value that `op` shows, if anything, given the attempts to add it.
-    pub(crate) fn shown(op: &Seen, adds: Option<&Attempts>) -> Option<Wrong> {
+    pub(crate) fn shown(op: &OpRecord, adds: Option<&Attempts>) -> Option<Wrong> {
         match adds {
             Some(adds) if adds.first_live_call < op.ret => None,
             Some(adds) if adds.first_call < op.ret => Some(Wrong::Resurrected),
@@ -59,7 +59,7 @@ pub(crate) struct Fault<'a> {
 /// A value with a flaw, and the operations that show it, with the one to blame last.
 pub(crate) struct Flaw {
     pub(crate) value: Atom,
-    pub(crate) ops: Vec<Seen>,
+    pub(crate) ops: Vec<OpRecord>,
 }
 
 impl Fault<'_> {
@@ -76,7 +76,7 @@ impl Fault<'_> {
                 format!(" The same is wrong with {n} more: {} and {unnamed} others.", named.join(", "))
             }
         };
-        let cited = |flaw: &Flaw| flaw.ops.iter().flat_map(Seen::cite).collect::<Vec<u64>>();
+        let cited = |flaw: &Flaw| flaw.ops.iter().flat_map(OpRecord::cite).collect::<Vec<u64>>();
         let values: Vec<Value> = flaws
             .iter()
             .take(LISTED)

@@ -6,23 +6,23 @@ use ordeal_core::{EventKind, Key};
 
 use super::Did;
 use crate::models::Atom;
-use crate::recall::{Seen, Witnesses};
+use crate::recall::{OpRecord, Witnesses};
 
 /// What the history shows of one log.
 #[derive(Default)]
 pub(super) struct Log {
     /// By offset, the first message seen there and the operation that showed it; and any other message seen there.
-    pub(super) entries: BTreeMap<u64, (Atom, Seen)>,
-    pub(super) others: Vec<(u64, Atom, Seen)>,
+    pub(super) entries: BTreeMap<u64, (Atom, OpRecord)>,
+    pub(super) others: Vec<(u64, Atom, OpRecord)>,
     /// The offsets of each message.
     pub(super) offsets: HashMap<Atom, BTreeSet<u64>>,
     /// By message, the operation that sent it and its outcome; of several attempts, the best outcome. A transaction
     /// that must have committed counts as `Ok`.
-    pub(super) sent: HashMap<Atom, (Seen, EventKind)>,
+    pub(super) sent: HashMap<Atom, (OpRecord, EventKind)>,
     /// By message, when the first attempt to send it began, and the number of attempts that did not fail.
     pub(super) begun: HashMap<Atom, (u64, usize)>,
     /// By message, the first operation that polled it.
-    pub(super) polled: BTreeMap<Atom, Seen>,
+    pub(super) polled: BTreeMap<Atom, OpRecord>,
     /// Offsets that a consumer may have got in a lost answer: after the first, before the second.
     unclear: Vec<(Option<u64>, u64)>,
     /// Whether polls without recorded results may have returned any of its messages.
@@ -96,11 +96,11 @@ impl Log {
     }
 
     /// The operation that sent a message, if no other one can have.
-    pub(super) fn only_sender(&self, value: &Atom) -> Option<&Seen> {
+    pub(super) fn only_sender(&self, value: &Atom) -> Option<&OpRecord> {
         (self.begun.get(value)?.1 == 1).then(|| &self.sent[value].0)
     }
 
-    fn show(&mut self, offset: u64, value: Atom, op: Seen) {
+    fn show(&mut self, offset: u64, value: Atom, op: OpRecord) {
         let (first, _) = *self.entries.entry(offset).or_insert((value, op));
         if first != value {
             self.others.push((offset, value, op));

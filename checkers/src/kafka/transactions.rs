@@ -7,7 +7,7 @@ use ordeal_core::{EventKind, Key};
 use super::Did;
 use super::log::Log;
 use super::violations::Violations;
-use crate::recall::Seen;
+use crate::recall::OpRecord;
 use crate::transactions::graph::{EVERY, Edge, Graph, Kind};
 use crate::words::{count, quoted};
 
@@ -35,7 +35,7 @@ pub(super) fn check(all: &[Did], logs: &BTreeMap<Key, Log>, violations: &mut Vio
     let components = Graph::build(all.len(), |emit| edges.iter().copied().for_each(emit)).components(EVERY);
     for cycle in components.cyclic() {
         let first = &all[cycle[0] as usize];
-        let ops: Vec<&Seen> = cycle.iter().take(CITED).rev().map(|&at| &all[at as usize].op).collect();
+        let ops: Vec<&OpRecord> = cycle.iter().take(CITED).rev().map(|&at| &all[at as usize].op).collect();
         let message = format!(
             "the transaction of {} and {} polled each other's messages, so none of them can have committed first",
             violations.who.asked(&first.op).client_at(),

@@ -7,7 +7,7 @@ use ordeal_core::{EventKind, Key, Operation, sorting};
 use super::Did;
 use super::log::Log;
 use super::violations::Violations;
-use crate::recall::{Seen, Witnesses};
+use crate::recall::{OpRecord, Witnesses};
 use crate::words::quoted;
 
 /// The numbers of unseen messages that are no violations.
@@ -25,7 +25,7 @@ struct FinalConsumer<'h> {
     /// The last offset that it got from each log.
     reached: HashMap<&'h Key, u64>,
     /// Its last poll, if that returned nothing.
-    empty_poll: Option<&'h Seen>,
+    empty_poll: Option<&'h OpRecord>,
 }
 
 /// Reports the messages that the final polls missed, and counts other unseen ones.
@@ -63,7 +63,7 @@ pub(super) fn check(all: &[Did], logs: &BTreeMap<Key, Log>, violations: &mut Vio
 }
 
 /// When an operation ended; when it began if that is unknown.
-fn ended(op: &Seen) -> u64 {
+fn ended(op: &OpRecord) -> u64 {
     if op.ret == Operation::OPEN { op.call } else { op.ret }
 }
 

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::Did;
 use super::log::Log;
 use crate::models::Atom;
-use crate::recall::{Seen, Witnesses, blaming_last, distinct};
+use crate::recall::{OpRecord, Witnesses, blaming_last, distinct};
 use crate::words::{of_key, quoted};
 
 /// The number of violations of each kind that get an anomaly; the rest are only counted.
@@ -28,7 +28,7 @@ impl Violations {
     }
 
     /// Reports a violation, and blames the last of these operations.
-    pub(super) fn report(&mut self, name: &'static str, key: &Key, ops: &[&Seen], message: &str) {
+    pub(super) fn report(&mut self, name: &'static str, key: &Key, ops: &[&OpRecord], message: &str) {
         let found = self.found.entry(name).or_default();
         *found += 1;
         if *found <= REPORTED {
@@ -69,7 +69,7 @@ impl Violations {
         sorting::sort_by_key(&mut messages, |(value, offsets)| (offsets.first(), **value));
         for (value, offsets) in messages {
             let sent = log.sent.get(value);
-            let by: Vec<&Seen> = sent.iter().map(|(op, _)| op).chain(log.polled.get(value)).collect();
+            let by: Vec<&OpRecord> = sent.iter().map(|(op, _)| op).chain(log.polled.get(value)).collect();
             if offsets.len() > log.begun.get(value).map_or(1, |(_, times)| (*times).max(1)) {
                 let all: Vec<String> = offsets.iter().map(u64::to_string).collect();
                 let seen_by = by.iter().map(|op| self.who.asked(op).client_at()).next().unwrap_or_default();
@@ -120,8 +120,8 @@ impl Violations {
     /// Checks each consumer's polls and each producer's sends in order.
     pub(super) fn consumers(&mut self, all: &[Did], logs: &BTreeMap<Key, Log>) {
         // The last offset that each client got, or sent, in each log.
-        let mut got: HashMap<(u64, &Key), (u64, Seen)> = HashMap::new();
-        let mut sent: HashMap<(u64, &Key), (u64, Seen)> = HashMap::new();
+        let mut got: HashMap<(u64, &Key), (u64, OpRecord)> = HashMap::new();
+        let mut sent: HashMap<(u64, &Key), (u64, OpRecord)> = HashMap::new();
         let mut taken_away: HashMap<u64, bool> = HashMap::new();
         for did in all {
             let client = self.who.process(&did.op);

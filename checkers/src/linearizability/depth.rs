@@ -14,7 +14,7 @@ use super::object::Kind;
 use super::order::order;
 use super::outcome::{Outcome, Refutation, STATES_KEPT};
 use super::problem::Problem;
-use super::seen::{Node, Seen};
+use super::visited::{Node, Visited};
 
 /// What to try next.
 enum Ahead<B> {
@@ -27,7 +27,7 @@ enum Ahead<B> {
 /// The search.
 pub(super) struct Depth<'a, B> {
     engine: Engine<'a, B>,
-    seen: Seen<B>,
+    seen: Visited<B>,
     ahead: Vec<Ahead<B>>,
     meter: Meter<'a>,
     children: Vec<Child<B>>,
@@ -41,7 +41,7 @@ impl<'a, B: Bits> Depth<'a, B> {
         let engine = Engine::new(problem);
         Depth {
             engine,
-            seen: Seen::new(),
+            seen: Visited::new(),
             ahead: Vec::new(),
             meter,
             children: Vec::new(),

@@ -14,7 +14,7 @@ use super::object::Kind;
 use super::order::{Links, order};
 use super::outcome::{Outcome, Refutation, STATES_KEPT};
 use super::problem::Problem;
-use super::seen::{Node, Seen};
+use super::visited::{Node, Visited};
 
 /// The number of nodes whose order is reconstructed to find the longest.
 const TOLD: usize = 4;
@@ -31,7 +31,7 @@ pub(super) struct Frontier<'a, B> {
     engine: Engine<'a, B>,
     front: Vec<Front<B>>,
     /// Emptied at every event.
-    seen: Seen<B>,
+    seen: Visited<B>,
     /// The configuration of the frontier from which each of the first nodes comes.
     roots: Vec<u32>,
     /// `None` once the order was dropped.
@@ -50,7 +50,7 @@ impl<'a, B: Bits> Frontier<'a, B> {
         Frontier {
             engine,
             front: vec![Front { config, chain: NONE }],
-            seen: Seen::new(),
+            seen: Visited::new(),
             roots: Vec::new(),
             links: Some(Links::new()),
             meter,

@@ -27,7 +27,6 @@ mod outcome;
 mod problem;
 mod replay;
 mod search;
-mod seen;
 mod shrink;
 mod steps;
 mod taken;
@@ -36,6 +35,7 @@ mod tests;
 mod unexplained;
 mod uses;
 pub mod verify;
+mod visited;
 mod work;
 
 use ordeal_core::{Checker, Intake, Model};

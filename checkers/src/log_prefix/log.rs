@@ -6,7 +6,7 @@ use ordeal_core::{EventKind, Operation};
 use serde_json::Value;
 
 use crate::models::Atom;
-use crate::recall::{AtomMap, Seen, Witnesses};
+use crate::recall::{AtomMap, OpRecord, Witnesses};
 
 /// One log.
 #[derive(Default)]
@@ -14,11 +14,11 @@ pub(crate) struct Log {
     /// The longest log consistent with all previous reads.
     pub(super) entries: Vec<Atom>,
     /// Reads that extended it, with the new length.
-    pub(super) shown: Vec<(usize, Seen)>,
-    pub(super) reads: Vec<(Seen, usize)>,
+    pub(super) shown: Vec<(usize, OpRecord)>,
+    pub(super) reads: Vec<(OpRecord, usize)>,
     pub(super) forks: BTreeMap<(usize, Atom), Fork>,
     /// Appends that were acknowledged with a position.
-    pub(super) placed: Vec<(i64, Atom, Seen)>,
+    pub(super) placed: Vec<(i64, Atom, OpRecord)>,
     /// The time and index of the last event of an append that may have taken effect.
     pub(super) changed: Option<(u64, u64)>,
     /// The entries of appends of unknown outcome.
@@ -29,8 +29,8 @@ pub(crate) struct Log {
 pub(super) struct Fork {
     pub(super) reads: usize,
     /// The first of them, and the read that showed the original entry.
-    pub(super) first: Seen,
-    pub(super) from: Seen,
+    pub(super) first: OpRecord,
+    pub(super) from: OpRecord,
     pub(super) instead_of: Option<Atom>,
 }
 
@@ -46,7 +46,7 @@ impl Log {
         }
     }
 
-    pub(super) fn take_read(&mut self, entries: &[Value], op: Seen) {
+    pub(super) fn take_read(&mut self, entries: &[Value], op: OpRecord) {
         self.reads.push((op, entries.len()));
         let known = self.entries.len();
         for (at, entry) in entries.iter().map(Atom::from).enumerate() {
@@ -61,14 +61,14 @@ impl Log {
         }
     }
 
-    fn fork(&mut self, at: usize, instead_of: Option<Atom>, entry: Atom, op: Seen) {
+    fn fork(&mut self, at: usize, instead_of: Option<Atom>, entry: Atom, op: OpRecord) {
         let from = self.shown_by(at).unwrap_or(op);
         let fork = self.forks.entry((at, entry)).or_insert(Fork { reads: 0, first: op, from, instead_of });
         fork.reads += 1;
     }
 
     /// The first read that showed the entry at this position.
-    pub(super) fn shown_by(&self, at: usize) -> Option<Seen> {
+    pub(super) fn shown_by(&self, at: usize) -> Option<OpRecord> {
         let first = self.shown.partition_point(|(length, _)| *length <= at);
         self.shown.get(first).map(|(_, op)| *op)
     }

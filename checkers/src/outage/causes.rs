@@ -4,7 +4,7 @@ use ordeal_core::FaultWindow;
 use serde_json::{Value, json};
 
 use super::figures::{Usual, figures};
-use super::{Seen, Span, overlap};
+use super::{OpTiming, Span, overlap};
 use crate::words::ms;
 
 /// The number of faults reported one by one.
@@ -26,7 +26,7 @@ pub(super) fn is_just_after(span: Span, fault: &FaultWindow, faults: &[&FaultWin
 
 /// A row for each fault. The operations are in order; the load ended at `end_ns`.
 pub(super) fn by_fault(
-    operations: &[Seen],
+    operations: &[OpTiming],
     outages: &[Span],
     faults: &[&FaultWindow],
     usual: &Usual,

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use ordeal_core::EventKind;
 use serde_json::{Value, json};
 
-use super::Seen;
+use super::OpTiming;
 use crate::stats::percentile;
 use crate::words::ms;
 
@@ -37,9 +37,9 @@ pub(super) struct Usual {
 
 impl Usual {
     /// From the operations before the first fault, and all those outside faults. `None` if none of them succeeded.
-    pub(super) fn of(before: &[&Seen], calm: &[&Seen], functions: usize) -> Option<Self> {
+    pub(super) fn of(before: &[&OpTiming], calm: &[&OpTiming], functions: usize) -> Option<Self> {
         // Faults have after-effects, so the time before the first one is the best baseline.
-        let steady = |seen: &Seen| !seen.starts_client;
+        let steady = |seen: &OpTiming| !seen.starts_client;
         let mut latencies = latencies(before, steady);
         if latencies.len() < LATENCIES_MIN {
             latencies = self::latencies(calm, steady);
@@ -64,7 +64,7 @@ impl Usual {
         Some(Usual { slow_ns, expected })
     }
 
-    pub(super) fn is_bad(&self, seen: &Seen) -> bool {
+    pub(super) fn is_bad(&self, seen: &OpTiming) -> bool {
         match seen.kind {
             EventKind::Fail if !self.expected.contains(&(seen.f, seen.error)) => true,
             EventKind::Ok | EventKind::Fail => seen.latency_ns() > self.slow_ns,
@@ -74,7 +74,7 @@ impl Usual {
 }
 
 /// The latencies of successful operations, in order.
-fn latencies(operations: &[&Seen], wanted: impl Fn(&Seen) -> bool) -> Vec<u64> {
+fn latencies(operations: &[&OpTiming], wanted: impl Fn(&OpTiming) -> bool) -> Vec<u64> {
     let wanted = operations.iter().filter(|seen| seen.kind == EventKind::Ok && wanted(seen));
     let mut latencies: Vec<u64> = wanted.map(|seen| seen.to_ns.saturating_sub(seen.from_ns)).collect();
     latencies.sort_unstable();
@@ -82,8 +82,8 @@ fn latencies(operations: &[&Seen], wanted: impl Fn(&Seen) -> bool) -> Vec<u64> {
 }
 
 /// Operation count, share of bad ones, and latencies of successful ones.
-pub(super) fn figures<'a>(operations: impl Iterator<Item = &'a Seen>, usual: &Usual) -> Value {
-    let operations: Vec<&Seen> = operations.collect();
+pub(super) fn figures<'a>(operations: impl Iterator<Item = &'a OpTiming>, usual: &Usual) -> Value {
+    let operations: Vec<&OpTiming> = operations.collect();
     let all = operations.len();
     let bad = operations.iter().filter(|seen| usual.is_bad(seen)).count();
     let latencies = latencies(&operations, |_| true);

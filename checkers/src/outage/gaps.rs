@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ordeal_core::EventKind;
 
 use super::figures::Usual;
-use super::{Seen, Span};
+use super::{OpTiming, Span};
 
 /// Shorter gaps also occur in a healthy system.
 const GAP_NS_MIN: u64 = 500_000_000;
@@ -22,7 +22,7 @@ struct Gap {
 }
 
 /// The gaps between the successes of these operations, which are sorted by their start.
-pub(super) fn gaps(operations: &[&Seen], usual: &Usual, load: Span, first_fault_ns: u64) -> Vec<Span> {
+pub(super) fn gaps(operations: &[&OpTiming], usual: &Usual, load: Span, first_fault_ns: u64) -> Vec<Span> {
     let succeeded = operations.iter().filter(|seen| seen.kind == EventKind::Ok);
     let mut successes: Vec<u64> = succeeded.map(|seen| seen.to_ns).collect();
     successes.sort_unstable();

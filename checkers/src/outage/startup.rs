@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use ordeal_core::EventKind;
 
-use super::Seen;
+use super::OpTiming;
 use super::figures::SLOW_NS_MIN;
 
 /// Marks the operations that may include the start of a client, and deducts that time from them: everything before the
 /// first fault, or later as much as a first operation took then. The operations are sorted by their start.
-pub(super) fn deduct(operations: &mut [Seen], first_fault_ns: u64) {
+pub(super) fn deduct(operations: &mut [OpTiming], first_fault_ns: u64) {
     // By process, whether its last operation may have timed out.
     let mut timed_out: BTreeMap<u32, bool> = BTreeMap::new();
     let mut startups_ns = Vec::new();

@@ -10,7 +10,7 @@ use ordeal_core::EventKind;
 use serde_json::Value;
 
 use crate::models::Atom;
-use crate::recall::{AtomMap, Attempts, Seen};
+use crate::recall::{AtomMap, Attempts, OpRecord};
 use crate::violations::Wrong;
 use ordeal_core::sorting::sort_by_numbers;
 
@@ -33,7 +33,7 @@ pub(crate) struct Set {
 }
 
 pub(super) struct Read {
-    op: Seen,
+    op: OpRecord,
     is_final: bool,
     /// The numbers of the elements it showed, as ascending ranges `start..end`.
     runs: Box<[(u32, u32)]>,
@@ -50,7 +50,7 @@ impl Set {
         number
     }
 
-    pub(super) fn take_add(&mut self, name: Atom, op: Seen, kind: EventKind) {
+    pub(super) fn take_add(&mut self, name: Atom, op: OpRecord, kind: EventKind) {
         let number = self.number(name);
         match &mut self.adds[number as usize] {
             Some(adds) => adds.add(op, kind),
@@ -58,7 +58,13 @@ impl Set {
         }
     }
 
-    pub(super) fn take_read(&mut self, op: Seen, is_final: bool, elements: &[Value], numbers: &mut Vec<u32>) {
+    pub(super) fn take_read(
+        &mut self,
+        op: OpRecord,
+        is_final: bool,
+        elements: &[Value],
+        numbers: &mut Vec<u32>,
+    ) {
         numbers.clear();
         for name in elements.iter().map(Atom::from) {
             // Sets are mostly shown in the order in which they grew: a guess saves a lookup.
@@ -169,12 +175,12 @@ impl<'s> Sight<'s> {
     }
 
     /// The operation from whose end an element is known.
-    fn known(&self, at: usize) -> Option<&'s Seen> {
+    fn known(&self, at: usize) -> Option<&'s OpRecord> {
         let added = self.set.adds[at].as_ref().and_then(Attempts::first_acknowledged);
         [added, self.read(self.first_shown[at])].into_iter().flatten().min_by_key(|op| op.ret)
     }
 
-    pub(super) fn read(&self, number: u32) -> Option<&'s Seen> {
+    pub(super) fn read(&self, number: u32) -> Option<&'s OpRecord> {
         self.set.reads.get(number as usize).map(|read| &read.op)
     }
 
@@ -189,7 +195,7 @@ impl<'s> Sight<'s> {
         let Some(known) = self.known(at) else { return Fate::Unknown };
         let missed = self.read(self.last_missed[at]).filter(|missed| known.precedes(missed));
         let last = self.read(self.last_shown[at]);
-        let is_lost = |missed: &Seen| {
+        let is_lost = |missed: &OpRecord| {
             let is_last =
                 self.decisive == Some(self.last_missed[at]) || last.is_none_or(|last| last.precedes(missed));
             is_last && missed.call >= self.set.unsettled_until
@@ -210,14 +216,14 @@ pub(super) enum Fate<'s> {
     NeverRead,
     Stable,
     Stale {
-        known: &'s Seen,
-        missed: &'s Seen,
+        known: &'s OpRecord,
+        missed: &'s OpRecord,
     },
     Lost {
-        known: &'s Seen,
-        last: Option<&'s Seen>,
-        missed: &'s Seen,
+        known: &'s OpRecord,
+        last: Option<&'s OpRecord>,
+        missed: &'s OpRecord,
     },
     /// The read showed it although it cannot have been there.
-    Invented(Wrong, &'s Seen),
+    Invented(Wrong, &'s OpRecord),
 }

@@ -7,7 +7,7 @@
 //! one sweep over a Fenwick tree.
 
 use super::zones::Zone;
-use crate::recall::Seen;
+use crate::recall::OpRecord;
 use ordeal_core::sorting::sort_by_number;
 
 /// The staleness of a read.
@@ -34,7 +34,7 @@ pub(super) struct Cluster {
 }
 
 /// Measures reads, each given with the number of its write.
-pub(super) fn measure(clusters: &[Cluster], reads: &[(u32, Seen)]) -> Vec<Stale> {
+pub(super) fn measure(clusters: &[Cluster], reads: &[(u32, OpRecord)]) -> Vec<Stale> {
     let mut by_start: Vec<u32> = (0..clusters.len() as u32).collect();
     let mut by_effect = by_start.clone();
     let zone = |i: u32| &clusters[i as usize].zone;

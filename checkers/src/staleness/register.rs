@@ -9,7 +9,7 @@ use super::report::{Report, Unexplained};
 use super::zones::{Atomicity, Zone, atomicity, by_effect, conflict, delta};
 use super::{Access, Register};
 use crate::models::Atom;
-use crate::recall::{AtomMap, Seen};
+use crate::recall::{AtomMap, OpRecord};
 
 /// A register in which every read has its write.
 struct Resolved<'r> {
@@ -17,7 +17,7 @@ struct Resolved<'r> {
     /// The initial value and all writes; `writes` and `reads` refer to them by number.
     clusters: Vec<Cluster>,
     writes: Vec<Option<&'r Access>>,
-    reads: Vec<(u32, Seen)>,
+    reads: Vec<(u32, OpRecord)>,
 }
 
 /// Checks one register that initially held `initial`.
@@ -91,7 +91,7 @@ impl<'r> Resolved<'r> {
     }
 
     /// The writes of two conflicting clusters, and the latest read of each, which show the conflict.
-    fn conflicting(&self, pair: (u32, u32)) -> Vec<Seen> {
+    fn conflicting(&self, pair: (u32, u32)) -> Vec<OpRecord> {
         let latest = |write: u32| {
             let of = self.reads.iter().filter(move |(of, _)| *of == write);
             of.map(|(_, op)| *op).max_by_key(|op| (op.call, op.index()))
@@ -156,7 +156,7 @@ impl<'r> Resolved<'r> {
     }
 
     /// The write of a read, and the one that had replaced it.
-    fn evidence(&self, write: u32, stale: &Stale) -> Vec<Seen> {
+    fn evidence(&self, write: u32, stale: &Stale) -> Vec<OpRecord> {
         let numbers = [Some(write), stale.replaced_by];
         let of = numbers.into_iter().flatten().filter_map(|number| self.writes[number as usize]);
         of.map(|write| write.op).collect()
@@ -164,7 +164,7 @@ impl<'r> Resolved<'r> {
 }
 
 impl Cluster {
-    pub(super) fn was_read(&mut self, read: &Seen) {
+    pub(super) fn was_read(&mut self, read: &OpRecord) {
         let (call, ret) = (read.call.saturating_add(1), read.ret.saturating_add(1));
         self.zone.g = self.zone.g.max(Some(call));
         if ret < self.zone.f {

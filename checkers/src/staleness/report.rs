@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::reads::Stale;
 use super::{Access, Bounds, Register};
 use crate::models::{Atom, RegisterNames};
-use crate::recall::{Seen, Witnesses, blaming_last, distinct, with_counts, with_quantiles};
+use crate::recall::{OpRecord, Witnesses, blaming_last, distinct, with_counts, with_quantiles};
 use crate::words::{count, lasting, listed, ms, of_key, quoted, seconds};
 
 /// The number of violations that get an anomaly; the rest are only counted.
@@ -121,7 +121,7 @@ impl<'c> Report<'c> {
     }
 
     /// Records the staleness of a read.
-    pub(super) fn measured(&mut self, key: Option<&Key>, op: &Seen, value: Option<Atom>, stale: &Stale) {
+    pub(super) fn measured(&mut self, key: Option<&Key>, op: &OpRecord, value: Option<Atom>, stale: &Stale) {
         self.versions_low.push(stale.versions_low);
         self.versions_high.push(stale.versions_high);
         self.ns_low.push(stale.ns_low);
@@ -144,7 +144,12 @@ impl<'c> Report<'c> {
         self.stalest.insert(place, (versions, ns, read));
     }
 
-    fn note(&mut self, key: Option<&Key>, name: &str, anomaly: impl FnOnce(&Self) -> (String, Vec<Seen>)) {
+    fn note(
+        &mut self,
+        key: Option<&Key>,
+        name: &str,
+        anomaly: impl FnOnce(&Self) -> (String, Vec<OpRecord>),
+    ) {
         self.found += 1;
         if self.found > REPORTED {
             return;
@@ -154,20 +159,20 @@ impl<'c> Report<'c> {
             name: name.to_owned(),
             message: of_key(key) + &message,
             key: key.cloned(),
-            events: distinct(ops.iter().flat_map(Seen::cite)),
+            events: distinct(ops.iter().flat_map(OpRecord::cite)),
             details: Value::Null,
         };
         self.anomalies.push(blaming_last(anomaly, &ops));
     }
 
     /// `` n2 answered `read 3` at 20.775 s ``.
-    fn answered(&self, op: &Seen, value: Option<Atom>) -> String {
+    fn answered(&self, op: &OpRecord, value: Option<Atom>) -> String {
         let value = value.map_or_else(|| "the initial value".to_owned(), |value| value.to_string());
         self.who.asked(op).did("answered", format!("{} {value}", self.names.read))
     }
 
     /// A sentence that names the write which replaced a value.
-    fn replaced(&self, ops: &[Seen]) -> String {
+    fn replaced(&self, ops: &[OpRecord]) -> String {
         let by = |op| format!(" It was replaced by {}.", self.who.asked(op).client_when());
         ops.last().map_or_else(String::new, by)
     }
@@ -202,10 +207,10 @@ impl<'c> Report<'c> {
     pub(super) fn too_many_versions(
         &mut self,
         key: Option<&Key>,
-        op: &Seen,
+        op: &OpRecord,
         value: Option<Atom>,
         versions: u64,
-        evidence: impl FnOnce() -> Vec<Seen>,
+        evidence: impl FnOnce() -> Vec<OpRecord>,
     ) {
         self.note(key, "too-stale", |this| {
             let mut ops = evidence();
@@ -223,10 +228,10 @@ impl<'c> Report<'c> {
     pub(super) fn too_long(
         &mut self,
         key: Option<&Key>,
-        op: &Seen,
+        op: &OpRecord,
         value: Option<Atom>,
         ns: u64,
-        evidence: impl FnOnce() -> Vec<Seen>,
+        evidence: impl FnOnce() -> Vec<OpRecord>,
     ) {
         self.note(key, "stale-too-long", |this| {
             let mut ops = evidence();
@@ -248,19 +253,19 @@ impl<'c> Report<'c> {
     }
 
     /// No single read is certainly too stale, but in every order one of them is.
-    pub(super) fn not_atomic(&mut self, key: Option<&Key>, low: u64, ops: &[Seen]) {
+    pub(super) fn not_atomic(&mut self, key: Option<&Key>, low: u64, ops: &[OpRecord]) {
         let stale = format!("{} stale", count(low.saturating_sub(1) as usize, "version"));
         self.note(key, "not-k-atomic", |this| (this.in_every_order(&stale, ops), ops.to_vec()));
     }
 
     /// No single read is certainly stale for too long, but one of them must be.
-    pub(super) fn not_in_time(&mut self, key: Option<&Key>, ops: &[Seen]) {
+    pub(super) fn not_in_time(&mut self, key: Option<&Key>, ops: &[OpRecord]) {
         let stale = format!("stale for longer than allowed{}", self.allowed_ms(" (", ")"));
         self.note(key, "not-in-time", |this| (this.in_every_order(&stale, ops), ops.to_vec()));
     }
 
     /// Some read is stale, but it is unknown which: none of the values of these operations can have been first.
-    fn in_every_order(&self, stale: &str, ops: &[Seen]) -> String {
+    fn in_every_order(&self, stale: &str, ops: &[OpRecord]) -> String {
         let mut places: Vec<String> = ops.iter().map(|op| self.who.asked(op).place()).collect();
         places.sort();
         places.dedup();

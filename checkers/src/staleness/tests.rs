@@ -4,7 +4,7 @@ use serde_json::Value;
 use super::reads::{Cluster, Stale, measure};
 use super::zones::{Zone, atomicity, by_effect, conflict, delta, two_atomic};
 use crate::models::{Atom, Register, RegisterAction};
-use crate::recall::Seen;
+use crate::recall::OpRecord;
 use crate::testing::{brute_force, intervals};
 
 /// A small history: each operation with its write; 0 is the initial value, other writes are identified by their number.
@@ -44,8 +44,8 @@ fn draw(rng: &mut Rng, most: u64) -> Small {
     Small { times, ops, writes }
 }
 
-fn seen(call: u64, ret: u64) -> Seen {
-    Seen::at(call, ret)
+fn seen(call: u64, ret: u64) -> OpRecord {
+    OpRecord::at(call, ret)
 }
 
 impl Small {
@@ -66,7 +66,7 @@ impl Small {
         clusters
     }
 
-    fn reads(&self) -> Vec<(u32, Seen)> {
+    fn reads(&self) -> Vec<(u32, OpRecord)> {
         let all = self.times.iter().zip(&self.ops).filter(|(_, op)| !op.1);
         all.map(|(&(call, ret), op)| (op.0, seen(call, ret))).collect()
     }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::steps::Txn;
 use crate::models::{Atom, whole_number};
-use crate::streaming::{Streaming, Work, start};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::words::{count, listed};
 use crate::{About, Options};
 use ordeal_core::sorting::sort_by_numbers;
@@ -59,7 +59,7 @@ type Balances = Vec<(Atom, Option<i64>)>;
 impl Streaming for Bank {
     type Kept = Vec<(Txn, Balances)>;
 
-    fn take(&self, work: &mut Work<Self::Kept>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Self::Kept>, op: &Operation<'_>) {
         if op.f() != "read" || op.kind() != EventKind::Ok {
             return;
         }
@@ -71,7 +71,7 @@ impl Streaming for Bank {
         }
     }
 
-    fn conclude(&self, work: Work<Self::Kept>) -> Finding {
+    fn conclude(&self, work: CheckState<Self::Kept>) -> Finding {
         let mut reads = work.kept;
         sort_by_numbers(&mut reads, |(txn, _)| (txn.start, txn.index));
         let Some((_, first)) = reads.first() else {

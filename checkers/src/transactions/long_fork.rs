@@ -35,7 +35,7 @@ impl Checker for LongFork {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work::default()))
+        Some(Box::new(GroupReads::default()))
     }
 }
 
@@ -57,14 +57,14 @@ impl GroupRead {
 }
 
 #[derive(Default)]
-struct Work {
+struct GroupReads {
     groups: HashMap<Vec<Atom>, Vec<GroupRead>>,
     /// The value of each key that was read.
     values: HashMap<Atom, Atom>,
     problem: Option<String>,
 }
 
-impl Intake for Work {
+impl Intake for GroupReads {
     fn take(&mut self, op: &Operation<'_>) {
         if op.kind() != EventKind::Ok || self.problem.is_some() {
             return;

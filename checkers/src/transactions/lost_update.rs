@@ -15,7 +15,7 @@ use super::steps::{Step, Txn, steps};
 use super::versions::anomaly;
 use crate::About;
 use crate::models::Atom;
-use crate::streaming::{Streaming, Work, start};
+use crate::streaming::{CheckState, Streaming, start};
 use crate::words::{count, quoted};
 
 /// Registry entry.
@@ -55,7 +55,7 @@ pub(crate) struct Version {
 impl Streaming for LostUpdate {
     type Kept = HashMap<(Atom, Atom), Version>;
 
-    fn take(&self, work: &mut Work<Self::Kept>, op: &Operation<'_>) {
+    fn take(&self, work: &mut CheckState<Self::Kept>, op: &Operation<'_>) {
         if op.kind() == EventKind::Fail {
             return;
         }
@@ -83,7 +83,7 @@ impl Streaming for LostUpdate {
         }
     }
 
-    fn conclude(&self, work: Work<Self::Kept>) -> Finding {
+    fn conclude(&self, work: CheckState<Self::Kept>) -> Finding {
         if work.kept.is_empty() {
             return Finding::new(ABOUT.name, Verdict::Vacuous, "nothing was written");
         }

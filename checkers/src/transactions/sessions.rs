@@ -80,16 +80,16 @@ impl Checker for Sessions {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work { checker: self, raw: Raw::default() }))
+        Some(Box::new(SessionsIntake { checker: self, raw: Raw::default() }))
     }
 }
 
-struct Work<'a> {
+struct SessionsIntake<'a> {
     checker: &'a Sessions,
     raw: Raw,
 }
 
-impl Intake for Work<'_> {
+impl Intake for SessionsIntake<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         self.raw.take(op);
     }

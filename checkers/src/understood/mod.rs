@@ -137,8 +137,8 @@ impl Understood {
     }
 
     /// Replaces the finding by an unknown one if there is a reason not to trust it.
-    fn believe(&self, mut finding: Finding, seen: &Seen) -> Finding {
-        let unknown = &seen.unknown;
+    fn believe(&self, mut finding: Finding, caveats: &Caveats) -> Finding {
+        let unknown = &caveats.unknown;
         if !unknown.is_empty() {
             let told: Vec<String> =
                 unknown.iter().map(|(f, n)| format!("`{f}` ({})", count(*n, "operation"))).collect();
@@ -154,20 +154,20 @@ impl Understood {
                 format!("the checker does not support {}, only {knows}{advice}", listed(&told, 5, ", "));
             return Finding::new(finding.checker, Verdict::Unknown, why);
         }
-        if finding.verdict == Verdict::Invalid && seen.stored_unknown > 0 {
+        if finding.verdict == Verdict::Invalid && caveats.stored_unknown > 0 {
             let why = format!(
                 "writes complete with the stored value, which is missing for {} of unknown outcome",
-                count(seen.stored_unknown, "write")
+                count(caveats.stored_unknown, "write")
             );
             return Finding::new(finding.checker, Verdict::Unknown, why);
         }
-        if finding.verdict == Verdict::Invalid && seen.keys_in_values {
+        if finding.verdict == Verdict::Invalid && caveats.keys_in_values {
             let why =
                 "reads are invoked with [key, null], so values seem to contain the keys: use `--independent`";
             return Finding::new(finding.checker, Verdict::Unknown, why);
         }
         let unsaid = self.unsaid.filter(|_| finding.verdict == Verdict::Invalid);
-        if let Some(unknown) = unsaid.and_then(|said| seen.start.doubt(&finding.checker, said)) {
+        if let Some(unknown) = unsaid.and_then(|said| caveats.start.doubt(&finding.checker, said)) {
             return unknown;
         }
         if let Some((_, initial)) = &self.assumed {
@@ -189,9 +189,9 @@ impl Checker for Understood {
         }
         let events = history.events.iter().map(|event| self.rename(event).unwrap_or_else(|| event.clone()));
         let history = History { events: events.collect(), truncated: history.truncated.clone() };
-        let mut seen = Seen::default();
-        history.operations().iter().flatten().for_each(|op| seen.look(self, op));
-        self.believe(self.checker.check(&history), &seen)
+        let mut caveats = Caveats::default();
+        history.operations().iter().flatten().for_each(|op| caveats.look(self, op));
+        self.believe(self.checker.check(&history), &caveats)
     }
 
     fn limit(&mut self, limits: &Limits) {
@@ -202,13 +202,13 @@ impl Checker for Understood {
         let checker = self.checker.intake()?;
         let of_many = matches!(self.functions, Functions::Named(names) if !names.contains(&"write"));
         let stored = Stored::new(self.may_be_stored, of_many);
-        Some(Box::new(Work { held: self, checker, seen: Seen::default(), stored }))
+        Some(Box::new(GuardedIntake { held: self, checker, caveats: Caveats::default(), stored }))
     }
 }
 
 /// Reasons not to trust the checker's verdict.
 #[derive(Default)]
-struct Seen {
+struct Caveats {
     /// The number of operations of each unsupported function.
     unknown: BTreeMap<String, usize>,
     /// A read was invoked with `[key, null]` and completed with `[key, value]`.
@@ -218,7 +218,7 @@ struct Seen {
     start: Start,
 }
 
-impl Seen {
+impl Caveats {
     fn look(&mut self, held: &Understood, op: &Operation<'_>) {
         if op.kind() != EventKind::Fail && !held.functions.knows(op.f(), op.input()) {
             *self.unknown.entry(op.f().to_owned()).or_default() += 1;
@@ -236,24 +236,24 @@ impl Seen {
     }
 }
 
-struct Work<'c> {
+struct GuardedIntake<'c> {
     held: &'c Understood,
     checker: Box<dyn Intake + 'c>,
-    seen: Seen,
+    caveats: Caveats,
     stored: Stored,
 }
 
-impl Work<'_> {
+impl GuardedIntake<'_> {
     fn take_renamed(&mut self, op: &Operation<'_>) {
-        let Work { held, checker, seen, stored } = self;
+        let GuardedIntake { held, checker, caveats, stored } = self;
         stored.take(op, &mut |op| {
-            seen.look(held, op);
+            caveats.look(held, op);
             checker.take(op);
         });
     }
 }
 
-impl Intake for Work<'_> {
+impl Intake for GuardedIntake<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         if matches!(&self.held.assumed, Some((Some(key), _)) if op.key() != Some(key)) {
             return;
@@ -276,13 +276,13 @@ impl Intake for Work<'_> {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let Work { held, mut checker, mut seen, mut stored } = *self;
+        let GuardedIntake { held, mut checker, mut caveats, mut stored } = *self;
         stored.end(false, &mut |op| {
-            seen.look(held, op);
+            caveats.look(held, op);
             checker.take(op);
         });
-        seen.stored_unknown = if stored.applies() { stored.unknown } else { 0 };
-        held.believe(checker.finish(), &seen)
+        caveats.stored_unknown = if stored.applies() { stored.unknown } else { 0 };
+        held.believe(checker.finish(), &caveats)
     }
 }
 

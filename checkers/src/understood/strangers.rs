@@ -50,17 +50,17 @@ impl Checker for Strangers {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work { checker: self, strangers: BTreeMap::new(), doubtful: 0 }))
+        Some(Box::new(OperationCounts { checker: self, strangers: BTreeMap::new(), doubtful: 0 }))
     }
 }
 
-struct Work<'c> {
+struct OperationCounts<'c> {
     checker: &'c Strangers,
     strangers: BTreeMap<String, usize>,
     doubtful: usize,
 }
 
-impl Intake for Work<'_> {
+impl Intake for OperationCounts<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         let f = op.f();
         self.doubtful += usize::from(match (f, op.output()) {

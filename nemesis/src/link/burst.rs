@@ -44,7 +44,7 @@ pub(crate) struct Arrival {
 
 /// What happened to the datagrams of one link.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct Deliveries {
     /// When each was sent.
     pub(crate) sent_us: Vec<u64>,
     /// In order of arrival.
@@ -67,9 +67,9 @@ pub(crate) struct Seen {
     pub(crate) arrived: BTreeSet<u64>,
 }
 
-impl Seen {
+impl Deliveries {
     /// Appends a later burst, as if it had followed immediately.
-    pub(crate) fn join(&mut self, later: Seen) {
+    pub(crate) fn join(&mut self, later: Deliveries) {
         let offset = self.sent();
         // Times are relative to the start of each burst.
         let arrived_us = self.arrivals.iter().map(|arrival| arrival.at_us);
@@ -141,12 +141,12 @@ pub(crate) struct Trial<'a> {
     sockets: &'a Sockets,
     round: u64,
     start: Instant,
-    pub(crate) seen: BTreeMap<Link, Seen>,
+    pub(crate) seen: BTreeMap<Link, Deliveries>,
 }
 
 impl<'a> Trial<'a> {
     pub(crate) fn new(sockets: &'a Sockets, links: impl IntoIterator<Item = Link>) -> Self {
-        let seen = links.into_iter().map(|link| (link, Seen::default())).collect();
+        let seen = links.into_iter().map(|link| (link, Deliveries::default())).collect();
         Trial { sockets, round: sockets.next_round(), start: Instant::now(), seen }
     }
 
@@ -155,7 +155,7 @@ impl<'a> Trial<'a> {
     pub(crate) fn fire(
         &mut self,
         links: &[(Link, Burst)],
-        enough: impl Fn(&BTreeMap<Link, Seen>) -> bool,
+        enough: impl Fn(&BTreeMap<Link, Deliveries>) -> bool,
     ) -> Result<(), String> {
         let begin = Instant::now();
         let spacing = |burst: &Burst| burst.spread.div_f64(burst.count.max(1) as f64);
@@ -221,7 +221,7 @@ impl<'a> Trial<'a> {
 }
 
 /// Records a datagram that arrived.
-fn take(seen: &mut Seen, round: u64, datagram: &[u8], at_us: u64) {
+fn take(seen: &mut Deliveries, round: u64, datagram: &[u8], at_us: u64) {
     let Some(header) = Header::of(datagram) else {
         seen.broken += 1;
         seen.unknown += 1;
@@ -316,7 +316,7 @@ mod tests {
     #[test]
     fn lost_duplicate_corrupted_and_reordered_datagrams_are_counted() {
         let datagram = |round, number| Header { round, number, sent_us: 10 }.datagram(90);
-        let mut seen = Seen { sent_us: vec![10; 6], ..Seen::default() };
+        let mut seen = Deliveries { sent_us: vec![10; 6], ..Deliveries::default() };
         for (round, number, at_us) in [(1, 0, 20), (1, 3, 30), (1, 1, 40), (1, 1, 50), (0, 2, 60), (1, 9, 70)]
         {
             take(&mut seen, 1, &datagram(round, number), at_us);
@@ -335,11 +335,11 @@ mod tests {
     fn joined_bursts_count_as_one() {
         let burst = |number: u64| {
             let arrival = Arrival { number, sent_us: number * 100, at_us: number * 100 + 30 };
-            Seen {
+            Deliveries {
                 sent_us: vec![0, 100, 200],
                 arrivals: vec![arrival],
                 arrived: [number].into(),
-                ..Seen::default()
+                ..Deliveries::default()
             }
         };
         let mut seen = burst(1);
@@ -351,7 +351,7 @@ mod tests {
 
     #[test]
     fn the_longest_outage_is_found() {
-        let mut seen = Seen { sent_us: (0..10).map(|n| n * 100).collect(), ..Seen::default() };
+        let mut seen = Deliveries { sent_us: (0..10).map(|n| n * 100).collect(), ..Deliveries::default() };
         assert_eq!(seen.outages_us(), (0, 900));
         seen.arrived = BTreeSet::from([0, 1, 5, 8]);
         assert_eq!(seen.outages_us(), (300, 0), "numbers 2 to 4 are missing");

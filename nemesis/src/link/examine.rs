@@ -11,7 +11,7 @@ use std::time::Duration;
 use ordeal_core::{Distribution, LinkRule, Probe};
 use serde_json::{Value, json};
 
-use super::burst::{Burst, Seen, Trial};
+use super::burst::{Burst, Deliveries, Trial};
 use super::judge::{Case, Verdict, loss_by};
 use super::kinds::{Effect, Means};
 use super::refused::refused;
@@ -47,7 +47,7 @@ struct Look {
     link: Link,
     /// Whether the fault should be active there.
     affected: bool,
-    seen: Seen,
+    seen: Deliveries,
     others: LinkRule,
     verdict: Verdict,
 }
@@ -68,7 +68,7 @@ impl Look {
     }
 
     fn at(link: Link, affected: bool) -> Self {
-        let (seen, others) = (Seen::default(), LinkRule::default());
+        let (seen, others) = (Deliveries::default(), LinkRule::default());
         Look { link, affected, seen, others, verdict: Verdict::Unclear }
     }
 
@@ -252,11 +252,11 @@ impl Examination<'_> {
         match self.effect.means {
             Means::Datagrams(burst) => self.fire(looks, burst, |_, _| false)?,
             Means::Row(burst, enough) => {
-                looks.iter_mut().for_each(|look| look.seen = Seen::default());
+                looks.iter_mut().for_each(|look| look.seen = Deliveries::default());
                 self.fire(looks, burst, enough)?;
             }
             Means::Segments(count) => {
-                let mut links: Vec<(Link, &mut Seen)> =
+                let mut links: Vec<(Link, &mut Deliveries)> =
                     looks.iter_mut().map(|look| (look.link, &mut look.seen)).collect();
                 // Each further round sends as many again.
                 let sent = links.iter().map(|(_, seen)| seen.segments).max().unwrap_or_default();
@@ -289,7 +289,7 @@ impl Examination<'_> {
         &self,
         looks: &mut [Look],
         burst: fn(&LinkRule, &LinkRule) -> Burst,
-        enough: fn(&LinkRule, &std::collections::BTreeMap<Link, Seen>) -> bool,
+        enough: fn(&LinkRule, &std::collections::BTreeMap<Link, Deliveries>) -> bool,
     ) -> Result<(), String> {
         let links: Vec<(Link, Burst)> = looks
             .iter()

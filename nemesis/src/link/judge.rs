@@ -2,7 +2,7 @@
 
 use ordeal_core::LinkRule;
 
-use super::burst::Seen;
+use super::burst::Deliveries;
 
 /// What was measured on one link.
 pub(crate) struct Case<'a> {
@@ -10,7 +10,7 @@ pub(crate) struct Case<'a> {
     pub(crate) rule: &'a LinkRule,
     /// The combined rules of all other faults.
     pub(crate) others: &'a LinkRule,
-    pub(crate) seen: &'a Seen,
+    pub(crate) seen: &'a Deliveries,
 }
 
 /// The conclusion.

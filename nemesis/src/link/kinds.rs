@@ -16,7 +16,7 @@ use std::time::Duration;
 use ordeal_core::{LinkRule, Rng, Words};
 use serde_json::Value;
 
-use super::burst::{Burst, DATAGRAM_BYTES, Seen};
+use super::burst::{Burst, DATAGRAM_BYTES, Deliveries};
 use super::judge::{Case, Verdict};
 use crate::ends::Link;
 use crate::in_force::delay_us_max;
@@ -56,7 +56,7 @@ pub(crate) enum Means {
     Datagrams(fn(&LinkRule, &LinkRule) -> Burst),
     /// By a sequence of datagrams; each burst is judged separately, and ends as soon as the second function returns
     /// true.
-    Row(fn(&LinkRule, &LinkRule) -> Burst, fn(&LinkRule, &BTreeMap<Link, Seen>) -> bool),
+    Row(fn(&LinkRule, &LinkRule) -> Burst, fn(&LinkRule, &BTreeMap<Link, Deliveries>) -> bool),
     /// By TCP connections, with this many segments per link.
     Segments(fn(&LinkRule) -> u64),
 }

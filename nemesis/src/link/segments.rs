@@ -11,7 +11,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrIn, connect, getsockopt, socket, sockopt};
 use std::os::fd::{AsFd, AsRawFd};
 
-use super::burst::Seen;
+use super::burst::Deliveries;
 use crate::ends::Link;
 use crate::sockets::Sockets;
 
@@ -26,7 +26,7 @@ const AT_ONCE: usize = 4;
 /// Sends up to `count` segments over each link; with `until_reset`, only until the first reset.
 pub(crate) fn send(
     sockets: &Sockets,
-    links: &mut [(Link, &mut Seen)],
+    links: &mut [(Link, &mut Deliveries)],
     count: u64,
     until_reset: bool,
 ) -> Result<(), String> {
@@ -51,7 +51,7 @@ pub(crate) fn send(
     Ok(())
 }
 
-fn over(sockets: &Sockets, link: Link, seen: &mut Seen, count: u64, until_reset: bool) {
+fn over(sockets: &Sockets, link: Link, seen: &mut Deliveries, count: u64, until_reset: bool) {
     let deadline = Instant::now() + LINK_TIMEOUT;
     let listener = match listen(sockets, link) {
         Ok(listener) => listener,
@@ -131,7 +131,13 @@ fn joined(sockets: &Sockets, link: Link, listener: &TcpListener) -> Result<(TcpS
 }
 
 /// Sends segments until enough are sent or the connection ends.
-fn stream(mut sender: &TcpStream, receiver: &TcpStream, seen: &mut Seen, count: u64, deadline: Instant) {
+fn stream(
+    mut sender: &TcpStream,
+    receiver: &TcpStream,
+    seen: &mut Deliveries,
+    count: u64,
+    deadline: Instant,
+) {
     while seen.segments < count && Instant::now() < deadline {
         match sender.write(&SEGMENT) {
             Ok(_) => seen.segments += 1,

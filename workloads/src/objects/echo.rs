@@ -77,18 +77,18 @@ impl Checker for Echoes {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work::default()))
+        Some(Box::new(EchoTally::default()))
     }
 }
 
 #[derive(Default)]
-struct Work {
+struct EchoTally {
     answered: usize,
     wrong: usize,
     reported: Vec<Anomaly>,
 }
 
-impl Intake for Work {
+impl Intake for EchoTally {
     fn take(&mut self, op: &Operation<'_>) {
         let Some(answer) = op.output().filter(|_| op.kind() == EventKind::Ok && op.f() == "echo") else {
             return;

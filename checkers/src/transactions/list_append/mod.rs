@@ -76,16 +76,16 @@ impl Checker for ListAppend {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work { checker: self, lists: Lists::default() }))
+        Some(Box::new(ListAppendIntake { checker: self, lists: Lists::default() }))
     }
 }
 
-struct Work<'a> {
+struct ListAppendIntake<'a> {
     checker: &'a ListAppend,
     lists: Lists,
 }
 
-impl Intake for Work<'_> {
+impl Intake for ListAppendIntake<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         self.lists.take(op);
         // The data derived from the lists needs about as much memory again.

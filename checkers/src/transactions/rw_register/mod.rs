@@ -87,16 +87,16 @@ impl Checker for RwRegister {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work { checker: self, raw: Raw::default() }))
+        Some(Box::new(RwRegisterIntake { checker: self, raw: Raw::default() }))
     }
 }
 
-struct Work<'a> {
+struct RwRegisterIntake<'a> {
     checker: &'a RwRegister,
     raw: Raw,
 }
 
-impl Intake for Work<'_> {
+impl Intake for RwRegisterIntake<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         self.raw.take(op);
     }

@@ -115,16 +115,16 @@ impl Checker for WeakIsolation {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Work { checker: self, raw: Raw::default() }))
+        Some(Box::new(WeakIsolationIntake { checker: self, raw: Raw::default() }))
     }
 }
 
-struct Work<'a> {
+struct WeakIsolationIntake<'a> {
     checker: &'a WeakIsolation,
     raw: Raw,
 }
 
-impl Intake for Work<'_> {
+impl Intake for WeakIsolationIntake<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         self.raw.take(op);
     }

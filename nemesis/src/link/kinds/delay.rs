@@ -144,7 +144,7 @@ fn judge(case: &Case<'_>) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::link::burst::{Arrival, Seen};
+    use crate::link::burst::{Arrival, Deliveries};
 
     #[test]
     fn long_delays_are_waited_for() {
@@ -153,10 +153,14 @@ mod tests {
         assert!(burst(&delay(60_000_000), &delay(500_000)).wait > Duration::from_millis(60_500));
     }
 
-    fn after(delays_us: &[u64]) -> Seen {
+    fn after(delays_us: &[u64]) -> Deliveries {
         let arrivals = delays_us.iter().enumerate();
         let arrivals = arrivals.map(|(n, at_us)| Arrival { number: n as u64, sent_us: 0, at_us: *at_us });
-        Seen { arrivals: arrivals.collect(), sent_us: vec![0; delays_us.len()], ..Seen::default() }
+        Deliveries {
+            arrivals: arrivals.collect(),
+            sent_us: vec![0; delays_us.len()],
+            ..Deliveries::default()
+        }
     }
 
     fn judged(jitter_us: u64, others: &LinkRule, delays_us: &[u64]) -> Verdict {

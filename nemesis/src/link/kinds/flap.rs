@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{ARRIVAL, Effect, Means, ms_to_us, us_to_ms};
 use crate::args::parse;
 use crate::in_force::delay_us_max;
-use crate::link::burst::{Burst, DATAGRAM_BYTES, Seen};
+use crate::link::burst::{Burst, DATAGRAM_BYTES, Deliveries};
 use crate::link::judge::{Case, Verdict};
 
 const EXPECTED: &str = r#"{"period_ms": 300}"#;
@@ -73,7 +73,7 @@ fn turned(rule: &LinkRule, outage_us: u64) -> bool {
 }
 
 /// Whether the link stayed up for so long that it would have gone down if it were flapping.
-fn stayed(rule: &LinkRule, seen: &Seen) -> bool {
+fn stayed(rule: &LinkRule, seen: &Deliveries) -> bool {
     let watched_us = seen.sent_us.last().zip(seen.sent_us.first()).map_or(0, |(last, first)| last - first);
     let (outage_us, open_us) = seen.outages_us();
     rule.flap_us.is_some_and(|turn_us| {

@@ -146,12 +146,12 @@ fn judge(case: &Case<'_>) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::link::burst::{Arrival, Seen};
+    use crate::link::burst::{Arrival, Deliveries};
 
     /// Judges a limit of 1 Mbit/s by 100 datagrams, of which each takes 10 ms at that rate. `sent_us`: when the n-th
     /// is sent; `each_us`: how long the link really takes for one; `stall_us`: until when the receiver sleeps.
     fn judged(sent_us: fn(u64) -> u64, each_us: u64, stall_us: u64, others: &LinkRule) -> Verdict {
-        let mut seen = Seen { sent_us: (0..100).map(sent_us).collect(), ..Seen::default() };
+        let mut seen = Deliveries { sent_us: (0..100).map(sent_us).collect(), ..Deliveries::default() };
         let mut free_us = 0;
         for (number, &sent_us) in (0..).zip(&seen.sent_us) {
             if free_us <= sent_us + 200_000 {

@@ -73,14 +73,18 @@ fn judge(case: &Case<'_>) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::link::burst::{Arrival, Seen};
+    use crate::link::burst::{Arrival, Deliveries};
 
     #[test]
     fn reordering_is_recognised_unless_jitter_explains_it() {
         let rule = rule(&json!({"share": 0.2, "reorder_ms": 5})).unwrap();
         let arrivals = |numbers: &[u64]| {
             let arrivals = numbers.iter().map(|&number| Arrival { number, sent_us: 0, at_us: 1 });
-            Seen { arrivals: arrivals.collect(), sent_us: vec![0; numbers.len()], ..Seen::default() }
+            Deliveries {
+                arrivals: arrivals.collect(),
+                sent_us: vec![0; numbers.len()],
+                ..Deliveries::default()
+            }
         };
         let straight: Vec<u64> = (0..100).collect();
         let mut mixed = straight.clone();

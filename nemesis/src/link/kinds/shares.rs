@@ -117,11 +117,11 @@ fn judge_corrupt(case: &Case<'_>) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::link::burst::{Arrival, Seen};
+    use crate::link::burst::{Arrival, Deliveries};
 
-    fn seen(sent: u64, arrived: u64) -> Seen {
+    fn seen(sent: u64, arrived: u64) -> Deliveries {
         let arrivals = (0..arrived).map(|number| Arrival { number, sent_us: 0, at_us: 1 });
-        Seen { sent_us: vec![0; sent as usize], arrivals: arrivals.collect(), ..Seen::default() }
+        Deliveries { sent_us: vec![0; sent as usize], arrivals: arrivals.collect(), ..Deliveries::default() }
     }
 
     #[test]
@@ -129,9 +129,9 @@ mod tests {
         let none = LinkRule::default();
         let whole = seen(100, 100);
         let lost = seen(100, 90);
-        let twice = Seen { copies: 10, ..seen(100, 100) };
-        let broken = Seen { broken: 10, ..seen(100, 100) };
-        let refused = Seen { refused: 10, ..seen(100, 90) };
+        let twice = Deliveries { copies: 10, ..seen(100, 100) };
+        let broken = Deliveries { broken: 10, ..seen(100, 100) };
+        let refused = Deliveries { refused: 10, ..seen(100, 90) };
         for (effect, there) in [
             (&LOSS, vec![&lost, &refused]),
             (&DUPLICATE, vec![&twice]),
@@ -152,8 +152,8 @@ mod tests {
     fn corruption_is_distinguished_from_loss_by_another_fault() {
         let rule = (CORRUPT.rule)(&json!({"share": 0.1})).unwrap();
         let others = LinkRule { loss: 0.2, ..LinkRule::default() };
-        let judged = |seen: &Seen| judge_corrupt(&Case { rule: &rule, others: &others, seen });
-        assert_eq!(judged(&Seen { refused: 9, ..seen(100, 72) }), Verdict::There);
+        let judged = |seen: &Deliveries| judge_corrupt(&Case { rule: &rule, others: &others, seen });
+        assert_eq!(judged(&Deliveries { refused: 9, ..seen(100, 72) }), Verdict::There);
         assert_eq!(judged(&seen(100, 80)), Verdict::Absent);
         assert_eq!(judged(&seen(100, 0)), Verdict::Unclear);
     }

@@ -33,7 +33,7 @@ impl<'a> Request<'a> {
 }
 
 /// A response that shows accounts without changing them; opening an account also counts.
-struct Seen<'a> {
+struct AccountsRead<'a> {
     op: &'a Operation<'a>,
     accounts: Vec<Account>,
     /// Accounts that did not exist.
@@ -45,7 +45,7 @@ struct Seen<'a> {
 struct Facts<'a> {
     /// By request id.
     requests: BTreeMap<String, Request<'a>>,
-    seen: Vec<Seen<'a>>,
+    seen: Vec<AccountsRead<'a>>,
     /// Anomalies: responses about accounts that were not requested. The other checks ignore these responses.
     others: Vec<Anomaly>,
     unread: Vec<String>,
@@ -106,7 +106,7 @@ impl<'a> Facts<'a> {
 
     /// Records the response for each requested name.
     fn see(&mut self, op: &'a Operation<'a>, answer: BTreeMap<String, Option<Account>>) {
-        let mut seen = Seen { op, accounts: Vec::new(), missing: Vec::new() };
+        let mut seen = AccountsRead { op, accounts: Vec::new(), missing: Vec::new() };
         for (id, account) in answer {
             match account {
                 Some(account) if account.id == id => seen.accounts.push(account),

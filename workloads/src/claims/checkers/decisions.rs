@@ -65,7 +65,7 @@ fn check_operations(operations: &[Operation<'_>]) -> Finding {
 
 fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), String> {
     #[derive(Deserialize)]
-    struct Seen {
+    struct ClaimResponse {
         status: String,
         version: Option<u64>,
         /// Older histories lack them.
@@ -74,7 +74,8 @@ fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), Str
     if op.f() == "confirm" {
         facts.confirmations.push((argument(op)?, op));
     }
-    if let Some(Some(Seen { status, version, confirmations })) = result::<Option<Seen>>(op)? {
+    if let Some(Some(ClaimResponse { status, version, confirmations })) = result::<Option<ClaimResponse>>(op)?
+    {
         facts.seen.push((status, op));
         facts.listed.extend(version.zip(confirmations).map(|(version, verdicts)| (version, verdicts, op)));
     }

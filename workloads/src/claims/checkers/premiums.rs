@@ -32,7 +32,7 @@ struct Attempts<'a> {
 }
 
 /// A final read of the core.
-struct Seen<'a> {
+struct FinalRead<'a> {
     version: u64,
     policy: Policy,
     op: &'a Operation<'a>,
@@ -53,7 +53,7 @@ impl Checker for Premiums {
 fn check_operations(operations: &[Operation<'_>], final_reads_ns: Option<u64>) -> Finding {
     let began = final_reads_ns.unwrap_or(u64::MAX);
     let mut adjustments: BTreeMap<String, Attempts<'_>> = BTreeMap::new();
-    let mut seen: BTreeMap<String, Vec<Seen<'_>>> = BTreeMap::new();
+    let mut seen: BTreeMap<String, Vec<FinalRead<'_>>> = BTreeMap::new();
     let mut unread = Vec::new();
     for op in operations {
         let taken = match op.f() {
@@ -99,9 +99,12 @@ fn take_attempt<'a>(
     Ok(())
 }
 
-fn take_seen<'a>(seen: &mut BTreeMap<String, Vec<Seen<'a>>>, op: &'a Operation<'a>) -> Result<(), String> {
+fn take_seen<'a>(
+    seen: &mut BTreeMap<String, Vec<FinalRead<'a>>>,
+    op: &'a Operation<'a>,
+) -> Result<(), String> {
     if let Some(PolicyAt { version, policy: Some(policy), .. }) = result(op)? {
-        seen.entry(name_of(op)).or_default().push(Seen { version, policy, op });
+        seen.entry(name_of(op)).or_default().push(FinalRead { version, policy, op });
     }
     Ok(())
 }
@@ -142,8 +145,8 @@ fn answers(attempts: &Attempts<'_>) -> Vec<Anomaly> {
 }
 
 /// A core version at which the final reads show every policy, so that their premiums can be compared.
-fn cut(seen: &BTreeMap<String, Vec<Seen<'_>>>) -> Option<u64> {
-    let covers = |seen: &Seen<'_>, version| (seen.policy.changed..=seen.version).contains(&version);
+fn cut(seen: &BTreeMap<String, Vec<FinalRead<'_>>>) -> Option<u64> {
+    let covers = |seen: &FinalRead<'_>, version| (seen.policy.changed..=seen.version).contains(&version);
     let everywhere =
         |version: &u64| seen.values().all(|reads| reads.iter().any(|read| covers(read, *version)));
     let mut versions: Vec<u64> = seen.values().flatten().map(|read| read.version).collect();
@@ -155,7 +158,7 @@ fn cut(seen: &BTreeMap<String, Vec<Seen<'_>>>) -> Option<u64> {
 /// Compares the premiums at the core version `cut` with the sums of the adjustments.
 fn sums(
     adjustments: &BTreeMap<String, Attempts<'_>>,
-    seen: &BTreeMap<String, Vec<Seen<'_>>>,
+    seen: &BTreeMap<String, Vec<FinalRead<'_>>>,
     cut: u64,
 ) -> Result<Vec<Anomaly>, String> {
     let mut rest: BTreeMap<&str, (i64, &Operation<'_>)> = BTreeMap::new();

@@ -45,9 +45,9 @@ fn shown<'h>(op: &Operation<'h>, again: bool) -> Option<Shown<'h>> {
 
 /// The highest number of each warehouse, with the operation that returned it.
 #[derive(Default)]
-struct Seen<'s, 'h>(BTreeMap<&'s str, (u64, &'s Shown<'h>)>);
+struct HighWaterMarks<'s, 'h>(BTreeMap<&'s str, (u64, &'s Shown<'h>)>);
 
-impl<'s, 'h> Seen<'s, 'h> {
+impl<'s, 'h> HighWaterMarks<'s, 'h> {
     fn add(&mut self, shown: &'s Shown<'h>) {
         for (warehouse, number) in &shown.vector {
             let most = self.0.entry(warehouse).or_insert((*number, shown));
@@ -96,8 +96,8 @@ fn check_operations(mut operations: Vec<Operation<'_>>) -> Finding {
 
 /// Compares each operation with those that had ended before it began.
 fn in_order(key: Option<&Key>, all: &[Shown<'_>], report: &mut Report) {
-    let mut at_node = Seen::default();
-    let mut by_client: HashMap<(u64, bool), Seen<'_, '_>> = HashMap::new();
+    let mut at_node = HighWaterMarks::default();
+    let mut by_client: HashMap<(u64, bool), HighWaterMarks<'_, '_>> = HashMap::new();
     for step in in_real_time(all, |shown| &shown.op) {
         let shown = match step {
             Step::Begun(shown) => shown,

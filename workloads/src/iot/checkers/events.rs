@@ -21,7 +21,7 @@ pub(in crate::iot) struct EventStream;
 const NAME: &str = "event-stream";
 
 /// An event with the first operation that returned it.
-type Seen<'o> = (&'o Change, &'o Operation<'o>);
+type ObservedEvent<'o> = (&'o Change, &'o Operation<'o>);
 
 impl Checker for EventStream {
     fn name(&self) -> String {
@@ -35,7 +35,7 @@ impl Checker for EventStream {
         };
         let agreed = Agreed::of(&seen.log);
         let mut report = Report::default();
-        let mut events: BTreeMap<u64, Seen<'_>> = BTreeMap::new();
+        let mut events: BTreeMap<u64, ObservedEvent<'_>> = BTreeMap::new();
         for page in &seen.events {
             numbers(page, &mut report);
             for event in &page.items {
@@ -109,7 +109,7 @@ fn numbers(page: &Page<'_, Change>, report: &mut Report) {
 }
 
 /// Every event must be a change of state in the log, and no change may be missing between two consecutive events.
-fn against_log(events: &BTreeMap<u64, Seen<'_>>, agreed: &Agreed<'_>, report: &mut Report) {
+fn against_log(events: &BTreeMap<u64, ObservedEvent<'_>>, agreed: &Agreed<'_>, report: &mut Report) {
     let mut before: Option<&Change> = None;
     for (event, op) in events.values() {
         let logged = agreed.entries.get(&event.index).map(|shown| shown.transition);

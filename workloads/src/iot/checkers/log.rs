@@ -43,16 +43,16 @@ impl Checker for TransitionLog {
             Err(why) => return Finding::new(NAME, Verdict::Unknown, why),
         };
         let agreed = Agreed::of(&seen.log);
-        let work = Work { seen: &seen, agreed: &agreed };
+        let evidence = LogEvidence { seen: &seen, agreed: &agreed };
         let mut report = Report::default();
-        work.order(&mut report);
-        work.forks(&mut report);
-        work.shrunk(&mut report);
-        work.requests(&mut report);
-        work.whole_logs(&mut report);
-        work.dropped(&mut report);
-        work.rules(&mut report);
-        work.unequal_end(&mut report);
+        evidence.order(&mut report);
+        evidence.forks(&mut report);
+        evidence.shrunk(&mut report);
+        evidence.requests(&mut report);
+        evidence.whole_logs(&mut report);
+        evidence.dropped(&mut report);
+        evidence.rules(&mut report);
+        evidence.unequal_end(&mut report);
         let acknowledged = seen.requests.iter().filter(|request| request.answer.is_some()).count();
         if acknowledged > 0 && !seen.log.iter().any(|page| page.whole) {
             report.undecided("no whole log was read");
@@ -66,12 +66,12 @@ impl Checker for TransitionLog {
     }
 }
 
-struct Work<'o> {
+struct LogEvidence<'o> {
     seen: &'o Observed<'o>,
     agreed: &'o Agreed<'o>,
 }
 
-impl Work<'_> {
+impl LogEvidence<'_> {
     fn order(&self, report: &mut Report) {
         for page in &self.seen.log {
             let mut least = page.from;

@@ -35,7 +35,7 @@ struct Match<'h, 'o> {
     goals: HashMap<String, &'o Operation<'h>>,
     pages: Vec<Page<'h, 'o>>,
     /// Scores that were returned.
-    shown: Vec<super::Seen<'h, 'o>>,
+    shown: Vec<super::ObservedScore<'h, 'o>>,
 }
 
 impl Checker for Feeds {

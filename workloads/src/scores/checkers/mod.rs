@@ -36,15 +36,15 @@ fn without_hit(event: &Event) -> Event {
 }
 
 /// A score that an operation returned.
-struct Seen<'h, 'o> {
+struct ObservedScore<'h, 'o> {
     sequence: u64,
     score: Option<Score>,
     op: &'o Operation<'h>,
 }
 
-impl<'h, 'o> Seen<'h, 'o> {
+impl<'h, 'o> ObservedScore<'h, 'o> {
     fn of(sequence: u64, score: Option<Score>, op: &'o Operation<'h>) -> Self {
-        Seen { sequence, score, op }
+        ObservedScore { sequence, score, op }
     }
 }
 
@@ -52,12 +52,12 @@ impl<'h, 'o> Seen<'h, 'o> {
 ///
 /// # Errors
 /// If the output cannot be parsed.
-fn seen<'h, 'o>(op: &'o Operation<'h>) -> Result<Option<Seen<'h, 'o>>, String> {
+fn seen<'h, 'o>(op: &'o Operation<'h>) -> Result<Option<ObservedScore<'h, 'o>>, String> {
     let Some(answer) = op.output() else { return Ok(None) };
     let shown = match (op.f(), answer.as_array().map(Vec::as_slice)) {
         // There are no events from that number on.
         ("events", Some([])) => {
-            return Ok(op.input().as_u64().map(|from| Seen::of(from.saturating_sub(1), None, op)));
+            return Ok(op.input().as_u64().map(|from| ObservedScore::of(from.saturating_sub(1), None, op)));
         }
         ("events", Some([.., last])) => last,
         _ => answer,
@@ -65,7 +65,7 @@ fn seen<'h, 'o>(op: &'o Operation<'h>) -> Result<Option<Seen<'h, 'o>>, String> {
     let sequence = shown.get(0).and_then(Value::as_u64);
     let score = shown.get(1).and_then(|score| Option::deserialize(score).ok());
     match (sequence, score) {
-        (Some(sequence), Some(score)) => Ok(Some(Seen::of(sequence, score, op))),
+        (Some(sequence), Some(score)) => Ok(Some(ObservedScore::of(sequence, score, op))),
         _ => Err(format!("{} was not answered with a number and a score, but with {shown}", which(op))),
     }
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use ordeal_core::{Checker, Finding, History, Key, Operation, judge_operations};
 
-use super::{Seen, seen};
+use super::{ObservedScore, seen};
 use crate::real_time::{Step, in_real_time};
 use crate::report::{Report, answered, which};
 
@@ -30,7 +30,7 @@ impl Checker for Viewers {
 
 fn check_operations(operations: &[Operation<'_>]) -> Finding {
     let mut report = Report::default();
-    let mut matches: BTreeMap<&Key, Vec<Seen<'_, '_>>> = BTreeMap::new();
+    let mut matches: BTreeMap<&Key, Vec<ObservedScore<'_, '_>>> = BTreeMap::new();
     for op in operations {
         let Some(of) = op.key() else { continue };
         match seen(op) {
@@ -54,9 +54,9 @@ fn check_operations(operations: &[Operation<'_>]) -> Finding {
 }
 
 /// Compares each response with those that had arrived before it was requested.
-fn check_match(of: &Key, seen: &[Seen<'_, '_>], report: &mut Report) {
-    let mut newest: Option<&Seen<'_, '_>> = None;
-    let mut by_viewer: BTreeMap<u64, &Seen<'_, '_>> = BTreeMap::new();
+fn check_match(of: &Key, seen: &[ObservedScore<'_, '_>], report: &mut Report) {
+    let mut newest: Option<&ObservedScore<'_, '_>> = None;
+    let mut by_viewer: BTreeMap<u64, &ObservedScore<'_, '_>> = BTreeMap::new();
     for step in in_real_time(seen, |seen| seen.op) {
         let now = match step {
             Step::Begun(now) => now,
@@ -75,8 +75,8 @@ fn check_match(of: &Key, seen: &[Seen<'_, '_>], report: &mut Report) {
         if now.op.f() == "goal" {
             continue;
         }
-        let older_than = |before: &&Seen<'_, '_>| now.sequence < before.sequence;
-        let tell = |before: &Seen<'_, '_>| {
+        let older_than = |before: &&ObservedScore<'_, '_>| now.sequence < before.sequence;
+        let tell = |before: &ObservedScore<'_, '_>| {
             format!(
                 "{} with the score of event {}{}, after {} had shown that of event {}.",
                 answered(now.op),

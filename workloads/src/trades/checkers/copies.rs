@@ -44,15 +44,15 @@ struct Trade<'a> {
     name: &'a str,
     facts: &'a TradeFacts<'a>,
     /// The final copies, one per node.
-    finals: Vec<Seen<'a>>,
+    finals: Vec<ObservedCopy<'a>>,
     /// Copies that were read earlier.
-    early: Vec<Seen<'a>>,
+    early: Vec<ObservedCopy<'a>>,
     nodes: usize,
 }
 
 /// A node's copy of a trade, with the operation that returned it.
 #[derive(Clone, Copy)]
-struct Seen<'a> {
+struct ObservedCopy<'a> {
     node: &'a str,
     role: &'a str,
     /// `None` if the node does not have the trade.
@@ -72,9 +72,9 @@ impl Copies {
             .collect();
         let (owned, also_unread) = own_copies(operations);
         unread.extend(also_unread);
-        let mut early: BTreeMap<&str, Vec<Seen<'_>>> = BTreeMap::new();
+        let mut early: BTreeMap<&str, Vec<ObservedCopy<'_>>> = BTreeMap::new();
         for (trade, op, own) in &owned {
-            early.entry(*trade).or_default().push(Seen {
+            early.entry(*trade).or_default().push(ObservedCopy {
                 node: node(op),
                 role: &own.role,
                 copy: Some(&own.copy),
@@ -85,7 +85,7 @@ impl Copies {
         for name in names {
             let finals = nodes
                 .iter()
-                .map(|(node, (of, op))| Seen { node, role: &of.role, copy: of.copies.get(name), op })
+                .map(|(node, (of, op))| ObservedCopy { node, role: &of.role, copy: of.copies.get(name), op })
                 .collect();
             let facts = facts_by_trade.get(name).unwrap_or(&nothing);
             let early = early.remove(name).unwrap_or_default();
@@ -138,7 +138,7 @@ impl<'a> Trade<'a> {
     }
 
     /// All copies, earlier and final.
-    fn seen(&self) -> impl Iterator<Item = Seen<'a>> {
+    fn seen(&self) -> impl Iterator<Item = ObservedCopy<'a>> {
         self.early.iter().chain(&self.finals).copied()
     }
 
@@ -212,7 +212,7 @@ impl<'a> Trade<'a> {
             copy.is_some_and(|c| c.status >= Status::Confirmed && c.details.as_ref() == Some(details))
         };
         let since = self.finals.iter().filter(|seen| op.ret < seen.op.call);
-        let Seen { node, copy, op: read, .. } = *since.into_iter().find(|seen| !has(&seen.copy))?;
+        let ObservedCopy { node, copy, op: read, .. } = *since.into_iter().find(|seen| !has(&seen.copy))?;
         let held = copy.map_or(Status::None, |copy| copy.status);
         let message =
             format!("{} that the trade is confirmed, but in the end it is {held} at {node}.", answered(op));
@@ -222,8 +222,9 @@ impl<'a> Trade<'a> {
     fn below_mark(&self) -> Option<Anomaly> {
         let op = self.settled()?;
         let lacks = |copy: &Option<&Copy>| !copy.is_some_and(|copy| copy.settlement_confirmed);
-        let since = |seen: &Seen<'_>| seen.role == SETTLEMENT && op.ret < seen.op.call;
-        let Seen { node, op: read, .. } = self.seen().find(|seen| since(seen) && lacks(&seen.copy))?;
+        let since = |seen: &ObservedCopy<'_>| seen.role == SETTLEMENT && op.ret < seen.op.call;
+        let ObservedCopy { node, op: read, .. } =
+            self.seen().find(|seen| since(seen) && lacks(&seen.copy))?;
         let message = format!(
             "{} that the trade is settled, though settlement node {node} had not confirmed that.",
             answered(op)

@@ -37,7 +37,7 @@ impl<B> Node<B> {
 }
 
 /// All nodes of a search, or of one closure in it.
-pub(super) struct Seen<B> {
+pub(super) struct Visited<B> {
     pub(super) nodes: Vec<Node<B>>,
     table: Table,
     heap_bytes: usize,
@@ -55,9 +55,9 @@ fn alike<B: Bits>(a: &Node<B>, b: &Node<B>) -> bool {
         && a.config.placed == b.config.placed
 }
 
-impl<B: Bits> Seen<B> {
+impl<B: Bits> Visited<B> {
     pub(super) fn new() -> Self {
-        Seen { nodes: Vec::new(), table: Table::new(), heap_bytes: 0 }
+        Visited { nodes: Vec::new(), table: Table::new(), heap_bytes: 0 }
     }
 
     pub(super) fn clear(&mut self) {
