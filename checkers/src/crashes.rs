@@ -132,11 +132,15 @@ pub fn panics_in_log(node: &str, text: &str) -> Vec<Anomaly> {
         }
         quiet_until = at + INCIDENT_LINES;
         // Backticks would end the quotation early.
-        let said = line.trim().trim_end_matches('.').replace('`', "'");
+        let panic_line = line.trim().trim_end_matches('.').replace('`', "'");
         let end = quiet_until.min(lines.len());
         anomalies.push(Anomaly {
             name: "panic".to_owned(),
-            message: format!("{node} panicked, as line {} of its log says: {}.", at + 1, cut(&said, SHOWN)),
+            message: format!(
+                "{node} panicked, as line {} of its log says: {}.",
+                at + 1,
+                cut(&panic_line, SHOWN)
+            ),
             key: None,
             events: Vec::new(),
             details: json!({"node": node, "line": at + 1, "log": &lines[at..end]}),

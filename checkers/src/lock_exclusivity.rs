@@ -273,12 +273,17 @@ impl Total {
         if self.bad_tokens > REPORTED {
             return;
         }
-        let said = |act: &Act| format!("got fencing token {} at {}", act.token, who.asked(&act.op).at());
+        let describe = |act: &Act| format!("got fencing token {} at {}", act.token, who.asked(&act.op).at());
         let (one, other) = (who.asked(&first.op).client(), who.asked(&then.op).client());
         self.anomalies.push(
             Anomaly {
                 name: name.to_owned(),
-                message: format!("{}{other} {}, but {one} had {}.", of_key(key), said(then), said(first)),
+                message: format!(
+                    "{}{other} {}, but {one} had {}.",
+                    of_key(key),
+                    describe(then),
+                    describe(first)
+                ),
                 key: key.cloned(),
                 events: distinct(first.op.cite().chain(then.op.cite())),
                 details: json!({ "tokens": [first.token.as_int(), then.token.as_int()] }),

@@ -54,7 +54,7 @@ pub(crate) fn history<'a>(written: impl IntoIterator<Item = Written<'a>>, others
 }
 
 /// A verdict and the names of the anomalies.
-pub(crate) type Said = (Verdict, Vec<String>);
+pub(crate) type CheckResult = (Verdict, Vec<String>);
 
 /// Runs a checker. The first sentence of every anomaly must say what is wrong.
 #[track_caller]
@@ -94,7 +94,7 @@ fn keep_examples(finding: &Finding, history: &History, test: &str) {
 
 /// The verdict of a checker and the names of the anomalies, without consecutive duplicates.
 #[track_caller]
-pub(crate) fn said(checker: &dyn Checker, history: &History) -> Said {
+pub(crate) fn verdict_of(checker: &dyn Checker, history: &History) -> CheckResult {
     let finding = checked(checker, history);
     let mut names: Vec<String> = finding.anomalies.into_iter().map(|anomaly| anomaly.name).collect();
     names.dedup();
@@ -102,8 +102,8 @@ pub(crate) fn said(checker: &dyn Checker, history: &History) -> Said {
 }
 
 /// The result of a checker that finds exactly this anomaly.
-pub(crate) fn found(name: &str) -> Said {
+pub(crate) fn found(name: &str) -> CheckResult {
     (Verdict::Invalid, vec![name.to_owned()])
 }
 
-pub(crate) const VALID: Said = (Verdict::Valid, vec![]);
+pub(crate) const VALID: CheckResult = (Verdict::Valid, vec![]);

@@ -98,8 +98,8 @@ fn try_decide(object: &dyn Object, limits: &Limits<'_>) -> Found {
     let now = Instant::now();
     let until = limits.deadline.map(|deadline| now + deadline.saturating_duration_since(now) * 3 / 4);
     let enough = || (limits.unwanted)() || until.is_some_and(|until| Instant::now() >= until);
-    let said = catch_unwind(AssertUnwindSafe(|| object.monitor(&enough)));
-    let (answer, mut monitor) = match said {
+    let monitored = catch_unwind(AssertUnwindSafe(|| object.monitor(&enough)));
+    let (answer, mut monitor) = match monitored {
         Ok(None) => (None, Monitor::Silent),
         Ok(Some(answer)) => match verify_within(QUICK, object, &answer) {
             Proof::Holds => (Some(answer), Monitor::Proven),

@@ -85,7 +85,7 @@ fn confirmation(input: &Value) -> Result<ClaimAction, String> {
 }
 
 fn status(verdicts: [Option<bool>; 3]) -> ClaimStatus {
-    let of = |verdict| verdicts.iter().filter(|said| **said == Some(verdict)).count();
+    let of = |verdict| verdicts.iter().filter(|vote| **vote == Some(verdict)).count();
     match (of(true), of(false)) {
         (2.., _) => ClaimStatus::Approved,
         (_, 2..) => ClaimStatus::Rejected,
@@ -125,15 +125,15 @@ impl Model for Claim {
             ClaimAction::Submit => state.unwrap_or_default(),
             ClaimAction::Confirm(department, agrees) => {
                 let mut verdicts = (*state)?;
-                let said = verdicts.get_mut(department)?;
-                if said.is_some_and(|said| said != agrees) {
+                let vote = verdicts.get_mut(department)?;
+                if vote.is_some_and(|earlier| earlier != agrees) {
                     return None;
                 }
-                *said = Some(agrees);
+                *vote = Some(agrees);
                 verdicts
             }
         };
-        call.status.is_none_or(|said| said == status(after)).then_some(Some(after))
+        call.status.is_none_or(|reported| reported == status(after)).then_some(Some(after))
     }
 
     fn describe(&self, call: &ClaimCall) -> String {

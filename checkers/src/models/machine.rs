@@ -155,7 +155,7 @@ impl Model for Machine {
             (MachineAction::Escalate, _) => MachineState::Shutdown,
             (MachineAction::Calm | MachineAction::Read, same) => *same,
         };
-        call.state.is_none_or(|said| said == after).then_some(after)
+        call.state.is_none_or(|reported| reported == after).then_some(after)
     }
 
     fn describe(&self, call: &MachineCall) -> String {

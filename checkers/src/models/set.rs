@@ -77,11 +77,11 @@ impl Model for Set {
 
     fn call(&self, op: &Operation<'_>) -> Result<Option<SetCall>, String> {
         let element = Atom::from(op.input());
-        let said = op.output().and_then(Value::as_bool);
+        let reported = op.output().and_then(Value::as_bool);
         match (op.f(), op.output()) {
-            ("add", _) => Ok(Some(SetCall::Add(element, said))),
-            ("remove", _) => Ok(Some(SetCall::Remove(element, said))),
-            ("contains", Some(answer)) => match said {
+            ("add", _) => Ok(Some(SetCall::Add(element, reported))),
+            ("remove", _) => Ok(Some(SetCall::Remove(element, reported))),
+            ("contains", Some(answer)) => match reported {
                 Some(there) => Ok(Some(SetCall::Contains(element, there))),
                 None => Err(format!("`contains` must return true or false, not {answer}")),
             },
@@ -94,12 +94,12 @@ impl Model for Set {
         match call {
             SetCall::Read(seen) => state.are(seen).then(|| state.clone()),
             SetCall::Contains(element, there) => (state.contains(*element) == *there).then(|| state.clone()),
-            SetCall::Add(element, said) => {
-                let fits = said.is_none_or(|new| new != state.contains(*element));
+            SetCall::Add(element, reported) => {
+                let fits = reported.is_none_or(|new| new != state.contains(*element));
                 fits.then(|| state.with(*element))
             }
-            SetCall::Remove(element, said) => {
-                let fits = said.is_none_or(|old| old == state.contains(*element));
+            SetCall::Remove(element, reported) => {
+                let fits = reported.is_none_or(|old| old == state.contains(*element));
                 fits.then(|| state.without(*element))
             }
         }
@@ -107,8 +107,8 @@ impl Model for Set {
 
     fn describe(&self, call: &SetCall) -> String {
         let (f, element, answer) = match call {
-            SetCall::Add(element, said) => ("add", element, *said),
-            SetCall::Remove(element, said) => ("remove", element, *said),
+            SetCall::Add(element, reported) => ("add", element, *reported),
+            SetCall::Remove(element, reported) => ("remove", element, *reported),
             SetCall::Contains(element, there) => ("contains", element, Some(*there)),
             SetCall::Read(seen) => return describe_read("read", seen),
         };

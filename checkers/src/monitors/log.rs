@@ -189,8 +189,8 @@ mod tests {
                 if rng.chance(p_spoilt / 2.0) {
                     position = rng.below(5);
                 }
-                let said = !turn.open && rng.chance(p_position);
-                return ListCall::Append(Atom::int(next), said.then_some(position));
+                let reports_position = !turn.open && rng.chance(p_position);
+                return ListCall::Append(Atom::int(next), reports_position.then_some(position));
             }
             let mut seen = list.clone();
             if rng.chance(p_spoilt) && !seen.is_empty() {

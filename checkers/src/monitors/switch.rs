@@ -435,10 +435,10 @@ mod tests {
             let width = rng.between(2, 8) as usize;
             let times = intervals(rng, n, width, 0.15);
             let call = |(start, end): (u64, u64)| {
-                let said = (end != Operation::OPEN && rng.chance(0.8)).then(|| rng.chance(0.7));
+                let reported = (end != Operation::OPEN && rng.chance(0.8)).then(|| rng.chance(0.7));
                 let call = match rng.below(3) {
-                    0 => SetCall::Add(element, said),
-                    1 => SetCall::Remove(element, said),
+                    0 => SetCall::Add(element, reported),
+                    1 => SetCall::Remove(element, reported),
                     _ if end == Operation::OPEN => SetCall::Add(element, None),
                     _ => SetCall::Contains(element, rng.chance(0.5)),
                 };

@@ -195,11 +195,11 @@ impl<'c> Report<'c> {
 
     pub(super) fn two_values(&mut self, key: Option<&Key>, first: &Access, then: &Access) {
         self.note(key, "version-repeated", |this| {
-            let said = |access: &Access| {
+            let describe = |access: &Access| {
                 format!("{} for {}", quoted(access.value), this.who.asked(&access.op).client_at())
             };
             let version = first.version.unwrap_or(0);
-            let message = format!("version {version} is {}, but {}.", said(first), said(then));
+            let message = format!("version {version} is {}, but {}.", describe(first), describe(then));
             (message, vec![first.op, then.op])
         });
     }

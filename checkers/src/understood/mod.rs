@@ -20,7 +20,7 @@ use serde_json::Value;
 use crate::transactions::is_list_of_steps;
 use crate::words::{count, listed};
 pub(crate) use start::suspected_initial;
-use start::{Said, Start};
+use start::{InitialForm, Start};
 use stored::Stored;
 pub use strangers::Strangers;
 
@@ -82,7 +82,7 @@ pub struct Understood {
     functions: Functions,
     renamed: Renamed,
     /// How to specify the initial state, if the user did not.
-    unsaid: Option<Said>,
+    missing_initial: Option<InitialForm>,
     /// Whether its writes may complete with the stored value.
     may_be_stored: bool,
     /// An initial value that the user did not specify, and its key, unless it is assumed for all.
@@ -105,13 +105,13 @@ const OF_VALUES: &[&str] = &[
 ];
 
 impl Understood {
-    /// Wraps the checker of this name, after renaming functions. `initial_is_said`: the user specified the initial
+    /// Wraps the checker of this name, after renaming functions. `initial_is_given`: the user specified the initial
     /// state.
     pub fn new(
         (name, checker): (&str, Box<dyn Checker>),
         functions: Functions,
         renamed: Renamed,
-        initial_is_said: bool,
+        initial_is_given: bool,
     ) -> Self {
         let of_registers = match functions {
             Functions::Named(names) => {
@@ -120,9 +120,9 @@ impl Understood {
             Functions::Transactions => true,
             Functions::All => false,
         };
-        let unsaid = Said::to(name, functions).filter(|_| of_registers && !initial_is_said);
+        let missing_initial = InitialForm::of(name, functions).filter(|_| of_registers && !initial_is_given);
         let may_be_stored = OF_VALUES.contains(&name);
-        Understood { checker, functions, renamed, unsaid, may_be_stored, assumed: None }
+        Understood { checker, functions, renamed, missing_initial, may_be_stored, assumed: None }
     }
 
     /// Notes that the checker's initial value is an assumption. With a key, only that key is checked.
@@ -166,8 +166,8 @@ impl Understood {
                 "reads are invoked with [key, null], so values seem to contain the keys: use `--independent`";
             return Finding::new(finding.checker, Verdict::Unknown, why);
         }
-        let unsaid = self.unsaid.filter(|_| finding.verdict == Verdict::Invalid);
-        if let Some(unknown) = unsaid.and_then(|said| caveats.start.doubt(&finding.checker, said)) {
+        let missing_initial = self.missing_initial.filter(|_| finding.verdict == Verdict::Invalid);
+        if let Some(unknown) = missing_initial.and_then(|form| caveats.start.doubt(&finding.checker, form)) {
             return unknown;
         }
         if let Some((_, initial)) = &self.assumed {
@@ -230,8 +230,8 @@ impl Caveats {
             self.keys_in_values |=
                 asked.zip(answered).is_some_and(|(asked, answered)| asked[0] == answered[0]);
         }
-        if let Some(said) = held.unsaid {
-            self.start.look(op, said);
+        if let Some(form) = held.missing_initial {
+            self.start.look(op, form);
         }
     }
 }

@@ -28,7 +28,7 @@ pub(crate) fn suspected_initial(finding: &Finding) -> Vec<(Option<Key>, Value)> 
 
 /// How the user specifies the initial state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Said {
+pub(super) enum InitialForm {
     /// One value, for every register.
     Value,
     /// The same for registers that return `[version, value]`.
@@ -41,16 +41,16 @@ pub(super) enum Said {
     Accounts,
 }
 
-impl Said {
+impl InitialForm {
     /// How to specify it for the checker of this name; `None` if it is not needed.
-    pub(super) fn to(checker: &str, functions: Functions) -> Option<Said> {
+    pub(super) fn of(checker: &str, functions: Functions) -> Option<InitialForm> {
         match (checker, functions) {
-            ("multi-register", _) => Some(Said::Registers),
-            ("ledger", _) => Some(Said::Accounts),
-            ("versioned-staleness", _) => Some(Said::Versioned),
+            ("multi-register", _) => Some(InitialForm::Registers),
+            ("ledger", _) => Some(InitialForm::Accounts),
+            ("versioned-staleness", _) => Some(InitialForm::Versioned),
             ("list-append" | "lost-update", _) => None,
-            (_, Functions::Transactions) => Some(Said::Unique),
-            _ => Some(Said::Value),
+            (_, Functions::Transactions) => Some(InitialForm::Unique),
+            _ => Some(InitialForm::Value),
         }
     }
 }
@@ -84,8 +84,8 @@ struct Read {
 }
 
 impl Start {
-    pub(super) fn look(&mut self, op: &Operation<'_>, said: Said) {
-        if said == Said::Accounts {
+    pub(super) fn look(&mut self, op: &Operation<'_>, form: InitialForm) {
+        if form == InitialForm::Accounts {
             return self.add_up(op);
         }
         self.looked_at += 1;
@@ -94,9 +94,9 @@ impl Start {
             return;
         }
         let (key, input) = (op.key().cloned(), op.input());
-        let explains_from = if said == Said::Unique { 0 } else { op.call };
+        let explains_from = if form == InitialForm::Unique { 0 } else { op.call };
         match (op.f(), op.output()) {
-            ("read", Some(answer)) if said == Said::Versioned => self.read(op, key, &answer[1]),
+            ("read", Some(answer)) if form == InitialForm::Versioned => self.read(op, key, &answer[1]),
             ("read" | "r" | "get", Some(answer)) => self.read(op, key, answer),
             ("write" | "w" | "put", _) => self.write(op, key, input, explains_from),
             ("append", _) => self.has_lists = true,
@@ -105,7 +105,7 @@ impl Start {
                 if answer.is_some() {
                     self.read(op, key.clone(), &input[0]);
                 }
-                if said == Said::Unique || (answer.is_some() && input[0] != input[1]) {
+                if form == InitialForm::Unique || (answer.is_some() && input[0] != input[1]) {
                     self.write(op, key, &input[1], explains_from);
                 }
             }
@@ -161,9 +161,9 @@ impl Start {
     }
 
     /// The finding if the initial state may explain a violation. It says how to specify that state.
-    pub(super) fn doubt(&self, checker: &str, said: Said) -> Option<Finding> {
+    pub(super) fn doubt(&self, checker: &str, form: InitialForm) -> Option<Finding> {
         let unknown = |why: String| Finding::new(checker, Verdict::Unknown, why);
-        if said == Said::Accounts {
+        if form == InitialForm::Accounts {
             let total = self.total.flatten().filter(|total| *total != 0)?;
             return Some(unknown(format!(
                 "every read shows {total} in all, but the initial balances are unknown: specify them \
@@ -177,8 +177,8 @@ impl Start {
             }
         }
         let value = suspects.values().next()?;
-        let initial: Value = match said {
-            Said::Registers => suspects
+        let initial: Value = match form {
+            InitialForm::Registers => suspects
                 .iter()
                 .filter_map(|(key, value)| Some((key.as_ref()?.to_string(), value.clone())))
                 .collect(),
@@ -189,7 +189,7 @@ impl Start {
                      begin with writes of them"
                 );
                 // Transactions cannot be checked key by key.
-                let alone = suspects.iter().filter(|(key, _)| key.is_some() && said != Said::Unique);
+                let alone = suspects.iter().filter(|(key, _)| key.is_some() && form != InitialForm::Unique);
                 let alone: Value = alone.take(RECHECKED).map(|(key, value)| json!([key, value])).collect();
                 return Some(unknown(why).with(SUSPECTED, alone));
             }

@@ -131,10 +131,10 @@ fn small(rng: &mut Rng, most: u64) -> Value {
 fn set() {
     let of_one = |rng: &mut Rng| {
         let answers = [json!(true), json!(false)];
-        let said = if rng.chance(0.5) { answers.clone() } else { [Value::Null, Value::Null] };
+        let outputs = if rng.chance(0.5) { answers.clone() } else { [Value::Null, Value::Null] };
         match rng.below(3) {
-            0 => asked("add", small(rng, 2), said),
-            1 => asked("remove", small(rng, 2), said),
+            0 => asked("add", small(rng, 2), outputs),
+            1 => asked("remove", small(rng, 2), outputs),
             _ => asked("contains", small(rng, 2), answers),
         }
     };
@@ -249,13 +249,13 @@ fn claim() {
     agree(&Claim, |rng| {
         let status = ["submitted", "approved", "rejected"].map(Value::from);
         let silent = rng.chance(0.4);
-        let said = status.clone().into_iter().filter(|_| !silent).chain(silent.then_some(Value::Null));
+        let outputs = status.clone().into_iter().filter(|_| !silent).chain(silent.then_some(Value::Null));
         let departments = ["finance", "policyholder", "approval"];
         match rng.below(7) {
-            0 => asked("submit", Value::Null, said),
+            0 => asked("submit", Value::Null, outputs),
             1..5 => {
                 let input = json!({"department": rng.pick(&departments), "verdict": rng.chance(0.7)});
-                asked("confirm", input, said)
+                asked("confirm", input, outputs)
             }
             _ => asked("read", Value::Null, status.into_iter().chain([Value::Null])),
         }
@@ -267,12 +267,12 @@ fn machine() {
     agree(&Machine::default(), |rng| {
         let states = ["running", "alert", "slowed", "shutdown"].map(Value::from);
         let silent = rng.chance(0.4);
-        let said = states.clone().into_iter().filter(|_| !silent).chain(silent.then_some(Value::Null));
+        let outputs = states.clone().into_iter().filter(|_| !silent).chain(silent.then_some(Value::Null));
         match rng.below(6) {
-            0 => asked("reset", Value::Null, said),
+            0 => asked("reset", Value::Null, outputs),
             1..4 => {
                 let value = *rng.pick(&[20.0, 90.0, 90.0, 130.0]);
-                asked("reading", json!({"sensor": "s", "kind": "temperature", "value": value}), said)
+                asked("reading", json!({"sensor": "s", "kind": "temperature", "value": value}), outputs)
             }
             _ => asked("read", Value::Null, states),
         }

@@ -41,11 +41,11 @@ fn one(row: &Row, mut command: Command) -> Result<Measured, String> {
             Err(e) => return Err(format!("{}: {e}{}", row.id, kill(&mut child))),
         }
     };
-    let mut said = String::new();
+    let mut stdout = String::new();
     if let Some(mut out) = child.stdout.take() {
-        out.read_to_string(&mut said).map_err(|e| e.to_string())?;
+        out.read_to_string(&mut stdout).map_err(|e| e.to_string())?;
     }
-    let measured = said.lines().last().and_then(|line| serde_json::from_str(line).ok());
+    let measured = stdout.lines().last().and_then(|line| serde_json::from_str(line).ok());
     measured.ok_or_else(|| format!("its process ended with {status}"))
 }
 

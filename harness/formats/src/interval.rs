@@ -235,10 +235,10 @@ impl Row {
             Gives::Token => self.out.take().unwrap_or(Value::Null),
             Gives::Bool => match self.out.take() {
                 None | Some(Value::Null) => Value::Null,
-                Some(Value::Bool(said)) => Value::Bool(said),
-                Some(said) => match said.as_i64() {
+                Some(Value::Bool(flag)) => Value::Bool(flag),
+                Some(flag) => match flag.as_i64() {
                     Some(bit @ 0..=1) => Value::Bool(bit == 1),
-                    _ => return Err(format!("expected an `out` of 0 or 1, not {said}")),
+                    _ => return Err(format!("expected an `out` of 0 or 1, not {flag}")),
                 },
             },
             Gives::List => self.list.take().ok_or_else(|| missing("l"))?,

@@ -118,7 +118,7 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
         anomaly.details["elements"].is_array() && operations.iter().any(|op| without(op, &missed).is_some());
     let impossible = impossible.filter(|_| !is_lost);
     // The key of the anomaly is in its title.
-    let said =
+    let caption_of =
         |op: &Operation<'_>| if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) };
     // The text of an operation ends where the client's next one begins.
     let room = |nth: usize| {
@@ -142,11 +142,11 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
                     @let lacks = without(op, &missed);
                     @let is_wrong = impossible.map_or(lacks.is_some(), |index| index == op.index());
                     @let class = if is_wrong { "impossible" } else { words::kind(op.kind()) };
-                    @let said = lacks.unwrap_or_else(|| said(op));
+                    @let caption = lacks.unwrap_or_else(|| caption_of(op));
                     g {
                         title { (words::event(op.complete.unwrap_or(op.invoke))) }
                         (interval(&axis, op, y(op) + 19.0, class, is_whole))
-                        (label(axis.x(op.call), room(nth), y(op), &said))
+                        (label(axis.x(op.call), room(nth), y(op), &caption))
                     }
                 }
                 @if stamped { (times_below(&axis, bottom + 14.0)) }
@@ -220,8 +220,8 @@ fn interval(axis: &Axis, op: &Operation<'_>, y: f64, class: &str, is_whole: bool
     }
 }
 
-fn label(from: f64, room: f64, y: f64, said: &str) -> Markup {
-    html! { text x=(px(from)) y=(px(y + 14.0)) { (fitted(said, room - from)) } }
+fn label(from: f64, room: f64, y: f64, caption: &str) -> Markup {
+    html! { text x=(px(from)) y=(px(y + 14.0)) { (fitted(caption, room - from)) } }
 }
 
 /// Shortens a text to this width.
@@ -269,9 +269,9 @@ mod tests {
     use super::*;
     use crate::testing::{anomaly, history};
 
-    fn picture(history: &History, totals: Option<Totals>, said: &str, events: &[u64]) -> String {
+    fn picture(history: &History, totals: Option<Totals>, message: &str, events: &[u64]) -> String {
         let mut finding = Finding::new("x", Verdict::Invalid, "");
-        finding.anomalies.push(anomaly(said, events, Value::Null).blaming(events[events.len() - 2]));
+        finding.anomalies.push(anomaly(message, events, Value::Null).blaming(events[events.len() - 2]));
         let judgement = Judgement::of(vec![finding]);
         let judged = Judged { totals, ..Judged::of_file(history, &judgement) };
         drawn(&Scene::of(&judged, &[]), &judgement.findings[0].anomalies[0]).into_string()
@@ -283,11 +283,11 @@ mod tests {
         (3_000_000, 1, "invoke", "read"),
         (4_000_000, 1, "ok", "read"),
     ];
-    const SAID: &str = "n1 answered `read` at 0.004 s with 103, but the counter was at most 1 by then.";
+    const MESSAGE: &str = "n1 answered `read` at 0.004 s with 103, but the counter was at most 1 by then.";
 
     #[test]
     fn an_operation_is_drawn_to_its_end_even_if_only_its_start_is_cited() {
-        let page = picture(&history(&ADD_AND_READ), None, SAID, &[0, 2, 3]);
+        let page = picture(&history(&ADD_AND_READ), None, MESSAGE, &[0, 2, 3]);
         assert!(page.contains("box ok") && !page.contains("box info"), "{page}");
         assert_eq!(page.matches("box impossible").count(), 1, "{page}");
     }
@@ -298,8 +298,9 @@ mod tests {
         history.events[3].value = serde_json::json!([7]);
         let mut finding = Finding::new("x", Verdict::Invalid, "");
         let elements = serde_json::json!({ "elements": [{ "element": "100" }] });
-        let said = "n1 acknowledged `add 100` at 0.002 s, but the final `read` on n1 at 0.004 s misses it.";
-        finding.anomalies.push(anomaly(said, &[0, 1, 2, 3], elements));
+        let message =
+            "n1 acknowledged `add 100` at 0.002 s, but the final `read` on n1 at 0.004 s misses it.";
+        finding.anomalies.push(anomaly(message, &[0, 1, 2, 3], elements));
         let judgement = Judgement::of(vec![finding]);
         let judged = Judged::of_file(&history, &judgement);
         let page = drawn(&Scene::of(&judged, &[]), &judgement.findings[0].anomalies[0]).into_string();
@@ -316,7 +317,7 @@ mod tests {
         let mut history = history(&ADD_AND_READ);
         (1..).zip(&mut history.events[1..]).for_each(|(nth, event)| event.index = 90 + nth);
         let totals = Some(Totals { ok: 50, ..Totals::default() });
-        let page = picture(&history, totals, SAID, &[0, 92, 93]);
+        let page = picture(&history, totals, MESSAGE, &[0, 92, 93]);
         assert!(!page.contains("box ok") && !page.contains("box info"), "{page}");
         assert!(page.contains("stroke-dasharray") && page.contains("knows only the start"), "{page}");
     }

@@ -17,11 +17,11 @@ const FAULTS: usize = 3;
 pub fn headline(judgement: &Judgement) -> Option<String> {
     let verdict = judgement.verdict;
     let finding = judgement.findings.iter().find(|finding| finding.verdict == verdict)?;
-    let said = match finding.anomalies.first() {
+    let sentence = match finding.anomalies.first() {
         Some(anomaly) => of(anomaly),
         None => format!("{}: {}", finding.checker, finding.summary),
     };
-    (verdict != Verdict::Valid).then_some(said)
+    (verdict != Verdict::Valid).then_some(sentence)
 }
 
 /// The name of an anomaly as a title: `lost-element` is a lost element.
@@ -40,17 +40,17 @@ pub(crate) fn title(name: &str) -> String {
 
 /// An anomaly in a sentence.
 pub(crate) fn of(anomaly: &Anomaly) -> String {
-    let said = anomaly.sentence();
+    let sentence = anomaly.sentence();
     let key = anomaly.key.as_ref().map_or_else(String::new, |key| format!(" (key {key})"));
-    let said = match said.starts_with(&anomaly.name) {
+    let sentence = match sentence.starts_with(&anomaly.name) {
         // Some messages begin with the name themselves.
-        true => said.to_owned(),
-        false => format!("{}{key}: {said}", title(&anomaly.name)),
+        true => sentence.to_owned(),
+        false => format!("{}{key}: {sentence}", title(&anomaly.name)),
     };
     let during = listed(&anomaly.details[DURING]).map(|faults| format!("during {faults}"));
     let between = listed(&anomaly.details[BETWEEN]).map(|faults| format!("{faults} in between"));
     let faults: Vec<String> = during.into_iter().chain(between).collect();
-    if faults.is_empty() { said } else { format!("{said} ({})", faults.join("; ")) }
+    if faults.is_empty() { sentence } else { format!("{sentence} ({})", faults.join("; ")) }
 }
 
 fn listed(faults: &Value) -> Option<String> {
@@ -131,13 +131,13 @@ mod tests {
     #[test]
     fn times_are_removed_from_messages_if_the_history_has_none() {
         let history = history(&[(0, 4, "invoke", "read"), (0, 4, "ok", "read")]);
-        let said = "`read at 0.000 s` by client 4 was answered at 0.000 s. It (client 4, 0.000000 to 0.000000 s) is wrong.";
+        let sentence = "`read at 0.000 s` by client 4 was answered at 0.000 s. It (client 4, 0.000000 to 0.000000 s) is wrong.";
         let mut finding = ordeal_core::Finding::new("x", Verdict::Invalid, "");
-        finding.anomalies.push(anomaly(said, &[0, 1], Value::Null));
+        finding.anomalies.push(anomaly(sentence, &[0, 1], Value::Null));
         let mut judgement = Judgement::of(vec![finding]);
         note_faults(&mut judgement, &history);
-        let said = "`read at 0.000 s` by client 4 was answered. It (client 4) is wrong.";
-        assert_eq!(judgement.findings[0].anomalies[0].message, said);
+        let sentence = "`read at 0.000 s` by client 4 was answered. It (client 4) is wrong.";
+        assert_eq!(judgement.findings[0].anomalies[0].message, sentence);
     }
 
     #[test]

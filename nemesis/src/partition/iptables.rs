@@ -117,8 +117,8 @@ async fn restore(program: &Path, cluster: &dyn Cluster, scripts: Vec<String>) ->
         for (child, node) in children.into_iter().zip(&cluster.spec().nodes) {
             let output = child.wait_with_output().await.map_err(|e| e.to_string())?;
             if !output.status.success() {
-                let said = String::from_utf8_lossy(&output.stderr);
-                errors.push(format!("{}: {} ({})", node.id, said.trim(), output.status));
+                let stderr = String::from_utf8_lossy(&output.stderr);
+                errors.push(format!("{}: {} ({})", node.id, stderr.trim(), output.status));
             }
         }
         if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }

@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use ordeal_core::{Trigger, Words};
 
 use super::meaning::{is_action, named, unknown};
-use super::times::{Said, TIMES, When};
+use super::times::{PartialTiming, TIMES, When};
 use super::triggers;
 use crate::{Kind, action, find};
 
@@ -195,17 +195,17 @@ fn timing(part: &str) -> Result<Option<Timed<'_>>, String> {
     let begins = keywords().filter_map(|word| part[after_brackets..].find(&format!(" {word} ")));
     let Some(begin) = begins.min() else { return Ok(None) };
     let (item, time) = part.split_at(after_brackets + begin);
-    let mut said = Said::default();
+    let mut parsed = PartialTiming::default();
     let mut words = split(time, &[' ', ','])?.into_iter().filter(|word| !word.is_empty()).peekable();
     while let Some(word) = words.next() {
         let mut behind = Vec::new();
         while let Some(next) = words.next_if(|next| !keywords().any(|word| word == next)) {
             behind.push(next);
         }
-        said.take(word, &behind).map_err(|why| format!("`{part}`: {why}"))?;
+        parsed.take(word, &behind).map_err(|why| format!("`{part}`: {why}"))?;
     }
-    let trigger = said.trigger.take();
-    let when = if trigger.is_some() { said.since() } else { said.when() };
+    let trigger = parsed.trigger.take();
+    let when = if trigger.is_some() { parsed.since() } else { parsed.when() };
     when.map(|when| Some((item.trim(), when, trigger))).map_err(|why| format!("`{part}`: {why}"))
 }
 

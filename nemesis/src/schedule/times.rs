@@ -75,7 +75,7 @@ impl When {
 
 /// The times and the trigger of a clause, while it is parsed.
 #[derive(Default)]
-pub(super) struct Said {
+pub(super) struct PartialTiming {
     at_ms: Vec<u64>,
     every_ms: Option<u64>,
     for_ms: Option<u64>,
@@ -85,7 +85,7 @@ pub(super) struct Said {
     pub(super) trigger: Option<Trigger>,
 }
 
-impl Said {
+impl PartialTiming {
     /// Reads one keyword and what follows it.
     pub(super) fn take(&mut self, keyword: &str, times: &[&str]) -> Result<(), String> {
         if triggers::KEYWORDS.contains(&keyword) {
@@ -133,14 +133,22 @@ impl Said {
             return Err("`for` and `every` must be longer than 0".to_owned());
         }
         match self {
-            Said { every_ms: None, from_ms: None, until_ms: None, mut at_ms, for_ms, to_the_end, .. }
-                if !(at_ms.is_empty() || to_the_end && for_ms.is_some()) =>
-            {
+            PartialTiming {
+                every_ms: None,
+                from_ms: None,
+                until_ms: None,
+                mut at_ms,
+                for_ms,
+                to_the_end,
+                ..
+            } if !(at_ms.is_empty() || to_the_end && for_ms.is_some()) => {
                 at_ms.sort_unstable();
                 let for_ms = if to_the_end { None } else { Some(for_ms.unwrap_or(FOR_MS)) };
                 Ok(When::At { at_ms, for_ms })
             }
-            Said { every_ms: Some(every_ms), at_ms, for_ms, from_ms, until_ms, .. } if at_ms.is_empty() => {
+            PartialTiming { every_ms: Some(every_ms), at_ms, for_ms, from_ms, until_ms, .. }
+                if at_ms.is_empty() =>
+            {
                 let for_ms = for_ms.unwrap_or((every_ms / 2).max(1));
                 if for_ms >= every_ms {
                     return Err("each would begin before the last one has ended".to_owned());

@@ -25,12 +25,12 @@ pub(super) const EXPECTED: &str = "`after 100 writes`, `after 20 transfer`, `whe
 
 /// Reads a trigger from one of the [`KEYWORDS`] and the words after it.
 pub(super) fn read(keyword: &str, words: &[&str]) -> Result<Trigger, String> {
-    let (said, node) = match words {
-        [said @ .., "by", node] if keyword != "when" => (said, Some(named(node)?)),
+    let (condition, node) = match words {
+        [condition @ .., "by", node] if keyword != "when" => (condition, Some(named(node)?)),
         _ => (words, None),
     };
     let operation = |word: &str| (!["write", "writes"].contains(&word)).then(|| word.to_owned());
-    Ok(match (keyword, said) {
+    Ok(match (keyword, condition) {
         ("after", [time]) if ordeal_core::words::time_us(time).is_some() => {
             return Err(format!("for a time, say `at {time}`"));
         }

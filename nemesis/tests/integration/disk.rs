@@ -130,7 +130,7 @@ impl Bench {
     }
 
     /// How many lines with this text the node has printed.
-    fn said(&self, node: usize, words: &str) -> usize {
+    fn lines_with(&self, node: usize, words: &str) -> usize {
         let log = fs::read_to_string(self.cluster.log_file(node, "stdout")).unwrap_or_default();
         log.lines().filter(|line| line.contains(words)).count()
     }
@@ -209,7 +209,7 @@ fn a_power_loss_keeps_only_synced_data() {
             assert!(heal(fault, &bench.cluster).await.proved, "healing again works");
             bench.all_write_on().await;
         }
-        assert!((0..3).all(|node| bench.said(node, "damaged") == 0));
+        assert!((0..3).all(|node| bench.lines_with(node, "damaged") == 0));
         bench.end().await;
     });
 }
@@ -232,7 +232,7 @@ fn a_power_loss_without_unsynced_data_reports_that() {
 fn torn_writes_keep_some_pages_completely() {
     with_disks(async {
         let bench = Bench::new(1, PAGES, true).await;
-        until("all is written", || bench.said(0, "written") == 1).await;
+        until("all is written", || bench.lines_with(0, "written") == 1).await;
         let fault = bench.fault("torn-write");
         let args = json!({"nodes": "all", "torn": 0.5, "seed": 7});
         let (installed, probe) = inject(fault, &bench.cluster, args).await.unwrap();
@@ -265,7 +265,7 @@ fn the_node_sees_disk_errors_until_they_are_healed() {
             let failed = format!("failed {errno}");
             let (_, probe) = inject(fault, &bench.cluster, scope(calls, path, errno, 0.5)).await.unwrap();
             assert!(probe.proved, "{}", probe.seen);
-            until("the node has reported the error", || bench.said(0, &failed) == 1).await;
+            until("the node has reported the error", || bench.lines_with(0, &failed) == 1).await;
             let acked = bench.acked(0);
             assert!(bench.cluster.deaths_expected.lock().unwrap().contains(&0));
             bench.writes_on(1).await;
@@ -295,7 +295,7 @@ fn a_full_disk_is_full_for_the_node_and_the_probe() {
         let args = json!({"nodes": [1], "path": null, "seed": 1});
         let (_, probe) = inject(fault, &bench.cluster, args).await.unwrap();
         assert!(probe.proved && probe.seen["own_call"]["blocks_available"] == 0, "{}", probe.seen);
-        until("the node has noticed", || bench.said(1, "failed ENOSPC") == 1).await;
+        until("the node has noticed", || bench.lines_with(1, "failed ENOSPC") == 1).await;
         let acked = bench.acked(1);
         assert!(heal(fault, &bench.cluster).await.proved);
         bench.all_write_on().await;
@@ -334,17 +334,17 @@ fn a_slow_disk_delays_calls_by_the_requested_time() {
 fn bits_flip_only_while_the_fault_is_active() {
     with_disks(async {
         let bench = Bench::new(1, READER, true).await;
-        until("it reads", || bench.said(0, "right") > 5).await;
+        until("it reads", || bench.lines_with(0, "right") > 5).await;
         let fault = bench.fault("bit-flip");
         let args = json!({"nodes": [0], "path": "file", "chance": 1.0, "seed": 1});
         let (_, probe) = inject(fault, &bench.cluster, args).await.unwrap();
         assert!(probe.proved, "{}", probe.seen);
-        until("it notices", || bench.said(0, "flipped") > 3).await;
+        until("it notices", || bench.lines_with(0, "flipped") > 3).await;
         let probe = heal(fault, &bench.cluster).await;
         assert!(probe.proved && probe.seen["nodes"][0]["runs"] == json!(true), "{}", probe.seen);
-        let (right, flipped) = (bench.said(0, "right"), bench.said(0, "flipped"));
-        until("it reads what was written", || bench.said(0, "right") > right + 5).await;
-        assert_eq!(bench.said(0, "flipped"), flipped);
+        let (right, flipped) = (bench.lines_with(0, "right"), bench.lines_with(0, "flipped"));
+        until("it reads what was written", || bench.lines_with(0, "right") > right + 5).await;
+        assert_eq!(bench.lines_with(0, "flipped"), flipped);
         bench.end().await;
     });
 }
@@ -359,12 +359,12 @@ fn a_node_detects_damaged_files_when_it_starts() {
         let args = json!({"nodes": [0], "path": "wal", "seed": 3});
         let (installed, probe) = inject(rot, &bench.cluster, args).await.unwrap();
         assert!(probe.proved, "{}", probe.seen);
-        until("it notices", || bench.said(0, "damaged") >= 1).await;
+        until("it notices", || bench.lines_with(0, "damaged") >= 1).await;
         let at = installed["damaged"][0]["damaged"]["at"].as_u64().unwrap();
         assert_eq!(bench.last(0, "damaged after"), at / 16);
         until("it has exited because of that", || bench.cluster.init_pid(0).is_none()).await;
         assert!(heal(rot, &bench.cluster).await.proved, "healing only restarts the node");
-        until("it notices again", || bench.said(0, "damaged") >= 2).await;
+        until("it notices again", || bench.lines_with(0, "damaged") >= 2).await;
         until("it has exited again", || bench.cluster.init_pid(0).is_none()).await;
         fs::write(bench.home(0).join("repair"), "").unwrap();
         bench.cluster.start(0).await.unwrap();
@@ -376,7 +376,7 @@ fn a_node_detects_damaged_files_when_it_starts() {
         assert!(probe.proved, "{}", probe.seen);
         let cut = &installed["damaged"][0]["damaged"];
         assert_eq!(cut["before"].as_u64().unwrap() - cut["after"].as_u64().unwrap(), 33);
-        until("it notices", || bench.said(1, "damaged") >= 1).await;
+        until("it notices", || bench.lines_with(1, "damaged") >= 1).await;
         assert!(heal(truncate, &bench.cluster).await.proved);
         assert!(heal(truncate, &bench.cluster).await.proved, "healing again works");
         bench.end().await;
@@ -411,7 +411,7 @@ fn a_rollback_reverts_recently_synced_data() {
         let (installed, probe) = inject_for(fault, &bench.cluster, args, 5_000).await.unwrap();
         assert!(probe.proved, "{}", probe.seen);
         assert_eq!(probe.seen[0]["rolled_back"]["changed"], json!(2), "log and junk: {installed}");
-        until("it has started with the old files", || bench.said(0, "recovered") == 3).await;
+        until("it has started with the old files", || bench.lines_with(0, "recovered") == 3).await;
         let went_back = || {
             let acked: Vec<u64> = fs::read_to_string(bench.cluster.log_file(0, "stdout"))
                 .unwrap()
@@ -421,7 +421,7 @@ fn a_rollback_reverts_recently_synced_data() {
             acked.windows(2).filter(|pair| pair[1] <= pair[0]).count()
         };
         until("it acknowledges the same numbers again", || went_back() == 1).await;
-        assert_eq!(bench.said(0, "damaged"), 0);
+        assert_eq!(bench.lines_with(0, "damaged"), 0);
         assert!(heal(fault, &bench.cluster).await.proved);
         assert!(!bench.home(0).join("rollback-copy").exists());
         bench.all_write_on().await;
@@ -454,7 +454,7 @@ fn a_crash_point_kills_at_exactly_the_nth_call() {
             assert_eq!(bench.acked(1), nth - 1, "{installed}");
             assert_eq!(bench.length(1, "wal"), 16 * records, "{installed}");
             assert_eq!(*bench.cluster.deaths_expected.lock().unwrap(), [1], "only the killed node");
-            assert_eq!(bench.said(1, "failed"), 0, "the node never gets the result of the call");
+            assert_eq!(bench.lines_with(1, "failed"), 0, "the node never gets the result of the call");
             assert!(heal(fault, &bench.cluster).await.proved);
             bench.go(0);
             bench.all_write_on().await;

@@ -77,9 +77,9 @@ fn ask(cluster: &TestCluster, node: usize) {
 
 /// What the node prints after [`ask`].
 async fn answer(cluster: &TestCluster, node: usize) -> String {
-    let said = printed(cluster, node).len();
+    let printed_before = printed(cluster, node).len();
     ask(cluster, node);
-    until("it answers", || printed(cluster, node).len() > said).await;
+    until("it answers", || printed(cluster, node).len() > printed_before).await;
     last(cluster, node)
 }
 

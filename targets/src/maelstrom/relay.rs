@@ -302,14 +302,14 @@ mod tests {
 
     #[test]
     fn only_a_request_without_an_answer_is_reported() {
-        let (say, said) = channel();
+        let (say, reminders) = channel();
         let answered = remind("topology", Duration::from_secs(60), {
             let say = say.clone();
             move |text| say.send(text.to_owned()).unwrap()
         });
         drop(answered);
         let _open = remind("init", Duration::from_millis(1), move |text| say.send(text.to_owned()).unwrap());
-        let all: Vec<String> = said.iter().collect();
+        let all: Vec<String> = reminders.iter().collect();
         assert!(all.len() == 1 && all[0].contains("`init` was not answered"), "{all:?}");
     }
 }

@@ -197,8 +197,8 @@ impl ClaimsClient {
                 let answer = http.json(Method::POST, "/claims", &body).await;
                 outcome(Effect::Mutation, answer, |body| claim_at(claim, body))
             }
-            ClaimOp::Confirm(claim, said) => {
-                let Confirmation { request_id, department, verdict } = said;
+            ClaimOp::Confirm(claim, confirmation) => {
+                let Confirmation { request_id, department, verdict } = confirmation;
                 let body = json!({ "request_id": request_id, "department": department, "verdict": verdict });
                 let answer = http.json(Method::POST, &format!("/claims/{claim}/confirmations"), &body).await;
                 outcome(Effect::Mutation, answer, |body| claim_at(claim, body))

@@ -113,7 +113,7 @@ impl From<ClaimOp> for Op {
             ClaimOp::ReadDocuments(policy) => ("read-documents", policy, Value::Null),
             ClaimOp::ReadDocument(policy, document) => ("read-document", policy, Value::String(document)),
             ClaimOp::Submit(claim, new) => ("submit", claim, json!(new)),
-            ClaimOp::Confirm(claim, said) => ("confirm", claim, json!(said)),
+            ClaimOp::Confirm(claim, confirmation) => ("confirm", claim, json!(confirmation)),
             ClaimOp::ReadClaim(claim) => ("read", claim, Value::Null),
             ClaimOp::Adjust(adjustment) => {
                 return Op { f: "adjust".into(), key: None, value: json!(adjustment) };

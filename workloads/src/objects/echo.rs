@@ -139,7 +139,7 @@ impl Intake for EchoTally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::by_hand::{Written, found, history, said};
+    use crate::by_hand::{Written, found, history, verdict_of};
 
     #[test]
     fn a_response_that_differs_from_the_input_is_found() {
@@ -147,6 +147,6 @@ mod tests {
         let (node, f, key, kind) = ("n1", "echo", None, "ok");
         let written =
             Written { process: 4, node, f, key, input: &asked, ms: (10, 12), kind, output: &answer };
-        assert_eq!(said(&Echoes, &history([written], Vec::new())), found("wrong-echo"));
+        assert_eq!(verdict_of(&Echoes, &history([written], Vec::new())), found("wrong-echo"));
     }
 }

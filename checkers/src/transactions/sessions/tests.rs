@@ -151,15 +151,15 @@ fn compare(histories: std::ops::Range<u64>) -> [(u64, u64); 4] {
         let finding = Sessions::default().check(&history);
         for (name, tally) in NAMES.iter().zip(&mut tally) {
             let kept = definition.kept(name);
-            let said = finding.measurements[*name].as_str().unwrap();
-            let right = match said {
+            let reported = finding.measurements[*name].as_str().unwrap();
+            let right = match reported {
                 "valid" => kept,
                 "invalid" => !kept,
                 // It includes the guarantee that is violated already.
                 _ => !kept,
             };
-            assert!(right, "seed {seed}: {name} {said}\n{finding:#?}\n{}", text(&history));
-            assert_eq!(said == "invalid", names(&finding).contains(name), "{seed}");
+            assert!(right, "seed {seed}: {name} {reported}\n{finding:#?}\n{}", text(&history));
+            assert_eq!(reported == "invalid", names(&finding).contains(name), "{seed}");
             tally.0 += u64::from(kept);
             tally.1 += u64::from(!kept);
         }

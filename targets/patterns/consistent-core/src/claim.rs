@@ -87,7 +87,7 @@ pub(crate) struct Claim {
 
 /// The department has already voted differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SaidOtherwise;
+pub(crate) struct ConflictingVote;
 
 impl Claim {
     /// A claim without votes.
@@ -121,10 +121,10 @@ impl Claim {
         department: Department,
         verdict: Verdict,
         rule: Rule,
-    ) -> Result<bool, SaidOtherwise> {
+    ) -> Result<bool, ConflictingVote> {
         match *self.votes().of(department) {
             Some(vote) if vote == verdict => return Ok(false),
-            Some(_) => return Err(SaidOtherwise),
+            Some(_) => return Err(ConflictingVote),
             None => {}
         }
         let votes = if rule.saved { &mut self.votes } else { &mut self.unsaved };
@@ -174,7 +174,7 @@ mod tests {
     fn a_department_cannot_change_its_vote() {
         let mut claim = voted([Some(Verdict::Approve), None, None], Rule::RIGHT);
         assert_eq!(claim.confirm(Department::Finance, Verdict::Approve, Rule::RIGHT), Ok(false));
-        assert_eq!(claim.confirm(Department::Finance, Verdict::Reject, Rule::RIGHT), Err(SaidOtherwise));
+        assert_eq!(claim.confirm(Department::Finance, Verdict::Reject, Rule::RIGHT), Err(ConflictingVote));
         assert_eq!(claim.status(), Status::Submitted);
     }
 

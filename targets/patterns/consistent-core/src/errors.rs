@@ -9,7 +9,7 @@ use crate::machine::Refusal;
 pub(crate) fn refuse(refusal: Refusal) -> ApiError {
     let status = match refusal {
         Refusal::NoPolicy | Refusal::NoClaim => StatusCode::NOT_FOUND,
-        Refusal::ClaimExists | Refusal::SaidOtherwise | Refusal::Fenced => StatusCode::CONFLICT,
+        Refusal::ClaimExists | Refusal::ConflictingVote | Refusal::Fenced => StatusCode::CONFLICT,
         Refusal::Full => StatusCode::PAYLOAD_TOO_LARGE,
     };
     ApiError::refused(status, refusal.to_string())

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use ordeal_raft::{Machine, Position};
 use serde::{Deserialize, Serialize};
 
-use crate::claim::{Claim, Department, Rule, SaidOtherwise, Status, Verdict, Votes};
+use crate::claim::{Claim, ConflictingVote, Department, Rule, Status, Verdict, Votes};
 use crate::lease::{Acquired, Adjusted, Fenced, Hold, Lease};
 
 /// Changes kept for lagging data nodes: few, so that tests also exercise fetching.
@@ -89,7 +89,9 @@ pub(crate) enum Refusal {
     #[error("the claim already exists")]
     ClaimExists,
     #[error("the department has already voted differently")]
-    SaidOtherwise,
+    // Snapshots and other nodes use this name.
+    #[serde(rename = "SaidOtherwise")]
+    ConflictingVote,
     #[error("the lease has expired")]
     Fenced,
     #[error("the core has reached its maximum number of policies or claims")]
@@ -219,7 +221,7 @@ impl Core {
                 self.change(BTreeMap::new());
             }
             Ok(false) => {}
-            Err(SaidOtherwise) => return Refusal::SaidOtherwise.into(),
+            Err(ConflictingVote) => return Refusal::ConflictingVote.into(),
         }
         self.claim_answer(id)
     }

@@ -30,7 +30,7 @@ pub(super) fn supported_etcd(given: Option<&str>) -> Result<PathBuf, TargetError
     if !programs::is_executable(&found) {
         return Err(TargetError::Unsupported(format!("{} is not executable", found.display())));
     }
-    match said_version(&found).as_deref().and_then(version) {
+    match version_output(&found).as_deref().and_then(version) {
         Some(version) if version < OLDEST => Err(TargetError::Unsupported(format!(
             "{} is etcd {}.{}, but {}.{} or later is required: download one from \
              https://github.com/etcd-io/etcd/releases and pass --{BINARY} PATH",
@@ -51,7 +51,7 @@ pub(super) fn for_processor(processor: &str) -> Option<(&'static str, &'static s
 }
 
 /// The output of `--version`; `None` if the program does not end in time.
-fn said_version(program: &Path) -> Option<String> {
+fn version_output(program: &Path) -> Option<String> {
     let mut command = Command::new(program);
     command.arg("--version").envs(for_processor(std::env::consts::ARCH));
     let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().ok()?;
@@ -64,14 +64,14 @@ fn said_version(program: &Path) -> Option<String> {
         std::thread::sleep(Duration::from_millis(5));
     }
     // Read only once, because a process that the program has left running would keep the pipe open.
-    let mut said = [0; 4096];
-    let length = child.stdout.take()?.read(&mut said).ok()?;
-    Some(String::from_utf8_lossy(&said[..length]).into_owned())
+    let mut stdout = [0; 4096];
+    let length = child.stdout.take()?.read(&mut stdout).ok()?;
+    Some(String::from_utf8_lossy(&stdout[..length]).into_owned())
 }
 
 /// The major and minor version, from a line such as `etcd Version: 3.4.23`.
-fn version(said: &str) -> Option<(u32, u32)> {
-    let numbers = said.lines().find_map(|line| line.strip_prefix("etcd Version: "))?;
+fn version(stdout: &str) -> Option<(u32, u32)> {
+    let numbers = stdout.lines().find_map(|line| line.strip_prefix("etcd Version: "))?;
     let mut numbers = numbers.split('.').map(|number| number.parse().ok());
     Some((numbers.next()??, numbers.next()??))
 }

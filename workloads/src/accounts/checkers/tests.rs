@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::super::{ACCOUNTS_MAX, NAME, account_count, as_bank_read};
 use super::*;
 use crate::adapter::Adapter;
-use crate::by_hand::{self, Said, VALID, Written, found, phase, said};
+use crate::by_hand::{self, CheckResult, VALID, Written, found, phase, verdict_of};
 
 /// `(process, f, input, from ms, to ms, kind, output)`.
 type Line = (u64, &'static str, Value, u64, u64, &'static str, Value);
@@ -26,8 +26,8 @@ fn history_with(lines: &[Line], mut others: Vec<Value>) -> History {
     by_hand::history(written, others)
 }
 
-fn check(checker: &impl Checker, lines: &[Line]) -> Said {
-    said(checker, &history(lines))
+fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
+    verdict_of(checker, &history(lines))
 }
 
 const EFFECTS: Effects = Effects { accounts: 2 };
@@ -265,7 +265,7 @@ fn incomplete_partition_maps_are_found() {
 fn a_member_that_is_lost_is_found() {
     let checked = |f: &str, value: Value, lines: &[Line]| {
         let noted = by_hand::event(20, &json!("nemesis"), "info", f, &value);
-        said(&MOVES, &history_with(lines, vec![noted]))
+        verdict_of(&MOVES, &history_with(lines, vec![noted]))
     };
     let join = |proved: bool| json!({"fault": "join", "installed": {"node": 2}, "proved": proved});
     let heal = json!({"fault": "join", "seen": {"nodes": 3}, "proved": true});

@@ -85,9 +85,9 @@ fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), Str
 fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
     for (verdict, decision) in DECISIONS {
-        let said: Vec<_> = facts.confirmations.iter().filter(|(c, _)| c.verdict == verdict).collect();
+        let votes: Vec<_> = facts.confirmations.iter().filter(|(c, _)| c.verdict == verdict).collect();
         let departments = |counts: &dyn Fn(&Operation<'_>) -> bool| -> BTreeSet<&str> {
-            said.iter().filter(|(_, op)| counts(op)).map(|(c, _)| c.department.as_str()).collect()
+            votes.iter().filter(|(_, op)| counts(op)).map(|(c, _)| c.department.as_str()).collect()
         };
         let first = |wrong: &dyn Fn(&str, &Operation<'_>) -> bool| {
             facts.seen.iter().find(|(status, op)| wrong(status, op)).map(|(status, op)| (status, *op))
@@ -96,15 +96,15 @@ fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
             status == decision && departments(&|c| c.kind() != EventKind::Fail && c.call < op.ret).len() < 2
         });
         if let Some((_, op)) = without {
-            let who_said = departments(&|c| c.kind() != EventKind::Fail && c.call < op.ret);
+            let voters = departments(&|c| c.kind() != EventKind::Fail && c.call < op.ret);
             let message = format!(
                 "{} that the claim is {decision}, though by then {} said `{verdict}`, and two of three must.",
                 answered(op),
-                who_said
+                voters
                     .first()
                     .map_or_else(|| "no department had".to_owned(), |one| format!("only {one} can have"))
             );
-            anomalies.push(cite(&format!("{decision}-without-two"), claim, message, &said, op));
+            anomalies.push(cite(&format!("{decision}-without-two"), claim, message, &votes, op));
         }
         let forgotten = first(&|status, op| {
             status != decision && departments(&|c| c.kind() == EventKind::Ok && c.ret < op.call).len() >= 2
@@ -114,7 +114,7 @@ fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
                 "{} that the claim is {status}, after `{verdict}` of two departments had been acknowledged.",
                 answered(op)
             );
-            anomalies.push(cite("decision-forgotten", claim, message, &said, op));
+            anomalies.push(cite("decision-forgotten", claim, message, &votes, op));
         }
     }
     let with = |decision: &str| facts.seen.iter().find(|(status, _)| status == decision).map(|(_, op)| *op);
@@ -175,9 +175,9 @@ fn cite(
     name: &str,
     claim: &str,
     message: String,
-    said: &[&(Confirmation, &Operation<'_>)],
+    votes: &[&(Confirmation, &Operation<'_>)],
     at: &Operation<'_>,
 ) -> Anomaly {
-    let ops: Vec<&Operation<'_>> = said.iter().map(|(_, op)| *op).chain([at]).collect();
+    let ops: Vec<&Operation<'_>> = votes.iter().map(|(_, op)| *op).chain([at]).collect();
     anomaly_of(name, Some(claim), message, &ops)
 }

@@ -384,7 +384,7 @@ fn confirmations_are_neither_lost_nor_invented() {
             output: &confirmed,
         };
         let read = Written { f: "read", input: &Value::Null, ms: (10, 15), output: &read, ..confirm };
-        by_hand::said(&Decisions, &by_hand::history([confirm, read], vec![])).1
+        by_hand::verdict_of(&Decisions, &by_hand::history([confirm, read], vec![])).1
     };
     assert!(names(json!({"finance": "approve"})).is_empty());
     assert_eq!(names(json!({})), ["lost-confirmation"]);

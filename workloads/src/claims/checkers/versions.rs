@@ -27,7 +27,7 @@ pub(in crate::claims) struct CoreVersions;
 const NAME: &str = "core-versions";
 
 /// The policy in a response.
-struct Said<'a> {
+struct ObservedPolicy<'a> {
     at: PolicyAt,
     policy: String,
     op: &'a Operation<'a>,
@@ -43,7 +43,7 @@ struct Known<'a> {
 /// What the history reveals about versions.
 #[derive(Default)]
 struct Facts<'a> {
-    said: Vec<Said<'a>>,
+    observed: Vec<ObservedPolicy<'a>>,
     /// The changes of each policy, by core version.
     changes: BTreeMap<String, BTreeMap<u64, Known<'a>>>,
     /// The responses of the core, each with its version, and whether it may be the response to an earlier attempt.
@@ -182,7 +182,7 @@ impl<'a> Facts<'a> {
         if let Some(Policy { holder, premium, changed }) = &at.policy {
             self.change(&policy, *changed, Some(holder), *premium, op);
         }
-        self.said.push(Said { at, policy, op });
+        self.observed.push(ObservedPolicy { at, policy, op });
     }
 
     /// Records that the policy changed at this version, according to this operation.
@@ -226,7 +226,7 @@ impl<'a> Facts<'a> {
 
     /// Responses that miss a change up to their version, or contain a later one.
     fn misses(&mut self) {
-        for Said { at, policy, op } in &self.said {
+        for ObservedPolicy { at, policy, op } in &self.observed {
             let shown = at.policy.as_ref().map_or(0, |policy| policy.changed);
             let last = self.changes.get(policy).and_then(|changes| changes.range(..=at.version).next_back());
             let later = last.filter(|(version, _)| **version > shown);

@@ -170,8 +170,8 @@ async fn refusals_are_definite_and_timeouts_are_not() {
     let taken = ask(&mut client, ClaimOp::Submit("c1".to_owned(), new)).await;
     assert_eq!(taken, Outcome::Ok(recorded_claim()));
     let (request_id, department, verdict) = ("r2".to_owned(), "finance".to_owned(), "approve".to_owned());
-    let said = Confirmation { request_id, department, verdict };
-    let late = ask(&mut client, ClaimOp::Confirm("c1".to_owned(), said)).await;
+    let confirmation = Confirmation { request_id, department, verdict };
+    let late = ask(&mut client, ClaimOp::Confirm("c1".to_owned(), confirmation)).await;
     assert!(matches!(late, Outcome::Info(_)), "{late:?}");
     let foreign = client.invoke(&Op::new("erase", Key::Text("p1".to_owned()), Value::Null)).await;
     assert!(matches!(foreign, Outcome::Fail(_)), "{foreign:?}");

@@ -4,7 +4,7 @@ use ordeal_core::{Checker, History, Key, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{self, Said, VALID, Written, event, found, phase, said};
+use crate::by_hand::{self, CheckResult, VALID, Written, event, found, phase, verdict_of};
 
 /// `(process, node, f, input, from ms, kind, output)` of operations on one SKU, each of 5 ms.
 type Line = (u64, &'static str, &'static str, Value, u64, &'static str, Value);
@@ -23,8 +23,8 @@ fn history(lines: &[Line]) -> History {
     history_with(lines, vec![phase(900, "final-reads")])
 }
 
-fn check(checker: &impl Checker, history: &History) -> Said {
-    said(checker, history)
+fn check(checker: &impl Checker, history: &History) -> CheckResult {
+    verdict_of(checker, history)
 }
 
 /// An update at this node, by its own client. Its number is the node's entry in the vector.

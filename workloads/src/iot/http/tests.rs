@@ -12,9 +12,13 @@ use super::*;
 
 /// Request ids in order of arrival.
 type Asked = Arc<Mutex<Vec<String>>>;
-type Said = (StatusCode, Json<Value>);
+type JsonResponse = (StatusCode, Json<Value>);
 
-async fn reading(State(asked): State<Asked>, Path(id): Path<String>, Json(body): Json<Value>) -> Said {
+async fn reading(
+    State(asked): State<Asked>,
+    Path(id): Path<String>,
+    Json(body): Json<Value>,
+) -> JsonResponse {
     let mut asked = asked.lock().unwrap();
     asked.push(body["request_id"].as_str().unwrap().to_owned());
     let done =

@@ -53,8 +53,8 @@ pub(super) struct Observed<'a> {
 impl<'a> Sent<'a> {
     /// The first attempt, by completion, with this response.
     pub(super) fn answered(&self, taken: Taken) -> Option<&Attempt<'a>> {
-        let said = |attempt: &&Attempt<'_>| attempt.answer.as_ref().is_some_and(|a| a.status == taken);
-        self.attempts.iter().filter(said).min_by_key(|attempt| attempt.op.ret)
+        let was_taken = |attempt: &&Attempt<'_>| attempt.answer.as_ref().is_some_and(|a| a.status == taken);
+        self.attempts.iter().filter(was_taken).min_by_key(|attempt| attempt.op.ret)
     }
 
     /// Whether every attempt certainly failed.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::rules::in_order;
 use super::*;
-use crate::by_hand::{self, Said, VALID, Written, found, phase, said};
+use crate::by_hand::{self, CheckResult, VALID, Written, found, phase, verdict_of};
 use crate::orders::{Event, What};
 
 mod correct_node;
@@ -25,8 +25,8 @@ fn history(lines: &[Line]) -> History {
     by_hand::history(written, vec![phase(9_000, "final-reads")])
 }
 
-fn check(checker: &impl Checker, lines: &[Line]) -> Said {
-    said(checker, &history(lines))
+fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
+    verdict_of(checker, &history(lines))
 }
 
 const SEQUENCES: Sequences = Sequences { nodes: 2 };

@@ -119,10 +119,10 @@ async fn refusals_are_definite_and_failures_are_not() {
     let mut client = client_of_script().await;
     for (id, definite) in [("full", true), ("other", true), ("failing", false), ("garbled", false)] {
         let outcome = client.invoke(&OrderOp::Send(event(id)).into()).await;
-        let as_said = match definite {
+        let as_expected = match definite {
             true => matches!(outcome, Outcome::Fail(_)),
             false => matches!(outcome, Outcome::Info(_)),
         };
-        assert!(as_said, "{id}: {outcome:?}");
+        assert!(as_expected, "{id}: {outcome:?}");
     }
 }

@@ -4,7 +4,7 @@ use ordeal_core::{Checker, Finding, History, Verdict};
 use serde_json::json;
 
 use super::*;
-use crate::by_hand::{self, Said, VALID, Written, found, said};
+use crate::by_hand::{self, CheckResult, VALID, Written, found, verdict_of};
 
 /// `(client, f, input, from ms, kind, output)` of operations on one match, each of 5 ms.
 type Line = (u64, &'static str, Value, u64, &'static str, Value);
@@ -17,8 +17,8 @@ fn history(lines: &[Line]) -> History {
     by_hand::history(written, Vec::new())
 }
 
-fn check(checker: &impl Checker, lines: &[Line]) -> Said {
-    said(checker, &history(lines))
+fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
+    verdict_of(checker, &history(lines))
 }
 
 /// The score after the `n`-th goal is n : 0.

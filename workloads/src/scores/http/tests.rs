@@ -13,9 +13,9 @@ use super::*;
 
 /// Request ids in order of arrival.
 type Asked = Arc<Mutex<Vec<String>>>;
-type Said = (StatusCode, Json<Value>);
+type JsonResponse = (StatusCode, Json<Value>);
 
-async fn tell(State(asked): State<Asked>, Path(of): Path<String>, Json(body): Json<Value>) -> Said {
+async fn tell(State(asked): State<Asked>, Path(of): Path<String>, Json(body): Json<Value>) -> JsonResponse {
     let mut asked = asked.lock().unwrap();
     assert_eq!(body["request_id"], body["event"]);
     asked.push(body["request_id"].as_str().unwrap().to_owned());

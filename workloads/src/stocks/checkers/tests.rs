@@ -6,7 +6,7 @@ use ordeal_core::{History, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{self, Said, Written, event, found, said};
+use crate::by_hand::{self, CheckResult, Written, event, found, verdict_of};
 
 /// `(node, f, input, from ms, to ms, kind, output)` of operations on one symbol, each by its own client.
 type Line = (&'static str, &'static str, Value, u64, u64, &'static str, Value);
@@ -19,8 +19,8 @@ fn history(lines: &[Line], others: Vec<Value>) -> History {
     by_hand::history(written, others)
 }
 
-fn check(checker: &impl Checker, history: &History) -> Said {
-    said(checker, history)
+fn check(checker: &impl Checker, history: &History) -> CheckResult {
+    verdict_of(checker, history)
 }
 
 fn acquire(node: &'static str, from: u64, token: u64) -> Line {

@@ -52,11 +52,11 @@ fn check_operations(history: &History, operations: &[Operation<'_>]) -> Finding 
     let (during, quiet): (Vec<_>, Vec<_>) = handovers.iter().partition(disturbed);
     let count = handovers.len();
     let ((quiet_ms, quiet_key), (during_ms, during_key)) = (longest(quiet), longest(during));
-    let said = format!(
+    let summary = format!(
         "{count} handovers of customers; the longest took {quiet_ms:.0} ms, or {during_ms:.0} ms during a fault"
     );
     let verdict = if count == 0 { Verdict::Vacuous } else { Verdict::Valid };
-    Finding::new(NAME, verdict, said)
+    Finding::new(NAME, verdict, summary)
         .with("changes", count)
         .with("unavailable_ms_max", json!(quiet_ms))
         .with("unavailable_ms_max_customer", json!(quiet_key))

@@ -4,7 +4,7 @@ use ordeal_checkers::{AppendList, Linearizable};
 use ordeal_core::{Finding, History, Verdict};
 
 use super::*;
-use crate::by_hand::{self, Said, VALID, Written, checked, found, phase, said};
+use crate::by_hand::{self, CheckResult, VALID, Written, checked, found, phase, verdict_of};
 
 /// `(process, f, customer, input, from ms, kind, output)` of operations of 5 ms each.
 type Line = (u64, &'static str, Option<&'static str>, Value, u64, &'static str, Value);
@@ -28,8 +28,8 @@ fn look(checker: &impl Checker, lines: &[Line]) -> Finding {
     checked(checker, &history(lines))
 }
 
-fn check(checker: &impl Checker, lines: &[Line]) -> Said {
-    said(checker, &history(lines))
+fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
+    verdict_of(checker, &history(lines))
 }
 
 const A: Option<&str> = Some("r1/a");

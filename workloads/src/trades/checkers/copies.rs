@@ -157,7 +157,7 @@ impl<'a> Trade<'a> {
 
     /// An operation that shows that the trade is settled.
     fn settled(&self) -> Option<&'a Operation<'a>> {
-        let facts = self.facts.said_at_least(Status::Settled).map(|(_, op)| op).next();
+        let facts = self.facts.responses_at_least(Status::Settled).map(|(_, op)| op).next();
         facts.or_else(|| self.at_least(Status::Settled).map(|(_, op)| op).next())
     }
 
@@ -239,7 +239,7 @@ impl<'a> Trade<'a> {
         let reached = |status| self.at_least(status).next().is_some();
         let promised = [("submit", reached(Status::Rejected)), ("settle", reached(Status::Settled))];
         let mut broken =
-            self.facts.said.iter().filter(|(answer, op)| {
+            self.facts.responses.iter().filter(|(answer, op)| {
                 answer.status == Status::Pending && promised.contains(&(op.f(), false))
             });
         let (_, op) = broken.next()?;

@@ -35,7 +35,10 @@ fn check_operations(operations: &[Operation<'_>]) -> Finding {
         anomalies.extend(went_back(trade, facts));
     }
     let count = |status| {
-        facts_by_trade.values().filter(|facts| facts.said.iter().any(|(a, _)| a.status == status)).count()
+        facts_by_trade
+            .values()
+            .filter(|facts| facts.responses.iter().any(|(a, _)| a.status == status))
+            .count()
     };
     let [confirmed, rejected, settled] = [Status::Confirmed, Status::Rejected, Status::Settled].map(count);
     let otherwise = match (confirmed, settled) {
@@ -55,7 +58,8 @@ fn check_operations(operations: &[Operation<'_>]) -> Finding {
 
 fn contradiction(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
     let (details, confirmed) = facts.confirmed()?;
-    if let Some((_, rejected)) = facts.said.iter().find(|(answer, _)| answer.status == Status::Rejected) {
+    if let Some((_, rejected)) = facts.responses.iter().find(|(answer, _)| answer.status == Status::Rejected)
+    {
         let message = format!(
             "{} that the trade is rejected, but {} that it is confirmed.",
             answered(rejected),
@@ -63,7 +67,7 @@ fn contradiction(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
         );
         return Some(anomaly_of("confirmed-and-rejected", Some(trade), message, &[confirmed, *rejected]));
     }
-    let (other, op) = facts.said_at_least(Status::Confirmed).find(|(other, _)| *other != details)?;
+    let (other, op) = facts.responses_at_least(Status::Confirmed).find(|(other, _)| *other != details)?;
     let message = format!(
         "{} that the trade is confirmed as {other}, but {} had {details}.",
         answered(op),
@@ -76,7 +80,8 @@ fn unasked(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
     let asked = |details: &_, op: &Operation<'_>| {
         facts.asked.iter().any(|(asked, submit)| asked == details && submit.call < op.ret)
     };
-    let (details, op) = facts.said_at_least(Status::Confirmed).find(|(details, op)| !asked(details, op))?;
+    let (details, op) =
+        facts.responses_at_least(Status::Confirmed).find(|(details, op)| !asked(details, op))?;
     let message =
         format!("{} that the trade is confirmed as {details}, which nobody had asked for.", answered(op));
     Some(anomaly_of("confirmed-unasked", Some(trade), message, &[op]))
@@ -93,8 +98,8 @@ fn level(answer: &Answer) -> u8 {
 
 fn went_back(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
     let first =
-        |least| facts.said.iter().filter(move |(a, _)| level(a) >= least).min_by_key(|(_, op)| op.ret);
-    let reads = facts.said.iter().filter(|(_, op)| op.f() == "read");
+        |least| facts.responses.iter().filter(move |(a, _)| level(a) >= least).min_by_key(|(_, op)| op.ret);
+    let reads = facts.responses.iter().filter(|(_, op)| op.f() == "read");
     let mut back = reads.filter_map(|(answer, op)| {
         let (before, earlier) = first(level(answer) + 1).filter(|(_, earlier)| earlier.ret < op.call)?;
         Some((before, *earlier, answer, *op))

@@ -29,18 +29,18 @@ struct TradeFacts<'a> {
     /// Submissions that may have taken effect.
     asked: Vec<(Details, &'a Operation<'a>)>,
     /// Responses about this trade.
-    said: Vec<(Answer, &'a Operation<'a>)>,
+    responses: Vec<(Answer, &'a Operation<'a>)>,
 }
 
 impl<'a> TradeFacts<'a> {
     /// The first response with the status confirmed or a later one, with its details.
     fn confirmed(&self) -> Option<(&Details, &'a Operation<'a>)> {
-        self.said_at_least(Status::Confirmed).next()
+        self.responses_at_least(Status::Confirmed).next()
     }
 
     /// Responses with this status or a later one, with their details.
-    fn said_at_least(&self, status: Status) -> impl Iterator<Item = (&Details, &'a Operation<'a>)> {
-        let those = self.said.iter().filter(move |(answer, _)| answer.status >= status);
+    fn responses_at_least(&self, status: Status) -> impl Iterator<Item = (&Details, &'a Operation<'a>)> {
+        let those = self.responses.iter().filter(move |(answer, _)| answer.status >= status);
         those.filter_map(|(answer, op)| Some((answer.details.as_ref()?, *op)))
     }
 }
@@ -60,7 +60,9 @@ fn facts_by_trade<'a>(operations: &'a [Operation<'a>]) -> (BTreeMap<&'a str, Tra
         }
         match result::<Answer>(op) {
             // Responses about another trade are reported by [`Answers`].
-            Ok(answer) => facts.said.extend(answer.filter(|a| a.correlation_id == trade).map(|a| (a, op))),
+            Ok(answer) => {
+                facts.responses.extend(answer.filter(|a| a.correlation_id == trade).map(|a| (a, op)));
+            }
             Err(why) => unread.push(why),
         }
     }

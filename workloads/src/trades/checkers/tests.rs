@@ -4,7 +4,7 @@ use ordeal_core::{Checker, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{self, Said, VALID, Written, found, phase, said};
+use crate::by_hand::{self, CheckResult, VALID, Written, found, phase, verdict_of};
 
 /// `(process, node, f, trade, input, from ms, kind, output)` of operations of 5 ms each.
 type Line = (u64, &'static str, &'static str, Option<&'static str>, Value, u64, &'static str, Value);
@@ -24,8 +24,8 @@ fn history(lines: &[Line]) -> History {
     by_hand::history(written, vec![phase(900, "final-reads")])
 }
 
-fn check(checker: &impl Checker, lines: &[Line]) -> Said {
-    said(checker, &history(lines))
+fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
+    verdict_of(checker, &history(lines))
 }
 
 fn details(price: u64) -> Value {
@@ -40,8 +40,8 @@ fn answer(trade: &str, status: &str, price: u64) -> Value {
 
 /// Submits the trade `t1` with this price at this time; the response has this status.
 fn submit(from: u64, price: u64, status: &str) -> Line {
-    let said = answer("t1", status, price);
-    (from, "n1", "submit", Some("t1"), details(price), from, "ok", said)
+    let response = answer("t1", status, price);
+    (from, "n1", "submit", Some("t1"), details(price), from, "ok", response)
 }
 
 fn ended(kind: &'static str, mut line: Line) -> Line {
@@ -115,9 +115,9 @@ fn every_client_gets_the_response_to_its_own_request() {
     assert_eq!(check(&Answers, &of_another), found("swapped-reply"));
     // The other checkers ignore this response.
     assert_eq!(check(&Decisions, &of_another[..1]).0, Verdict::Vacuous);
-    for said in [answer("t1", "confirmed", 2), answer("t1", "confirmed", 0), answer("t1", "pending", 2)] {
+    for response in [answer("t1", "confirmed", 2), answer("t1", "confirmed", 0), answer("t1", "pending", 2)] {
         let mut other_details = lines.clone();
-        other_details[0].7 = said;
+        other_details[0].7 = response;
         assert_eq!(check(&Answers, &other_details), found("swapped-reply"));
     }
 }

@@ -135,12 +135,12 @@ async fn refusals_are_definite_and_failures_are_not() {
     {
         for op in [TradeOp::Submit(name.to_owned(), details()), TradeOp::Settle(name.to_owned())] {
             let outcome = client.invoke(&op.into()).await;
-            let as_said = if definite {
+            let as_expected = if definite {
                 matches!(outcome, Outcome::Fail(_))
             } else {
                 matches!(outcome, Outcome::Info(_))
             };
-            assert!(as_said, "{name}: {outcome:?}");
+            assert!(as_expected, "{name}: {outcome:?}");
         }
         let read = client.invoke(&TradeOp::Read(name.to_owned()).into()).await;
         assert!(matches!(read, Outcome::Fail(_)), "{name}: {read:?}");

@@ -67,7 +67,7 @@ fn a_claim_goes_from_submission_to_decision() {
     assert_eq!(core.claim("c1").unwrap().status, Status::Submitted);
     assert_eq!(
         apply(&mut core, confirm("c1", Department::Finance, Verdict::Reject)),
-        Answer::Refused(Refusal::SaidOtherwise)
+        Answer::Refused(Refusal::ConflictingVote)
     );
     match apply(&mut core, confirm("c1", Department::Approval, Verdict::Approve)) {
         Answer::Claim(claim) => assert_eq!((claim.status, claim.version), (Status::Approved, 5)),

@@ -18,7 +18,7 @@ fn seen() -> Vec<Line> {
     vec![read_order(500, "o1", story()[2].1.clone(), Some(2))]
 }
 
-const UNDECIDED: Said = (Verdict::Unknown, vec![]);
+const UNDECIDED: CheckResult = (Verdict::Unknown, vec![]);
 
 #[test]
 fn waiting_events_are_only_reported_after_the_quiet_period() {
@@ -50,7 +50,7 @@ fn waiting_events_are_only_reported_after_the_quiet_period() {
     settled.events.extend(settling.events);
     settled.events.sort_by_key(|event| event.time);
     (0..).zip(&mut settled.events).for_each(|(index, event)| event.index = index);
-    assert_eq!(said(&DELAYS, &settled), UNDECIDED, "the faults were only healed at 9500 ms");
+    assert_eq!(verdict_of(&DELAYS, &settled), UNDECIDED, "the faults were only healed at 9500 ms");
 }
 
 #[test]
@@ -72,19 +72,19 @@ fn node_names_in_responses_are_ignored_and_buffers_may_be_full() {
 
 #[test]
 fn the_status_of_an_unprocessed_order_agrees_with_earlier_responses() {
-    let said = |from, id, status| read_order(from, id, outcome(status, None, None, None), None);
+    let read_as = |from, id, status| read_order(from, id, outcome(status, None, None, None), None);
     let late = || send(300, &order("o9", 900, 1, &[]), "late", 910);
     let refused = || ended("fail", send(300, &order("o9", 900, 1, &[]), "", 0));
     let cases = [
-        (vec![late(), said(302, "o9", "none")], None),
-        (vec![late(), said(310, "o9", "late")], None),
-        (vec![late(), said(310, "o9", "none")], Some("went-back")),
-        (vec![late(), said(310, "o9", "buffered")], Some("read-otherwise")),
-        (vec![said(310, "o9", "none")], None),
-        (vec![late(), said(200, "o9", "late")], Some("read-otherwise")),
-        (vec![refused(), said(310, "o9", "buffered")], Some("read-otherwise")),
-        (vec![said(310, "o2", "late")], Some("read-otherwise")),
-        (vec![said(310, "o2", "confirmed")], Some("read-otherwise")),
+        (vec![late(), read_as(302, "o9", "none")], None),
+        (vec![late(), read_as(310, "o9", "late")], None),
+        (vec![late(), read_as(310, "o9", "none")], Some("went-back")),
+        (vec![late(), read_as(310, "o9", "buffered")], Some("read-otherwise")),
+        (vec![read_as(310, "o9", "none")], None),
+        (vec![late(), read_as(200, "o9", "late")], Some("read-otherwise")),
+        (vec![refused(), read_as(310, "o9", "buffered")], Some("read-otherwise")),
+        (vec![read_as(310, "o2", "late")], Some("read-otherwise")),
+        (vec![read_as(310, "o2", "confirmed")], Some("read-otherwise")),
         (
             vec![read_order(310, "o2", outcome("buffered", Some(10), None, None), None)],
             Some("read-otherwise"),
@@ -97,7 +97,7 @@ fn the_status_of_an_unprocessed_order_agrees_with_earlier_responses() {
     // Two sources have advanced one window past o2.
     let further = ["s1", "s3"].map(|source| send(300, &stock(source, source, 1_120, 1), "accepted", 0));
     for status in ["none", "late", "buffered"] {
-        let lines = whole([seen(), further.to_vec(), vec![said(310, "o2", status)]].concat());
+        let lines = whole([seen(), further.to_vec(), vec![read_as(310, "o2", status)]].concat());
         assert!(check(&DELAYS, &lines).1.contains(&"overdue".to_owned()), "{status}");
     }
 }
