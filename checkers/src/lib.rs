@@ -12,6 +12,7 @@
 //! Each checker has its own module. [`CHECKERS`] lists all of them; [`MODELS`] and [`JUDGES`] are those that can check
 //! a history file by name.
 
+mod compat;
 mod convergence;
 mod counter_bounds;
 mod crashes;
@@ -46,6 +47,8 @@ mod violations;
 pub mod wording;
 pub mod words;
 
+#[expect(deprecated, reason = "exports the old names")]
+pub use compat::Strangers;
 pub use convergence::Convergence;
 pub use counter_bounds::CounterBounds;
 pub use crashes::{Crashes, is_allowed_panic, panics_in_log};
@@ -71,7 +74,7 @@ pub use staleness::Staleness;
 pub use stats::Stats;
 pub use total_queue::TotalQueue;
 pub use transactions::{Bank, Isolation, Level, ListAppend, LongFork, RwRegister, Sessions, WeakIsolation};
-pub use understood::{Functions, Renamed, Strangers, Understood};
+pub use understood::{Functions, Renamed, Understood, UnknownOperations};
 pub use unique_ids::UniqueIds;
 
 /// The name and description of a checker, as printed in lists and help texts.

@@ -13,7 +13,7 @@
 //! although they should: they never reach a FUSE file system. sync_file_range(2) does not guarantee durability. A
 //! synchronous write within the synced size of a file only syncs its own pages. For failed syncs, see `writeback`.
 //!
-//! Faults prove their effect by [`Disk::affected`], [`Disk::unsynced`], [`Lost`], [`Sprung`] and the files themselves.
+//! Faults prove their effect by [`Disk::affected`], [`Disk::unsynced`], [`Lost`], [`TrapHit`] and the files themselves.
 //!
 //! Sources: the kernel's `Documentation/filesystems/fuse.rst`; for the states after a power loss, LazyFS (Ramos et al.,
 //! VLDB 2024) and ALICE (Pillai et al., OSDI 2014).
@@ -202,7 +202,7 @@ pub(crate) struct Trap {
 
 /// Where a trap has killed its node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Sprung {
+pub(crate) struct TrapHit {
     pub(crate) call: Call,
     pub(crate) path: String,
     /// The call's number.
@@ -218,7 +218,7 @@ pub(crate) struct Armed {
 
 impl Armed {
     /// Waits until it has killed the node. Blocks.
-    pub(crate) fn wait(&self, timeout: Duration) -> Option<Sprung> {
+    pub(crate) fn wait(&self, timeout: Duration) -> Option<TrapHit> {
         self.spring.wait(timeout)
     }
 }
@@ -281,7 +281,7 @@ impl Disk {
     }
 
     /// Unmounts the disk. All data counts as synced.
-    fn take_off(&self, state: &mut State) -> Result<(), String> {
+    fn sync_and_unmount(&self, state: &mut State) -> Result<(), String> {
         let Some(mounted) = state.mounted.take() else { return Ok(()) };
         let flushed = mounted.flush();
         state.core.die();
@@ -292,7 +292,7 @@ impl Disk {
     }
 
     fn unmount(&self) -> Result<(), String> {
-        self.take_off(&mut self.state())?;
+        self.sync_and_unmount(&mut self.state())?;
         if !self.files.exists() {
             return Ok(());
         }
@@ -366,7 +366,7 @@ impl Disk {
     /// remounts the disk. All data counts as synced. Blocks.
     pub(crate) fn offline<T>(&self, act: impl FnOnce(&Path) -> Result<T, String>) -> Result<T, String> {
         let mut state = self.state();
-        let acted = self.take_off(&mut state).and_then(|()| act(&self.files));
+        let acted = self.sync_and_unmount(&mut state).and_then(|()| act(&self.files));
         self.remount(&mut state)?;
         acted
     }

@@ -50,21 +50,26 @@ impl Group {
 pub enum Excludes {
     /// None: it can overlap with all others.
     Nothing,
-    /// Kinds that stop or restart nodes: a dead node cannot be paused.
+    /// Write [`Excludes::LIFECYCLE`].
     Lives,
-    /// The same, but the fault plans its own steps ([`ordeal_core::Fault::course`]), also for times when another one of
-    /// the group is active, and then waits until that has ended.
+    /// Write [`Excludes::LIFECYCLE_QUEUED`].
     LivesInTurn,
     /// Kinds that set the nodes' clocks.
     Clocks,
 }
 
 impl Excludes {
+    /// Kinds that stop or restart nodes: a dead node cannot be paused.
+    pub const LIFECYCLE: Self = Self::Lives;
+    /// The same, but the fault plans its own steps ([`ordeal_core::Fault::course`]), also for times when another one of
+    /// the group is active, and then waits until that has ended.
+    pub const LIFECYCLE_QUEUED: Self = Self::LivesInTurn;
+
     /// The name of the exclusion group.
     pub fn class(self) -> Option<&'static str> {
         match self {
             Self::Nothing => None,
-            Self::Lives | Self::LivesInTurn => Some("lives"),
+            Self::LIFECYCLE | Self::LIFECYCLE_QUEUED => Some("lives"),
             Self::Clocks => Some("clocks"),
         }
     }
@@ -75,8 +80,7 @@ impl Excludes {
 pub enum Severity {
     /// It must: included in `--faults all`.
     Survivable,
-    /// Few systems promise to (synced data is damaged, a checksum is defeated): only if requested by
-    /// name.
+    /// It damages synced data or defeats a checksum, which few systems promise to survive: only if requested by name.
     Damaging,
     /// It needs arguments or a manifest that only the user can provide: only if requested by name.
     OnRequest,
@@ -120,17 +124,17 @@ macro_rules! registry {
 
 // One line per fault. See "Adding a fault" in the README.
 registry! {
-    kind((kill::NAME, kill::ABOUT), Group::Process, Excludes::Lives, Survivable, kill::build),
-    kind((pause::NAME, pause::ABOUT), Group::Process, Excludes::Lives, Survivable, pause::build),
-    kind((rolling_restart::NAME, rolling_restart::ABOUT), Group::Process, Excludes::Lives, Survivable, rolling_restart::build),
-    kind((crash_loop::NAME, crash_loop::ABOUT), Group::Process, Excludes::Lives, Survivable, crash_loop::build),
-    kind((restart_with::NAME, restart_with::ABOUT), Group::Process, Excludes::Lives, OnRequest, restart_with::build) => restart_with::EXAMPLE,
-    kind((upgrade::NAME, upgrade::ABOUT), Group::Process, Excludes::LivesInTurn, OnRequest, upgrade::build),
+    kind((kill::NAME, kill::ABOUT), Group::Process, Excludes::LIFECYCLE, Survivable, kill::build),
+    kind((pause::NAME, pause::ABOUT), Group::Process, Excludes::LIFECYCLE, Survivable, pause::build),
+    kind((rolling_restart::NAME, rolling_restart::ABOUT), Group::Process, Excludes::LIFECYCLE, Survivable, rolling_restart::build),
+    kind((crash_loop::NAME, crash_loop::ABOUT), Group::Process, Excludes::LIFECYCLE, Survivable, crash_loop::build),
+    kind((restart_with::NAME, restart_with::ABOUT), Group::Process, Excludes::LIFECYCLE, OnRequest, restart_with::build) => restart_with::EXAMPLE,
+    kind((upgrade::NAME, upgrade::ABOUT), Group::Process, Excludes::LIFECYCLE_QUEUED, OnRequest, upgrade::build),
     kind((action::NAME, action::ABOUT), Group::Process, Excludes::Nothing, OnRequest, action::build),
-    kind((slow_process::NAME, slow_process::ABOUT), Group::Process, Excludes::Lives, Survivable, slow_process::build),
-    kind((memory_limit::KIND.name, memory_limit::KIND.about), Group::Process, Excludes::Lives, Survivable, |_| limits::build(&memory_limit::KIND)),
-    kind((fd_limit::KIND.name, fd_limit::KIND.about), Group::Process, Excludes::Lives, Survivable, |_| limits::build(&fd_limit::KIND)),
-    kind((crash_at_line::NAME, crash_at_line::ABOUT), Group::Process, Excludes::Lives, OnRequest, crash_at_line::build) => crash_at_line::EXAMPLE,
+    kind((slow_process::NAME, slow_process::ABOUT), Group::Process, Excludes::LIFECYCLE, Survivable, slow_process::build),
+    kind((memory_limit::KIND.name, memory_limit::KIND.about), Group::Process, Excludes::LIFECYCLE, Survivable, |_| limits::build(&memory_limit::KIND)),
+    kind((fd_limit::KIND.name, fd_limit::KIND.about), Group::Process, Excludes::LIFECYCLE, Survivable, |_| limits::build(&fd_limit::KIND)),
+    kind((crash_at_line::NAME, crash_at_line::ABOUT), Group::Process, Excludes::LIFECYCLE, OnRequest, crash_at_line::build) => crash_at_line::EXAMPLE,
     kind((partition::NAME, partition::ABOUT), Group::Network, Excludes::Nothing, Survivable, partition::build),
     kind((link::DELAY.name, link::DELAY.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::DELAY, context)),
     kind((link::LOSS.name, link::LOSS.about), Group::Link, Excludes::Nothing, Survivable, |context| link::build(&link::LOSS, context)),
@@ -144,19 +148,19 @@ registry! {
     kind((clock::STEP, clock::STEP_ABOUT), Group::Clock, Excludes::Clocks, Survivable, clock::build_step),
     kind((clock::STROBE, clock::STROBE_ABOUT), Group::Clock, Excludes::Clocks, Survivable, clock::build_strobe),
     kind((clock::DRIFT, clock::DRIFT_ABOUT), Group::Clock, Excludes::Clocks, Survivable, clock::build_drift),
-    kind((power_loss::NAME, power_loss::ABOUT), Group::Disk, Excludes::Lives, Survivable, power_loss::build),
-    kind((power_loss::TORN_NAME, power_loss::TORN_ABOUT), Group::Disk, Excludes::Lives, Survivable, power_loss::build_torn),
-    kind((crash_point::NAME, crash_point::ABOUT), Group::Disk, Excludes::Lives, Survivable, crash_point::build),
-    kind((rules::disk_error::KIND.name, rules::disk_error::KIND.about), Group::Disk, Excludes::Lives, Survivable, |context| rules::build(&rules::disk_error::KIND, context)),
-    kind((rules::disk_full::KIND.name, rules::disk_full::KIND.about), Group::Disk, Excludes::Lives, Survivable, |context| rules::build(&rules::disk_full::KIND, context)),
+    kind((power_loss::NAME, power_loss::ABOUT), Group::Disk, Excludes::LIFECYCLE, Survivable, power_loss::build),
+    kind((power_loss::TORN_NAME, power_loss::TORN_ABOUT), Group::Disk, Excludes::LIFECYCLE, Survivable, power_loss::build_torn),
+    kind((crash_point::NAME, crash_point::ABOUT), Group::Disk, Excludes::LIFECYCLE, Survivable, crash_point::build),
+    kind((rules::disk_error::KIND.name, rules::disk_error::KIND.about), Group::Disk, Excludes::LIFECYCLE, Survivable, |context| rules::build(&rules::disk_error::KIND, context)),
+    kind((rules::disk_full::KIND.name, rules::disk_full::KIND.about), Group::Disk, Excludes::LIFECYCLE, Survivable, |context| rules::build(&rules::disk_full::KIND, context)),
     kind((rules::slow_disk::KIND.name, rules::slow_disk::KIND.about), Group::Disk, Excludes::Nothing, Survivable, |context| rules::build(&rules::slow_disk::KIND, context)),
-    kind((rules::bit_flip::KIND.name, rules::bit_flip::KIND.about), Group::Disk, Excludes::Lives, Damaging, |context| rules::build(&rules::bit_flip::KIND, context)),
-    kind((damage::bit_rot::KIND.name, damage::bit_rot::KIND.about), Group::Disk, Excludes::Lives, Damaging, |context| damage::build(&damage::bit_rot::KIND, context)),
-    kind((damage::truncate::KIND.name, damage::truncate::KIND.about), Group::Disk, Excludes::Lives, Damaging, |context| damage::build(&damage::truncate::KIND, context)),
-    kind((rollback::NAME, rollback::ABOUT), Group::Disk, Excludes::Lives, Damaging, rollback::build),
+    kind((rules::bit_flip::KIND.name, rules::bit_flip::KIND.about), Group::Disk, Excludes::LIFECYCLE, Damaging, |context| rules::build(&rules::bit_flip::KIND, context)),
+    kind((damage::bit_rot::KIND.name, damage::bit_rot::KIND.about), Group::Disk, Excludes::LIFECYCLE, Damaging, |context| damage::build(&damage::bit_rot::KIND, context)),
+    kind((damage::truncate::KIND.name, damage::truncate::KIND.about), Group::Disk, Excludes::LIFECYCLE, Damaging, |context| damage::build(&damage::truncate::KIND, context)),
+    kind((rollback::NAME, rollback::ABOUT), Group::Disk, Excludes::LIFECYCLE, Damaging, rollback::build),
     kind((join::NAME, join::ABOUT), Group::Membership, Excludes::Nothing, Survivable, join::build),
-    kind((leave::LEAVE, leave::LEAVE_ABOUT), Group::Membership, Excludes::LivesInTurn, Survivable, leave::build_leave),
-    kind((leave::REPLACE, leave::REPLACE_ABOUT), Group::Membership, Excludes::LivesInTurn, Survivable, leave::build_replace),
+    kind((leave::LEAVE, leave::LEAVE_ABOUT), Group::Membership, Excludes::LIFECYCLE_QUEUED, Survivable, leave::build_leave),
+    kind((leave::REPLACE, leave::REPLACE_ABOUT), Group::Membership, Excludes::LIFECYCLE_QUEUED, Survivable, leave::build_replace),
 }
 
 /// All kinds of fault.

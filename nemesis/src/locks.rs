@@ -30,7 +30,7 @@ pub(crate) fn planned(step: &FaultStep) -> Vec<Lock> {
     let Some(kind) = crate::find(&step.fault) else { return Vec::new() };
     match (kind.group, kind.excludes) {
         (Group::Network | Group::Link, _) => Vec::new(),
-        (Group::Membership, _) | (_, Excludes::LivesInTurn) => vec![Lock::cluster(kind.name)],
+        (Group::Membership, _) | (_, Excludes::LIFECYCLE_QUEUED) => vec![Lock::cluster(kind.name)],
         _ if step.args["nodes"] == "all" => vec![Lock::cluster(resource(kind.name))],
         _ => {
             let nodes = step.args.get("order").unwrap_or(&step.args["nodes"]);

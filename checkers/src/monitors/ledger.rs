@@ -191,9 +191,9 @@ impl<'c> Run<'c> {
             let mut seen = HashSet::new();
             let mut ahead: Vec<Config> =
                 configs.iter().filter(|config| config.done & goal == 0).copied().collect();
-            while let Some(config) = ahead.pop().filter(|_| self.sets.may_go_on()) {
+            while let Some(config) = ahead.pop().filter(|_| self.sets.within_budget()) {
                 if seen.insert((config.done, config.used)) {
-                    self.go_on(&config, (slot, call), large, &mut reached, &mut ahead);
+                    self.expand(&config, (slot, call), large, &mut reached, &mut ahead);
                 }
             }
             if !reached.is_empty() {
@@ -220,7 +220,7 @@ impl<'c> Run<'c> {
     }
 
     /// All ways from a configuration to the next read that is answered, and to the call that ends.
-    fn go_on(
+    fn expand(
         &mut self,
         config: &Config,
         (slot, call): (usize, u32),

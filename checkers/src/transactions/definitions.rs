@@ -323,10 +323,10 @@ impl<'h> Snapshots<'h> {
 
     fn explain(&self) -> bool {
         let so = So { far: self.first.clone(), running: BTreeMap::new(), committed: BTreeSet::new() };
-        self.go_on(&so)
+        self.can_complete(&so)
     }
 
-    fn go_on(&self, so: &So) -> bool {
+    fn can_complete(&self, so: &So) -> bool {
         let all = 0..self.ops.len();
         if all.clone().all(|i| self.ops[i].kind() == EventKind::Info || so.committed.contains(&i)) {
             return true;
@@ -343,7 +343,7 @@ impl<'h> Snapshots<'h> {
             };
             let mut so = so.clone();
             so.running.insert(i, writes);
-            self.go_on(&so)
+            self.can_complete(&so)
         };
         let commits = |(i, writes): (&usize, &BTreeMap<u64, Value>)| {
             let mut so = so.clone();
@@ -355,7 +355,7 @@ impl<'h> Snapshots<'h> {
                 return false;
             }
             so.far.extend(writes.clone());
-            self.go_on(&so)
+            self.can_complete(&so)
         };
         so.running.iter().any(commits) || all.clone().any(begins)
     }

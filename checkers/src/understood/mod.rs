@@ -7,7 +7,7 @@
 
 mod start;
 mod stored;
-mod strangers;
+mod unknown_operations;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ use crate::words::{count, listed};
 pub(crate) use start::suspected_initial;
 use start::{InitialForm, Start};
 use stored::Stored;
-pub use strangers::Strangers;
+pub use unknown_operations::UnknownOperations;
 
 /// The operations that a checker supports.
 #[derive(Clone, Copy, Debug)]
@@ -167,7 +167,9 @@ impl Understood {
             return Finding::new(finding.checker, Verdict::Unknown, why);
         }
         let missing_initial = self.missing_initial.filter(|_| finding.verdict == Verdict::Invalid);
-        if let Some(unknown) = missing_initial.and_then(|form| caveats.start.doubt(&finding.checker, form)) {
+        if let Some(unknown) =
+            missing_initial.and_then(|form| caveats.start.excuse_violation(&finding.checker, form))
+        {
             return unknown;
         }
         if let Some((_, initial)) = &self.assumed {

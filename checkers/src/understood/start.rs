@@ -161,7 +161,7 @@ impl Start {
     }
 
     /// The finding if the initial state may explain a violation. It says how to specify that state.
-    pub(super) fn doubt(&self, checker: &str, form: InitialForm) -> Option<Finding> {
+    pub(super) fn excuse_violation(&self, checker: &str, form: InitialForm) -> Option<Finding> {
         let unknown = |why: String| Finding::new(checker, Verdict::Unknown, why);
         if form == InitialForm::Accounts {
             let total = self.total.flatten().filter(|total| *total != 0)?;

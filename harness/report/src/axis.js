@@ -378,8 +378,8 @@
       const at = Math.floor((py - tracks.nodes[node].y) / lane);
       for (let i = first; i < last; i++) {
         if (ops.node[i] !== node || ops.lane[i] !== at) continue;
-        const away = Math.max(x(ops.from[i]) - px, px - x(end(i)), 0);
-        if (away < nearest) [best, nearest] = [i, away];
+        const distance = Math.max(x(ops.from[i]) - px, px - x(end(i)), 0);
+        if (distance < nearest) [best, nearest] = [i, distance];
       }
     }
     return best;

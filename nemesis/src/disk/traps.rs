@@ -9,7 +9,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::pattern::is_about;
-use super::{Call, Sprung, Trap};
+use super::{Call, Trap, TrapHit};
 
 /// The longest wait for the caller to be killed.
 const DOOM_TIMEOUT: Duration = Duration::from_secs(1);
@@ -27,13 +27,13 @@ pub(super) struct Traps {
 pub(super) struct Spring {
     trap: Trap,
     state: Mutex<State>,
-    sprung: Condvar,
+    hit: Condvar,
 }
 
 #[derive(Debug, Default)]
 struct State {
     count: u64,
-    sprung: Option<Sprung>,
+    hit: Option<TrapHit>,
 }
 
 impl Spring {
@@ -55,15 +55,15 @@ impl Spring {
         (self.trap.kill)();
         let path = names.first().map(|name| name.display().to_string()).unwrap_or_default();
         let mut state = self.state();
-        state.sprung = Some(Sprung { call, path, count: state.count });
-        self.sprung.notify_all();
+        state.hit = Some(TrapHit { call, path, count: state.count });
+        self.hit.notify_all();
     }
 
     /// Waits until it has killed the node.
-    pub(super) fn wait(&self, timeout: Duration) -> Option<Sprung> {
+    pub(super) fn wait(&self, timeout: Duration) -> Option<TrapHit> {
         let state = self.state();
-        let waited = self.sprung.wait_timeout_while(state, timeout, |state| state.sprung.is_none());
-        waited.unwrap_or_else(PoisonError::into_inner).0.sprung.clone()
+        let waited = self.hit.wait_timeout_while(state, timeout, |state| state.hit.is_none());
+        waited.unwrap_or_else(PoisonError::into_inner).0.hit.clone()
     }
 }
 
@@ -79,7 +79,7 @@ impl Traps {
     }
 
     pub(super) fn arm(&self, trap: Trap) -> Arc<Spring> {
-        let spring = Arc::new(Spring { trap, state: Mutex::default(), sprung: Condvar::new() });
+        let spring = Arc::new(Spring { trap, state: Mutex::default(), hit: Condvar::new() });
         let mut armed = self.armed();
         armed.push(Arc::clone(&spring));
         self.any.store(true, Ordering::Release);

@@ -89,7 +89,7 @@ impl Content {
 
     pub(super) fn write(&self, file: &File, at: u64, data: &[u8]) -> io::Result<()> {
         let mut changes = self.changes();
-        changes.put_aside(file, at, data.len() as u64)?;
+        changes.save_synced_pages(file, at, data.len() as u64)?;
         match file.write_all_at(data, at) {
             Ok(()) => changes.size = changes.size.max(at + data.len() as u64),
             Err(e) => {
@@ -105,7 +105,7 @@ impl Content {
         let mut changes = self.changes();
         if to < changes.size {
             let gone = changes.size - to;
-            changes.put_aside(file, to, gone)?;
+            changes.save_synced_pages(file, to, gone)?;
         }
         file.set_len(to)?;
         changes.size = to;
@@ -116,7 +116,7 @@ impl Content {
     pub(super) fn allocate(&self, file: &File, mode: FallocateFlags, at: u64, bytes: u64) -> io::Result<()> {
         let mut changes = self.changes();
         if mode.intersects(FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_ZERO_RANGE) {
-            changes.put_aside(file, at, bytes)?;
+            changes.save_synced_pages(file, at, bytes)?;
         }
         fallocate(file, mode, at as i64, bytes as i64)?;
         if !mode.contains(FallocateFlags::FALLOC_FL_KEEP_SIZE) {
@@ -185,7 +185,7 @@ impl Changes {
     }
 
     /// Saves the synced contents of pages that are about to change.
-    fn put_aside(&mut self, file: &File, at: u64, bytes: u64) -> io::Result<()> {
+    fn save_synced_pages(&mut self, file: &File, at: u64, bytes: u64) -> io::Result<()> {
         self.writeback.replaced(at..at.saturating_add(bytes));
         let end = at.saturating_add(bytes).min(self.synced);
         if at >= end {

@@ -21,7 +21,7 @@ use tokio::sync::Mutex;
 use super::adaptive::{Fallback, unmarked};
 use super::{NodeChoice, checked_share, disks_of, draw_seed, read_path_and_seed, take_call};
 use crate::args::parse;
-use crate::disk::{Armed, Call, Disk, Lost, Sprung, Trap};
+use crate::disk::{Armed, Call, Disk, Lost, Trap, TrapHit};
 use crate::lifecycle::KilledNodes;
 use crate::lifecycle::trigger::{Trigger, triggers};
 use crate::node_fault::{NodeFault, Setup, on_nodes};
@@ -35,7 +35,7 @@ const EXPECTED: &str = r#"{"nodes": …, "call": "fsync", "path": "*.wal" or nul
 /// The highest `nth` that is drawn.
 const NTH_MAX: u64 = 20;
 /// The longest wait for a trap's report after the node has died.
-const SPRUNG_TIMEOUT: Duration = Duration::from_secs(1);
+const HIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) fn build(context: &Arc<FaultContext>) -> Box<dyn Fault> {
     let fault = CrashPoint {
@@ -202,8 +202,8 @@ impl NodeFault for CrashPoint {
         }
         let mut at = Vec::new();
         for Armament { node, armed } in armaments {
-            if let Some(sprung) = blocking(move || armed.wait(SPRUNG_TIMEOUT)).await? {
-                let Sprung { call, path, count } = sprung;
+            if let Some(hit) = blocking(move || armed.wait(HIT_TIMEOUT)).await? {
+                let TrapHit { call, path, count } = hit;
                 at.push(json!({ "node": node, "call": call, "path": path, "count": count }));
             }
         }

@@ -149,7 +149,7 @@ pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u6
         let twice = |kind: &Kind| duration_ms >= LONG_MS && FREQUENT.contains(&kind.name);
         // In the same deck as the rest of their group, so that drawn faults of the group never overlap.
         let dealt_as = |kind: &Kind| match kind.excludes {
-            Excludes::LivesInTurn => Excludes::Lives,
+            Excludes::LIFECYCLE_QUEUED => Excludes::LIFECYCLE,
             other => other,
         };
         let of_it = kinds.iter().enumerate().filter(|(_, kind)| dealt_as(kind) == excludes);
@@ -157,7 +157,7 @@ pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u6
         Deck { wanted: all.len() * turns, all, cards: Vec::new(), alone: excludes != Excludes::Nothing }
     };
     let mut decks: Vec<Deck> =
-        [Excludes::Lives, Excludes::Clocks, Excludes::Nothing].map(deck).into_iter().collect();
+        [Excludes::LIFECYCLE, Excludes::Clocks, Excludes::Nothing].map(deck).into_iter().collect();
     decks.retain(|deck| !deck.all.is_empty());
     let most = decks.iter().map(|deck| deck.wanted).max().unwrap_or(0);
     let tight = room_ms / PERIOD_MS < (most + most / (GROUP - 1)) as u64;

@@ -13,7 +13,7 @@ const LEAD_MS_MIN: u64 = 50;
 fn class(step: &FaultStep) -> &str {
     let excludes = crate::find(&step.fault).map(|kind| kind.excludes);
     excludes
-        .filter(|excludes| *excludes != Excludes::LivesInTurn)
+        .filter(|excludes| *excludes != Excludes::LIFECYCLE_QUEUED)
         .and_then(Excludes::class)
         .unwrap_or(&step.fault)
 }
@@ -69,11 +69,11 @@ pub fn once_at_a_time(steps: &[FaultStep]) -> Result<(), String> {
 /// node proves nothing. Moves it to shortly before the nodes go down.
 pub(super) fn find_alive(steps: &mut [FaultStep], kind: &str) {
     // It was drawn for a time without any other fault that stops nodes.
-    if crate::class(kind) == Excludes::Lives.class() {
+    if crate::class(kind) == Excludes::LIFECYCLE.class() {
         return;
     }
     let ends_lives = |step: &FaultStep| {
-        step.trigger.is_none() && class(step) == Excludes::Lives.class().unwrap_or_default()
+        step.trigger.is_none() && class(step) == Excludes::LIFECYCLE.class().unwrap_or_default()
     };
     let lives: Vec<(u64, u64)> =
         steps.iter().filter(|s| ends_lives(s)).map(|s| (s.at_ms, s.at_ms.saturating_add(s.for_ms))).collect();

@@ -53,7 +53,7 @@ fn schedules_hold_their_invariants() {
                 if duration_ms < 10_000 {
                     continue;
                 }
-                for class in [Excludes::Lives, Excludes::Clocks] {
+                for class in [Excludes::LIFECYCLE, Excludes::Clocks] {
                     let of_class: Vec<_> =
                         steps.iter().filter(|s| crate::find(&s.fault).unwrap().excludes == class).collect();
                     let apart = |w: &[&FaultStep]| w[0].at_ms + w[0].for_ms <= w[1].at_ms;
@@ -70,10 +70,11 @@ fn every_kind_begins_at_least_once_while_all_nodes_run() {
         for duration_ms in [10_000, 15_000, 20_000, 60_000] {
             for seed in 0..500 {
                 let steps = with(set, duration_ms, seed);
-                let (lives, others): (Vec<_>, Vec<_>) =
-                    steps.iter().partition(|s| crate::find(&s.fault).unwrap().excludes == Excludes::Lives);
+                let (lives, others): (Vec<_>, Vec<_>) = steps
+                    .iter()
+                    .partition(|s| crate::find(&s.fault).unwrap().excludes == Excludes::LIFECYCLE);
                 let down = |at_ms: u64| lives.iter().any(|l| (l.at_ms..l.at_ms + l.for_ms).contains(&at_ms));
-                for kind in kinds(set).iter().filter(|kind| kind.excludes != Excludes::Lives) {
+                for kind in kinds(set).iter().filter(|kind| kind.excludes != Excludes::LIFECYCLE) {
                     let alive = others.iter().any(|s| s.fault == kind.name && !down(s.at_ms));
                     assert!(alive, "{}, {duration_ms} ms, seed {seed}: {steps:?}", kind.name);
                 }

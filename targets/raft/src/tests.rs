@@ -210,8 +210,8 @@ async fn a_lagging_node_catches_up_from_a_snapshot() {
     let cluster = Cluster::new(3, Defects::default()).await;
     let mut nodes = cluster.start_all().await;
     nodes[0].consensus.propose("first", &1_000).await.unwrap();
-    let away = nodes.pop().unwrap();
-    away.stop().await;
+    let lagging = nodes.pop().unwrap();
+    lagging.stop().await;
     for n in 0..100 {
         nodes[0].consensus.propose(&format!("r{n}"), &n).await.unwrap();
     }

@@ -180,7 +180,7 @@ impl MaelstromClient {
         let value = &op.value;
         let field = |answer: Result<Value, RequestError>, name: &str| nullable(&answer?, name);
         // As in Maelstrom: a node that answers with an error may have kept the value all the same.
-        let doubted = |answer: Result<Value, RequestError>| match answer {
+        let errors_are_unknown = |answer: Result<Value, RequestError>| match answer {
             Err(RequestError::Failed(why)) if why.starts_with(ERROR) => Err(RequestError::Unknown(why)),
             other => other.map(|_| Value::Null),
         };
@@ -196,9 +196,11 @@ impl MaelstromClient {
                 self.ask(json!({ "type": "broadcast", "message": value })).await.map(|_| Value::Null)
             }
             ("broadcast", _) => field(self.ask(json!({ "type": "read" })).await, "messages"),
-            ("g-set", "add") => doubted(self.ask(json!({ "type": "add", "element": value })).await),
+            ("g-set", "add") => {
+                errors_are_unknown(self.ask(json!({ "type": "add", "element": value })).await)
+            }
             ("g-counter" | "pn-counter", "add") => {
-                doubted(self.ask(json!({ "type": "add", "delta": value })).await)
+                errors_are_unknown(self.ask(json!({ "type": "add", "delta": value })).await)
             }
             ("g-set" | "g-counter" | "pn-counter", _) => {
                 field(self.ask(json!({ "type": "read" })).await, "value")

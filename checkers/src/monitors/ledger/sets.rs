@@ -53,7 +53,7 @@ impl Sets {
     }
 
     /// Whether the allowance for this event permits another step.
-    pub(super) fn may_go_on(&self) -> bool {
+    pub(super) fn within_budget(&self) -> bool {
         self.work < WORK_MAX
     }
 

@@ -18,8 +18,8 @@ const REASONS: usize = 30;
 
 /// The reasons for learned edges.
 #[derive(Default)]
-struct Because {
-    told: Vec<String>,
+struct Justification {
+    reasons: Vec<String>,
     /// The transactions involved.
     members: Vec<u32>,
     /// Whether a conclusion required trying both alternatives.
@@ -57,18 +57,18 @@ pub(super) fn anomaly(
     // Two transactions that both write a key contradict one another by what they read there before.
     let writes = |edge: &Edge| matches!(edge.kind, Kind::On | Kind::Ww);
     let overwrites = halves.is_some() && cycle.edges.iter().all(writes);
-    let because = words.because(&cycle);
-    let name = match because.tried {
+    let justification = words.justify(&cycle);
+    let name = match justification.tried {
         true => "nonserializable".to_owned(),
-        false if overwrites => cycle.name_given(&because.premises).replacen("G0", "G-single", 1),
-        false => cycle.name_given(&because.premises),
+        false if overwrites => cycle.name_given(&justification.premises).replacen("G0", "G-single", 1),
+        false => cycle.name_given(&justification.premises),
     };
     let did = |t| whole.did(words.whole(t));
     let mut anomaly = cycle.anomaly(name, &raw.txns, |e| words.key(e), |e| words.why(e), did);
     if overwrites && cycle.edges.len() == 2 {
         call(&mut anomaly, "lost update");
     }
-    let Because { told: because, members, tried, .. } = because;
+    let Justification { reasons, members, tried, .. } = justification;
     if tried {
         anomaly.message = format!(
             "{} Not all of this follows directly: where the results leave open which write came first, both \
@@ -76,8 +76,8 @@ pub(super) fn anomaly(
             anomaly.message
         );
     }
-    if !because.is_empty() {
-        anomaly.message = format!("{} Also: {}.", anomaly.message, because.join("; "));
+    if !reasons.is_empty() {
+        anomaly.message = format!("{} Also: {}.", anomaly.message, reasons.join("; "));
     }
     let more = members.iter().filter_map(|&t| whole.txns.get(t as usize)).flat_map(Txn::events);
     for event in more {
@@ -178,10 +178,10 @@ impl Words<'_> {
     }
 
     /// The reasons for the learned edges of a cycle, and for those that they depend on.
-    fn because(&self, cycle: &Cycle) -> Because {
+    fn justify(&self, cycle: &Cycle) -> Justification {
         let number = |e: &Edge| (e.kind == Kind::Ww).then_some(e.label);
         let mut work: VecDeque<u32> = cycle.edges.iter().filter_map(number).collect();
-        let (mut because, mut done) = (Because::default(), HashSet::new());
+        let (mut justification, mut done) = (Justification::default(), HashSet::new());
         while let Some(learned) = work.pop_front() {
             let Some(learned) =
                 self.refutation.learned.get(learned as usize).filter(|_| done.insert(learned))
@@ -189,7 +189,7 @@ impl Words<'_> {
                 continue;
             };
             let Reason::Between { way, .. } = &learned.reason else {
-                because.tried = true;
+                justification.tried = true;
                 continue;
             };
             let path = self.path(way);
@@ -203,19 +203,22 @@ impl Words<'_> {
                 let text = format!("{} before {}: {why}", self.name(step.from), self.name(step.to));
                 let (from, to) = (self.whole(step.from), self.whole(step.to));
                 if from != to {
-                    because.premises.push(weakest_kind(&step, &self.raw.txns));
+                    justification.premises.push(weakest_kind(&step, &self.raw.txns));
                 }
-                if from != to && because.told.len() < REASONS && !because.told.contains(&text) {
-                    because.told.push(text);
-                    because.members.extend([from, to]);
+                if from != to
+                    && justification.reasons.len() < REASONS
+                    && !justification.reasons.contains(&text)
+                {
+                    justification.reasons.push(text);
+                    justification.members.extend([from, to]);
                 }
             }
         }
         let in_cycle: HashSet<u32> = cycle.edges.iter().map(|e| self.whole(e.from)).collect();
-        because.members.retain(|t| !in_cycle.contains(t));
-        because.members.sort_unstable();
-        because.members.dedup();
-        because
+        justification.members.retain(|t| !in_cycle.contains(t));
+        justification.members.sort_unstable();
+        justification.members.dedup();
+        justification
     }
 
     /// A path, without auxiliary nodes.

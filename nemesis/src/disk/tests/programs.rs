@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-use super::super::{Call, Sprung, Trap};
+use super::super::{Call, Trap, TrapHit};
 use super::{BOUND, Home, has_python, sandboxed, say, shell, until};
 
 /// Starts a program in a process group of its own.
@@ -47,14 +47,14 @@ fn a_trap_kills_at_exactly_the_nth_call() {
             let armed = home.disk.arm(Trap { call: Call::Fsync, path, nth, kill: Box::new(kill) });
             let mut child = start("sh", &["-c", LOG], &home);
             started.send(child.id() as i32).unwrap();
-            let sprung = armed.wait(BOUND);
+            let hit = armed.wait(BOUND);
             child.wait().unwrap();
-            assert_eq!(sprung, Some(Sprung { call: Call::Fsync, path: "x.wal".to_owned(), count: nth }));
+            assert_eq!(hit, Some(TrapHit { call: Call::Fsync, path: "x.wal".to_owned(), count: nth }));
             assert_eq!(acknowledged(&home) as u64, nth - 1);
             home.disk.crash(0.0, 1).unwrap();
             let left = fs::read_to_string(home.path("x.wal")).unwrap_or_default();
             assert_eq!(left.lines().count() as u64, nth - 1, "the call had no effect");
-            assert_eq!(armed.wait(Duration::ZERO), sprung);
+            assert_eq!(armed.wait(Duration::ZERO), hit);
             drop(armed);
             fs::write(home.path("x.wal"), "").unwrap();
             fs::File::open(home.path("x.wal")).unwrap().sync_all().unwrap();

@@ -27,7 +27,7 @@ impl<const N: usize> Search<'_, N> {
         let mut at = 0;
         while at < self.closing.len() && !self.over_limit() {
             if let Some((config, place)) = self.closing.get(at) {
-                self.go_on(config, place, ending);
+                self.expand(config, place, ending);
             }
             at += 1;
         }
@@ -176,7 +176,7 @@ impl<const N: usize> Search<'_, N> {
     }
 
     /// Tries everything that can be placed next.
-    fn go_on(&mut self, config: Config<N>, place: Place, ending: &Ending) {
+    fn expand(&mut self, config: Config<N>, place: Place, ending: &Ending) {
         let value = Self::value(&config, place);
         let done = place_is_done(place);
         if done {
@@ -249,7 +249,7 @@ impl<const N: usize> Search<'_, N> {
             let target = match act {
                 Act::Read(target) | Act::Swap(target, _) => target,
                 Act::Not(_) => {
-                    self.away(config, place, act, blind);
+                    self.change_value(config, place, act, blind);
                     continue;
                 }
                 Act::Write(_) => continue,
@@ -268,8 +268,9 @@ impl<const N: usize> Search<'_, N> {
         self.tried = tried;
     }
 
-    /// Reaches any value accepted by a call that rejects the current one.
-    fn away(&mut self, config: Config<N>, place: Place, act: Act, blind: bool) {
+    /// `act` needs any value but one, as a failed compare-and-set does. Tries each open call that leaves such a value:
+    /// compare-and-sets, or (`blind`) writes.
+    fn change_value(&mut self, config: Config<N>, place: Place, act: Act, blind: bool) {
         let value = Self::value(&config, place);
         if act.accepts(value) && !blind {
             return;

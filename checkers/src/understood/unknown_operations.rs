@@ -10,20 +10,20 @@ use crate::words::{count, listed};
 /// The name of its finding.
 const NAME: &str = "operations";
 /// The measurement that counts answers which may have another meaning in histories of other tools.
-const DOUBTFUL: &str = "answers_doubtful";
+const AMBIGUOUS: &str = "answers_doubtful";
 /// Runs of earlier versions record this where clients had nothing to do.
 const WAIT: &str = "wait";
 
 /// Reports operations that a workload does not support.
 #[derive(Clone, Debug)]
-pub struct Strangers {
+pub struct UnknownOperations {
     known: Vec<&'static str>,
 }
 
-impl Strangers {
+impl UnknownOperations {
     /// Expects these functions.
     pub fn new(known: Vec<&'static str>) -> Self {
-        Strangers { known }
+        UnknownOperations { known }
     }
 
     /// Whether a finding is of this checker and reports nothing.
@@ -31,12 +31,14 @@ impl Strangers {
         finding.checker == NAME && finding.verdict == Verdict::Valid
     }
 
-    /// Turns violations into `unknown` for histories of other tools that contain such answers.
-    pub fn doubt(findings: &mut [Finding]) {
-        let doubtful = findings.iter().any(|finding| {
-            finding.checker == NAME && finding.measurements.get(DOUBTFUL).is_some_and(|n| *n != 0)
+    /// Turns violations into `unknown` if a read returned null, or a write completed with another value than it was
+    /// invoked with. Call it for histories of other tools, where these answers may mean something else.
+    pub fn downgrade_if_ambiguous(findings: &mut [Finding]) {
+        let ambiguous = findings.iter().any(|finding| {
+            finding.checker == NAME && finding.measurements.get(AMBIGUOUS).is_some_and(|n| *n != 0)
         });
-        for finding in findings.iter_mut().filter(|finding| doubtful && finding.verdict == Verdict::Invalid) {
+        for finding in findings.iter_mut().filter(|finding| ambiguous && finding.verdict == Verdict::Invalid)
+        {
             let why = "reads return null, or writes another value than requested, which is ambiguous in histories of \
                        other tools: check with --model";
             *finding = Finding::new(std::mem::take(&mut finding.checker), Verdict::Unknown, why);
@@ -44,42 +46,42 @@ impl Strangers {
     }
 }
 
-impl Checker for Strangers {
+impl Checker for UnknownOperations {
     fn name(&self) -> String {
         NAME.to_owned()
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(OperationCounts { checker: self, strangers: BTreeMap::new(), doubtful: 0 }))
+        Some(Box::new(OperationCounts { checker: self, unknown: BTreeMap::new(), ambiguous: 0 }))
     }
 }
 
 struct OperationCounts<'c> {
-    checker: &'c Strangers,
-    strangers: BTreeMap<String, usize>,
-    doubtful: usize,
+    checker: &'c UnknownOperations,
+    unknown: BTreeMap<String, usize>,
+    ambiguous: usize,
 }
 
 impl Intake for OperationCounts<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         let f = op.f();
-        self.doubtful += usize::from(match (f, op.output()) {
+        self.ambiguous += usize::from(match (f, op.output()) {
             ("read", Some(answer)) => answer.is_null(),
             ("write" | "add" | "enqueue", Some(answer)) => answer != op.input() && !answer.is_null(),
             _ => false,
         });
         if op.kind() != EventKind::Fail && f != WAIT && !self.checker.known.contains(&f) {
-            *self.strangers.entry(f.to_owned()).or_default() += 1;
+            *self.unknown.entry(f.to_owned()).or_default() += 1;
         }
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        if self.strangers.is_empty() {
+        if self.unknown.is_empty() {
             return Finding::new(NAME, Verdict::Valid, "every operation belongs to an object")
-                .with(DOUBTFUL, self.doubtful);
+                .with(AMBIGUOUS, self.ambiguous);
         }
         let told: Vec<String> =
-            self.strangers.iter().map(|(f, n)| format!("`{f}` ({})", count(*n, "operation"))).collect();
+            self.unknown.iter().map(|(f, n)| format!("`{f}` ({})", count(*n, "operation"))).collect();
         let why = format!(
             "the workload does not support {}, only {}",
             listed(&told, 5, ", "),

@@ -1,0 +1,17 @@
+//! Names of earlier releases.
+
+use ordeal_core::Finding;
+
+use crate::UnknownOperations;
+
+/// Reports operations that a workload does not support.
+#[deprecated(note = "use `UnknownOperations`")]
+pub type Strangers = UnknownOperations;
+
+impl UnknownOperations {
+    /// Turns violations into `unknown` if the history has ambiguous answers.
+    #[deprecated(note = "use `downgrade_if_ambiguous`")]
+    pub fn doubt(findings: &mut [Finding]) {
+        Self::downgrade_if_ambiguous(findings);
+    }
+}
