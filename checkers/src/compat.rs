@@ -4,6 +4,12 @@ use ordeal_core::Finding;
 
 use crate::UnknownOperations;
 
+/// Formats operations, times and counts for findings.
+#[deprecated(note = "use `format`")]
+pub mod words {
+    pub use crate::format::{Asked, count, cut, listed, quoted, seconds};
+}
+
 /// Reports operations that a workload does not support.
 #[deprecated(note = "use `UnknownOperations`")]
 pub type Strangers = UnknownOperations;

@@ -11,11 +11,11 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Map, Value, json};
 
 use crate::About;
+use crate::format::{count, cut, listed, of_key, quoted};
 use crate::models::Atom;
 use crate::phases::FINAL_READS;
 use crate::recall::{OpRecord, Witnesses};
 use crate::streaming::{CheckState, Streaming, start};
-use crate::words::{count, cut, listed, of_key, quoted};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About { name: "convergence", about: "the final reads of all nodes agree" };

@@ -14,9 +14,9 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
+use crate::format::{count, listed, of_key};
 use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, distinct, name_of, with_counts};
 use crate::streaming::{CheckState, Streaming, start};
-use crate::words::{count, listed, of_key};
 use ordeal_core::sorting::sort_by_number;
 
 /// Registry entry.

@@ -10,7 +10,7 @@ use ordeal_core::{
 use serde_json::json;
 
 use crate::About;
-use crate::words::{count, cut, listed, seconds};
+use crate::format::{count, cut, listed, seconds};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

@@ -18,9 +18,9 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
+use crate::format::{count, listed, of_key};
 use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, distinct, name_of};
 use crate::streaming::{CheckState, Streaming, start};
-use crate::words::{count, listed, of_key};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

@@ -16,7 +16,7 @@ use ordeal_core::{
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::words::{count, listed};
+use crate::format::{count, listed};
 
 /// Registry entry.
 pub(crate) const ABOUT: About =

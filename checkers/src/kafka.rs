@@ -35,10 +35,10 @@ use serde_json::Value;
 use self::log::Log;
 use self::violations::Violations;
 use crate::About;
+use crate::format::count;
 use crate::models::{Atom, items};
 use crate::recall::OpRecord;
 use crate::streaming::{CheckState, Streaming, start};
-use crate::words::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

@@ -18,6 +18,7 @@ mod counter_bounds;
 mod crashes;
 mod eventual_counter;
 mod faults;
+pub mod format;
 mod hashing;
 mod kafka;
 pub mod linearizability;
@@ -45,10 +46,9 @@ mod understood;
 mod unique_ids;
 mod violations;
 pub mod wording;
-pub mod words;
 
 #[expect(deprecated, reason = "exports the old names")]
-pub use compat::Strangers;
+pub use compat::{Strangers, words};
 pub use convergence::Convergence;
 pub use counter_bounds::CounterBounds;
 pub use crashes::{Crashes, is_allowed_panic, panics_in_log};

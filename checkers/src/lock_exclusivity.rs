@@ -20,10 +20,10 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
+use crate::format::{count, ms, of_key, seconds};
 use crate::models::{Atom, was_declined};
 use crate::recall::{Keyed, OpRecord, Witnesses, distinct, with_quantiles};
 use crate::streaming::{CheckState, Streaming, start};
-use crate::words::{count, ms, of_key, seconds};
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
 
 /// Registry entry.

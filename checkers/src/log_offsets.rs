@@ -17,10 +17,10 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
+use crate::format::{count, of_key, quoted};
 use crate::models::{Atom, items, whole_number};
 use crate::recall::{Keyed, OpRecord, blaming_last, distinct};
 use crate::streaming::{CheckState, Streaming, start};
-use crate::words::{count, of_key, quoted};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

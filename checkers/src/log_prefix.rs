@@ -25,9 +25,9 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
+use crate::format::{count, listed, of_key, quoted};
 use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses, blaming_last, distinct, name_of};
 use crate::streaming::{CheckState, Streaming, start};
-use crate::words::{count, listed, of_key, quoted};
 use log::Log;
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
 

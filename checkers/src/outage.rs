@@ -20,7 +20,7 @@ use ordeal_core::{
 use serde_json::json;
 
 use crate::About;
-use crate::words::ms;
+use crate::format::ms;
 use causes::by_fault;
 use figures::{Usual, error_class, figures};
 use forced::forced;

@@ -7,10 +7,10 @@ use std::hash::BuildHasherDefault;
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, sorting};
 use serde_json::Value;
 
+use crate::format::{Asked, ms};
 use crate::hashing::WordHasher;
 use crate::models::{Atom, items, whole_number};
 use crate::stats::percentile;
-use crate::words::{Asked, ms};
 use ordeal_core::sorting::arrange;
 
 /// No time.

@@ -10,7 +10,7 @@ use ordeal_core::{Checker, Event, EventKind, Finding, HarnessEvent, Intake, Oper
 use serde_json::json;
 
 use crate::About;
-use crate::words::{count, listed, ms};
+use crate::format::{count, listed, ms};
 use throughput::Throughput;
 
 mod throughput;

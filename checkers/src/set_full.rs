@@ -25,11 +25,11 @@ use std::collections::BTreeMap;
 use ordeal_core::{Checker, Finding, Intake, Key, Operation, Phase, Phases, Verdict};
 
 use crate::About;
+use crate::format::{count, listed, quoted};
 use crate::models::{Atom, items};
 use crate::recall::{Keyed, OpRecord, Witnesses, name_of, no_array, with_quantiles};
 use crate::streaming::{CheckState, Streaming, start};
 use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
-use crate::words::{count, listed, quoted};
 use fate::{Fate, Set, Sight};
 
 /// Registry entry.

@@ -12,7 +12,7 @@ use ordeal_core::{
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::words::{count, cut, ms};
+use crate::format::{count, cut, ms};
 use ordeal_core::sorting::sort_by_number;
 
 /// Registry entry.

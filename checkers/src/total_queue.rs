@@ -25,11 +25,11 @@ use ordeal_core::{Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
 use serde_json::Value;
 
 use crate::About;
+use crate::format::{count, listed, quoted};
 use crate::models::Atom;
 use crate::recall::{AtomMap, Attempts, Keyed, OpRecord, Witnesses, name_of, no_array};
 use crate::streaming::{CheckState, Streaming, start};
 use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
-use crate::words::{count, listed, quoted};
 use ordeal_core::sorting::sort_by_numbers;
 
 /// Registry entry.

@@ -9,11 +9,11 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::Value;
 
 use crate::About;
+use crate::format::{count, quoted};
 use crate::models::Atom;
 use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses};
 use crate::streaming::{CheckState, Streaming, start};
 use crate::violations::{Fault, Flaw, LISTED, Wrong};
-use crate::words::{count, quoted};
 use ordeal_core::sorting::sort_by_number;
 
 /// Registry entry.

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use ordeal_core::{Anomaly, Finding, Key};
 use serde_json::{Value, json};
 
+use crate::format::of_key;
 use crate::models::Atom;
 use crate::recall::{Attempts, OpRecord, blaming_last, distinct};
-use crate::words::of_key;
 use ordeal_core::sorting::sort_by_number;
 
 /// The number of values of one kind that an anomaly lists and cites.

@@ -9,12 +9,13 @@
 //! Source: Jepsen's `nemesis.clj`, `nemesis/combined.clj`, and FoundationDB's swizzling.
 
 mod built_in;
+mod draw;
 mod iptables;
+mod parse;
 mod probe;
 mod shapes;
 mod stages;
 mod variants;
-mod words;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -311,9 +312,9 @@ impl Fault for Partition {
     }
 
     fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        let shape = words::draw_shape(rng, nodes, has_primary);
+        let shape = draw::draw_shape(rng, nodes, has_primary);
         let rules = self.context.machine.iptables_restore.is_some();
-        words::draw_variant(rng, &shape, nodes, rules).join(shape.to_args())
+        draw::draw_variant(rng, &shape, nodes, rules).join(shape.to_args())
     }
 
     fn read(
@@ -326,8 +327,8 @@ impl Fault for Partition {
         if words.is_empty() {
             return Ok(self.draw(rng, nodes, has_primary));
         }
-        let (shape, variant) = words::read(&mut words, rng, nodes, has_primary)?;
-        words.finish(words::EXPECTED)?;
+        let (shape, variant) = parse::read(&mut words, rng, nodes, has_primary)?;
+        words.finish(parse::EXPECTED)?;
         // Any node can stand for the primary here.
         shape.cuts(&variant, nodes, &[0])?;
         if variant.reject && self.context.machine.iptables_restore.is_none() {

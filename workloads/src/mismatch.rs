@@ -5,7 +5,7 @@
 
 use std::fmt::Display;
 
-use ordeal_checkers::words::quoted;
+use ordeal_checkers::format::quoted;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

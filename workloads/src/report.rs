@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use ordeal_checkers::words::{Asked, count};
+use ordeal_checkers::format::{Asked, count};
 use ordeal_core::{Anomaly, Finding, Key, Operation, Verdict};
 use serde::Deserialize;
 use serde_json::Value;

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
 use ordeal_checkers::Stats;
-use ordeal_checkers::words::{count, quoted};
+use ordeal_checkers::format::{count, quoted};
 use ordeal_core::{Checker, Finding, Intake, Operation};
 use serde_json::Value;
 

@@ -7,9 +7,9 @@ use ordeal_core::{EventKind, Key};
 use super::Did;
 use super::log::Log;
 use super::violations::Violations;
+use crate::format::{count, quoted};
 use crate::recall::OpRecord;
 use crate::transactions::graph::{EVERY, Edge, Graph, Kind};
-use crate::words::{count, quoted};
 
 /// The number of transactions of a cycle that an anomaly cites.
 const CITED: usize = 10;

@@ -7,8 +7,8 @@ use ordeal_core::{EventKind, Key, Operation, sorting};
 use super::Did;
 use super::log::Log;
 use super::violations::Violations;
+use crate::format::quoted;
 use crate::recall::{OpRecord, Witnesses};
-use crate::words::quoted;
 
 /// The numbers of unseen messages that are no violations.
 #[derive(Default)]

@@ -7,9 +7,9 @@ use serde_json::json;
 
 use super::Did;
 use super::log::Log;
+use crate::format::{of_key, quoted};
 use crate::models::Atom;
 use crate::recall::{OpRecord, Witnesses, blaming_last, distinct};
-use crate::words::{of_key, quoted};
 
 /// The number of violations of each kind that get an anomaly; the rest are only counted.
 const REPORTED: usize = 10;

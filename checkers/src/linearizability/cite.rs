@@ -7,7 +7,7 @@ use ordeal_core::{Operation, Timed};
 use serde_json::{Value, json};
 
 use super::hash::FastMap;
-use crate::words::{Asked, lasting, ms};
+use crate::format::{Asked, lasting, ms};
 use ordeal_core::sorting::{arrange, order};
 
 /// The position of an operation in the history.

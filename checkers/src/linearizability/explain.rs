@@ -8,8 +8,8 @@ use super::decide::Violation;
 use super::object::States;
 use super::taken::Subject;
 use super::verify::{Gone, gone};
+use crate::format::{Asked, cut, listed, of_key, quoted, seconds};
 use crate::models::members::change;
-use crate::words::{Asked, cut, listed, of_key, quoted, seconds};
 
 /// The name of the anomaly.
 pub(super) const NAME: &str = "nonlinearizable";

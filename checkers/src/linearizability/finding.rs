@@ -13,7 +13,7 @@ use super::explain::Case;
 use super::object::Object;
 use super::taken::{Subject, Taken};
 use super::work::{Plan, check_all};
-use crate::words::{count, listed, of_key};
+use crate::format::{count, listed, of_key};
 
 /// The number of violating objects that are shrunk and explained in full.
 const EXPLAINED: usize = 5;

@@ -12,7 +12,7 @@ use super::finding::report;
 use super::hash::FastMap;
 use super::object::Typed;
 use super::taken::{Subject, Taken};
-use crate::words::of_key;
+use crate::format::of_key;
 use ordeal_core::sorting::sort_by_numbers;
 
 /// The calls of one independent part of the history.

@@ -11,7 +11,7 @@ use std::fmt;
 use ordeal_core::{Open, Operation};
 
 use super::Atom;
-use crate::words::listed;
+use crate::format::listed;
 
 /// A call on a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -14,8 +14,8 @@ use serde_json::Value;
 use super::members::{Members, braced};
 use super::value::Atom;
 use crate::About;
+use crate::format::count;
 use crate::monitors::grow_set;
-use crate::words::count;
 
 /// Registry entry.
 pub const ABOUT: About = About { name: "grow-set", about: "a grow-only set: add one element, read all" };

@@ -11,8 +11,8 @@ use serde_json::Value;
 use super::sequence::{Sequence, bracketed};
 use super::value::Atom;
 use crate::About;
+use crate::format::count;
 use crate::monitors::log;
-use crate::words::count;
 
 /// Registry entry.
 pub const ABOUT: About =

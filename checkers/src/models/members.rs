@@ -13,7 +13,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::Atom;
-use crate::words::listed;
+use crate::format::listed;
 
 /// The greatest number of values in a leaf, and of parts in a branch.
 const LEAF: usize = 64;

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::figures::{Usual, figures};
 use super::{OpTiming, Span, overlap};
-use crate::words::ms;
+use crate::format::ms;
 
 /// The number of faults reported one by one.
 const FAULTS_MAX: usize = 200;

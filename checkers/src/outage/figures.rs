@@ -7,8 +7,8 @@ use ordeal_core::EventKind;
 use serde_json::{Value, json};
 
 use super::OpTiming;
+use crate::format::ms;
 use crate::stats::percentile;
-use crate::words::ms;
 
 /// An operation is slow if it takes this many times the baseline's p95, and at least `SLOW_NS_MIN`.
 const SLOW_FACTOR: u64 = 3;

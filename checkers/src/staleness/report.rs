@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 
 use super::reads::Stale;
 use super::{Access, Bounds, Register};
+use crate::format::{count, lasting, listed, ms, of_key, quoted, seconds};
 use crate::models::{Atom, RegisterNames};
 use crate::recall::{OpRecord, Witnesses, blaming_last, distinct, with_counts, with_quantiles};
-use crate::words::{count, lasting, listed, ms, of_key, quoted, seconds};
 
 /// The number of violations that get an anomaly; the rest are only counted.
 const REPORTED: usize = 50;

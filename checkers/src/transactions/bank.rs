@@ -9,9 +9,9 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdi
 use serde_json::{Value, json};
 
 use super::steps::Txn;
+use crate::format::{count, listed};
 use crate::models::{Atom, whole_number};
 use crate::streaming::{CheckState, Streaming, start};
-use crate::words::{count, listed};
 use crate::{About, Options};
 use ordeal_core::sorting::sort_by_numbers;
 

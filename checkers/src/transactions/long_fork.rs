@@ -14,8 +14,8 @@ use serde_json::json;
 
 use super::steps::{Step, Txn, steps};
 use crate::About;
+use crate::format::count;
 use crate::models::Atom;
-use crate::words::count;
 use ordeal_core::sorting::sort_by_numbers;
 
 /// Registry entry.

@@ -14,9 +14,9 @@ use serde_json::Value;
 use super::steps::{Step, Txn, steps};
 use super::versions::anomaly;
 use crate::About;
+use crate::format::{count, quoted};
 use crate::models::Atom;
 use crate::streaming::{CheckState, Streaming, start};
-use crate::words::{count, quoted};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

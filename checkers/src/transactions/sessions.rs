@@ -32,8 +32,8 @@ use super::level::{Time, Visibility};
 use super::order::by_session;
 use super::versions::{NONE, Raw, Versions};
 use super::weak::{Case, Derived};
+use crate::format::count;
 use crate::models::Atom;
-use crate::words::count;
 use crate::{About, Budget, Options};
 
 /// Registry entry.

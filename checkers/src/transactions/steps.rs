@@ -3,8 +3,8 @@
 use ordeal_core::{EventKind, Key, Operation, names};
 use serde_json::Value;
 
+use crate::format::seconds;
 use crate::models::{Atom, was_declined};
-use crate::words::seconds;
 
 /// A transaction, without its steps.
 #[derive(Clone, Copy, Debug)]

@@ -17,8 +17,8 @@ use ordeal_core::{
 };
 use serde_json::Value;
 
+use crate::format::{count, listed};
 use crate::transactions::is_list_of_steps;
-use crate::words::{count, listed};
 pub(crate) use start::suspected_initial;
 use start::{InitialForm, Start};
 use stored::Stored;

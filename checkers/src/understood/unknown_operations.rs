@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use ordeal_core::{Checker, EventKind, Finding, Intake, Operation, Verdict};
 
-use crate::words::{count, listed};
+use crate::format::{count, listed};
 
 /// The name of its finding.
 const NAME: &str = "operations";

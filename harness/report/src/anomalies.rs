@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::axis::{anomalies, lasted};
 use crate::blamed::is_proof;
 use crate::picture::Scene;
-use crate::{Judged, cycle, differences, picture, sentence, words};
+use crate::{Judged, cycle, differences, format, picture, sentence};
 
 /// The first anomalies are drawn, and of later ones the first of each kind.
 const DRAWN: usize = 6;
@@ -27,7 +27,7 @@ pub(crate) fn section(
             (sentence::title(&anomaly.name))
             @if let Some(key) = &anomaly.key { " (key " (key) ")" }
         }
-        p { (words::with_code(&sentence::of(anomaly))) }
+        p { (format::with_code(&sentence::of(anomaly))) }
         @if nth > 0 && (nth < DRAWN || is_first_of_kind(judged, id, anomaly)) { (drawn(judged, scene, id, anomaly)) }
         (full(judged, anomaly))
     }
@@ -77,13 +77,13 @@ fn order(anomaly: &Anomaly) -> Markup {
             div.wide {
                 table.order {
                     tr { th { "operation" } th { "by" } th { "state after it" } }
-                    tr { td { (earlier) " earlier operations" } td {} td { code { (words::unquoted(before)) } } }
+                    tr { td { (earlier) " earlier operations" } td {} td { code { (format::unquoted(before)) } } }
                     @for op in last {
-                        tr { td { code { (words::unquoted(&op["op"])) } } td { (who(op)) } td { (state_after(op)) } }
+                        tr { td { code { (format::unquoted(&op["op"])) } } td { (who(op)) } td { (state_after(op)) } }
                     }
                     @if !impossible.is_null() {
                         tr.impossible {
-                            td { code { (words::unquoted(&impossible["op"])) } }
+                            td { code { (format::unquoted(&impossible["op"])) } }
                             td { (who(impossible)) }
                             td { "impossible in every possible state" }
                         }
@@ -98,12 +98,12 @@ fn order(anomaly: &Anomaly) -> Markup {
 fn state_after(op: &Value) -> Markup {
     let (Some(added), Some(removed)) = (op["change"]["added"].as_array(), op["change"]["removed"].as_array())
     else {
-        return html! { code { (words::unquoted(&op["state"])) } };
+        return html! { code { (format::unquoted(&op["state"])) } };
     };
     html! {
         "the same"
-        @for element in added { ", with " code { (words::unquoted(element)) } }
-        @for element in removed { ", without " code { (words::unquoted(element)) } }
+        @for element in added { ", with " code { (format::unquoted(element)) } }
+        @for element in removed { ", without " code { (format::unquoted(element)) } }
     }
 }
 
@@ -113,8 +113,8 @@ fn full(judged: &Judged<'_>, anomaly: &Anomaly) -> Markup {
     html! {
         details {
             summary { "Events and details" }
-            pre { @for event in events { (words::event(event)) "\n" } }
-            @for line in anomaly.message.lines() { p { (words::with_code(line)) } }
+            pre { @for event in events { (format::event(event)) "\n" } }
+            @for line in anomaly.message.lines() { p { (format::with_code(line)) } }
             @if !anomaly.details.is_null() {
                 pre { (serde_json::to_string_pretty(&anomaly.details).unwrap_or_default()) }
             }

@@ -5,7 +5,7 @@ use std::f64::consts::{PI, TAU};
 use maud::{Markup, html};
 use ordeal_core::Anomaly;
 
-use crate::words::with_code;
+use crate::format::with_code;
 
 /// A cycle with more dependencies than this is listed, not drawn.
 const DRAWN: usize = 12;

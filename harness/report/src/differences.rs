@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use ordeal_core::Anomaly;
 use serde_json::Value;
 
-use crate::words::unquoted;
+use crate::format::unquoted;
 
 /// Longer values are cut, as long as they remain distinct.
 const CHARS: usize = 120;

@@ -88,7 +88,7 @@ fn row(run: &Listed) -> Markup {
             }
             td { (target) @if let Some(bug) = &run.bug { " --bug " (bug) } }
             td { (workload) ", seed " (run.seed) }
-            td { (crate::words::with_code(&run.found)) }
+            td { (crate::format::with_code(&run.found)) }
             td {
                 a href={ (place) "/history.jsonl" } { "history" }
                 @if run.has_logs { " " a href={ (place) "/nodes/" } { "logs" } }

@@ -4,7 +4,7 @@ use std::fmt::{self, Write};
 
 use ordeal_core::{Finding, Verdict};
 
-use crate::{Judged, pairs, sentence, words};
+use crate::{Judged, format, pairs, sentence};
 
 /// The most events shown per anomaly.
 const EVENTS: usize = 20;
@@ -26,7 +26,7 @@ pub struct Case {
 
 /// The verdict as JUnit XML.
 pub fn junit(judged: &Judged<'_>) -> String {
-    let suite = words::subject(judged);
+    let suite = format::subject(judged);
     let case = |finding: &Finding| Case {
         name: finding.checker.clone(),
         verdict: finding.verdict,
@@ -37,7 +37,7 @@ pub fn junit(judged: &Judged<'_>) -> String {
         details: anomalies(judged, finding),
     };
     let cases: Vec<Case> = judged.judgement.findings.iter().map(case).collect();
-    junit_suite(&suite, Some(words::totals(judged).time_ns_max), &cases)
+    junit_suite(&suite, Some(format::totals(judged).time_ns_max), &cases)
 }
 
 /// Tests as JUnit XML, with the time that they took together.
@@ -52,7 +52,7 @@ fn write_suite(out: &mut String, name: &str, time_ns: Option<u64>, cases: &[Case
     let suite = xml(name);
     let count = |wanted: &[Verdict]| cases.iter().filter(|case| wanted.contains(&case.verdict)).count();
     let (failures, errors) = (count(&[Verdict::Invalid]), count(&[Verdict::Unknown, Verdict::Vacuous]));
-    let time = time_ns.map_or_else(String::new, |ns| format!(" time=\"{}\"", words::seconds(ns)));
+    let time = time_ns.map_or_else(String::new, |ns| format!(" time=\"{}\"", format::seconds(ns)));
     writeln!(out, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>")?;
     let counts = format!("tests=\"{}\" failures=\"{failures}\" errors=\"{errors}\"", cases.len());
     writeln!(out, "<testsuite name=\"{suite}\" {counts}{time}>")?;
@@ -83,14 +83,14 @@ fn anomalies(judged: &Judged<'_>, finding: &Finding) -> String {
         };
         let _ = writeln!(out, "{name}{}", anomaly.message);
         let events = anomaly.events.iter().take(EVENTS).filter_map(|index| judged.history.event(*index));
-        events.for_each(|event| _ = writeln!(out, "  {}", words::event(event)));
+        events.for_each(|event| _ = writeln!(out, "  {}", format::event(event)));
     }
     out
 }
 
 /// Escapes text for an element or an attribute, and replaces characters that XML cannot represent.
 fn xml(text: &str) -> String {
-    let text = pairs::cut(&words::plain(text), CHARS).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
+    let text = pairs::cut(&format::plain(text), CHARS).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 

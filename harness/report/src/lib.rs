@@ -10,6 +10,7 @@ mod cycle;
 mod differences;
 mod during;
 mod escape;
+mod format;
 mod index;
 mod junit;
 mod markdown;
@@ -22,11 +23,11 @@ mod sentence;
 #[cfg(test)]
 mod testing;
 mod text;
-mod words;
 
 #[allow(deprecated, reason = "exported for programs that still use it")]
 pub use compat::html;
 pub use escape::{plain, plain_json, shell_word};
+pub use format::{count, kind, thousands};
 pub use index::{INDEX_MARK, Listed, index};
 pub use junit::{Case, junit, junit_suite};
 pub use markdown::markdown;
@@ -34,7 +35,6 @@ pub use operations::Operations;
 pub use page::page;
 pub use sentence::{headline, note_faults};
 pub use text::{Style, event, history, text, verdict_line};
-pub use words::{count, kind, thousands};
 
 use std::path::Path;
 

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use ordeal_core::Verdict;
 
-use crate::{Judged, pairs, sentence, words};
+use crate::{Judged, format, pairs, sentence};
 
 /// The most events shown of the first violation.
 const EVENTS: usize = 12;
@@ -23,7 +23,7 @@ pub fn markdown(judged: &Judged<'_>) -> String {
 fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
     let verdict = judged.judgement.verdict.as_str().to_uppercase();
     let seed = judged.plan.map_or_else(String::new, |plan| format!(" (seed {})", plan.seed));
-    let what = words::subject(judged) + &seed;
+    let what = format::subject(judged) + &seed;
     writeln!(out, "## {verdict}: {}\n", code(&what))?;
     if let Some(why) = sentence::headline(judged.judgement) {
         writeln!(out, "{}\n", code(&why))?;
@@ -46,10 +46,10 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
     let events: Vec<_> = events.filter_map(|index| judged.history.event(*index)).collect();
     if !events.is_empty() {
         writeln!(out)?;
-        events.iter().try_for_each(|event| writeln!(out, "- {}", code(&words::event(event))))?;
+        events.iter().try_for_each(|event| writeln!(out, "- {}", code(&format::event(event))))?;
     }
     if let Some(dir) = judged.dir {
-        writeln!(out, "\nRun again: {}", code(&words::run_again(dir)))?;
+        writeln!(out, "\nRun again: {}", code(&format::run_again(dir)))?;
     }
     Ok(())
 }
@@ -61,7 +61,7 @@ fn cell(text: &str) -> String {
 
 /// Text as code, so that nothing in it becomes markup, a link or a mention.
 fn code(text: &str) -> String {
-    let text = pairs::cut(&words::plain(text), CHARS).replace('\n', " ");
+    let text = pairs::cut(&format::plain(text), CHARS).replace('\n', " ");
     let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
     let fence = "`".repeat(longest + 1);
     format!("{fence} {text} {fence}")

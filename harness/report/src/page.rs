@@ -9,7 +9,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use ordeal_core::{EventKind, Finding, History, Process, Timeline};
 
 use crate::picture::Scene;
-use crate::{Judged, Operations, Totals, anomalies, axis, outages, plain_json, sentence, words};
+use crate::{Judged, Operations, Totals, anomalies, axis, format, outages, plain_json, sentence};
 
 /// The style that all pages share.
 const BASE: &str = "\
@@ -47,7 +47,7 @@ if(wrong)wide.scrollLeft=Math.min(wrong.left-room.left-8,wrong.right-room.right+
 /// The report as HTML, with these operations on the timeline.
 pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
     let verdict = judged.judgement.verdict.as_str();
-    let what = words::subject(judged);
+    let what = format::subject(judged);
     let timeline = Timeline::of(&judged.history.events);
     let anomalies = axis::anomalies(judged).collect::<Vec<_>>();
     // Only needed if there is something to draw.
@@ -57,7 +57,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
     let title = html! { (verdict) ": " (what) };
     let body = html! {
         h1 { span class=(verdict) { (verdict.to_uppercase()) } " " (what) }
-        @if let Some(why) = sentence::headline(judged.judgement) { p.lead { (words::with_code(&why)) } }
+        @if let Some(why) = sentence::headline(judged.judgement) { p.lead { (format::with_code(&why)) } }
         @for (id, anomaly) in anomalies.iter().take(1) {
             (anomalies::drawn(judged, &scene, id, anomaly))
         }
@@ -69,7 +69,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
                 tr {
                     td class=(finding.verdict.as_str()) { (finding.verdict.as_str()) }
                     td { (finding.checker) }
-                    td { (words::with_code(&finding.summary)) }
+                    td { (format::with_code(&finding.summary)) }
                 }
             }
         }
@@ -105,18 +105,18 @@ pub(crate) fn document(title: &Markup, more: &Markup, style: &str, body: &Markup
 
 /// Totals, settings and files of the run.
 fn facts(judged: &Judged<'_>) -> Markup {
-    let Totals { ok, fail, info, time_ns_max } = words::totals(judged);
-    let [all, ok, fail, info] = [ok + fail + info, ok, fail, info].map(words::thousands);
+    let Totals { ok, fail, info, time_ns_max } = format::totals(judged);
+    let [all, ok, fail, info] = [ok + fail + info, ok, fail, info].map(format::thousands);
     html! {
         p {
             (all) " operations: " (ok) " ok, " (fail) " failed, " (info) " unknown."
             @if let Some(plan) = judged.plan {
-                " " (words::seconds(time_ns_max)) " s, " (words::nodes(plan)) ", " (words::count(plan.concurrency as u64, "client")) ", seed "
+                " " (format::seconds(time_ns_max)) " s, " (format::nodes(plan)) ", " (format::count(plan.concurrency as u64, "client")) ", seed "
                 (plan.seed) ", ordeal " (env!("CARGO_PKG_VERSION")) "."
             }
         }
-        @if let Some(began) = judged.dir.and_then(words::began) { p { "Began " (began) " UTC." } }
-        @if let Some(versions) = words::versions(judged) { p { "Versions: " (versions) "." } }
+        @if let Some(began) = judged.dir.and_then(format::began) { p { "Began " (began) " UTC." } }
+        @if let Some(versions) = format::versions(judged) { p { "Versions: " (versions) "." } }
         @if let Some(dir) = judged.dir { (files(dir)) }
     }
 }
@@ -132,7 +132,7 @@ fn files(dir: &Path) -> Markup {
                 @if nth > 0 { ", " }
                 a href=(file) { (name) }
             }
-            ". Repeat this run: " code { (words::run_again(dir)) }
+            ". Repeat this run: " code { (format::run_again(dir)) }
         }
     }
 }
@@ -147,7 +147,7 @@ fn events(history: &History) -> Markup {
             summary { "All events of the harness: faults, phases, exits" }
             pre {
                 @for event in history.events.iter().filter(harness) {
-                    (format!("{:>9} s  {:<14} {}\n", words::seconds(event.time), event.f, event.value))
+                    (format!("{:>9} s  {:<14} {}\n", format::seconds(event.time), event.f, event.value))
                 }
             }
         }

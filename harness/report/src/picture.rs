@@ -11,9 +11,9 @@ use serde_json::Value;
 
 use crate::blamed::blamed;
 use crate::during::Faults;
+use crate::format::seconds;
 use crate::pairs::{cited, cut, in_words, is_stamped, known, with_key};
-use crate::words::seconds;
-use crate::{Judged, words};
+use crate::{Judged, format};
 
 const WIDTH: f64 = 960.0;
 /// Room for the names of clients.
@@ -71,8 +71,8 @@ pub(crate) struct Scene<'h> {
 impl<'h> Scene<'h> {
     /// The operations of a history, and its faults.
     pub(crate) fn of(judged: &Judged<'h>, faults: &[FaultWindow]) -> Self {
-        let kept = words::totals(&Judged { totals: None, ..*judged });
-        let all = words::totals(judged);
+        let kept = format::totals(&Judged { totals: None, ..*judged });
+        let all = format::totals(judged);
         Scene {
             operations: known(judged.history, judged.judgement),
             faults: Faults::of(judged.history).with_true_times(faults),
@@ -141,10 +141,10 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
                 @for (nth, op) in operations.iter().enumerate() {
                     @let lacks = without(op, &missed);
                     @let is_wrong = impossible.map_or(lacks.is_some(), |index| index == op.index());
-                    @let class = if is_wrong { "impossible" } else { words::kind(op.kind()) };
+                    @let class = if is_wrong { "impossible" } else { format::kind(op.kind()) };
                     @let caption = lacks.unwrap_or_else(|| caption_of(op));
                     g {
-                        title { (words::event(op.complete.unwrap_or(op.invoke))) }
+                        title { (format::event(op.complete.unwrap_or(op.invoke))) }
                         (interval(&axis, op, y(op) + 19.0, class, is_whole))
                         (label(axis.x(op.call), room(nth), y(op), &caption))
                     }
@@ -182,7 +182,7 @@ fn during<'f>(faults: &'f [FaultWindow], operations: &[Operation<'_>]) -> Vec<&'
     let from_ns = operations.iter().map(|op| op.invoke.time).min().unwrap_or(0);
     let to_ns = operations.iter().map(|op| op.complete.map_or(op.invoke.time, |e| e.time)).max().unwrap_or(0);
     let mut faults: Vec<&FaultWindow> =
-        faults.iter().filter(|fault| words::is_in_force(fault, from_ns, to_ns)).collect();
+        faults.iter().filter(|fault| format::is_in_force(fault, from_ns, to_ns)).collect();
     if faults.len() > FAULTS {
         let ends = || operations.iter().flat_map(|op| [Some(op.invoke), op.complete]).flatten();
         faults.retain(|fault| ends().any(|event| fault.covers(event.time)));

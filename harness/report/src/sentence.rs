@@ -111,8 +111,8 @@ fn without_times(message: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::format;
     use crate::testing::{anomaly, history};
-    use crate::words;
 
     #[test]
     fn a_sentence_has_the_name_the_key_and_the_faults() {
@@ -143,7 +143,7 @@ mod tests {
     #[test]
     fn times_are_rounded_as_in_messages() {
         assert_eq!(
-            (words::seconds(5_001_600_000), words::seconds(999_400)),
+            (format::seconds(5_001_600_000), format::seconds(999_400)),
             ("5.002".to_owned(), "0.001".to_owned())
         );
     }

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Verdict};
 
 use crate::escape::without_commands;
-use crate::{Judged, Totals, pairs, sentence, words};
+use crate::{Judged, Totals, format, pairs, sentence};
 
 /// How text is formatted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,7 +66,7 @@ pub fn verdict_line(judgement: &Judgement) -> String {
 
 /// Escapes untrusted text, and puts it in one line.
 fn line(text: &str) -> String {
-    words::plain(text).replace('\n', "\\n")
+    format::plain(text).replace('\n', "\\n")
 }
 
 fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
@@ -82,11 +82,11 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
         writeln!(
             out,
             "  the last line was cut off and is ignored: {}",
-            line(&words::shorten(&cut.as_str().into()))
+            line(&format::shorten(&cut.as_str().into()))
         )?;
     }
     if let Some(dir) = judged.dir {
-        let (command, dir) = (line(&words::run_again(dir)), line(&dir.to_string_lossy()));
+        let (command, dir) = (line(&format::run_again(dir)), line(&dir.to_string_lossy()));
         writeln!(out, "\n  files       {dir}/")?;
         writeln!(out, "  report      {dir}/report.html")?;
         writeln!(out, "  run again   {command}")?;
@@ -105,7 +105,7 @@ fn write_verdict(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fm
     let word = verdict.as_str().to_uppercase();
     write!(out, "{}", style.paint(verdict, &word))?;
     if let Some(plan) = judged.plan {
-        let (run, seed) = (line(&words::command(plan)), format!("  (seed {})", plan.seed));
+        let (run, seed) = (line(&format::command(plan)), format!("  (seed {})", plan.seed));
         let room = style.width.map_or(usize::MAX, |width| width.saturating_sub(word.len() + 2 + seed.len()));
         write!(out, "  {}{seed}", pairs::cut(&run, room))?;
     }
@@ -113,33 +113,33 @@ fn write_verdict(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fm
 }
 
 fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
-    let Totals { ok, fail, info, time_ns_max } = words::totals(judged);
-    write!(out, "  {} operations", words::thousands(ok + fail + info))?;
+    let Totals { ok, fail, info, time_ns_max } = format::totals(judged);
+    write!(out, "  {} operations", format::thousands(ok + fail + info))?;
     write!(
         out,
         ": {} ok, {} failed, {} unknown",
-        words::thousands(ok),
-        words::thousands(fail),
-        words::thousands(info)
+        format::thousands(ok),
+        format::thousands(fail),
+        format::thousands(info)
     )?;
     if judged.totals.is_none() || time_ns_max > 0 {
-        write!(out, "; {} s", words::seconds(time_ns_max))?;
+        write!(out, "; {} s", format::seconds(time_ns_max))?;
     }
     if let Some(plan) = judged.plan {
-        write!(out, ", {}, {}", words::nodes(plan), words::count(plan.concurrency as u64, "client"))?;
+        write!(out, ", {}, {}", format::nodes(plan), format::count(plan.concurrency as u64, "client"))?;
     }
     writeln!(out)?;
-    let faults = words::faults(judged);
+    let faults = format::faults(judged);
     if !faults.is_empty() {
         let each = faults.iter().map(|(name, (all, proved))| format!("{name} {all} ({proved} proved)"));
         writeln!(out, "  faults: {}", line(&each.collect::<Vec<_>>().join(", ")))?;
     }
-    if let Some(versions) = words::versions(judged) {
+    if let Some(versions) = format::versions(judged) {
         writeln!(out, "  versions: {}", line(&versions))?;
     }
-    for (f, error, failures) in words::commonest_errors(judged).into_iter().take(ERRORS) {
+    for (f, error, failures) in format::commonest_errors(judged).into_iter().take(ERRORS) {
         let failed =
-            format!("`{}` failed {} with: {}", line(&f), words::count(failures, "time"), line(&error));
+            format!("`{}` failed {} with: {}", line(&f), format::count(failures, "time"), line(&error));
         write_wrapped(out, "  ", &failed, style)?;
     }
     writeln!(out)
@@ -171,12 +171,12 @@ fn write_finding(out: &mut String, judged: &Judged<'_>, finding: &Finding, style
 fn write_anomaly(out: &mut String, judged: &Judged<'_>, anomaly: &Anomaly, style: Style) -> std::fmt::Result {
     let key = anomaly.key.as_ref().map(|k| format!(" (key {k})")).unwrap_or_default();
     writeln!(out, "\n      {}{}", line(&anomaly.name), line(&key))?;
-    for line in words::plain(&anomaly.message).lines() {
+    for line in format::plain(&anomaly.message).lines() {
         write_wrapped(out, "      ", line, style)?;
     }
     for &index in anomaly.events.iter().take(EVENTS) {
         if let Some(event) = judged.history.event(index) {
-            write_wrapped(out, "        ", &line(&words::event(event)), style)?;
+            write_wrapped(out, "        ", &line(&format::event(event)), style)?;
         }
     }
     if anomaly.events.len() > EVENTS {
@@ -211,7 +211,7 @@ pub fn history(history: &History, key: Option<&str>) -> String {
 /// An event as a line of text; `None` if it is about another key.
 pub fn event(event: &Event, key: Option<&str>) -> Option<String> {
     let other = key.is_some_and(|wanted| event.key.as_ref().is_some_and(|key| key.to_string() != wanted));
-    (!other).then(|| line(&words::event(event)) + "\n")
+    (!other).then(|| line(&format::event(event)) + "\n")
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! It has no state, so it is the first thing to try with a new client or protocol.
 
 use ordeal_checkers::Stats;
-use ordeal_checkers::words::quoted;
+use ordeal_checkers::format::quoted;
 use ordeal_core::{
     Anomaly, Ask, Checker, EventKind, Finding, Generator, Intake, Next, Op, Operation, Plan, Sequence,
     Verdict, Workload,

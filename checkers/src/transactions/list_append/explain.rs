@@ -6,12 +6,12 @@ use super::direct::Direct;
 use super::edges::last_writer;
 use super::lists::{NONE, OddRead, What};
 use super::{Analysis, REPORTED};
+use crate::format::quoted;
 use crate::models::Atom;
 use crate::transactions::graph::{Edge, Kind};
 use crate::transactions::level::Visibility;
 use crate::transactions::steps::Txn;
 use crate::transactions::versions::anomaly;
-use crate::words::quoted;
 
 /// The number of elements shown before the relevant one.
 const SHOWN: usize = 3;

@@ -33,8 +33,8 @@ use super::Level;
 use super::cycles::titles;
 use super::level::{LevelResult, OTHERS, Standing};
 use super::versions::Raw;
+use crate::format::count;
 use crate::models::Atom;
-use crate::words::count;
 use crate::{About, Budget, Options};
 pub(super) use case::Case;
 

@@ -4,10 +4,10 @@ use ordeal_core::{Anomaly, Key};
 use serde_json::json;
 
 use super::{Fault, Raw, RawStep, Versions};
+use crate::format::quoted;
 use crate::models::Atom;
 use crate::transactions::level::Visibility;
 use crate::transactions::steps::Txn;
-use crate::words::quoted;
 
 /// The number of anomalies reported per kind.
 const REPORTED: usize = 8;

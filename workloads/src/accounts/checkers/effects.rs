@@ -15,7 +15,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
-use ordeal_checkers::words::count;
+use ordeal_checkers::format::count;
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation, judge_operations};
 
 use super::{Facts, Versions, change_of};

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use ordeal_checkers::words::{count, listed};
+use ordeal_checkers::format::{count, listed};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Checker, Finding, History, Operation, judge_operations};
 

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::words::count;
+use ordeal_checkers::format::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, judge_operations};
 use serde::Deserialize;
 use serde_json::{Value, json};

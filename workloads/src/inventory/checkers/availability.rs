@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::words::{count, seconds};
+use ordeal_checkers::format::{count, seconds};
 use ordeal_core::{
     CLIENT_ERROR, Checker, Effect, Finding, History, Injection, Operation, Timeline, judge_operations,
 };

@@ -3,7 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_checkers::words::{Asked, count, seconds};
+use ordeal_checkers::format::{Asked, count, seconds};
 use ordeal_core::{
     Anomaly, Checker, EachThread, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation,
     Phases, Plan, RunEvent, Sequence, Verdict,

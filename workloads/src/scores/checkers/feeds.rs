@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_checkers::words::{Asked, count};
+use ordeal_checkers::format::{Asked, count};
 use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, judge_operations};
 use serde::Deserialize;
 

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use ordeal_checkers::words::count;
+use ordeal_checkers::format::count;
 use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, judge_operations};
 use serde_json::Value;
 

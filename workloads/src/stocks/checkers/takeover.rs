@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::words::count;
+use ordeal_checkers::format::count;
 use ordeal_core::{
     Anomaly, Checker, Effect, Finding, History, Injection, Key, Operation, Timeline, judge_operations,
 };

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::words::count;
+use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{Checker, Finding, History, Key, Operation, judge_operations, names};
 

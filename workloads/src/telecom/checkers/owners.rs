@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_checkers::words::count;
+use ordeal_checkers::format::count;
 use ordeal_core::{Checker, Finding, History, Operation, judge_operations};
 
 use super::super::answers::By;

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use ordeal_checkers::words::count;
+use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, judge_operations};
 

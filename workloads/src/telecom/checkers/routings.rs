@@ -1,7 +1,7 @@
 //! Every routing table has each customer in exactly one shard (`customers-without-owner`, `customers-with-two-owners`),
 //! and its epoch is not older than one that any client had received before the request (`routing-went-back`).
 
-use ordeal_checkers::words::count;
+use ordeal_checkers::format::count;
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation, judge_operations};
 
 use super::super::answers::{Routing, in_order};

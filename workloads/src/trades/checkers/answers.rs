@@ -1,6 +1,6 @@
 //! Every client gets the response to its own request, with the same correlation id and details.
 
-use ordeal_checkers::words::count;
+use ordeal_checkers::format::count;
 use ordeal_core::{Checker, Finding, History, Operation, Verdict, judge_operations};
 use serde::Deserialize;
 

@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_checkers::words::Asked;
+use ordeal_checkers::format::Asked;
 use ordeal_core::{Anomaly, Checker, Finding, History, Key, Operation, Verdict, judge_operations};
 
 use super::super::Details;

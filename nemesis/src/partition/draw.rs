@@ -1,13 +1,10 @@
-//! Draws partitions, and parses their arguments.
+//! Draws the shapes and options of partitions.
 
-use ordeal_core::{Rng, Words};
+use ordeal_core::Rng;
 
 use super::shapes::{Shape, others};
 use super::variants::{OneWay, Style, Variant};
-use crate::{link, selection};
-
-/// The words that [`read`] accepts.
-pub(crate) const EXPECTED: &str = "a shape: halves, random-halves, one, minority, majority, minority-third, ring, bridge, primary, that-node (with a trigger), sides (n1+n2 | n3, the rest together), or links (n1>n2, n1-n2); then one-way, one-way=in or one-way=out (towards or from the smaller side), reject, clients, swizzle or flap";
+use crate::selection;
 
 /// Draws a shape that is possible with this number of nodes (at least two). Shapes that isolate a minority or the
 /// primary are more likely: most bugs appear when an isolated node continues.
@@ -32,7 +29,7 @@ pub(crate) fn draw_shape(rng: &mut Rng, nodes: usize, has_primary: bool) -> Shap
 }
 
 /// Draws the nodes of a shape with this name.
-fn named(name: &str, rng: &mut Rng, nodes: usize) -> Option<Shape> {
+pub(super) fn named(name: &str, rng: &mut Rng, nodes: usize) -> Option<Shape> {
     let majority = nodes / 2 + 1;
     Some(match name {
         "halves" => Shape::Halves { left: (0..nodes / 2).collect() },
@@ -103,7 +100,7 @@ pub(crate) fn draw_variant(rng: &mut Rng, shape: &Shape, nodes: usize, rules: bo
 }
 
 /// Draws the orders of a swizzle.
-fn with_orders(rng: &mut Rng, nodes: usize, variant: Variant) -> Variant {
+pub(super) fn with_orders(rng: &mut Rng, nodes: usize, variant: Variant) -> Variant {
     if variant.style != Some(Style::Swizzle) {
         return variant;
     }
@@ -115,89 +112,9 @@ fn with_orders(rng: &mut Rng, nodes: usize, variant: Variant) -> Variant {
     Variant { turns: order(), back: order(), ..variant }
 }
 
-/// Takes the words for a shape and its options. Options aren't drawn: only those that are written apply.
-pub(crate) fn read(
-    words: &mut Words,
-    rng: &mut Rng,
-    nodes: usize,
-    has_primary: bool,
-) -> Result<(Shape, Variant), String> {
-    let one_way = match (words.flag("one-way"), words.value("one-way", "in or out", one_way)?) {
-        (true, None) => Some(*rng.pick(&[OneWay::In, OneWay::Out])),
-        (_, way) => way,
-    };
-    let (reject, clients) = (words.flag("reject"), words.flag("clients"));
-    let style = match (words.flag("swizzle"), words.flag("flap")) {
-        (true, true) => return Err("`swizzle` and `flap` exclude each other".to_owned()),
-        (true, false) => Some(Style::Swizzle),
-        (false, true) => Some(Style::Flap),
-        (false, false) => None,
-    };
-    let written = read_shape(words, rng, nodes, has_primary)?;
-    let shape = written.unwrap_or_else(|| {
-        loop {
-            let shape = draw_shape(rng, nodes, has_primary);
-            // This shape already has a direction.
-            if one_way.is_none() || !matches!(shape, Shape::OneWay { .. }) {
-                break shape;
-            }
-        }
-    });
-    let variant = Variant { one_way, reject, clients, style, ..Variant::default() };
-    Ok((shape, with_orders(rng, nodes, variant)))
-}
-
-fn one_way(text: &str) -> Option<OneWay> {
-    serde_json::from_value(text.into()).ok()
-}
-
-fn read_shape(
-    words: &mut Words,
-    rng: &mut Rng,
-    nodes: usize,
-    has_primary: bool,
-) -> Result<Option<Shape>, String> {
-    let pairs = link::which::read_pairs(words, nodes)?;
-    if !pairs.is_empty() {
-        return Ok(Some(Shape::Cut { pairs }));
-    }
-    if let Some(sides) = words.take(read_sides) {
-        let index = |node: usize| node.checked_sub(1).filter(|node| *node < nodes);
-        let checked = |node| {
-            index(node).ok_or_else(|| format!("there is no node n{node}; the nodes are n1 to n{nodes}"))
-        };
-        let side = |side: Vec<usize>| side.into_iter().map(checked).collect::<Result<Vec<_>, _>>();
-        let sides = sides.into_iter().map(side).collect::<Result<Vec<_>, _>>()?;
-        return Ok(Some(match sides.as_slice() {
-            [side] if side.len() == 1 => Shape::One { node: side[0] },
-            _ => Shape::Sides { sides },
-        }));
-    }
-    let shape = words.take(|word| named(word, rng, nodes).filter(|_| word != "sides"));
-    match shape {
-        Some(Shape::Primary {}) if !has_primary => Err(selection::NO_PRIMARY.to_owned()),
-        Some(Shape::MinorityThird { left }) if left.is_empty() => {
-            Err(format!("{nodes} nodes have no minority below a third; set --nodes to 4 or more"))
-        }
-        shape => Ok(shape),
-    }
-}
-
-/// Reads sides such as `n1 n2 | n3` or `n1+n2`; nodes are numbered from 1.
-fn read_sides(word: &str) -> Option<Vec<Vec<usize>>> {
-    let node = |name: &str| name.strip_prefix('n')?.parse().ok();
-    let side = |side: &str| {
-        let names = side.split(['+', ' ']).filter(|name| !name.is_empty());
-        names.map(node).collect::<Option<Vec<usize>>>().filter(|nodes| !nodes.is_empty())
-    };
-    word.split('|').map(side).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
-
-    use serde_json::json;
 
     use super::*;
 
@@ -234,46 +151,5 @@ mod tests {
             assert_eq!(drawn.len(), 4 + sized + even + usize::from(nodes > 4), "{nodes} nodes: {drawn:?}");
             assert_eq!(variants.len(), if nodes > 3 { 4 } else { 2 }, "{nodes} nodes: {variants:?}");
         }
-    }
-
-    #[test]
-    fn command_line_arguments_are_parsed() {
-        let read = |text: &str| {
-            let mut words = Words::parse(text);
-            let (shape, variant) = read(&mut words, &mut Rng::new(1), 5, true)?;
-            words.finish(EXPECTED)?;
-            Ok::<_, String>(variant.join(shape.to_args()))
-        };
-        for (text, args) in [
-            ("primary", json!({"shape": "primary"})),
-            ("that-node", json!({"shape": "that-node"})),
-            ("primary, one-way=in", json!({"shape": "primary", "one_way": "in"})),
-            ("halves, reject", json!({"shape": "halves", "left": [0, 1], "reject": true})),
-            ("n1 n2 | n3, clients", json!({"shape": "sides", "sides": [[0, 1], [2]], "clients": true})),
-            ("n1+n2|n3+n4", json!({"shape": "sides", "sides": [[0, 1], [2, 3]]})),
-            ("n3, flap", json!({"shape": "one", "node": 2, "style": "flap"})),
-            ("n1>n2, n3-n4", json!({"shape": "cut", "pairs": [[0, 1], [2, 3], [3, 2]]})),
-        ] {
-            assert_eq!(read(text), Ok(args), "{text}");
-        }
-        for (text, shape, size) in [
-            ("minority", "minority", 2),
-            ("majority", "majority", 3),
-            ("minority-third", "minority-third", 1),
-        ] {
-            let args = read(text).unwrap();
-            assert_eq!((&args["shape"], args["left"].as_array().unwrap().len()), (&json!(shape), size));
-        }
-        let ring = read("ring, swizzle").unwrap();
-        assert_eq!((&ring["shape"], &ring["style"]), (&json!("majority-ring"), &json!("swizzle")));
-        assert_eq!(ring["turns"].as_array().unwrap().len(), 5);
-        assert!(["in", "out"].contains(&read("one-way").unwrap()["one_way"].as_str().unwrap()));
-        for bad in ["circle", "n6", "n0", "n1|", "halves, ring", "one-way=up", "swizzle, flap", "n1>n9"] {
-            assert!(read(bad).is_err(), "{bad}");
-        }
-        let error = read("circle").unwrap_err();
-        assert!(error.contains("minority-third") && error.contains("one-way=in"), "{error}");
-        let primary = super::read(&mut Words::parse("primary"), &mut Rng::new(1), 5, false);
-        assert!(primary.unwrap_err().contains("cannot say"));
     }
 }

@@ -1,4 +1,4 @@
-//! Events, faults and counts in words, shared by all reports.
+//! Formats events, faults and counts for all reports.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -1,4 +1,4 @@
-//! How findings name operations, so that all use the same words for who, where and when.
+//! Formats operations, times and counts for findings, so that all checkers describe them alike.
 
 use std::borrow::Cow;
 use std::fmt::Display;
