@@ -129,7 +129,7 @@ registry! {
     kind((rolling_restart::NAME, rolling_restart::ABOUT), Group::Process, Excludes::LIFECYCLE, Survivable, rolling_restart::build),
     kind((crash_loop::NAME, crash_loop::ABOUT), Group::Process, Excludes::LIFECYCLE, Survivable, crash_loop::build),
     kind((restart_with::NAME, restart_with::ABOUT), Group::Process, Excludes::LIFECYCLE, OnRequest, restart_with::build) => restart_with::EXAMPLE,
-    kind((upgrade::NAME, upgrade::ABOUT), Group::Process, Excludes::LIFECYCLE_QUEUED, OnRequest, upgrade::build),
+    kind((upgrade::NAME, upgrade::ABOUT), Group::Process, Excludes::LIFECYCLE_QUEUED, OnRequest, upgrade::build) => upgrade::EXAMPLE,
     kind((action::NAME, action::ABOUT), Group::Process, Excludes::Nothing, OnRequest, action::build),
     kind((slow_process::NAME, slow_process::ABOUT), Group::Process, Excludes::LIFECYCLE, Survivable, slow_process::build),
     kind((memory_limit::KIND.name, memory_limit::KIND.about), Group::Process, Excludes::LIFECYCLE, Survivable, |_| limits::build(&memory_limit::KIND)),

@@ -29,6 +29,8 @@ use crate::{FaultContext, locks, selection};
 /// Its name.
 pub const NAME: &str = "upgrade";
 pub(crate) const ABOUT: &str = "restart nodes one by one in another version of the system, and keep it";
+/// Arguments for a target with a version called `next`.
+pub(crate) const EXAMPLE: &str = "to=next";
 
 const EXPECTED: &str =
     r#"{"nodes": ["n2"], "version": "3.5"}, with "finalise": true if this completes the upgrade"#;
