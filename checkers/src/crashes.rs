@@ -3,9 +3,11 @@
 //! [`Crashes`] reads the process exits that the harness recorded. [`panics_in_log`] searches a node's own log, which
 //! may show a panic that the process survived.
 
+use std::collections::BTreeMap;
+
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Injection, Intake, NodeExit, Operation, Phase,
-    Timeline, Verdict,
+    RunEvent, Timeline, Topology, Verdict, names,
 };
 use serde_json::json;
 
@@ -20,6 +22,8 @@ pub(crate) const ABOUT: About = About {
 
 /// The harness records SIGKILL as the exit status 128 + 9.
 const SIGKILLED: &str = "137";
+/// The statuses of a program that has crashed: SIGILL, SIGABRT, SIGBUS, SIGFPE and SIGSEGV. No restart policy excuses them.
+const CRASHED: [&str; 5] = ["132", "134", "135", "136", "139"];
 /// The number of characters of a panic that a message shows.
 const SHOWN: usize = 120;
 /// The number of incidents reported per log.
@@ -48,6 +52,9 @@ struct CrashReports {
     anomalies: Vec<Anomaly>,
     /// Nodes that exited for a reason outside the system, with that reason.
     excused: Vec<String>,
+    topology: Topology,
+    /// How often a restart policy has started each node again.
+    restarts: BTreeMap<String, usize>,
 }
 
 impl Intake for CrashReports {
@@ -57,19 +64,31 @@ impl Intake for CrashReports {
 
     fn mark(&mut self, event: &Event) {
         self.any = true;
+        if let Some(RunEvent::Topology(topology)) = RunEvent::of(event) {
+            self.topology = topology;
+        }
         let Some(HarnessEvent::NodeExited(exit)) = HarnessEvent::of(event) else { return };
+        let role = names::index(&exit.node).and_then(|node| self.topology.role_of(node));
+        let status = exit.status.as_deref().unwrap_or_default();
+        let is_restarted = role.is_some_and(|role| role.restart.covers(status));
+        let name = match role.filter(|_| self.topology.roles().len() > 1) {
+            Some(role) => format!("{} ({})", exit.node, role.name),
+            None => exit.node.clone(),
+        };
         if exit.disk_full {
             self.excused.push(format!("{} (the disk of this machine was full)", exit.node));
         } else if exit.status.as_ref().is_some_and(|status| status.contains(SIGKILLED)) {
             // No program sends itself SIGKILL: it came from the kernel (out of memory) or from outside.
             self.excused.push(format!("{} (killed, but not by the harness; out of memory?)", exit.node));
+        } else if is_restarted && !CRASHED.iter().any(|code| status.ends_with(code)) {
+            *self.restarts.entry(name).or_default() += 1;
         } else {
-            self.anomalies.push(crash(&exit, event));
+            self.anomalies.push(crash(&name, &exit, event));
         }
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let CrashReports { any, anomalies, excused } = *self;
+        let CrashReports { any, anomalies, excused, restarts, .. } = *self;
         let (verdict, summary) = if !anomalies.is_empty() {
             (Verdict::Invalid, format!("{} of nodes", count(anomalies.len(), "unexpected exit")))
         } else if !excused.is_empty() {
@@ -79,23 +98,36 @@ impl Intake for CrashReports {
             )
         } else if !any {
             (Verdict::Vacuous, "the history is empty".to_owned())
-        } else {
+        } else if restarts.is_empty() {
             (Verdict::Valid, "no node exited unexpectedly".to_owned())
+        } else {
+            (Verdict::Valid, "no node crashed".to_owned())
+        };
+        let (restarted, by_node) = (
+            restarts.values().sum(),
+            Vec::from_iter(restarts.iter().map(|(node, times)| format!("{times} of {node}"))),
+        );
+        let summary = match restarted {
+            0 => summary,
+            _ => format!(
+                "{summary}; {} by the restart policy: {}",
+                count(restarted, "restart"),
+                listed(&by_node, 5, ", ")
+            ),
         };
         let exits = anomalies.len() + excused.len();
         let finding = Finding::new(ABOUT.name, verdict, summary).with("exits_unexpected", exits);
-        Finding { anomalies, ..finding }
+        Finding { anomalies, ..if restarted > 0 { finding.with("restarts", restarted) } else { finding } }
     }
 }
 
-fn crash(exit: &NodeExit, event: &Event) -> Anomaly {
+fn crash(name: &str, exit: &NodeExit, event: &Event) -> Anomaly {
     let status = exit.status.as_deref().unwrap_or("status unknown");
     let last = exit.log.last().map_or_else(String::new, |line| format!(" The last line of its log: {line}"));
     Anomaly {
         name: "crash".to_owned(),
         message: format!(
-            "{} ended by itself at {}, though no fault was to end it ({status}).{last}",
-            exit.node,
+            "{name} ended by itself at {}, though no fault was to end it ({status}).{last}",
             seconds(event.time)
         ),
         key: None,
@@ -187,6 +219,29 @@ mod tests {
     use ordeal_core::FaultReport;
 
     use super::*;
+
+    #[test]
+    fn a_restart_policy_excuses_exits_but_not_crashes() {
+        let check = |node: &str, code: u8| {
+            let mut worker = ordeal_core::Role::new("worker", [1]);
+            worker.restart = ordeal_core::Restart::OnFailure;
+            let topology = Topology::new(vec![ordeal_core::Role::new("db", [0]), worker]);
+            let exit = NodeExit {
+                node: node.to_owned(),
+                status: Some(format!("exit status: {code}")),
+                ..NodeExit::default()
+            };
+            let events = vec![RunEvent::Topology(topology).at(0), HarnessEvent::NodeExited(exit).at(1)];
+            Crashes.check(&ordeal_core::History { events, truncated: None })
+        };
+        assert_eq!(
+            check("n2", 1).summary,
+            "no node crashed; 1 restart by the restart policy: 1 of n2 (worker)"
+        );
+        assert_eq!(check("n2", 1).verdict, Verdict::Valid);
+        assert_eq!([check("n2", 0).verdict, check("n2", 139).verdict], [Verdict::Invalid; 2]);
+        assert!(check("n1", 1).anomalies[0].message.starts_with("n1 (db) ended by itself"));
+    }
 
     #[test]
     fn a_fault_may_end_a_node_with_a_panic() {

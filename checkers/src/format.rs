@@ -23,7 +23,7 @@ pub struct Asked<'a> {
 impl<'a> Asked<'a> {
     /// The names of this operation.
     pub fn of(op: &Operation<'a>) -> Self {
-        let node = op.invoke.node.as_deref().map(Cow::Borrowed);
+        let node = op.node().map(Cow::Borrowed);
         let end = op.complete.filter(|_| op.ret != Operation::OPEN);
         Asked { client: op.process(), node, from_ns: op.invoke.time, to_ns: end.map(|end| end.time) }
     }

@@ -75,7 +75,7 @@ impl Witnesses {
     pub(crate) fn remember(&mut self, op: &Operation<'_>) -> OpRecord {
         let end = op.complete;
         let after = end.and_then(|e| u32::try_from(e.index.checked_sub(op.index())?).ok());
-        let node = op.invoke.node.as_deref().map(|node| self.node(node));
+        let node = op.node().map(|node| self.node(node));
         let pair = (op.process(), node);
         let next = self.pairs.len() as u32;
         let who = *self.pair_numbers.entry(pair).or_insert(next);

@@ -180,6 +180,11 @@ impl Kind {
         EXAMPLES.iter().find(|(name, _)| *name == self.name).map_or("", |(_, example)| example)
     }
 
+    /// Whether a cluster must be built for it: with the switch, its own file system, or clocks that can be skewed.
+    pub fn needs_preparation(&self) -> bool {
+        matches!(self.group, Group::Link | Group::Clock | Group::Disk)
+    }
+
     /// Builds the fault.
     ///
     /// # Errors

@@ -41,6 +41,7 @@ mod partition;
 mod pause;
 mod processes;
 mod restart_with;
+mod roles;
 mod rolling_restart;
 mod schedule;
 mod selection;
@@ -58,9 +59,10 @@ pub use in_force::InForce;
 pub use join::NAME as JOIN;
 pub use kinds::{Excludes, Group, Kind, Severity, all, class, find};
 pub use machine::machine;
+pub use roles::check_role_names;
 pub use schedule::{
-    Asked, Clause, RunFacts, Setting, TRIGGERS, When, check_action_names, check_triggers,
-    no_more_than_can_join, once_at_a_time, parse, parse_with, schedule,
+    Asked, Clause, RunFacts, Setting, TRIGGERS, When, arguments, check_action_names, check_triggers,
+    no_more_than_can_join, once_at_a_time, parse, parse_with, schedule, schedule_with_roles,
 };
 pub use upgrade::NAME as UPGRADE;
 

@@ -106,13 +106,13 @@ impl KilledNodes {
         let mut exited = Vec::new();
         if termination.signal != Signal::SIGKILL {
             let deadline = Instant::now() + termination.timeout;
-            let signal = match (termination.signal, cluster.stop_signal()) {
-                (Signal::SIGTERM, Some(name)) => {
-                    name.parse().map_err(|_| format!("the target's stop signal `{name}` is not a signal"))?
-                }
-                (other, _) => other,
-            };
             for death in &doomed {
+                let signal = match (termination.signal, cluster.stop_signal_of(death.was.node)) {
+                    (Signal::SIGTERM, Some(name)) => name
+                        .parse()
+                        .map_err(|_| format!("the target's stop signal `{name}` is not a signal"))?,
+                    (other, _) => other,
+                };
                 death.was.send(death.main.unwrap_or(death.was.init), signal)?;
                 self.note(death).await;
             }

@@ -15,7 +15,7 @@ mod text;
 mod times;
 mod triggers;
 
-use ordeal_core::{Fault, FaultStep, Rng};
+use ordeal_core::{Fault, FaultStep, Rng, Topology};
 use serde_json::Value;
 
 pub use self::exclusion::once_at_a_time;
@@ -25,7 +25,7 @@ pub use self::text::{Clause, parse, parse_with};
 pub use self::times::When;
 pub use self::triggers::{RunFacts, TRIGGERS, check_triggers};
 use crate::disk_faults::adaptive;
-use crate::join;
+use crate::{join, roles};
 
 /// How often nodes are drawn again for faults with fixed times that got the same ones.
 const REDRAWS: usize = 64;
@@ -59,6 +59,18 @@ pub struct Setting {
 /// # Errors
 /// Invalid arguments or times, or faults that would overlap although they exclude each other.
 pub fn schedule(asked: &[Asked<'_>], setting: Setting) -> Result<Vec<FaultStep>, String> {
+    schedule_with_roles(asked, setting, &Topology::default())
+}
+
+/// The same for a cluster with roles, which the arguments of faults can name.
+///
+/// # Errors
+/// As [`schedule`].
+pub fn schedule_with_roles(
+    asked: &[Asked<'_>],
+    setting: Setting,
+    topology: &Topology,
+) -> Result<Vec<FaultStep>, String> {
     if setting.duration_ms == 0 {
         return Ok(Vec::new());
     }
@@ -68,24 +80,26 @@ pub fn schedule(asked: &[Asked<'_>], setting: Setting) -> Result<Vec<FaultStep>,
         // What is drawn for one clause does not depend on the others.
         let rng = &mut Rng::fork(setting.seed, &format!("{name} {position}"));
         let named = |why| format!("{name}: {why}");
-        let Clause { words, when, trigger, .. } = asked.clause;
+        let Clause { kind, words, when, trigger, .. } = asked.clause;
         if *when == When::Drawn {
-            let course = asked.fault.course(words.clone(), rng, setting.duration_ms, setting.nodes);
+            let words = roles::expand(words, kind, topology, rng).map_err(named)?;
+            let course = asked.fault.course(words, rng, setting.duration_ms, setting.nodes);
             match course.map_err(named)? {
                 Some(course) => steps.extend(course),
                 None => drawn.push(*asked),
             }
         }
         for (at_ms, for_ms) in when.times(setting.duration_ms).map_err(named)? {
-            let args = args(asked, rng, setting)?;
+            let args = arguments(asked, rng, setting, topology)?;
             timed.push((steps.len(), *asked));
             steps.push(FaultStep { at_ms, for_ms, fault: name.to_owned(), args, trigger: trigger.clone() });
         }
     }
-    separate(&mut steps, &timed, setting)?;
+    separate(&mut steps, &timed, setting, topology)?;
     // Drawn faults make room for those with fixed times.
     let free = |step: &FaultStep| !steps.iter().any(|timed| exclude(step, timed));
-    let (free, overlapping): (Vec<_>, Vec<_>) = drawing::draw(&drawn, setting)?.into_iter().partition(free);
+    let (free, overlapping): (Vec<_>, Vec<_>) =
+        drawing::draw(&drawn, setting, topology)?.into_iter().partition(free);
     steps.extend(free);
     for name in drawn.iter().map(|asked| asked.fault.name()) {
         if steps.iter().any(|step| step.fault == name) {
@@ -112,7 +126,12 @@ pub fn schedule(asked: &[Asked<'_>], setting: Setting) -> Result<Vec<FaultStep>,
 
 /// Draws the open arguments of conflicting steps again, so that `kill(one)` twice at once gets two nodes. `timed`: the
 /// position of each step with a fixed time, and its request.
-fn separate(steps: &mut [FaultStep], timed: &[(usize, Asked<'_>)], setting: Setting) -> Result<(), String> {
+fn separate(
+    steps: &mut [FaultStep],
+    timed: &[(usize, Asked<'_>)],
+    setting: Setting,
+    topology: &Topology,
+) -> Result<(), String> {
     let rng = &mut Rng::fork(setting.seed, "conflicts");
     let mut conflicting = timed.to_vec();
     for _ in 0..REDRAWS {
@@ -120,21 +139,29 @@ fn separate(steps: &mut [FaultStep], timed: &[(usize, Asked<'_>)], setting: Sett
             (0..steps.len()).any(|other| other != at && conflict(&steps[at], &steps[other]))
         });
         for (at, asked) in &conflicting {
-            steps[*at].args = args(asked, rng, setting)?;
+            steps[*at].args = arguments(asked, rng, setting, topology)?;
         }
     }
     Ok(())
 }
 
 /// The arguments of an injection: as requested, and drawn where nothing is specified.
-fn args(asked: &Asked<'_>, rng: &mut Rng, setting: Setting) -> Result<Value, String> {
+///
+/// # Errors
+/// The argument that is wrong, and what is expected.
+pub fn arguments(
+    asked: &Asked<'_>,
+    rng: &mut Rng,
+    setting: Setting,
+    topology: &Topology,
+) -> Result<Value, String> {
     let Setting { nodes, has_primary, .. } = setting;
     let Asked { clause, fault } = asked;
     match clause.words.is_empty() {
         true => Ok(adaptive::mark(fault.name(), clause.by_name, fault.draw(rng, nodes, has_primary))),
-        false => fault
-            .read(clause.words.clone(), rng, nodes, has_primary)
-            .map_err(|why| format!("{}: {why}", fault.name())),
+        false => roles::expand(&clause.words, clause.kind, topology, rng)
+            .and_then(|words| fault.read(words, rng, nodes, has_primary))
+            .map_err(|why| format!("{}: {why}{}", fault.name(), roles::hint(topology))),
     }
 }
 

@@ -181,9 +181,17 @@ pub(crate) async fn resolve(args: &Value, cluster: &dyn Cluster) -> Result<Vec<u
         }
         Nodes::Word(Word::All) => Ok((0..cluster.joined()).collect()),
         Nodes::Word(Word::Primary) => primaries(cluster).await,
-        // Before the first write, any node will do.
-        Nodes::Word(Word::LastAcknowledged) => Ok(vec![cluster.last_acknowledged().unwrap_or(0)]),
+        Nodes::Word(Word::LastAcknowledged) => Ok(vec![last_acknowledged(cluster).await]),
         Nodes::Word(Word::ThatNode) => that_node(cluster).map(|node| vec![node]),
+    }
+}
+
+/// The node that last acknowledged a write. Before the first one, or if clients that route their own requests do not
+/// tell, a primary is the best guess, and otherwise any node will do.
+async fn last_acknowledged(cluster: &dyn Cluster) -> usize {
+    match cluster.last_acknowledged() {
+        Some(node) => node,
+        None => cluster.primaries().await.into_iter().flatten().next().unwrap_or(0),
     }
 }
 

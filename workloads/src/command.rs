@@ -3,7 +3,7 @@
 //! Ordeal then runs no clients of its own. The command is a [check](Plan::load_command) of the plan; the load phase
 //! lasts as long as it runs.
 
-use ordeal_core::{Checker, Generator, Plan, Sequence, Workload};
+use ordeal_core::{Checker, Generator, Plan, Promise, Sequence, Workload};
 
 /// The workload.
 #[derive(Clone, Copy, Debug, Default)]
@@ -16,6 +16,16 @@ impl Workload for Command {
 
     fn about(&self) -> &'static str {
         "a command of your own, such as a test suite (`ordeal run --load COMMAND`)"
+    }
+
+    fn promises(&self) -> &'static [Promise] {
+        &[Promise {
+            name: Plan::PREPARE,
+            about: "the groups of faults that the command injects itself, as for `--prepare`",
+            default: "none",
+            // Only the nemesis knows the groups; they are checked when the run is planned.
+            check: |_| Ok(()),
+        }]
     }
 
     fn generator(&self, _plan: &Plan) -> Box<dyn Generator> {

@@ -47,7 +47,7 @@ pub(super) struct Citations {
 
 impl Citations {
     pub(super) fn cite(&mut self, op: &Operation<'_>) -> Cite {
-        let node = op.invoke.node.as_deref().map_or(0, |node| self.node(node));
+        let node = op.node().map_or(0, |node| self.node(node));
         let process = op.process();
         let next = self.clients.len() as u32;
         let client = *self.numbers.entry((process, node)).or_insert(next);

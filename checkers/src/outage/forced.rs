@@ -1,16 +1,16 @@
-//! Times in which the harness itself keeps the system from working: half of its nodes are stopped, suspended or
-//! starved, or cannot reach one another.
+//! Times in which the harness itself keeps the system from working: half of a quorum, or all nodes of another role,
+//! are stopped, suspended or starved, or cannot reach one another.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{Effect, Event, HarnessEvent, Injection};
+use ordeal_core::{Effect, Event, HarnessEvent, Injection, Role, Topology, names};
 
 use super::{Span, merged};
 
 /// Nodes by name, each with a period.
 type OfNodes = Vec<(String, Span)>;
 
-/// The times, in order, in which the harness leaves less than a majority of the nodes working, or takes away most of the
+/// The times, in order, in which the harness leaves a role too few working nodes, or takes away most of the
 /// `serving` ones, to which clients send their requests.
 pub(super) fn forced(faults: &[Injection], events: &[Event], serving: &BTreeSet<&str>) -> Vec<Span> {
     let (there, mut still) = lives(events);
@@ -24,6 +24,7 @@ pub(super) fn forced(faults: &[Injection], events: &[Event], serving: &BTreeSet<
         of_nodes.chain(cutting.iter().flat_map(|fault| [fault.from_ns, fault.to_ns])).collect();
     times.sort_unstable();
     times.dedup();
+    let topology = Topology::of(events);
     let is_forced = |(from, to): &Span| {
         let covers = |span: &Span| span.0 <= *from && *to <= span.1;
         let named = |of: &[(String, Span)]| -> BTreeSet<String> {
@@ -33,9 +34,24 @@ pub(super) fn forced(faults: &[Injection], events: &[Event], serving: &BTreeSet<
         let cuts = cutting.iter().filter(|fault| covers(&(fault.from_ns, fault.to_ns)));
         let out = &out(still, cuts.copied()) & &there;
         let serving = |nodes: &BTreeSet<String>| serving.iter().filter(|node| nodes.contains(**node)).count();
-        !there.is_empty() && (2 * out.len() >= there.len() || 2 * serving(&out) > serving(&there))
+        !there.is_empty() && (lacks_nodes(&topology, &out, &there) || 2 * serving(&out) > serving(&there))
     };
     merged(times.windows(2).map(|pair| (pair[0], pair[1])).filter(is_forced).collect())
+}
+
+/// Whether some role cannot work without these members. Without roles, all members are one quorum.
+fn lacks_nodes(topology: &Topology, out: &BTreeSet<String>, members: &BTreeSet<String>) -> bool {
+    let lacks = |role: &Role| {
+        let among = |nodes: &BTreeSet<String>| {
+            role.nodes.iter().filter(|&&node| nodes.contains(&names::node(node))).count()
+        };
+        let (out, members) = (among(out), among(members));
+        members > 0 && if role.quorum { 2 * out >= members } else { out == members }
+    };
+    match topology.roles() {
+        [] => 2 * out.len() >= members.len(),
+        roles => roles.iter().any(lacks),
+    }
 }
 
 /// The periods in which each node was a member of the cluster, and in which the harness had stopped it. A node that
@@ -131,6 +147,18 @@ mod tests {
         let full = fault("disk-full", 5, 9, json!({"nodes": ["n1", "n2"]}));
         assert_eq!(forced(&[&full], &three()), [(5, 9)]);
         assert_eq!(super::forced(&[], &five, &["n1"].into()), [(10, 20)], "all clients use this node");
+    }
+
+    #[test]
+    fn each_quorum_has_its_own_majority() {
+        let roles = vec![Role::new("core", 0..3).with_quorum(), Role::new("api", 3..7), Role::new("db", [7])];
+        let mut events = vec![ordeal_core::RunEvent::Topology(Topology::new(roles)).at(0)];
+        events.extend((0..8).map(|node| started(&names::node(node), 1)));
+        let is_forced =
+            |nodes: Value| forced(&[&fault("pause", 5, 9, json!({ "nodes": nodes }))], &events) == [(5, 9)];
+        assert!(is_forced(json!(["n1", "n2"])) && is_forced(json!(["n8"])));
+        assert!(is_forced(json!(["n4", "n5", "n6", "n7"])));
+        assert!(!is_forced(json!(["n1", "n4", "n5", "n6"])), "half of all nodes, but each role can work");
     }
 
     #[test]

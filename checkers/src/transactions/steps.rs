@@ -34,7 +34,7 @@ impl Txn {
     pub(crate) fn of(op: &Operation<'_>) -> Txn {
         // Without a result the time of its effect is unknown, even if the history records an end.
         let end = if op.kind() == EventKind::Ok { op.ret } else { Operation::OPEN };
-        let place = op.invoke.node.as_deref().and_then(names::index);
+        let place = op.node().and_then(names::index);
         Txn {
             process: op.process(),
             node: place.and_then(|place| u32::try_from(place).ok()).unwrap_or(NOWHERE),

@@ -56,6 +56,11 @@ pub trait Cluster: Send + Sync {
         None
     }
 
+    /// The same for one node, if roles differ in it.
+    fn stop_signal_of(&self, _node: usize) -> Option<&str> {
+        self.stop_signal()
+    }
+
     /// Records an observation in the history, as an `info` event of the nemesis.
     fn note(&self, f: &'static str, value: Value);
 

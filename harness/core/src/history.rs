@@ -85,6 +85,11 @@ impl<'h> Operation<'h> {
         self.invoke.process.client().unwrap_or(u64::MAX)
     }
 
+    /// The node that served it, if that is known. A client that routes its own requests tells it with the completion.
+    pub fn node(&self) -> Option<&'h str> {
+        self.invoke.node.as_deref().or_else(|| self.complete?.node.as_deref())
+    }
+
     /// How it ended: `Ok`, `Fail`, or `Info` if the outcome is unknown or the history ends first.
     pub fn kind(&self) -> EventKind {
         self.complete.map_or(EventKind::Info, |e| e.kind)

@@ -1,5 +1,6 @@
 //! One injection of a fault: its id, what it locks while it is active, and its record in a timeline.
 
+use std::fmt;
 use std::ops::Deref;
 
 use serde::Serialize;
@@ -11,7 +12,18 @@ use crate::{Effects, Event, FaultWindow};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct InjectionId(u64);
 
+impl fmt::Display for InjectionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
 impl InjectionId {
+    /// Its number.
+    pub fn number(self) -> u64 {
+        self.0
+    }
+
     /// The id with this number.
     pub fn new(number: u64) -> Self {
         InjectionId(number)

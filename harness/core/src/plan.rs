@@ -109,6 +109,9 @@ impl Plan {
     /// The name of the promise that says which nodes answer: `all` or `primary`.
     pub const ANSWERS: &'static str = "answers";
 
+    /// The name of the promise that says for which faults of a load command the cluster is prepared.
+    pub const PREPARE: &'static str = "prepare";
+
     /// Whether nodes other than the primary refuse clients.
     pub fn only_primary_answers(&self) -> bool {
         self.promise.get(Plan::ANSWERS).is_some_and(|nodes| nodes == "primary")

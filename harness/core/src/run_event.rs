@@ -4,13 +4,22 @@
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::{Event, EventKind, Process};
+use crate::{Event, EventKind, Process, Topology};
 
 /// An observation of the runner. In a history, it belongs to the process `nemesis`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", content = "value", rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum RunEvent {
+    /// The roles of the nodes. It directly follows the start of the run, if the target has roles or routing clients.
+    Topology(Topology),
+    /// A person or a test has driven the cluster instead of a plan, and is done.
+    SessionEnded {
+        /// The command that did so, if there was one.
+        command: Option<String>,
+        /// Its exit code.
+        exit_code: Option<i32>,
+    },
     /// The harness did not run for some time before this event.
     Stalled {
         /// For how long.

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use crate::{ActionPart, BoxFuture, ClusterSpec, Home, Launch, NodeSpec, Op, Outcome};
+use crate::{ActionPart, BoxFuture, ClusterSpec, Home, Launch, NodeSpec, Op, Outcome, Role, Topology};
 
 /// Environment variables that programs in the sandbox must not inherit, because no proxy can be reached from there.
 pub const PROXY_VARIABLES: [&str; 7] =
@@ -52,6 +52,11 @@ pub trait Target: Send + Sync {
         &[]
     }
 
+    /// The roles of its nodes.
+    fn topology(&self) -> Topology {
+        Topology::default()
+    }
+
     /// How to start the node; `None` if the system runs inside the harness, without processes.
     ///
     /// # Errors
@@ -68,6 +73,18 @@ pub trait Target: Send + Sync {
 
     /// Called directly before the node's program is started.
     fn starting(&self, _node: &NodeSpec) {}
+
+    /// Called once, when the nodes of a role are ready for the first time, before the roles that wait for it start.
+    ///
+    /// # Errors
+    /// Why the setup failed.
+    fn set_up_role<'a>(
+        &'a self,
+        _role: &'a Role,
+        _cluster: &'a ClusterSpec,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 
     /// Called once, when all nodes are ready for the first time, before any client connects.
     ///
@@ -105,6 +122,11 @@ pub trait Target: Send + Sync {
     /// The signal for a graceful shutdown; `None`: `SIGTERM`.
     fn stop_signal(&self) -> Option<&str> {
         None
+    }
+
+    /// The same for one node, if roles differ in it.
+    fn stop_signal_of(&self, _node: &NodeSpec) -> Option<&str> {
+        self.stop_signal()
     }
 
     /// The node's log files, in addition to its standard output and error. They are kept even when its data is deleted.
@@ -227,6 +249,12 @@ pub trait Client: Send {
     /// True while the client itself is still starting, which does not count towards the operation's timeout. `None` if
     /// it needs no time to start.
     fn starting(&self) -> Option<Arc<AtomicBool>> {
+        None
+    }
+
+    /// The name or address, with or without a port, of the node that answered the last operation. Only used if
+    /// [clients route](Topology::client_routes) their requests.
+    fn answered_by(&self) -> Option<&str> {
         None
     }
 }

@@ -21,6 +21,11 @@ impl Words {
         Words { left: self.left.iter().cloned().chain(others.left).collect() }
     }
 
+    /// The remaining arguments.
+    pub fn iter(&self) -> impl Iterator<Item = &str> {
+        self.left.iter().map(String::as_str)
+    }
+
     /// Whether all arguments satisfy the predicate.
     pub fn are_all(&self, is_such: impl Fn(&str) -> bool) -> bool {
         self.left.iter().all(|word| is_such(word))

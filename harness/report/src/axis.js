@@ -195,7 +195,7 @@
     data.nodes.forEach((name, node) => {
       const {y, height} = tracks.nodes[node];
       box(view[0], view[1], y, height, colour.block, 0.6);
-      text(name || 'clients', 2, y + height / 2 + 4, colour.text, left - 6);
+      text(data.labels[node] || 'clients', 2, y + height / 2 + 4, colour.text, left - 6);
       const hit = data.faults.filter(fault => fault.nodes.includes(name));
       const states = data.outages.filter(outage => outage.node === name);
       for (const {words, state, from, to} of [...hit, ...states]) {

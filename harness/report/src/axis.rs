@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, PreEscaped, html};
-use ordeal_core::{Effect, Effects, HarnessEvent, Operation, Timeline, fault_in_words};
+use ordeal_core::{Effect, Effects, HarnessEvent, Operation, Timeline, Topology, fault_in_words, names};
 use serde_json::{Value, json};
 
 use crate::pairs::{cut, known, with_key};
@@ -42,6 +42,7 @@ pub(crate) fn axis(judged: &Judged<'_>, timeline: &Timeline, operations: &Operat
     let origin_ns = first.unwrap_or(u64::MAX).min(packed.origin_ns);
     let last_ns = last.unwrap_or(0).max(packed.end_ns).saturating_sub(origin_ns);
     let time = |ns: u64| ns.saturating_sub(origin_ns).min(last_ns);
+    let nodes = nodes(judged, &packed.nodes);
     let data = json!({
         "end": last_ns,
         "first": packed.origin_ns - origin_ns,
@@ -50,7 +51,8 @@ pub(crate) fn axis(judged: &Judged<'_>, timeline: &Timeline, operations: &Operat
         "count": packed.count,
         "every": packed.every,
         "functions": packed.functions,
-        "nodes": nodes(judged, &packed.nodes),
+        "labels": labels(judged, &nodes),
+        "nodes": nodes,
         "phases": phases(timeline, &time),
         "faults": faults(timeline, &time),
         "outages": outages(timeline, &time),
@@ -119,6 +121,16 @@ fn nodes(judged: &Judged<'_>, of_operations: &[String]) -> Vec<String> {
         }
     }
     nodes
+}
+
+/// The label of each node's track: its name, and its role if there are several.
+fn labels(judged: &Judged<'_>, nodes: &[String]) -> Vec<String> {
+    let topology = Topology::of(&judged.history.events);
+    let label = |node: &String| match names::index(node).and_then(|node| topology.role_of(node)) {
+        Some(role) if topology.roles().len() > 1 => format!("{node} {}", role.name),
+        _ => node.clone(),
+    };
+    nodes.iter().map(label).collect()
 }
 
 fn phases(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {

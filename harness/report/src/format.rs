@@ -7,7 +7,7 @@ use std::io::Read;
 use std::path::Path;
 
 use maud::{Markup, html};
-use ordeal_core::{Event, EventKind, FaultWindow, HarnessEvent, Plan, Process};
+use ordeal_core::{Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Topology};
 use serde_json::Value;
 
 pub(crate) use crate::escape::plain;
@@ -56,14 +56,14 @@ pub fn count(n: u64, noun: &str) -> String {
     format!("{} {noun}{plural}", thousands(n))
 }
 
-/// The number of nodes of a run, and their regions.
-pub(crate) fn nodes(plan: &Plan) -> String {
+/// The number of nodes of a run, with their roles and regions.
+pub(crate) fn nodes(plan: &Plan, history: &History) -> String {
     let mut text = match plan.joining {
         0 => count(plan.nodes as u64, "node"),
         more => format!("{} and {more} that join", count(plan.nodes as u64, "node")),
     };
-    if let Some(regions) = &plan.regions {
-        let _ = write!(text, " ({regions})");
+    for groups in Topology::of(&history.events).in_words().iter().chain(&plan.regions) {
+        let _ = write!(text, " ({groups})");
     }
     text
 }

@@ -139,7 +139,7 @@ impl Operations {
             index: op.invoke.index,
             client: op.process(),
             function: self.functions.number(op.f()),
-            node: self.nodes.number(op.invoke.node.as_deref().unwrap_or_default()),
+            node: self.nodes.number(op.node().unwrap_or_default()),
             outcome: outcome(op) as u8,
         }
     }

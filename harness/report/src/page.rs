@@ -111,7 +111,7 @@ fn facts(judged: &Judged<'_>) -> Markup {
         p {
             (all) " operations: " (ok) " ok, " (fail) " failed, " (info) " unknown."
             @if let Some(plan) = judged.plan {
-                " " (format::seconds(time_ns_max)) " s, " (format::nodes(plan)) ", " (format::count(plan.concurrency as u64, "client")) ", seed "
+                " " (format::seconds(time_ns_max)) " s, " (format::nodes(plan, judged.history)) ", " (format::count(plan.concurrency as u64, "client")) ", seed "
                 (plan.seed) ", ordeal " (env!("CARGO_PKG_VERSION")) "."
             }
         }

@@ -163,7 +163,7 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
 }
 
 fn row<'h>(op: &Operation<'h>) -> (u64, &'h str) {
-    (op.process(), op.invoke.node.as_deref().unwrap_or_default())
+    (op.process(), op.node().unwrap_or_default())
 }
 
 /// Values that reads should have returned, each from some time on: the elements that the anomaly names, and the values

@@ -126,7 +126,12 @@ fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::f
         write!(out, "; {} s", format::seconds(time_ns_max))?;
     }
     if let Some(plan) = judged.plan {
-        write!(out, ", {}, {}", format::nodes(plan), format::count(plan.concurrency as u64, "client"))?;
+        write!(
+            out,
+            ", {}, {}",
+            format::nodes(plan, judged.history),
+            format::count(plan.concurrency as u64, "client")
+        )?;
     }
     writeln!(out)?;
     let faults = format::faults(judged);

@@ -18,7 +18,7 @@ use ordeal_core::{
     BoxFuture, Checker, Client, ClusterSpec, Generator, Key, Launch, Limit, Mix, NodeSpec, Op, Plan, Rng,
     Target, TargetError, Workload,
 };
-use ordeal_runner::{Audit, Progress, RunDir, Summary, run};
+use ordeal_runner::{Progress, RunConfig, RunDir, Summary, run};
 use tokio::sync::watch;
 
 const CONNECTIONS: u16 = 16;
@@ -109,7 +109,7 @@ fn drive(
 ) -> Summary {
     let dir = tempfile::tempdir().expect("a directory");
     let (_interrupt, interrupted) = watch::channel(false);
-    let audit = Audit {
+    let config = RunConfig {
         plan: plan(duration, workers),
         target,
         workload: Arc::new(Bounded { name, limit }),
@@ -122,7 +122,7 @@ fn drive(
         interrupt: interrupted,
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    runtime.block_on(run(audit)).expect("the run succeeds")
+    runtime.block_on(run(config)).expect("the run succeeds")
 }
 
 fn plan(duration: Duration, workers: usize) -> Plan {

@@ -15,6 +15,7 @@
 mod finding;
 mod output;
 
+use std::ffi::OsString;
 use std::fs::File;
 use std::process::Stdio;
 use std::time::Duration;
@@ -50,12 +51,30 @@ impl Role {
     }
 }
 
+/// The environment variables that tell a user's command about its run. `nodes`: the size of the cluster.
+pub fn environment(dir: &RunDir, nodes: usize) -> [(&'static str, OsString); 2] {
+    let addresses: Vec<String> = (0..nodes).map(|node| node_ip(node).to_string()).collect();
+    [("ORDEAL_RUN", dir.path().into()), ("ORDEAL_NODES", addresses.join(",").into())]
+}
+
 /// Runs a check in a run directory until it exits or `stop` becomes true. `nodes`: the size of the cluster.
 pub async fn run(
     check: &Check,
     role: Role,
     dir: &RunDir,
     nodes: usize,
+    stop: watch::Receiver<bool>,
+) -> Finding {
+    run_with(check, role, dir, nodes, &[], stop).await
+}
+
+/// The same, with further environment variables.
+async fn run_with(
+    check: &Check,
+    role: Role,
+    dir: &RunDir,
+    nodes: usize,
+    env: &[(String, String)],
     mut stop: watch::Receiver<bool>,
 ) -> Finding {
     let undecided = |why: String| Finding::new(&*check.name, Verdict::Unknown, why);
@@ -64,7 +83,6 @@ pub async fn run(
     };
     let complaints = dir.checks().join(format!("{}.log", check.name));
     let log = std::fs::create_dir_all(dir.checks()).and_then(|()| File::create(&complaints));
-    let addresses: Vec<String> = (0..nodes).map(|node| node_ip(node).to_string()).collect();
     let started = log.and_then(|log| {
         let mut command = Command::new(program);
         for name in PROXY_VARIABLES {
@@ -73,8 +91,8 @@ pub async fn run(
         command
             .args(args)
             .current_dir(dir.path())
-            .env("ORDEAL_RUN", dir.path())
-            .env("ORDEAL_NODES", addresses.join(","))
+            .envs(environment(dir, nodes))
+            .envs(env.iter().cloned())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -125,7 +143,18 @@ pub async fn run(
 
 /// Runs a check, and saves its finding in the run directory.
 pub async fn run_and_save(check: &Check, plan: &Plan, dir: &RunDir, stop: watch::Receiver<bool>) {
-    let finding = run(check, Role::of(check, plan), dir, plan.all_nodes(), stop).await;
+    run_and_save_with(check, plan, dir, &[], stop).await;
+}
+
+/// The same, with further environment variables.
+pub(crate) async fn run_and_save_with(
+    check: &Check,
+    plan: &Plan,
+    dir: &RunDir,
+    env: &[(String, String)],
+    stop: watch::Receiver<bool>,
+) {
+    let finding = run_with(check, Role::of(check, plan), dir, plan.all_nodes(), env, stop).await;
     let saved = serde_json::to_string_pretty(&finding)
         .map_err(std::io::Error::other)
         .and_then(|text| std::fs::write(dir.checks().join(format!("{}.json", check.name)), text + "\n"));

@@ -3,14 +3,17 @@
 mod handle;
 mod ready;
 mod standing;
+mod supervisor;
 
 use std::collections::BTreeMap;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use ordeal_core::{ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, NodeExit, NodeSpec, Target, names};
+use ordeal_core::{
+    ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, NodeExit, NodeSpec, Target, Topology, names,
+};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
 use tokio::sync::watch;
@@ -18,11 +21,11 @@ use tokio::sync::watch;
 pub(crate) use self::handle::Handle;
 pub(crate) use self::ready::Dead;
 pub(crate) use self::standing::Standing;
-use crate::last_words::{disk_full, last_said, names_full_disk};
+use crate::log_tail::{disk_full, last_output, names_full_disk};
 use crate::operations::Operations;
 use crate::sandbox::{HARNESS_IP, HOME, Named, Network, WRITABLE, node_ip, wrap};
 use crate::versions::NodeVersions;
-use crate::{Journal, RunDir};
+use crate::{Journal, RunConfig, RunDir};
 
 /// Timeout for a node's shims to report that it was started. It covers the node's own preparations, such as `initdb`,
 /// and a busy disk.
@@ -45,6 +48,7 @@ pub fn cluster_spec(founders: usize, joining: usize, dir: &RunDir) -> ClusterSpe
 pub(crate) struct LocalCluster {
     spec: ClusterSpec,
     target: Arc<dyn Target>,
+    topology: Topology,
     versions: NodeVersions,
     network: Network,
     nodes: Vec<Node>,
@@ -76,16 +80,18 @@ struct State {
     exits_expected: bool,
     /// How its process ended the last time.
     last_status: Option<String>,
+    /// Whether its restart policy will start it again.
+    restart_due: bool,
+    /// The pause before the last such restart.
+    restart_pause: Duration,
 }
 
 impl LocalCluster {
     /// A cluster whose nodes are all down. Must be called in the Tokio runtime that uses it.
     pub(crate) fn new(
+        config: &RunConfig,
         spec: ClusterSpec,
-        target: Arc<dyn Target>,
         network: Network,
-        dir: RunDir,
-        harness: PathBuf,
         journal: Journal,
         standing: Arc<Standing>,
     ) -> Arc<Self> {
@@ -98,12 +104,13 @@ impl LocalCluster {
         let changes = Mutex::default();
         Arc::new(LocalCluster {
             spec,
-            versions: NodeVersions::new(Arc::clone(&target)),
-            target,
+            versions: NodeVersions::new(Arc::clone(&config.target)),
+            target: Arc::clone(&config.target),
+            topology: config.target.topology(),
             network,
             nodes,
-            dir,
-            harness,
+            dir: config.dir.clone(),
+            harness: config.harness.clone(),
             journal,
             runtime: tokio::runtime::Handle::current(),
             changes,
@@ -139,7 +146,14 @@ impl LocalCluster {
 
     /// Starts the node's process and a task that waits for its end.
     async fn spawn(self: &Arc<Self>, index: usize) -> Result<(), String> {
-        let _starting = self.nodes[index].starting.lock().await;
+        self.spawn_locked(index, self.nodes[index].starting.lock().await).await
+    }
+
+    async fn spawn_locked(
+        self: &Arc<Self>,
+        index: usize,
+        _starting: tokio::sync::MutexGuard<'_, ()>,
+    ) -> Result<(), String> {
         if self.init_pid(index).is_some() {
             return Ok(());
         }
@@ -187,39 +201,55 @@ impl LocalCluster {
         let _ = self.journal.note(&HarnessEvent::NodeStarted { node: node.id.clone(), version }).await;
         tracing::info!(node = node.id, init, program = %launch.program.display(), "started");
 
-        let cluster = Arc::clone(self);
+        let (cluster, started) = (Arc::clone(self), Instant::now());
         tokio::spawn(async move {
             let status = child.wait().await.map_or_else(|e| e.to_string(), |s| s.to_string());
-            cluster.ended(index, status).await;
+            if cluster.ended(index, status).await {
+                cluster.restart(index, started.elapsed()).await;
+            }
         });
         Ok(())
     }
 
-    /// Records the end of a node. The outer shim only exits after the whole PID namespace.
-    async fn ended(&self, index: usize, status: String) {
+    /// Records the end of a node, and returns whether to restart it. The outer shim only exits after the whole PID
+    /// namespace.
+    async fn ended(&self, index: usize, status: String) -> bool {
         let node = &self.spec.nodes[index];
-        let expected = {
+        let (expected, restart_due) = {
             let mut state = self.state(index);
             state.last_status = Some(status.clone());
-            state.death_expected
+            state.restart_due = !state.death_expected && self.is_supervised(index, &status);
+            (state.death_expected, state.restart_due)
         };
-        self.nodes[index].init.send_replace(None);
         tracing::info!(node = node.id, status, expected, "ended");
         let (node, status) = (node.id.clone(), Some(status));
         let event = match expected {
             true => HarnessEvent::NodeStopped { node, status },
             false => {
-                let log = last_said(&self.dir.node(&node));
+                let log = last_output(&self.dir.node(&node));
                 let disk_full = disk_full(self.dir.path()) || names_full_disk(&log);
                 HarnessEvent::NodeExited(NodeExit { node, status, log, disk_full })
             }
         };
         let _ = self.journal.note(&event).await;
+        self.nodes[index].init.send_replace(None);
+        restart_due
     }
 
-    /// Restarts every node that is down. If a fault left it down (e.g. with damaged files), its exit remains expected.
-    pub(crate) async fn start_all(self: &Arc<Self>) -> Result<(), String> {
-        for index in 0..self.standing.started() {
+    /// The nodes that were started and have not left.
+    pub(crate) fn started(&self) -> Vec<usize> {
+        (0..self.standing.started()).collect()
+    }
+
+    /// The nodes that the system has confirmed as members.
+    pub(crate) fn members(&self) -> Vec<usize> {
+        (0..self.standing.members()).collect()
+    }
+
+    /// Starts those of these nodes that are down. If a fault left one down (e.g. with damaged files), its exit remains
+    /// expected.
+    pub(crate) async fn start_nodes(self: &Arc<Self>, nodes: &[usize]) -> Result<(), String> {
+        for &index in nodes {
             let exits_expected = self.init_pid(index).is_none() && self.state(index).death_expected;
             self.spawn(index).await?;
             if exits_expected {
@@ -259,6 +289,8 @@ impl LocalCluster {
     /// Kills all nodes, and waits until none of their processes is left.
     pub(crate) async fn stop(&self) {
         for index in 0..self.nodes.len() {
+            // A restart may be in progress.
+            let _starting = tokio::time::timeout(STOP_TIMEOUT, self.nodes[index].starting.lock()).await;
             self.expect_death(index);
             if let Some(pid) = self.init_pid(index) {
                 let _ = nix::sys::signal::kill(

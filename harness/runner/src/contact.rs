@@ -52,8 +52,8 @@ impl Clients {
         let source = Source::nothing();
         for op in ops {
             let mut backoff = Backoff::default();
-            for node in (0..self.spec.founders).cycle() {
-                let Ended { kind, error } = Worker::new(self, &source, node).invoke(&op).await?;
+            for place in (0..self.serving_founders).cycle() {
+                let Ended { kind, error } = Worker::new(self, &source, place).invoke(&op).await?;
                 if kind == EventKind::Ok || *stop.borrow() {
                     break;
                 }
@@ -61,7 +61,7 @@ impl Clients {
                 if Instant::now() >= deadline || why.starts_with(CLIENT_ERROR) {
                     return Err(LoadError::NoContact(format!(
                         "{} did not succeed: {why}",
-                        self.name(&op, node)
+                        self.name(&op, place)
                     )));
                 }
                 backoff.wait().await;
@@ -81,7 +81,7 @@ impl Clients {
     ) -> Result<(), LoadError> {
         let begun = Instant::now();
         let mut workers: Vec<Worker<'_>> =
-            (0..self.spec.founders).map(|thread| Worker::new(self, source, thread)).collect();
+            (0..self.serving_founders).map(|thread| Worker::new(self, source, thread)).collect();
         let mut tried: BTreeMap<String, Tried> = BTreeMap::new();
         let (mut said, mut backoff) = (false, Backoff::default());
         for turn in 0.. {
@@ -135,22 +135,23 @@ impl Clients {
         Ok(())
     }
 
-    /// `write of 7 at n1`.
-    pub(crate) fn name(&self, op: &Op, node: usize) -> String {
+    /// `write of 7 at n1`, without the node if clients choose it themselves.
+    pub(crate) fn name(&self, op: &Op, place: usize) -> String {
         let value = if op.value.is_null() { String::new() } else { format!(" of {}", op.value) };
-        format!("`{}`{value} at {}", op.f, self.spec.nodes[node].id)
+        let node = self
+            .bound_node(place)
+            .map_or_else(String::new, |node| format!(" at {}", self.spec.nodes[node].id));
+        format!("`{}`{value}{node}", op.f)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::AtomicU64;
-
     use ordeal_core::{BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Outcome, Plan, Target, TargetError};
 
     use super::*;
     use crate::cluster::{Standing, cluster_spec};
-    use crate::{Progress, Recorder, RunDir};
+    use crate::{Recorder, RunConfig, RunDir};
 
     /// A system that refuses all connections.
     struct Refusing;
@@ -188,23 +189,25 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let dir = RunDir::create(&folder.path().join("run")).unwrap();
         let (_recorder, journal) = Recorder::start(&dir.history()).unwrap();
-        let plan = Plan { nodes: 2, ..Plan::nothing("echo", "refusing") };
+        let plan = Plan { nodes: 2, op_timeout_ms: 1_000, ..Plan::nothing("echo", "refusing") };
         let workload: Arc<dyn ordeal_core::Workload> =
             Arc::from((ordeal_workloads::find("echo").unwrap().build)());
         let source = Source::new(workload.generator(&plan), None, 1);
         let spec = cluster_spec(plan.nodes, 0, &dir);
-        let clients = Arc::new(Clients {
-            journal,
+        let (_stop, stopped) = watch::channel(false);
+        let config = RunConfig {
+            plan,
             target: Arc::new(Refusing),
             workload,
-            op_timeout: Duration::from_secs(1),
-            progress: Arc::<Progress>::default(),
-            next_process: AtomicU64::new(0),
-            standing: Standing::of(&spec),
-            spec,
-            end_state: None,
-        });
-        let (_stop, stopped) = watch::channel(false);
+            faults: Vec::new(),
+            class: |_| None,
+            dir,
+            harness: "ordeal".into(),
+            capture: None,
+            progress: Arc::default(),
+            interrupt: stopped.clone(),
+        };
+        let clients = Arc::new(Clients::new(&config, spec.clone(), journal, Standing::of(&spec)));
         let (begun, deadline) = (Instant::now(), Instant::now() + GIVE_UP_AFTER);
         let met = clients.meet(&source, &stopped, deadline, || true).await;
         assert!(matches!(met, Err(LoadError::NoContact(why)) if why.contains("connection refused")));

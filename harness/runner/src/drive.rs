@@ -1,4 +1,4 @@
-//! Runs the schedule of faults: each step waits for its time or trigger, finds its target, and takes its locks.
+//! Carries out the orders of a scheduler: each fault waits for its trigger, finds its target, and takes its locks.
 
 mod injections;
 mod locks;
@@ -6,14 +6,17 @@ mod locks;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Aim, Fault, FaultStep, HarnessEvent, Lock, Trigger, names};
+use ordeal_core::{
+    Aim, Decision, Fault, FaultStep, HarnessEvent, Lock, Observation, Order, Scheduler, Trigger, names,
+};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::injections::{Injections, Permit};
 use self::locks::LockTable;
 use crate::cluster::Handle;
-use crate::{Audit, Journal, RecorderError, trigger};
+use crate::{CallError, Journal, Progress, RecorderError, RunConfig, RunError, trigger};
 
 /// A fault that starts within this delay is injected even if the load has just ended.
 const PUNCTUAL: Duration = Duration::from_millis(200);
@@ -25,82 +28,116 @@ const AIM_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) struct Driver {
     pub(crate) cluster: Handle,
     journal: Journal,
-    injections: Arc<Injections>,
+    pub(crate) injections: Arc<Injections>,
+    progress: Arc<Progress>,
     locks: Arc<LockTable>,
     class: fn(&str) -> Option<&'static str>,
 }
 
-/// Divides the steps into lanes, each for one task: steps of one kind, with the same trigger or none, that are planned
-/// one after another.
-pub(crate) fn lanes<'a>(steps: impl Iterator<Item = &'a FaultStep>) -> Vec<Vec<FaultStep>> {
-    let mut lanes: Vec<Vec<FaultStep>> = Vec::new();
-    for step in steps {
-        let precedes = |last: &FaultStep| {
-            last.trigger == step.trigger && last.at_ms.saturating_add(last.for_ms) <= step.at_ms
-        };
-        match lanes.iter_mut().find(|lane| lane.last().is_some_and(precedes)) {
-            Some(lane) => lane.push(step.clone()),
-            None => lanes.push(vec![step.clone()]),
-        }
-    }
-    lanes
-}
-
 impl Driver {
-    pub(crate) fn new(audit: &Audit, journal: Journal, cluster: Handle) -> Self {
-        let injections = Injections::new(journal.clone(), cluster.clone(), Arc::clone(&audit.progress));
+    pub(crate) fn new(config: &RunConfig, journal: Journal, cluster: Handle) -> Self {
+        let injections = Injections::new(journal.clone(), cluster.clone(), Arc::clone(&config.progress));
         Driver {
             cluster,
             journal,
             injections: Arc::new(injections),
+            progress: Arc::clone(&config.progress),
             locks: Arc::default(),
-            class: audit.class,
+            class: config.class,
         }
     }
 
-    /// Injects and heals the steps of one lane.
-    pub(crate) async fn drive(
-        self,
-        fault: Arc<dyn Fault>,
-        steps: Vec<FaultStep>,
+    /// Injects and heals the faults that the scheduler orders, until `stop` is set and the last of them is healed.
+    pub(crate) async fn follow(
+        &self,
+        scheduler: &mut dyn Scheduler,
+        kinds: &[Arc<dyn Fault>],
         start: Instant,
         mut stop: watch::Receiver<bool>,
-    ) -> Result<(), RecorderError> {
-        let mut any_injected = false;
-        for (position, step) in steps.iter().enumerate() {
-            let due = start + Duration::from_millis(step.at_ms);
-            if wait_until(due, &mut stop).await {
-                break;
-            }
-            let planned = Duration::from_millis(step.for_ms);
-            // The last chance of a lane waits for its target until the load ends.
-            let aim_timeout =
-                if any_injected || position + 1 < steps.len() { planned / 2 } else { Duration::MAX };
-            let turn = match &step.trigger {
-                None => self.in_turn(&*fault, step, due, aim_timeout, &mut stop).await,
-                Some(trigger) => {
-                    let permit = self.on_trigger(&*fault, step, trigger, aim_timeout, &mut stop).await;
-                    permit.map(|permit| (permit, Duration::ZERO))
-                }
-            };
-            let (permit, delay) = match turn {
-                Ok(turn) => turn,
-                Err(why) => {
-                    self.injections.skip(step, why).await?;
+    ) -> Result<(), RunError> {
+        let mut events = self.journal.subscribe(scheduler.observes_operations());
+        let (mut orders, mut ended_ms) = (JoinSet::new(), None);
+        let load_ms = || start.elapsed().as_millis() as u64;
+        loop {
+            let wake_ms = match scheduler.next(ended_ms.unwrap_or_else(load_ms)) {
+                Decision::Inject(order) => {
+                    let kind = kinds.iter().find(|kind| kind.name() == order.step.fault);
+                    let kind = kind.ok_or_else(|| CallError::NotPrepared(order.step.fault.clone()))?;
+                    let (tag, injection) =
+                        (order.tag, self.clone().carry_out(Arc::clone(kind), order, start, stop.clone()));
+                    orders.spawn(async move {
+                        injection.await.map(|injected| Observation::Finished { tag, injected })
+                    });
                     continue;
                 }
+                Decision::WaitUntil(ms) if ended_ms.is_none() => Some(ms),
+                _ => None,
             };
-            // A fault that others have delayed is shortened, so that the schedule catches up.
-            let end = Instant::now() + planned.saturating_sub(delay);
-            let Some(id) = self.injections.inject(&fault, step, permit).await? else { continue };
-            any_injected = true;
-            if fault.lasts() {
-                let least = self.injections.in_force_since(id).map_or(end, |since| since + planned / 2);
-                wait_until(end.max(least), &mut stop).await;
+            if ended_ms.is_some() && orders.is_empty() {
+                return Ok(());
             }
-            self.injections.heal(id).await?;
+            let wake = start + Duration::from_millis(wake_ms.unwrap_or(0));
+            tokio::select! {
+                biased;
+                Some(finished) = orders.join_next() => scheduler.observe(finished.map_err(|e| RunError::Harness(e.to_string()))??),
+                () = tokio::time::sleep_until(wake), if wake_ms.is_some() => {}
+                _ = stop.wait_for(|stopped| *stopped), if ended_ms.is_none() => {
+                    ended_ms = Some(load_ms());
+                    scheduler.observe(Observation::LoadEnded);
+                }
+                event = events.recv() => event.iter().for_each(|event| scheduler.observe(Observation::Event(event))),
+            }
         }
-        Ok(())
+    }
+
+    /// Injects and heals one fault, and returns whether it was injected.
+    async fn carry_out(
+        self,
+        fault: Arc<dyn Fault>,
+        Order { step, is_last_chance, .. }: Order,
+        start: Instant,
+        mut stop: watch::Receiver<bool>,
+    ) -> Result<bool, RecorderError> {
+        let (due, planned) = (start + Duration::from_millis(step.at_ms), Duration::from_millis(step.for_ms));
+        let aim_timeout = if is_last_chance { Duration::MAX } else { planned / 2 };
+        let turn = match &step.trigger {
+            None => self.in_turn(&*fault, &step, due, aim_timeout, &mut stop).await,
+            Some(trigger) => {
+                let permit = self.on_trigger(&*fault, &step, trigger, aim_timeout, &mut stop).await;
+                permit.map(|permit| (permit, Duration::ZERO))
+            }
+        };
+        let (permit, delay) = match turn {
+            Ok(turn) => turn,
+            Err(why) => return self.injections.skip(&step, why).await.map(|()| false),
+        };
+        // A fault that others have delayed is shortened, so that the schedule catches up.
+        let end = Instant::now() + planned.saturating_sub(delay);
+        let Some(attempt) = self.injections.inject(&fault, &step, permit).await? else { return Ok(false) };
+        if fault.lasts() {
+            let least = attempt.in_force_since.map_or(end, |since| since + planned / 2);
+            wait_until(end.max(least), &mut stop).await;
+        }
+        self.injections.heal(attempt.id).await.map(|_| true)
+    }
+
+    /// Finds the step's target and takes its locks, without waiting for other faults.
+    pub(crate) async fn permit_now(
+        &self,
+        fault: &dyn Fault,
+        step: &FaultStep,
+        aim_timeout: Duration,
+        mut stop: watch::Receiver<bool>,
+    ) -> Result<Permit, CallError> {
+        let aim = self
+            .aim(fault, step, &self.cluster, aim_timeout, &mut stop)
+            .await
+            .map_err(CallError::NoTarget)?;
+        let ticket = self.locks.ticket();
+        match ticket.try_lock(&aim.locks) {
+            true => Ok(Permit { aim, ticket, cluster: self.cluster.clone() }),
+            false => Err(CallError::Conflict { active: self.progress.fault_words() }),
+        }
     }
 
     /// Waits until the step has a target whose locks are free. Also returns by how much other faults have delayed it.
@@ -192,11 +229,6 @@ impl Driver {
                 return Err(why);
             }
         }
-    }
-
-    /// Verifies after the load that nothing is left of any fault, and heals what is.
-    pub(crate) async fn heal_all(&self) -> Result<(), RecorderError> {
-        self.injections.heal_again().await
     }
 }
 

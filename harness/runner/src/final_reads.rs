@@ -28,7 +28,7 @@ impl Round {
     /// Runs the reads. If a node has not joined, an initial member takes its place.
     pub(crate) async fn run(&self, clients: &Arc<Clients>, reads: Source) -> Result<(), LoadError> {
         let (reads, mut tasks) = (Arc::new(reads), JoinSet::new());
-        let workers = if self.only_primary { 1 } else { clients.spec.nodes.len() };
+        let workers = if self.only_primary { 1 } else { clients.serving.len() };
         for thread in 0..workers {
             let (round, clients, reads) = (self.clone(), Arc::clone(clients), Arc::clone(&reads));
             tasks.spawn(async move { round.read_all(Worker::new(&clients, &reads, thread)).await });

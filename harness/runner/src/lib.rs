@@ -1,5 +1,7 @@
 //! Runs a plan: starts the system in a sandbox, runs clients against it, injects faults, and records the history.
 //!
+//! [`LiveCluster`] does each of these on request; [`run`] drives it by a plan.
+//!
 //! The runner checks nothing. Its only output is a run directory, which is also the only input of the checkers:
 //!
 //! ```text
@@ -15,13 +17,16 @@ mod backoff;
 pub mod checks;
 mod cluster;
 mod compat;
+mod config;
 mod contact;
 mod drive;
+mod error;
 mod final_reads;
 mod heartbeat;
-mod last_words;
 mod listening;
+mod live;
 mod load;
+mod log_tail;
 mod logs;
 mod operations;
 mod progress;
@@ -33,11 +38,16 @@ mod trigger;
 mod versions;
 
 pub use cluster::cluster_spec;
+#[allow(deprecated, reason = "exported for programs that still use them")]
+pub use compat::{Audit, rehearse};
+pub use config::RunConfig;
+pub use error::{CallError, RunError};
+pub use live::{CommandOutput, Healed, Injected, LiveCluster, NodeState, NodeStatus, Summary};
 pub use load::answer;
 pub use logs::{LogTimes, log_lines};
 pub use progress::{Progress, Totals};
 pub use recorder::{Journal, Recorder, RecorderError};
-pub use run::{Audit, RunError, Summary, rehearse, run};
+pub use run::{run, run_on};
 
 pub use ordeal_core::Phase;
 pub use rundir::RunDir;

@@ -1,21 +1,27 @@
-//! Clients: workers that take operations from the generator, run them, and record their invocations and completions.
+//! The clients of a run, and the nodes that they use.
+//!
+//! A *place* is a position among the nodes that serve clients. Generators know only places.
 
+mod source;
+mod worker;
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ordeal_core::{
-    Ask, Client, ClusterSpec, EndState, Event, EventKind, Generator, Next, Op, Outcome, Process, Rng,
-    Sequence, Target, TargetError, Workload,
+    Client, ClusterSpec, EndState, HarnessEvent, Op, Outcome, Target, TargetError, Topology, Workload,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+pub(crate) use self::source::Source;
+pub(crate) use self::worker::{Connection, Ended, Worker};
 use crate::cluster::Standing;
-use crate::drive::wait_until;
-use crate::operations::Seen;
-use crate::{Journal, Progress, RecorderError};
+use crate::{Journal, Progress, RecorderError, RunConfig};
 
 /// Timeout for a client to start.
 const START: Duration = Duration::from_secs(30);
@@ -25,21 +31,25 @@ pub(crate) const NO_ANSWER: &str = "no answer within";
 const ERROR_BYTES_MAX: usize = 4096;
 /// An operation with this many client errors is given up, because it will never succeed.
 pub(crate) const HOPELESS: usize = 3;
-/// Pause before asking a generator that had no operation again.
-const AGAIN: Duration = Duration::from_millis(5);
 
 /// The state shared by all workers of a run.
 pub(crate) struct Clients {
     pub(crate) journal: Journal,
-    pub(crate) target: Arc<dyn Target>,
-    pub(crate) workload: Arc<dyn Workload>,
+    target: Arc<dyn Target>,
+    workload: Arc<dyn Workload>,
     pub(crate) spec: ClusterSpec,
+    topology: Topology,
+    /// The node at each place.
+    pub(crate) serving: Vec<usize>,
+    /// How many of them are initial members.
+    pub(crate) serving_founders: usize,
     pub(crate) op_timeout: Duration,
     pub(crate) progress: Arc<Progress>,
     /// The number of the next client. Numbers are unique in a run, and never reused after an unknown outcome.
-    pub(crate) next_process: AtomicU64,
-    pub(crate) standing: Arc<Standing>,
-    pub(crate) end_state: Option<Mutex<Box<dyn EndState>>>,
+    next_process: AtomicU64,
+    standing: Arc<Standing>,
+    parked: Mutex<BTreeMap<usize, Connection>>,
+    end_state: Option<Mutex<Box<dyn EndState>>>,
 }
 
 /// Why the load ended early.
@@ -56,70 +66,31 @@ pub(crate) enum LoadError {
     NoContact(String),
 }
 
-/// A generator that many workers share, with a common rate.
-pub(crate) struct Source {
-    state: Mutex<(Box<dyn Generator>, Pace)>,
-}
-
-/// When operations are due: a Poisson process, like the requests of many independent clients. Each waiting worker has
-/// its own due time.
-struct Pace {
-    rate: Option<f64>,
-    next: Instant,
-    rng: Rng,
-}
-
-impl Pace {
-    /// When the next operation is due. A load that fell behind does not catch up in a burst.
-    fn due(&mut self) -> Option<Instant> {
-        let rate = self.rate?;
-        let due = self.next.max(Instant::now());
-        // In (0, 1], so that its logarithm is finite.
-        let uniform = ((self.rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64;
-        self.next = due + Duration::from_secs_f64(-uniform.ln() / rate);
-        Some(due)
-    }
-}
-
-impl Source {
-    /// `rate`: operations per second on average; `None`: as fast as possible.
-    pub(crate) fn new(generator: Box<dyn Generator>, rate: Option<f64>, seed: u64) -> Self {
-        let pace = Pace { rate, next: Instant::now(), rng: Rng::fork(seed, "pace") };
-        Source { state: Mutex::new((generator, pace)) }
-    }
-
-    /// An empty source, for operations that are chosen elsewhere.
-    pub(crate) fn nothing() -> Self {
-        Source::new(Box::new(Sequence::new(Vec::new())), None, 0)
-    }
-
-    /// Starts a phase: discards due times that workers of the previous phase were still waiting for.
-    fn begin(&self) {
-        self.lock().1.next = Instant::now();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, (Box<dyn Generator>, Pace)> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn due(&self) -> Option<Instant> {
-        self.lock().1.due()
-    }
-
-    fn next(&self, ask: Ask) -> Next {
-        self.lock().0.next(ask)
-    }
-
-    fn observe(&self, event: &Event) {
-        self.lock().0.observe(event);
-    }
-
-    fn may_go(&self, process: u64) -> bool {
-        self.lock().0.may_go(process)
-    }
-}
-
 impl Clients {
+    pub(crate) fn new(
+        config: &RunConfig,
+        spec: ClusterSpec,
+        journal: Journal,
+        standing: Arc<Standing>,
+    ) -> Self {
+        let topology = config.target.topology();
+        Clients {
+            journal,
+            target: Arc::clone(&config.target),
+            workload: Arc::clone(&config.workload),
+            serving: topology.serving(spec.nodes.len()),
+            serving_founders: topology.serving(spec.founders).len(),
+            spec,
+            op_timeout: Duration::from_millis(config.plan.op_timeout_ms),
+            progress: Arc::clone(&config.progress),
+            next_process: AtomicU64::new(0),
+            standing,
+            parked: Mutex::default(),
+            end_state: config.workload.end_state(&topology.workload_plan(&config.plan)).map(Mutex::new),
+            topology,
+        }
+    }
+
     /// Runs workers until `stop` becomes true or the generator is exhausted for each.
     pub(crate) async fn load(
         self: &Arc<Self>,
@@ -131,15 +102,30 @@ impl Clients {
         let mut tasks = JoinSet::new();
         for thread in 0..workers {
             let (clients, source, stop) = (Arc::clone(self), Arc::clone(source), stop.clone());
-            tasks.spawn(async move { Worker::new(&clients, &source, thread).run(stop).await });
+            tasks.spawn(async move {
+                let connection = clients.parked().remove(&thread);
+                let mut worker = Worker::resume(&clients, &source, thread, connection);
+                worker.run(stop).await?;
+                clients.parked().insert(thread, worker.into_connection());
+                Ok(())
+            });
         }
-        let mut starts = self.journal.node_starts();
+        let mut events = self.journal.subscribe(false);
         loop {
             tokio::select! {
                 ended = join_workers(&mut tasks) => return ended,
-                Ok(start) = starts.recv() => source.observe(&start),
+                event = events.recv() => {
+                    if let Ok(event) = event && let Some(HarnessEvent::NodeStarted { .. }) = HarnessEvent::of(&event) {
+                        source.observe(&event);
+                    }
+                }
             }
         }
+    }
+
+    /// The client of each worker while the load is stopped. It may hold a lock, which it must not lose unnoticed.
+    pub(crate) fn parked(&self) -> MutexGuard<'_, BTreeMap<usize, Connection>> {
+        self.parked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What follows the run to recognise its end state, if the workload has that.
@@ -147,9 +133,28 @@ impl Clients {
         Some(self.end_state.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// The node that clients assigned to this node currently use.
+    /// The place that clients assigned to this place use: itself once its node has joined, else an initial member's.
     pub(crate) fn stand_in(&self, place: usize) -> usize {
-        self.spec.stand_in(place, self.standing.members())
+        if self.serving[place] < self.standing.members() { place } else { place % self.serving_founders }
+    }
+
+    /// A new client for the node at this place.
+    pub(crate) fn connect(&self, place: usize) -> Result<Box<dyn Client>, TargetError> {
+        self.target.client(self.workload.name(), &self.spec.nodes[self.serving[place]])
+    }
+
+    /// The node to which clients at this place send their requests; `None` if they choose it themselves.
+    pub(crate) fn bound_node(&self, place: usize) -> Option<usize> {
+        (!self.topology.client_routes()).then(|| self.serving[place])
+    }
+
+    /// The node with this name or address, which may have a port.
+    fn find_node(&self, name: &str) -> Option<usize> {
+        let host = name.split_once(':').map_or(name, |(host, _)| host);
+        match host.parse::<Ipv4Addr>() {
+            Ok(ip) => self.spec.nodes.iter().position(|node| node.ip == ip),
+            Err(_) => self.topology.node(host).filter(|&node| node < self.spec.nodes.len()),
+        }
     }
 
     fn new_process(&self) -> u64 {
@@ -187,152 +192,5 @@ pub async fn answer(client: &mut dyn Client, op: &Op, timeout: Duration) -> Opti
                 }
             }
         }
-    }
-}
-
-/// The result of an operation.
-pub(crate) struct Ended {
-    pub(crate) kind: EventKind,
-    /// Why it failed, or why its outcome is unknown.
-    pub(crate) error: Option<String>,
-}
-
-/// A worker: a sequence of clients, all bound to one node. Until that node has joined, they use an initial member.
-pub(crate) struct Worker<'a> {
-    clients: &'a Clients,
-    source: &'a Source,
-    thread: usize,
-    place: usize,
-    node: usize,
-    process: u64,
-    client: Option<Box<dyn Client>>,
-}
-
-impl<'a> Worker<'a> {
-    pub(crate) fn new(clients: &'a Clients, source: &'a Source, thread: usize) -> Self {
-        let place = thread % clients.spec.nodes.len();
-        let (node, process) = (clients.stand_in(place), clients.new_process());
-        Worker { clients, source, thread, place, node, process, client: None }
-    }
-
-    async fn run(mut self, mut stop: watch::Receiver<bool>) -> Result<(), LoadError> {
-        loop {
-            // A client that answers at once would otherwise never let the others run.
-            tokio::task::consume_budget().await;
-            if let Some(due) = self.source.due()
-                && wait_until(due, &mut stop).await
-            {
-                break;
-            }
-            // Taken only when it is due, because the generator relies on every operation being run.
-            let Some(op) = self.next(&stop).await else { break };
-            self.invoke(&op).await?;
-        }
-        Ok(())
-    }
-
-    /// The next operation; `None` when stopped or out of operations.
-    pub(crate) async fn next(&mut self, stop: &watch::Receiver<bool>) -> Option<Op> {
-        while !*stop.borrow() {
-            self.settle();
-            match self.source.next(Ask { process: self.process, thread: self.thread, node: self.node }) {
-                Next::Op(op) => return Some(op),
-                Next::Exhausted => return None,
-                Next::Pending => tokio::time::sleep(AGAIN).await,
-            }
-        }
-        None
-    }
-
-    /// Whether its client is an external program.
-    pub(crate) fn asks_a_program(&self) -> bool {
-        self.client.as_ref().is_some_and(|client| client.starting().is_some())
-    }
-
-    /// Whether its client may be replaced now.
-    pub(crate) fn may_go(&self) -> bool {
-        self.source.may_go(self.process)
-    }
-
-    /// Continues on the next node, as a new client.
-    pub(crate) fn move_on(&mut self) {
-        self.place = (self.place + 1) % self.clients.spec.nodes.len();
-        self.settle();
-    }
-
-    /// Switches to its own node once that has joined, as a new client, because session guarantees do not extend across
-    /// nodes.
-    fn settle(&mut self) {
-        let node = self.clients.stand_in(self.place);
-        if node != self.node && self.may_go() {
-            self.node = node;
-            self.process = self.clients.new_process();
-            self.client = None;
-        }
-    }
-
-    /// Runs one operation, and records its invocation and completion with timestamps taken here, next to the client.
-    pub(crate) async fn invoke(&mut self, op: &Op) -> Result<Ended, LoadError> {
-        let (clients, index) = (self.clients, self.node);
-        let node = &clients.spec.nodes[index];
-        let client = match &mut self.client {
-            Some(client) => client,
-            empty => empty.insert(clients.target.client(clients.workload.name(), node)?),
-        };
-        let event = |kind, value, error| Event {
-            index: 0,
-            time: clients.journal.now(),
-            process: Process::Client(self.process),
-            kind,
-            f: op.f.clone(),
-            value,
-            key: op.key.clone(),
-            node: Some(node.id.clone().into()),
-            error,
-        };
-        let tell = |acknowledged| {
-            let operations = &clients.standing.operations;
-            if operations.are_awaited() {
-                let mutates = clients.workload.mutates(&op.f);
-                operations.tell(Seen { acknowledged, f: &op.f, mutates, node: index });
-            }
-        };
-        clients.journal.record(event(EventKind::Invoke, op.value.clone(), None)).await?;
-        tell(false);
-        let answered = answer(&mut **client, op, clients.op_timeout).await;
-        let timed_out = answered.is_none();
-        let outcome = answered.unwrap_or_else(|| {
-            let why = format!("{NO_ANSWER} {} ms", clients.op_timeout.as_millis());
-            match clients.workload.mutates(&op.f) {
-                true => Outcome::Info(why),
-                false => Outcome::Fail(why),
-            }
-        });
-        let completion = match outcome {
-            Outcome::Ok(value) => event(EventKind::Ok, value, None),
-            Outcome::Fail(why) => event(EventKind::Fail, op.value.clone(), Some(shortened(why))),
-            Outcome::Info(why) => event(EventKind::Info, op.value.clone(), Some(shortened(why))),
-        };
-        let (kind, error) = (completion.kind, completion.error.clone());
-        if kind == EventKind::Ok {
-            if clients.workload.mutates(&op.f) {
-                clients.standing.acknowledge(index);
-            }
-            tell(true);
-        }
-        clients.progress.ended(kind);
-        self.source.observe(&completion);
-        if let Some(mut end_state) = clients.end_state() {
-            end_state.observe(op, &completion);
-        }
-        clients.journal.record(completion).await?;
-        if kind == EventKind::Info {
-            // The operation may still take effect, so it must stay open: this client number is not used again.
-            self.process = clients.new_process();
-        }
-        if timed_out || kind == EventKind::Info {
-            self.client = None;
-        }
-        Ok(Ended { kind, error })
     }
 }

@@ -141,7 +141,7 @@ mod tests {
         watching.abort();
         let _ = watching.await;
         drop(journal);
-        recorder.finished().await.unwrap();
+        recorder.close().await.unwrap();
         let times = LogTimes::read(&run);
         let second = times.at("n1", "stderr.log", "first\n".len() as u64 + 1);
         assert!(written_at[1].contains(&second.unwrap()));

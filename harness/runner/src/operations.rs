@@ -21,7 +21,7 @@ pub(crate) struct Awaited {
 
 /// An operation that was just sent or acknowledged.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Seen<'a> {
+pub(crate) struct ObservedOperation<'a> {
     pub(crate) acknowledged: bool,
     pub(crate) f: &'a str,
     /// Whether it can change the system's state.
@@ -30,7 +30,7 @@ pub(crate) struct Seen<'a> {
 }
 
 impl Awaited {
-    fn counts(&self, seen: Seen<'_>) -> bool {
+    fn counts(&self, seen: ObservedOperation<'_>) -> bool {
         self.acknowledged == seen.acknowledged
             && self.node.is_none_or(|node| node == seen.node)
             && self.f.as_ref().map_or(seen.mutates, |f| f == seen.f)
@@ -63,7 +63,7 @@ impl Operations {
     }
 
     /// Reports an operation, and wakes the faults that waited for it.
-    pub(crate) fn tell(&self, seen: Seen<'_>) {
+    pub(crate) fn tell(&self, seen: ObservedOperation<'_>) {
         let list = &mut *self.lock();
         for waiting in list.1.iter_mut().filter(|waiting| waiting.awaited.counts(seen)) {
             waiting.left = waiting.left.saturating_sub(1);
@@ -116,8 +116,8 @@ impl Operations {
 mod tests {
     use super::*;
 
-    fn seen(acknowledged: bool, f: &str, node: usize) -> Seen<'_> {
-        Seen { acknowledged, f, mutates: f != "read", node }
+    fn seen(acknowledged: bool, f: &str, node: usize) -> ObservedOperation<'_> {
+        ObservedOperation { acknowledged, f, mutates: f != "read", node }
     }
 
     #[tokio::test]

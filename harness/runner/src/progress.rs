@@ -107,6 +107,11 @@ impl Progress {
         *self.stage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The active faults in one phrase.
+    pub(crate) fn fault_words(&self) -> String {
+        self.faults().into_iter().map(|(_, words)| words).collect::<Vec<_>>().join("; ")
+    }
+
     /// The active faults: name, and description of what was injected.
     pub fn faults(&self) -> Vec<(&'static str, String)> {
         let faults = self.faults.lock().unwrap_or_else(PoisonError::into_inner);

@@ -12,9 +12,10 @@ use std::fs::{File, OpenOptions};
 use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Event, HISTORY_VERSION, HarnessEvent};
+use ordeal_core::{Event, EventKind, HISTORY_VERSION, HarnessEvent};
 use tokio::sync::{broadcast, mpsc, watch};
 
 /// The longest time that an event stays in memory.
@@ -23,8 +24,8 @@ const FLUSH: Duration = Duration::from_millis(50);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Capacity of the queue to the recorder.
 const QUEUE_EVENTS: usize = 65_536;
-/// Capacity of the queue of node starts: more than there are nodes.
-const QUEUE_STARTS: usize = 256;
+/// Capacity of the queue to subscribers.
+const QUEUE_SUBSCRIBED: usize = 4_096;
 /// The most events in a batch.
 const BATCH_EVENTS: usize = 8_192;
 /// Interval at which the recorder polls the queue.
@@ -43,7 +44,11 @@ pub struct Journal {
     events: mpsc::Sender<Event>,
     failure: watch::Receiver<Option<RecorderError>>,
     origin: Instant,
-    starts: broadcast::Sender<Event>,
+    subscribers: broadcast::Sender<Event>,
+    /// Whether subscribers also get the completions of operations.
+    with_operations: Arc<AtomicBool>,
+    /// All events that were recorded before this time are in the file.
+    written_until: watch::Receiver<Instant>,
 }
 
 impl Journal {
@@ -57,6 +62,11 @@ impl Journal {
     /// # Errors
     /// If the recorder has stopped or does not keep up.
     pub async fn record(&self, event: Event) -> Result<(), RecorderError> {
+        let is_wanted = || event.kind != EventKind::Invoke && self.with_operations.load(Ordering::Relaxed);
+        if event.process.client().is_none() || is_wanted() {
+            // Fails if nobody listens.
+            let _ = self.subscribers.send(event.clone());
+        }
         let event = match self.events.try_send(event) {
             Ok(()) => return Ok(()),
             Err(mpsc::error::TrySendError::Full(event)) => event,
@@ -76,17 +86,22 @@ impl Journal {
     /// # Errors
     /// As [`record`](Journal::record).
     pub async fn note(&self, event: &HarnessEvent) -> Result<(), RecorderError> {
-        let stamped = event.at(self.now());
-        if matches!(event, HarnessEvent::NodeStarted { .. }) {
-            // Fails if nobody listens.
-            let _ = self.starts.send(stamped.clone());
-        }
-        self.record(stamped).await
+        self.record(event.at(self.now())).await
     }
 
-    /// The events of the nodes that start from now on.
-    pub(crate) fn node_starts(&self) -> broadcast::Receiver<Event> {
-        self.starts.subscribe()
+    /// The events of the harness from now on. `with_operations`: all subscribers also get the completions of operations.
+    pub(crate) fn subscribe(&self, with_operations: bool) -> broadcast::Receiver<Event> {
+        self.with_operations.fetch_or(with_operations, Ordering::Relaxed);
+        self.subscribers.subscribe()
+    }
+
+    /// Waits until all events so far are in the file.
+    ///
+    /// # Errors
+    /// If the recorder has stopped.
+    pub async fn flush(&self) -> Result<(), RecorderError> {
+        let (now, mut written_until) = (Instant::now(), self.written_until.clone());
+        written_until.wait_for(|until| *until >= now).await.map(drop).map_err(|_| self.why())
     }
 
     /// Waits until the recorder fails; never returns if it does not.
@@ -109,6 +124,8 @@ impl Journal {
 #[derive(Debug)]
 pub struct Recorder {
     thread: std::thread::JoinHandle<Result<u64, RecorderError>>,
+    /// Tells the thread to end, although journals still exist.
+    closing: Arc<AtomicBool>,
 }
 
 impl Recorder {
@@ -122,11 +139,13 @@ impl Recorder {
         let (events, mut incoming) = mpsc::channel(QUEUE_EVENTS);
         let (failed, failure) = watch::channel(None);
         let path: Arc<Path> = path.into();
+        let (written, written_until) = watch::channel(Instant::now());
+        let closing = Arc::new(AtomicBool::new(false));
+        let is_closing = Arc::clone(&closing);
         let thread = std::thread::Builder::new()
             .name("recorder".to_owned())
             .spawn(move || {
-                let written = write_all(file, &mut incoming);
-                written.map_err(|e| {
+                write_all(file, &mut incoming, &written, &is_closing).map_err(|e| {
                     let error = RecorderError(format!("{}: {e}", path.display()));
                     // Set before the queue is closed, so that senders that find it closed also find the reason.
                     failed.send_replace(Some(error.clone()));
@@ -134,10 +153,15 @@ impl Recorder {
                 })
             })
             .map_err(error)?;
-        Ok((
-            Recorder { thread },
-            Journal { events, failure, origin: Instant::now(), starts: broadcast::Sender::new(QUEUE_STARTS) },
-        ))
+        let journal = Journal {
+            events,
+            failure,
+            origin: Instant::now(),
+            subscribers: broadcast::Sender::new(QUEUE_SUBSCRIBED),
+            with_operations: Arc::default(),
+            written_until,
+        };
+        Ok((Recorder { thread, closing }, journal))
     }
 
     /// Waits until all events are in the file, and returns their number. All journals must have been dropped.
@@ -148,8 +172,12 @@ impl Recorder {
         self.thread.join().unwrap_or_else(|_| Err(RecorderError("the recorder panicked".to_owned())))
     }
 
-    /// Like [`finish`](Recorder::finish), without blocking the runtime's thread.
-    pub(crate) async fn finished(self) -> Result<u64, RecorderError> {
+    /// Like [`finish`](Recorder::finish), without blocking the runtime's thread. Journals that still exist can record
+    /// nothing more.
+    pub(crate) async fn close(self) -> Result<u64, RecorderError> {
+        // Tasks that were spawned to record an event get their turn.
+        tokio::time::sleep(LOOK).await;
+        self.closing.store(true, Ordering::Relaxed);
         while !self.thread.is_finished() {
             tokio::time::sleep(LOOK).await;
         }
@@ -159,12 +187,21 @@ impl Recorder {
 
 /// Polls the queue, because waking this thread for every event would cost clients more than everything else about
 /// recording.
-fn write_all(mut file: File, incoming: &mut mpsc::Receiver<Event>) -> std::io::Result<u64> {
+fn write_all(
+    mut file: File,
+    incoming: &mut mpsc::Receiver<Event>,
+    written_until: &watch::Sender<Instant>,
+    closing: &AtomicBool,
+) -> std::io::Result<u64> {
     let mut batch = Vec::with_capacity(BATCH_EVENTS);
     let mut text = Vec::with_capacity(2 * CHUNK_BYTES);
     let mut index = 0;
     let mut flushed = Instant::now();
     loop {
+        if closing.load(Ordering::Relaxed) {
+            incoming.close();
+        }
+        let polled = Instant::now();
         let ended = loop {
             match incoming.try_recv() {
                 Ok(event) => batch.push(event),
@@ -175,7 +212,7 @@ fn write_all(mut file: File, incoming: &mut mpsc::Receiver<Event>) -> std::io::R
                 break false;
             }
         };
-        let busy = batch.len() > BATCH_EVENTS / 2;
+        let (busy, drained) = (batch.len() > BATCH_EVENTS / 2, batch.len() < BATCH_EVENTS);
         batch.sort_by_key(|e: &Event| e.time);
         for mut event in batch.drain(..) {
             event.index = index;
@@ -192,6 +229,9 @@ fn write_all(mut file: File, incoming: &mut mpsc::Receiver<Event>) -> std::io::R
             file.write_all(&text)?;
             text.clear();
             flushed = Instant::now();
+            if drained {
+                written_until.send_replace(polled);
+            }
         }
         if ended {
             return Ok(index);
@@ -269,7 +309,9 @@ mod tests {
         let (events, mut incoming) = mpsc::channel(8);
         events.send(event(1, 0, EventKind::Invoke)).await.unwrap();
         drop(events);
-        let error = write_all(file, &mut incoming).unwrap_err();
+        let error =
+            write_all(file, &mut incoming, &watch::Sender::new(Instant::now()), &AtomicBool::new(false))
+                .unwrap_err();
         assert_eq!(error.kind(), std::io::ErrorKind::StorageFull);
     }
 }

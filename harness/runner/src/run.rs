@@ -1,144 +1,117 @@
-//! One run, from the first process to the last, phase by phase:
+//! One run: drives a live cluster from the first process to the last, phase by phase.
 //!
 //! start → warm-up → load with faults → heal → settle → final reads and write → stop
 
-mod end_state;
-mod error;
-mod lifecycle;
-mod phases;
-
-use std::path::PathBuf;
-use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, Cluster, Fault, HarnessEvent, Phase, Plan, Target, Workload, names};
+use ordeal_core::{BoxFuture, CheckTime, FixedPlan, Phase, Scheduler};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
-pub use self::error::RunError;
-use self::lifecycle::{start_cluster, stop_cluster};
-use self::phases::{Phases, work};
-use crate::cluster::{Standing, cluster_spec};
-use crate::load::Clients;
-use crate::progress::Totals;
-use crate::{Journal, Progress, Recorder, RunDir, heartbeat, logs};
-
-/// Everything a run needs.
-pub struct Audit {
-    /// The plan.
-    pub plan: Plan,
-    /// The system, configured according to the plan.
-    pub target: Arc<dyn Target>,
-    /// The workload.
-    pub workload: Arc<dyn Workload>,
-    /// The kinds of fault that the plan uses.
-    pub faults: Vec<Arc<dyn Fault>>,
-    /// The exclusion group of a kind of fault. Two faults of the same group are never active at the same time.
-    pub class: fn(&str) -> Option<&'static str>,
-    /// The run directory.
-    pub dir: RunDir,
-    /// The program that runs as each node's init process: this binary.
-    pub harness: PathBuf,
-    /// The capture file for all packets between nodes, and between clients and nodes.
-    pub capture: Option<PathBuf>,
-    /// The state of the run, for display.
-    pub progress: Arc<Progress>,
-    /// Becomes true to end the run early.
-    pub interrupt: watch::Receiver<bool>,
-}
-
-/// The result of a run, in addition to its directory.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Summary {
-    /// Events in the history.
-    pub events: u64,
-    /// Operations by outcome.
-    pub totals: Totals,
-}
-
-/// Timeout for the recorder to finish.
-const FINISH: Duration = Duration::from_secs(10);
+use crate::drive::wait_until;
+use crate::{LiveCluster, RunConfig, RunError, Summary};
 
 /// Runs the plan. Must be called inside the sandbox if the target has processes.
 ///
 /// # Errors
 /// If the run could not be completed. The directory contains what was recorded until then.
-pub fn run(audit: Audit) -> BoxFuture<'static, Result<Summary, RunError>> {
+pub fn run(config: RunConfig) -> BoxFuture<'static, Result<Summary, RunError>> {
     // Boxed, so that it is compiled in this crate, not in every crate that awaits it.
-    Box::pin(record(audit))
+    Box::pin(async move {
+        let mut scheduler = FixedPlan::new(&config.plan.faults);
+        run_on(&LiveCluster::create(config).await?, &mut scheduler).await
+    })
 }
 
-async fn record(audit: Audit) -> Result<Summary, RunError> {
-    let (recorder, journal) = Recorder::start(&audit.dir.history())?;
-    let progress = Arc::clone(&audit.progress);
-    let failure = journal.clone();
-    let nodes = (0..audit.plan.all_nodes()).map(names::node).collect();
-    let watching =
-        tokio::spawn(logs::watch(journal.clone(), audit.dir.clone(), nodes, Arc::clone(&progress)));
-    let carried_out = tokio::select! {
-        done = carry_out(audit, journal) => done,
-        never = heartbeat::watch(&failure) => match never {},
-        error = failure.failed() => Err(RunError::Recorder(error)),
-    };
-    watching.abort();
-    let _ = watching.await;
-    drop(failure);
-    // Also after an error, so that every recorded event is in the file. The timeout is needed because a cancelled task
-    // may still hold a journal.
-    let finished = tokio::time::timeout(FINISH, recorder.finished()).await;
-    carried_out?;
-    let late = |_| RunError::Harness("the recorder did not end".to_owned());
-    let events = finished.map_err(late)??;
-    Ok(Summary { events, totals: progress.totals() })
-}
-
-async fn carry_out(audit: Audit, journal: Journal) -> Result<(), RunError> {
-    let spec = cluster_spec(audit.plan.nodes, audit.plan.joining, &audit.dir);
-    let load = Duration::from_millis(audit.plan.duration_ms);
-    let phases = Phases { journal: journal.clone(), progress: Arc::clone(&audit.progress), load };
-    phases.enter(Phase::Start).await?;
-    let standing = Standing::of(&spec);
-    let driver = start_cluster(&audit, &spec, &journal, &standing).await?;
-    let clients = Arc::new(Clients {
-        journal,
-        target: Arc::clone(&audit.target),
-        workload: Arc::clone(&audit.workload),
-        spec,
-        op_timeout: Duration::from_millis(audit.plan.op_timeout_ms),
-        progress: Arc::clone(&audit.progress),
-        next_process: AtomicU64::new(0),
-        standing,
-        end_state: audit.workload.end_state(&audit.plan).map(Mutex::new),
-    });
-    let worked = work(&audit, &clients, driver.as_ref(), &phases).await;
-    if let Err(error) = &worked {
-        // Tells checkers that this history is incomplete.
-        phases.journal.note(&HarnessEvent::Failed(error.to_string())).await?;
-    }
-    phases.enter(Phase::Stop).await?;
-    if let Some(driver) = &driver {
-        stop_cluster(&audit, &driver.cluster).await;
-    }
-    worked
-}
-
-/// Starts the cluster with all faults prepared, passes it to `act`, and stops everything again. There is no load: this
-/// is for trying out faults.
+/// Runs the plan of a cluster that was just created, with the faults that this scheduler chooses.
 ///
 /// # Errors
-/// If the cluster does not start, or cannot be stopped completely.
-pub async fn rehearse<T>(audit: &Audit, act: impl AsyncFnOnce(&dyn Cluster) -> T) -> Result<T, RunError> {
-    let (recorder, journal) = Recorder::start(&audit.dir.history())?;
-    let spec = cluster_spec(audit.plan.nodes, audit.plan.joining, &audit.dir);
-    let driver = start_cluster(audit, &spec, &journal, &Standing::of(&spec)).await?;
-    let driver = driver.ok_or_else(|| RunError::Plan("the target has no processes".to_owned()))?;
-    drop(journal);
-    let done = act(&driver.cluster).await;
-    let left = stop_cluster(audit, &driver.cluster).await;
-    drop(driver);
-    recorder.finished().await?;
-    match left.is_empty() {
-        true => Ok(done),
-        false => Err(RunError::Harness(format!("left behind: {}", left.join("; ")))),
+/// As [`run`].
+pub fn run_on<'a>(
+    cluster: &'a LiveCluster,
+    scheduler: &'a mut dyn Scheduler,
+) -> BoxFuture<'a, Result<Summary, RunError>> {
+    Box::pin(async move {
+        let phases = async {
+            cluster.start().await?;
+            if !*cluster.config.interrupt.borrow() {
+                warm_up_and_load(cluster, scheduler).await?;
+            }
+            cluster.finish().await
+        };
+        let outcome = tokio::select! {
+            outcome = phases => outcome,
+            error = cluster.failed() => Err(error),
+        };
+        cluster.stop(outcome).await
+    })
+}
+
+/// The load, first without faults, then with them. Clients continue across the boundary and keep what they hold, such
+/// as locks.
+async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) -> Result<(), RunError> {
+    let RunConfig { plan, workload, .. } = &cluster.config;
+    if plan.warmup_ms > 0 || cluster.driver.is_some() || !workload.opening(&cluster.workload_plan).is_empty()
+    {
+        cluster.enter(Phase::WarmUp).await?;
     }
+    cluster.make_contact().await?;
+    if plan.warmup_ms == 0 {
+        // Before the first client starts, because clients may keep this thread busy.
+        cluster.begin_faults().await?;
+    }
+    let start = Instant::now() + Duration::from_millis(plan.warmup_ms);
+    let (command_ended, has_command_ended) = watch::channel(false);
+    let stop = stop_flag(cluster, start + Duration::from_millis(plan.duration_ms), has_command_ended);
+    cluster.start_load().await?;
+    let load = async {
+        let _ = stop.clone().wait_for(|stopped| *stopped).await;
+        cluster.stop_load().await
+    };
+    let faults = async {
+        if plan.warmup_ms > 0 {
+            if wait_until(start, &mut stop.clone()).await || plan.duration_ms == 0 {
+                return Ok(());
+            }
+            cluster.begin_faults().await?;
+        }
+        let command = async {
+            if cluster.run_load_command(&stop).await {
+                command_ended.send_replace(true);
+            }
+        };
+        let scheduled = async {
+            match &cluster.driver {
+                Some(driver) => driver.follow(scheduler, &cluster.config.faults, start, stop.clone()).await,
+                None => Ok(()),
+            }
+        };
+        tokio::join!(scheduled, command, cluster.run_checks(CheckTime::Load, &stop)).0
+    };
+    let (loaded, injected) = tokio::join!(load, faults);
+    loaded.and(injected)
+}
+
+/// A flag that becomes true at `deadline`, or earlier after an interrupt, the end of the load command, a failure of the
+/// load, or a violation.
+fn stop_flag(
+    cluster: &LiveCluster,
+    deadline: Instant,
+    mut command_ended: watch::Receiver<bool>,
+) -> watch::Receiver<bool> {
+    let (mut interrupt, mut load_failed) =
+        (cluster.config.interrupt.clone(), cluster.load_failed.subscribe());
+    let mut violation = cluster.config.progress.violation();
+    let (stop, stopped) = watch::channel(false);
+    tokio::spawn(async move {
+        tokio::select! {
+            () = tokio::time::sleep_until(deadline) => {}
+            Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => {}
+            Ok(_) = command_ended.wait_for(|ended| *ended) => {}
+            Ok(_) = load_failed.wait_for(|failed| *failed) => {}
+            Ok(_) = violation.wait_for(Option::is_some) => {}
+        }
+        stop.send_replace(true);
+    });
+    stopped
 }

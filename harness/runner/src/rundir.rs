@@ -1,7 +1,14 @@
 //! The run directory: the interface between running, checking and reporting.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
+
+use ordeal_core::{Event, Topology};
+
+/// The topology is within this many lines and bytes at the start of a history.
+const HEAD_LINES: usize = 2;
+const HEAD_BYTES: u64 = 1 << 20;
 
 /// A run directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +47,13 @@ impl RunDir {
     /// The history.
     pub fn history(&self) -> PathBuf {
         self.path.join("history.jsonl")
+    }
+
+    /// The topology that the history records. A history that cannot be read has none; its reader reports why.
+    pub fn topology(&self) -> Topology {
+        let Ok(file) = File::open(self.history()) else { return Topology::default() };
+        let head = BufReader::new(file.take(HEAD_BYTES)).lines().take(HEAD_LINES).map_while(Result::ok);
+        Topology::of(&head.filter_map(|line| serde_json::from_str(&line).ok()).collect::<Vec<Event>>())
     }
 
     /// The verdict.

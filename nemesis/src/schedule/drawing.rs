@@ -18,10 +18,10 @@
 use std::collections::BTreeSet;
 use std::iter::repeat_n;
 
-use ordeal_core::{FaultStep, Rng};
+use ordeal_core::{FaultStep, Rng, Topology};
 use serde_json::Value;
 
-use super::{Asked, Setting, args};
+use super::{Asked, Setting, arguments};
 use crate::disk_faults::power_loss;
 use crate::{Excludes, Kind, clock, kill, partition, pause, selection};
 
@@ -67,7 +67,11 @@ pub(super) struct Period {
 }
 
 /// Draws the steps of faults without a fixed time.
-pub(super) fn draw(asked: &[Asked<'_>], setting: Setting) -> Result<Vec<FaultStep>, String> {
+pub(super) fn draw(
+    asked: &[Asked<'_>],
+    setting: Setting,
+    topology: &Topology,
+) -> Result<Vec<FaultStep>, String> {
     if asked.is_empty() {
         return Ok(Vec::new());
     }
@@ -92,7 +96,8 @@ pub(super) fn draw(asked: &[Asked<'_>], setting: Setting) -> Result<Vec<FaultSte
         let length_ms = fit(period.fault_ms);
         let mut faults = Vec::new();
         for &index in &period.faults {
-            let args = fresh(&mut had[index], || args(&asked[index], &mut whom[index], setting))?;
+            let args =
+                fresh(&mut had[index], || arguments(&asked[index], &mut whom[index], setting, topology))?;
             faults.push((stops_most(kinds[index], &args, setting.nodes), index, args));
         }
         faults.sort_by_key(|(hides, ..)| *hides);

@@ -14,8 +14,7 @@ use ordeal_core::{
     Cluster, Event, Fault, FaultStep, HarnessEvent, History, NodeExit, Plan, Probe, Rng, Words,
 };
 use ordeal_nemesis::{Clause, FaultContext};
-use ordeal_runner::{Audit, Progress, RunDir, RunError};
-use serde_json::Value;
+use ordeal_runner::{LiveCluster, Progress, RunConfig, RunDir, RunError};
 use tokio::sync::watch;
 
 pub use node::{COMMAND, run_node};
@@ -26,9 +25,6 @@ const FOR_MS: u64 = 2_000;
 const READY: Duration = Duration::from_secs(20);
 /// Threads and descriptors whose number may vary.
 const SLACK: usize = 24;
-/// Arguments for the faults that cannot choose any at random.
-const ON_REQUEST: [(&str, &str); 2] =
-    [("crash-at-line", "n1, line=replaced the state"), ("restart-with", "n1, arg=--upgraded")];
 
 /// How faults are tried.
 #[derive(Clone, Copy, Debug)]
@@ -73,10 +69,7 @@ pub fn choose(asked: Option<&str>, nodes: usize) -> Result<Vec<Trial>, String> {
     let asked = match asked {
         Some(text) => ordeal_nemesis::parse(text)?,
         None => {
-            let name = |kind: &'static ordeal_nemesis::Kind| {
-                let words = ON_REQUEST.iter().find(|(name, _)| *name == kind.name).map(|(_, words)| *words);
-                format!("{}({})", kind.name, words.unwrap_or_default())
-            };
+            let name = |kind: &ordeal_nemesis::Kind| format!("{}({})", kind.name, kind.example_args());
             let all: Vec<String> = ordeal_nemesis::all().iter().map(name).collect();
             ordeal_nemesis::parse(&all.join(", "))?
         }
@@ -104,7 +97,7 @@ pub async fn test(
     let faults = trials.iter().filter_map(|trial| trial.fault.as_ref().ok().cloned()).collect();
     let history = dir.history();
     let (_interrupt, interrupted) = watch::channel(false);
-    let audit = Audit {
+    let config = RunConfig {
         plan: plan(settings),
         target: Arc::new(node::Trivial),
         workload: Arc::new(NullWorkload),
@@ -116,8 +109,13 @@ pub async fn test(
         progress: Arc::new(Progress::default()),
         interrupt: interrupted,
     };
-    let act = async |cluster: &dyn Cluster| try_all(settings, trials, cluster, complain).await;
-    let mut left = ordeal_runner::rehearse(&audit, act).await?;
+    let cluster = LiveCluster::create(config).await?;
+    let started = cluster.start().await;
+    let mut left = match cluster.processes().filter(|_| started.is_ok()) {
+        Some(processes) => try_all(settings, trials, (&cluster, processes), complain).await,
+        None => Vec::new(),
+    };
+    cluster.stop_completely(started).await?;
     left.extend(unexpected_exits(&history)?);
     let after = mounts();
     if after != mounted {
@@ -140,7 +138,7 @@ fn plan(settings: &Settings) -> Plan {
 async fn try_all(
     settings: &Settings,
     trials: &mut [Trial],
-    cluster: &dyn Cluster,
+    (live, cluster): (&LiveCluster, &dyn Cluster),
     complain: &dyn Fn(&str),
 ) -> Vec<String> {
     let rng = &mut Rng::fork(settings.seed, "fault test");
@@ -156,7 +154,7 @@ async fn try_all(
         let trial = &mut trials[i];
         let Ok(fault) = &trial.fault else { continue };
         tracing::info!(fault = fault.name(), done, of = order.len(), "trying");
-        let tried = try_one(&**fault, trial.clause.words.clone(), rng, cluster).await;
+        let tried = try_one(&**fault, trial.clause.words.clone(), rng, (live, cluster)).await;
         if let Some(why) = &tried.failed {
             complain(&format!("{}: {why}", fault.name()));
         }
@@ -184,43 +182,32 @@ async fn try_all(
     left
 }
 
-async fn try_one(fault: &dyn Fault, words: Words, rng: &mut Rng, cluster: &dyn Cluster) -> Try {
-    let mut failed = Vec::new();
+async fn try_one(
+    fault: &dyn Fault,
+    words: Words,
+    rng: &mut Rng,
+    (live, cluster): (&LiveCluster, &dyn Cluster),
+) -> Try {
     let nodes = cluster.spec().nodes.len();
     let args = match words.is_empty() {
         true => Ok(fault.draw(rng, nodes, false)),
         false => fault.read(words, rng, nodes, false),
     };
-    let mut step = FaultStep {
-        at_ms: 0,
-        for_ms: FOR_MS,
-        fault: fault.name().to_owned(),
-        args: Value::Null,
-        trigger: None,
-    };
-    match args {
-        Ok(args) => step.args = args,
-        Err(why) => return Try { inject_us: 0, heal_us: 0, failed: Some(why) },
-    }
-    let begun = Instant::now();
-    let injected = fault.inject(cluster, &step).await;
-    let inject_us = begun.elapsed().as_micros() as u64;
-    match injected {
-        Err(why) => failed.push(format!("inject {}: {why}", step.args)),
-        Ok(installed) => {
-            let Probe { proved, seen } = fault.probe(cluster).await;
-            if !proved {
-                failed.push(format!("{} installed {installed} but saw {seen}", step.args));
-            }
+    let step = match args {
+        Ok(args) => {
+            FaultStep { at_ms: 0, for_ms: FOR_MS, fault: fault.name().to_owned(), args, trigger: None }
         }
-    }
-    let begun = Instant::now();
-    let healed = fault.heal(cluster).await;
-    let heal_us = begun.elapsed().as_micros() as u64;
-    match healed {
-        Err(why) => failed.push(format!("heal: {why}")),
-        Ok(Probe { proved: false, seen }) => failed.push(format!("heal of {}: saw {seen}", step.args)),
-        Ok(_) => {}
+        Err(why) => return Try { inject_us: 0, heal_us: 0, failed: Some(why) },
+    };
+    let (mut inject_us, mut heal_us, mut failed) = (0, 0, Vec::new());
+    let injected_and_healed = async {
+        let injected = live.inject(step.clone()).await?;
+        inject_us = injected.inject_time.as_micros() as u64;
+        live.heal(Some(injected.id)).await
+    };
+    match injected_and_healed.await {
+        Ok(healed) => heal_us = healed.iter().map(|healed| healed.heal_time.as_micros() as u64).sum(),
+        Err(error) => failed.push(format!("{}: {error}", step.args)),
     }
     if let Some(id) = all_ready(cluster).await {
         failed.push(format!("{id} is not ready {} s after the heal of {}", READY.as_secs(), step.args));

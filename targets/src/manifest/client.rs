@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use ordeal_core::{BoxFuture, Client, Op, Outcome, PROXY_VARIABLES};
 use ordeal_workloads::objects::{Call, wire};
+use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
@@ -56,6 +57,16 @@ pub struct CommandClient {
     starting: Arc<AtomicBool>,
     /// `None` outside a run, where no fault can explain an exit.
     conduct: Option<Conduct>,
+    /// Whether its answers may name the node that it has chosen.
+    routes: bool,
+    /// The node that the last answer named.
+    answered_by: Option<String>,
+}
+
+/// The part of an answer that only routing clients give.
+#[derive(Deserialize)]
+struct Route {
+    node: String,
 }
 
 struct Running {
@@ -115,7 +126,15 @@ impl Running {
 impl CommandClient {
     /// A client for an object with these operations. The program starts with the first operation.
     pub fn new(program: Arc<Program>, calls: &'static [Call]) -> Self {
-        CommandClient { program, calls, running: None, starting: Arc::default(), conduct: None }
+        CommandClient {
+            program,
+            calls,
+            running: None,
+            starting: Arc::default(),
+            conduct: None,
+            routes: false,
+            answered_by: None,
+        }
     }
 
     /// Makes it one of the clients of a run.
@@ -124,7 +143,14 @@ impl CommandClient {
         self
     }
 
+    /// Sets whether it chooses the node for each request itself.
+    pub(super) fn routing(mut self, routes: bool) -> Self {
+        self.routes = routes;
+        self
+    }
+
     async fn ask(&mut self, op: &Op) -> Outcome {
+        self.answered_by = None;
         let running = match &mut self.running {
             Some(running) => running,
             none => match self.program.start() {
@@ -163,6 +189,9 @@ impl CommandClient {
     }
 
     fn outcome(&mut self, op: &Op, answer: &[u8]) -> Outcome {
+        if self.routes {
+            self.answered_by = serde_json::from_slice(wire::trimmed(answer)).ok().map(|Route { node }| node);
+        }
         let outcome = match &self.conduct {
             Some(conduct) => {
                 conduct.note_answer(&op.f);
@@ -267,6 +296,10 @@ impl Program {
 impl Client for CommandClient {
     fn starting(&self) -> Option<Arc<AtomicBool>> {
         Some(Arc::clone(&self.starting))
+    }
+
+    fn answered_by(&self) -> Option<&str> {
+        self.answered_by.as_deref()
     }
 
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {

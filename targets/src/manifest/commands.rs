@@ -2,66 +2,119 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{ClusterSpec, NodeSpec, TargetError};
+use ordeal_core::{ClusterSpec, NodeSpec, Role, TargetError};
 
 use super::Manifest;
+use super::roles::Layout;
 
 /// The placeholders that every text can use. `ordeal new target` and the manual list the same.
-pub(super) const PLACEHOLDERS: [&str; 9] =
+const PLACEHOLDERS: [&str; 9] =
     ["id", "index", "ip", "port", "data_dir", "dir", "first", "founders", "peers"];
+/// With roles: the placeholder for a node's own role, and what follows the dot in those of each role, besides `port`.
+const ROLE: &str = "role";
+const OF_ROLE: [&str; 4] = ["ip", "ips", "peers", "count"];
 
 /// The values of the placeholders.
-pub(super) struct Values(BTreeMap<String, String>);
+pub(super) struct Values {
+    values: BTreeMap<String, String>,
+    /// Whether a word with a dot is a placeholder.
+    has_roles: bool,
+}
+
+impl Manifest {
+    /// Whether this name is that of a built-in placeholder.
+    pub(super) fn is_placeholder(&self, name: &str) -> bool {
+        PLACEHOLDERS.contains(&name) || (name == ROLE && !self.roles.is_empty())
+    }
+}
+
+/// The nodes of a role; without roles, all nodes.
+fn members<'c>(role: Option<&Role>, cluster: &'c ClusterSpec) -> Vec<&'c NodeSpec> {
+    cluster.nodes.iter().filter(|node| role.is_none_or(|role| role.nodes.contains(&node.index))).collect()
+}
 
 impl Values {
     /// For this node of this cluster.
     pub(super) fn of(
-        manifest: &Manifest,
+        layout: &Layout,
         options: &BTreeMap<String, String>,
         node: &NodeSpec,
         cluster: &ClusterSpec,
     ) -> Result<Self, TargetError> {
-        let mut values = Self::alone(manifest, options, node, cluster);
-        let peers: Vec<String> = cluster
-            .nodes
-            .iter()
-            .map(|peer| Self::alone(manifest, options, peer, cluster).fill(&manifest.peer))
-            .collect::<Result<_, _>>()
-            .map_err(|why| manifest.refuse(&format!("`peer`: {why}")))?;
-        values.0.insert("peers".to_owned(), peers.join(","));
-        Ok(values)
+        let peers = |role: Option<&Role>| {
+            let peer = |peer: &NodeSpec| {
+                Self::alone(layout, options, peer, cluster).fill(&layout.of(peer.index).peer)
+            };
+            let peers: Result<Vec<String>, _> = members(role, cluster).into_iter().map(peer).collect();
+            peers
+                .map(|peers| peers.join(","))
+                .map_err(|why| layout.of(node.index).refuse(&format!("`peer`: {why}")))
+        };
+        let mut own = Self::alone(layout, options, node, cluster);
+        own.values.insert("peers".to_owned(), peers(layout.topology.role_of(node.index))?);
+        for (role, manifest) in
+            layout.topology.roles().iter().zip(&layout.manifests).filter(|_| own.has_roles)
+        {
+            let initial =
+                members(Some(role), cluster).into_iter().filter(|node| node.index < cluster.founders);
+            let ips: Vec<String> = initial.map(|node| node.ip.to_string()).collect();
+            let values = [
+                ips.first().cloned().unwrap_or_default(),
+                ips.join(","),
+                peers(Some(role))?,
+                ips.len().to_string(),
+            ];
+            let port = manifest.port.map(|port| ("port", port.to_string()));
+            let values = OF_ROLE.into_iter().zip(values).chain(port);
+            own.values.extend(values.map(|(key, value)| (format!("{}.{key}", role.name), value)));
+        }
+        Ok(own)
     }
 
     /// The placeholders that the manifest's commands can use, without values.
     pub(super) fn unknown(manifest: &Manifest) -> Self {
+        let has_roles = !manifest.roles.is_empty();
         let own = PLACEHOLDERS.into_iter().filter(|name| *name != "port" || manifest.port.is_some());
         let of_version = manifest.versions.values().next();
         let of_version = of_version.into_iter().flat_map(|version| version.placeholders());
-        let all = own.chain(manifest.options.keys().map(String::as_str)).chain(of_version);
-        Values(all.map(|name| (name.to_owned(), String::new())).collect())
+        let plain = own
+            .chain(has_roles.then_some(ROLE))
+            .chain(manifest.options.keys().map(String::as_str))
+            .chain(of_version);
+        let of_roles =
+            manifest.role_names().into_iter().flat_map(|role| OF_ROLE.map(|key| format!("{role}.{key}")));
+        let ports = manifest.roles_with_port().map(|role| format!("{role}.port"));
+        let all = plain.map(str::to_owned).chain(of_roles).chain(ports);
+        Values { values: all.map(|name| (name, String::new())).collect(), has_roles }
     }
 
+    /// Those that do not depend on the `peer` of other nodes.
     fn alone(
-        manifest: &Manifest,
+        layout: &Layout,
         options: &BTreeMap<String, String>,
         node: &NodeSpec,
         cluster: &ClusterSpec,
     ) -> Self {
-        let first = cluster.nodes.first().map(|node| node.ip.to_string());
+        let (manifest, role) = (layout.of(node.index), layout.topology.role_of(node.index));
+        let (members, has_roles) = (members(role, cluster), !manifest.roles.is_empty());
+        let index = role.and_then(|role| role.nodes.iter().position(|&other| other == node.index));
+        let founders =
+            role.map_or(cluster.founders, |role| role.nodes.partition_point(|&node| node < cluster.founders));
         let own = [
             ("id", node.id.clone()),
-            ("index", node.index.to_string()),
+            ("index", index.unwrap_or(node.index).to_string()),
             ("ip", node.ip.to_string()),
             ("data_dir", node.data_dir.to_string_lossy().into_owned()),
             ("dir", manifest.folder.to_string_lossy().into_owned()),
-            ("first", first.unwrap_or_default()),
-            ("founders", cluster.founders.to_string()),
+            ("first", members.first().map(|node| node.ip.to_string()).unwrap_or_default()),
+            ("founders", founders.to_string()),
             ("peers", String::new()),
         ];
         let port = manifest.port.map(|port| ("port", port.to_string()));
-        let own = own.into_iter().chain(port).map(|(name, value)| (name.to_owned(), value));
+        let role = role.filter(|_| has_roles).map(|role| (ROLE, role.name.clone()));
+        let own = own.into_iter().chain(port).chain(role).map(|(name, value)| (name.to_owned(), value));
         let options = options.iter().map(|(name, value)| (name.clone(), value.clone()));
-        Values(options.chain(own).collect())
+        Values { values: options.chain(own).collect(), has_roles }
     }
 
     /// Replaces `{placeholders}` with their values, and `{{word}}` with `{word}`. Braces around anything but a word
@@ -76,17 +129,17 @@ impl Values {
             let escaped = rest[at..].starts_with("{{");
             let inner = &rest[at + 1 + usize::from(escaped)..];
             let close = if escaped { "}}" } else { "}" };
-            let word = inner.find(close).map(|end| &inner[..end]).filter(|word| is_word(word));
+            let word = inner.find(close).map(|end| &inner[..end]).filter(|word| self.is_name(word));
             let Some(word) = word else {
                 filled.push('{');
                 rest = &rest[at + 1..];
                 continue;
             };
-            match (escaped, self.0.get(word)) {
+            match (escaped, self.values.get(word)) {
                 (true, _) => filled.push_str(&format!("{{{word}}}")),
                 (false, Some(value)) => filled.push_str(value),
                 (false, None) => {
-                    let known: Vec<String> = self.0.keys().map(|name| format!("{{{name}}}")).collect();
+                    let known: Vec<String> = self.values.keys().map(|name| format!("{{{name}}}")).collect();
                     return Err(format!(
                         "unknown placeholder {{{word}}}; there are {}; write {{{{{word}}}}} for a literal {{{word}}}",
                         known.join(", ")
@@ -96,6 +149,18 @@ impl Values {
             rest = &inner[word.len() + close.len()..];
         }
         Ok(filled + rest)
+    }
+
+    /// Whether this text in braces is meant as a placeholder.
+    fn is_name(&self, text: &str) -> bool {
+        let is_role = |role: &str| {
+            role.starts_with(|c: char| c.is_ascii_lowercase())
+                && role.chars().all(|c| c.is_ascii_alphanumeric())
+        };
+        match text.split_once('.') {
+            Some((role, key)) => self.has_roles && is_role(role) && is_word(key),
+            None => is_word(text),
+        }
     }
 
     /// Fills in all words of a command.

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ordeal_core::{
-    Actions, BoxFuture, Client, ClusterSpec, Home, Launch, Membership, NodeSpec, Primary, Target,
-    TargetError, Versions,
+    Actions, BoxFuture, Client, ClusterSpec, Home, Launch, Membership, NodeSpec, Primary, Role, Target,
+    TargetError, Topology, Versions,
 };
 use ordeal_workloads::Entry;
 use tokio::task::JoinSet;
@@ -17,8 +17,10 @@ use super::client::{CommandClient, PROTOCOL, Program};
 use super::commands::Values;
 use super::conduct::Conduct;
 use super::ready::{self, Ready, Sign};
+use super::roles::Layout;
 use super::run::NO_TIMEOUT;
 use super::{Manifest, Process, text};
+use crate::Config;
 use crate::maelstrom::client::MaelstromClient;
 use crate::maelstrom::network::Network;
 use crate::maelstrom::{self, relay, services, traffic};
@@ -33,15 +35,14 @@ const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
 /// A system as its manifest describes it.
 pub(super) struct Described {
     pub(super) manifest: Manifest,
-    /// The `ordeal` binary.
-    pub(super) ordeal: PathBuf,
+    pub(super) config: Config,
+    layout: Layout,
     /// The options and the settings of the version, by name.
     pub(super) options: BTreeMap<String, String>,
     pub(super) served: Vec<&'static Entry>,
     names: Vec<&'static str>,
-    processes: Vec<Process>,
-    /// The templates of the node's files, by file name.
-    templates: BTreeMap<String, String>,
+    /// For each manifest of the layout, the templates of the node's files, by file name.
+    templates: Vec<BTreeMap<String, String>>,
     /// The cluster, once one of its nodes was started. Clients need it.
     cluster: Mutex<Option<ClusterSpec>>,
     /// The lengths of each node's logs when it was last started.
@@ -59,7 +60,7 @@ pub(super) struct Described {
 impl Described {
     pub(super) fn new(
         manifest: Manifest,
-        ordeal: PathBuf,
+        config: &Config,
         options: BTreeMap<String, String>,
         served: Vec<&'static Entry>,
     ) -> Result<Self, TargetError> {
@@ -70,21 +71,20 @@ impl Described {
                 text.map_err(|e| manifest.refuse(&format!("[files] {name}: {}: {e}", path.display())))?;
             Ok((name.clone(), text))
         };
-        let templates = manifest.files.iter().map(read).collect::<Result<_, TargetError>>()?;
-        let mut processes = manifest.process.clone();
-        if let Some(program) = &manifest.program {
-            let command = std::iter::once(program.clone()).chain(manifest.args.iter().cloned()).collect();
-            processes.push(Process { command, env: BTreeMap::new() });
-        }
+        // The default configuration has no size.
+        let nodes = if config.nodes == 0 { manifest.nodes } else { config.nodes };
+        let layout = manifest.layout(&options, nodes, config.joining)?;
+        let templates = layout.manifests.iter().map(|role| role.files.iter().map(read).collect());
+        let templates = templates.collect::<Result<_, TargetError>>()?;
         let network = Network::of(|name| options.get(name).filter(|_| manifest.is_network_option(name)));
         let network = network.map_err(|why| manifest.refuse(&why))?;
         let described = Described {
             names: served.iter().map(|entry| entry.name).collect(),
             manifest,
-            ordeal,
+            config: config.clone(),
+            layout,
             options,
             served,
-            processes,
             templates,
             cluster: Mutex::default(),
             logs: Mutex::default(),
@@ -100,25 +100,48 @@ impl Described {
 
     /// Checks that all programs exist. Those with placeholders in their names are checked when these are known.
     fn check_programs(&self) -> Result<(), TargetError> {
-        let Manifest { client, setup, finalise, primary, join, leave, before, .. } = &self.manifest;
-        let commands = self.processes.iter().map(|process| &process.command).chain(before);
-        let commands = commands.chain([client, setup, finalise, primary, join, leave].into_iter().flatten());
-        let mut plain =
-            commands.filter_map(|command| command.first()).filter(|program| !program.contains('{'));
-        plain.try_for_each(|program| self.manifest.find(program).map(drop))
+        self.layout.manifests.iter().try_for_each(|role| {
+            let Manifest { client, setup, finalise, primary, join, leave, before, .. } = role;
+            let processes = role.processes();
+            let commands = processes.iter().map(|process| &process.command).chain(before);
+            let own = [client, setup, &self.manifest.setup, finalise, primary, join, leave];
+            let programs = commands.chain(own.into_iter().flatten()).filter_map(|command| command.first());
+            programs
+                .filter(|program| !program.contains('{'))
+                .try_for_each(|program| role.find(program).map(drop))
+        })
+    }
+
+    /// The manifest of this node's role.
+    fn of(&self, node: &NodeSpec) -> &Manifest {
+        self.layout.of(node.index)
     }
 
     fn address(&self, node: &NodeSpec) -> SocketAddr {
-        SocketAddr::from((node.ip, self.manifest.port.unwrap_or_default()))
+        SocketAddr::from((node.ip, self.of(node).port.unwrap_or_default()))
     }
 
     fn values(&self, node: &NodeSpec, cluster: &ClusterSpec) -> Result<Values, TargetError> {
-        Values::of(&self.manifest, &self.options, node, cluster)
+        Values::of(&self.layout, &self.options, node, cluster)
+    }
+
+    /// Runs a `setup` for a node. `owner`: the system or role that it belongs to.
+    async fn run_setup(
+        &self,
+        setup: Option<&[String]>,
+        owner: &str,
+        node: usize,
+        cluster: &ClusterSpec,
+    ) -> Result<(), String> {
+        let (Some(setup), Some(node)) = (setup, cluster.nodes.get(node)) else { return Ok(()) };
+        let program = self.harness_command(setup, node, cluster).map_err(|e| e.to_string())?;
+        program.run(SETUP_TIMEOUT).await.map_err(|why| format!("`setup` of {owner}: {why}"))
     }
 
     /// A command that a node runs.
     fn node_command(
         &self,
+        node: &NodeSpec,
         command: &[String],
         own: &BTreeMap<String, String>,
         values: &Values,
@@ -130,7 +153,7 @@ impl Described {
         };
         let mut env: BTreeMap<String, String> = BTreeMap::new();
         env.extend(std::env::var("PATH").ok().map(|path| ("PATH".to_owned(), path)));
-        for (name, value) in self.manifest.env.iter().chain(own) {
+        for (name, value) in self.of(node).env.iter().chain(own) {
             env.insert(name.clone(), values.fill(value).map_err(wrong)?);
         }
         let program = self.manifest.find(program)?;
@@ -188,7 +211,7 @@ impl Described {
             serde_json::to_string(&relay::Argument { settings, network: self.network }).unwrap_or_default();
         let own = [relay::COMMAND.to_owned(), settings, launch.program.to_string_lossy().into_owned()];
         Launch {
-            program: self.ordeal.clone(),
+            program: self.config.ordeal.clone(),
             args: own.into_iter().chain(launch.args).collect(),
             env: launch.env,
         }
@@ -199,7 +222,7 @@ impl Described {
         if !self.manifest.maelstrom.is_empty() {
             return ready::port(SocketAddr::from((node.ip, maelstrom::CLIENTS_PORT))).await;
         }
-        match &self.manifest.ready {
+        match &self.of(node).ready {
             None => ready::port(address).await,
             Some(Ready::Path(path)) => ready::path(address, path).await,
             Some(Ready::Sign(Sign::Port(port))) => ready::port(SocketAddr::from((node.ip, *port))).await,
@@ -224,10 +247,14 @@ impl Target for Described {
         &self.names
     }
 
+    fn topology(&self) -> Topology {
+        self.layout.topology.clone()
+    }
+
     fn launch(&self, node: &NodeSpec, cluster: &ClusterSpec) -> Result<Option<Launch>, TargetError> {
         *self.cluster.lock().unwrap_or_else(PoisonError::into_inner) = Some(cluster.clone());
-        let Process { command, env } = &self.processes[0];
-        let launch = self.node_command(command, env, &self.values(node, cluster)?)?;
+        let Process { command, env } = &self.of(node).processes()[0];
+        let launch = self.node_command(node, command, env, &self.values(node, cluster)?)?;
         Ok(Some(if self.manifest.maelstrom.is_empty() {
             launch
         } else {
@@ -243,15 +270,21 @@ impl Target for Described {
                 .map_err(|why| self.manifest.refuse(&format!("[files] {name}: {why}")))?;
             Ok((node.data_dir.join(name), text))
         };
-        let none = BTreeMap::new();
-        let before = self.manifest.before.iter().map(|command| self.node_command(command, &none, &values));
-        let beside =
-            self.processes[1..].iter().map(|other| self.node_command(&other.command, &other.env, &values));
+        let (role, none) = (self.of(node), BTreeMap::new());
+        let before = role.before.iter().map(|command| self.node_command(node, command, &none, &values));
+        let beside = role
+            .process
+            .iter()
+            .skip(1)
+            .map(|other| self.node_command(node, &other.command, &other.env, &values));
         Ok(Home {
-            files: self.templates.iter().map(file).collect::<Result<_, TargetError>>()?,
+            files: self.templates[self.layout.position(node.index)]
+                .iter()
+                .map(file)
+                .collect::<Result<_, TargetError>>()?,
             before: before.collect::<Result<_, _>>()?,
             beside: beside.collect::<Result<_, _>>()?,
-            user: self.manifest.user.clone(),
+            user: role.user.clone(),
         })
     }
 
@@ -271,17 +304,17 @@ impl Target for Described {
         }
     }
 
+    fn set_up_role<'a>(
+        &'a self,
+        role: &'a Role,
+        cluster: &'a ClusterSpec,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        let first = role.nodes.first().copied().unwrap_or_default();
+        Box::pin(self.run_setup(self.layout.of(first).setup.as_deref(), &role.name, first, cluster))
+    }
+
     fn set_up<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async move {
-            let (Some(setup), Some(first)) = (&self.manifest.setup, cluster.nodes.first()) else {
-                return Ok(());
-            };
-            let program = self.harness_command(setup, first, cluster).map_err(|e| e.to_string())?;
-            program
-                .run(SETUP_TIMEOUT)
-                .await
-                .map_err(|why| format!("`setup` of {}: {why}", self.manifest.name))
-        })
+        Box::pin(self.run_setup(self.manifest.setup.as_deref(), &self.manifest.name, 0, cluster))
     }
 
     fn ready<'a>(&'a self, node: &'a NodeSpec) -> BoxFuture<'a, bool> {
@@ -300,12 +333,13 @@ impl Target for Described {
             let node = NodeSpec { id: self.maelstrom_name(node), ..node.clone() };
             return Ok(Box::new(MaelstromClient::new(maelstrom, entry.calls, &node)));
         }
-        if let Some(command) = &self.manifest.client {
+        if let Some(command) = &self.of(node).client {
             let mut program = self.harness_command(command, node, &self.cluster(node))?;
             program.env.push(("ORDEAL_WORKLOAD".to_owned(), workload.to_owned()));
             program.complaints = Some(ready::home(node).join("clients.log"));
             let conduct = self.conduct.at(ready::home(node).to_owned());
-            return Ok(Box::new(CommandClient::new(Arc::new(program), entry.calls).in_run(conduct)));
+            let client = CommandClient::new(Arc::new(program), entry.calls);
+            return Ok(Box::new(client.in_run(conduct).routing(self.manifest.client_routes)));
         }
         match entry.client {
             Some(client) => Ok(client(self.address(node))),
@@ -314,7 +348,7 @@ impl Target for Described {
     }
 
     fn primary(&self) -> Option<&dyn Primary> {
-        self.manifest.primary.is_some().then_some(self as &dyn Primary)
+        self.layout.manifests.iter().any(|role| role.primary.is_some()).then_some(self as &dyn Primary)
     }
 
     fn membership(&self) -> Option<&dyn Membership> {
@@ -339,10 +373,10 @@ impl Target for Described {
     }
 
     fn writable(&self, node: &NodeSpec) -> Option<Vec<PathBuf>> {
-        self.manifest.read_only.then(|| {
+        self.of(node).read_only.then(|| {
             // Wrong placeholders are refused before a node starts.
             let values = self.values(node, &self.cluster(node)).ok();
-            let paths = values.and_then(|values| values.fill_all(&self.manifest.writable).ok());
+            let paths = values.and_then(|values| values.fill_all(&self.of(node).writable).ok());
             paths.iter().flatten().map(|path| self.manifest.folder.join(path)).collect()
         })
     }
@@ -351,14 +385,18 @@ impl Target for Described {
         self.manifest.stop_signal.as_deref()
     }
 
+    fn stop_signal_of(&self, node: &NodeSpec) -> Option<&str> {
+        self.of(node).stop_signal.as_deref()
+    }
+
     fn logs(&self, node: &NodeSpec) -> Vec<PathBuf> {
-        self.manifest.logs.iter().map(|log| node.data_dir.join(log)).collect()
+        self.of(node).logs.iter().map(|log| node.data_dir.join(log)).collect()
     }
 }
 
 impl Membership for Described {
     fn join<'a>(&'a self, node: &'a NodeSpec, cluster: &'a ClusterSpec) -> BoxFuture<'a, Result<(), String>> {
-        let Some(command) = &self.manifest.join else {
+        let Some(command) = &self.of(node).join else {
             return self.requests.join(node, cluster, |founder| self.address(founder));
         };
         Box::pin(async move {
@@ -368,7 +406,7 @@ impl Membership for Described {
     }
 
     fn can_leave(&self, node: &NodeSpec, cluster: &ClusterSpec) -> bool {
-        self.manifest.leave.is_some() && node.index >= cluster.founders
+        self.of(node).leave.is_some() && node.index >= cluster.founders
     }
 
     fn leave<'a>(
@@ -377,7 +415,7 @@ impl Membership for Described {
         cluster: &'a ClusterSpec,
     ) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            let command = self.manifest.leave.as_ref().ok_or("the manifest has no `leave`")?;
+            let command = self.of(node).leave.as_ref().ok_or("the manifest has no `leave`")?;
             let program = self.harness_command(command, node, cluster).map_err(|e| e.to_string())?;
             program.run(MEMBERSHIP_TIMEOUT).await
         })
@@ -389,7 +427,7 @@ impl Primary for Described {
         Box::pin(async move {
             let mut asked = JoinSet::new();
             for node in &cluster.nodes {
-                let command = self.manifest.primary.as_ref();
+                let command = self.of(node).primary.as_ref();
                 let program = command.and_then(|command| self.harness_command(command, node, cluster).ok());
                 let index = node.index;
                 asked.spawn(async move { program?.run(NO_TIMEOUT).await.is_ok().then_some(index) });

@@ -19,10 +19,14 @@ mod actions;
 pub mod client;
 mod commands;
 mod conduct;
+mod defaults;
 mod described;
 mod promises;
 mod ready;
+mod roles;
 mod run;
+#[cfg(test)]
+mod tests;
 mod text;
 mod valid;
 mod versions;
@@ -30,15 +34,18 @@ mod versions;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Check, CheckTime, Plan, Target, TargetError};
+use ordeal_core::{Check, CheckTime, Plan, Restart, Target, TargetError};
 use ordeal_workloads::Entry;
 use serde::Deserialize;
 use serde_json::Value;
 
 use self::actions::ActionConfig;
+pub use self::defaults::Defaults;
+use self::defaults::{Millis, Rate};
 use self::described::Described;
 use self::promises::Answers;
 use self::ready::Ready;
+use self::roles::RoleConfigs;
 pub use self::valid::plain_name;
 use self::versions::VersionConfig;
 pub use self::versions::{BINARY, VERSION};
@@ -72,6 +79,12 @@ pub struct Manifest {
     pub nodes: usize,
     /// How many nodes join at runtime by default; `None` if none can.
     pub joining: Option<usize>,
+    /// Groups of nodes that differ from the rest of the manifest.
+    #[serde(default)]
+    roles: RoleConfigs,
+    /// What happens when a node exits by itself.
+    #[serde(default)]
+    restart: Restart,
     program: Option<String>,
     #[serde(default)]
     args: Vec<String>,
@@ -99,6 +112,9 @@ pub struct Manifest {
     /// Runs once, when all nodes are ready.
     setup: Option<Vec<String>>,
     client: Option<Vec<String>>,
+    /// Whether the client chooses the node for each request itself.
+    #[serde(default)]
+    client_routes: bool,
     /// Succeeds for a node that considers itself the primary.
     primary: Option<Vec<String>>,
     /// Tells the system that a node joins.
@@ -132,6 +148,14 @@ pub struct Manifest {
     /// The user's own checks.
     #[serde(default)]
     check: Vec<CheckConfig>,
+    faults: Option<String>,
+    duration: Option<Millis>,
+    warmup: Option<Millis>,
+    rate: Option<Rate>,
+    concurrency: Option<usize>,
+    keys: Option<u64>,
+    op_timeout: Option<Millis>,
+    ready_timeout: Option<Millis>,
     /// The folder of the manifest.
     #[serde(skip)]
     folder: PathBuf,
@@ -200,7 +224,9 @@ impl Manifest {
         let mut manifest: Manifest = toml::from_str(&text).map_err(|e| wrong(e.to_string()))?;
         let absolute = std::path::absolute(&path).map_err(|e| wrong(e.to_string()))?;
         manifest.folder = absolute.parent().unwrap_or(&absolute).to_path_buf();
-        manifest.check().map_err(wrong)?;
+        let has_nodes =
+            || toml::from_str::<toml::Table>(&text).is_ok_and(|table| table.contains_key("nodes"));
+        manifest.check(has_nodes).map_err(wrong)?;
         Ok(manifest)
     }
 
@@ -210,7 +236,7 @@ impl Manifest {
         maelstrom.map_or(name, |w| w.object).to_owned()
     }
 
-    /// The default faults for its nodes; `None`: those of the workload.
+    /// The default faults for its protocol; `None`: those of the workload. [`Manifest::defaults`] has its own.
     pub fn usual_faults(&self) -> Option<&'static str> {
         // Maelstrom never kills nodes, and few nodes written for it store anything on disk.
         self.speaks_maelstrom().then_some("partition, pause")
@@ -226,6 +252,13 @@ impl Manifest {
         self.speaks_maelstrom() && network::OPTIONS.contains(&name) && !self.options.contains_key(name)
     }
 
+    /// The processes of a node, the main program first.
+    fn processes(&self) -> Vec<Process> {
+        let Some(program) = &self.program else { return self.process.clone() };
+        let command = std::iter::once(program).chain(&self.args).cloned().collect();
+        vec![Process { command, env: BTreeMap::new() }]
+    }
+
     /// An error about this system.
     fn refuse(&self, why: &str) -> TargetError {
         TargetError::Unsupported(text::shortened(&format!("{}: {why}", self.name)))
@@ -237,15 +270,15 @@ impl Manifest {
         names.extend(self.workloads.iter().filter(|name| **name != self.workload));
         // Such a system is only tested by the user's own command.
         names.retain(|name| *name != Plan::COMMAND);
-        let serves = |entry: &Entry| match self.client {
-            Some(_) => !entry.calls.is_empty(),
-            None => entry.client.is_some(),
+        let serves = |entry: &Entry| match self.has_client_program() {
+            true => !entry.calls.is_empty(),
+            false => entry.client.is_some(),
         };
         let found = names.into_iter().map(|name| {
             ordeal_workloads::find(name).filter(|entry| serves(entry)).ok_or_else(|| {
                 let all =
                     ordeal_workloads::WORKLOADS.iter().filter(|entry| serves(entry)).map(|entry| entry.name);
-                let how = if self.client.is_some() { "client programs" } else { "built-in HTTP clients" };
+                let how = if self.has_client_program() { "client programs" } else { "built-in HTTP clients" };
                 let all = all.collect::<Vec<_>>().join(", ");
                 self.refuse(&format!("`{name}` is not a workload for {how}; there are: {all}"))
             })
@@ -270,7 +303,7 @@ impl Manifest {
         let options = self.chosen(config)?;
         let served = self.served()?;
         self.check_promise(&served)?;
-        Ok(Box::new(Described::new(self, config.ordeal.clone(), options, served)?))
+        Ok(Box::new(Described::new(self, config, options, served)?))
     }
 
     /// The user's own checks, for the plan.
@@ -335,179 +368,5 @@ impl Manifest {
                 self.name
             ),
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use ordeal_core::{ClusterSpec, NodeSpec};
-
-    use super::*;
-
-    fn read(text: &str) -> Result<Manifest, TargetError> {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("system.toml");
-        std::fs::write(&path, text).unwrap();
-        Manifest::read(&path)
-    }
-
-    fn target(text: &str) -> Result<Box<dyn Target>, TargetError> {
-        read(text)?.target(&Config::default())
-    }
-
-    const GOOD: &str = r#"
-        name = "clinic"
-        workload = "patients"
-        program = "/bin/sh"
-        args = ["--id", "{id}", "--peers", "{peers}", "--config", "{\"dir\": \"{data_dir}\"}"]
-        peer = "{id}={ip}:{index}"
-        port = 8080
-        [env]
-        HOME = "{data_dir}"
-    "#;
-
-    fn cluster() -> ClusterSpec {
-        let node = |index: usize| NodeSpec {
-            index,
-            id: format!("n{}", index + 1),
-            ip: std::net::Ipv4Addr::new(10, 78, 0, index as u8 + 1),
-            data_dir: PathBuf::from(format!("/run/n{}", index + 1)),
-        };
-        ClusterSpec {
-            nodes: (0..2).map(node).collect(),
-            founders: 2,
-            clients: std::net::Ipv4Addr::new(10, 78, 0, 254),
-        }
-    }
-
-    #[test]
-    fn nodes_join_only_if_the_manifest_lets_them() {
-        let two = Config { nodes: 2, joining: 1, ..Config::default() };
-        let refused = read(GOOD).unwrap().target(&two).err().unwrap().to_string();
-        assert!(refused.contains("set `joining` if they can"), "{refused}");
-        let joined = GOOD.replace("program =", "joining = 1\n        program =");
-        assert!(read(&joined).unwrap().target(&two).unwrap().membership().is_some());
-        assert!(target(GOOD).unwrap().membership().is_none());
-    }
-
-    #[test]
-    fn every_node_gets_its_own_command_line() {
-        let target = target(GOOD).unwrap();
-        let cluster = cluster();
-        let launch = target.launch(&cluster.nodes[1], &cluster).unwrap().unwrap();
-        let expected =
-            ["--id", "n2", "--peers", "n1=10.78.0.1:0,n2=10.78.0.2:1", "--config", "{\"dir\": \"/run/n2\"}"];
-        assert_eq!(launch.args, expected);
-        assert!(launch.env.contains(&("HOME".to_owned(), "/run/n2".to_owned())), "{:?}", launch.env);
-        assert!(target.client("patients", &cluster.nodes[0]).is_ok());
-    }
-
-    /// A system with a client program.
-    const OWN: &str = r#"
-        name = "mine"
-        workload = "set"
-        ready = { port = 7000 }
-        client = ["sh", "-c", "cat"]
-        [[process]]
-        command = ["sh", "{data_dir}"]
-        [promise]
-        reads = "linearizable"
-        [options.mode]
-        default = "a"
-        values = ["a", "b"]
-    "#;
-
-    #[test]
-    fn writable_paths_are_those_of_each_node() {
-        let node = &cluster().nodes[1];
-        assert_eq!(target(OWN).unwrap().writable(node), None);
-        let manifest =
-            read(&format!("read-only = true\nwritable = [\"/srv/{{id}}\", \"cache\"]{OWN}")).unwrap();
-        let expected = vec!["/srv/n2".into(), manifest.folder.join("cache")];
-        assert_eq!(manifest.target(&Config::default()).unwrap().writable(node), Some(expected));
-    }
-
-    #[test]
-    fn huge_input_gives_a_short_error() {
-        let refused = read(&format!("name = {}", "x".repeat(400_000))).unwrap_err().to_string();
-        assert!(refused.len() < 3_000 && refused.contains("line 1"), "{refused}");
-        let endless = target(&format!("{OWN}[files]\na = \"/dev/zero\"")).err().unwrap().to_string();
-        assert!(endless.contains("larger than 16 MiB"), "{endless}");
-    }
-
-    #[test]
-    fn the_manual_explains_every_key() {
-        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/README.md")).unwrap();
-        let refused = toml::from_str::<Manifest>("no-such-key = 1").unwrap_err().to_string();
-        let known = refused.split("expected one of").nth(1).unwrap();
-        let keys: Vec<&str> = known.split('`').skip(1).step_by(2).collect();
-        assert!(keys.len() > 20, "{keys:?}");
-        for key in keys {
-            let row =
-                [format!("`{key}`"), format!("`[{key}]`"), format!("`[[{key}]]`"), format!("`[{key}.NAME]`")];
-            assert!(
-                manual.lines().any(|line| line.starts_with('|') && row.iter().any(|r| line.contains(r))),
-                "{key}"
-            );
-        }
-    }
-
-    #[test]
-    fn errors_in_a_manifest_name_their_remedy() {
-        assert!(target(OWN).is_ok(), "{:?}", target(OWN).err());
-        for (from, to, expected) in [
-            ("workload = \"set\"", "", "`workload` is missing"),
-            ("\"set\"", "\"sets\"", "there are: register, set, counter"),
-            ("\"set\"", "\"patients\"", "not a workload for client programs"),
-            ("ready = { port = 7000 }", "", "when is a node ready"),
-            ("{ port = 7000 }", "{ prot = 7000 }", "expected a path like"),
-            ("[[process]]\n        command = [\"sh\", \"{data_dir}\"]", "", "`program` is missing"),
-            ("[\"sh\", \"-c\", \"cat\"]", "[]", "`client` needs at least one word"),
-            ("[\"sh\", \"-c\", \"cat\"]", "[\"./client\"]", "./client is not installed; build or install it"),
-            ("reads = \"linearizable\"", "reads = \"fresh\"", "expected linearizable or stale, not `fresh`"),
-            ("reads =", "level =", "have no promise `level`; they have reads"),
-            ("ready =", "stop-signal = \"TERM\"\n        ready =", "one of SIGTERM, SIGINT"),
-            ("ready =", "without = [\"cas\"]\nready =", "has no operation `cas`; it has add, read"),
-            ("ready =", "answers = \"leader\"\nready =", "expected `all` or `primary`"),
-            ("ready =", "writable = [\"/srv\"]\nready =", "needs `read-only = true`"),
-            ("ready =", "read-only = true\nwritable = [\"{di}\"]\nready =", "unknown placeholder {di}"),
-            ("ready =", "first-node = 0\nready =", "needs `protocol = \"maelstrom\"`"),
-            ("options.mode", "options.ip", "an option cannot be called `ip`"),
-            (
-                "[options.mode]",
-                "[files]\n        a = \"no-such\"\n        [options.mode]",
-                "no-such: No such file",
-            ),
-        ] {
-            let changed = OWN.replace(from, to);
-            assert_ne!(changed, OWN, "{from}");
-            let refused = target(&changed).err().map(|e| e.to_string()).unwrap_or_default();
-            assert!(refused.contains(expected), "{expected} is not in: {refused}");
-        }
-        let option = |value: &str| {
-            let options = [("mode".to_owned(), value.to_owned())].into();
-            read(OWN).unwrap().target(&Config { options, ..Config::default() }).err().map(|e| e.to_string())
-        };
-        assert_eq!(option("b"), None);
-        assert!(option("c").unwrap().contains("one of a, b, not `c`"));
-    }
-
-    #[test]
-    fn errors_in_a_manifest_name_their_cause() {
-        let refusal = |from: &str, to: &str| match target(&GOOD.replace(from, to)) {
-            Ok(target) => {
-                let cluster = cluster();
-                target.launch(&cluster.nodes[0], &cluster).unwrap_err().to_string()
-            }
-            Err(e) => e.to_string(),
-        };
-        assert!(refusal("workload", "work_load").contains("work_load"));
-        assert!(refusal("\"patients\"", "\"doctors\"").contains("patients"));
-        assert!(refusal("/bin/sh", "/nonexistent").contains("/nonexistent"));
-        assert!(refusal("{peers}", "{pears}").contains("{pears}"));
-        assert!(refusal("\"clinic\"", "\"../clinic\"").contains("name"));
-        assert!(
-            Manifest::read(Path::new("/nonexistent.toml")).unwrap_err().to_string().contains("nonexistent")
-        );
     }
 }

@@ -27,7 +27,8 @@ impl Manifest {
         if !without.is_empty() {
             promised.insert("without".to_owned(), without.join(","));
         }
-        if self.answers == Answers::Primary {
+        // Replicas cannot be read one by one through a client that chooses the node itself.
+        if self.answers == Answers::Primary || self.client_routes {
             promised.insert(Plan::ANSWERS.to_owned(), "primary".to_owned());
         }
         promised.retain(|name, _| workload.promises().iter().any(|promise| promise.name == name));

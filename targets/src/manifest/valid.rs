@@ -7,7 +7,7 @@ use ordeal_core::Plan;
 use super::actions::ActionConfig;
 use super::commands::Values;
 use super::ready::{Ready, Sign};
-use super::{CheckConfig, Manifest, commands};
+use super::{CheckConfig, Manifest};
 use crate::maelstrom;
 
 /// The signals that can ask a program to exit.
@@ -24,8 +24,8 @@ pub fn plain_name(text: &str) -> String {
 }
 
 impl Manifest {
-    /// Checks everything that does not depend on this machine.
-    pub(super) fn check(&mut self) -> Result<(), String> {
+    /// Checks everything that does not depend on this machine. `has_nodes`: whether the file has the key `nodes`.
+    pub(super) fn check(&mut self, has_nodes: impl FnOnce() -> bool) -> Result<(), String> {
         if self.name.is_empty() || !self.name.chars().all(is_plain) {
             return Err("`name` must consist of letters, digits, `-`, `_` and `.`".to_owned());
         }
@@ -44,16 +44,24 @@ impl Manifest {
             Some(first @ 2..) => return Err(format!("`first-node` must be 0 or 1, not {first}")),
             _ => {}
         }
+        if self.client_routes && !self.has_client_program() {
+            return Err("`client-routes` needs a `client`: built-in clients use one node each".to_owned());
+        }
+        self.check_names()?;
+        self.check_actions()?;
+        self.check_versions()?;
+        if self.roles.is_empty() { self.check_node(true) } else { self.check_roles(has_nodes()) }
+    }
+
+    /// Checks the keys that describe a node.
+    pub(super) fn check_node(&self, serves_clients: bool) -> Result<(), String> {
         if !self.read_only && !self.writable.is_empty() {
             return Err(
                 "`writable` needs `read-only = true`; without it, nodes can write everywhere".to_owned()
             );
         }
         self.check_commands()?;
-        self.check_lifecycle()?;
-        self.check_names()?;
-        self.check_actions()?;
-        self.check_versions()?;
+        self.check_lifecycle(serves_clients)?;
         self.check_placeholders()
     }
 
@@ -109,8 +117,8 @@ impl Manifest {
         }
     }
 
-    fn check_lifecycle(&self) -> Result<(), String> {
-        let has_clients = self.workload != Plan::COMMAND;
+    fn check_lifecycle(&self, serves_clients: bool) -> Result<(), String> {
+        let has_clients = serves_clients && self.workload != Plan::COMMAND;
         if has_clients && self.port.is_none() && self.client.is_none() && self.protocol.is_none() {
             return Err(
                 "`port` is missing: which port do clients use? (A `client` program needs none.)".to_owned()
@@ -137,7 +145,7 @@ impl Manifest {
                 check.name
             ));
         }
-        if let Some(name) = self.options.keys().find(|name| commands::PLACEHOLDERS.contains(&name.as_str())) {
+        if let Some(name) = self.options.keys().find(|name| self.is_placeholder(name)) {
             return Err(format!(
                 "an option cannot be called `{name}`: the placeholder {{{name}}} is reserved"
             ));

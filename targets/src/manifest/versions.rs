@@ -89,9 +89,7 @@ impl Manifest {
                 return Err(format!("[versions] `{name}`: `from` names an unknown version `{other}`"));
             }
         }
-        let taken = |name: &&String| {
-            super::commands::PLACEHOLDERS.contains(&name.as_str()) || self.options.contains_key(*name)
-        };
+        let taken = |name: &&String| self.is_placeholder(name) || self.options.contains_key(*name);
         match of_first.values.keys().chain([&VERSION.to_owned()]).find(taken) {
             Some(name) => {
                 Err(format!("[versions] cannot set `{name}`: the placeholder {{{name}}} is reserved"))
@@ -155,8 +153,7 @@ impl Versions for Described {
     fn upgraded(&self, version: &str) -> Result<Arc<dyn Target>, TargetError> {
         let mut options = self.options.clone();
         options.extend(self.manifest.upgrade(self.current(), version)?);
-        let (manifest, ordeal, served) = (self.manifest.clone(), self.ordeal.clone(), self.served.clone());
-        Ok(Arc::new(Described::new(manifest, ordeal, options, served)?))
+        Ok(Arc::new(Described::new(self.manifest.clone(), &self.config, options, self.served.clone())?))
     }
 
     fn finalise<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Result<(), String>> {

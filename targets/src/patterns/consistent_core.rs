@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use clap::{Args as _, FromArgMatches};
 use ordeal_consistent_core::{Args, BUGS as KNOWN, run};
-use ordeal_core::{Bug, TargetError};
+use ordeal_core::{Bug, Role, TargetError};
 use ordeal_workloads::claims;
 
 use super::reference::{self, Reference, bug};
@@ -32,6 +32,13 @@ pub(crate) const ENTRY: Entry = Entry {
     ],
     kind: Kind::Reference(Reference {
         check: |config| settings(config).map(drop),
+        roles: |config| {
+            let core = settings(config).unwrap_or(USUAL).core;
+            vec![
+                Role::new("core", 0..core).with_quorum(),
+                Role::new("data", core..config.nodes).with_quorum(),
+            ]
+        },
         flags: |config, _, _| {
             // Validated by `check`.
             let Settings { core, lease_ms } = settings(config).unwrap_or(USUAL);

@@ -26,6 +26,7 @@ pub(crate) const ENTRY: Entry = Entry {
     }],
     kind: Kind::Reference(Reference {
         check: |config| partitions(config).map(drop),
+        roles: |_| Vec::new(),
         flags: |config, _, _| {
             // Validated by `check`.
             let partitions = partitions(config).unwrap_or(PARTITIONS_USUAL);

@@ -4,7 +4,7 @@
 //! symbol's lease writes its price, with a fencing token that every price node checks.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, TargetError};
+use ordeal_core::{Bug, Role, TargetError};
 use ordeal_lease_coordination::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::stocks;
 
@@ -39,6 +39,13 @@ pub(crate) const ENTRY: Entry = Entry {
     ],
     kind: Kind::Reference(Reference {
         check: |config| settings(config).map(drop),
+        roles: |config| {
+            let coordinators = settings(config).unwrap_or_default()[0];
+            vec![
+                Role::new("coordinator", 0..coordinators).with_quorum(),
+                Role::new("price", coordinators..config.nodes).with_quorum(),
+            ]
+        },
         flags: |config, _, _| {
             // Validated by `check`.
             let [coordinators, lease, staleness] = settings(config).unwrap_or_default();

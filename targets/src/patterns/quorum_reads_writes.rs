@@ -32,6 +32,7 @@ pub(crate) const ENTRY: Entry = Entry {
     ],
     kind: Kind::Reference(Reference {
         check: |config| quorums(config).and_then(|_| version(config)).map(drop),
+        roles: |_| Vec::new(),
         flags: |config, _, _| {
             // Validated by `check`.
             let (read, write) = quorums(config).unwrap_or_default();

@@ -14,7 +14,8 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{ArgMatches, Command};
 use ordeal_core::{
-    BoxFuture, Bug, Client, ClusterSpec, Launch, Membership, NodeSpec, Primary, Target, TargetError, Versions,
+    BoxFuture, Bug, Client, ClusterSpec, Launch, Membership, NodeSpec, Primary, Role, Target, TargetError,
+    Topology, Versions,
 };
 use ordeal_workloads::http::{HttpClient, Method};
 use serde::Deserialize;
@@ -37,6 +38,8 @@ const LEADS_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Reference {
     /// Refuses contradictory settings, before anything is started.
     pub(crate) check: fn(&Config) -> Result<(), TargetError>,
+    /// The roles of the nodes; none if all are alike.
+    pub(crate) roles: fn(&Config) -> Vec<Role>,
     /// The flags of one node in addition to those of all nodes: name without dashes, value. A node's role can depend on
     /// its position, `NodeSpec::index`.
     pub(crate) flags: fn(&Config, &NodeSpec, &ClusterSpec) -> Vec<(&'static str, String)>,
@@ -176,6 +179,10 @@ impl Target for ReferenceTarget {
 
     fn bugs(&self) -> &[Bug] {
         self.bugs
+    }
+
+    fn topology(&self) -> Topology {
+        Topology::new((self.reference.roles)(&self.config))
     }
 
     fn launch(&self, node: &NodeSpec, cluster: &ClusterSpec) -> Result<Option<Launch>, TargetError> {

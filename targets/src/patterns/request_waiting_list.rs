@@ -4,7 +4,7 @@
 //! majority of all nodes, a settlement for every settlement node.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, TargetError};
+use ordeal_core::{Bug, Role, TargetError};
 use ordeal_request_waiting_list::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::trades;
 
@@ -27,6 +27,15 @@ pub(crate) const ENTRY: Entry = Entry {
     }],
     kind: Kind::Reference(Reference {
         check: |config| expiry_ms(config).map(drop),
+        roles: |config| {
+            let mut first = 0;
+            let role = |(name, count)| {
+                first += count;
+                // A trade needs a majority of all nodes, which a majority of each role ensures.
+                Role::new(name, first - count..first).with_quorum()
+            };
+            ordeal_request_waiting_list::role_sizes(config.nodes).map(role).into()
+        },
         flags: |config, _, _| {
             // Validated by `check`.
             vec![(EXPIRY_MS, expiry_ms(config).unwrap_or_default().to_string())]

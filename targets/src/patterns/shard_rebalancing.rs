@@ -4,7 +4,7 @@
 //! The others are data nodes, which store the customers.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, TargetError};
+use ordeal_core::{Bug, Role, TargetError};
 use ordeal_shard_rebalancing::{Args, BUGS as KNOWN, METADATA_NODES, STEPS, run};
 use ordeal_workloads::telecom;
 
@@ -27,6 +27,10 @@ pub(crate) const ENTRY: Entry = Entry {
     }],
     kind: Kind::Reference(Reference {
         check: |config| capacity(config).map(drop),
+        roles: |config| {
+            let data = Role::new("data", METADATA_NODES..config.nodes + config.joining).with_quorum();
+            vec![Role::new("metadata", 0..METADATA_NODES).with_quorum(), data]
+        },
         flags: |config, _, _| {
             // Validated by `check`.
             let capacity = capacity(config).unwrap_or(USUAL_CAPACITY);

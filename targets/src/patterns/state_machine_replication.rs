@@ -23,6 +23,7 @@ pub(crate) const ENTRY: Entry = Entry {
     kind: Kind::Reference(Reference {
         check: |_| Ok(()),
         // Below the clients' default timeout, so that they learn that the outcome is unknown, and retry.
+        roles: |_| Vec::new(),
         flags: |_, _, _| vec![("request-timeout-ms", "800".to_owned())],
         client: |_, node| iot::client(reference::address(node)),
         leads: Some("/raft/status"),

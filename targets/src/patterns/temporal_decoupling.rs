@@ -30,6 +30,7 @@ pub(crate) const ENTRY: Entry = Entry {
     ],
     kind: Kind::Reference(Reference {
         check: |config| settings(config).map(drop),
+        roles: |_| Vec::new(),
         flags: |config, _, _| {
             // Validated by `check`.
             let Settings { window_ms, buffer } = settings(config).unwrap_or(USUAL);

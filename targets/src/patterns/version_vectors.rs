@@ -27,6 +27,7 @@ pub(crate) const ENTRY: Entry = Entry {
     }],
     kind: Kind::Reference(Reference {
         check: |config| exchange_ms(config).map(drop),
+        roles: |_| Vec::new(),
         flags: |config, _, _| {
             // Validated by `check`.
             let exchange_ms = exchange_ms(config).unwrap_or_default();

@@ -3,7 +3,7 @@
 //! The first node is the database, the others are caches, which serve copies under leases.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, TargetError};
+use ordeal_core::{Bug, Role, TargetError};
 use ordeal_workloads::scores;
 use ordeal_write_through_cache::{Args, BUGS as KNOWN, run};
 
@@ -26,6 +26,7 @@ pub(crate) const ENTRY: Entry = Entry {
     }],
     kind: Kind::Reference(Reference {
         check: |config| lease_ms(config).map(drop),
+        roles: |config| vec![Role::new("db", [0]), Role::new("cache", 1..config.nodes)],
         flags: |config, _, _| {
             // Validated by `check`.
             let lease_ms = lease_ms(config).unwrap_or(USUAL_LEASE_MS);

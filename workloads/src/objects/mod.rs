@@ -66,6 +66,13 @@ pub struct Call {
     pub answer: Answer,
 }
 
+impl Call {
+    /// Whether it works on one of several objects, which its `key` numbers.
+    pub fn has_key(&self) -> bool {
+        self.about.contains("`key`")
+    }
+}
+
 /// The output of a successful operation.
 #[derive(Clone, Copy, Debug)]
 pub struct Answer {

@@ -53,6 +53,10 @@ impl Cluster for Handle {
         self.0.target.stop_signal()
     }
 
+    fn stop_signal_of(&self, node: usize) -> Option<&str> {
+        self.0.target.stop_signal_of(&self.0.spec.nodes[node])
+    }
+
     fn change_launch(&self, node: usize, owner: &'static str, change: LaunchChange) {
         let mut changes = self.0.changes.lock().unwrap_or_else(PoisonError::into_inner);
         changes.insert((node, owner), change);

@@ -8,8 +8,8 @@ use tokio::task::JoinSet;
 
 use super::LocalCluster;
 use crate::Progress;
-use crate::last_words::{last_lines, last_said};
 use crate::listening::listening;
+use crate::log_tail::{last_lines, last_output};
 
 /// Interval between readiness checks.
 const READY_POLL: Duration = Duration::from_millis(20);
@@ -35,7 +35,7 @@ pub(crate) enum Dead {
 
 impl LocalCluster {
     /// Describes a node that is not ready: whether it runs, and the end of its log.
-    pub(crate) fn last_words(&self, id: &str) -> String {
+    pub(crate) fn describe(&self, id: &str) -> String {
         let ended = self.spec.nodes.iter().find(|n| n.id == id).and_then(|n| {
             let down = self.init_pid(n.index).is_none();
             self.state(n.index).last_status.clone().filter(|_| down)
@@ -46,7 +46,7 @@ impl LocalCluster {
             true => "; a node's program must run in the foreground",
             false => "",
         };
-        let mut lines = last_said(&self.dir.node(id));
+        let mut lines = last_output(&self.dir.node(id));
         for log in self.spec.nodes.iter().filter(|n| n.id == id).flat_map(|n| self.target.logs(n)) {
             let end = last_lines(&log);
             if !end.is_empty() {
@@ -60,9 +60,15 @@ impl LocalCluster {
         }
     }
 
+    /// Explains why these nodes are not ready; `None` if there are none.
+    pub(crate) async fn explain_unready(&self, unready: &[String]) -> Option<String> {
+        let id = worst(unready, &self.exited())?;
+        Some(format!("{} not ready; {}{}", unready.join(", "), self.why_unready(id).await, self.describe(id)))
+    }
+
     /// Describes why a node is not ready: the readiness check, its result, and the ports on which the node listens.
     /// Ends with a separator.
-    pub(crate) async fn why_unready(&self, id: &str) -> String {
+    async fn why_unready(&self, id: &str) -> String {
         let Some(node) = self.spec.nodes.iter().find(|node| node.id == id) else {
             return String::new();
         };
@@ -75,10 +81,10 @@ impl LocalCluster {
         [asked, listens].into_iter().flatten().map(|said| said + "; ").collect()
     }
 
-    /// The members that are not running.
+    /// The members that are down and stay so.
     pub(crate) fn exited(&self) -> Vec<&str> {
         let members = self.spec.nodes.iter().take(self.standing.members());
-        members.filter(|node| self.init_pid(node.index).is_none()).map(|node| &*node.id).collect()
+        members.filter(|node| self.stays_down(node.index)).map(|node| &*node.id).collect()
     }
 
     /// Whether no member is running.
@@ -94,10 +100,11 @@ impl LocalCluster {
         Some(format!("{} listens at {addresses}", self.spec.nodes[node].id))
     }
 
-    /// Waits until all members are ready. Returns the ids of those that are not when `timeout` expires or the run is
+    /// Waits until these nodes are ready. Returns the ids of those that are not when `timeout` expires or the run is
     /// interrupted.
     pub(crate) async fn wait_ready(
         self: &Arc<Self>,
+        mut waiting: Vec<usize>,
         timeout: Duration,
         dead: Dead,
         interrupt: &watch::Receiver<bool>,
@@ -105,7 +112,6 @@ impl LocalCluster {
     ) -> Vec<String> {
         let begun = tokio::time::Instant::now();
         let deadline = begun + timeout.max(FIRST_TIMEOUT);
-        let mut waiting: Vec<usize> = (0..self.standing.members()).collect();
         // Dropping these cancels the checks that are in progress.
         let (mut checks, mut explanation, mut explained) = (JoinSet::new(), JoinSet::new(), false);
         for &node in &waiting {
@@ -115,7 +121,7 @@ impl LocalCluster {
             if let Ok(Some(Ok(ready))) = tokio::time::timeout(READY_POLL, checks.join_next()).await {
                 waiting.retain(|&node| node != ready);
             }
-            let down = |&i: &usize| self.init_pid(i).is_none();
+            let down = |&node: &usize| self.stays_down(node);
             let hopeless = match dead {
                 Dead::GiveUp => waiting.iter().any(down),
                 Dead::WaitForOthers => waiting.iter().all(down),
@@ -129,7 +135,7 @@ impl LocalCluster {
                 let cluster = Arc::clone(self);
                 explanation.spawn(async move {
                     let id = &cluster.spec.nodes[first].id;
-                    let last = last_said(&cluster.dir.node(id)).pop();
+                    let last = last_output(&cluster.dir.node(id)).pop();
                     not_ready_yet(id, &cluster.why_unready(id).await, last.as_deref())
                 });
             }
@@ -162,6 +168,11 @@ impl LocalCluster {
     }
 }
 
+/// The node that best explains why these are not ready: one that exited, if any did.
+fn worst<'a>(unready: &'a [String], exited: &[&str]) -> Option<&'a String> {
+    unready.iter().find(|id| exited.contains(&id.as_str())).or(unready.first())
+}
+
 /// The message while waiting for a node. `why` is from [`LocalCluster::why_unready`], `last` the last line of its log.
 fn not_ready_yet(id: &str, why: &str, last: Option<&str>) -> String {
     let last = last.map_or_else(String::new, |line| format!("the last line of its log: {line}"));
@@ -172,6 +183,14 @@ fn not_ready_yet(id: &str, why: &str, last: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_that_exited_explains_a_failed_start() {
+        let unready = ["n1", "n2", "n3"].map(str::to_owned);
+        assert_eq!(worst(&unready, &["n2"]), Some(&unready[1]));
+        assert_eq!(worst(&unready, &[]), Some(&unready[0]));
+        assert_eq!(worst(&[], &["n2"]), None);
+    }
 
     #[test]
     fn the_waiting_message_has_no_trailing_separator() {

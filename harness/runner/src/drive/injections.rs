@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use ordeal_core::{
     Aim, Effect, Effects, Fault, FaultReport, FaultStep, HarnessEvent, InjectionId, Probe, fault_in_words,
@@ -17,15 +18,26 @@ use crate::cluster::Handle;
 use crate::{Journal, Progress, RecorderError};
 
 /// Permission for one injection: its target, with the locks granted.
-pub(super) struct Permit {
+pub(crate) struct Permit {
     pub(super) aim: Aim,
     pub(super) ticket: Ticket,
     /// The cluster as the fault sees it.
     pub(super) cluster: Handle,
 }
 
+/// An injection that was begun, whether or not it took effect.
+pub(crate) struct Attempt {
+    pub(crate) id: InjectionId,
+    pub(crate) report: FaultReport,
+    pub(crate) effects: Effects,
+    /// When the injection was complete; `None` if it failed.
+    pub(super) in_force_since: Option<Instant>,
+    pub(crate) inject_time: Duration,
+    pub(crate) probe_time: Duration,
+}
+
 /// All injections of a run.
-pub(super) struct Injections {
+pub(crate) struct Injections {
     journal: Journal,
     cluster: Handle,
     progress: Arc<Progress>,
@@ -44,7 +56,6 @@ struct Entry {
     effects: Effects,
     /// Its locks, while it is active.
     ticket: Option<Ticket>,
-    in_force_since: Option<Instant>,
     healing_proved: bool,
 }
 
@@ -89,12 +100,12 @@ impl Injections {
     /// Injects the step and probes it. The injection must be healed even if it failed. `None`: it was skipped.
     ///
     /// Must not be cancelled: healing must find a complete fault or none.
-    pub(super) async fn inject(
+    pub(crate) async fn inject(
         &self,
         kind: &Arc<dyn Fault>,
         step: &FaultStep,
         Permit { aim, ticket, cluster }: Permit,
-    ) -> Result<Option<InjectionId>, RecorderError> {
+    ) -> Result<Option<Attempt>, RecorderError> {
         let effects = kind.effects(&step.args);
         let intended = Effects::new(&effects, &json!({ "nodes": aim.nodes() }));
         let Some((id, fault)) = self.begin(kind, intended, ticket) else {
@@ -103,18 +114,19 @@ impl Injections {
         self.record(id, &HarnessEvent::Inject { fault: step.fault.clone(), args: step.args.clone() }).await?;
         let aimed = FaultStep { args: aim.args, ..step.clone() };
         let mut report = FaultReport { fault: step.fault.clone(), ..FaultReport::default() };
-        match fault.inject(&cluster, &aimed).await {
+        let begun = Instant::now();
+        let injected = fault.inject(&cluster, &aimed).await;
+        let (inject_time, in_force_since) = (begun.elapsed(), injected.is_ok().then(Instant::now));
+        match injected {
             Ok(installed) => {
-                self.update(id, |entry| {
-                    entry.effects = Effects::new(&effects, &installed);
-                    entry.in_force_since = Some(Instant::now());
-                });
+                self.update(id, |entry| entry.effects = Effects::new(&effects, &installed));
                 self.progress.fault(fault.name(), id, Some(fault_in_words(fault.name(), &installed)));
                 let Probe { proved, seen } = fault.probe(&self.cluster).await;
                 report = FaultReport { installed, proved, seen, ..report };
             }
             Err(error) => report.error = Some(error),
         }
+        let probe_time = in_force_since.map_or(Duration::ZERO, |since| since.elapsed());
         // To interrupt an action is the purpose of such a schedule.
         if let Some(other) = self.state().interrupter(id).filter(|_| !report.proved) {
             let error = report.error.take().map_or_else(|| report.seen["error"].clone(), Value::from);
@@ -122,8 +134,9 @@ impl Injections {
             report = FaultReport { installed: aimed.args, proved: true, seen, ..report };
         }
         tracing::info!(?id, ?report, "inject");
-        self.record(id, &HarnessEvent::Injected(report)).await?;
-        Ok(Some(id))
+        self.record(id, &HarnessEvent::Injected(report.clone())).await?;
+        let effects = self.state().injections[&id].effects.clone();
+        Ok(Some(Attempt { id, report, effects, in_force_since, inject_time, probe_time }))
     }
 
     fn begin(
@@ -135,20 +148,9 @@ impl Injections {
         let mut state = self.state();
         let id = InjectionId::new(state.injections.len() as u64 + 1);
         let fault = state.assign(kind, id)?;
-        let entry = Entry {
-            fault: Arc::clone(&fault),
-            effects,
-            ticket: Some(ticket),
-            in_force_since: None,
-            healing_proved: false,
-        };
+        let entry = Entry { fault: Arc::clone(&fault), effects, ticket: Some(ticket), healing_proved: false };
         state.injections.insert(id, entry);
         Some((id, fault))
-    }
-
-    /// When the injection was complete; `None` if it failed.
-    pub(super) fn in_force_since(&self, id: InjectionId) -> Option<Instant> {
-        self.state().injections[&id].in_force_since
     }
 
     /// Records why a step was not injected.
@@ -158,26 +160,28 @@ impl Injections {
         self.journal.note(&HarnessEvent::Injected(report)).await
     }
 
-    /// Heals an active injection, and releases its locks. Must not be cancelled.
-    pub(super) async fn heal(&self, id: InjectionId) -> Result<(), RecorderError> {
+    /// Heals an active injection, and releases its locks. Also returns the time that the fault took. Must not be
+    /// cancelled.
+    pub(crate) async fn heal(&self, id: InjectionId) -> Result<(FaultReport, Duration), RecorderError> {
         let fault = Arc::clone(&self.state().injections[&id].fault);
         let name = fault.name().to_owned();
         self.record(id, &HarnessEvent::Heal { fault: name.clone() }).await?;
+        let begun = Instant::now();
         let report = match fault.heal(&self.cluster).await {
             Ok(Probe { proved, seen }) => FaultReport { fault: name, proved, seen, ..FaultReport::default() },
             Err(error) => FaultReport { fault: name, error: Some(error), ..FaultReport::default() },
         };
+        let took = begun.elapsed();
         self.progress.fault(fault.name(), id, None);
         tracing::info!(?id, ?report, "heal");
-        let proved = report.proved;
-        self.record(id, &HarnessEvent::Healed(report)).await?;
-        self.update(id, |entry| (entry.ticket, entry.healing_proved) = (None, proved));
-        Ok(())
+        self.record(id, &HarnessEvent::Healed(report.clone())).await?;
+        self.update(id, |entry| (entry.ticket, entry.healing_proved) = (None, report.proved));
+        Ok((report, took))
     }
 
     /// Heals the last injection of each object again, and all whose healing was not proved: other faults may have
     /// prevented it, or hidden a part of the result. Call it when no injection is active.
-    pub(super) async fn heal_again(&self) -> Result<(), RecorderError> {
+    pub(crate) async fn heal_again(&self) -> Result<(), RecorderError> {
         let ids: Vec<InjectionId> = {
             let state = self.state();
             let is_last = |id| state.objects.iter().any(|(_, last)| *last == id);

@@ -136,12 +136,7 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
         say(report, &format!("error {e}"));
         return CANNOT_START;
     }
-    if !geteuid().is_root() {
-        // Nodes do not inherit the harness's capabilities.
-        for set in [CapSet::Ambient, CapSet::Inheritable] {
-            let _ = caps::clear(None, set);
-        }
-    }
+    drop_capabilities();
     match start(program, args) {
         Ok(processes) => {
             say(report, "started ");
@@ -150,6 +145,15 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
         Err(why) => {
             say(report, &format!("error {why}"));
             CANNOT_START
+        }
+    }
+}
+
+/// Keeps the programs that this process starts from inheriting the harness's capabilities.
+pub(super) fn drop_capabilities() {
+    if !geteuid().is_root() {
+        for set in [CapSet::Ambient, CapSet::Inheritable] {
+            let _ = caps::clear(None, set);
         }
     }
 }

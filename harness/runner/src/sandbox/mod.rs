@@ -7,6 +7,7 @@
 //! process forwards signals and returns the exit code.
 
 mod enter;
+mod exec;
 mod init;
 mod net;
 mod netlink;
@@ -16,6 +17,7 @@ mod read_only;
 mod switch;
 
 pub use enter::{Entered, enter};
+pub use exec::{EXEC_COMMAND, exec_in_node};
 pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};
 pub use net::{HARNESS_IP, Network, Wiring, node_ip};
 pub(crate) use places::{Named, OWN_TMP, name_nodes};

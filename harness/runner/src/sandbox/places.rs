@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::libc::O_PATH;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
-use ordeal_core::ClusterSpec;
+use ordeal_core::{ClusterSpec, NodeSpec, Topology};
 
 use super::SandboxError;
 
@@ -109,18 +109,30 @@ impl Drop for Named {
     }
 }
 
-/// Adds the names of all nodes to `/etc/hosts` in this sandbox; `None` if this machine has no such file.
+/// Adds the names of all nodes and roles to `/etc/hosts` in this sandbox; `None` if this machine has no such file.
 ///
 /// # Errors
 /// The file system's error; `/etc/hosts` is then unchanged.
-pub(crate) fn name_nodes(spec: &ClusterSpec, folder: &Path) -> std::io::Result<Option<Named>> {
+pub(crate) fn name_nodes(
+    spec: &ClusterSpec,
+    topology: &Topology,
+    folder: &Path,
+) -> std::io::Result<Option<Named>> {
     let before = match std::fs::read_to_string(HOSTS) {
         Ok(text) => text,
         // A file that does not exist cannot be a mount point.
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(None),
         Err(e) => return Err(e),
     };
-    let names: String = spec.nodes.iter().map(|node| format!("{} {}\n", node.ip, node.id)).collect();
+    let line = |node: &NodeSpec| match topology.alias(node.index).zip(topology.role_of(node.index)) {
+        // The name of a role must not lead clients to a node that has not joined.
+        Some((alias, role)) if node.index < spec.founders => {
+            format!("{} {} {alias} {}\n", node.ip, node.id, role.name)
+        }
+        Some((alias, _)) => format!("{} {} {alias}\n", node.ip, node.id),
+        None => format!("{} {}\n", node.ip, node.id),
+    };
+    let names: String = spec.nodes.iter().map(line).collect();
     let file = folder.join(".hosts");
     std::fs::write(&file, format!("127.0.0.1 localhost\n{names}{before}"))?;
     std::fs::set_permissions(&file, Permissions::from_mode(0o644))?;

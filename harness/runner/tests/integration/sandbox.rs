@@ -18,7 +18,7 @@ use ordeal_core::{
     NodeSpec, Plan, Primary, Probe, Rng, Target, TargetError, Timeline, Words,
 };
 use ordeal_runner::sandbox::{self, INIT_COMMAND};
-use ordeal_runner::{Audit, Progress, RunDir, run};
+use ordeal_runner::{Progress, RunConfig, RunDir, run};
 use ordeal_testing::{need_namespaces, skip};
 use serde_json::json;
 use tokio::sync::watch;
@@ -300,7 +300,7 @@ fn inside(path: &Path, kind: &str) -> ExitCode {
     let (_interrupt, interrupted) = watch::channel(false);
     let progress = Arc::new(Progress::default());
     let duration_ms = if ["long", TRIGGERED].contains(&kind) { 60_000 } else { 300 };
-    let audit = Audit {
+    let config = RunConfig {
         plan: match kind {
             JOINING => Plan { nodes: 4, joining: 1, faults: vec![join_at(400)], ..plan(1_000) },
             TRIGGERED => Plan { faults: triggered_steps(), ..plan(duration_ms) },
@@ -321,7 +321,7 @@ fn inside(path: &Path, kind: &str) -> ExitCode {
         interrupt: interrupted,
     };
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    match runtime.block_on(run(audit)) {
+    match runtime.block_on(run(config)) {
         Ok(_) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error}");

@@ -25,6 +25,7 @@ pub use bugs::{BUGS, Bug};
 use cluster::Cluster;
 use coordinator::Coordinator;
 use store::Store;
+pub use trade::role_sizes;
 use trade::{NODES_MIN, Role, roles};
 
 /// A node of the target `request-waiting-list`.

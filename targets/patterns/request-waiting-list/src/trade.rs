@@ -51,17 +51,21 @@ pub(crate) enum Role {
 /// The minimum number of nodes, one per role.
 pub(crate) const NODES_MIN: usize = 3;
 
-/// The roles in the order of the nodes: trading, clearing, settlement. Two in five nodes settle and one in five clears,
-/// but at least one each; the others trade.
+/// The name and the number of nodes of each role, in the order of the nodes. Two in five nodes settle and one in five
+/// clears, but at least one each; the others trade.
+pub fn role_sizes(nodes: usize) -> [(&'static str, usize); 3] {
+    let (clearing, settlement) = ((nodes / 5).max(1), (nodes * 2 / 5).max(1));
+    [
+        ("trading", nodes.saturating_sub(clearing + settlement)),
+        ("clearing", clearing),
+        ("settlement", settlement),
+    ]
+}
+
+/// The role of each node.
 pub(crate) fn roles(nodes: usize) -> Vec<Role> {
-    let settlement = (nodes * 2 / 5).max(1);
-    let clearing = (nodes / 5).max(1);
-    let role = |place| match nodes - place {
-        left if left <= settlement => Role::Settlement,
-        left if left <= settlement + clearing => Role::Clearing,
-        _ => Role::Trading,
-    };
-    (0..nodes).map(role).collect()
+    let sizes = [Role::Trading, Role::Clearing, Role::Settlement].into_iter().zip(role_sizes(nodes));
+    sizes.flat_map(|(role, (_, count))| std::iter::repeat_n(role, count)).collect()
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ const ROOM_BYTES: u64 = 1024 * 1024;
 
 /// The end of a node's standard output and of its standard error, each after its name if there are both. `home`
 /// contains the logs.
-pub(crate) fn last_said(home: &Path) -> Vec<String> {
+pub(crate) fn last_output(home: &Path) -> Vec<String> {
     let [stdout, stderr] = ["stdout.log", "stderr.log"].map(|log| last_lines(&home.join(log)));
     if stdout.is_empty() || stderr.is_empty() {
         return [stdout, stderr].concat();
@@ -71,14 +71,14 @@ mod tests {
     #[test]
     fn the_ends_of_both_logs_are_returned() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(last_said(dir.path()), [""; 0]);
+        assert_eq!(last_output(dir.path()), [""; 0]);
         std::fs::write(dir.path().join("stdout.log"), "output\n").unwrap();
         std::fs::write(dir.path().join("stderr.log"), "").unwrap();
-        assert_eq!(last_said(dir.path()), ["output"]);
+        assert_eq!(last_output(dir.path()), ["output"]);
         std::fs::write(dir.path().join("stderr.log"), "error\n").unwrap();
-        assert_eq!(last_said(dir.path()), ["stdout:", "output", "stderr:", "error"]);
+        assert_eq!(last_output(dir.path()), ["stdout:", "output", "stderr:", "error"]);
         std::fs::write(dir.path().join("stdout.log"), "").unwrap();
-        assert_eq!(last_said(dir.path()), ["error"]);
+        assert_eq!(last_output(dir.path()), ["error"]);
     }
 
     #[test]

@@ -1,0 +1,154 @@
+//! Schedulers decide which fault comes next. They see the events of a run, and do no I/O.
+
+use std::collections::VecDeque;
+
+use crate::{Event, FaultStep};
+
+/// Decides on the faults of a load. Times are in milliseconds after its start.
+pub trait Scheduler: Send {
+    /// The next decision. It is asked again after each injection that it orders, and after each observation.
+    fn next(&mut self, now_ms: u64) -> Decision;
+
+    /// Receives what has happened.
+    fn observe(&mut self, observation: Observation<'_>);
+
+    /// Whether it also observes the completions of operations, which costs time for each of them.
+    fn observes_operations(&self) -> bool {
+        false
+    }
+}
+
+/// What a scheduler wants.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Decision {
+    /// To inject this fault as soon as its trigger has occurred and its nodes are free, and to heal it after its
+    /// duration.
+    Inject(Order),
+    /// To be asked again at this time, or after an observation before that.
+    WaitUntil(u64),
+    /// To be asked again after the next observation.
+    Wait,
+}
+
+/// A fault to inject.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Order {
+    /// The scheduler's own number, by which it learns of the end.
+    pub tag: usize,
+    /// The fault. If its time has passed, it is shortened, so that the schedule catches up.
+    pub step: FaultStep,
+    /// Whether to search for its target, such as a primary, until the load ends, instead of half of its duration.
+    pub is_last_chance: bool,
+}
+
+impl Order {
+    /// An order that is skipped if its target is not found in time.
+    pub fn new(tag: usize, step: FaultStep) -> Self {
+        Order { tag, step, is_last_chance: false }
+    }
+}
+
+/// What a scheduler learns.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Observation<'a> {
+    /// An event was recorded. If the scheduler falls far behind, it misses the oldest ones.
+    Event(&'a Event),
+    /// The fault of an order was healed, or skipped.
+    Finished {
+        /// The tag of the order.
+        tag: usize,
+        /// Whether it was injected.
+        injected: bool,
+    },
+    /// The load is over. From now on, the scheduler may only order what was due before.
+    LoadEnded,
+}
+
+/// The scheduler that follows a plan.
+#[derive(Debug)]
+pub struct FixedPlan {
+    lanes: Vec<Lane>,
+}
+
+/// Steps of one kind, with the same trigger or none, that are planned one after another. Each waits for the end of the
+/// one before it.
+#[derive(Debug, Default)]
+struct Lane {
+    steps: VecDeque<FaultStep>,
+    is_busy: bool,
+    any_injected: bool,
+}
+
+impl FixedPlan {
+    /// Follows these steps, which are sorted by time.
+    pub fn new(steps: &[FaultStep]) -> Self {
+        let mut lanes: Vec<Lane> = Vec::new();
+        for step in steps {
+            let precedes = |last: &FaultStep| {
+                (&last.fault, &last.trigger) == (&step.fault, &step.trigger)
+                    && last.at_ms.saturating_add(last.for_ms) <= step.at_ms
+            };
+            match lanes.iter_mut().find(|lane| lane.steps.back().is_some_and(precedes)) {
+                Some(lane) => lane.steps.push_back(step.clone()),
+                None => lanes.push(Lane { steps: [step.clone()].into(), ..Lane::default() }),
+            }
+        }
+        FixedPlan { lanes }
+    }
+}
+
+impl Scheduler for FixedPlan {
+    fn next(&mut self, now_ms: u64) -> Decision {
+        let idle = self.lanes.iter().enumerate().filter(|(_, lane)| !lane.is_busy);
+        let first = idle.filter_map(|(tag, lane)| Some((lane.steps.front()?.at_ms, tag))).min();
+        let Some((at_ms, tag)) = first else { return Decision::Wait };
+        let lane = &mut self.lanes[tag];
+        let Some(step) = (at_ms <= now_ms).then(|| lane.steps.pop_front()).flatten() else {
+            return Decision::WaitUntil(at_ms);
+        };
+        lane.is_busy = true;
+        Decision::Inject(Order { tag, step, is_last_chance: !lane.any_injected && lane.steps.is_empty() })
+    }
+
+    fn observe(&mut self, observation: Observation<'_>) {
+        if let Observation::Finished { tag, injected } = observation {
+            let lane = &mut self.lanes[tag];
+            (lane.is_busy, lane.any_injected) = (false, lane.any_injected || injected);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn step(fault: &str, at_ms: u64) -> FaultStep {
+        FaultStep { at_ms, for_ms: 10, fault: fault.to_owned(), args: ().into(), trigger: None }
+    }
+
+    fn order(tag: usize, step: &FaultStep, is_last_chance: bool) -> Decision {
+        Decision::Inject(Order { tag, step: step.clone(), is_last_chance })
+    }
+
+    #[test]
+    fn a_step_waits_for_its_time_and_for_the_previous_one_of_its_kind() {
+        let steps = [step("kill", 5), step("pause", 20), step("kill", 30)];
+        let mut plan = FixedPlan::new(&steps);
+        assert_eq!(plan.next(0), Decision::WaitUntil(5));
+        assert_eq!(plan.next(5), order(0, &steps[0], false));
+        assert_eq!(plan.next(40), order(1, &steps[1], true));
+        assert_eq!(plan.next(40), Decision::Wait);
+        plan.observe(Observation::Finished { tag: 0, injected: false });
+        assert_eq!(plan.next(41), order(0, &steps[2], true));
+    }
+
+    #[test]
+    fn overlapping_steps_of_one_kind_do_not_wait() {
+        let steps = [step("kill", 0), step("kill", 5)];
+        let mut plan = FixedPlan::new(&steps);
+        assert_eq!([plan.next(5), plan.next(5)], [order(0, &steps[0], true), order(1, &steps[1], true)]);
+    }
+}

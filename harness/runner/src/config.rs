@@ -1,0 +1,34 @@
+//! The input of a run.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use ordeal_core::{Fault, Plan, Target, Workload};
+use tokio::sync::watch;
+
+use crate::{Progress, RunDir};
+
+/// Everything a run needs.
+#[derive(Clone)]
+pub struct RunConfig {
+    /// The plan.
+    pub plan: Plan,
+    /// The system, configured according to the plan.
+    pub target: Arc<dyn Target>,
+    /// The workload.
+    pub workload: Arc<dyn Workload>,
+    /// The kinds of fault that can be injected. They are prepared before the first node starts.
+    pub faults: Vec<Arc<dyn Fault>>,
+    /// The exclusion group of a kind of fault. Two faults of the same group are never active at the same time.
+    pub class: fn(&str) -> Option<&'static str>,
+    /// The run directory.
+    pub dir: RunDir,
+    /// The program that runs as each node's init process: this binary.
+    pub harness: PathBuf,
+    /// The capture file for all packets between nodes, and between clients and nodes.
+    pub capture: Option<PathBuf>,
+    /// The state of the run, for display.
+    pub progress: Arc<Progress>,
+    /// Becomes true to end the run early.
+    pub interrupt: watch::Receiver<bool>,
+}

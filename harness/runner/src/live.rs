@@ -1,0 +1,278 @@
+//! The live cluster: it owns the nodes, the clients, the active injections and the recorder, and has no schedule of its
+//! own. A run, a shell and a test all drive it through the same calls.
+//!
+//! create → start → begin faults → (inject, heal, invoke, start and stop the load, exec)* → finish → stop
+
+mod end_state;
+mod exec;
+mod faults;
+mod lifecycle;
+mod load;
+mod status;
+
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use ordeal_core::{
+    BoxFuture, CheckTime, Cluster, ClusterSpec, HarnessEvent, Phase, Plan, RunEvent, Topology,
+};
+use tokio::sync::{RwLock, RwLockReadGuard, watch};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+pub use self::exec::CommandOutput;
+pub use self::faults::{Healed, Injected};
+pub use self::status::{NodeState, NodeStatus};
+use crate::cluster::{Standing, cluster_spec};
+use crate::drive::Driver;
+use crate::load::{Clients, Source};
+use crate::progress::Totals;
+use crate::{CallError, Journal, Recorder, RunConfig, RunError, checks, heartbeat, logs};
+
+/// Timeout for the recorder to finish.
+const FINISH: Duration = Duration::from_secs(10);
+
+/// A cluster with its clients and faults. If the target has processes, it must live inside the sandbox.
+pub struct LiveCluster {
+    pub(crate) config: RunConfig,
+    topology: Topology,
+    /// The plan as the workload sees it.
+    pub(crate) workload_plan: Plan,
+    journal: Journal,
+    /// The recorder, with the tasks that record stalls and the growth of logs.
+    recording: Mutex<Option<(Recorder, JoinSet<()>)>>,
+    /// `None` for a target without processes.
+    pub(crate) driver: Option<Driver>,
+    clients: Arc<Clients>,
+    source: Arc<Source>,
+    load: load::LoadState,
+    pub(crate) load_failed: watch::Sender<bool>,
+    injections: Mutex<faults::OnRequest>,
+    faults_begun: OnceLock<Instant>,
+    /// Whether calls are accepted. Each holds the lock while it runs.
+    is_open: RwLock<bool>,
+    /// Further environment variables of the load command.
+    command_env: OnceLock<Vec<(String, String)>>,
+}
+
+/// The result of a run, in addition to its directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Summary {
+    /// Events in the history.
+    pub events: u64,
+    /// Operations by outcome.
+    pub totals: Totals,
+}
+
+impl LiveCluster {
+    /// Begins the history and builds the network. No node runs yet.
+    ///
+    /// # Errors
+    /// If the history or the network cannot be created.
+    pub fn create(config: RunConfig) -> BoxFuture<'static, Result<Self, RunError>> {
+        // Boxed, like the other large calls, so that it is compiled in this crate only.
+        Box::pin(async move {
+            let (recorder, journal) = Recorder::start(&config.dir.history())?;
+            config.progress.enter(Phase::Start, None);
+            journal.note(&HarnessEvent::Phase(Phase::Start)).await?;
+            let topology = config.target.topology();
+            if topology != Topology::default() {
+                journal.record(RunEvent::Topology(topology.clone()).at(journal.now())).await?;
+            }
+            let spec = cluster_spec(config.plan.nodes, config.plan.joining, &config.dir);
+            let standing = Standing::of(&spec);
+            let driver = lifecycle::build(&config, &spec, &journal, &standing)?;
+            let (mut tasks, stalls) = (JoinSet::new(), journal.clone());
+            let nodes = spec.nodes.iter().map(|node| node.id.clone()).collect();
+            tasks.spawn(logs::watch(
+                journal.clone(),
+                config.dir.clone(),
+                nodes,
+                Arc::clone(&config.progress),
+            ));
+            tasks.spawn(async move { match heartbeat::watch(&stalls).await {} });
+            let workload_plan = topology.workload_plan(&config.plan);
+            let generator = config.workload.generator(&workload_plan);
+            Ok(LiveCluster {
+                clients: Arc::new(Clients::new(&config, spec, journal.clone(), standing)),
+                source: Arc::new(Source::new(generator, config.plan.rate, config.plan.seed)),
+                config,
+                topology,
+                workload_plan,
+                journal,
+                recording: Mutex::new(Some((recorder, tasks))),
+                driver,
+                load: load::LoadState::default(),
+                load_failed: watch::Sender::new(false),
+                injections: Mutex::default(),
+                faults_begun: OnceLock::new(),
+                is_open: RwLock::new(true),
+                command_env: OnceLock::new(),
+            })
+        })
+    }
+
+    /// What it was created from.
+    pub fn config(&self) -> &RunConfig {
+        &self.config
+    }
+
+    /// Its nodes.
+    pub fn spec(&self) -> &ClusterSpec {
+        &self.clients.spec
+    }
+
+    /// Their roles.
+    pub fn topology(&self) -> &Topology {
+        &self.topology
+    }
+
+    /// The cluster as faults see it; `None` if the target has no processes.
+    pub fn processes(&self) -> Option<&dyn Cluster> {
+        self.driver.as_ref().map(|driver| &driver.cluster as &dyn Cluster)
+    }
+
+    /// The history.
+    pub fn journal(&self) -> &Journal {
+        &self.journal
+    }
+
+    /// Adds to the environment of the plan's load command. Only the first call counts.
+    pub fn set_command_env(&self, env: Vec<(String, String)>) {
+        let _ = self.command_env.set(env);
+    }
+
+    /// Prepares the faults, starts the nodes role by role, waits until all are ready, and sets the system up.
+    ///
+    /// # Errors
+    /// Why the system did not come up. The nodes that were started keep running, so that they can be examined.
+    pub fn start(&self) -> BoxFuture<'_, Result<(), RunError>> {
+        Box::pin(async move {
+            let Some(driver) = &self.driver else { return Ok(()) };
+            let started = lifecycle::start(&self.config, &driver.cluster).await;
+            started.map_err(|error| error.warned(&driver.cluster.0.warnings()))
+        })
+    }
+
+    /// Begins the phase of the load with faults. The times of faults count from here.
+    ///
+    /// # Errors
+    /// If the history cannot be written.
+    pub async fn begin_faults(&self) -> Result<(), RunError> {
+        self.faults_begun.get_or_init(Instant::now);
+        self.enter(Phase::Load).await
+    }
+
+    /// Ends the load, heals all faults, waits for the nodes, and records the end state. Later calls are refused.
+    ///
+    /// # Errors
+    /// If the load or the final reads could not be carried out.
+    pub fn finish(&self) -> BoxFuture<'_, Result<(), RunError>> {
+        Box::pin(async move {
+            let RunConfig { interrupt, progress, .. } = &self.config;
+            *self.is_open.write().await = false;
+            self.disconnect().await?;
+            let violation = progress.violation().borrow().clone();
+            if let Some(anomaly) = violation {
+                self.journal.note(&HarnessEvent::StoppedAtViolation { anomaly }).await?;
+            }
+            self.enter(Phase::Heal).await?;
+            self.heal_everything().await?;
+            if !*interrupt.borrow() {
+                self.enter(Phase::Settle).await?;
+                if let Some(driver) = &self.driver {
+                    lifecycle::settle(&driver.cluster.0, &self.config, &self.journal).await?;
+                }
+                end_state::observe(self).await?;
+            }
+            if *interrupt.borrow() {
+                return Ok(self.journal.note(&HarnessEvent::Interrupted).await?);
+            }
+            self.run_checks(CheckTime::Healed, interrupt).await;
+            end_state::write(self).await
+        })
+    }
+
+    /// Waits until the history can no longer be written; never returns otherwise.
+    pub async fn failed(&self) -> RunError {
+        RunError::Recorder(self.journal.failed().await)
+    }
+
+    /// Stops the nodes, and completes the history. `outcome`: whether the cluster's driver reached its end.
+    ///
+    /// # Errors
+    /// That of `outcome`, or why the history could not be completed.
+    pub fn stop(&self, outcome: Result<(), RunError>) -> BoxFuture<'_, Result<Summary, RunError>> {
+        Box::pin(async move { self.shut_down(outcome).await.map(|(summary, _)| summary) })
+    }
+
+    /// Stops a cluster that was only tried out.
+    ///
+    /// # Errors
+    /// As [`LiveCluster::stop`], or the preparations for faults that could not be reverted.
+    pub async fn stop_completely(&self, outcome: Result<(), RunError>) -> Result<(), RunError> {
+        match Box::pin(self.shut_down(outcome)).await? {
+            (_, left) if left.is_empty() => Ok(()),
+            (_, left) => Err(RunError::Harness(format!("left behind: {}", left.join("; ")))),
+        }
+    }
+
+    async fn shut_down(&self, outcome: Result<(), RunError>) -> Result<(Summary, Vec<String>), RunError> {
+        // If these cannot be recorded, the recorder's own error follows.
+        if let Err(error) = &outcome {
+            // Tells checkers that this history is incomplete.
+            let _ = self.journal.note(&HarnessEvent::Failed(error.to_string())).await;
+        }
+        let _ = self.enter(Phase::Stop).await;
+        let left = match &self.driver {
+            Some(driver) => lifecycle::stop(&self.config, &driver.cluster).await,
+            None => Vec::new(),
+        };
+        let recording = self.recording.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let (recorder, mut tasks) = recording.ok_or_else(|| RunError::Harness("stopped twice".to_owned()))?;
+        tasks.shutdown().await;
+        let closed = tokio::time::timeout(FINISH, recorder.close()).await;
+        outcome?;
+        let events = closed.map_err(|_| RunError::Harness("the recorder did not end".to_owned()))??;
+        Ok((Summary { events, totals: self.config.progress.totals() }, left))
+    }
+
+    /// Runs the user's checks for this stage, concurrently, until they exit or `stop` becomes true.
+    pub async fn run_checks(&self, when: CheckTime, stop: &watch::Receiver<bool>) {
+        let RunConfig { plan, dir, .. } = &self.config;
+        let due =
+            plan.checks.iter().filter(|check| check.when == when && Some(*check) != plan.load_command());
+        let mut running = JoinSet::new();
+        for check in due {
+            let (check, plan, dir, stop) = (check.clone(), plan.clone(), dir.clone(), stop.clone());
+            running.spawn(async move { checks::run_and_save(&check, &plan, &dir, stop).await });
+        }
+        while running.join_next().await.is_some() {}
+    }
+
+    /// Runs the command that is the plan's load, and returns whether there is one.
+    pub(crate) async fn run_load_command(&self, stop: &watch::Receiver<bool>) -> bool {
+        let RunConfig { plan, dir, .. } = &self.config;
+        let Some(command) = plan.load_command() else { return false };
+        let env = self.command_env.get().map_or(&[][..], Vec::as_slice);
+        checks::run_and_save_with(command, plan, dir, env, stop.clone()).await;
+        true
+    }
+
+    /// Records a phase in the history and in the progress.
+    pub(crate) async fn enter(&self, phase: Phase) -> Result<(), RunError> {
+        tracing::info!(phase = phase.as_str(), "phase");
+        let lasts = (phase == Phase::Load).then(|| Duration::from_millis(self.config.plan.duration_ms));
+        self.config.progress.enter(phase, lasts);
+        Ok(self.journal.note(&HarnessEvent::Phase(phase)).await?)
+    }
+
+    /// Admits a call. The cluster does not finish while the guard lives.
+    async fn admit(&self) -> Result<RwLockReadGuard<'_, bool>, CallError> {
+        Some(self.is_open.read().await).filter(|is_open| **is_open).ok_or(CallError::Ending)
+    }
+
+    fn driver(&self) -> Result<&Driver, CallError> {
+        self.driver.as_ref().ok_or(CallError::NoProcesses)
+    }
+}

@@ -1,0 +1,169 @@
+//! Faults on request: each is injected at once, and stays until it is healed by its id.
+
+use std::collections::BTreeMap;
+use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
+
+use ordeal_core::{BoxFuture, Effects, FaultReport, FaultStep, InjectionId};
+use serde_json::Value;
+
+use super::LiveCluster;
+use crate::drive::Driver;
+use crate::{CallError, RunError};
+
+/// How long to search for the target of a fault, such as a primary.
+const AIM_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A fault that has taken effect.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Injected {
+    /// Its id in the history.
+    pub id: InjectionId,
+    /// Its kind.
+    pub fault: String,
+    /// What was done, such as which nodes were killed.
+    pub installed: Value,
+    /// What that does to nodes and links.
+    pub effects: Effects,
+    /// The time that the fault took to inject.
+    pub inject_time: Duration,
+    /// The time that its probe took afterwards.
+    pub probe_time: Duration,
+}
+
+/// A fault that is gone.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Healed {
+    /// Its id in the history.
+    pub id: InjectionId,
+    /// The time that the fault took to heal, with its probe.
+    pub heal_time: Duration,
+}
+
+/// The injections on request that took effect.
+pub(super) type OnRequest = BTreeMap<InjectionId, Requested>;
+
+pub(super) struct Requested {
+    injected: Injected,
+    /// As a plan has it. Its duration is known once it is healed.
+    step: FaultStep,
+    is_active: bool,
+}
+
+impl LiveCluster {
+    /// Injects a fault, and returns when its probe has proved it. `step.for_ms` only sets the pace of a fault that acts
+    /// step by step; the other times of `step` do not count. Must not be cancelled.
+    ///
+    /// # Errors
+    /// Why it cannot be injected now, or did not take effect. Nothing of it remains then.
+    pub fn inject(&self, step: FaultStep) -> BoxFuture<'_, Result<Injected, CallError>> {
+        Box::pin(async move {
+            let (_open, driver) = (self.admit().await?, self.driver()?);
+            let kind = self.config.faults.iter().find(|fault| fault.name() == step.fault);
+            let kind = kind.ok_or_else(|| CallError::NotPrepared(step.fault.clone()))?;
+            let permit =
+                driver.permit_now(&**kind, &step, AIM_TIMEOUT, self.config.interrupt.clone()).await?;
+            let at_ms = self.load_ms();
+            let done = driver.injections.inject(kind, &step, permit).await.map_err(RunError::from)?;
+            let done =
+                done.ok_or_else(|| CallError::Conflict { active: self.config.progress.fault_words() })?;
+            if !done.report.proved {
+                driver.injections.heal(done.id).await.map_err(RunError::from)?;
+                return Err(CallError::NotProved { why: reason(&done.report), fault: step.fault });
+            }
+            let injected = Injected {
+                id: done.id,
+                fault: step.fault.clone(),
+                installed: ordeal_core::names::named(&done.report.installed),
+                effects: done.effects,
+                inject_time: done.inject_time,
+                probe_time: done.probe_time,
+            };
+            let requested =
+                Requested { injected: injected.clone(), step: FaultStep { at_ms, ..step }, is_active: true };
+            self.requested().insert(injected.id, requested);
+            if !kind.lasts() {
+                self.heal_one(driver, injected.id).await?;
+            }
+            Ok(injected)
+        })
+    }
+
+    /// Heals a fault from [`LiveCluster::inject`], or all of them, the latest first. Returns when their probes have
+    /// proved that they are gone. What is healed already is left out. Must not be cancelled.
+    ///
+    /// # Errors
+    /// If there is no such injection, or its healing was not proved; [`LiveCluster::finish`] then tries again.
+    pub fn heal(&self, id: Option<InjectionId>) -> BoxFuture<'_, Result<Vec<Healed>, CallError>> {
+        Box::pin(async move {
+            let _open = self.admit().await?;
+            let ids = match id {
+                Some(id) if !self.requested().contains_key(&id) => {
+                    return Err(CallError::NoSuchInjection(id));
+                }
+                Some(id) => vec![id],
+                None => self.active_faults().iter().rev().map(|injected| injected.id).collect(),
+            };
+            let mut results = Vec::new();
+            for id in ids {
+                results.extend(self.heal_one(self.driver()?, id).await.transpose());
+            }
+            results.into_iter().collect()
+        })
+    }
+
+    /// The faults from [`LiveCluster::inject`] that are not healed yet.
+    pub fn active_faults(&self) -> Vec<Injected> {
+        let requested = self.requested();
+        requested.values().filter(|fault| fault.is_active).map(|fault| fault.injected.clone()).collect()
+    }
+
+    /// The faults from [`LiveCluster::inject`] that were healed, as the steps of a plan that repeats them.
+    pub fn requested_steps(&self) -> Vec<FaultStep> {
+        let requested = self.requested();
+        requested.values().filter(|fault| !fault.is_active).map(|fault| fault.step.clone()).collect()
+    }
+
+    /// The time since [`LiveCluster::begin_faults`], in milliseconds.
+    pub fn load_ms(&self) -> u64 {
+        self.faults_begun.get().map_or(0, |begun| begun.elapsed().as_millis() as u64)
+    }
+
+    /// Heals the faults on request, and verifies that nothing is left of any fault.
+    pub(super) async fn heal_everything(&self) -> Result<(), RunError> {
+        let Some(driver) = &self.driver else { return Ok(()) };
+        for injected in self.active_faults().iter().rev() {
+            // A healing that was not proved is in the history, and is repeated below.
+            if let Err(CallError::Run(error)) = self.heal_one(driver, injected.id).await {
+                return Err(error);
+            }
+        }
+        Ok(driver.injections.heal_again().await?)
+    }
+
+    async fn heal_one(&self, driver: &Driver, id: InjectionId) -> Result<Option<Healed>, CallError> {
+        let now_ms = self.load_ms();
+        match self.requested().get_mut(&id).filter(|fault| fault.is_active) {
+            Some(fault) => (fault.is_active, fault.step.for_ms) = (false, (now_ms - fault.step.at_ms).max(1)),
+            None => return Ok(None),
+        }
+        let (report, heal_time) = driver.injections.heal(id).await.map_err(RunError::from)?;
+        match report.proved {
+            true => Ok(Some(Healed { id, heal_time })),
+            false => Err(CallError::NotHealed { why: reason(&report), fault: report.fault }),
+        }
+    }
+
+    fn requested(&self) -> MutexGuard<'_, OnRequest> {
+        self.injections.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Why an injection or a healing was not proved.
+fn reason(report: &FaultReport) -> String {
+    let in_words = report.error.as_deref().or(report.seen["error"].as_str()).or(report.seen["why"].as_str());
+    in_words
+        .map_or_else(|| format!("its probe saw {}", ordeal_core::names::named(&report.seen)), str::to_owned)
+}

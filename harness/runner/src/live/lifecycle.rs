@@ -1,0 +1,135 @@
+//! Builds the cluster, starts its nodes, restarts them after the faults, and stops them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ordeal_core::{Cluster, ClusterSpec, Fabric, HarnessEvent, LinkRule, Regions, Rng};
+use tokio::time::Instant;
+
+use crate::cluster::{Dead, Handle, LocalCluster, Standing};
+use crate::drive::Driver;
+use crate::sandbox::{Network, Wiring, name_nodes};
+use crate::{Journal, RunConfig, RunError};
+
+/// Builds the network of a cluster whose nodes are all down. `None` for a target without processes.
+pub(super) fn build(
+    config: &RunConfig,
+    spec: &ClusterSpec,
+    journal: &Journal,
+    standing: &Arc<Standing>,
+) -> Result<Option<Driver>, RunError> {
+    let Some(first) = spec.nodes.first() else {
+        return Err(RunError::Plan("a cluster needs at least one node".to_owned()));
+    };
+    if config.target.launch(first, spec)?.is_none() {
+        return match config.plan.faults.is_empty() {
+            true => Ok(None),
+            false => Err(RunError::Plan(format!(
+                "target `{}` has no processes to break: run it with `--faults none`",
+                config.target.name()
+            ))),
+        };
+    }
+    let network = Network::build(spec.nodes.len(), &wiring(config))?;
+    if let Some(regions) = &config.plan.regions {
+        let regions = Regions::parse(regions, spec.nodes.len()).map_err(RunError::Plan)?;
+        for ((from, to), delay_us) in regions.delays() {
+            let rule = LinkRule { delay_us, ..LinkRule::default() };
+            network.set("regions", from, to, rule).map_err(RunError::Plan)?;
+        }
+    }
+    let named = name_nodes(spec, &config.target.topology(), config.dir.path());
+    let named = named.inspect_err(|error| tracing::warn!(%error, "nodes cannot find one another by name"));
+    let cluster = LocalCluster::new(config, spec.clone(), network, journal.clone(), Arc::clone(standing));
+    cluster.keep_names(named.ok().flatten());
+    Ok(Some(Driver::new(config, journal.clone(), Handle::new(cluster))))
+}
+
+/// Prepares the faults, starts the nodes role by role, and sets the system up.
+pub(super) async fn start(config: &RunConfig, handle: &Handle) -> Result<(), RunError> {
+    let (cluster, topology) = (&handle.0, config.target.topology());
+    let spec = cluster.spec();
+    for fault in &config.faults {
+        let unprepared = |why| RunError::Prepare { fault: fault.name(), why };
+        fault.prepare(handle).await.map_err(unprepared)?;
+    }
+    let stuck =
+        |roles: Vec<&str>| RunError::Plan(format!("the roles {} wait for one another", roles.join(", ")));
+    let stages = topology.stages().map_err(stuck)?;
+    if stages.is_empty() {
+        start_nodes(config, cluster, (0..spec.founders).collect()).await?;
+    }
+    for stage in stages {
+        let nodes = stage.iter().flat_map(|role| &role.nodes).copied();
+        start_nodes(config, cluster, nodes.filter(|&node| node < spec.founders).collect()).await?;
+        for role in stage {
+            config.target.set_up_role(role, spec).await.map_err(RunError::Start)?;
+        }
+    }
+    config.target.set_up(spec).await.map_err(RunError::Start)?;
+    // A target learns from this query how long its probe takes on a healthy cluster.
+    let primaries = handle.primaries().await;
+    tracing::info!(nodes = spec.nodes.len(), ?primaries, "the cluster is ready");
+    Ok(())
+}
+
+/// Starts these nodes, and waits until they are ready.
+async fn start_nodes(
+    config: &RunConfig,
+    cluster: &Arc<LocalCluster>,
+    nodes: Vec<usize>,
+) -> Result<(), RunError> {
+    cluster.start_nodes(&nodes).await.map_err(RunError::Start)?;
+    let timeout = Duration::from_millis(config.plan.ready_timeout_ms);
+    let unready = cluster.wait_ready(nodes, timeout, Dead::GiveUp, &config.interrupt, &config.progress).await;
+    cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(RunError::Start(why)))
+}
+
+/// Chooses the kernel's bridge, unless something needs the user-space switch, which is slower.
+fn wiring(config: &RunConfig) -> Wiring {
+    let needed = config.capture.is_some()
+        || config.plan.regions.is_some()
+        || config.faults.iter().any(|fault| fault.needs_switch());
+    match needed {
+        true => {
+            let seed = Rng::fork(config.plan.seed, "switch").next_u64();
+            Wiring::Switch { seed, capture: config.capture.clone() }
+        }
+        false => Wiring::Bridge,
+    }
+}
+
+/// Restarts nodes that exited, and waits until all nodes are ready again.
+pub(super) async fn settle(
+    cluster: &Arc<LocalCluster>,
+    config: &RunConfig,
+    journal: &Journal,
+) -> Result<(), RunError> {
+    cluster.start_nodes(&cluster.started()).await.map_err(RunError::Start)?;
+    let timeout = Duration::from_millis(config.plan.ready_timeout_ms);
+    let begun = Instant::now();
+    let members = cluster.members();
+    for id in
+        cluster.wait_ready(members, timeout, Dead::WaitForOthers, &config.interrupt, &config.progress).await
+    {
+        let after_ms = begun.elapsed().as_millis() as u64;
+        let late = HarnessEvent::NodeNotReady { node: id, after_ms: Some(after_ms) };
+        journal.note(&late).await?;
+    }
+    Ok(())
+}
+
+/// Stops all nodes and reverts the preparations for faults. Returns the errors.
+pub(super) async fn stop(config: &RunConfig, cluster: &Handle) -> Vec<String> {
+    cluster.0.stop().await;
+    cluster.0.keep_logs();
+    cluster.0.keep_names(None);
+    let mut left = Vec::new();
+    for fault in &config.faults {
+        if let Err(why) = fault.dismantle(cluster).await {
+            tracing::error!(fault = fault.name(), why, "not dismantled");
+            left.push(format!("{}: {why}", fault.name()));
+        }
+    }
+    left
+}

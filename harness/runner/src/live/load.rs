@@ -1,0 +1,165 @@
+//! The clients of a live cluster: the workload's load, and single operations on request.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use ordeal_core::{BoxFuture, EventKind, Op, Outcome, Plan, names};
+use tokio::sync::{OnceCell, watch};
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::LiveCluster;
+use crate::load::{Connection, LoadError, Source, Worker};
+use crate::{CallError, RunError};
+
+#[derive(Default)]
+pub(super) struct LoadState {
+    /// Set when the workload's opening operations have succeeded.
+    opened: OnceCell<()>,
+    /// Set when clients and the system have understood each other.
+    contact: OnceCell<()>,
+    running: tokio::sync::Mutex<Option<Running>>,
+    is_running: AtomicBool,
+    /// The idle client of operations on request, for each place among the serving nodes.
+    idle: Mutex<BTreeMap<usize, Connection>>,
+}
+
+struct Running {
+    stop: watch::Sender<bool>,
+    workers: JoinHandle<Result<(), LoadError>>,
+}
+
+impl LiveCluster {
+    /// Starts the workload's load, unless it is running. After a stop it continues where it was.
+    ///
+    /// # Errors
+    /// If the clients and the system do not understand each other.
+    pub fn start_load(&self) -> BoxFuture<'_, Result<(), CallError>> {
+        Box::pin(async move {
+            let _open = self.admit().await?;
+            self.make_contact().await?;
+            let mut running = self.load.running.lock().await;
+            running.get_or_insert_with(|| {
+                let (stop, stopped) = watch::channel(false);
+                let (clients, source) = (Arc::clone(&self.clients), Arc::clone(&self.source));
+                let (workers, failed) = (self.config.plan.concurrency, self.load_failed.clone());
+                let workers = tokio::spawn(async move {
+                    clients
+                        .load(&source, workers, &stopped)
+                        .await
+                        .inspect_err(|_| _ = failed.send_replace(true))
+                });
+                Running { stop, workers }
+            });
+            self.load.is_running.store(true, Ordering::Relaxed);
+            Ok(())
+        })
+    }
+
+    /// Stops the load, if it is running, and waits for its open operations.
+    ///
+    /// # Errors
+    /// Why the load has failed.
+    pub async fn stop_load(&self) -> Result<(), RunError> {
+        let mut running = self.load.running.lock().await;
+        let Some(Running { stop, workers }) = running.take() else { return Ok(()) };
+        stop.send_replace(true);
+        let ended = workers.await;
+        self.load.is_running.store(false, Ordering::Relaxed);
+        Ok(ended.map_err(|e| RunError::Harness(e.to_string()))??)
+    }
+
+    /// Whether the load was started and not stopped.
+    pub fn is_load_running(&self) -> bool {
+        self.load.is_running.load(Ordering::Relaxed)
+    }
+
+    /// Runs one operation of the workload on a node, by default the first that serves clients, and records it. Also
+    /// returns the node that answered, if that is known. Must not be cancelled.
+    ///
+    /// # Errors
+    /// If the workload has no such function, or the node serves no clients.
+    pub fn invoke<'a>(
+        &'a self,
+        node: Option<usize>,
+        op: &'a Op,
+    ) -> BoxFuture<'a, Result<(Outcome, Option<usize>), CallError>> {
+        Box::pin(async move {
+            let _open = self.admit().await?;
+            let functions = self.config.workload.functions();
+            if self.config.plan.workload == Plan::COMMAND {
+                return Err(CallError::NoWorkload);
+            }
+            if !functions.is_empty() && !functions.contains(&&*op.f) {
+                return Err(CallError::NoSuchFunction { f: op.f.to_string(), known: functions.join(", ") });
+            }
+            let serving = &self.clients.serving;
+            let place = node.map_or(Some(0), |node| serving.iter().position(|&other| other == node));
+            let Some(place) = place.filter(|&place| self.clients.stand_in(place) == place) else {
+                return Err(CallError::NotServing {
+                    node: names::node(node.unwrap_or(0)),
+                    serving: names::list(serving),
+                });
+            };
+            self.open().await?;
+            let idle = || self.load.idle.lock().unwrap_or_else(PoisonError::into_inner);
+            let (source, connection) = (Source::nothing(), idle().remove(&place));
+            let mut worker = Worker::resume(&self.clients, &source, place, connection);
+            let completion = worker.invoke_and_keep(op).await.map_err(RunError::from)?;
+            idle().insert(place, worker.into_connection());
+            let node = completion.node.as_deref().and_then(names::index);
+            let why = completion.error.unwrap_or_default();
+            let outcome = match completion.kind {
+                EventKind::Ok => Outcome::Ok(completion.value),
+                EventKind::Fail => Outcome::Fail(why),
+                EventKind::Info | EventKind::Invoke => Outcome::Info(why),
+            };
+            Ok((outcome, node))
+        })
+    }
+
+    /// Stops the load for good, and drops all clients.
+    pub(super) async fn disconnect(&self) -> Result<(), RunError> {
+        let stopped = self.stop_load().await;
+        self.clients.parked().clear();
+        self.load.idle.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        stopped
+    }
+
+    /// Whether the workload was used at all.
+    pub(super) fn is_opened(&self) -> bool {
+        self.load.opened.initialized()
+    }
+
+    /// Prepares the system for the workload's operations, once.
+    async fn open(&self) -> Result<(), RunError> {
+        let opening = || {
+            let ops = self.config.workload.opening(&self.workload_plan);
+            self.clients.open(ops, &self.config.interrupt, self.contact_deadline())
+        };
+        Ok(self.load.opened.get_or_try_init(opening).await.map(|()| ())?)
+    }
+
+    /// Also runs the first operations of the load, once, to see that clients and the system understand each other.
+    pub(crate) async fn make_contact(&self) -> Result<(), RunError> {
+        self.open().await?;
+        let Some(driver) = &self.driver else { return Ok(()) };
+        let (cluster, interrupt) = (&driver.cluster.0, &self.config.interrupt);
+        let meet =
+            || self.clients.meet(&self.source, interrupt, self.contact_deadline(), || cluster.all_exited());
+        let met = self.load.contact.get_or_try_init(meet).await.map(|()| ());
+        self.config.progress.wait(None);
+        let Err(LoadError::NoContact(why)) = met else { return Ok(met?) };
+        let state = match cluster.exited().first() {
+            Some(id) => cluster.describe(id),
+            None => cluster.listens(self.clients.serving[0]).unwrap_or_default(),
+        };
+        Err(RunError::NoContact(format!("{why}; {state}")))
+    }
+
+    fn contact_deadline(&self) -> Instant {
+        Instant::now() + Duration::from_millis(self.config.plan.ready_timeout_ms)
+    }
+}

@@ -1,0 +1,62 @@
+//! The state of a live cluster's nodes.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use ordeal_core::Cluster;
+
+use super::LiveCluster;
+use crate::CallError;
+use crate::cluster::Dead;
+
+/// A node at this moment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NodeStatus {
+    /// Whether it runs.
+    pub state: NodeState,
+    /// Its log files; they may not exist yet.
+    pub logs: Vec<PathBuf>,
+}
+
+/// Whether a node runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NodeState {
+    /// It has processes, which may be paused.
+    Running {
+        /// The process id of its init process, inside the sandbox.
+        init_pid: i32,
+    },
+    /// It has none.
+    Down,
+    /// It is not a member yet, or no longer.
+    NotJoined,
+}
+
+impl LiveCluster {
+    /// The state of a node.
+    ///
+    /// # Errors
+    /// If the target has no processes.
+    pub fn node_status(&self, node: usize) -> Result<NodeStatus, CallError> {
+        let cluster = &self.driver()?.cluster;
+        let state = match cluster.init_pid(node) {
+            Some(init_pid) => NodeState::Running { init_pid },
+            None if node < cluster.joined() => NodeState::Down,
+            None => NodeState::NotJoined,
+        };
+        Ok(NodeStatus { state, logs: cluster.0.logs(node) })
+    }
+
+    /// Waits until these nodes are ready.
+    ///
+    /// # Errors
+    /// Those that are down, or not ready within the timeout.
+    pub async fn wait_ready(&self, nodes: Vec<usize>, timeout: Duration) -> Result<(), CallError> {
+        let (cluster, config) = (&self.driver()?.cluster.0, &self.config);
+        let unready =
+            cluster.wait_ready(nodes, timeout, Dead::GiveUp, &config.interrupt, &config.progress).await;
+        cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(CallError::NotReady(why)))
+    }
+}

@@ -1,0 +1,70 @@
+//! The operations of a load, and when each is due.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use ordeal_core::{Ask, Event, Generator, Next, Rng, Sequence};
+use tokio::time::Instant;
+
+/// A generator that many workers share, with a common rate.
+pub(crate) struct Source {
+    state: Mutex<(Box<dyn Generator>, Pace)>,
+}
+
+/// When operations are due: a Poisson process, like the requests of many independent clients. Each waiting worker has
+/// its own due time.
+struct Pace {
+    rate: Option<f64>,
+    next: Instant,
+    rng: Rng,
+}
+
+impl Pace {
+    /// When the next operation is due. A load that fell behind does not catch up in a burst.
+    fn due(&mut self) -> Option<Instant> {
+        let rate = self.rate?;
+        let due = self.next.max(Instant::now());
+        // In (0, 1], so that its logarithm is finite.
+        let uniform = ((self.rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64;
+        self.next = due + Duration::from_secs_f64(-uniform.ln() / rate);
+        Some(due)
+    }
+}
+
+impl Source {
+    /// `rate`: operations per second on average; `None`: as fast as possible.
+    pub(crate) fn new(generator: Box<dyn Generator>, rate: Option<f64>, seed: u64) -> Self {
+        let pace = Pace { rate, next: Instant::now(), rng: Rng::fork(seed, "pace") };
+        Source { state: Mutex::new((generator, pace)) }
+    }
+
+    /// An empty source, for operations that are chosen elsewhere.
+    pub(crate) fn nothing() -> Self {
+        Source::new(Box::new(Sequence::new(Vec::new())), None, 0)
+    }
+
+    /// Starts a phase: discards due times that workers of the previous phase were still waiting for.
+    pub(super) fn begin(&self) {
+        self.lock().1.next = Instant::now();
+    }
+
+    fn lock(&self) -> MutexGuard<'_, (Box<dyn Generator>, Pace)> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn due(&self) -> Option<Instant> {
+        self.lock().1.due()
+    }
+
+    pub(super) fn next(&self, ask: Ask) -> Next {
+        self.lock().0.next(ask)
+    }
+
+    pub(super) fn observe(&self, event: &Event) {
+        self.lock().0.observe(event);
+    }
+
+    pub(super) fn may_go(&self, process: u64) -> bool {
+        self.lock().0.may_go(process)
+    }
+}

@@ -1,0 +1,205 @@
+//! Workers take operations from the generator, run them, and record their invocations and completions.
+
+use std::time::Duration;
+
+use ordeal_core::{Ask, Client, Event, EventKind, Next, Op, Outcome, Process};
+use tokio::sync::watch;
+
+use super::{Clients, LoadError, NO_ANSWER, Source, answer, shortened};
+use crate::drive::wait_until;
+use crate::operations::ObservedOperation;
+
+/// Pause before asking a generator that had no operation again.
+const AGAIN: Duration = Duration::from_millis(5);
+
+/// The result of an operation.
+pub(crate) struct Ended {
+    pub(crate) kind: EventKind,
+    /// Why it failed, or why its outcome is unknown.
+    pub(crate) error: Option<String>,
+}
+
+/// A client with its number in the history.
+pub(crate) struct Connection {
+    process: u64,
+    /// The place that it uses.
+    place: usize,
+    /// Made at the first operation.
+    client: Option<Box<dyn Client>>,
+}
+
+/// A worker: a sequence of clients, all bound to one node. Until that node has joined, they use an initial member.
+pub(crate) struct Worker<'a> {
+    clients: &'a Clients,
+    source: &'a Source,
+    thread: usize,
+    /// The place of its own node.
+    home: usize,
+    connection: Connection,
+}
+
+impl Connection {
+    fn new(clients: &Clients, place: usize) -> Self {
+        Connection { process: clients.new_process(), place, client: None }
+    }
+}
+
+impl<'a> Worker<'a> {
+    pub(crate) fn new(clients: &'a Clients, source: &'a Source, thread: usize) -> Self {
+        Worker::resume(clients, source, thread, None)
+    }
+
+    /// A worker that continues with the client of an earlier one, if there is one.
+    pub(crate) fn resume(
+        clients: &'a Clients,
+        source: &'a Source,
+        thread: usize,
+        connection: Option<Connection>,
+    ) -> Self {
+        let home = thread % clients.serving.len();
+        let connection = connection.unwrap_or_else(|| Connection::new(clients, clients.stand_in(home)));
+        Worker { clients, source, thread, home, connection }
+    }
+
+    pub(crate) fn into_connection(self) -> Connection {
+        self.connection
+    }
+
+    pub(super) async fn run(&mut self, mut stop: watch::Receiver<bool>) -> Result<(), LoadError> {
+        loop {
+            // A client that answers at once would otherwise never let the others run.
+            tokio::task::consume_budget().await;
+            if let Some(due) = self.source.due()
+                && wait_until(due, &mut stop).await
+            {
+                break;
+            }
+            // Taken only when it is due, because the generator relies on every operation being run.
+            let Some(op) = self.next(&stop).await else { break };
+            self.invoke(&op).await?;
+        }
+        Ok(())
+    }
+
+    /// The next operation; `None` when stopped or out of operations.
+    pub(crate) async fn next(&mut self, stop: &watch::Receiver<bool>) -> Option<Op> {
+        while !*stop.borrow() {
+            self.settle();
+            match self.source.next(Ask {
+                process: self.connection.process,
+                thread: self.thread,
+                node: self.connection.place,
+            }) {
+                Next::Op(op) => return Some(op),
+                Next::Exhausted => return None,
+                Next::Pending => tokio::time::sleep(AGAIN).await,
+            }
+        }
+        None
+    }
+
+    /// Whether its client is an external program.
+    pub(crate) fn asks_a_program(&self) -> bool {
+        self.connection.client.as_ref().is_some_and(|client| client.starting().is_some())
+    }
+
+    /// Whether its client may be replaced now.
+    pub(crate) fn may_go(&self) -> bool {
+        self.source.may_go(self.connection.process)
+    }
+
+    /// Continues on the next node, as a new client.
+    pub(crate) fn move_on(&mut self) {
+        self.home = (self.home + 1) % self.clients.serving.len();
+        self.settle();
+    }
+
+    /// Switches to its own node once that has joined, as a new client, because session guarantees do not extend across
+    /// nodes.
+    fn settle(&mut self) {
+        let place = self.clients.stand_in(self.home);
+        if place != self.connection.place && self.may_go() {
+            self.connection = Connection::new(self.clients, place);
+        }
+    }
+
+    /// Runs one operation, and records it.
+    pub(crate) async fn invoke(&mut self, op: &Op) -> Result<Ended, LoadError> {
+        let completion = self.run_operation(op).await?;
+        let ended = Ended { kind: completion.kind, error: completion.error.clone() };
+        self.clients.journal.record(completion).await?;
+        Ok(ended)
+    }
+
+    /// The same, and returns a copy of its completion.
+    pub(crate) async fn invoke_and_keep(&mut self, op: &Op) -> Result<Event, LoadError> {
+        let completion = self.run_operation(op).await?;
+        self.clients.journal.record(completion.clone()).await?;
+        Ok(completion)
+    }
+
+    /// Records the invocation, runs the operation, and returns its completion. Timestamps are taken here, next to the
+    /// client.
+    async fn run_operation(&mut self, op: &Op) -> Result<Event, LoadError> {
+        let (clients, place, process) = (self.clients, self.connection.place, self.connection.process);
+        let client = match &mut self.connection.client {
+            Some(client) => client,
+            empty => empty.insert(clients.connect(place)?),
+        };
+        let event = |kind, node: Option<usize>, value, error| Event {
+            index: 0,
+            time: clients.journal.now(),
+            process: Process::Client(process),
+            kind,
+            f: op.f.clone(),
+            value,
+            key: op.key.clone(),
+            node: node.map(|node| clients.spec.nodes[node].id.clone().into()),
+            error,
+        };
+        let tell_triggers = |acknowledged, node: Option<usize>| {
+            let operations = &clients.standing.operations;
+            if operations.are_awaited() {
+                let (mutates, node) =
+                    (clients.workload.mutates(&op.f), node.unwrap_or(clients.serving[place]));
+                operations.tell(ObservedOperation { acknowledged, f: &op.f, mutates, node });
+            }
+        };
+        let bound = clients.bound_node(place);
+        clients.journal.record(event(EventKind::Invoke, bound, op.value.clone(), None)).await?;
+        tell_triggers(false, bound);
+        let answered = answer(&mut **client, op, clients.op_timeout).await;
+        let timed_out = answered.is_none();
+        let node = bound.or_else(|| clients.find_node(client.answered_by().filter(|_| !timed_out)?));
+        let outcome = answered.unwrap_or_else(|| {
+            let why = format!("{NO_ANSWER} {} ms", clients.op_timeout.as_millis());
+            match clients.workload.mutates(&op.f) {
+                true => Outcome::Info(why),
+                false => Outcome::Fail(why),
+            }
+        });
+        let completion = match outcome {
+            Outcome::Ok(value) => event(EventKind::Ok, node, value, None),
+            Outcome::Fail(why) => event(EventKind::Fail, node, op.value.clone(), Some(shortened(why))),
+            Outcome::Info(why) => event(EventKind::Info, node, op.value.clone(), Some(shortened(why))),
+        };
+        if completion.kind == EventKind::Ok {
+            if let Some(node) = node.filter(|_| clients.workload.mutates(&op.f)) {
+                clients.standing.acknowledge(node);
+            }
+            tell_triggers(true, node);
+        }
+        clients.progress.ended(completion.kind);
+        self.source.observe(&completion);
+        if let Some(mut end_state) = clients.end_state() {
+            end_state.observe(op, &completion);
+        }
+        if completion.kind == EventKind::Info {
+            // The operation may still take effect, so it must stay open: this client number is not used again.
+            self.connection = Connection::new(clients, place);
+        } else if timed_out {
+            self.connection.client = None;
+        }
+        Ok(completion)
+    }
+}

@@ -1,0 +1,170 @@
+//! Roles in the arguments of faults. They are replaced with nodes before a fault reads them, so no fault knows roles.
+//!
+//! ```text
+//! kill(db)             all its nodes         partition(api | db)    sides; the remaining nodes form another
+//! kill(one, api)       drawn from the role   partition(api-db)      the links between them; api>db: one way
+//! kill(db-2)           its second node       delay(100ms, db, to)   the links to its nodes
+//! ```
+
+use std::collections::BTreeSet;
+
+use ordeal_core::{Rng, Topology, Words, names};
+
+use crate::{Group, Kind, selection};
+
+/// Words that select nodes or links in another way, or shape a partition.
+const RESERVED: [&str; 15] = [
+    "all",
+    "one",
+    "minority",
+    "majority",
+    "primary",
+    "primaries",
+    "clients",
+    "from",
+    "to",
+    "halves",
+    "ring",
+    "bridge",
+    "reject",
+    "swizzle",
+    "flap",
+];
+
+/// Refuses roles whose names mean something else in the arguments of faults.
+///
+/// # Errors
+/// Which role needs another name.
+pub fn check_role_names(roles: &[&str]) -> Result<(), String> {
+    match roles.iter().find(|role| RESERVED.contains(role)) {
+        None => Ok(()),
+        Some(role) => Err(format!(
+            "[roles.{role}]: `{role}` already has a meaning in the arguments of faults, so call the role something else"
+        )),
+    }
+}
+
+/// The arguments with nodes in place of roles.
+pub(crate) fn expand(
+    words: &Words,
+    kind: &Kind,
+    topology: &Topology,
+    rng: &mut Rng,
+) -> Result<Words, String> {
+    let (mut selected, mut others) = (BTreeSet::new(), Vec::new());
+    for word in words.iter() {
+        match nodes_of(word, topology) {
+            Some(nodes) => selected.extend(nodes),
+            None => others.push(in_links(word, topology).unwrap_or_else(|| in_sides(word, topology))),
+        }
+    }
+    let mut others = Words::parse(&others.join(","));
+    if selected.is_empty() {
+        return Ok(others);
+    }
+    if let Some(word) = [selection::PRIMARY, "last-acknowledged", selection::THAT_NODE]
+        .into_iter()
+        .find(|word| others.flag(word))
+    {
+        return Err(format!("`{word}` selects nodes by itself, and cannot be combined with a role"));
+    }
+    let mut selected = Vec::from_iter(selected);
+    others.flag("all");
+    if let Some(count) = selection::read_count(&mut others, selected.len())? {
+        selected = selection::some(rng, selected.len(), count).into_iter().map(|at| selected[at]).collect();
+    }
+    // A partition takes its nodes as one side.
+    Ok(others.and(Words::parse(&joined(&selected, if kind.group == Group::Network { "+" } else { "," }))))
+}
+
+/// A hint for an error about arguments, of which one may be a misspelt role.
+pub(crate) fn hint(topology: &Topology) -> String {
+    topology.in_words().map_or_else(String::new, |roles| format!("; roles stand for their nodes ({roles})"))
+}
+
+/// The nodes of a role, or the node with a name such as `db-2`.
+fn nodes_of(name: &str, topology: &Topology) -> Option<Vec<usize>> {
+    let of_role = topology.role(name).map(|role| role.nodes.clone());
+    of_role.or_else(|| Some(vec![topology.node(name).filter(|_| names::index(name).is_none())?]))
+}
+
+/// Expands `api>db` or `api-db` to single links; `None` if the word is no such pair.
+fn in_links(word: &str, topology: &Topology) -> Option<String> {
+    word.match_indices(['>', '-']).find_map(|(at, sign)| {
+        let ends = [word[..at].trim(), word[at + 1..].trim()];
+        let has_role = ends.iter().any(|end| nodes_of(end, topology).is_some());
+        let [from, to] = ends.map(|end| nodes_of(end, topology).or_else(|| Some(vec![names::index(end)?])));
+        let (from, to) = (from.filter(|_| has_role)?, to?);
+        let pairs = from
+            .iter()
+            .flat_map(|&from| to.iter().map(move |&to| (from, to)))
+            .filter(|(from, to)| from != to);
+        // Within a role, both directions of a link would be listed twice.
+        let pairs: BTreeSet<_> =
+            pairs.map(|(a, b)| if sign == "-" { (a.min(b), a.max(b)) } else { (a, b) }).collect();
+        let links: Vec<String> = pairs.into_iter().map(|(a, b)| joined(&[a, b], sign)).collect();
+        (!links.is_empty()).then(|| links.join(","))
+    })
+}
+
+/// Expands the roles in `api | db+n5`. Any other word stays as it is.
+fn in_sides(word: &str, topology: &Topology) -> String {
+    let node = |name: &str| nodes_of(name, topology).or_else(|| Some(vec![names::index(name)?]));
+    let side = |side: &str| {
+        let nodes: Option<Vec<_>> =
+            side.split(['+', ' ']).filter(|name| !name.is_empty()).map(node).collect();
+        Some(joined(&nodes?.concat(), "+"))
+    };
+    word.split('|')
+        .map(side)
+        .collect::<Option<Vec<_>>>()
+        .map_or_else(|| word.to_owned(), |sides| sides.join("|"))
+}
+
+fn joined(nodes: &[usize], separator: &str) -> String {
+    nodes.iter().map(|&node| names::node(node)).collect::<Vec<_>>().join(separator)
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::Role;
+
+    use super::*;
+
+    fn expanded(fault: &str, words: &str, seed: u64) -> Result<String, String> {
+        let topology =
+            Topology::new(vec![Role::new("api", 0..2), Role::new("db", 2..5), Role::new("s3", [5])]);
+        let words =
+            expand(&Words::parse(words), crate::find(fault).unwrap(), &topology, &mut Rng::new(seed))?;
+        Ok(words.iter().collect::<Vec<_>>().join(","))
+    }
+
+    #[test]
+    fn roles_become_nodes_sides_and_links() {
+        for (fault, words, expected) in [
+            ("kill", "db, SIGTERM", "SIGTERM,n3,n4,n5"),
+            ("kill", "all, api, db-2", "n1,n2,n4"),
+            ("kill", "n3, n1", "n3,n1"),
+            ("partition", "db", "n3+n4+n5"),
+            ("partition", "api | db-1 + n6, one-way", "n1+n2|n3+n6,one-way"),
+            ("partition", "api-s3", "n1-n6,n2-n6"),
+            ("partition", "db-1>api", "n3>n1,n3>n2"),
+            ("delay", "100ms, db-db", "100ms,n3-n4,n3-n5,n4-n5"),
+            ("clock-step", "-5s, s3", "-5s,n6"),
+            ("crash-at-line", "line=db, api-1", "line=db,n1"),
+        ] {
+            assert_eq!(expanded(fault, words, 1).as_deref(), Ok(expected), "{fault}({words})");
+        }
+    }
+
+    #[test]
+    fn a_number_of_nodes_is_drawn_from_the_role() {
+        let drawn =
+            |words: &str| (0..40).map(|seed| expanded("kill", words, seed).unwrap()).collect::<BTreeSet<_>>();
+        assert_eq!(Vec::from_iter(drawn("one, api")), ["n1", "n2"]);
+        assert_eq!(Vec::from_iter(drawn("db, majority")), ["n3,n4", "n3,n5", "n4,n5"]);
+        assert!(expanded("kill", "3, api", 1).unwrap_err().contains("between 1 and 2"));
+        assert!(expanded("kill", "primary, db", 1).unwrap_err().contains("cannot be combined with a role"));
+        assert!(check_role_names(&["db", "primary"]).unwrap_err().contains("[roles.primary]"));
+    }
+}

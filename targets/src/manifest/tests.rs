@@ -1,0 +1,167 @@
+use ordeal_core::{ClusterSpec, NodeSpec};
+
+use super::*;
+
+fn read(text: &str) -> Result<Manifest, TargetError> {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("system.toml");
+    std::fs::write(&path, text).unwrap();
+    Manifest::read(&path)
+}
+
+fn target(text: &str) -> Result<Box<dyn Target>, TargetError> {
+    read(text)?.target(&Config::default())
+}
+
+const GOOD: &str = r#"
+        name = "clinic"
+        workload = "patients"
+        program = "/bin/sh"
+        args = ["--id", "{id}", "--peers", "{peers}", "--config", "{\"dir\": \"{data_dir}\"}"]
+        peer = "{id}={ip}:{index}"
+        port = 8080
+        [env]
+        HOME = "{data_dir}"
+    "#;
+
+fn cluster() -> ClusterSpec {
+    let node = |index: usize| NodeSpec {
+        index,
+        id: format!("n{}", index + 1),
+        ip: std::net::Ipv4Addr::new(10, 78, 0, index as u8 + 1),
+        data_dir: PathBuf::from(format!("/run/n{}", index + 1)),
+    };
+    ClusterSpec {
+        nodes: (0..2).map(node).collect(),
+        founders: 2,
+        clients: std::net::Ipv4Addr::new(10, 78, 0, 254),
+    }
+}
+
+#[test]
+fn nodes_join_only_if_the_manifest_lets_them() {
+    let two = Config { nodes: 2, joining: 1, ..Config::default() };
+    let refused = read(GOOD).unwrap().target(&two).err().unwrap().to_string();
+    assert!(refused.contains("set `joining` if they can"), "{refused}");
+    let joined = GOOD.replace("program =", "joining = 1\n        program =");
+    assert!(read(&joined).unwrap().target(&two).unwrap().membership().is_some());
+    assert!(target(GOOD).unwrap().membership().is_none());
+}
+
+#[test]
+fn every_node_gets_its_own_command_line() {
+    let target = target(GOOD).unwrap();
+    let cluster = cluster();
+    let launch = target.launch(&cluster.nodes[1], &cluster).unwrap().unwrap();
+    let expected =
+        ["--id", "n2", "--peers", "n1=10.78.0.1:0,n2=10.78.0.2:1", "--config", "{\"dir\": \"/run/n2\"}"];
+    assert_eq!(launch.args, expected);
+    assert!(launch.env.contains(&("HOME".to_owned(), "/run/n2".to_owned())), "{:?}", launch.env);
+    assert!(target.client("patients", &cluster.nodes[0]).is_ok());
+}
+
+/// A system with a client program.
+const OWN: &str = r#"
+        name = "mine"
+        workload = "set"
+        ready = { port = 7000 }
+        client = ["sh", "-c", "cat"]
+        [[process]]
+        command = ["sh", "{data_dir}"]
+        [promise]
+        reads = "linearizable"
+        [options.mode]
+        default = "a"
+        values = ["a", "b"]
+    "#;
+
+#[test]
+fn writable_paths_are_those_of_each_node() {
+    let node = &cluster().nodes[1];
+    assert_eq!(target(OWN).unwrap().writable(node), None);
+    let manifest = read(&format!("read-only = true\nwritable = [\"/srv/{{id}}\", \"cache\"]{OWN}")).unwrap();
+    let expected = vec!["/srv/n2".into(), manifest.folder.join("cache")];
+    assert_eq!(manifest.target(&Config::default()).unwrap().writable(node), Some(expected));
+}
+
+#[test]
+fn huge_input_gives_a_short_error() {
+    let refused = read(&format!("name = {}", "x".repeat(400_000))).unwrap_err().to_string();
+    assert!(refused.len() < 3_000 && refused.contains("line 1"), "{refused}");
+    let endless = target(&format!("{OWN}[files]\na = \"/dev/zero\"")).err().unwrap().to_string();
+    assert!(endless.contains("larger than 16 MiB"), "{endless}");
+}
+
+#[test]
+fn the_manual_explains_every_key() {
+    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/README.md")).unwrap();
+    let refused = toml::from_str::<Manifest>("no-such-key = 1").unwrap_err().to_string();
+    let known = refused.split("expected one of").nth(1).unwrap();
+    let keys: Vec<&str> = known.split('`').skip(1).step_by(2).collect();
+    assert!(keys.len() > 20, "{keys:?}");
+    for key in keys {
+        let row =
+            [format!("`{key}`"), format!("`[{key}]`"), format!("`[[{key}]]`"), format!("`[{key}.NAME]`")];
+        assert!(
+            manual.lines().any(|line| line.starts_with('|') && row.iter().any(|r| line.contains(r))),
+            "{key}"
+        );
+    }
+}
+
+#[test]
+fn errors_in_a_manifest_name_their_remedy() {
+    assert!(target(OWN).is_ok(), "{:?}", target(OWN).err());
+    for (from, to, expected) in [
+        ("workload = \"set\"", "", "`workload` is missing"),
+        ("\"set\"", "\"sets\"", "there are: register, set, counter"),
+        ("\"set\"", "\"patients\"", "not a workload for client programs"),
+        ("ready = { port = 7000 }", "", "when is a node ready"),
+        ("{ port = 7000 }", "{ prot = 7000 }", "expected a path like"),
+        ("[[process]]\n        command = [\"sh\", \"{data_dir}\"]", "", "`program` is missing"),
+        ("[\"sh\", \"-c\", \"cat\"]", "[]", "`client` needs at least one word"),
+        ("[\"sh\", \"-c\", \"cat\"]", "[\"./client\"]", "./client is not installed; build or install it"),
+        ("reads = \"linearizable\"", "reads = \"fresh\"", "expected linearizable or stale, not `fresh`"),
+        ("reads =", "level =", "have no promise `level`; they have reads"),
+        ("ready =", "stop-signal = \"TERM\"\n        ready =", "one of SIGTERM, SIGINT"),
+        ("ready =", "without = [\"cas\"]\nready =", "has no operation `cas`; it has add, read"),
+        ("ready =", "answers = \"leader\"\nready =", "expected `all` or `primary`"),
+        ("ready =", "writable = [\"/srv\"]\nready =", "needs `read-only = true`"),
+        ("ready =", "read-only = true\nwritable = [\"{di}\"]\nready =", "unknown placeholder {di}"),
+        ("ready =", "first-node = 0\nready =", "needs `protocol = \"maelstrom\"`"),
+        ("options.mode", "options.ip", "an option cannot be called `ip`"),
+        (
+            "[options.mode]",
+            "[files]\n        a = \"no-such\"\n        [options.mode]",
+            "no-such: No such file",
+        ),
+    ] {
+        let changed = OWN.replace(from, to);
+        assert_ne!(changed, OWN, "{from}");
+        let refused = target(&changed).err().map(|e| e.to_string()).unwrap_or_default();
+        assert!(refused.contains(expected), "{expected} is not in: {refused}");
+    }
+    let option = |value: &str| {
+        let options = [("mode".to_owned(), value.to_owned())].into();
+        read(OWN).unwrap().target(&Config { options, ..Config::default() }).err().map(|e| e.to_string())
+    };
+    assert_eq!(option("b"), None);
+    assert!(option("c").unwrap().contains("one of a, b, not `c`"));
+}
+
+#[test]
+fn errors_in_a_manifest_name_their_cause() {
+    let refusal = |from: &str, to: &str| match target(&GOOD.replace(from, to)) {
+        Ok(target) => {
+            let cluster = cluster();
+            target.launch(&cluster.nodes[0], &cluster).unwrap_err().to_string()
+        }
+        Err(e) => e.to_string(),
+    };
+    assert!(refusal("workload", "work_load").contains("work_load"));
+    assert!(refusal("\"patients\"", "\"doctors\"").contains("patients"));
+    assert!(refusal("/bin/sh", "/nonexistent").contains("/nonexistent"));
+    assert!(refusal("{peers}", "{pears}").contains("{pears}"));
+    assert!(refusal("\"clinic\"", "\"../clinic\"").contains("name"));
+    assert!(Manifest::read(Path::new("/nonexistent.toml")).unwrap_err().to_string().contains("nonexistent"));
+}
