@@ -4,6 +4,7 @@ mod generate;
 mod history;
 mod many;
 mod run;
+mod session;
 mod values;
 
 use std::ffi::OsString;
@@ -13,17 +14,17 @@ use std::time::Duration;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use ordeal_core::names;
+use ordeal_planner::NODES_MAX;
 
 pub(crate) use self::generate::{GenerateArgs, HistoryFormat, KeyDistribution};
 pub(crate) use self::history::{CheckArgs, ExportArgs, ExportFormat, ReportArgs, ShowArgs};
 pub(crate) use self::many::{
     AuditArgs, CompareArgs, MergeArgs, RepeatArgs, SearchArgs, ShrinkArgs, run_arguments,
 };
-pub(crate) use self::run::{Expect, RunArgs, SkipFinalReads, Summaries};
+pub(crate) use self::run::{ClusterArgs, Expect, RunArgs, SkipFinalReads, Summaries};
+pub(crate) use self::session::{LoadAction, SessionCommand, UpArgs};
 use self::values::duration;
-pub(crate) use self::values::{
-    CLIENTS_MAX, KEYS_MAX, NODES_MAX, RATE_MAX, RATE_MIN, Rate, TIME_MS_MAX, shard,
-};
+pub(crate) use self::values::{Rate, shard};
 
 /// Tests distributed systems: runs a system's real processes in a private sandbox, drives clients against it, injects
 /// faults, and checks what the clients saw.
@@ -60,6 +61,10 @@ Exit codes:
 pub(crate) enum Command {
     /// Test a system: run a workload, inject faults, and check the recorded history
     Run(Box<RunArgs>),
+    /// Start a cluster, and open a shell or run a command in its network, to inject faults by hand
+    Up(Box<UpArgs>),
+    #[command(flatten)]
+    Session(SessionCommand),
     /// Run the targets unmodified and with each planted bug, and report bugs missed and false positives
     Audit(AuditArgs),
     /// Run a plan several times and report how often it fails in the same way

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use ordeal_core::Verdict;
+use ordeal_planner::PlanError;
 
 pub(crate) use crate::terminal::eprint;
 use crate::terminal::warn;
@@ -67,7 +68,10 @@ pub(crate) fn usage<T>(why: impl Into<String>) -> anyhow::Result<T> {
 /// Prints an error and returns its exit code.
 pub(crate) fn report(error: &anyhow::Error) -> Exit {
     warn(&format!("ordeal: {error:#}"));
-    if error.chain().any(|cause| cause.is::<UsageError>()) { Exit::Usage } else { Exit::Harness }
+    let is_usage = |cause: &(dyn std::error::Error + 'static)| {
+        cause.is::<UsageError>() || cause.downcast_ref().is_some_and(PlanError::is_usage)
+    };
+    if error.chain().any(is_usage) { Exit::Usage } else { Exit::Harness }
 }
 
 /// Long output is printed in pieces of about this size.

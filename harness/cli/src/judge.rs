@@ -7,12 +7,13 @@ use std::path::Path;
 use anyhow::Context;
 use ordeal_core::{Limits, VERDICT_VERSION, VerdictFile};
 use ordeal_judge::{OPTIONS, RunJudged};
+use ordeal_planner::find_workload;
 use ordeal_runner::RunDir;
 
 use crate::exit::UsageError;
 use crate::file;
 use crate::progress::Watcher;
-use crate::resolve::{find_workload, read_plan};
+use crate::resolve::read_plan;
 use crate::terminal::warn;
 
 /// Judges a run directory, and shows the progress.
@@ -25,15 +26,6 @@ pub(crate) fn judge_run(dir: &RunDir, limits: &Limits) -> anyhow::Result<RunJudg
     let judged = ordeal_judge::judge_run(dir, plan, &*workload, reader, limits);
     watcher.finish();
     file::or_usage(&path, judged)
-}
-
-/// The names of the anomalies so far in a run that is still going on.
-pub(crate) fn anomalies_so_far(dir: &RunDir) -> anyhow::Result<Vec<String>> {
-    let path = dir.history();
-    let reader = file::open(&path, &OPTIONS)?;
-    let plan = read_plan(&dir.plan())?;
-    let workload = find_workload(&plan.workload)?;
-    file::or_usage(&path, ordeal_judge::anomalies_so_far(dir, &plan, &*workload, reader))
 }
 
 /// Writes the verdict and the report into the run directory; only these files are ever replaced. A failure, such as a

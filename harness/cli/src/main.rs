@@ -5,7 +5,6 @@
 
 mod args;
 mod commands;
-mod early;
 mod excerpt;
 mod exit;
 mod file;
@@ -13,6 +12,7 @@ mod index;
 mod judge;
 mod memory;
 mod progress;
+mod recording;
 mod resolve;
 mod runs;
 mod signals;
@@ -35,6 +35,9 @@ fn main() -> ExitCode {
     if argv.get(1).is_some_and(|first| first == ordeal_runner::sandbox::INIT_COMMAND) {
         return ExitCode::from(ordeal_runner::sandbox::init_main(&argv[2..]) as u8);
     }
+    if argv.get(1).is_some_and(|first| first == ordeal_runner::sandbox::EXEC_COMMAND) {
+        return ExitCode::from(commands::session::exec_for_cluster(&argv[2..]));
+    }
     let args = match Args::try_parse_from(&argv) {
         Ok(args) => args,
         Err(error) => {
@@ -49,17 +52,20 @@ fn main() -> ExitCode {
     // A panic must not look like a verdict.
     let dispatched = std::panic::catch_unwind(|| dispatch(args));
     match dispatched {
-        Ok(Ok(exit)) => exit.into(),
+        Ok(Ok(code)) => code,
         Ok(Err(error)) => exit::report(&error).into(),
         Err(_) => Exit::Harness.into(),
     }
 }
 
-fn dispatch(args: Args) -> anyhow::Result<Exit> {
+fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
     if args.quiet {
         terminal::be_quiet();
     }
-    match args.command {
+    let exit = match args.command {
+        // These may end with the code of the user's command.
+        Command::Up(args) => return commands::up::main(&args).map(ExitCode::from),
+        Command::Session(command) => return commands::session::main(&command).map(ExitCode::from),
         Command::Run(args) => commands::run::main(&args),
         Command::Audit(args) => commands::audit::main(&args),
         Command::Repeat(args) => commands::repeat::main(&args),
@@ -95,5 +101,6 @@ fn dispatch(args: Args) -> anyhow::Result<Exit> {
         Command::Completions { shell } => commands::manual::completions(shell),
         Command::Man { dir } => commands::manual::pages(&dir),
         Command::SandboxProbe => commands::doctor::probe_sandbox(),
-    }
+    };
+    exit.map(ExitCode::from)
 }

@@ -20,8 +20,9 @@ use tokio::task::JoinSet;
 
 pub(crate) use self::ran::{Ran, why_not_run};
 pub(crate) use self::source::Source;
+use ordeal_planner::this_program;
+
 use crate::exit::eprint;
-use crate::resolve::this_program;
 use crate::signals;
 
 /// The interval at which a campaign is asked whether its runs are still wanted.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::words::{quoted, seconds};
+use ordeal_checkers::format::{quoted, seconds};
 use ordeal_core::{
     Anomaly, CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase,
     Phases, Plan, Promise, Timeline, Verdict,

@@ -4,6 +4,7 @@
 
 mod availability;
 mod checking;
+mod early;
 mod end_state;
 mod history;
 mod logs;
@@ -11,11 +12,13 @@ mod maelstrom;
 mod panics;
 mod records;
 mod run;
+mod session;
 mod stalls;
 mod surplus;
 
 pub use availability::AVAILABILITY;
 pub use checking::check_all;
+pub use early::{Found, SkipFinalReads, stop_at_violation, violations_so_far};
 pub use history::{HistoryJudged, add_cited, judge_history};
 pub use maelstrom::has_misaddressed_messages;
 pub use run::{COMPLETE, OPTIONS, RunJudged, STOPPED_AT, anomalies_so_far, judge_run};

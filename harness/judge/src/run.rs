@@ -1,8 +1,10 @@
 //! Judges a run directory: the workload's checkers, those for every run, the nodes' logs and whether the run reached
 //! its end.
 
-use ordeal_checkers::{Crashes, Faults, Outage, Recovery, Strangers};
-use ordeal_core::{Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, Verdict, Workload};
+use ordeal_checkers::{Crashes, Faults, Outage, Recovery, UnknownOperations};
+use ordeal_core::{
+    Anomaly, Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, Verdict, Workload,
+};
 use ordeal_formats::{Format, ReadError, ReadOptions, Reader};
 use ordeal_report::{Judged, LogLine};
 use ordeal_runner::RunDir;
@@ -10,7 +12,7 @@ use ordeal_runner::RunDir;
 use crate::availability::Availability;
 use crate::history::{HistoryJudged, add_cited, judge_history};
 use crate::maelstrom::{self, Messages};
-use crate::{end_state, logs, panics, stalls, surplus};
+use crate::{end_state, logs, panics, session, stalls, surplus};
 
 /// The finding about a run that did not reach its end.
 pub const COMPLETE: &str = "complete";
@@ -83,9 +85,19 @@ pub fn anomalies_so_far(
     workload: &dyn Workload,
     reader: Reader,
 ) -> Result<Vec<String>, ReadError> {
+    Ok(violations_in(dir, plan, workload, reader)?.into_iter().map(|anomaly| anomaly.name).collect())
+}
+
+/// The anomalies of the findings that are invalid so far.
+pub(crate) fn violations_in(
+    dir: &RunDir,
+    plan: &Plan,
+    workload: &dyn Workload,
+    reader: Reader,
+) -> Result<Vec<Anomaly>, ReadError> {
     let (_, findings) = find(dir, plan, workload, reader, &Limits::default())?;
     let violations = findings.into_iter().filter(|finding| finding.verdict == Verdict::Invalid);
-    Ok(violations.flat_map(|finding| finding.anomalies).map(|anomaly| anomaly.name).collect())
+    Ok(violations.flat_map(|finding| finding.anomalies).collect())
 }
 
 /// Runs the workload's checkers and the general ones (faults, outages, crashes, recovery, logs).
@@ -96,7 +108,7 @@ fn find(
     reader: Reader,
     limits: &Limits,
 ) -> Result<(HistoryJudged, Vec<Finding>), ReadError> {
-    let mut checkers = workload.checkers(plan);
+    let mut checkers = workload.checkers(&dir.topology().workload_plan(plan));
     let of_answers = checkers.len();
     checkers.extend(Availability::of(plan).map(|checker| Box::new(checker) as _));
     checkers.extend(Messages::of(dir, plan, workload).map(|checker| Box::new(checker) as _));
@@ -110,25 +122,34 @@ fn find(
         let reads = workload.functions().into_iter().filter(|f| !workload.mutates(f)).collect();
         checkers.push(Box::new(Outage::new(plan.max_outage_ms).with_reads(reads)));
     }
+    let of_operations = checkers.len();
     checkers.push(Box::new(Faults::new(kinds)));
     checkers.push(Box::new(Crashes));
     checkers.push(Box::new(Recovery));
     checkers.iter_mut().for_each(|checker| checker.limit(limits));
     let functions = workload.functions();
     if !functions.is_empty() {
-        checkers.push(Box::new(Strangers::new(functions)));
+        checkers.push(Box::new(UnknownOperations::new(functions)));
     }
     let mut file = judge_history(reader, &checkers, true)?;
     let mut findings = std::mem::take(&mut file.findings);
-    if let Some(surplus) = surplus::find(dir, plan) {
+    let has_operations = file.totals.ok + file.totals.fail + file.totals.info > 0;
+    let session = session::finding(&file.history, has_operations);
+    if session.is_some() && !has_operations {
+        // The workload was only there to be used, and the session says that it was not.
+        findings.drain(..of_operations);
+    } else if let Some(surplus) = surplus::find(dir, plan) {
         findings[..of_answers]
             .iter_mut()
             .for_each(|finding| downgrade(finding, "a surplus answer of a client"));
         findings.insert(0, surplus);
     }
-    findings.retain(|finding| !Strangers::is_silent(finding));
+    findings.retain(|finding| !UnknownOperations::is_silent(finding));
     findings.push(panics::in_logs(dir, plan, &file.history));
-    findings.extend(ordeal_runner::checks::saved(plan, dir));
+    // In a session, the plan's load command only serves to repeat the faults.
+    let saved = ordeal_runner::checks::saved(plan, dir).into_iter();
+    findings.extend(saved.filter(|finding| session.is_none() || finding.checker != Plan::LOAD));
+    findings.extend(session);
     Ok((file, findings))
 }
 

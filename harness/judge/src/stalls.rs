@@ -1,6 +1,6 @@
 //! Leaves violations undecided that a stall of the harness may have caused.
 
-use ordeal_checkers::words::{count, seconds};
+use ordeal_checkers::format::{count, seconds};
 use ordeal_core::{Anomaly, Finding, History, Judgement, RunEvent, Verdict};
 
 /// The anomalies that mean that something did not happen in time. A lock is among them, because its lease ends if the

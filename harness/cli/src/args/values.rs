@@ -1,23 +1,10 @@
-//! Parsers for values on the command line (durations, sizes, rates, shares), and their limits.
+//! Parsers for values on the command line (durations, sizes, rates, shares).
 
 use std::time::Duration;
 
 use ordeal_campaign::Shard;
 use ordeal_formats::Format;
-
-// These limits hold for the command line and for plans.
-
-/// Keys that a workload uses.
-pub(crate) const KEYS_MAX: u64 = 1_000_000;
-/// Nodes in a cluster.
-pub(crate) const NODES_MAX: u8 = 100;
-/// Concurrent clients.
-pub(crate) const CLIENTS_MAX: u16 = 10_000;
-/// The longest duration, in milliseconds: a week.
-pub(crate) const TIME_MS_MAX: u64 = 7 * 24 * 3_600_000;
-/// The slowest and the fastest rate, in operations per second.
-pub(crate) const RATE_MIN: f64 = 0.001;
-pub(crate) const RATE_MAX: f64 = 10_000_000.0;
+use ordeal_planner::{CLIENTS_MAX, Concurrency, RATE_MAX, RATE_MIN, TIME_MS_MAX, Upgrade};
 
 /// Reads the duration of the load; a number without a unit means seconds.
 pub(super) fn load_time(text: &str) -> Result<Duration, String> {
@@ -25,11 +12,13 @@ pub(super) fn load_time(text: &str) -> Result<Duration, String> {
     if is_number { duration(&format!("{text}s")) } else { duration(text) }
 }
 
-/// An upgrade from one version of a system to another.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Upgrade {
-    pub(crate) from: String,
-    pub(crate) to: String,
+/// Reads `10` or `2n`.
+pub(super) fn concurrency(text: &str) -> Result<Concurrency, String> {
+    match text.strip_suffix('n').unwrap_or(text).parse() {
+        Ok(clients @ 1..=CLIENTS_MAX) if text.ends_with('n') => Ok(Concurrency::PerNode(clients)),
+        Ok(clients @ 1..=CLIENTS_MAX) => Ok(Concurrency::Total(clients)),
+        _ => Err(format!("expected 1 to {CLIENTS_MAX} clients, or a number per node like 2n, not `{text}`")),
+    }
 }
 
 /// Reads `FROM..TO`; the dots in `../` belong to a path.
@@ -40,7 +29,7 @@ pub(super) fn upgrade(text: &str) -> Result<Upgrade, String> {
     };
     let at = text.match_indices("..").map(|(at, _)| at).find(splits);
     let at = at.ok_or("expected the old and the new version, as in `3.4..3.5`")?;
-    Ok(Upgrade { from: text[..at].to_owned(), to: text[at + 2..].to_owned() })
+    Ok(Upgrade::new(&text[..at], &text[at + 2..]))
 }
 
 /// Operations per second; `None` means the maximum.

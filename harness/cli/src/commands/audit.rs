@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use ordeal_campaign::audit::{self, Audit, Ran, Row, Settings};
+use ordeal_planner::this_program;
 use ordeal_report::Case;
 use serde_json::Value;
 
@@ -22,7 +23,6 @@ use self::subject::{Candidate, candidates};
 use crate::args::AuditArgs;
 use crate::exit::{Exit, UsageError, eprint, print, usage};
 use crate::progress::Counted;
-use crate::resolve::this_program;
 use crate::runs::{Campaign, Job, Next, carry_out};
 use crate::terminal::argument;
 use crate::{index, summaries};

@@ -4,11 +4,11 @@ use std::process::Command;
 
 use ordeal_bench::{Judges, Tally, fits};
 use ordeal_checkers::{Budget, Options};
+use ordeal_planner::this_program;
 use ordeal_simulator::suite::{Row, rows};
 
 use crate::args::BenchArgs;
 use crate::exit::{Exit, UsageError, eprint, print, usage};
-use crate::resolve::this_program;
 
 /// Measures the time to the verdict, without the search for a minimal counterexample.
 const JUDGES: Judges = |name| {

@@ -8,11 +8,11 @@ use std::time::Instant;
 
 use anyhow::{Context, bail};
 use ordeal_core::{Client, Key, Op, Outcome};
+use ordeal_planner::this_program;
 use ordeal_targets::manifest::client::{CommandClient, Program};
 use serde_json::Value;
 
 use crate::exit::{Exit, print};
-use crate::resolve::this_program;
 
 /// Operations per round, and rounds. The fastest round counts, because other load on the machine only slows it down.
 const OPERATIONS: u32 = 20_000;

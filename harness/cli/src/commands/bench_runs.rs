@@ -6,13 +6,13 @@ use std::time::Instant;
 
 use anyhow::{Context, bail};
 use ordeal_core::Totals;
+use ordeal_planner::this_program;
 use ordeal_runner::RunDir;
 use serde_json::Value;
 
 use crate::args::BenchRunsArgs;
 use crate::exit::{Exit, eprint, print};
 use crate::judge;
-use crate::resolve::this_program;
 
 pub(crate) fn main(args: &BenchRunsArgs) -> anyhow::Result<Exit> {
     let dir = tempfile::tempdir().context("cannot create a directory for the runs")?;

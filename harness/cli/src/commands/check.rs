@@ -7,7 +7,7 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::Context;
-use ordeal_checkers::Strangers;
+use ordeal_checkers::UnknownOperations;
 use ordeal_core::{Checker, Finding, Judgement, Totals, Verdict};
 use ordeal_judge::{HistoryJudged, add_cited, judge_history};
 use ordeal_report::{Judged, Operations, plain, plain_json};
@@ -112,9 +112,9 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
         *finding = violation;
     }
     if args.workload.is_some() && profile.null_is_unknown {
-        Strangers::doubt(&mut file.findings);
+        UnknownOperations::downgrade_if_ambiguous(&mut file.findings);
     }
-    file.findings.retain(|finding| !Strangers::is_silent(finding));
+    file.findings.retain(|finding| !UnknownOperations::is_silent(finding));
     let mut judgement = Judgement::of(std::mem::take(&mut file.findings));
     if let (Some(file), Some(order)) = (order, &args.order) {
         write_order(file, order, &mut judgement)?;

@@ -4,12 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{Client, PROXY_VARIABLES, Plan};
+use ordeal_planner::{KEYS_MAX, OP_TIMEOUT_MS, check_promise, draw_seed};
 use ordeal_targets::manifest::client::{CommandClient, PROTOCOL, Program};
 use ordeal_workloads::Entry;
 
-use crate::args::KEYS_MAX;
 use crate::exit::{Exit, UsageError, print, usage};
-use crate::resolve::{OP_TIMEOUT_MS, check_promise, draw_seed};
 use crate::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
 
 pub(crate) fn check(command: &[String], without: &[String]) -> anyhow::Result<Exit> {

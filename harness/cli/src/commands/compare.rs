@@ -59,11 +59,11 @@ fn run_both(args: &CompareArgs) -> anyhow::Result<Option<[PathBuf; 2]>> {
     let option = version_option(&run)?;
     let mut arguments = Vec::new();
     for version in [&args.a, &args.b] {
-        let version = format!("{option}={}", resolve::program_or_name(version)?);
+        let version = format!("{option}={}", ordeal_targets::program_or_name(version)?);
         let all: Vec<OsString> =
             args.run.iter().cloned().chain(["-o".to_owned(), version]).map(Into::into).collect();
         // An unknown version is refused before the first run.
-        resolve::resolve(&run_arguments(all.clone())?)?;
+        resolve::resolve(&run_arguments(all.clone())?.request())?;
         arguments.push(all);
     }
     let dir = Path::new("results").join("compare").join(crate::stamp::now());
@@ -113,15 +113,18 @@ impl Campaign for InTurn {
 
 /// The option that selects the version.
 fn version_option(run: &RunArgs) -> anyhow::Result<&'static str> {
-    if run.plan.is_some() || run.out.is_some() || run.seed.is_some() || run.upgrade.is_some() {
+    if run.plan.is_some() || run.cluster.out.is_some() || run.cluster.seed.is_some() || run.upgrade.is_some()
+    {
         return usage(
             "`compare` sets version and seeds itself: leave out --plan, --out, --seed and --upgrade",
         );
     }
     let target =
-        run.target.as_deref().ok_or_else(|| UsageError("name the --target to compare".to_owned()))?;
-    match resolve::version_option(target)? {
-        Some(option) if run.binary.is_some() || run.options.iter().any(|text| is_of(text, option)) => {
+        run.cluster.target.as_deref().ok_or_else(|| UsageError("name the --target to compare".to_owned()))?;
+    match ordeal_planner::version_option(target)? {
+        Some(option)
+            if run.cluster.binary.is_some() || run.cluster.options.iter().any(|text| is_of(text, option)) =>
+        {
             usage(format!("`compare` sets the version itself: leave out the option `{option}`"))
         }
         Some(option) => Ok(option),

@@ -3,10 +3,10 @@
 use std::fmt::Write;
 use std::process::Command;
 
+use ordeal_planner::{first_launch, this_program};
 use ordeal_runner::sandbox::{self, Entered, Network, Wiring};
 
 use crate::exit::{Exit, print};
-use crate::resolve::{first_launch, this_program};
 
 /// The result of one check.
 struct Check {

@@ -4,13 +4,13 @@ use std::fmt::Write;
 
 use anyhow::Context;
 use ordeal_nemesis::Severity;
+use ordeal_planner::this_program;
 use ordeal_runner::RunDir;
 use ordeal_runner::sandbox::{self, Entered};
 use ordeal_trial::{Settings, Trial, Try};
 
 use crate::args::FaultTestArgs;
 use crate::exit::{Exit, UsageError, eprint, print};
-use crate::resolve::this_program;
 
 pub(crate) fn test(args: &FaultTestArgs) -> anyhow::Result<Exit> {
     let trials = ordeal_trial::choose(args.faults.as_deref(), args.nodes.into());

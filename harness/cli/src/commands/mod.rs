@@ -21,6 +21,8 @@ pub(crate) mod repeat;
 pub(crate) mod run;
 pub(crate) mod schema;
 pub(crate) mod search;
+pub(crate) mod session;
 pub(crate) mod show;
 pub(crate) mod shrink;
 pub(crate) mod target;
+pub(crate) mod up;

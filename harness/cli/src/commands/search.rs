@@ -27,13 +27,16 @@ const FAILURES: u32 = 5;
 pub(crate) fn main(args: &SearchArgs) -> anyhow::Result<Exit> {
     let words = words(args);
     let run = run_arguments(&words)?;
-    let given = run.plan.is_some() || run.out.is_some() || run.seed.is_some() || run.duration.is_some();
+    let given = run.plan.is_some()
+        || run.cluster.out.is_some()
+        || run.cluster.seed.is_some()
+        || run.duration.is_some();
     if given || run.dry_run || run.stop_at_violation.is_some() {
         return usage(
             "`search` sets these itself: leave out --plan, --out, --seed, --for, --dry-run and --stop-at-violation",
         );
     }
-    let what = resolve(&run)?.plan;
+    let what = resolve(&run.request())?.plan;
     let dir = args.out.clone().unwrap_or_else(|| Path::new("results/search").join(stamp::now()));
     if dir.exists() {
         return usage(format!("{} exists already: use another --out", dir.display()));
@@ -95,11 +98,11 @@ pub(super) fn plan(words: &[String], seed: u64) -> anyhow::Result<Plan> {
     let more =
         ["--seed".to_owned(), seed.to_string(), "--for".to_owned(), format!("{}ms", variation.drawn_ms())];
     let run = run_arguments(words.iter().chain(&more))?;
-    let mut plan = variation.of(resolve(&run)?.plan);
+    let mut plan = variation.of(resolve(&run.request())?.plan);
     // Settings given by the user stay.
-    plan.keys = run.keys.unwrap_or(plan.keys);
+    plan.keys = run.cluster.keys.unwrap_or(plan.keys);
     plan.warmup_ms = run.warmup.map_or(plan.warmup_ms, |time| time.as_millis() as u64);
-    if let Some(Rate(rate)) = run.rate {
+    if let Some(Rate(rate)) = run.cluster.rate {
         plan.rate = rate;
     }
     Ok(plan)

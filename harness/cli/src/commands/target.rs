@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use ordeal_core::{ClusterSpec, Plan, Primary, Target, names};
+use ordeal_planner::{Resolved, RunRequest, Scratch, find_workload};
 use ordeal_runner::sandbox::{self, Entered};
-use ordeal_runner::{Audit, Progress, RunDir};
+use ordeal_runner::{LiveCluster, Progress, RunDir};
 use ordeal_targets::manifest::Manifest;
 use tokio::sync::watch;
 
-use crate::args::run_arguments;
 use crate::exit::{Exit, UsageError, eprint, print};
 use crate::progress::Watcher;
-use crate::resolve::{Resolved, Scratch, find_workload, resolve, this_program};
+use crate::resolve::resolve;
 use crate::tryout::{KEY_RANGE, KEYS, Tryout};
 
 /// How long to wait for a primary, and the pause between two polls.
@@ -38,52 +38,54 @@ pub(crate) fn check(path: &Path, workload: Option<&str>, options: &[String]) -> 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (_interrupt, interrupt) = watch::channel(false);
     let progress = Arc::new(Progress::default());
-    let Resolved { plan, target, workload, .. } = resolved;
-    let audit = Audit {
-        plan,
-        target: Arc::clone(&target),
-        workload,
-        faults: Vec::new(),
-        dir,
-        harness: this_program()?,
-        class: ordeal_nemesis::class,
-        capture: None,
-        progress: Arc::clone(&progress),
-        interrupt,
-    };
+    let config = resolved.config(dir, Arc::clone(&progress), interrupt)?;
     let watcher = Watcher::start(progress);
-    let tried = runtime.block_on(ordeal_runner::rehearse(&audit, async |cluster| {
-        let served = target.workloads().iter().filter(|name| only.as_ref().is_none_or(|only| only == **name));
-        let mut exit = match target.primary() {
-            Some(primary) => try_primary(primary, cluster.spec()).await,
-            None => Exit::Valid,
-        };
-        for (name, nth) in served.zip(0..) {
-            let plan = Plan {
-                workload: (*name).to_owned(),
-                promise: manifest.promised_for(&*find_workload(name)?),
-                keys: target.objects_max(name).unwrap_or(KEYS).min(KEYS),
-                ..audit.plan.clone()
-            };
-            exit = exit.max(try_workload(&plan, nth * KEY_RANGE, &*target, cluster.spec()).await?);
-        }
-        anyhow::Ok(exit)
-    }));
+    let tried = runtime.block_on(async {
+        let cluster = LiveCluster::create(config).await?;
+        let started = cluster.start().await;
+        let tried = if started.is_ok() { try_all(&cluster, &manifest, only.as_deref()).await } else { Ok(Exit::Harness) };
+        let hint = "the system could not be tried; `ordeal up --target …` starts it with a shell, for `ordeal logs n1`";
+        cluster.stop_completely(started).await.context(hint)?;
+        tried
+    });
     watcher.finish();
-    tried?
+    tried
 }
 
 /// The plan that `ordeal run` would follow, without faults.
 fn resolved(path: &Path, workload: &str, options: &[String]) -> anyhow::Result<Resolved> {
-    let path = path.display().to_string();
-    let path = if path.contains('/') { path } else { format!("./{path}") };
-    let mut words = vec![workload, "--target", &path, "--faults", "none", "--seed", "1"];
-    if workload == Plan::COMMAND {
+    let (mut request, path) = (RunRequest::default(), path.display().to_string());
+    request.target = Some(if path.contains('/') { path } else { format!("./{path}") });
+    (request.faults, request.seed, request.options) = (Some("none".to_owned()), Some(1), options.to_vec());
+    match workload {
         // A system without clients is only started. Its plan needs a load, which is not run.
-        words.splice(..1, ["--load", "true"]);
+        Plan::COMMAND => request.load = Some("true".to_owned()),
+        _ => request.workload = Some(workload.to_owned()),
     }
-    options.iter().for_each(|option| words.extend(["--option", option]));
-    resolve(&run_arguments(words)?)
+    resolve(&request)
+}
+
+/// Tries `primary`, and each workload or `only` this one.
+async fn try_all(cluster: &LiveCluster, manifest: &Manifest, only: Option<&str>) -> anyhow::Result<Exit> {
+    let (target, topology) = (&*cluster.config().target, cluster.topology());
+    if let Some(roles) = topology.in_words() {
+        print(&format!("roles: {roles}\n"));
+    }
+    let mut exit = match target.primary() {
+        Some(primary) => try_primary(primary, cluster.spec()).await,
+        None => Exit::Valid,
+    };
+    let served = target.workloads().iter().filter(|name| only.is_none_or(|only| only == **name));
+    for (name, nth) in served.zip(0..) {
+        let plan = Plan {
+            workload: (*name).to_owned(),
+            promise: manifest.promised_for(&*find_workload(name)?),
+            keys: target.objects_max(name).unwrap_or(KEYS).min(KEYS),
+            ..topology.workload_plan(&cluster.config().plan)
+        };
+        exit = exit.max(try_workload(&plan, nth * KEY_RANGE, target, cluster.spec()).await?);
+    }
+    Ok(exit)
 }
 
 /// Shows which nodes the manifest's `primary` names, and how long it takes.
@@ -114,8 +116,9 @@ async fn try_workload(
     cluster: &ClusterSpec,
 ) -> anyhow::Result<Exit> {
     let workload = find_workload(&plan.workload)?;
-    eprint(&format!("ordeal: {} on {}, {} nodes", plan.workload, target.name(), plan.nodes));
-    let connect = |node: usize| Ok(target.client(&plan.workload, &cluster.nodes[node])?);
+    eprint(&format!("ordeal: {} on {}, {} nodes", plan.workload, target.name(), cluster.founders));
+    let serving = target.topology().serving(cluster.founders);
+    let connect = |place: usize| Ok(target.client(&plan.workload, &cluster.nodes[serving[place]])?);
     let settle = Duration::from_millis(target.settle_ms());
     let tried = Tryout { workload: &*workload, plan, first_key, settle, connect: &connect }.run().await?;
     print(&tried.text());

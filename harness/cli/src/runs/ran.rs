@@ -7,9 +7,10 @@ use std::path::Path;
 use ordeal_campaign::Moment;
 use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, Verdict};
 use ordeal_formats::ReadOptions;
+use ordeal_planner::find_workload;
 use ordeal_runner::RunDir;
 
-use crate::resolve::{find_workload, read_plan};
+use crate::resolve::read_plan;
 use crate::{file, judge};
 
 /// A run with a verdict.
@@ -101,7 +102,7 @@ impl Starts {
     fn read(run: &Path, times: &mut BTreeMap<u64, Option<u64>>) -> Option<Starts> {
         let (mut first_ns, mut load_ns, mut writes_ns) = (None, None, Vec::new());
         let run = RunDir::open(run);
-        let workload = read_plan(&run.plan()).and_then(|plan| find_workload(&plan.workload)).ok();
+        let workload = read_plan(&run.plan()).ok().and_then(|plan| find_workload(&plan.workload).ok());
         let is_write = |f: &str| workload.as_ref().is_some_and(|workload| workload.mutates(f));
         let history = run.history();
         let read = file::open(&history, &ReadOptions::default()).ok()?.events(&mut |event| {

@@ -50,10 +50,10 @@ impl Source {
         let mut arguments = vec!["--plan".into(), self.file.clone().into_os_string()];
         arguments.extend(changes.iter().map(OsString::from));
         let run = run_arguments(arguments.clone())?;
-        if run.out.is_some() || run.dry_run {
+        if run.cluster.out.is_some() || run.dry_run {
             return usage("arguments after `--` change the plan: leave out --out and --dry-run");
         }
-        let plan = resolve(&run)?.plan;
+        let plan = resolve(&run.request())?.plan;
         Ok((arguments, run, plan))
     }
 }

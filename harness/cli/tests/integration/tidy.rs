@@ -72,6 +72,30 @@ fn crates_depend_only_on_lower_layers() {
             "harness/judge",
             &["ordeal-core", "ordeal-checkers", "ordeal-formats", "ordeal-report", "ordeal-runner"],
         ),
+        (
+            "harness/planner",
+            &[
+                "ordeal-campaign",
+                "ordeal-core",
+                "ordeal-judge",
+                "ordeal-nemesis",
+                "ordeal-runner",
+                "ordeal-targets",
+                "ordeal-workloads",
+            ],
+        ),
+        (
+            "harness/control",
+            &[
+                "ordeal-core",
+                "ordeal-judge",
+                "ordeal-planner",
+                "ordeal-report",
+                "ordeal-runner",
+                "ordeal-workloads",
+            ],
+        ),
+        ("harness/client", &[]),
         ("nemesis", &["ordeal-core"]),
         ("nemesis/trial", &["ordeal-core", "ordeal-nemesis", "ordeal-runner"]),
         ("checkers", &["ordeal-core"]),
@@ -134,6 +158,9 @@ fn only_the_cli_prints() {
         "harness/bench/src",
         "harness/campaign/src",
         "harness/judge/src",
+        "harness/planner/src",
+        "harness/control/src",
+        "harness/client/src",
         "nemesis/src",
         "nemesis/trial/src",
         "checkers/src",
@@ -199,7 +226,7 @@ fn the_manual_has_every_operation_of_every_object() {
     let mut table = String::from("| object | operation | answer | |\n|---|---|---|---|\n");
     for entry in ordeal_workloads::WORKLOADS {
         for call in entry.calls {
-            let key = if call.about.contains("`key`") { r#","key":3"# } else { "" };
+            let key = if call.has_key() { r#","key":3"# } else { "" };
             let value = |value: &str| match value {
                 "null" => String::new(),
                 value => format!(r#","value":{value}"#),

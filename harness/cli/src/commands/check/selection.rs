@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use ordeal_checkers::{
-    Budget, Choice, Functions, JUDGES, JudgeEntry, MODELS, Options, Renamed, Strangers, Understood,
+    Budget, Choice, Functions, JUDGES, JudgeEntry, MODELS, Options, Renamed, Understood, UnknownOperations,
 };
 use ordeal_core::{Checker, Finding, Limits, Plan, names};
 use ordeal_formats::{Profile, ReadOptions};
@@ -11,7 +11,6 @@ use serde_json::Value;
 
 use crate::args::CheckArgs;
 use crate::exit::{UsageError, usage};
-use crate::resolve;
 
 /// Maelstrom's workloads, with the checkers of the histories that it stores. `echo` is one of Ordeal's own.
 const MAELSTROM: &[(&str, &str)] = &[
@@ -91,9 +90,9 @@ fn of_model(args: &CheckArgs, profile: &Profile, name: &str) -> anyhow::Result<V
 
 fn of_workload(args: &CheckArgs, name: &str) -> anyhow::Result<Vec<Box<dyn Checker>>> {
     refuse_unused_options(args, &format!("the checkers of `{name}`"), &[])?;
-    let (workload, renamed) = (resolve::find_workload(name)?, renamed(args)?);
+    let (workload, renamed) = (ordeal_planner::find_workload(name)?, renamed(args)?);
     let mut checkers = workload.checkers(&Plan::nothing(name, ""));
-    checkers.push(Box::new(Strangers::new(workload.functions())));
+    checkers.push(Box::new(UnknownOperations::new(workload.functions())));
     let rename = |checker| -> Box<dyn Checker> {
         Box::new(Understood::new(("workload", checker), Functions::All, renamed.clone(), true))
     };

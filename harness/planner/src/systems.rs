@@ -1,18 +1,17 @@
 //! Finds a target by name: in the registry, among the systems that ship with Ordeal, or in a manifest of the user.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::Context;
-use ordeal_core::{Plan, Target, names};
+use ordeal_core::{Launch, Plan, Target, TargetError, names};
 use ordeal_targets::BUILD_HINT;
-use ordeal_targets::manifest::Manifest;
+use ordeal_targets::manifest::{Defaults, Manifest};
 
-use super::{Scratch, this_program};
-use crate::exit::{UsageError, usage};
+use crate::Scratch;
+use crate::error::{PlanError, invalid};
 
 /// A target of the registry, or one that a manifest describes.
-pub(super) enum System {
+pub(crate) enum System {
     Known(&'static ordeal_targets::Entry),
     /// The name in plans (an absolute path, or the name of a system that ships with Ordeal), the manifest, and the
     /// temporary folder of a system that ships with Ordeal.
@@ -21,7 +20,7 @@ pub(super) enum System {
 
 impl System {
     /// Its name in plans.
-    pub(super) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         match self {
             System::Known(entry) => entry.name,
             System::Described(name, ..) => name,
@@ -29,15 +28,20 @@ impl System {
     }
 
     /// The manifest, unless the target is in the registry.
-    pub(super) fn manifest(&self) -> Option<&Manifest> {
+    pub(crate) fn manifest(&self) -> Option<&Manifest> {
         match self {
             System::Known(_) => None,
             System::Described(_, manifest, _) => Some(manifest),
         }
     }
 
+    /// The settings that it chooses for its runs.
+    pub(crate) fn defaults(&self) -> Defaults {
+        self.manifest().map(Manifest::defaults).unwrap_or_default()
+    }
+
     /// The default number of nodes that join; `None` if none can.
-    pub(super) fn joining(&self) -> Option<usize> {
+    pub(crate) fn joining(&self) -> Option<usize> {
         match self {
             System::Known(entry) => entry.joining,
             System::Described(_, manifest, _) => manifest.joining,
@@ -45,7 +49,7 @@ impl System {
     }
 
     /// The option that sets the version in which nodes start; `None` if there is only one version.
-    pub(super) fn version_option(&self) -> Option<&'static str> {
+    pub(crate) fn version_option(&self) -> Option<&'static str> {
         match self {
             System::Known(entry) => entry.version_option(),
             System::Described(_, manifest, _) => manifest.version_option(),
@@ -54,41 +58,52 @@ impl System {
 }
 
 /// The system with this name, or with its manifest at this path.
-pub(super) fn find_target(name: &str) -> anyhow::Result<System> {
+pub(crate) fn find_target(name: &str) -> Result<System, PlanError> {
     if let Some(entry) = ordeal_targets::find(name) {
         return Ok(System::Known(entry));
     }
-    let read = |path: &Path| Manifest::read(path).map_err(|e| UsageError(e.to_string()));
+    let read = |path: &Path| {
+        let manifest = Manifest::read(path)?;
+        let named = ordeal_nemesis::check_action_names(&manifest.action_names());
+        named
+            .and_then(|()| ordeal_nemesis::check_role_names(&manifest.role_names()))
+            .map_err(PlanError::Invalid)?;
+        Ok::<_, PlanError>(manifest)
+    };
     if let Some(shipped) = ordeal_targets::shipped::find(name) {
-        let files = Scratch::new().context("cannot create a directory for the system's files")?;
-        shipped.write_to(files.path()).context("cannot write the system's files")?;
+        let files =
+            Scratch::new().map_err(PlanError::io("cannot create a directory for the system's files"))?;
+        shipped.write_to(files.path()).map_err(PlanError::io("cannot write the system's files"))?;
         let manifest = read(files.path())?;
         return Ok(System::Described(name.to_owned(), Box::new(manifest), Some(files)));
     }
     if name.ends_with(".toml") || name.contains('/') || Path::new(name).is_dir() {
-        let path = std::path::absolute(name).with_context(|| name.to_owned())?;
+        let path = std::path::absolute(name).map_err(PlanError::io(name))?;
         return Ok(System::Described(path.display().to_string(), Box::new(read(&path)?), None));
     }
     let known = ordeal_targets::TARGETS.iter().map(|target| target.name);
     let known: Vec<&str> =
         known.chain(ordeal_targets::shipped::SYSTEMS.iter().map(|system| system.name)).collect();
     let meant = names::meant(name, known.iter().copied());
-    usage(format!(
+    invalid(format!(
         "there is no target `{name}`{meant}; there are: {}, manifests ending in .toml, and their folders{BUILD_HINT}",
         known.join(", ")
     ))
 }
 
 /// The option that sets the version in which nodes of this target start.
-pub(crate) fn version_option(target: &str) -> anyhow::Result<Option<&'static str>> {
+///
+/// # Errors
+/// If there is no such target.
+pub fn version_option(target: &str) -> Result<Option<&'static str>, PlanError> {
     Ok(find_target(target)?.version_option())
 }
 
 /// The target of a plan, and the temporary folder that it needs, if any.
-pub(super) fn build_target(
+pub(crate) fn build_target(
     system: System,
     plan: &Plan,
-) -> anyhow::Result<(Arc<dyn Target>, Option<Scratch>)> {
+) -> Result<(Arc<dyn Target>, Option<Scratch>), PlanError> {
     let config = ordeal_targets::Config {
         bug: plan.bug.clone(),
         options: plan.options.clone(),
@@ -98,10 +113,41 @@ pub(super) fn build_target(
     };
     let (target, files) = match system {
         System::Known(entry) => {
-            entry.bug_shows_in(plan.bug.as_deref(), &plan.workload).map_err(|e| UsageError(e.to_string()))?;
+            entry.bug_shows_in(plan.bug.as_deref(), &plan.workload)?;
             (entry.configure(&config), None)
         }
         System::Described(_, manifest, files) => (manifest.target(&config), files),
     };
-    Ok((Arc::from(target.map_err(|e| UsageError(e.to_string()))?), files))
+    Ok((Arc::from(target?), files))
+}
+
+/// The command that would start the target's first node; `None` if the target has no processes.
+///
+/// # Errors
+/// Why a node cannot be started. The first node of each role is tried.
+pub fn first_launch(
+    target: &dyn Target,
+    nodes: usize,
+    joining: usize,
+) -> Result<Option<Launch>, TargetError> {
+    let spec = ordeal_runner::cluster_spec(nodes, joining, &ordeal_runner::RunDir::open(Path::new(".")));
+    for node in target.topology().roles().iter().filter_map(|role| spec.nodes.get(*role.nodes.first()?)) {
+        target.launch(node, &spec)?;
+    }
+    match spec.nodes.first() {
+        Some(node) => target.launch(node, &spec),
+        None => Err(TargetError::Unsupported("a plan needs at least one node".to_owned())),
+    }
+}
+
+/// The path of this binary, which also runs reference nodes and is every node's init.
+///
+/// # Errors
+/// If `/proc` is not mounted.
+pub fn this_program() -> Result<PathBuf, PlanError> {
+    // Not its path: nodes restarted during a run must be this build even if the file on disk was replaced meanwhile.
+    let program = PathBuf::from(ordeal_runner::sandbox::THIS_PROGRAM);
+    std::fs::metadata(&program)
+        .map_err(PlanError::io("cannot find this program in /proc; is it mounted?"))?;
+    Ok(program)
 }

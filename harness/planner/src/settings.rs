@@ -1,75 +1,70 @@
-//! Applies arguments to a plan, a new one or one read from a file.
+//! Applies settings to a plan, a new one or one read from a file.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context;
 use ordeal_core::{Check, CheckTime, Plan};
 use ordeal_targets::manifest::plain_name;
 
-use crate::args::{Rate, RunArgs};
-use crate::exit::{eprint, usage};
+use crate::RunRequest;
+use crate::error::{PlanError, invalid};
 
 /// The value of `--bug` that stands for no planted bug.
 const NO_BUG: &str = "none";
 
-/// Overrides the plan's settings with those given as arguments. The faults stay, except that a shorter load ends or
+/// Overrides the plan's settings with those requested. The faults stay, except that a shorter load ends or
 /// removes late ones.
-pub(super) fn apply(plan: &mut Plan, args: &RunArgs) -> anyhow::Result<()> {
+pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanError> {
     let ms = |time: Option<Duration>, before: u64| time.map_or(before, |time| time.as_millis() as u64);
-    if let Some(bug) = &args.bug {
+    if let Some(bug) = &request.bug {
         plan.bug = Some(bug.clone()).filter(|bug| bug != NO_BUG);
     }
-    plan.options.extend(pairs("--option", &args.options)?);
-    if let Some(binary) = &args.binary {
-        let binary = std::path::absolute(binary).with_context(|| binary.display().to_string())?;
+    plan.options.extend(pairs("--option", &request.options)?);
+    if let Some(binary) = &request.binary {
+        let binary = std::path::absolute(binary).map_err(PlanError::io(binary.display().to_string()))?;
         plan.options.insert("binary".to_owned(), binary.display().to_string());
     }
     let given = |(name, value): (&str, &Option<String>)| Some((name.to_owned(), value.clone()?));
-    let options = [("read-mode", &args.read_mode), ("latency", &args.latency), ("topology", &args.topology)];
+    let options =
+        [("read-mode", &request.read_mode), ("latency", &request.latency), ("topology", &request.topology)];
     plan.options.extend(options.into_iter().filter_map(given));
-    plan.promise.extend(pairs("--promise", &args.promise)?);
-    if args.consistency_models.as_ref().is_some_and(|levels| levels.contains(',')) {
-        return usage("--consistency-models: name only the strongest level, which includes the weaker ones");
+    plan.promise.extend(pairs("--promise", &request.promise)?);
+    if request.consistency_models.as_ref().is_some_and(|levels| levels.contains(',')) {
+        return invalid(
+            "--consistency-models: name only the strongest level, which includes the weaker ones",
+        );
     }
     let promises =
-        [("level", &args.consistency_models), (ordeal_judge::AVAILABILITY.name, &args.availability)];
+        [("level", &request.consistency_models), (ordeal_judge::AVAILABILITY.name, &request.availability)];
     plan.promise.extend(promises.into_iter().filter_map(given));
-    plan.regions = args.regions.clone().or(plan.regions.take());
-    plan.nodes = args.nodes.map_or(plan.nodes, usize::from);
-    if let Some(Rate(rate)) = args.rate {
-        plan.rate = rate;
+    plan.regions = request.regions.clone().or(plan.regions.take());
+    plan.nodes = request.nodes.map_or(plan.nodes, usize::from);
+    plan.rate = request.rate.unwrap_or(plan.rate);
+    if plan.workload == Plan::COMMAND && !request.is_session {
+        plan.promise.extend(given((Plan::PREPARE, &request.prepare)));
     }
-    plan.keys = args.keys.unwrap_or(plan.keys);
-    plan.warmup_ms = ms(args.warmup, plan.warmup_ms);
-    plan.op_timeout_ms = ms(args.op_timeout, plan.op_timeout_ms);
-    plan.ready_timeout_ms = ms(args.ready_timeout, plan.ready_timeout_ms);
-    plan.max_outage_ms = args.max_outage.map(|limit| limit.as_millis() as u64).or(plan.max_outage_ms);
-    plan.seed = args.seed.unwrap_or(plan.seed);
-    for text in &args.check {
+    plan.keys = request.keys.unwrap_or(plan.keys);
+    plan.warmup_ms = ms(request.warmup, plan.warmup_ms);
+    plan.op_timeout_ms = ms(request.op_timeout, plan.op_timeout_ms);
+    plan.ready_timeout_ms = ms(request.ready_timeout, plan.ready_timeout_ms);
+    plan.max_outage_ms = request.max_outage.map(|limit| limit.as_millis() as u64).or(plan.max_outage_ms);
+    plan.seed = request.seed.unwrap_or(plan.seed);
+    for text in &request.check {
         // It replaces a check of the same name whose program is not on this machine.
         let name = own_check(text, &[]).name;
-        plan.checks.retain(|check| check.name != name || super::moved::missing_path(check).is_none());
+        plan.checks.retain(|check| check.name != name || crate::moved::missing_path(check).is_none());
         plan.checks.push(own_check(text, &plan.checks));
     }
-    let before = plan.faults.len();
-    ordeal_campaign::end_load_at(plan, ms(args.duration, plan.duration_ms));
-    if plan.faults.len() < before && args.faults.is_none() {
-        let (left_out, ms) = (before - plan.faults.len(), plan.duration_ms);
-        eprint(&format!(
-            "ordeal: {left_out} of the plan's {before} faults start after the load of {ms} ms and are left out; use `--faults` to plan \
-             new ones"
-        ));
-    }
+    ordeal_campaign::end_load_at(plan, ms(request.duration, plan.duration_ms));
     Ok(())
 }
 
 /// Parses texts of the form `NAME=VALUE`.
-fn pairs(flag: &str, texts: &[String]) -> anyhow::Result<BTreeMap<String, String>> {
+fn pairs(flag: &str, texts: &[String]) -> Result<BTreeMap<String, String>, PlanError> {
     let pair = |text: &String| match text.split_once('=') {
         Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
-        None => usage(format!("{flag} takes NAME=VALUE, not `{text}`")),
+        None => invalid(format!("{flag} takes NAME=VALUE, not `{text}`")),
     };
     texts.iter().map(pair).collect()
 }

@@ -5,14 +5,14 @@ use std::path::Path;
 use ordeal_core::{Check, Plan};
 use serde_json::Value;
 
-use super::systems::{System, find_target};
-use crate::exit::{UsageError, eprint, usage};
+use crate::error::{PlanError, invalid};
+use crate::systems::{System, find_target};
 
 /// The system of a plan. If `target` is given, it replaces the plan's.
-pub(super) fn system_of(plan: &mut Plan, target: Option<&str>) -> anyhow::Result<System> {
+pub(crate) fn system_of(plan: &mut Plan, target: Option<&str>) -> Result<System, PlanError> {
     let Some(target) = target else {
         if is_missing(&plan.target) {
-            return usage(format!(
+            return invalid(format!(
                 "the plan's target {} does not exist here; name your copy with `--target ./mine` (for `repeat` and \
                  `shrink`: `-- --target ./mine`)",
                 plan.target
@@ -33,7 +33,7 @@ pub(super) fn system_of(plan: &mut Plan, target: Option<&str>) -> anyhow::Result
         }
     }
     if let Some(manifest) = system.manifest() {
-        for new in manifest.checks().map_err(|e| UsageError(e.to_string()))? {
+        for new in manifest.checks()? {
             if let Some(check) = plan.checks.iter_mut().find(|check| check.name == new.name) {
                 *check = new;
             }
@@ -42,21 +42,19 @@ pub(super) fn system_of(plan: &mut Plan, target: Option<&str>) -> anyhow::Result
     Ok(system)
 }
 
-/// Warns of commands of the plan that cannot run here.
-pub(super) fn warn_of_missing_paths(plan: &Plan) {
-    for check in &plan.checks {
-        if let Some(path) = missing_path(check) {
-            let flag = if check.name == Plan::LOAD { "--load" } else { "--check" };
-            eprint(&format!(
-                "ordeal: the plan's `{}` uses {path}, which does not exist here; give the command again with {flag}",
-                check.name
-            ));
-        }
-    }
+/// Warnings about commands of the plan that cannot run here.
+pub(crate) fn missing_paths(plan: &Plan) -> impl Iterator<Item = String> {
+    plan.checks.iter().filter_map(|check| {
+        let (name, path) = (&check.name, missing_path(check)?);
+        let flag = if name == Plan::LOAD { "--load" } else { "--check" };
+        Some(format!(
+            "the plan's `{name}` uses {path}, which does not exist here; give the command again with {flag}"
+        ))
+    })
 }
 
 /// A path in the command of a check that does not exist.
-pub(super) fn missing_path(check: &Check) -> Option<&str> {
+pub(crate) fn missing_path(check: &Check) -> Option<&str> {
     // A word may also be a script that begins with the path of a program.
     let is_script =
         |path: &str| path.split_once(' ').is_some_and(|(program, _)| Path::new(program).is_file());

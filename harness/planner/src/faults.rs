@@ -4,102 +4,127 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use ordeal_core::{Effect, Effects, Plan, Regions, Target, TargetError, Workload};
+use ordeal_core::{Effect, Effects, Plan, Regions, Target, Workload};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, RunFacts, Setting, When};
 use ordeal_targets::manifest::Manifest;
 
-use super::{Resolved, first_launch};
-use crate::args::RunArgs;
-use crate::exit::{UsageError, usage};
+use crate::error::{PlanError, invalid};
+use crate::systems::System;
+use crate::{Resolved, RunRequest, first_launch};
 
 /// The faults requested, else the defaults of the manifest, of the workload, or of Ordeal.
-pub(super) fn asked_faults(
-    args: &RunArgs,
+pub(crate) fn asked_faults(
+    request: &RunRequest,
     workload: &dyn Workload,
-    manifest: Option<&Manifest>,
+    system: &System,
     duration_ms: u64,
-) -> anyhow::Result<Vec<Clause>> {
-    let usual =
-        manifest.and_then(Manifest::usual_faults).or(workload.usual_faults()).unwrap_or(DEFAULT_FAULTS);
-    let actions = manifest.map(Manifest::action_names).unwrap_or_default();
-    ordeal_nemesis::check_action_names(&actions).map_err(UsageError)?;
-    let asked = args.faults.as_deref().unwrap_or(usual);
-    let mut clauses =
-        ordeal_nemesis::parse_with(asked, &actions).map_err(|why| UsageError(format!("--faults: {why}")))?;
-    if args.faults.is_none() {
+) -> Result<Vec<Clause>, PlanError> {
+    let of_system = system.defaults().faults;
+    let usual = of_system.as_deref().or(workload.usual_faults()).unwrap_or(DEFAULT_FAULTS);
+    let actions = system.manifest().map(Manifest::action_names).unwrap_or_default();
+    let asked = request.faults.as_deref().unwrap_or(usual);
+    let mut clauses = ordeal_nemesis::parse_with(asked, &actions).map_err(in_faults(request))?;
+    if request.faults.is_none() {
         // Defaults that do not fit into a short load are dropped silently.
         clauses.retain(|clause| clause.when.times(duration_ms).is_ok());
     }
     Ok(clauses)
 }
 
+/// Makes an error that names where the faults were written.
+fn in_faults(request: &RunRequest) -> impl Fn(String) -> PlanError {
+    let source = if request.faults.is_some() { "--faults" } else { "the default `faults`" };
+    move |why| PlanError::Invalid(format!("{source}: {why}"))
+}
+
+/// The names of the target's operator actions.
+pub(crate) fn action_names(target: &dyn Target) -> Vec<String> {
+    target.actions().map(|actions| actions.names()).unwrap_or_default()
+}
+
+/// What the faults need to know about a run.
+pub(crate) fn setting(plan: &Plan, target: &dyn Target) -> Setting {
+    Setting {
+        duration_ms: plan.duration_ms,
+        seed: plan.seed,
+        nodes: plan.all_nodes(),
+        joining: plan.joining,
+        has_primary: target.primary().is_some(),
+    }
+}
+
 /// How many nodes join: the number requested, else the number of scheduled joins, else the target's default.
-pub(super) fn joining(
-    args: &RunArgs,
+pub(crate) fn joining(
+    request: &RunRequest,
     asked: &[Clause],
     usual: Option<usize>,
     duration_ms: u64,
-) -> anyhow::Result<usize> {
+) -> Result<usize, PlanError> {
     let mut joins = asked.iter().filter(|clause| clause.kind.adds_a_node()).peekable();
     if joins.peek().is_none() {
-        return match args.join.unwrap_or(0) {
+        return match request.join.unwrap_or(0) {
             0 => Ok(0),
-            _ => usage("--join has no effect without the `join` fault; add it to --faults".to_owned()),
+            _ => invalid("--join has no effect without the `join` fault; add it to --faults".to_owned()),
         };
     }
     let joins: Vec<&Clause> = joins.collect();
     if joins.len() > 1 && joins.iter().any(|clause| clause.when == When::Drawn) {
-        return usage(
+        return invalid(
             "--faults: `join` without a time adds all nodes that join; leave out the others".to_owned(),
         );
     }
     let mut timed = 0;
     for clause in joins.iter().filter(|clause| clause.when != When::Drawn) {
         let times = clause.when.times(duration_ms);
-        timed += times.map_err(|why| UsageError(format!("--faults: join: {why}")))?.len();
+        timed += times.map_err(|why| PlanError::Invalid(format!("--faults: join: {why}")))?.len();
     }
     let usual = usual.map_or(0, |usual| if timed > 0 { timed } else { usual });
-    Ok(args.join.map_or(usual, usize::from))
+    Ok(request.join.map_or(usual, usize::from))
 }
 
-/// Sets the faults: those requested, scheduled from the seed, else those of the plan.
-pub(super) fn choose_faults(
-    resolved: &mut Resolved,
-    args: &RunArgs,
-    asked: Option<Vec<Clause>>,
-) -> anyhow::Result<()> {
-    let machine = ordeal_nemesis::machine();
-    let plan = &mut resolved.plan;
-    let (clock_monotonic, joining) = (args.clock_monotonic, plan.joining);
-    let version = resolved.target.versions().map(|versions| versions.current().to_owned());
-    let actions = resolved.target.actions().map(|actions| actions.names()).unwrap_or_default();
-    let leaving_from = leaving_from(&*resolved.target, plan);
+/// The state that the faults of this run share.
+pub(crate) fn fault_context(
+    resolved: &Resolved,
+    request: &RunRequest,
+) -> Result<Arc<FaultContext>, PlanError> {
+    let Resolved { plan, target, .. } = resolved;
     let context = Arc::new(FaultContext {
-        machine,
-        clock_monotonic,
-        joining,
-        leaving_from,
-        version,
-        actions,
+        machine: ordeal_nemesis::machine(),
+        clock_monotonic: request.clock_monotonic,
+        joining: plan.joining,
+        leaving_from: leaving_from(&**target, plan),
+        version: target.versions().map(|versions| versions.current().to_owned()),
+        actions: action_names(&**target),
         ..FaultContext::default()
     });
     if let Some(regions) = &plan.regions {
         let known = Regions::parse(regions, plan.all_nodes());
-        let known = known.map_err(|why| UsageError(format!("--regions: {why}")))?;
+        let known = known.map_err(|why| PlanError::Invalid(format!("--regions: {why}")))?;
         let why = context.machine.no_switch.clone();
         if let Some(why) = why.or((!resolved.processes).then(|| "the target has no processes".to_owned())) {
-            return usage(format!("--regions is not available here: {why}"));
+            return invalid(format!("--regions is not available here: {why}"));
         }
         context.in_force.delay(known.delays());
     }
+    Ok(context)
+}
+
+/// Sets the faults: those requested, scheduled from the seed, else those of the plan.
+pub(crate) fn choose_faults(
+    resolved: &mut Resolved,
+    request: &RunRequest,
+    asked: Option<Vec<Clause>>,
+    context: &Arc<FaultContext>,
+) -> Result<(), PlanError> {
     let Some(mut clauses) = asked else {
-        return keep_faults(resolved, args, &context);
+        return keep_faults(resolved, request, context);
     };
-    if args.faults.is_none() && !resolved.processes {
+    let plan = &mut resolved.plan;
+    if request.faults.is_none() && !resolved.processes {
         clauses.clear();
     }
     if !clauses.is_empty() && !resolved.processes {
-        return usage(format!("target `{}` has no processes to break: use --faults none", plan.target));
+        return invalid(format!("target `{}` has no processes to break: use --faults none", plan.target));
     }
     let mut unusable = BTreeMap::new();
     for clause in &clauses {
@@ -107,11 +132,11 @@ pub(super) fn choose_faults(
         if resolved.faults.iter().any(|fault| fault.name() == name) {
             continue;
         }
-        match clause.kind.usable(&context, plan.all_nodes()) {
+        match clause.kind.usable(context, plan.all_nodes()) {
             Ok(fault) => resolved.faults.push(fault),
             // Only a fault requested by name must be usable.
-            Err(why) if clause.by_name && args.faults.is_some() => {
-                return Err(refused(clause.kind)(why).into());
+            Err(why) if clause.by_name && request.faults.is_some() => {
+                return Err(refused(clause.kind)(why));
             }
             Err(why) => _ = unusable.insert(name.to_owned(), why),
         }
@@ -119,7 +144,7 @@ pub(super) fn choose_faults(
     if resolved.faults.is_empty() && !unusable.is_empty() {
         let why: BTreeSet<&str> = unusable.values().map(String::as_str).collect();
         let why: Vec<&str> = why.into_iter().collect();
-        return usage(format!(
+        return invalid(format!(
             "none of the faults asked for can be used here ({}); use `--faults none` to run without faults",
             why.join("; ")
         ));
@@ -130,22 +155,20 @@ pub(super) fn choose_faults(
         let object = resolved.faults.iter().find(|fault| fault.name() == clause.kind.name);
         asked.extend(object.map(|fault| Asked { clause, fault: &**fault }));
     }
-    let setting = Setting {
-        duration_ms: plan.duration_ms,
-        seed: plan.seed,
-        nodes: plan.all_nodes(),
-        joining,
-        has_primary: resolved.target.primary().is_some(),
-    };
+    let (setting, topology) = (setting(plan, &*resolved.target), resolved.target.topology());
     plan.faults =
-        ordeal_nemesis::schedule(&asked, setting).map_err(|why| UsageError(format!("--faults: {why}")))?;
+        ordeal_nemesis::schedule_with_roles(&asked, setting, &topology).map_err(in_faults(request))?;
     plan.fault_kinds = resolved.faults.iter().map(|fault| fault.name().to_owned()).collect();
     plan.faults_skipped = unusable;
-    check_steps(resolved)
+    check_steps(&resolved.plan, &resolved.target, &*resolved.workload)
 }
 
 /// Sets the faults of the plan, which may have been edited.
-fn keep_faults(resolved: &mut Resolved, args: &RunArgs, context: &Arc<FaultContext>) -> anyhow::Result<()> {
+fn keep_faults(
+    resolved: &mut Resolved,
+    request: &RunRequest,
+    context: &Arc<FaultContext>,
+) -> Result<(), PlanError> {
     let plan = &mut resolved.plan;
     // Faults added by hand may be out of order.
     plan.faults.sort_by_key(|step| step.at_ms);
@@ -156,21 +179,22 @@ fn keep_faults(resolved: &mut Resolved, args: &RunArgs, context: &Arc<FaultConte
             true => Err("`joining` has no effect without a `join` fault; add one".to_owned()),
             false => Ok(()),
         })
-        .map_err(|why| UsageError(format!("the plan: {why}")))?;
+        .map_err(|why| PlanError::Invalid(format!("the plan: {why}")))?;
     for name in plan.all_fault_kinds() {
-        let unknown =
-            || UsageError(format!("the plan has a fault `{name}`, which this version of ordeal lacks"));
+        let unknown = || {
+            PlanError::Invalid(format!("the plan has a fault `{name}`, which this version of ordeal lacks"))
+        };
         let kind = ordeal_nemesis::find(&name).ok_or_else(unknown)?;
         let fault = kind.usable(context, plan.all_nodes()).map_err(refused(kind))?;
         for step in plan.faults.iter().filter(|step| step.fault == name) {
             fault.check(&step.args, plan.all_nodes()).map_err(|why| {
-                let anew = if args.nodes.is_some() { "; use `--faults` to plan new ones" } else { "" };
-                UsageError(format!("the plan: {name} at {} ms: {why}{anew}", step.at_ms))
+                let anew = if request.nodes.is_some() { "; use `--faults` to plan new ones" } else { "" };
+                PlanError::Invalid(format!("the plan: {name} at {} ms: {why}{anew}", step.at_ms))
             })?;
         }
         resolved.faults.push(fault);
     }
-    check_steps(resolved)
+    check_steps(&resolved.plan, &resolved.target, &*resolved.workload)
 }
 
 /// The first node that can leave the system while it runs.
@@ -183,21 +207,23 @@ fn leaving_from(target: &dyn Target, plan: &Plan) -> Option<usize> {
 
 /// Refuses a trigger that cannot occur, an upgrade to an unknown version, and an action whose programs are missing,
 /// before anything is started.
-fn check_steps(resolved: &Resolved) -> anyhow::Result<()> {
-    let plan = &resolved.plan;
-    let functions = resolved.workload.functions();
+pub(crate) fn check_steps(
+    plan: &Plan,
+    target: &Arc<dyn Target>,
+    workload: &dyn Workload,
+) -> Result<(), PlanError> {
+    let functions = workload.functions();
     let run = RunFacts {
         nodes: plan.all_nodes(),
-        has_primary: resolved.target.primary().is_some(),
+        has_primary: target.primary().is_some(),
         functions: plan.load_command().is_none().then_some(&functions),
     };
-    ordeal_nemesis::check_triggers(&plan.faults, run).map_err(UsageError)?;
-    let wrong = |e: TargetError| UsageError(e.to_string());
+    ordeal_nemesis::check_triggers(&plan.faults, run).map_err(PlanError::Invalid)?;
     // Each upgrade may start from the version before it.
-    let mut known = vec![Arc::clone(&resolved.target)];
+    let mut known = vec![Arc::clone(target)];
     for step in &plan.faults {
-        if let (Some(actions), Some(action)) = (resolved.target.actions(), step.args["action"].as_str()) {
-            actions.check(action).map_err(wrong)?;
+        if let (Some(actions), Some(action)) = (target.actions(), step.args["action"].as_str()) {
+            actions.check(action)?;
         }
         let version =
             step.args["version"].as_str().filter(|_| Effects::of_step(step).has(Effect::VersionChanged));
@@ -212,8 +238,8 @@ fn check_steps(resolved: &Resolved) -> anyhow::Result<()> {
         let mut reached = versions.map(|versions| versions.upgraded(version)).collect::<Vec<_>>();
         let place = reached.iter().position(Result::is_ok).unwrap_or(0);
         if !reached.is_empty() {
-            let target = reached.swap_remove(place).map_err(wrong)?;
-            first_launch(&*target, plan.nodes, plan.joining).map_err(wrong)?;
+            let target = reached.swap_remove(place)?;
+            first_launch(&*target, plan.nodes, plan.joining)?;
             known.push(target);
         }
     }
@@ -223,7 +249,7 @@ fn check_steps(resolved: &Resolved) -> anyhow::Result<()> {
 /// The default faults: they find the most bugs, and need nothing special of the machine.
 const DEFAULT_FAULTS: &str = "partition, kill, pause";
 
-fn refused(kind: &Kind) -> impl Fn(String) -> UsageError {
+pub(crate) fn refused(kind: &Kind) -> impl Fn(String) -> PlanError {
     let name = kind.name;
-    move |why| UsageError(format!("fault `{name}` cannot be used here: {why}"))
+    move |why| PlanError::Invalid(format!("fault `{name}` cannot be used here: {why}"))
 }

@@ -10,7 +10,9 @@ use tempfile::TempDir;
 /// Deletes the folder `$0` if standard input ends without a line, which means that the owner has died.
 const CLEANER: &str = r#"read -r line || rm -rf -- "$0""#;
 
-pub(crate) struct Scratch {
+/// A temporary folder. A copy of the process, such as the sandbox, leaves it to the original.
+#[derive(Debug)]
+pub struct Scratch {
     dir: TempDir,
     /// `None` if it could not be started; the folder is then only deleted on drop.
     cleaner: Option<Child>,
@@ -19,8 +21,20 @@ pub(crate) struct Scratch {
 }
 
 impl Scratch {
-    pub(crate) fn new() -> io::Result<Self> {
-        let dir = tempfile::tempdir()?;
+    /// Creates one in the directory for temporary files.
+    ///
+    /// # Errors
+    /// The file system's error.
+    pub fn new() -> io::Result<Self> {
+        Scratch::new_in(&std::env::temp_dir())
+    }
+
+    /// Creates one in this directory.
+    ///
+    /// # Errors
+    /// The file system's error.
+    pub fn new_in(parent: &Path) -> io::Result<Self> {
+        let dir = tempfile::tempdir_in(parent)?;
         let mut command = Command::new("/bin/sh");
         // In its own group, it survives a signal to the group of this process.
         command.args(["-c", CLEANER]).arg(dir.path()).process_group(0);
@@ -28,14 +42,14 @@ impl Scratch {
         Ok(Scratch { dir, cleaner, owner: std::process::id() })
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    /// Its path.
+    pub fn path(&self) -> &Path {
         self.dir.path()
     }
 }
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // The sandbox is a fork, which leaves the folder and the cleaner to its parent.
         if std::process::id() != self.owner {
             self.dir.disable_cleanup(true);
         } else if let Some(cleaner) = &mut self.cleaner {

@@ -1,0 +1,197 @@
+//! What `run` and `up` share: the run directory from its creation to its verdict, and the way into the sandbox.
+
+use std::collections::BTreeMap;
+use std::fs::OpenOptions;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use anyhow::Context;
+use nix::sys::resource::{Resource, getrlimit};
+use ordeal_core::{Limits, Plan};
+use ordeal_judge::RunJudged;
+use ordeal_planner::Resolved;
+use ordeal_runner::RunDir;
+use ordeal_runner::sandbox::{self, Entered};
+use tokio::runtime::Runtime;
+use tokio::sync::watch;
+
+use crate::args::ClusterArgs;
+use crate::exit::{Exit, UsageError, eprint, usage};
+use crate::terminal::argument;
+use crate::{index, judge, signals};
+
+/// Whether the run is over and only the checkers are at work, so that nothing needs to be healed.
+static JUDGING: AtomicBool = AtomicBool::new(false);
+
+/// A run that is being recorded.
+pub(crate) struct Recording<'a> {
+    pub(crate) dir: RunDir,
+    args: &'a ClusterArgs,
+}
+
+impl<'a> Recording<'a> {
+    /// Creates the run directory with its plan, and announces the run.
+    pub(crate) fn create(args: &'a ClusterArgs, resolved: &Resolved) -> anyhow::Result<Self> {
+        match &args.pcap {
+            Some(_) if !resolved.processes => return usage("--pcap: the target has no network to capture"),
+            Some(pcap) if pcap.exists() => {
+                return usage(format!("--pcap: {} exists already", pcap.display()));
+            }
+            _ => {}
+        }
+        let (dir, plan) = (create_dir(args.out.as_deref(), resolved)?, &resolved.plan);
+        std::fs::write(dir.plan(), plan.to_json()).with_context(|| dir.plan().display().to_string())?;
+        let (target, at) = (resolved.target.name(), dir.path().display());
+        eprint(&format!("ordeal: {} on {target}, seed {}, in {at}", plan.workload, plan.seed));
+        let mut without: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for (fault, why) in &plan.faults_skipped {
+            without.entry(why).or_default().push(fault);
+        }
+        for (why, faults) in without {
+            eprint(&format!("ordeal: without {}: {why}", faults.join(", ")));
+        }
+        Ok(Recording { dir, args })
+    }
+
+    /// Enters the sandbox, if the target needs one. Outside, it returns the exit code of the inside once that has ended.
+    pub(crate) fn enter_sandbox(&self, resolved: &Resolved) -> anyhow::Result<Option<i32>> {
+        if !resolved.processes {
+            return Ok(None);
+        }
+        warn_of_few_files(&resolved.plan);
+        let entered = sandbox::enter().inspect_err(|_| {
+            // Nothing was started yet: remove the directory.
+            let _ = std::fs::remove_file(self.dir.plan()).and_then(|()| std::fs::remove_dir(self.dir.path()));
+        });
+        match entered? {
+            Entered::Inside => Ok(None),
+            Entered::Outside(Ok(code)) => Ok(Some(code)),
+            Entered::Outside(Err(signal)) => {
+                let at = argument(self.dir.path());
+                anyhow::bail!(
+                    "the harness was killed by {signal}; check what it recorded with `ordeal check {at}`"
+                )
+            }
+        }
+    }
+
+    /// Starts the harness's log and its runtime, and returns that with the flag that signals set.
+    pub(crate) fn begin(&self) -> anyhow::Result<(Runtime, watch::Receiver<bool>)> {
+        start_log(&self.dir.log())?;
+        if self.args.out.is_none() {
+            // Best effort: the file system may lack symbolic links.
+            let _ = self.dir.mark_latest();
+        }
+        // All clients share one thread: waking each other across threads costs more than a second core brings, and the
+        // system under test needs the other cores.
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .context("cannot start threads")?;
+        let dir = argument(self.dir.path());
+        let interrupt =
+            runtime.block_on(async { signals::interrupted(move |again| on_signal(again, &dir)) })?;
+        Ok((runtime, interrupt))
+    }
+
+    /// The context of an error that has ended the run.
+    pub(crate) fn ended_early(&self) -> String {
+        format!("the run ended early; what it recorded is in {}", self.dir.path().display())
+    }
+
+    /// Checks the run, saves the verdict and the report, and passes the result to `show` before it tidies up.
+    pub(crate) fn judge(
+        &self,
+        runtime: &Runtime,
+        show: impl FnOnce(&RunJudged) -> anyhow::Result<()>,
+    ) -> anyhow::Result<RunJudged> {
+        // Checked on another thread, while the runtime listens for Ctrl-C.
+        JUDGING.store(true, Ordering::Relaxed);
+        let dir = self.dir.clone();
+        let judged =
+            runtime.block_on(runtime.spawn_blocking(move || judge::judge_run(&dir, &Limits::default())));
+        let judged = judged.context("the checkers panicked")??;
+        judge::save(&self.dir, &judged);
+        show(&judged)?;
+        if self.args.out.is_none() {
+            index::update_above(self.dir.path());
+        }
+        Ok(judged)
+    }
+
+    /// Deletes the nodes' data, unless the user wants to keep it.
+    pub(crate) fn drop_data(&self) {
+        if !self.args.keep_data
+            && let Err(error) = self.dir.drop_data()
+        {
+            eprint(&format!(
+                "ordeal: cannot delete the nodes' data in {}: {error}",
+                self.dir.path().display()
+            ));
+        }
+    }
+}
+
+/// Injecting and verifying faults needs file descriptors.
+fn warn_of_few_files(plan: &Plan) {
+    let needed = 32 + 4 * plan.all_nodes() + plan.concurrency;
+    let allowed = getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(_, hard)| hard);
+    if allowed < needed as u64 {
+        eprint(&format!(
+            "ordeal: this run needs about {needed} open files, but the limit is {allowed}: raise it (`ulimit -n`), or faults may fail"
+        ));
+    }
+}
+
+/// Creates the run directory: that of `--out`, or one named after target, workload, time and seed.
+fn create_dir(out: Option<&Path>, resolved: &Resolved) -> anyhow::Result<RunDir> {
+    let plan = &resolved.plan;
+    let refused = |path: &Path, e: std::io::Error| {
+        UsageError(format!("cannot create the run directory {}: {e}", path.display()))
+    };
+    if let Some(out) = out {
+        return RunDir::create(out).map_err(|e| refused(out, e).into());
+    }
+    let kind = format!("{}-{}", resolved.target.name(), plan.workload);
+    let name = format!("{}-{}", crate::stamp::now(), plan.seed);
+    // Two runs may start in the same second with the same seed.
+    let mut path = Path::new("results").join(&kind).join(&name);
+    for again in 2.. {
+        match RunDir::create(&path) {
+            Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists && again < 1_000 => {
+                path.set_file_name(format!("{name}-{again}"));
+            }
+            created => return created.map_err(|e| refused(&path, e).into()),
+        }
+    }
+    unreachable!("the loop ends by returning")
+}
+
+/// Sends the harness's own log to a file.
+fn start_log(path: &Path) -> anyhow::Result<()> {
+    let file = OpenOptions::new()
+        .create(true)
+        .append(true)
+        .open(path)
+        .with_context(|| path.display().to_string())?;
+    tracing_subscriber::fmt()
+        .with_max_level(tracing::Level::INFO)
+        .with_writer(std::sync::Mutex::new(file))
+        .with_ansi(false)
+        .init();
+    Ok(())
+}
+
+/// The first Ctrl-C (or TERM, or HUP) heals the faults and stops the nodes; a second one, or one while the checkers are
+/// at work, ends the program at once.
+fn on_signal(again: bool, dir: &str) {
+    if JUDGING.load(Ordering::Relaxed) {
+        eprint(&format!("ordeal: interrupted; the run is saved, check it with `ordeal check {dir}`"));
+        std::process::exit(Exit::Harness as i32);
+    }
+    if again {
+        eprint(&format!("ordeal: stopped at once; what was recorded is in {dir}"));
+        std::process::exit(Exit::Harness as i32);
+    }
+    eprint("ordeal: interrupted; healing and stopping (again to stop at once)");
+}

@@ -1,0 +1,125 @@
+//! Checks a run while it goes on, by reading its growing history. Any prefix of a history can be checked.
+
+use std::fs::File;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ordeal_core::{Anomaly, Phase};
+use ordeal_formats::{ReadError, Reader};
+use ordeal_runner::{Progress, RunConfig};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::run::{OPTIONS, violations_in};
+
+/// The least time between two checks. It is shorter for runs without final reads, because `shrink` has short loads.
+const PAUSE: Duration = Duration::from_secs(2);
+const PAUSE_SHORT: Duration = Duration::from_millis(400);
+/// Checking takes at most one part in this many of the time, because the system under test needs the machine.
+const SHARE: u32 = 4;
+/// The interval at which the progress is read.
+const STEP: Duration = Duration::from_millis(10);
+
+/// The violations so far in a run that is still going on. It takes as long as checking the history does.
+///
+/// # Errors
+/// When the history cannot be read.
+pub fn violations_so_far(config: &RunConfig) -> Result<Vec<Anomaly>, ReadError> {
+    let file = File::open(config.dir.history()).map_err(|e| ReadError { line: 1, why: e.to_string() })?;
+    let reader = Reader::open(Box::new(file), &OPTIONS)?;
+    violations_in(&config.dir, &config.plan, &*config.workload, reader)
+}
+
+/// Which runs end without final reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SkipFinalReads {
+    /// None.
+    Never,
+    /// Those whose load a violation has ended.
+    AfterViolation,
+    /// All.
+    Always,
+}
+
+/// An anomaly that was found during the load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Found<'a> {
+    /// Its name.
+    pub anomaly: &'a str,
+    /// Whether it is one of those that end the load.
+    pub ends_load: bool,
+}
+
+/// Ends the load of a run soon after the first of the `wanted` anomalies, or after any if none is named. To skip the
+/// final reads, it replaces the run's interrupt. Must be called in the runtime of the run, before that starts.
+pub fn stop_at_violation(
+    config: &mut RunConfig,
+    wanted: Vec<String>,
+    skip: SkipFinalReads,
+    report: impl Fn(Found<'_>) + Send + 'static,
+) {
+    let (watched, (end, ended)) = (config.clone(), watch::channel(false));
+    let (mut interrupt, progress) = (config.interrupt.clone(), Arc::clone(&config.progress));
+    if skip == SkipFinalReads::Never {
+        tokio::spawn(watch_load(watched, wanted, PAUSE, report));
+        return;
+    }
+    config.interrupt = ended;
+    tokio::spawn(async move {
+        let over = async {
+            while skip != SkipFinalReads::Always || !is_over(&progress) {
+                tokio::time::sleep(STEP).await;
+            }
+        };
+        tokio::select! {
+            Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => {}
+            true = watch_load(watched, wanted, PAUSE_SHORT, report) => {}
+            () = over => {}
+        }
+        end.send_replace(true);
+    });
+}
+
+/// Checks the history at intervals of at least `least`, and returns whether it has ended the load.
+async fn watch_load(
+    config: RunConfig,
+    wanted: Vec<String>,
+    least: Duration,
+    report: impl Fn(Found<'_>),
+) -> bool {
+    let (config, mut pause, mut has_reported) = (Arc::new(config), least, false);
+    loop {
+        tokio::time::sleep(pause).await;
+        match config.progress.phase() {
+            None | Some(Phase::Start) => continue,
+            Some(Phase::WarmUp | Phase::Load) => {}
+            Some(_) => return false,
+        }
+        let (began, checked) = (Instant::now(), Arc::clone(&config));
+        // An error is reported when the whole history is checked at the end.
+        let found = tokio::task::spawn_blocking(move || violations_so_far(&checked).unwrap_or_default());
+        let found = found.await.unwrap_or_default();
+        if let Some(anomaly) =
+            found.iter().find(|anomaly| wanted.is_empty() || wanted.contains(&anomaly.name))
+        {
+            report(Found { anomaly: &anomaly.name, ends_load: true });
+            config.progress.end_load(&anomaly.name);
+            return true;
+        }
+        if let (Some(other), false) = (found.first(), has_reported) {
+            has_reported = true;
+            report(Found { anomaly: &other.name, ends_load: false });
+        }
+        pause = least.max(began.elapsed() * (SHARE - 1));
+    }
+}
+
+fn is_over(progress: &Progress) -> bool {
+    match progress.phase() {
+        None | Some(Phase::Start | Phase::WarmUp) => false,
+        Some(Phase::Load) => progress.elapsed().is_some_and(|(so_far, all)| so_far >= all),
+        Some(_) => true,
+    }
+}

@@ -1,0 +1,22 @@
+//! Turns settings into a plan, and a plan into the target, workload and faults that carry it out.
+//!
+//! Everything that can be refused is refused here, before a process starts.
+
+mod error;
+mod faults;
+mod moved;
+mod on_request;
+mod plan_file;
+mod request;
+mod resolve;
+mod scratch;
+mod settings;
+mod systems;
+
+pub use error::PlanError;
+pub use on_request::{FaultParser, plan_of_session};
+pub use plan_file::{CLIENTS_MAX, KEYS_MAX, NODES_MAX, RATE_MAX, RATE_MIN, TIME_MS_MAX, read_plan};
+pub use request::{Concurrency, RunRequest, Upgrade};
+pub use resolve::{OP_TIMEOUT_MS, Resolved, check_promise, draw_seed, find_workload, resolve};
+pub use scratch::Scratch;
+pub use systems::{first_launch, this_program, version_option};

@@ -1,0 +1,78 @@
+//! Reads stored plans, and holds all plans to the limits of a run.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use ordeal_core::Plan;
+
+use crate::PlanError;
+
+/// The most keys that a workload uses.
+pub const KEYS_MAX: u64 = 1_000_000;
+/// The most nodes in a cluster.
+pub const NODES_MAX: u8 = 100;
+/// The most concurrent clients.
+pub const CLIENTS_MAX: u16 = 10_000;
+/// The longest duration, in milliseconds: a week.
+pub const TIME_MS_MAX: u64 = 7 * 24 * 3_600_000;
+/// The slowest rate, in operations per second.
+pub const RATE_MIN: f64 = 0.001;
+/// The fastest rate.
+pub const RATE_MAX: f64 = 10_000_000.0;
+/// The largest plan: enough for the faults of a week.
+const PLAN_BYTES_MAX: u64 = 256 << 20;
+/// The most characters of an error about a plan, which may quote it.
+const ERROR_CHARS_MAX: usize = 700;
+
+/// Reads a plan.
+///
+/// # Errors
+/// If it cannot be read, or has values out of range.
+pub fn read_plan(file: &Path) -> Result<Plan, PlanError> {
+    let wrong = |mut why: String| {
+        if let Some((at, _)) = why.char_indices().nth(ERROR_CHARS_MAX) {
+            why.replace_range(at.., "…");
+        }
+        PlanError::Invalid(format!("{}: {why}", file.display()))
+    };
+    let mut text = String::new();
+    let read = File::open(file).and_then(|file| file.take(PLAN_BYTES_MAX).read_to_string(&mut text));
+    if read.map_err(|e| wrong(e.to_string()))? as u64 == PLAN_BYTES_MAX {
+        return Err(wrong(format!("a plan must be smaller than {} MiB", PLAN_BYTES_MAX >> 20)));
+    }
+    let plan = Plan::from_json(text.trim_start_matches('\u{feff}')).map_err(wrong)?;
+    check_ranges(&plan).map_err(wrong)?;
+    Ok(plan)
+}
+
+/// Refuses values out of range.
+pub(crate) fn check_ranges(plan: &Plan) -> Result<(), String> {
+    if plan.nodes == 0
+        || plan.nodes.saturating_add(plan.joining) > usize::from(NODES_MAX)
+        || plan.concurrency == 0
+        || !(1..=KEYS_MAX).contains(&plan.keys)
+    {
+        return Err(format!(
+            "a plan needs 1 to {NODES_MAX} nodes, 1 to {KEYS_MAX} keys, and at least one client"
+        ));
+    }
+    if plan.rate.is_some_and(|rate| !(RATE_MIN..=RATE_MAX).contains(&rate)) {
+        return Err("rate must be from 0.001 to 10000000, or null".to_owned());
+    }
+    let times = [plan.warmup_ms, plan.duration_ms, plan.op_timeout_ms, plan.ready_timeout_ms];
+    let steps = plan.faults.iter().flat_map(|step| [step.at_ms, step.for_ms]);
+    let load_ms = plan.duration_ms;
+    if let Some(late) = plan.faults.iter().find(|step| step.at_ms.saturating_add(step.for_ms) > load_ms) {
+        return Err(format!(
+            "{} at {} ms for {} ms lasts longer than the load, which ends at {load_ms} ms",
+            late.fault, late.at_ms, late.for_ms
+        ));
+    }
+    if plan.concurrency > usize::from(CLIENTS_MAX)
+        || times.into_iter().chain(steps).any(|ms| ms > TIME_MS_MAX)
+    {
+        return Err("at most 10000 clients, and no duration above a week".to_owned());
+    }
+    Ok(())
+}

@@ -1,0 +1,79 @@
+//! What a user asks of a run.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The settings of a run. Each is described at the flag of `ordeal run` with the same name. What is left out comes from
+/// the stored plan, the manifest or Ordeal's defaults.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the flags have the one description of each setting")]
+pub struct RunRequest {
+    pub workload: Option<String>,
+    pub target: Option<String>,
+    pub plan: Option<PathBuf>,
+    pub load: Option<String>,
+    /// Whether a person or a test drives the cluster, so that no faults are scheduled.
+    pub is_session: bool,
+    pub prepare: Option<String>,
+    pub bug: Option<String>,
+    pub faults: Option<String>,
+    pub upgrade: Option<Upgrade>,
+    pub roll_back: bool,
+    pub clock_monotonic: bool,
+    pub nodes: Option<u8>,
+    pub join: Option<u8>,
+    pub regions: Option<String>,
+    pub duration: Option<Duration>,
+    pub warmup: Option<Duration>,
+    /// The inner `None` is the maximum.
+    pub rate: Option<Option<f64>>,
+    pub concurrency: Option<Concurrency>,
+    pub keys: Option<u64>,
+    pub op_timeout: Option<Duration>,
+    pub ready_timeout: Option<Duration>,
+    pub max_outage: Option<Duration>,
+    pub availability: Option<String>,
+    pub latency: Option<String>,
+    pub topology: Option<String>,
+    pub consistency_models: Option<String>,
+    pub seed: Option<u64>,
+    pub binary: Option<PathBuf>,
+    pub read_mode: Option<String>,
+    pub options: Vec<String>,
+    pub promise: Vec<String>,
+    pub check: Vec<String>,
+}
+
+/// A number of clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Concurrency {
+    /// This many in all.
+    Total(u16),
+    /// This many for each node that serves clients.
+    PerNode(u16),
+}
+
+impl Concurrency {
+    pub(crate) fn for_nodes(self, nodes: usize) -> usize {
+        match self {
+            Concurrency::Total(clients) => clients.into(),
+            Concurrency::PerNode(clients) => usize::from(clients) * nodes,
+        }
+    }
+}
+
+/// An upgrade from one version of a system to another.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Upgrade {
+    pub(crate) from: String,
+    pub(crate) to: String,
+}
+
+impl Upgrade {
+    /// Versions are names from the manifest, or programs.
+    pub fn new(from: &str, to: &str) -> Self {
+        Upgrade { from: from.to_owned(), to: to.to_owned() }
+    }
+}

@@ -1,0 +1,320 @@
+//! Turns a request into a plan, with everything that carries it out.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use ordeal_core::{Check, CheckTime, Fault, Plan, Target, Workload, names};
+use ordeal_nemesis::Clause;
+use ordeal_runner::{Progress, RunConfig, RunDir};
+use ordeal_targets::manifest::Manifest;
+use ordeal_targets::program_or_name;
+use tokio::sync::watch;
+
+use crate::error::{PlanError, invalid};
+use crate::faults::{asked_faults, choose_faults, fault_context, joining};
+use crate::plan_file::check_ranges;
+use crate::systems::{System, build_target, find_target};
+use crate::{
+    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, RunRequest, Scratch, first_launch, moved, on_request,
+    read_plan, settings, this_program,
+};
+
+/// The default number of clients: enough for concurrent operations on one key. Every second client only reads.
+const CLIENTS: Concurrency = Concurrency::PerNode(4);
+/// The default timeout of an operation.
+pub const OP_TIMEOUT_MS: u64 = 2_000;
+
+/// A plan and what carries it out.
+pub struct Resolved {
+    /// The plan.
+    pub plan: Plan,
+    /// Its target.
+    pub target: Arc<dyn Target>,
+    /// Its workload.
+    pub workload: Arc<dyn Workload>,
+    /// The kinds of fault that can be injected.
+    pub faults: Vec<Arc<dyn Fault>>,
+    /// For a session or a load command: what reads the faults that they inject themselves.
+    pub on_request: Option<FaultParser>,
+    /// Whether the target has processes, and so needs a sandbox.
+    pub processes: bool,
+    /// What the user should know about the changes to a stored plan.
+    pub notes: Vec<String>,
+    /// The files of a system that ships with Ordeal; deleted on drop.
+    _files: Option<Scratch>,
+}
+
+impl Resolved {
+    /// The input of a run in this directory. It needs `self` to stay alive.
+    ///
+    /// # Errors
+    /// As [`this_program`].
+    pub fn config(
+        &self,
+        dir: RunDir,
+        progress: Arc<Progress>,
+        interrupt: watch::Receiver<bool>,
+    ) -> Result<RunConfig, PlanError> {
+        Ok(RunConfig {
+            plan: self.plan.clone(),
+            target: Arc::clone(&self.target),
+            workload: Arc::clone(&self.workload),
+            faults: self.faults.clone(),
+            class: ordeal_nemesis::class,
+            dir,
+            harness: this_program()?,
+            capture: None,
+            progress,
+            interrupt,
+        })
+    }
+}
+
+/// Resolves the settings, or the plan file that they name.
+///
+/// # Errors
+/// Why such a run is impossible.
+pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
+    let mut notes = Vec::new();
+    let (mut plan, system, asked) = match &request.plan {
+        Some(file) => reread(file, request, &mut notes)?,
+        None => draft(request).map(|(plan, system, asked)| (plan, system, Some(asked)))?,
+    };
+    if let Some(manifest) = system.manifest().filter(|_| request.nodes.is_none()) {
+        plan.nodes = manifest.fixed_nodes(&plan.options)?.unwrap_or(plan.nodes);
+    }
+    if plan.all_nodes() > usize::from(NODES_MAX) {
+        return invalid(format!("--nodes and --join: at most {NODES_MAX} nodes in all"));
+    }
+    let has_clients = request.plan.is_some() || system.defaults().concurrency.is_some();
+    if (request.latency.is_some() || request.topology.is_some())
+        && !system.manifest().is_some_and(Manifest::speaks_maelstrom)
+    {
+        return invalid(
+            "--latency and --topology are for Maelstrom's nodes; for the latency of others, use --regions",
+        );
+    }
+    let workload = find_workload(&plan.workload)?;
+    check_promise(&*workload, &plan.promise)?;
+    let (target, files) = build_target(system, &plan)?;
+    if let Some(clients) = request.concurrency.or((!has_clients).then_some(CLIENTS)) {
+        plan.concurrency = clients.for_nodes(target.topology().serving(plan.all_nodes()).len());
+    }
+    if plan.concurrency > usize::from(CLIENTS_MAX) {
+        return invalid(format!("--concurrency: at most {CLIENTS_MAX} clients in all"));
+    }
+    check_ranges(&plan).map_err(|why| PlanError::Invalid(format!("{}: {why}", plan.target)))?;
+    let is_command = plan.workload == Plan::COMMAND;
+    if is_command && plan.load_command().is_none() {
+        return invalid(format!(
+            "`{}` has no clients for Ordeal: give a command for the load with --load",
+            plan.target
+        ));
+    }
+    if !is_command && !target.workloads().contains(&plan.workload.as_str()) {
+        let serves = target.workloads().join(", ");
+        return invalid(format!(
+            "target `{}` does not serve workload `{}`; it serves: {serves}",
+            plan.target, plan.workload
+        ));
+    }
+    if let Some(most) = target.objects_max(&plan.workload) {
+        plan.keys = plan.keys.min(most);
+    }
+    if request.prepare.is_some() && !request.is_session && !is_command {
+        return invalid("--prepare is for the faults that a command injects itself: it needs --load");
+    }
+    let processes = first_launch(&*target, plan.nodes, plan.joining)?.is_some();
+    let mut resolved = Resolved {
+        plan,
+        target,
+        workload,
+        faults: Vec::new(),
+        on_request: None,
+        processes,
+        notes,
+        _files: files,
+    };
+    let context = fault_context(&resolved, request)?;
+    choose_faults(&mut resolved, request, asked, &context)?;
+    if processes && (request.is_session || is_command) {
+        resolved.on_request = Some(on_request::prepare(&mut resolved, request, &context)?);
+    }
+    Ok(resolved)
+}
+
+/// The plan that the settings describe, still without faults, its system, and the faults requested.
+fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError> {
+    let system = request.target.as_deref().map(find_target).transpose()?;
+    let workload = match (&request.workload, &system) {
+        _ if request.load.is_some() => Plan::COMMAND.to_owned(),
+        (Some(workload), Some(System::Described(_, manifest, _))) => manifest.workload_named(workload),
+        (Some(workload), _) => workload.clone(),
+        (None, Some(System::Known(entry))) => entry.workload_for(request.bug.as_deref()).to_owned(),
+        (None, Some(System::Described(_, manifest, _))) => manifest.workload.clone(),
+        (None, None) => return invalid("name a workload or a target".to_owned()),
+    };
+    let asks = find_workload(&workload)?;
+    let system = match (system, ordeal_targets::default_target(&workload)) {
+        (Some(system), _) => system,
+        (None, Some(entry)) => System::Known(entry),
+        (None, None) if request.load.is_some() => {
+            return invalid("--load needs a --target".to_owned());
+        }
+        (None, None) => {
+            return invalid(format!(
+                "workload `{workload}` has no reference target; name one with --target: your system's manifest (`ordeal new \
+                 target` creates one), or `memory` to try the harness{}",
+                ordeal_targets::BUILD_HINT
+            ));
+        }
+    };
+    let version_option = system.version_option();
+    let target = system.name();
+    let usual_nodes = match &system {
+        System::Known(entry) => entry.default_nodes,
+        System::Described(_, manifest, _) => manifest.nodes,
+    };
+    let promise = system.manifest().map(|manifest| manifest.promised_for(&*asks)).unwrap_or_default();
+    let checks = system.manifest().map(Manifest::checks).transpose()?.unwrap_or_default();
+    let defaults = system.defaults();
+    let mut plan = Plan {
+        nodes: usual_nodes,
+        promise,
+        concurrency: defaults.concurrency.unwrap_or(1),
+        rate: defaults.rate.unwrap_or(Some(200.0)),
+        keys: defaults.keys.unwrap_or(20),
+        // A command has no warm-up.
+        warmup_ms: if workload == Plan::COMMAND { 0 } else { defaults.warmup_ms.unwrap_or(2_000) },
+        duration_ms: defaults.duration_ms.unwrap_or(20_000),
+        op_timeout_ms: defaults.op_timeout_ms.unwrap_or(OP_TIMEOUT_MS),
+        ready_timeout_ms: defaults.ready_timeout_ms.unwrap_or(60_000),
+        seed: draw_seed(),
+        checks,
+        ..Plan::nothing(&workload, target)
+    };
+    if let Some(script) = &request.load {
+        plan.checks.insert(0, load_command(script)?);
+    }
+    settings::apply(&mut plan, request)?;
+    if request.is_session {
+        if workload == Plan::COMMAND {
+            plan.checks.insert(0, on_request::idle_load(plan.duration_ms)?);
+        }
+        plan.joining = request.join.map_or(0, usize::from);
+        return Ok((plan, system, Vec::new()));
+    }
+    let mut asked = asked_faults(request, &*asks, &system, plan.duration_ms)?;
+    plan.joining = joining(request, &asked, system.joining(), plan.duration_ms)?;
+    if let Some(upgrade) = &request.upgrade {
+        let Some(name) = version_option else {
+            return invalid(format!("--upgrade: target `{target}` has only one version"));
+        };
+        if plan.options.contains_key(name) {
+            return invalid(format!(
+                "--upgrade sets the version in which nodes start: leave out the option `{name}`"
+            ));
+        }
+        if upgrade.from == upgrade.to {
+            return invalid("--upgrade: the old and the new version are the same");
+        }
+        let [from, to] = [&upgrade.from, &upgrade.to]
+            .map(|version| program_or_name(version).map_err(PlanError::io(version)));
+        plan.options.insert(name.to_owned(), from?);
+        let (to, back) = (to?, if request.roll_back { ", roll-back" } else { "" });
+        let whole = ordeal_nemesis::parse(&format!("{}(to={to}{back})", ordeal_nemesis::UPGRADE));
+        asked.extend(whole.map_err(|why| PlanError::Invalid(format!("--upgrade: {why}")))?);
+    }
+    Ok((plan, system, asked))
+}
+
+/// The plan of a file with the settings applied, its system, and the faults requested instead of its own.
+fn reread(
+    file: &Path,
+    request: &RunRequest,
+    notes: &mut Vec<String>,
+) -> Result<(Plan, System, Option<Vec<Clause>>), PlanError> {
+    let mut plan = read_plan(file)?;
+    let system = moved::system_of(&mut plan, request.target.as_deref())?;
+    if let Some(script) = &request.load {
+        if plan.workload != Plan::COMMAND {
+            return invalid(format!("--load: the plan runs the workload `{}`, not a command", plan.workload));
+        }
+        plan.checks.retain(|check| check.name != Plan::LOAD);
+        plan.checks.insert(0, load_command(script)?);
+    }
+    let planned = plan.faults.len();
+    settings::apply(&mut plan, request)?;
+    if plan.faults.len() < planned && request.faults.is_none() {
+        let (left_out, ms) = (planned - plan.faults.len(), plan.duration_ms);
+        notes.push(format!(
+            "{left_out} of the plan's {planned} faults start after the load of {ms} ms and are left out; use `--faults` to plan \
+             new ones"
+        ));
+    }
+    notes.extend(moved::missing_paths(&plan));
+    if request.faults.is_none() {
+        plan.joining = request.join.map_or(plan.joining, usize::from);
+        return Ok((plan, system, None));
+    }
+    let workload = find_workload(&plan.workload)?;
+    let asked = asked_faults(request, &*workload, &system, plan.duration_ms)?;
+    plan.joining = joining(request, &asked, system.joining(), plan.duration_ms)?;
+    Ok((plan, system, Some(asked)))
+}
+
+/// Checks that the workload has these promises, and knows their values.
+///
+/// # Errors
+/// The promise that is wrong.
+pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>) -> Result<(), PlanError> {
+    for (name, value) in promise {
+        let mut known = workload.promises().iter().chain([&ordeal_judge::AVAILABILITY]);
+        let Some(known) = known.find(|promise| promise.name == name) else {
+            let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();
+            let all = if all.is_empty() { "none".to_owned() } else { all.join(", ") };
+            return invalid(format!("workload `{}` has no promise `{name}`; it has: {all}", workload.name()));
+        };
+        (known.check)(value).map_err(|why| PlanError::Invalid(format!("the promise `{name}`: {why}")))?;
+    }
+    Ok(())
+}
+
+/// The command of `--load`. It runs in the current folder, and its output is kept.
+pub(crate) fn load_command(script: &str) -> Result<Check, PlanError> {
+    if script.trim().is_empty() {
+        return invalid("--load: the command is empty");
+    }
+    let folder =
+        std::env::current_dir().map_err(PlanError::io("the current directory"))?.display().to_string();
+    // At the end of the load the shell ignores SIGTERM and waits for the command.
+    let run = "cd \"$1\" && exec >&2 && trap : TERM && eval \"$2\"";
+    let command = ["/bin/sh", "-c", run, Plan::LOAD, &folder, script].map(str::to_owned).to_vec();
+    Ok(Check { name: Plan::LOAD.to_owned(), command, when: CheckTime::Load })
+}
+
+/// The workload of this name.
+///
+/// # Errors
+/// If there is none.
+pub fn find_workload(name: &str) -> Result<Arc<dyn Workload>, PlanError> {
+    match ordeal_workloads::find(name) {
+        Some(entry) => Ok(Arc::from((entry.build)())),
+        None if name == Plan::COMMAND => Ok(Arc::new(ordeal_workloads::command::Command)),
+        None => {
+            let known: Vec<_> = ordeal_workloads::WORKLOADS.iter().map(|w| w.name).collect();
+            let meant = names::meant(name, known.iter().copied());
+            invalid(format!("there is no workload `{name}`{meant}; there are: {}", known.join(", ")))
+        }
+    }
+}
+
+/// A seed for a run that was given none.
+pub fn draw_seed() -> u64 {
+    // Weak entropy is enough, because the seed is printed and stored. Below 2^32 it is short enough to type.
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let mut rng = ordeal_core::Rng::new(now.as_nanos() as u64 ^ (u64::from(std::process::id()) << 40));
+    rng.next_u64() >> 32
+}
