@@ -182,7 +182,9 @@ impl NodeFault for CrashAtLine {
         if let Some(stream) = ["stdout", "stderr"].into_iter().find(|stream| words.flag(stream)) {
             args["stream"] = json!(stream);
         }
-        if let Some(within_us) = words.value("within", "a time such as 500ms", ordeal_core::words::time_us)? {
+        if let Some(within_us) =
+            words.value("within", "a time such as 500ms", ordeal_core::arguments::time_us)?
+        {
             args["within_ms"] = json!(within_us.div_ceil(1_000));
         }
         Ok(())

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::words::{log_between, time_us};
+use ordeal_core::arguments::{log_between, time_us};
 use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@
 //! Args: [`selection`] and `"headroom_mb": 16`.
 
 use ordeal_core::Words;
-use ordeal_core::words::log_between;
+use ordeal_core::arguments::log_between;
 
 use crate::limits::{LimitKind, Resource};
 

@@ -12,7 +12,7 @@ mod beat;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::words::{log_between, share, time_us};
+use ordeal_core::arguments::{log_between, share, time_us};
 use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};

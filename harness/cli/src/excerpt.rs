@@ -62,8 +62,8 @@ impl Excerpt {
 }
 
 /// Whether a field matches its filter; a missing filter or field matches.
-fn is(asked: Option<&String>, said: Option<&impl ToString>) -> bool {
-    asked.is_none_or(|asked| said.is_none_or(|said| said.to_string() == *asked))
+fn is(asked: Option<&String>, actual: Option<&impl ToString>) -> bool {
+    asked.is_none_or(|asked| actual.is_none_or(|actual| actual.to_string() == *asked))
 }
 
 /// Applies an excerpt to a stream of events.

@@ -141,10 +141,10 @@ fn on_terminal(template: &str, mut line: impl FnMut() -> String, done: &AtomicBo
 
 /// Prints a line every [`LINE_INTERVAL`], and therefore none if reading takes less time.
 fn in_intervals(reading: &Reading, done: &AtomicBool) {
-    let mut said = Instant::now();
+    let mut last_shown = Instant::now();
     while !done.load(Ordering::Relaxed) {
-        if said.elapsed() >= LINE_INTERVAL {
-            said = Instant::now();
+        if last_shown.elapsed() >= LINE_INTERVAL {
+            last_shown = Instant::now();
             eprint(&format!("ordeal: {}", reading.line()));
         }
         std::thread::park_timeout(REFRESH);

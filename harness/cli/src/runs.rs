@@ -165,8 +165,8 @@ async fn run(
     out: PathBuf,
     mut ordered: watch::Receiver<Order>,
 ) -> anyhow::Result<PathBuf> {
-    let said = log(&out);
-    let file = fs::File::create(&said).with_context(|| said.display().to_string())?;
+    let log_file = log(&out);
+    let file = fs::File::create(&log_file).with_context(|| log_file.display().to_string())?;
     let mut command = Command::new(this_program()?);
     let campaign = Pid::this();
     // The run ends even if the campaign is killed.

@@ -11,7 +11,9 @@
 //! [`Checker`]; to break something, [`Fault`]. [`null`] has a do-nothing implementation of every trait. [`memory`] is a
 //! target without processes, correct or with a planted bug, for tests of the harness itself.
 
+pub mod arguments;
 mod checker;
+mod compat;
 mod effects;
 mod fault;
 mod fault_words;
@@ -40,10 +42,12 @@ mod timeline;
 mod topology;
 mod trigger;
 mod verdict;
-pub mod words;
 mod workload;
 
+pub use arguments::Words;
 pub use checker::{Checker, Intake, Limits, check_operations, judge_operations};
+#[allow(deprecated, reason = "exported for programs that still use it")]
+pub use compat::words;
 pub use effects::{Effect, Effects};
 pub use fault::{Applies, Cluster, Fault, Machine, Probe};
 pub use fault_words::fault_in_words;
@@ -66,7 +70,6 @@ pub use timeline::{FaultWindow, Outage, Phases, Timeline};
 pub use topology::{Restart, Role, Topology};
 pub use trigger::Trigger;
 pub use verdict::{Anomaly, Finding, Judgement, Totals, VERDICT_VERSION, Verdict, VerdictFile};
-pub use words::Words;
 pub use workload::{EndState, Promise, Workload};
 
 /// A boxed future, as returned by the asynchronous methods of object-safe traits.

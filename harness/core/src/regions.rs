@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::words::time_us;
+use crate::arguments::time_us;
 use crate::{End, names};
 
 const EXPECTED: &str =

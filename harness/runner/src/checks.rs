@@ -239,7 +239,7 @@ mod tests {
     async fn a_test_suite_passes_only_if_it_exits_with_0() {
         let folder = tempfile::tempdir().unwrap();
         let dir = RunDir::create(&folder.path().join("run")).unwrap();
-        for (script, verdict, said) in [
+        for (script, verdict, printed) in [
             ("echo 12 passed", Verdict::Valid, "12 passed"),
             ("echo 1 failed >&2; exit 101", Verdict::Invalid, "(exit status: 101): 1 failed"),
             ("exit 3", Verdict::Invalid, "exit status: 3"),
@@ -260,7 +260,7 @@ mod tests {
         ] {
             let (_stop, stopped) = watch::channel(false);
             let finding = run(&check(script), Role::Load, &dir, 1, stopped).await;
-            assert!(finding.verdict == verdict && finding.summary.contains(said), "{script}: {finding:?}");
+            assert!(finding.verdict == verdict && finding.summary.contains(printed), "{script}: {finding:?}");
         }
         let (_stop, stopped) = watch::channel(true);
         let cut_short = run(&check("sleep 1000; true"), Role::Load, &dir, 1, stopped).await;

@@ -83,7 +83,7 @@ impl Clients {
         let mut workers: Vec<Worker<'_>> =
             (0..self.serving_founders).map(|thread| Worker::new(self, source, thread)).collect();
         let mut tried: BTreeMap<String, Tried> = BTreeMap::new();
-        let (mut said, mut backoff) = (false, Backoff::default());
+        let (mut has_explained, mut backoff) = (false, Backoff::default());
         for turn in 0.. {
             let at = turn % workers.len();
             let Some(op) = workers[at].next(stop).await else { break };
@@ -116,10 +116,10 @@ impl Clients {
                 if over || deserted || (turn >= ASKED && nobody_serves) {
                     return Err(LoadError::NoContact(why));
                 }
-                if !said {
+                if !has_explained {
                     self.progress.wait(Some(why));
                 }
-                said = true;
+                has_explained = true;
             }
             if !succeeded && turn >= ASKED {
                 backoff.wait().await;

@@ -3,7 +3,7 @@
 //! In a plan: `{"nodes": ["n1"], "offset_ms": 60000}`; for a strobe, also `"period_ms": 100`; for a drift,
 //! `"ppm": -2000` instead of the offset. `"monotonic": true` skews the monotonic clock as well.
 
-use ordeal_core::{Rng, Words, words};
+use ordeal_core::{Rng, Words, arguments};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -105,12 +105,12 @@ impl ClockFault {
     pub(super) fn draw(self, rng: &mut Rng, nodes: usize, has_primary: bool, monotonic: bool) -> Value {
         let mut args = json!({ "nodes": draw_whom(rng, nodes, has_primary) });
         let sign = *rng.pick(&[1, -1]);
-        let signed = |rng: &mut Rng, (least, most)| sign * words::log_between(rng, least, most) as i64;
+        let signed = |rng: &mut Rng, (least, most)| sign * arguments::log_between(rng, least, most) as i64;
         match self {
             ClockFault::Step => args["offset_ms"] = json!(signed(rng, OFFSETS_MS)),
             ClockFault::Strobe => {
                 args["offset_ms"] = json!(signed(rng, OFFSETS_MS));
-                args["period_ms"] = json!(words::log_between(rng, PERIODS_MS.0, PERIODS_MS.1));
+                args["period_ms"] = json!(arguments::log_between(rng, PERIODS_MS.0, PERIODS_MS.1));
             }
             ClockFault::Drift => args["ppm"] = json!(signed(rng, PPMS)),
         }
@@ -127,7 +127,7 @@ impl ClockFault {
                 if let Some(offset_ms) = words.take(signed_ms) {
                     args["offset_ms"] = json!(offset_ms);
                 }
-                let period = |text: &str| words::time_us(text).map(|us| us / 1_000).filter(|ms| *ms > 0);
+                let period = |text: &str| arguments::time_us(text).map(|us| us / 1_000).filter(|ms| *ms > 0);
                 if self == ClockFault::Strobe
                     && let Some(period_ms) = words.value("period", "a time like 100ms", period)?
                 {
@@ -135,7 +135,8 @@ impl ClockFault {
                 }
             }
             ClockFault::Drift => {
-                let share = |text: &str| signed(text, words::share).map(|share| (share * 1e6).round() as i64);
+                let share =
+                    |text: &str| signed(text, arguments::share).map(|share| (share * 1e6).round() as i64);
                 let ppm = words.value("ppm", "a whole number like -2000", |text| text.parse().ok())?;
                 let share = words.value("drift", "a share like -5%", share)?;
                 if let Some(ppm) = ppm.or(share) {
@@ -201,7 +202,7 @@ fn draw_whom(rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
 
 /// Reads a duration with an optional sign, in milliseconds.
 fn signed_ms(text: &str) -> Option<i64> {
-    let us = signed(text, |text| words::time_us(text).map(|us| us as f64))?;
+    let us = signed(text, |text| arguments::time_us(text).map(|us| us as f64))?;
     Some((us / 1e3).round() as i64)
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::words::{log_between, share};
+use ordeal_core::arguments::{log_between, share};
 use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordeal_core::words::share;
+use ordeal_core::arguments::share;
 use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! When faults are injected: the times that a clause of `--faults` names, and the injections that they mean.
 
 use ordeal_core::Trigger;
-use ordeal_core::words::time_us;
+use ordeal_core::arguments::time_us;
 
 use super::triggers;
 

@@ -31,7 +31,7 @@ pub(super) fn read(keyword: &str, words: &[&str]) -> Result<Trigger, String> {
     };
     let operation = |word: &str| (!["write", "writes"].contains(&word)).then(|| word.to_owned());
     Ok(match (keyword, condition) {
-        ("after", [time]) if ordeal_core::words::time_us(time).is_some() => {
+        ("after", [time]) if ordeal_core::arguments::time_us(time).is_some() => {
             return Err(format!("for a time, say `at {time}`"));
         }
         ("after", [f]) if f.parse::<u64>().is_err() => {

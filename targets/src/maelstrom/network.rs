@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::words::time_us;
+use ordeal_core::arguments::time_us;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

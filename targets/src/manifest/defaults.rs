@@ -33,7 +33,7 @@ pub(super) struct Millis(u64);
 
 impl<'de> Deserialize<'de> for Millis {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let us = toml::Value::deserialize(from)?.as_str().and_then(ordeal_core::words::time_us);
+        let us = toml::Value::deserialize(from)?.as_str().and_then(ordeal_core::arguments::time_us);
         let us = us.ok_or_else(|| {
             D::Error::custom("expected a duration in quotes, like \"500ms\", \"30s\" or \"2m\"")
         })?;

@@ -56,11 +56,11 @@ impl Program {
             },
             Err(_) => format!("did not end within {} ms", timeout.as_millis()),
         };
-        let said = [err, out].map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
-        let said =
-            said.into_iter().find(|text| !text.is_empty()).unwrap_or_else(|| "it said nothing".to_owned());
-        let from = said.char_indices().rev().nth(QUOTE_CHARS_MAX).map_or(0, |(at, _)| at);
-        Err(format!("{name} {how}: {}", &said[from..]))
+        let output = [err, out].map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
+        let output =
+            output.into_iter().find(|text| !text.is_empty()).unwrap_or_else(|| "it said nothing".to_owned());
+        let from = output.char_indices().rev().nth(QUOTE_CHARS_MAX).map_or(0, |(at, _)| at);
+        Err(format!("{name} {how}: {}", &output[from..]))
     }
 }
 

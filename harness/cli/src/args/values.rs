@@ -39,7 +39,7 @@ pub(crate) struct Rate(pub(crate) Option<f64>);
 /// Reads `500ms`, `2.5s`, `2m` or `1h`.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let expected = || format!("expected a duration like 500ms, 30s, 2m or 1h, not `{text}`");
-    let ms = ordeal_core::words::time_us(text).ok_or_else(expected)?.div_ceil(1_000);
+    let ms = ordeal_core::arguments::time_us(text).ok_or_else(expected)?.div_ceil(1_000);
     (ms <= TIME_MS_MAX).then(|| Duration::from_millis(ms)).ok_or_else(|| "at most 168h".to_owned())
 }
 

@@ -50,8 +50,8 @@ fn row(what: &str, operations: u64, seconds: f64, peak_bytes: Option<u64>) {
 fn ordeal(args: &[&str]) -> anyhow::Result<Output> {
     let output = Command::new(this_program()?).args(args).output().context("cannot start this program")?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
-        bail!("`ordeal {}` ended with {}: {}", args.join(" "), output.status, said.trim());
+        let printed = String::from_utf8_lossy(&output.stderr);
+        bail!("`ordeal {}` ended with {}: {}", args.join(" "), output.status, printed.trim());
     }
     Ok(output)
 }
@@ -64,8 +64,8 @@ fn timed(args: &[&str]) -> anyhow::Result<(f64, Output)> {
 
 /// The peak memory that `--timing` prints.
 fn peak_bytes(output: &Output) -> Option<u64> {
-    let said = String::from_utf8_lossy(&output.stdout);
-    let timing = said.lines().find_map(|line| line.trim().strip_prefix("timing "))?;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let timing = printed.lines().find_map(|line| line.trim().strip_prefix("timing "))?;
     let timing: Value = serde_json::from_str(timing).ok()?;
     Some(timing["peak_memory_mb"].as_u64()? * 1_000_000)
 }

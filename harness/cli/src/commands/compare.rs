@@ -103,8 +103,8 @@ impl Campaign for InTurn {
 
     fn ended(&mut self, what: String, out: &Path, interrupted: bool) -> anyhow::Result<()> {
         if !out.join("verdict.json").exists() && !interrupted {
-            let said = std::fs::read_to_string(runs::log(out)).unwrap_or_default();
-            return usage(format!("{what} could not be run:\n{}", said.trim_end()));
+            let log = std::fs::read_to_string(runs::log(out)).unwrap_or_default();
+            return usage(format!("{what} could not be run:\n{}", log.trim_end()));
         }
         let _ = std::fs::remove_file(runs::log(out));
         Ok(())

@@ -74,8 +74,8 @@ impl Campaign for Repeat {
     }
 
     fn ended(&mut self, id: u32, out: &Path, _interrupted: bool) -> anyhow::Result<()> {
-        let said = self.counts.add(Ran::read(out), out);
-        self.progress.say(&format!("run {id}: {said}"));
+        let outcome = self.counts.add(Ran::read(out), out);
+        self.progress.say(&format!("run {id}: {outcome}"));
         self.progress.advance();
         // With a verdict, the output is not needed.
         if out.join("verdict.json").exists() {
@@ -112,7 +112,7 @@ impl Counts {
         }
         self.runs += 1;
         self.failed += u32::from(verdict == Verdict::Invalid);
-        let seen = ran.seen(out);
+        let seen = ran.detections(out);
         for name in &ran.anomalies {
             let after_s = seen.get(name).map(|seen| seen.after_s);
             self.anomalies.entry(name.clone()).or_default().push(after_s);

@@ -7,7 +7,7 @@
 
 mod journal;
 mod result;
-mod words;
+mod sentence;
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -84,7 +84,7 @@ fn begin(args: &ShrinkArgs, source: &Source) -> anyhow::Result<Begun> {
         ));
     };
     let run = source.file.parent().unwrap_or(Path::new("."));
-    let seen = ran.seen(run);
+    let seen = ran.detections(run);
     let end = Moment { ms: source.plan.duration_ms, writes: 0 };
     let complete = |anomaly: &String| seen.get(anomaly).map_or(end, |seen| seen.load);
     // The earliest anomaly allows the shortest runs.
@@ -234,7 +234,7 @@ impl Campaign for Search {
         let measures = trial.reduction.is_none();
         let outcome = match Ran::read(out) {
             Some(ran) if ran.anomalies.contains(&self.anomaly) => {
-                let seen = ran.seen(out);
+                let seen = ran.detections(out);
                 let end = Moment { ms: trial.candidate.plan.duration_ms, writes: 0 };
                 Outcome::Failed(seen.get(&self.anomaly).map_or(end, |seen| seen.load))
             }

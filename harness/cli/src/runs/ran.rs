@@ -47,7 +47,7 @@ impl Ran {
 
     /// When each anomaly was first complete, by name, as far as the history tells. The history is read once, and only
     /// if there is an anomaly.
-    pub(crate) fn seen(&self, run: &Path) -> BTreeMap<String, Seen> {
+    pub(crate) fn detections(&self, run: &Path) -> BTreeMap<String, Detection> {
         let events = violations(&self.judgement).flat_map(|anomaly| &anomaly.events);
         let mut times: BTreeMap<u64, Option<u64>> = events.map(|index| (*index, None)).collect();
         let Some(starts) = (!times.is_empty()).then(|| Starts::read(run, &mut times)).flatten() else {
@@ -82,7 +82,7 @@ fn violations(judgement: &Judgement) -> impl Iterator<Item = &Anomaly> {
 
 /// When a violation was complete.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Seen {
+pub(crate) struct Detection {
     /// From the first operation, in seconds.
     pub(crate) after_s: f64,
     /// From the start of the load with faults.
@@ -123,10 +123,10 @@ impl Starts {
         Some(Starts { first_ns, load_ns, writes_ns })
     }
 
-    fn until(&self, time_ns: u64) -> Seen {
+    fn until(&self, time_ns: u64) -> Detection {
         let since = |from_ns: Option<u64>| time_ns.saturating_sub(from_ns.unwrap_or(0));
         let writes = self.writes_ns.partition_point(|at_ns| *at_ns <= time_ns) as u64;
-        Seen {
+        Detection {
             after_s: since(self.first_ns) as f64 / 1e9,
             load: Moment { ms: since(self.load_ns) / 1_000_000, writes },
         }
@@ -135,8 +135,8 @@ impl Starts {
 
 /// Why a run has no verdict: the last message of Ordeal in its output, else the last line.
 pub(crate) fn why_not_run(out: &Path) -> String {
-    let said = fs::read_to_string(super::log(out)).unwrap_or_default();
-    let own = said.lines().rev().find_map(|line| line.strip_prefix("ordeal: "));
-    let last = own.or_else(|| said.lines().rev().find(|line| !line.trim().is_empty()));
+    let log = fs::read_to_string(super::log(out)).unwrap_or_default();
+    let own = log.lines().rev().find_map(|line| line.strip_prefix("ordeal: "));
+    let last = own.or_else(|| log.lines().rev().find(|line| !line.trim().is_empty()));
     last.unwrap_or("it printed nothing").to_owned()
 }

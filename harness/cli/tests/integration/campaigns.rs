@@ -37,9 +37,9 @@ fn options_override_a_plan() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("plan.json");
     let plan = |args: &[&str]| {
-        let said = output(&[&["run", "--dry-run"], args].concat());
-        assert_eq!(code(&said), 0, "{}", stderr(&said));
-        (serde_json::from_str::<Value>(&stdout(&said)).unwrap(), stdout(&said), stderr(&said))
+        let printed = output(&[&["run", "--dry-run"], args].concat());
+        assert_eq!(code(&printed), 0, "{}", stderr(&printed));
+        (serde_json::from_str::<Value>(&stdout(&printed)).unwrap(), stdout(&printed), stderr(&printed))
     };
     let asked = [
         "patients",
@@ -54,14 +54,14 @@ fn options_override_a_plan() {
     std::fs::write(&file, text_before).unwrap();
     let changed = |more: &[&str]| plan(&[&["--plan", text(&file)], more].concat());
     assert_eq!(changed(&[]).0, before);
-    let (after, _, said) =
+    let (after, _, printed) =
         changed(&["--for", "2s", "--rate", "50", "--keys", "2", "--seed", "9", "--warmup", "0s"]);
     assert_eq!(after["faults"].as_array().unwrap().len(), 1, "{after}");
     assert_eq!(
         (after["faults"][0]["for_ms"].as_u64(), after["fault_kinds"][0].as_str()),
         (Some(1_000), Some("kill"))
     );
-    assert!(said.contains("1 of the plan's 2 faults start after the load"), "{said}");
+    assert!(printed.contains("1 of the plan's 2 faults start after the load"), "{printed}");
     for (name, value) in
         [("rate", 50.0), ("keys", 2.0), ("seed", 9.0), ("warmup_ms", 0.0), ("concurrency", 20.0)]
     {
@@ -87,12 +87,12 @@ fn repeat_reports_how_often_a_plan_fails() {
     let dir = tempfile::tempdir().unwrap();
     let failing = run(dir.path(), "run", "stale-read");
     let out = dir.path().join("again");
-    let said = output(&["repeat", text(&failing), "--runs", "4", "--jobs", "2", "--out", text(&out)]);
-    assert_eq!(code(&said), 1, "{}{}", stdout(&said), stderr(&said));
+    let printed = output(&["repeat", text(&failing), "--runs", "4", "--jobs", "2", "--out", text(&out)]);
+    assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
     assert!(
-        stdout(&said).starts_with("4 of 4 runs fail with `nonlinearizable`; above 47 %"),
+        stdout(&printed).starts_with("4 of 4 runs fail with `nonlinearizable`; above 47 %"),
         "{}",
-        stdout(&said)
+        stdout(&printed)
     );
     assert!((1..=4).all(|n| out.join(n.to_string()).join("verdict.json").exists()));
     let fixed = output(&[
@@ -116,15 +116,15 @@ fn a_failing_run_shrinks_to_a_smaller_plan_that_fails() {
     let failing = run(dir.path(), "run", "stale-read");
     let out = dir.path().join("small plan");
     let shrink = || output(&["shrink", text(&failing), "--budget", "5m", "--jobs", "2", "--out", text(&out)]);
-    let said = shrink();
-    assert_eq!(code(&said), 0, "{}{}", stdout(&said), stderr(&said));
+    let printed = shrink();
+    assert_eq!(code(&printed), 0, "{}{}", stdout(&printed), stderr(&printed));
     assert!(
-        stdout(&said).starts_with("Without any fault: ")
-            && stdout(&said).contains("runs fail with `nonlinearizable`"),
+        stdout(&printed).starts_with("Without any fault: ")
+            && stdout(&printed).contains("runs fail with `nonlinearizable`"),
         "{}",
-        stdout(&said)
+        stdout(&printed)
     );
-    assert!(stdout(&said).contains(&format!("--plan '{}/plan.json'", text(&out))), "{}", stdout(&said));
+    assert!(stdout(&printed).contains(&format!("--plan '{}/plan.json'", text(&out))), "{}", stdout(&printed));
     let (before, after) = (json(&failing.join("plan.json")), json(&out.join("plan.json")));
     let is_smaller = |plan: &Value| {
         ["concurrency", "keys", "duration_ms"].iter().all(|name| plan[name].as_f64() < before[name].as_f64())
@@ -147,13 +147,15 @@ fn an_interrupted_search_keeps_the_smallest_plan_so_far() {
     let out = dir.path().join("small");
     let mut search = ordeal(&["shrink", text(&failing), "--jobs", "1", "--out", text(&out)]);
     let mut search = search.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut said = BufReader::new(search.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let mut printed = BufReader::new(search.stderr.take().unwrap()).lines().map(Result::unwrap);
     assert!(
-        said.by_ref().any(|line| line.contains("smaller: ") && !line.contains("final reads")),
+        printed.by_ref().any(|line| line.contains("smaller: ") && !line.contains("final reads")),
         "a smaller plan is found"
     );
     assert!(Command::new("kill").args(["-INT", &search.id().to_string()]).status().unwrap().success());
-    assert!(said.any(|line| line.contains("interrupted; `ordeal shrink") && line.ends_with("` continues")));
+    assert!(
+        printed.any(|line| line.contains("interrupted; `ordeal shrink") && line.ends_with("` continues"))
+    );
     let ended = search.wait_with_output().unwrap();
     assert_eq!(code(&ended), 3);
     assert!(stdout(&ended).contains("runs fail with `nonlinearizable`"), "{}", stdout(&ended));
@@ -185,9 +187,9 @@ fn unusable_input_is_refused_with_the_reason() {
         (vec!["search", "register", "--target", "memory", "--", "--seed", "1"], "leave out"),
         (vec!["merge", text(&valid)], "neither a search nor an audit"),
     ] {
-        let said = output(&args);
-        assert_eq!(code(&said), 2, "{args:?}: {}", stderr(&said));
-        assert!(stderr(&said).contains(why), "{args:?}: {}", stderr(&said));
+        let printed = output(&args);
+        assert_eq!(code(&printed), 2, "{args:?}: {}", stderr(&printed));
+        assert!(stderr(&printed).contains(why), "{args:?}: {}", stderr(&printed));
     }
 }
 
@@ -200,17 +202,17 @@ fn parts_of_a_search_are_merged() {
             "search", "register", "--target", "memory", "--budget", "3s", "--jobs", "1", "--shard", shard,
         ];
         args.extend(["--out", text(&out), "--", "--bug", "stale-read"]);
-        let said = output(&args);
-        assert_eq!(code(&said), 1, "{}{}", stdout(&said), stderr(&said));
-        assert!(stdout(&said).contains("`nonlinearizable` in "), "{}", stdout(&said));
+        let printed = output(&args);
+        assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
+        assert!(stdout(&printed).contains("`nonlinearizable` in "), "{}", stdout(&printed));
         (json(&out.join("search.json"))["found"]["runs"].as_u64().unwrap(), out)
     };
     let (first, second) = (search("a", "1/3"), search("b", "2/3"));
-    let said = output(&["merge", text(&first.1), text(&second.1), text(&first.1)]);
-    assert_eq!(code(&said), 1, "{}{}", stdout(&said), stderr(&said));
-    assert!(stdout(&said).contains(&format!("in {} runs", first.0 + second.0)), "{}", stdout(&said));
-    assert!(stderr(&said).contains("duplicate part 1/3"), "{}", stderr(&said));
-    assert!(stderr(&said).contains("missing parts: 3/3"), "{}", stderr(&said));
+    let printed = output(&["merge", text(&first.1), text(&second.1), text(&first.1)]);
+    assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
+    assert!(stdout(&printed).contains(&format!("in {} runs", first.0 + second.0)), "{}", stdout(&printed));
+    assert!(stderr(&printed).contains("duplicate part 1/3"), "{}", stderr(&printed));
+    assert!(stderr(&printed).contains("missing parts: 3/3"), "{}", stderr(&printed));
     // A search without `--shard` is its own only part.
     let (whole, mut contents) = (dir.path().join("whole"), json(&first.1.join("search.json")));
     contents["shard"] = Value::Null;
@@ -231,15 +233,15 @@ fn an_audit_says_how_often_a_bug_is_caught() {
         let mut args =
             vec!["audit", "memory", "--bug", "stale-read", "--all-runs", "--seed", "5", "--runs", "3"];
         args.extend(["--for", "1s", "--jobs", "2", "--shard", shard, "--out", text(&out)]);
-        let said = output(&args);
-        assert_eq!(code(&said), 0, "{}{}", stdout(&said), stderr(&said));
+        let printed = output(&args);
+        assert_eq!(code(&printed), 0, "{}{}", stdout(&printed), stderr(&printed));
         out
     };
     let parts = ["1/2", "2/2"].map(audit);
-    let said = output(&["merge", text(&parts[0]), text(&parts[1])]);
-    assert_eq!(code(&said), 0, "{}{}", stdout(&said), stderr(&said));
-    assert!(stdout(&said).contains("caught in 3 of 3 runs, above 36 %"), "{}", stdout(&said));
-    assert!(stderr(&said).is_empty(), "{}", stderr(&said));
+    let printed = output(&["merge", text(&parts[0]), text(&parts[1])]);
+    assert_eq!(code(&printed), 0, "{}{}", stdout(&printed), stderr(&printed));
+    assert!(stdout(&printed).contains("caught in 3 of 3 runs, above 36 %"), "{}", stdout(&printed));
+    assert!(stderr(&printed).is_empty(), "{}", stderr(&printed));
 }
 
 #[test]
@@ -254,9 +256,9 @@ fn a_merge_passes_only_if_it_is_complete_and_mostly_decided() {
         let found = json!({"runs": 9, "failed": 0, "undecided": undecided, "violations": []});
         let part = json!({"what": "register", "shard": shard, "seconds": 1, "found": found});
         std::fs::write(dir.path().join("search.json"), part.to_string()).unwrap();
-        let said = output(&["merge", text(dir.path())]);
-        let all = stdout(&said) + &stderr(&said);
-        assert!(code(&said) == exit && all.contains(words), "{shard}: {}: {all}", code(&said));
+        let printed = output(&["merge", text(dir.path())]);
+        let all = stdout(&printed) + &stderr(&printed);
+        assert!(code(&printed) == exit && all.contains(words), "{shard}: {}: {all}", code(&printed));
     }
 }
 
@@ -294,10 +296,10 @@ fn a_comparison_claims_only_what_its_runs_support() {
         ("vvvvv", "vvvvv", 100, &json!({"faults": kill}), 2, "different faults"),
         ("vvvvv", "vvvvv", 100, &json!({"faults": kill, "seed": 9}), 2, "different schedules"),
     ] {
-        let said =
+        let printed =
             output(&["compare", text(&build("a", a, 100, &same)), text(&build("b", b, percent, changes))]);
-        let all = stdout(&said) + &stderr(&said);
-        assert!(code(&said) == exit && all.contains(words), "{words}: {}: {all}", code(&said));
+        let all = stdout(&printed) + &stderr(&printed);
+        assert!(code(&printed) == exit && all.contains(words), "{words}: {}: {all}", code(&printed));
     }
     // A load that was planned for 1000 s, but ended after about one.
     let stopped = build("stopped", "v", 100, &json!({"duration_ms": 1_000_000})).join("0");
@@ -321,8 +323,8 @@ fn the_anomaly_that_ended_the_load_counts_as_one_of_the_run() {
     );
     let verdict = out.join("verdict.json");
     std::fs::write(&verdict, json(&verdict).to_string().replace("nonlinearizable", "later")).unwrap();
-    let said = stderr(&output(&["shrink", text(&out), "--anomaly", "lost"]));
-    assert!(said.contains("later") && said.ends_with(", nonlinearizable\n"), "{said}");
+    let printed = stderr(&output(&["shrink", text(&out), "--anomaly", "lost"]));
+    assert!(printed.contains("later") && printed.ends_with(", nonlinearizable\n"), "{printed}");
 }
 
 #[test]
@@ -368,10 +370,10 @@ fn summaries_for_ci_agree_with_the_exit_code() {
         let out = dir.path().join(exit.to_string());
         let mut args = vec!["run", "register", "--target", "memory", "--for", "1s", "--warmup", "200ms"];
         args.extend(["--rate", "2000", "--bug", bug, "--expect", "invalid", "--out", text(&out)]);
-        let said = output(&[&args[..], &["--junit", text(&junit), "--markdown", text(&page)]].concat());
+        let printed = output(&[&args[..], &["--junit", text(&junit), "--markdown", text(&page)]].concat());
         let xml = std::fs::read_to_string(&junit).unwrap();
-        assert!(code(&said) == exit && xml.contains(counts), "{}: {xml}", code(&said));
-        assert!(!stderr(&said).contains(['\u{1b}', '\u{7}']), "{:?}", stderr(&said));
+        assert!(code(&printed) == exit && xml.contains(counts), "{}: {xml}", code(&printed));
+        assert!(!stderr(&printed).contains(['\u{1b}', '\u{7}']), "{:?}", stderr(&printed));
     }
     assert!(std::fs::read_to_string(page).unwrap().contains("## No verdict"));
 }

@@ -79,12 +79,12 @@ fn a_verdict_is_written_as_text_json_junit_and_markdown() {
     let junit_of_run = std::fs::read_to_string(&junit).unwrap();
     assert!(junit_of_run.contains("<failure type=\"invalid\""), "{junit_of_run}");
     let again = output(&["check", run.to_str().unwrap(), "--markdown", &page]);
-    let said = stdout(&again);
+    let printed = stdout(&again);
     // The verdict comes last, and before it the violation in a sentence.
-    let end: Vec<&str> = said.lines().rev().take(6).collect();
-    assert!(end[0].starts_with("INVALID  register on memory"), "{said}");
+    let end: Vec<&str> = printed.lines().rev().take(6).collect();
+    assert!(end[0].starts_with("INVALID  register on memory"), "{printed}");
     let why: String = verdict["headline"].as_str().unwrap().chars().take(20).collect();
-    assert!(end.iter().any(|line| line.starts_with(&format!("  {why}"))), "{said}");
+    assert!(end.iter().any(|line| line.starts_with(&format!("  {why}"))), "{printed}");
     let page = std::fs::read_to_string(&page).unwrap();
     assert_eq!(page.matches("## INVALID: ` register on memory --bug stale-read").count(), 2, "{page}");
     let shown = output(&["show", run.to_str().unwrap(), "--json"]);
@@ -149,12 +149,12 @@ fn a_node_that_is_short_of_memory_ends_without_a_panic() {
         command.args(["quorum-reads-writes", "--id", "n1", "--listen", "127.0.0.1:0", "--peers"]);
         command.args(["n1=127.0.0.1:1", "--data-dir", dir.path().to_str().unwrap()]);
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-        let (say, said) = std::sync::mpsc::channel();
+        let (say, printed) = std::sync::mpsc::channel();
         let stderr = BufReader::new(child.stderr.take().unwrap());
         std::thread::spawn(move || stderr.lines().map_while(Result::ok).try_for_each(|line| say.send(line)));
         let mut serves = false;
         while !serves {
-            match said.recv_timeout(Duration::from_secs(60)) {
+            match printed.recv_timeout(Duration::from_secs(60)) {
                 Ok(line) => {
                     assert!(!line.contains("panicked"), "with {mb} MB: {line}");
                     serves = line.contains("serving");
@@ -270,10 +270,10 @@ fn usage_errors_exit_with_2_and_say_what_is_expected() {
         (&["run", "patients", "-o", "read-quorm=3"], "did you mean `read-quorum`?"),
     ];
     for (args, expected) in cases {
-        let said = output(args);
-        assert_eq!(code(&said), 2, "{args:?}: {}", stderr(&said));
-        assert!(stderr(&said).contains(expected), "{args:?}: {}", stderr(&said));
-        assert_eq!(stdout(&said), "", "{args:?}: errors go to standard error");
+        let printed = output(args);
+        assert_eq!(code(&printed), 2, "{args:?}: {}", stderr(&printed));
+        assert!(stderr(&printed).contains(expected), "{args:?}: {}", stderr(&printed));
+        assert_eq!(stdout(&printed), "", "{args:?}: errors go to standard error");
     }
 }
 
@@ -301,40 +301,40 @@ fn malformed_histories_are_errors_with_their_line_never_a_verdict() {
     for (name, bytes, expected) in cases {
         let path = dir.path().join(name);
         std::fs::write(&path, bytes).unwrap();
-        let said = output(&["check", path.to_str().unwrap(), "--model", "versioned-register"]);
-        assert_eq!(code(&said), 2, "{name}: {}", stderr(&said));
-        assert!(stderr(&said).contains(expected), "{name}: {}", stderr(&said));
+        let printed = output(&["check", path.to_str().unwrap(), "--model", "versioned-register"]);
+        assert_eq!(code(&printed), 2, "{name}: {}", stderr(&printed));
+        assert!(stderr(&printed).contains(expected), "{name}: {}", stderr(&printed));
     }
     // Truncated in the middle of a character.
     let cut = dir.path().join("cut");
     std::fs::write(&cut, [good.as_bytes(), b"\n{\"index\":1,\"error\":\"\xe2\x82"].concat()).unwrap();
-    let said = output(&["check", cut.to_str().unwrap(), "--model", "register"]);
-    assert_eq!(code(&said), 3, "{}{}", stdout(&said), stderr(&said));
+    let printed = output(&["check", cut.to_str().unwrap(), "--model", "register"]);
+    assert_eq!(code(&printed), 3, "{}{}", stdout(&printed), stderr(&printed));
     // `--order` never overwrites a file.
     let whole = dir.path().join("whole");
     std::fs::write(&whole, good.to_owned() + "\n").unwrap();
     let (path, before) = (whole.to_str().unwrap(), std::fs::read(&whole).unwrap());
-    let said = output(&["check", path, "--model", "register", "--order", path]);
-    assert_eq!(code(&said), 2, "{}", stderr(&said));
+    let printed = output(&["check", path, "--model", "register", "--order", path]);
+    assert_eq!(code(&printed), 2, "{}", stderr(&printed));
     assert_eq!(std::fs::read(&whole).unwrap(), before);
     // Nor does it leave one if the history is malformed.
     let (malformed, order) = (dir.path().join("malformed"), dir.path().join("order"));
     std::fs::write(&malformed, format!("{good}\nnot JSON\n{good}\n")).unwrap();
     let [from, to] = [&malformed, &order].map(|path| path.to_str().unwrap());
-    let said = output(&["check", from, "--model", "register", "--order", to]);
-    assert_eq!((code(&said), order.exists()), (2, false), "{}", stderr(&said));
+    let printed = output(&["check", from, "--model", "register", "--order", to]);
+    assert_eq!((code(&printed), order.exists()), (2, false), "{}", stderr(&printed));
     let full = std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap();
     let untold = ordeal(&["check", path, "--model", "register"]).stdout(full).output().unwrap();
     assert_eq!(code(&untold), 4, "{}", stderr(&untold));
     let empty = dir.path().join("empty");
     std::fs::write(&empty, "").unwrap();
-    let said = output(&["check", empty.to_str().unwrap(), "--model", "register"]);
-    assert_eq!(code(&said), 3, "nothing was judged: {}", stdout(&said));
+    let printed = output(&["check", empty.to_str().unwrap(), "--model", "register"]);
+    assert_eq!(code(&printed), 3, "nothing was judged: {}", stdout(&printed));
     let unmatched = dir.path().join("unmatched");
     std::fs::write(&unmatched, good.replace("invoke", "ok") + "\n").unwrap();
-    let said = output(&["check", unmatched.to_str().unwrap(), "--model", "register"]);
-    assert_eq!(code(&said), 2, "no history at all: {}", stdout(&said));
-    assert!(stderr(&said).contains("line 1: process 0 completed an operation it never invoked"));
+    let printed = output(&["check", unmatched.to_str().unwrap(), "--model", "register"]);
+    assert_eq!(code(&printed), 2, "no history at all: {}", stdout(&printed));
+    assert!(stderr(&printed).contains("line 1: process 0 completed an operation it never invoked"));
 }
 
 /// Runs `check` with a text on standard input.
@@ -361,30 +361,30 @@ fn histories_of_other_tools_are_judged_and_their_operations_cited() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("history.edn");
     std::fs::write(&file, STALE_EDN).unwrap();
-    let said = output(&["check", file.to_str().unwrap(), "--model", "register", "--timing"]);
-    assert_eq!(code(&said), 1, "{}{}", stdout(&said), stderr(&said));
-    let text = stdout(&said);
+    let printed = output(&["check", file.to_str().unwrap(), "--model", "register", "--timing"]);
+    assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
+    let text = stdout(&printed);
     assert!(text.contains("3 operations: 3 ok, 0 failed, 0 unknown"), "{text}");
     assert!(text.contains("client 0  invoke read") && text.contains("parse_ms"), "{text}");
     // The same from standard input, which cannot be read twice.
-    let said = check_input(STALE_EDN, &["--model", "cas-register", "--json", "--timing"]);
-    assert_eq!(code(&said), 1, "{}{}", stdout(&said), stderr(&said));
-    let judged: Value = serde_json::from_str(&stdout(&said)).unwrap();
+    let printed = check_input(STALE_EDN, &["--model", "cas-register", "--json", "--timing"]);
+    assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
+    let judged: Value = serde_json::from_str(&stdout(&printed)).unwrap();
     assert_eq!(judged["verdict"], "invalid");
     assert!(judged["timing"]["judge_ms"].is_number(), "{judged}");
     let cut = &STALE_EDN[..STALE_EDN.len() - 60];
-    let said = check_input(cut, &["--model", "register"]);
-    assert_eq!(code(&said), 0, "{}{}", stdout(&said), stderr(&said));
-    assert!(stdout(&said).contains("last line was cut off"), "{}", stdout(&said));
+    let printed = check_input(cut, &["--model", "register"]);
+    assert_eq!(code(&printed), 0, "{}{}", stdout(&printed), stderr(&printed));
+    assert!(stdout(&printed).contains("last line was cut off"), "{}", stdout(&printed));
 }
 
 #[test]
 fn a_model_is_only_required_if_the_file_does_not_imply_it() {
     let rows = "{\"p\":0,\"f\":\"w\",\"k\":0,\"a\":1,\"b\":0,\"call\":0,\"ret\":1,\"st\":\"ok\"}\n\
                 {\"p\":0,\"f\":\"r\",\"k\":0,\"a\":0,\"b\":0,\"out\":1,\"call\":2,\"ret\":3,\"st\":\"ok\"}\n";
-    let said = check_input(rows, &[]);
-    assert_eq!(code(&said), 0, "{}{}", stdout(&said), stderr(&said));
-    assert!(stdout(&said).contains("linearizable(register)"), "{}", stdout(&said));
+    let printed = check_input(rows, &[]);
+    assert_eq!(code(&printed), 0, "{}{}", stdout(&printed), stderr(&printed));
+    assert!(stdout(&printed).contains("linearizable(register)"), "{}", stdout(&printed));
     for (text, more, expected) in [
         (STALE_EDN, &[][..], "needs --model"),
         (STALE_EDN, &["--model", "nonsense"], "there are: register"),
@@ -399,9 +399,9 @@ fn a_model_is_only_required_if_the_file_does_not_imply_it() {
         (STALE_EDN, &["--model", "register", "--independent"], "line 1: expected a value [key value]"),
         ("x\ny", &["--model", "register"], "line 1: unknown format"),
     ] {
-        let said = check_input(text, more);
-        assert_eq!(code(&said), 2, "{more:?}: {}{}", stdout(&said), stderr(&said));
-        assert!(stderr(&said).contains(expected), "{more:?}: {}", stderr(&said));
+        let printed = check_input(text, more);
+        assert_eq!(code(&printed), 2, "{more:?}: {}{}", stdout(&printed), stderr(&printed));
+        assert!(stderr(&printed).contains(expected), "{more:?}: {}", stderr(&printed));
     }
 }
 
@@ -409,8 +409,9 @@ fn a_model_is_only_required_if_the_file_does_not_imply_it() {
 fn a_check_that_reaches_a_limit_is_undecided() {
     let invoke = |n: u64| format!("{{:process {n} :type :invoke :f :write :value {}}}\n", n % 7);
     let text: String = (0..40).map(invoke).chain([STALE_EDN.replace(":process ", ":process 9")]).collect();
-    let said = check_input(&text, &["--model", "register", "--memory-limit", "1KB", "--time-limit", "10s"]);
-    assert_eq!(code(&said), 3, "{}{}", stdout(&said), stderr(&said));
+    let printed =
+        check_input(&text, &["--model", "register", "--memory-limit", "1KB", "--time-limit", "10s"]);
+    assert_eq!(code(&printed), 3, "{}{}", stdout(&printed), stderr(&printed));
 }
 
 #[test]
@@ -420,9 +421,9 @@ fn a_history_cut_at_any_byte_can_still_be_judged() {
     let whole = std::fs::read(run.join("history.jsonl")).unwrap();
     for cut in [1, 17, whole.len() / 3, whole.len() / 2, whole.len() - 5] {
         std::fs::write(run.join("history.jsonl"), &whole[..cut]).unwrap();
-        let said = output(&["check", run.to_str().unwrap()]);
-        assert_eq!(code(&said), 3, "cut short is undecided: {}{}", stdout(&said), stderr(&said));
-        assert!(stdout(&said).contains("cut"), "{}", stdout(&said));
+        let printed = output(&["check", run.to_str().unwrap()]);
+        assert_eq!(code(&printed), 3, "cut short is undecided: {}{}", stdout(&printed), stderr(&printed));
+        assert!(stdout(&printed).contains("cut"), "{}", stdout(&printed));
     }
 }
 
@@ -437,9 +438,9 @@ fn lists_and_help_go_to_standard_output() {
         (vec!["--version"], "ordeal"),
         (vec!["run", "--help"], "--faults"),
     ] {
-        let said = output(&args);
-        assert_eq!(code(&said), 0, "{args:?}");
-        assert!(stdout(&said).contains(expected), "{args:?}: {}", stdout(&said));
+        let printed = output(&args);
+        assert_eq!(code(&printed), 0, "{args:?}");
+        assert!(stdout(&printed).contains(expected), "{args:?}: {}", stdout(&printed));
     }
 }
 
@@ -502,16 +503,16 @@ fn simulated_histories_get_the_expected_verdict() {
         output(&args)
     };
     let (valid, invalid) = (file("valid.jsonl"), file("invalid.jsonl"));
-    let said = generate(&["-o", &valid]);
-    assert_eq!((code(&said), stdout(&said), stderr(&said)), (0, String::new(), String::new()));
+    let printed = generate(&["-o", &valid]);
+    assert_eq!((code(&printed), stdout(&printed), stderr(&printed)), (0, String::new(), String::new()));
     assert_eq!(stdout(&generate(&[])), std::fs::read_to_string(&valid).unwrap(), "the same seed");
     assert_eq!(code(&output(&["check", &valid, "--model", "register"])), 0);
-    let said = generate(&["--violation", "stale-read", "-o", &invalid]);
-    assert!(stderr(&said).contains("planted stale-read: operation"), "{}", stderr(&said));
+    let printed = generate(&["--violation", "stale-read", "-o", &invalid]);
+    assert!(stderr(&printed).contains("planted stale-read: operation"), "{}", stderr(&printed));
     let judged = stdout(&output(&["check", &invalid, "--model", "register", "--json"]));
     let judged: Value = serde_json::from_str(&judged).unwrap();
     // The finding cites the invocation of the changed operation.
-    let planted = stderr(&said).rsplit_once("events ").unwrap().1.to_owned();
+    let planted = stderr(&printed).rsplit_once("events ").unwrap().1.to_owned();
     let changed = planted.split(',').next().unwrap();
     let cited = judged["findings"][0]["anomalies"][0]["events"].to_string();
     let cited: Vec<&str> = cited.trim_matches(['[', ']']).split(',').collect();
@@ -525,33 +526,33 @@ fn simulated_histories_get_the_expected_verdict() {
 #[test]
 fn histories_are_written_in_formats_of_other_tools() {
     let dir = tempfile::tempdir().unwrap();
-    let said = |args: &[&str]| {
-        let said = output(&[&["generate"], args].concat());
-        assert_eq!(code(&said), 0, "{args:?}: {}", stderr(&said));
-        stdout(&said)
+    let printed = |args: &[&str]| {
+        let printed = output(&[&["generate"], args].concat());
+        assert_eq!(code(&printed), 0, "{args:?}: {}", stderr(&printed));
+        stdout(&printed)
     };
-    let intervals = said(&["--suite", "R-1k-c10", "--format", "intervals"]);
+    let intervals = printed(&["--suite", "R-1k-c10", "--format", "intervals"]);
     assert_eq!(
         intervals.lines().next().unwrap(),
         r#"{"p":6,"f":"r","k":0,"a":0,"b":0,"out":2,"call":0,"ret":19,"st":"ok"}"#
     );
     assert_eq!(intervals.lines().count(), 1_000);
-    let edn = said(&["list-append", "-n", "50", "--format", "edn"]);
+    let edn = printed(&["list-append", "-n", "50", "--format", "edn"]);
     assert!(edn.starts_with("{:index 0, :time "), "{edn}");
     assert!(edn.contains(":type :invoke, :process ") && edn.contains("[:append 0 1]"), "{edn}");
-    let keyed = said(&["register", "-n", "50", "--keys", "3", "--format", "edn"]);
+    let keyed = printed(&["register", "-n", "50", "--keys", "3", "--format", "edn"]);
     assert!(keyed.contains(":f :read, :value [2 nil]}"), "{keyed}");
     let packed = dir.path().join("history.jsonl.gz");
-    said(&["stack", "-n", "50", "-o", packed.to_str().unwrap()]);
+    printed(&["stack", "-n", "50", "-o", packed.to_str().unwrap()]);
     let unpacked = flate2::read::GzDecoder::new(std::fs::File::open(packed).unwrap());
-    assert_eq!(std::io::read_to_string(unpacked).unwrap(), said(&["stack", "-n", "50"]));
+    assert_eq!(std::io::read_to_string(unpacked).unwrap(), printed(&["stack", "-n", "50"]));
 }
 
 #[test]
 fn checkers_are_measured_row_by_row() {
     let rows = ["bench", "checkers", "--rows", "C-1k-c10-i0*,Q-1k*"];
-    let said = output(&rows);
-    let table = stdout(&said);
+    let printed = output(&rows);
+    let table = stdout(&printed);
     let lines: Vec<&str> = table.lines().collect();
     assert!(lines[0].starts_with("row ") && lines[1].starts_with("C-1k-c10-i0 "), "{table}");
     assert_eq!(lines.len(), 5, "{table}");
@@ -644,9 +645,9 @@ fn a_killed_harness_leaves_no_process_and_a_usable_history() {
     run.kill().unwrap();
     run.wait().unwrap();
     wait_for("every process to be gone", || survivors(&out) == 0);
-    let said = output(&["check", out.to_str().unwrap()]);
-    assert_eq!(code(&said), 3, "{}{}", stdout(&said), stderr(&said));
-    assert!(stdout(&said).contains("cut short"), "{}", stdout(&said));
+    let printed = output(&["check", out.to_str().unwrap()]);
+    assert_eq!(code(&printed), 3, "{}{}", stdout(&printed), stderr(&printed));
+    assert!(stdout(&printed).contains("cut short"), "{}", stdout(&printed));
 }
 
 #[test]
@@ -658,9 +659,9 @@ fn a_signal_ends_a_run_gracefully() {
         let run = long_run(&out);
         let sent = Command::new("kill").args([signal, &run.id().to_string()]).status().unwrap();
         assert!(sent.success());
-        let said = run.wait_with_output().unwrap();
-        assert_eq!(code(&said), 3, "{}{}", stdout(&said), stderr(&said));
-        assert!(stdout(&said).contains("interrupted"), "{}", stdout(&said));
+        let printed = run.wait_with_output().unwrap();
+        assert_eq!(code(&printed), 3, "{}{}", stdout(&printed), stderr(&printed));
+        assert!(stdout(&printed).contains("interrupted"), "{}", stdout(&printed));
         assert_eq!(survivors(&out), 0);
     }
 }

@@ -106,16 +106,16 @@ fn every_history_with_a_known_verdict_gets_it() {
                 args.extend(["--model", judge]);
             }
             args.extend(more.iter().map(String::as_str));
-            let said = output(&args);
+            let printed = output(&args);
             // Without a successful operation, the verdict is vacuous, not valid.
-            let empty = exit == 0 && stdout(&said).contains(": 0 ok, ");
+            let empty = exit == 0 && stdout(&printed).contains(": 0 ok, ");
             let otherwise = OTHERWISE.iter().find(|(file, _)| *file == row.file).map(|other| other.1);
             let right = otherwise.unwrap_or(if empty { 3 } else { exit });
-            if said.status.code() == Some(right) {
+            if printed.status.code() == Some(right) {
                 agreed += 1;
                 vacuous += u64::from(empty);
             } else {
-                let line = stdout(&said) + &stderr(&said);
+                let line = stdout(&printed) + &stderr(&printed);
                 wrong.push(format!("{} as {judge}, expected exit code {exit}: {line}", row.file));
             }
         }

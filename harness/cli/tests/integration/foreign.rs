@@ -229,9 +229,9 @@ fn histories_of_other_tools_get_the_right_verdict_or_advice() {
         std::fs::write(&path, edn(operations)).unwrap();
         let mut args = vec!["check", path.to_str().unwrap()];
         args.extend(options.split(' '));
-        let said = output(&args);
-        let text = stdout(&said) + &stderr(&said);
-        if said.status.code() != Some(*exit) || !text.contains(says) {
+        let printed = output(&args);
+        let text = stdout(&printed) + &stderr(&printed);
+        if printed.status.code() != Some(*exit) || !text.contains(says) {
             wrong.push(format!("{operations} {options}: expected {exit} and `{says}`: {text}"));
         }
     }
@@ -269,9 +269,9 @@ fn stored_histories_get_the_right_verdict_from_a_file_and_from_standard_input() 
         for path in [file, "-"] {
             let mut check = ordeal(&["check", path]);
             check.args(options.split(' ')).current_dir(&folder).stdin(File::open(folder.join(file)).unwrap());
-            let said = check.output().unwrap();
-            let text = stdout(&said) + &stderr(&said);
-            assert!(said.status.code() == Some(*exit) && text.contains(says), "{file} as {path}: {text}");
+            let printed = check.output().unwrap();
+            let text = stdout(&printed) + &stderr(&printed);
+            assert!(printed.status.code() == Some(*exit) && text.contains(says), "{file} as {path}: {text}");
         }
     }
 }
@@ -279,7 +279,7 @@ fn stored_histories_get_the_right_verdict_from_a_file_and_from_standard_input() 
 #[test]
 fn every_workload_of_maelstrom_has_a_checker() {
     for workload in ordeal_targets::maelstrom::WORKLOADS {
-        let said = output(&["check", "/dev/null", "--workload", workload.name]);
-        assert!(stdout(&said).starts_with("VACUOUS"), "{}: {said:?}", workload.name);
+        let printed = output(&["check", "/dev/null", "--workload", workload.name]);
+        assert!(stdout(&printed).starts_with("VACUOUS"), "{}: {printed:?}", workload.name);
     }
 }

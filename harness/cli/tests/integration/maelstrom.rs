@@ -70,11 +70,11 @@ fn run_with(workload: &str, keys: &str, more: &[&str]) -> (Option<i32>, String) 
 #[test]
 fn unmodified_nodes_run_and_can_call_services() {
     need_sandbox();
-    let (code, said) = run("lin-kv", &["--for", "4s", "--faults", "kill(n1) at 1s for 1s"]);
-    assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("linearizable: "), "{said}");
-    let (code, said) = run("broadcast", &["--for", "2s", "--faults", "none"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, printed) = run("lin-kv", &["--for", "4s", "--faults", "kill(n1) at 1s for 1s"]);
+    assert_eq!(code, Some(0), "{printed}");
+    assert!(printed.contains("linearizable: "), "{printed}");
+    let (code, printed) = run("broadcast", &["--for", "2s", "--faults", "none"]);
+    assert_eq!(code, Some(0), "{printed}");
     // The nodes do not resend messages that a partition has dropped.
     let cut = [
         "--for",
@@ -86,18 +86,18 @@ fn unmodified_nodes_run_and_can_call_services() {
         "--expect",
         "invalid",
     ];
-    let (code, said) = run("broadcast", &cut);
-    assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("lost-element") || said.contains("divergence"), "{said}");
+    let (code, printed) = run("broadcast", &cut);
+    assert_eq!(code, Some(0), "{printed}");
+    assert!(printed.contains("lost-element") || printed.contains("divergence"), "{printed}");
 }
 
 #[test]
 fn unsupported_workloads_are_refused() {
     need_sandbox();
-    let (code, said) = run("g-set", &["--for", "60s", "--faults", "none"]);
-    assert_eq!(code, Some(4), "{said}");
-    let (code, said) = run("paxos", &[]);
-    assert!(code == Some(2) && said.contains("it has echo, unique-ids, broadcast"), "{said}");
+    let (code, printed) = run("g-set", &["--for", "60s", "--faults", "none"]);
+    assert_eq!(code, Some(4), "{printed}");
+    let (code, printed) = run("paxos", &[]);
+    assert!(code == Some(2) && printed.contains("it has echo, unique-ids, broadcast"), "{printed}");
 }
 
 #[test]
@@ -105,12 +105,15 @@ fn a_node_that_needs_n0_is_not_accused() {
     need_sandbox();
     let flags = "--time-limit 1 --rate 20 --faults none --node-count 3 --concurrency 2n --topology total --latency 20";
     let flags: Vec<&str> = flags.split(' ').collect();
-    let (code, said) = run_with("broadcast", "args = ['hub']\nfirst-node = 0", &flags);
-    assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("n1 to n3 here are n0 to n2") && said.contains(" per operation, 4."), "{said}");
-    let (code, said) =
+    let (code, printed) = run_with("broadcast", "args = ['hub']\nfirst-node = 0", &flags);
+    assert_eq!(code, Some(0), "{printed}");
+    assert!(
+        printed.contains("n1 to n3 here are n0 to n2") && printed.contains(" per operation, 4."),
+        "{printed}"
+    );
+    let (code, printed) =
         run_with("broadcast", "args = ['hub']", &[&flags[..], &["--ready-timeout", "10s"]].concat());
-    assert!(code == Some(3) && said.contains("add `first-node = 0`"), "{said}");
+    assert!(code == Some(3) && printed.contains("add `first-node = 0`"), "{printed}");
 }
 
 #[test]
@@ -123,7 +126,7 @@ fn refusals_count_against_availability_unless_the_node_is_down() {
         ("", "2", "none", 2, "a number from 0 to 1"),
     ] {
         let flags = ["--for", "1500ms", "--op-timeout", "30s", "--faults", faults, "--availability", share];
-        let (ended, said) = run_with("unique-ids", keys, &flags);
-        assert!(ended == Some(code) && said.contains(expected), "{said}");
+        let (ended, printed) = run_with("unique-ids", keys, &flags);
+        assert!(ended == Some(code) && printed.contains(expected), "{printed}");
     }
 }

@@ -25,8 +25,8 @@ fn short(dir: &Path) -> PathBuf {
 
 /// Checks a run directory. Returns the exit code and the output.
 fn check(run: &Path) -> (i32, String) {
-    let said = output(&["check", run.to_str().unwrap()]);
-    (said.status.code().unwrap(), stdout(&said) + &stderr(&said))
+    let printed = output(&["check", run.to_str().unwrap()]);
+    (printed.status.code().unwrap(), stdout(&printed) + &stderr(&printed))
 }
 
 #[test]
@@ -53,10 +53,10 @@ fn a_run_directory_and_its_history_file_give_the_same_result() {
     let last = history.rfind(r#""type":"ok","f":"read""#).unwrap();
     fs::write(&path, format!("{}{}", &history[..last], history[last..].replacen("read", "peek", 1))).unwrap();
     let file = output(&["check", path.to_str().unwrap(), "--workload", "register"]);
-    let (code, said) = check(&run);
-    assert_eq!((code, file.status.code()), (2, Some(2)), "{said}");
-    for said in [said, stderr(&file)] {
-        assert!(said.contains("invoked `read` and completed `peek`"), "{said}");
+    let (code, printed) = check(&run);
+    assert_eq!((code, file.status.code()), (2, Some(2)), "{printed}");
+    for printed in [printed, stderr(&file)] {
+        assert!(printed.contains("invoked `read` and completed `peek`"), "{printed}");
     }
 }
 
@@ -83,17 +83,17 @@ fn the_files_of_a_run_have_schemas() {
 fn runs_are_measured_step_by_step() {
     let measured = output(&["bench", "runs", "-n", "1000", "--for", "300ms"]);
     assert_eq!(measured.status.code(), Some(0), "{}", stderr(&measured));
-    let said = stdout(&measured);
-    assert_eq!((said.lines().count(), said.matches("B/operation").count()), (4, 2), "{said}");
+    let printed = stdout(&measured);
+    assert_eq!((printed.lines().count(), printed.matches("B/operation").count()), (4, 2), "{printed}");
 }
 
 #[test]
 fn the_timing_of_a_run_keeps_its_fields() {
     let dir = tempfile::tempdir().unwrap();
     let run = short(dir.path());
-    let said = stdout(&output(&["check", run.to_str().unwrap(), "--timing"]));
+    let printed = stdout(&output(&["check", run.to_str().unwrap(), "--timing"]));
     for field in ["parse_and_judge_ms", "parse_ms", "judge_ms", "peak_memory_mb"] {
-        assert!(said.contains(&format!("\"{field}\":")), "{field}: {said}");
+        assert!(printed.contains(&format!("\"{field}\":")), "{field}: {printed}");
     }
 }
 
@@ -107,10 +107,13 @@ fn later_versions_are_refused_in_one_sentence() {
         let version = now.find("\"version\":").unwrap() + "\"version\":".len();
         let digits = version + now[version..].find(|c: char| c.is_ascii_digit()).unwrap();
         fs::write(&path, format!("{}9{}", &now[..digits], &now[digits..])).unwrap();
-        let said = output(&[command, run.to_str().unwrap()]);
-        assert_eq!(said.status.code(), Some(2), "{name}: {}", stdout(&said));
-        let said = stderr(&said);
-        assert!(said.contains("written by a later ordeal") && said.lines().count() == 1, "{name}: {said}");
+        let printed = output(&[command, run.to_str().unwrap()]);
+        assert_eq!(printed.status.code(), Some(2), "{name}: {}", stdout(&printed));
+        let printed = stderr(&printed);
+        assert!(
+            printed.contains("written by a later ordeal") && printed.lines().count() == 1,
+            "{name}: {printed}"
+        );
         fs::write(&path, now).unwrap();
     }
 }
@@ -136,9 +139,9 @@ fn crashes_caused_by_the_machine_are_not_violations() {
         (whole[..before_the_end].to_owned() + &exit(false), 3, "perhaps caused by a problem of this machine"),
     ] {
         fs::write(&path, history).unwrap();
-        let (code, said) = check(&run);
-        assert_eq!(code, expected, "{said}");
-        assert!(said.contains(why), "{said}");
+        let (code, printed) = check(&run);
+        assert_eq!(code, expected, "{printed}");
+        assert!(printed.contains(why), "{printed}");
     }
 }
 

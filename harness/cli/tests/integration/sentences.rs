@@ -34,11 +34,11 @@ fn found(judges: &[Box<dyn Checker>], file: &Path) -> BTreeSet<String> {
     let findings: Vec<Finding> = judges.iter().map(|judge| judge.check(&history)).collect();
     let anomalies = || findings.iter().flat_map(|finding| &finding.anomalies);
     for anomaly in anomalies() {
-        let said = first_sentence(anomaly).unwrap_or_else(|why| panic!("{}: {why}", file.display()));
+        let sentence = first_sentence(anomaly).unwrap_or_else(|why| panic!("{}: {why}", file.display()));
         let alone = Finding { anomalies: vec![anomaly.clone()], ..findings[0].clone() };
         let verdict = ordeal_core::Verdict::Invalid;
         let shown = ordeal_report::headline(&Judgement::of(vec![Finding { verdict, ..alone }])).unwrap();
-        assert!(shown.ends_with(said), "{}: reports show only: {shown}", file.display());
+        assert!(shown.ends_with(sentence), "{}: reports show only: {shown}", file.display());
     }
     anomalies().map(|anomaly| anomaly.name.clone()).collect()
 }

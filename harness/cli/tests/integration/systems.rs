@@ -79,8 +79,8 @@ fn a_new_target_is_valid_and_a_bug_added_to_it_is_found() {
     let tried = output(&["target", "check", &text(&target)]);
     assert_eq!(tried.status.code(), Some(0), "{}{}", stdout(&tried), stderr(&tried));
     assert_eq!(stdout(&tried).matches("  ok  ").count(), 3, "{}", stdout(&tried));
-    let (code, said) = run(&target, &["--for", "3s", "--faults", "kill"]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, printed) = run(&target, &["--for", "3s", "--faults", "kill"]);
+    assert_eq!(code, Some(0), "{printed}");
     let again = output(&["new", "target", &text(&target)]);
     assert_eq!(again.status.code(), Some(2), "existing files are not overwritten");
 
@@ -93,10 +93,10 @@ fn a_new_target_is_valid_and_a_bug_added_to_it_is_found() {
             ("server.py", "    log.write(", "    len(registers) % 2 or log.write("),
         ],
     );
-    let (code, said) =
+    let (code, printed) =
         run(&target, &["--for", "4s", "--faults", "kill(all) at 1s for 1s", "--expect", "invalid"]);
-    assert_eq!(code, Some(0), "{said}");
-    assert!(code == Some(3) || said.contains("nonlinearizable"), "{said}");
+    assert_eq!(code, Some(0), "{printed}");
+    assert!(code == Some(3) || printed.contains("nonlinearizable"), "{printed}");
 }
 
 #[test]
@@ -115,9 +115,9 @@ fn a_test_suite_is_the_load_and_its_exit_code_the_verdict() {
         let (target, out) = (text(&target), text(&dir.path().join(format!("run-{code}"))));
         let faults = ["--faults", "pause at 100ms for 300ms", "--for", "30s", "--out", &out];
         let ran = output(&[&["run", "--target", &target, "--load", command][..], &faults].concat());
-        let said = stdout(&ran) + &stderr(&ran);
-        assert_eq!(ran.status.code(), Some(code), "{said}");
-        assert!(said.contains(expected) && said.contains("1 kind of fault took effect"), "{said}");
+        let printed = stdout(&ran) + &stderr(&ran);
+        assert_eq!(ran.status.code(), Some(code), "{printed}");
+        assert!(printed.contains(expected) && printed.contains("1 kind of fault took effect"), "{printed}");
     }
 }
 
@@ -143,10 +143,10 @@ run = ["sh", "-c", "echo no quorum >&2; exit 1"]
     fs::write(&manifest, finalise.to_owned() + &fs::read_to_string(&manifest).unwrap() + more).unwrap();
     let regions = ["--regions", "eu: n1; us: clients; eu-us 20ms"];
     let faults = ["--faults", "compact, kill", "--upgrade", "1..2", "--roll-back", "--for", "8s"];
-    let (code, said) = run(&target, &[&faults[..], &regions].concat());
-    assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("versions: n1 1, 2 from") && said.contains("eu-us 20ms"), "{said}");
-    assert_eq!(fs::read_to_string(target.join("finalised")).unwrap(), "2 new\n", "{said}");
+    let (code, printed) = run(&target, &[&faults[..], &regions].concat());
+    assert_eq!(code, Some(0), "{printed}");
+    assert!(printed.contains("versions: n1 1, 2 from") && printed.contains("eu-us 20ms"), "{printed}");
+    assert_eq!(fs::read_to_string(target.join("finalised")).unwrap(), "2 new\n", "{printed}");
 
     for (more, code, expected) in [
         (&["--upgrade", "1..3"][..], 2, "no upgrade from 1 to 3; 3 can be reached from 2"),
@@ -155,9 +155,9 @@ run = ["sh", "-c", "echo no quorum >&2; exit 1"]
         (&["--regions", "eu: clients"], 2, "n1 is in no region"),
         (&["--faults", "fail at 100ms for 1s", "--for", "2s"], 3, "no quorum"),
     ] {
-        let (ended, said) = run(&target, more);
-        assert_eq!(ended, Some(code), "{said}");
-        assert!(said.contains(expected), "{expected} is not in\n{said}");
+        let (ended, printed) = run(&target, more);
+        assert_eq!(ended, Some(code), "{printed}");
+        assert!(printed.contains(expected), "{expected} is not in\n{printed}");
     }
 }
 
@@ -178,10 +178,10 @@ fn unusable_systems_are_reported_before_the_load() {
     ] {
         let dir = tempfile::tempdir().unwrap();
         let target = service(dir.path(), changes);
-        let (code, said) = run(&target, &["--ready-timeout", "10s", "--for", "60s", "--faults", "none"]);
-        assert_eq!(code, Some(4), "{said}");
+        let (code, printed) = run(&target, &["--ready-timeout", "10s", "--for", "60s", "--faults", "none"]);
+        assert_eq!(code, Some(4), "{printed}");
         for words in expected {
-            assert!(said.contains(words), "{words} is not in\n{said}");
+            assert!(printed.contains(words), "{words} is not in\n{printed}");
         }
     }
 }
@@ -215,10 +215,10 @@ fn a_manifest_describes_the_whole_life_of_a_node() {
         "--check",
         "healed: test -n \"$ORDEAL_NODES\"",
     ]);
-    let said = stdout(&ran) + &stderr(&ran);
-    assert_eq!(ran.status.code(), Some(0), "{said}");
+    let printed = stdout(&ran) + &stderr(&ran);
+    assert_eq!(ran.status.code(), Some(0), "{printed}");
     for finding in ["logs-are-kept", "unique-ids", "valid    test"] {
-        assert!(said.contains(finding), "{finding} is not in\n{said}");
+        assert!(printed.contains(finding), "{finding} is not in\n{printed}");
     }
     let conf = fs::read_to_string(dir.path().join("run/nodes/n2/data/conf")).unwrap();
     assert_eq!(conf, "configured: n1,n2 fast {speed}\n");
@@ -239,9 +239,9 @@ fn a_client_can_be_checked_without_a_system() {
         (&["register", "./no-such-client"], 2, "there is no program ./no-such-client"),
     ] {
         let checked = output(&[&["client", "check"][..], args].concat());
-        let said = stdout(&checked) + &stderr(&checked);
-        assert_eq!(checked.status.code(), Some(code), "{args:?}: {said}");
-        assert!(said.contains(expected), "{expected} is not in {said}");
+        let printed = stdout(&checked) + &stderr(&checked);
+        assert_eq!(checked.status.code(), Some(code), "{args:?}: {printed}");
+        assert!(printed.contains(expected), "{expected} is not in {printed}");
     }
 }
 
@@ -252,9 +252,9 @@ fn a_surplus_answer_is_no_violation_of_the_system() {
     // The surplus answer comes after the request was read, so nothing tells it from the real one.
     let wrong = "    if answer.get('value'): print('{\"type\":\"ok\",\"value\":-1}', flush=True)\n    print(";
     let target = service(dir.path(), &[("client.py", "    print(", wrong)]);
-    let (code, said) =
+    let (code, printed) =
         run(&target, &["--for", "2s", "--faults", "none", "--concurrency", "2", "--rate", "50"]);
-    assert!(code == Some(3) && said.contains("more answers than it got requests"), "{said}");
+    assert!(code == Some(3) && printed.contains("more answers than it got requests"), "{printed}");
 }
 
 /// A correct client of a store that has one namespace for all objects and no compare-and-set. Its sets lag.
@@ -301,8 +301,8 @@ fn checks_accept_a_correct_client_and_slow_probes() {
     "#;
     let dir = folder(&[("target.toml", manifest), ("client.py", FILE_STORE)]);
     let tried = output(&["target", "check", &text(dir.path())]);
-    let said = stdout(&tried) + &stderr(&tried);
-    assert!(tried.status.success() && said.contains("primary: n2"), "{said}");
+    let printed = stdout(&tried) + &stderr(&tried);
+    assert!(tried.status.success() && printed.contains("primary: n2"), "{printed}");
     let client = text(&dir.path().join("client.py"));
     let again = output(&["client", "check", "--without", "cas", "register", &client, "n2"]);
     assert!(stdout(&again).contains("and all operations succeeded"), "{}", stdout(&again));

@@ -78,7 +78,7 @@ impl LocalCluster {
             Some(format!("its readiness check did not end within {} s", EXPLAIN_TIMEOUT.as_secs()))
         });
         let listens = self.listens(node.index).filter(|_| asked.is_some());
-        [asked, listens].into_iter().flatten().map(|said| said + "; ").collect()
+        [asked, listens].into_iter().flatten().map(|message| message + "; ").collect()
     }
 
     /// The members that are down and stay so.
@@ -176,8 +176,8 @@ fn worst<'a>(unready: &'a [String], exited: &[&str]) -> Option<&'a String> {
 /// The message while waiting for a node. `why` is from [`LocalCluster::why_unready`], `last` the last line of its log.
 fn not_ready_yet(id: &str, why: &str, last: Option<&str>) -> String {
     let last = last.map_or_else(String::new, |line| format!("the last line of its log: {line}"));
-    let said = format!("{id} is not ready yet; {why}{last}");
-    said.trim_end_matches("; ").to_owned()
+    let message = format!("{id} is not ready yet; {why}{last}");
+    message.trim_end_matches("; ").to_owned()
 }
 
 #[cfg(test)]
@@ -196,9 +196,9 @@ mod tests {
     fn the_waiting_message_has_no_trailing_separator() {
         assert_eq!(not_ready_yet("n1", "", None), "n1 is not ready yet");
         let why = "GET /health: 503; n1 listens at 10.78.0.1:80; ";
-        let said = "n1 is not ready yet; GET /health: 503; n1 listens at 10.78.0.1:80";
-        assert_eq!(not_ready_yet("n1", why, None), said);
-        let with_log = format!("{said}; the last line of its log: loading");
+        let message = "n1 is not ready yet; GET /health: 503; n1 listens at 10.78.0.1:80";
+        assert_eq!(not_ready_yet("n1", why, None), message);
+        let with_log = format!("{message}; the last line of its log: loading");
         assert_eq!(not_ready_yet("n1", why, Some("loading")), with_log);
     }
 }

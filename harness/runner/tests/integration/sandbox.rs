@@ -70,9 +70,9 @@ fn five_nodes_run_and_leave_nothing() {
         history.events.iter().filter(|e| e.f == "phase").map(|e| e.value.as_str().unwrap()).collect();
     assert_eq!(phases, ["start", "warm-up", "load", "heal", "settle", "stop"]);
     for i in 1..=5 {
-        let said = std::fs::read_to_string(run_dir.join(format!("nodes/n{i}/stdout.log"))).unwrap();
+        let printed = std::fs::read_to_string(run_dir.join(format!("nodes/n{i}/stdout.log"))).unwrap();
         // It has its own PID namespace with an init process, host name and /proc, and inherits no variables.
-        assert_eq!(said, format!("pid 2 init true host n{i} env 1\n"));
+        assert_eq!(printed, format!("pid 2 init true host n{i} env 1\n"));
     }
 }
 
@@ -103,8 +103,8 @@ fn a_node_that_never_starts_is_an_error_with_its_output() {
     let run_dir = dir.join("run");
     let out = this(&["run", run_dir.to_str().unwrap(), "never-starts"]).output().unwrap();
     assert!(!out.status.success());
-    let said = String::from_utf8_lossy(&out.stderr);
-    assert!(said.contains("did not start") && said.contains("cannot live like this"), "{said}");
+    let printed = String::from_utf8_lossy(&out.stderr);
+    assert!(printed.contains("did not start") && printed.contains("cannot live like this"), "{printed}");
     assert_eq!(survivors(&run_dir), Vec::<String>::new());
 }
 
@@ -120,12 +120,12 @@ fn a_node_sees_no_disk_but_its_own() {
     let out = this(&["run", run_dir.to_str().unwrap(), "disks"]).output().unwrap();
     assert!(out.status.success(), "{}", String::from_utf8_lossy(&out.stderr));
     for i in 1..=5 {
-        let said = std::fs::read_to_string(run_dir.join(format!("nodes/n{i}/stdout.log"))).unwrap();
+        let printed = std::fs::read_to_string(run_dir.join(format!("nodes/n{i}/stdout.log"))).unwrap();
         // The harness has raised its own limit of open files, but the node gets the original one.
         let own = run_dir.join(format!("nodes/n{i}/disk"));
         let disks = if i <= 2 { format!("{}\n", own.display()) } else { String::new() };
         let expected = format!("disks {}\n{disks}files {FILES_MAX}\n", u8::from(i <= 2));
-        assert!(said.starts_with(&expected), "{said}");
+        assert!(printed.starts_with(&expected), "{printed}");
     }
 }
 

@@ -5,7 +5,7 @@
 use std::fs::OpenOptions;
 use std::path::Path;
 
-use ordeal_core::words::log_between;
+use ordeal_core::arguments::log_between;
 use ordeal_core::{Rng, Words, names};
 use serde::Deserialize;
 use serde_json::{Value, json};

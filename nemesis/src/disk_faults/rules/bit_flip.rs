@@ -2,7 +2,7 @@
 //!
 //! Reads that the kernel serves from its cache never reach the disk; opening a file again discards its cache.
 
-use ordeal_core::words::log_between;
+use ordeal_core::arguments::log_between;
 use ordeal_core::{Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};

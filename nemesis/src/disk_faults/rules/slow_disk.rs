@@ -2,7 +2,7 @@
 //!
 //! Proof: the number of delayed calls.
 
-use ordeal_core::words::{log_between, time_us};
+use ordeal_core::arguments::{log_between, time_us};
 use ordeal_core::{Rng, Words, names};
 use serde::Deserialize;
 use serde_json::{Value, json};

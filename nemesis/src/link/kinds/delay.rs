@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::words::{log_between, time_us};
+use ordeal_core::arguments::{log_between, time_us};
 use ordeal_core::{Distribution, LinkRule, Rng, Words};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::words::{log_between, time_us};
+use ordeal_core::arguments::{log_between, time_us};
 use ordeal_core::{LinkRule, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 //! Recognised by sending a multiple of the rate, of which no more arrives than the rate allows. A busy machine
 //! can make any link that slow on average, but never faster: so a few datagrams in a row that are too fast disprove it.
 
-use ordeal_core::words::{log_between, time_us};
+use ordeal_core::arguments::{log_between, time_us};
 use ordeal_core::{LinkRule, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};

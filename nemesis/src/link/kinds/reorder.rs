@@ -3,7 +3,7 @@
 //! Recognised by numbered datagrams that arrive before lower numbers; they are sent at much shorter intervals than the
 //! delay.
 
-use ordeal_core::words::{log_between, time_us};
+use ordeal_core::arguments::{log_between, time_us};
 use ordeal_core::{LinkRule, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};

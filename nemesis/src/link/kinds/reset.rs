@@ -2,7 +2,7 @@
 //!
 //! Recognised by the harness's own connections, which send one segment at a time.
 
-use ordeal_core::words::log_between;
+use ordeal_core::arguments::log_between;
 use ordeal_core::{LinkRule, Rng};
 use serde_json::json;
 

@@ -76,11 +76,11 @@ struct Parameters {
 
 /// Draws a share from a range in thousandths, log-uniformly.
 fn draw(rng: &mut Rng, least: u64, most: u64) -> Value {
-    json!({ "share": ordeal_core::words::log_between(rng, least, most) as f64 / 1_000.0 })
+    json!({ "share": ordeal_core::arguments::log_between(rng, least, most) as f64 / 1_000.0 })
 }
 
 pub(super) fn read(words: &mut Words, parameters: &mut Value) -> Result<(), String> {
-    if let Some(read) = words.take(ordeal_core::words::share) {
+    if let Some(read) = words.take(ordeal_core::arguments::share) {
         parameters["share"] = json!(read);
         within_bounds(read)?;
     }

@@ -17,7 +17,7 @@ pub(super) fn places(dir: &Path, candidate: &Candidate, seed: u64) -> impl Itera
 /// Reads the outcome of a run; `None` if it has no verdict, or was cut short before a violation decided it.
 pub(super) fn read(run: &Path, candidate: &Candidate) -> Option<Ran> {
     let ran = runs::Ran::read(run)?;
-    let found_after_s = ran.seen(run).into_values().map(|seen| seen.after_s).min_by(f64::total_cmp);
+    let found_after_s = ran.detections(run).into_values().map(|seen| seen.after_s).min_by(f64::total_cmp);
     let is_whole = ran.cut_short.is_none();
     let ran = Ran::of(ran.judgement.verdict, candidate.subject.bug, ran.anomalies, found_after_s);
     let is_decided = matches!(ran.outcome, Outcome::Caught | Outcome::FalsePositive);

@@ -9,7 +9,7 @@ use ordeal_core::{Limits, Plan, Timeline};
 use ordeal_report::{count, plain};
 use ordeal_runner::RunDir;
 
-use super::{MEASURED, Search, places, words};
+use super::{MEASURED, Search, places, sentence};
 use crate::judge;
 use crate::summaries::code_block;
 use crate::terminal::argument;
@@ -52,7 +52,7 @@ pub(super) fn write(search: &Search, original: &Path) -> anyhow::Result<Found> {
         report = ordeal_report::markdown(&judged.judged(&dir));
     }
     let (at, anomaly) = (search.dir.display(), &search.anomaly);
-    let mut text = format!("{}: {share} runs fail with `{anomaly}`.\n", words::faults(plan, &faults));
+    let mut text = format!("{}: {share} runs fail with `{anomaly}`.\n", sentence::faults(plan, &faults));
     text += &format!("{}; {}\n", share.in_words(), size(plan));
     let bound = search.shrinker.settings().bound;
     let shortfall = shortfall(best.measured.share(), bound);

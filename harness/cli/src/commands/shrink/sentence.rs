@@ -14,13 +14,13 @@ pub(super) fn faults(plan: &Plan, seen: &[FaultWindow]) -> String {
     }
     let mut left: BTreeMap<&str, Vec<&FaultWindow>> = BTreeMap::new();
     seen.iter().rev().for_each(|window| left.entry(&window.fault).or_default().push(window));
-    let mut said = String::new();
+    let mut phrase = String::new();
     let mut end_ms = 0;
     for (place, step) in plan.faults.iter().enumerate() {
         let window = left.get_mut(&*step.fault).and_then(Vec::pop);
         let words = one(step, window, plan.all_nodes());
         let (joint, overlaps) = (if place > 0 { ", " } else { "" }, place > 0 && step.at_ms < end_ms);
-        said += &format!(
+        phrase += &format!(
             "{joint}{}{words}",
             match (place, overlaps) {
                 (0, _) => "",
@@ -30,8 +30,8 @@ pub(super) fn faults(plan: &Plan, seen: &[FaultWindow]) -> String {
         );
         end_ms = end_ms.max(step.at_ms + step.for_ms);
     }
-    let first = said.chars().next().map(|c| c.to_uppercase().to_string());
-    first.map_or_else(|| "Without any fault".to_owned(), |first| first + &said[1..])
+    let first = phrase.chars().next().map(|c| c.to_uppercase().to_string());
+    first.map_or_else(|| "Without any fault".to_owned(), |first| first + &phrase[1..])
 }
 
 /// `5 faults (kill 3, partition 2)`
@@ -52,7 +52,7 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
         let [from, to] = [from, to].map(|side| listed(&side.split(' ').collect::<Vec<_>>()));
         return format!("{name} {from} from {to} in one direction for {time}");
     }
-    let said = match whom.split_once(" | ") {
+    let phrase = match whom.split_once(" | ") {
         Some((a, b)) if !b.contains('|') => {
             let [a, b] = [a, b].map(|side| side.split(' ').collect::<Vec<_>>());
             let (smaller, larger) = if a.len() <= b.len() { (a, b) } else { (b, a) };
@@ -74,7 +74,7 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
         }
     };
     let when = step.trigger.as_ref().map_or_else(String::new, |trigger| format!(" right after {trigger}"));
-    format!("{said} for {time}{when}")
+    format!("{phrase} for {time}{when}")
 }
 
 /// `n1, n2 and n3`
@@ -101,7 +101,7 @@ mod tests {
             args: Value::Null,
             trigger: None,
         };
-        let said = |steps: Vec<FaultStep>, installed: Vec<Value>| {
+        let phrase = |steps: Vec<FaultStep>, installed: Vec<Value>| {
             let windows = steps.iter().zip(installed).map(|(step, installed)| FaultWindow {
                 fault: step.fault.clone(),
                 installed,
@@ -121,11 +121,11 @@ mod tests {
             .flat_map(|a| ["n2", "n3", "n4"].into_iter().flat_map(move |b| [json!([a, b]), json!([b, a])]))
             .collect();
         assert_eq!(
-            said(vec![step("partition", 500, 800)], vec![json!({ "cut": cut })]),
+            phrase(vec![step("partition", 500, 800)], vec![json!({ "cut": cut })]),
             "Partition n1 and n5 from the rest for 0.8 s"
         );
         assert_eq!(
-            said(
+            phrase(
                 vec![step("power-loss", 100, 200), step("kill", 200, 50), step("pause", 400, 1_000)],
                 vec![
                     json!({ "nodes": ["n1", "n2", "n3"] }),
@@ -135,13 +135,13 @@ mod tests {
             ),
             "Power-loss on n1, n2 and n3 for 0.2 s, meanwhile kill n4 for 50 ms, then pause n1 for 1.0 s"
         );
-        assert_eq!(said(vec![step("disk-full", 0, 300)], Vec::new()), "Disk-full for 0.3 s");
-        assert_eq!(said(Vec::new(), Vec::new()), "Without any fault");
+        assert_eq!(phrase(vec![step("disk-full", 0, 300)], Vec::new()), "Disk-full for 0.3 s");
+        assert_eq!(phrase(Vec::new(), Vec::new()), "Without any fault");
         let many = ["pause", "kill", "kill", "kill"].map(|fault| step(fault, 0, 100));
-        assert_eq!(said(many.to_vec(), Vec::new()), "4 faults (kill 3, pause 1)");
+        assert_eq!(phrase(many.to_vec(), Vec::new()), "4 faults (kill 3, pause 1)");
         let one_way = json!({ "cut": [["n1", "n3"], ["n1", "n5"], ["n2", "n3"], ["n2", "n5"]] });
         assert_eq!(
-            said(vec![step("partition", 0, 1_000)], vec![one_way]),
+            phrase(vec![step("partition", 0, 1_000)], vec![one_way]),
             "Partition n1 and n2 from n3 and n5 in one direction for 1.0 s"
         );
     }
