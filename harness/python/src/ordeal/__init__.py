@@ -1,0 +1,69 @@
+"""Starts a cluster from a test, and injects faults into it.
+
+    with ordeal.Cluster.start("./mine") as cluster:
+        host, port = cluster.address("db", 5432)
+        with cluster.fault("partition(api | db)"):
+            ...
+
+With pytest, use the fixture `cluster` instead.
+"""
+
+from ._cluster import Cluster
+from ._errors import (
+    Conflict,
+    ConnectionLost,
+    Ending,
+    Failed,
+    InvalidRequest,
+    NoCluster,
+    NotProved,
+    OrdealError,
+    ProgramError,
+    ProtocolError,
+    Refused,
+    StartError,
+    Unavailable,
+    Violation,
+)
+from ._replies import (
+    Address,
+    Anomaly,
+    CommandOutput,
+    Completion,
+    Healing,
+    Injection,
+    LogFile,
+    Node,
+    Operations,
+    Report,
+    Status,
+)
+
+__all__ = [
+    "Address",
+    "Anomaly",
+    "Cluster",
+    "CommandOutput",
+    "Completion",
+    "Conflict",
+    "ConnectionLost",
+    "Ending",
+    "Failed",
+    "Healing",
+    "Injection",
+    "InvalidRequest",
+    "LogFile",
+    "NoCluster",
+    "Node",
+    "NotProved",
+    "Operations",
+    "OrdealError",
+    "ProgramError",
+    "ProtocolError",
+    "Refused",
+    "Report",
+    "StartError",
+    "Status",
+    "Unavailable",
+    "Violation",
+]
