@@ -1,0 +1,89 @@
+#!/usr/bin/python3
+"""A client of the S3 interface: client.py ADDRESS
+
+A register is an object. A set is a prefix with one object per element, so reading it asks only the filer.
+"""
+import hashlib
+import http.client
+import json
+import os
+import sys
+from contextlib import closing
+from typing import Any
+from urllib.parse import urlencode
+from xml.etree import ElementTree
+
+ADDRESS = sys.argv[1]
+WORKLOAD = os.environ["ORDEAL_WORKLOAD"]
+TIMEOUT_S = 3
+# With the bucket, its objects are gone too.
+ABSENT = ("NoSuchKey", "NoSuchBucket")
+
+
+class NotSent(Exception):
+    """There was no connection."""
+
+
+class S3Error(Exception):
+    """An error response; its text is S3's code."""
+
+
+def request(method: str, path: str, body: str | None = None, headers: dict[str, str] | None = None) -> bytes:
+    """Sends the request once, on a connection of its own."""
+    with closing(http.client.HTTPConnection(ADDRESS, timeout=TIMEOUT_S)) as connection:
+        try:
+            connection.connect()
+        except OSError as error:
+            raise NotSent(error) from error
+        connection.request(method, f"/ordeal{path}", body, headers or {})
+        response = connection.getresponse()
+        content = response.read()
+    if response.status == 200:
+        return content
+    try:
+        code = ElementTree.fromstring(content).findtext("{*}Code")
+    except ElementTree.ParseError:
+        code = None
+    raise S3Error(code or f"status {response.status}")
+
+
+def elements(prefix: str) -> list[int]:
+    found: list[int] = []
+    query = {"list-type": "2", "prefix": prefix}
+    while True:
+        page = ElementTree.fromstring(request("GET", f"?{urlencode(query)}"))
+        found += [int((name.text or "").removeprefix(prefix)) for name in page.iterfind("{*}Contents/{*}Key")]
+        if page.findtext("{*}IsTruncated") != "true":
+            return found
+        query["continuation-token"] = page.findtext("{*}NextContinuationToken", "")
+
+
+def do(f: str, name: str, value: Any) -> Any:
+    if f == "read":
+        return elements(f"{name}/") if WORKLOAD == "set" else int(request("GET", f"/{name}"))
+    if f == "cas":
+        # An object's ETag is the MD5 of its content.
+        etag = hashlib.md5(str(value[0]).encode(), usedforsecurity=False).hexdigest()
+        request("PUT", f"/{name}", str(value[1]), {"If-Match": f'"{etag}"'})
+    else:
+        request("PUT", f"/{name}/{value}" if f == "add" else f"/{name}", str(value))
+    return None
+
+
+def answer(f: str, key: int, value: Any) -> dict[str, Any]:
+    try:
+        return {"type": "ok", "value": do(f, f"{WORKLOAD}-{key}", value)}
+    except S3Error as error:
+        code = str(error)
+        if f == "read" and code in ABSENT:
+            return {"type": "ok", "value": None}
+        certain = f == "read" or code in (*ABSENT, "PreconditionFailed")
+        return {"type": "fail" if certain else "info", "error": code}
+    except (NotSent, OSError, http.client.HTTPException) as error:
+        certain = f == "read" or isinstance(error, NotSent)
+        return {"type": "fail" if certain else "info", "error": str(error)}
+
+
+for line in sys.stdin:
+    op = json.loads(line)
+    print(json.dumps(answer(op["f"], op["key"], op.get("value"))), flush=True)
