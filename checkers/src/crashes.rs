@@ -76,10 +76,10 @@ impl Intake for CrashReports {
             None => exit.node.clone(),
         };
         if exit.disk_full {
-            self.excused.push(format!("{} (the disk of this machine was full)", exit.node));
+            self.excused.push(format!("{} exited when the disk of this machine was full", exit.node));
         } else if exit.status.as_ref().is_some_and(|status| status.contains(SIGKILLED)) {
             // No program sends itself SIGKILL: it came from the kernel (out of memory) or from outside.
-            self.excused.push(format!("{} (killed, but not by the harness; out of memory?)", exit.node));
+            self.excused.push(format!("{} was killed from outside the run (out of memory?)", exit.node));
         } else if is_restarted && !CRASHED.iter().any(|code| status.ends_with(code)) {
             *self.restarts.entry(name).or_default() += 1;
         } else {
@@ -92,10 +92,7 @@ impl Intake for CrashReports {
         let (verdict, summary) = if !anomalies.is_empty() {
             (Verdict::Invalid, format!("{} of nodes", count(anomalies.len(), "unexpected exit")))
         } else if !excused.is_empty() {
-            (
-                Verdict::Unknown,
-                format!("a node was killed from outside the run: {}", listed(&excused, 5, ", ")),
-            )
+            (Verdict::Unknown, listed(&excused, 5, "; "))
         } else if !any {
             (Verdict::Vacuous, "the history is empty".to_owned())
         } else if restarts.is_empty() {
@@ -241,6 +238,15 @@ mod tests {
         assert_eq!(check("n2", 1).verdict, Verdict::Valid);
         assert_eq!([check("n2", 0).verdict, check("n2", 139).verdict], [Verdict::Invalid; 2]);
         assert!(check("n1", 1).anomalies[0].message.starts_with("n1 (db) ended by itself"));
+    }
+
+    #[test]
+    fn a_node_that_exits_on_a_full_disk_was_not_killed() {
+        let exit = NodeExit { node: "n1".to_owned(), disk_full: true, ..NodeExit::default() };
+        let events = vec![HarnessEvent::NodeExited(exit).at(1)];
+        let finding = Crashes.check(&ordeal_core::History { events, truncated: None });
+        assert_eq!(finding.verdict, Verdict::Unknown);
+        assert_eq!(finding.summary, "n1 exited when the disk of this machine was full");
     }
 
     #[test]
