@@ -176,12 +176,18 @@ impl Streaming for Kafka {
             }
             _ => return,
         };
+        let malformed = || {
+            let expected = r#"a list of ["send", log, [offset, message]] and ["poll", {log: messages}]"#;
+            format!("`{}` must return its steps with their results, as {expected}, not {value}", op.f())
+        };
         match understood {
             Some(()) => work.kept.push(did),
-            None => work.trouble.note(op, || {
-                let expected = r#"a list of ["send", log, [offset, message]] and ["poll", {log: messages}]"#;
-                format!("`{}` must return its steps with their results, as {expected}, not {value}", op.f())
-            }),
+            None if op.f() == "poll" && did.sent.is_empty() => {
+                // Like a poll whose result was not recorded, it may have returned anything.
+                work.kept.push(Did { polled: vec![Vec::new()], polls: true, lacks_result: true, ..did });
+                work.trouble.skip(op, malformed);
+            }
+            None => work.trouble.note(op, malformed),
         }
     }
 

@@ -280,13 +280,13 @@ impl Trouble {
         }
     }
 
-    /// The items of an answer, if there is one; notes an answer that is no collection.
+    /// The items of an answer, if there is one; skips an answer that is no collection.
     pub(crate) fn array<'v>(&mut self, op: &Operation<'_>, answer: Option<&'v Value>) -> Option<&'v [Value]> {
         let answer = answer?;
         // A missing field of an answer is not an empty collection.
         let items = items(answer).filter(|_| !answer.is_null() || op.output() == Some(answer));
         if items.is_none() {
-            self.note(op, || no_array(op, answer));
+            self.skip(op, || no_array(op, answer));
         }
         items
     }
@@ -308,6 +308,14 @@ impl Trouble {
             self.skip(op, || format!("`{}` of a counter returns a whole number, not {answer}", op.f()));
         }
         sum
+    }
+
+    /// The finding on the other operations if it is a violation, or if none was skipped; otherwise `unknown`.
+    pub(crate) fn qualify(&self, finding: Finding) -> Finding {
+        match finding.verdict {
+            ordeal_core::Verdict::Invalid => finding,
+            _ => self.finding(&finding.checker).unwrap_or(finding),
+        }
     }
 
     /// The finding, if an operation was malformed.

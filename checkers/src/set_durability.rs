@@ -118,6 +118,8 @@ impl Checker for SetDurability {
 pub(crate) struct Set {
     adds: AtomMap<Attempts>,
     reads: Vec<(OpRecord, Vec<Atom>)>,
+    /// When the last read with a malformed answer began. One that had ended by then is not the last read.
+    malformed_call: u64,
 }
 
 impl Streaming for SetDurability {
@@ -136,6 +138,9 @@ impl Streaming for SetDurability {
             if let Some(elements) = work.trouble.array(op, answer) {
                 let seen = work.who.remember(op);
                 work.kept.of(op.key()).take_read(seen, elements, self.last_read);
+            } else if answer.is_some() && self.last_read {
+                let set = work.kept.of(op.key());
+                set.malformed_call = set.malformed_call.max(op.call);
             }
         }
     }
@@ -143,6 +148,7 @@ impl Streaming for SetDurability {
     fn conclude(&self, work: CheckState<Keyed<Set>>) -> Finding {
         let mut total = Total::default();
         for (key, mut set) in work.kept.sorted() {
+            set.reads.retain(|(read, _)| read.ret >= set.malformed_call);
             sort_by_number(&mut set.reads, |(op, _)| op.index());
             total.add(self, &work.who, key.as_ref(), &set);
         }

@@ -152,9 +152,9 @@ impl Streaming for TotalQueue {
             work.kept.of(op.key()).enqueued(Atom::from(op.input()), seen, op.kind());
         } else if f == self.dequeue || f == self.drain {
             if op.kind() == EventKind::Fail {
-                // Some clients report an empty queue as a failure.
+                // Jepsen's clients report an empty queue as a failure with the keyword `:empty`.
                 let why = op.complete.and_then(|end| end.error.as_deref()).unwrap_or_default();
-                if f == self.dequeue && why.contains("empty") {
+                if f == self.dequeue && matches!(why, "empty" | ":empty") {
                     let seen = work.who.remember(op);
                     work.kept.of(op.key()).empty(seen);
                 }
@@ -171,7 +171,8 @@ impl Streaming for TotalQueue {
                     queue.empty(seen);
                 }
                 Some(other) if f == self.drain => {
-                    work.trouble.note(op, || no_array(op, other));
+                    queue.open_drains += 1;
+                    work.trouble.skip(op, || no_array(op, other));
                 }
                 Some(value) => queue.came_out(Atom::from(value), seen),
             }

@@ -16,6 +16,7 @@ use super::steps::{Step, Txn, steps};
 use crate::About;
 use crate::format::count;
 use crate::models::Atom;
+use crate::recall::Trouble;
 use ordeal_core::sorting::sort_by_numbers;
 
 /// Registry entry.
@@ -61,6 +62,7 @@ struct GroupReads {
     groups: HashMap<Vec<Atom>, Vec<GroupRead>>,
     /// The value of each key that was read.
     values: HashMap<Atom, Atom>,
+    skipped: Trouble,
     problem: Option<String>,
 }
 
@@ -71,7 +73,7 @@ impl Intake for GroupReads {
         }
         let mut writes = false;
         let mut read: Vec<(Atom, Atom)> = Vec::new();
-        let result = steps(op, |step, key, value| {
+        let result = steps(op, &mut self.skipped, |step, key, value| {
             writes |= step != Step::Read;
             read.push((key, Atom::from(value)));
             Ok(())
@@ -138,7 +140,7 @@ impl Intake for GroupReads {
             .with("reads_before_all_writes", early)
             .with("reads_after_all_writes", late);
         finding.anomalies = anomalies;
-        finding
+        self.skipped.qualify(finding)
     }
 }
 

@@ -61,7 +61,7 @@ impl Streaming for LostUpdate {
         }
         // The first read of each key, until the transaction writes the key.
         let mut reads: HashMap<Atom, Option<&Value>> = HashMap::new();
-        let result = steps(op, |step, key, value| {
+        let result = steps(op, &mut work.trouble, |step, key, value| {
             if step == Step::Read {
                 reads.entry(key).or_insert(Some(value));
                 return Ok(());

@@ -101,7 +101,7 @@ impl Intake for SessionsIntake<'_> {
         let operations = self.raw.txns.len();
         let raw = self.raw.apart(|writes| if writes { WRITES } else { READS });
         let versions = Versions::of(&raw, self.checker.initial, false);
-        conclude(&raw, &versions, operations, self.checker.budget.memory_bytes)
+        raw.skipped.qualify(conclude(&raw, &versions, operations, self.checker.budget.memory_bytes))
     }
 }
 

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use crate::format::seconds;
 use crate::models::{Atom, was_declined};
+use crate::recall::Trouble;
 
 /// A transaction, without its steps.
 #[derive(Clone, Copy, Debug)]
@@ -26,6 +27,8 @@ pub(crate) struct Txn {
     /// The index of its completion, if there is one.
     pub(crate) completed: Option<u64>,
 }
+
+const NO_LIST: &str = "a transaction is a list of steps";
 
 /// The node is unknown.
 const NOWHERE: u32 = u32::MAX;
@@ -91,13 +94,15 @@ pub(crate) enum Step {
 
 /// Passes each step of an operation to `visit`, in order. Reads are included only if their result is known; for an
 /// operation of unknown outcome that means known if it took effect (the comparison of a compare-and-set). Returns
-/// whether it was an operation on data at all.
+/// whether it was an operation on data at all. Reads whose results are missing or malformed are left out, and noted in
+/// `skipped`.
 ///
 /// # Errors
 ///
-/// Describes what is malformed.
+/// Describes what is malformed, if that leaves open what the operation wrote.
 pub(crate) fn steps<'h>(
     op: &Operation<'h>,
+    skipped: &mut Trouble,
     mut visit: impl FnMut(Step, Atom, &'h Value) -> Result<(), String>,
 ) -> Result<bool, String> {
     let wrong = |why: String| format!("event {}: {why}", op.index());
@@ -107,7 +112,7 @@ pub(crate) fn steps<'h>(
         "write" | "w" | "put" => visit(Step::Write, one, op.input()).map_err(wrong)?,
         "append" => visit(Step::Append, one, op.input()).map_err(wrong)?,
         "read" | "r" | "get" if !is_list_of_steps(op.input()) => match op.output() {
-            Some(output) => visit(Step::Read, one, output).map_err(wrong)?,
+            Some(output) => visit(Step::Read, one, output).unwrap_or_else(|why| skipped.skip(op, || why)),
             None => return Ok(true),
         },
         "cas" if was_declined(op) => return Ok(false),
@@ -119,22 +124,39 @@ pub(crate) fn steps<'h>(
             visit(Step::Write, one, to).map_err(wrong)?;
         }
         _ => {
-            let output = op.output().filter(|value| !value.is_null());
+            let mut output = op.output().filter(|value| !value.is_null());
             let list = output.unwrap_or(op.input());
             if op.f() != "txn" && !is_list_of_steps(op.input()) && !is_list_of_steps(list) {
                 return Ok(false);
             }
-            let Some(list) = list.as_array() else {
-                return Err(wrong("a transaction is a list of steps".to_owned()));
+            if !list.is_array() && op.input().is_array() {
+                skipped.skip(op, || NO_LIST.to_owned());
+                output = None;
+            }
+            let Some(list) = output.unwrap_or(op.input()).as_array() else {
+                return Err(wrong(NO_LIST.to_owned()));
             };
             if let (Some(_), Some(asked)) = (output, op.input().as_array())
                 && (asked.len() != list.len() || asked.iter().zip(list).any(|(a, b)| a.get(1) != b.get(1)))
             {
-                return Err(wrong("the answer has other steps than the request".to_owned()));
+                let why = "the answer has other steps than the request".to_owned();
+                let writes = |step| step_of(step).is_ok_and(|(step, ..)| step != Step::Read);
+                if !asked.iter().all(is_read) || list.iter().any(writes) {
+                    return Err(wrong(why));
+                }
+                skipped.skip(op, || why);
+                return Ok(true);
             }
             let asked = output.and_then(|_| op.input().as_array());
             for (at, step) in list.iter().enumerate() {
-                let (step, key, mut value) = step_of(step).map_err(wrong)?;
+                let (step, key, mut value) = match step_of(step) {
+                    Ok(step) => step,
+                    Err(why) if asked.is_some_and(|asked| is_read(&asked[at])) => {
+                        skipped.skip(op, || why);
+                        continue;
+                    }
+                    Err(why) => return Err(wrong(why)),
+                };
                 let asked = asked.and_then(|asked| asked.get(at)?.get(2)).filter(|asked| !asked.is_null());
                 if let Some(asked) = asked.filter(|asked| step != Step::Read && *asked != value) {
                     // Some clients return the whole list, or nothing.
@@ -149,11 +171,14 @@ pub(crate) fn steps<'h>(
                 }
                 if step == Step::Read && output.is_none() {
                     if ok {
-                        return Err(wrong("a transaction that took effect lacks its results".to_owned()));
+                        skipped.skip(op, || "a transaction that took effect lacks its results".to_owned());
                     }
                     continue;
                 }
-                visit(step, key, value).map_err(wrong)?;
+                match visit(step, key, value) {
+                    Err(why) if step == Step::Read => skipped.skip(op, || why),
+                    visited => visited.map_err(wrong)?,
+                }
             }
         }
     }
@@ -167,6 +192,10 @@ fn key_of(key: Option<&Key>) -> Atom {
         Some(Key::Int(n)) => Atom::int(*n),
         Some(Key::Text(text)) => Atom::from(&Value::String(text.clone())),
     }
+}
+
+fn is_read(step: &Value) -> bool {
+    matches!(step_of(step), Ok((Step::Read, ..)))
 }
 
 fn is_step(value: &Value) -> bool {

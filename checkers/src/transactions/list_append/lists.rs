@@ -8,6 +8,7 @@ use ordeal_core::{EventKind, Operation};
 use serde_json::Value;
 
 use crate::models::Atom;
+use crate::recall::Trouble;
 use crate::transactions::steps::{Step, Txn, steps};
 
 /// No transaction, or no place.
@@ -68,7 +69,9 @@ pub(super) struct Lists {
     pub(super) reads: usize,
     /// Failed appends, with their transactions.
     pub(super) failed: HashMap<(u32, Atom), Txn>,
-    /// The first malformed operation.
+    /// The reads that were left out.
+    pub(super) skipped: Trouble,
+    /// The first operation without which the others cannot be checked.
     pub(super) error: Option<String>,
 }
 
@@ -79,7 +82,8 @@ impl Lists {
         }
         let (kind, txn) = (op.kind(), Txn::of(op));
         let number = self.txns.len() as u32;
-        let result = steps(op, |step, key, value| {
+        let mut skipped = std::mem::take(&mut self.skipped);
+        let result = steps(op, &mut skipped, |step, key, value| {
             let key = self.key(key);
             match (step, kind) {
                 (Step::Append, EventKind::Fail) => {
@@ -101,6 +105,7 @@ impl Lists {
             }
             Ok(())
         });
+        self.skipped = skipped;
         match result {
             Ok(true) if kind != EventKind::Fail => {
                 self.txns.push(txn);

@@ -105,7 +105,7 @@ impl Intake for ListAppendIntake<'_> {
             return unknown(why);
         }
         match Analysis::of(self.lists, self.checker.budget) {
-            Some(analysis) => analysis.conclude(level),
+            Some(analysis) => analysis.lists.skipped.qualify(analysis.conclude(level)),
             None => unknown("more than 500 million elements".to_owned()),
         }
     }

@@ -104,7 +104,7 @@ impl Intake for RwRegisterIntake<'_> {
     fn finish(self: Box<Self>) -> Finding {
         match self.raw.error {
             Some(why) => Finding::new(self.checker.name(), Verdict::Unknown, why),
-            None => self.checker.conclude(&self.raw),
+            None => self.raw.skipped.qualify(self.checker.conclude(&self.raw)),
         }
     }
 }

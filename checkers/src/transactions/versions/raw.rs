@@ -7,6 +7,7 @@ use ordeal_core::{EventKind, Operation};
 
 use super::UNCLEAR;
 use crate::models::Atom;
+use crate::recall::Trouble;
 use crate::transactions::steps::{Step, Txn, steps};
 
 /// A step of a transaction.
@@ -30,7 +31,9 @@ pub(crate) struct Raw {
     pub(super) failed: HashMap<(u32, Atom), Txn>,
     /// Transactions of unknown outcome that certainly took effect, if more is known than their values show.
     pub(crate) seen: Vec<bool>,
-    /// The first malformed operation.
+    /// The reads that were left out.
+    pub(crate) skipped: Trouble,
+    /// The first operation without which the others cannot be checked.
     pub(crate) error: Option<String>,
 }
 
@@ -51,7 +54,8 @@ impl Raw {
             return;
         }
         let (kind, txn) = (op.kind(), Txn::of(op));
-        let result = steps(op, |step, key, value| {
+        let mut skipped = std::mem::take(&mut self.skipped);
+        let result = steps(op, &mut skipped, |step, key, value| {
             let (key, value) = (self.key(key), Atom::from(value));
             match (step, kind) {
                 (Step::Append, _) => return Err("a register supports read and write, not append".to_owned()),
@@ -70,6 +74,7 @@ impl Raw {
             }
             Ok(())
         });
+        self.skipped = skipped;
         match result {
             Ok(true) if kind != EventKind::Fail => self.end(txn),
             Ok(_) => {}

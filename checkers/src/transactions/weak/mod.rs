@@ -136,7 +136,7 @@ impl Intake for WeakIsolationIntake<'_> {
         }
         let versions = Versions::of(&self.raw, self.checker.initial, false);
         let case = Case::new(&self.raw, &versions, Time::Session);
-        case.conclude(self.checker)
+        self.raw.skipped.qualify(case.conclude(self.checker))
     }
 }
 
