@@ -3,7 +3,9 @@
 //! Reads are `read` operations whose result maps accounts to balances. The expected total is the given one, or that of
 //! the read that began first. A read is a violation if it has another total, a missing or unexpected account, a balance
 //! that is null, or (unless overdrafts are allowed) one below zero. Snapshot isolation and all stronger levels
-//! exclude these.
+//! exclude these. With [lagging replicas](Bank::with_lagging_replicas), a snapshot may be older than the accounts.
+
+use std::collections::HashMap;
 
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict};
 use serde_json::{Value, json};
@@ -33,13 +35,21 @@ pub struct Bank {
     /// The initial total or balances.
     initial: Option<Value>,
     overdraft: bool,
+    replicas_lag: bool,
 }
 
 impl Bank {
     /// Applies user-configurable options: the initial total or balances, and whether accounts may be overdrawn.
     #[must_use]
     pub fn with_options(self, options: &Options) -> Self {
-        Bank { initial: options.initial.clone(), overdraft: options.overdraft }
+        Bank { initial: options.initial.clone(), overdraft: options.overdraft, ..self }
+    }
+
+    /// Accepts snapshots from before the opening of the initial balances was complete, until the node has shown all
+    /// accounts. Final reads must show them.
+    #[must_use]
+    pub fn with_lagging_replicas(self) -> Self {
+        Bank { replicas_lag: true, ..self }
     }
 }
 
@@ -56,30 +66,62 @@ impl Checker for Bank {
 /// The balances of all accounts, sorted by account; `None` if a balance is null.
 type Balances = Vec<(Atom, Option<i64>)>;
 
+/// The successful reads.
+#[derive(Default)]
+pub(crate) struct Reads {
+    all: Vec<(Txn, Balances)>,
+    /// The index of the first final read.
+    first_final: Option<u64>,
+}
+
+impl Reads {
+    /// Removes the reads, other than final ones, that show only some of the `opened` balances at a node that had not
+    /// yet shown all accounts. Returns their number.
+    fn remove_early(&mut self, opened: &Balances) -> usize {
+        let mut shown_at: HashMap<u32, u64> = HashMap::new();
+        for (txn, _) in self.all.iter().filter(|(_, balances)| balances.len() >= opened.len()) {
+            shown_at.entry(txn.node).and_modify(|end| *end = txn.end.min(*end)).or_insert(txn.end);
+        }
+        let is_early = |(txn, balances): &mut (Txn, Balances)| {
+            balances.len() < opened.len()
+                && balances.iter().all(|balance| opened.contains(balance))
+                && shown_at.get(&txn.node).is_none_or(|end| txn.start < *end)
+                && self.first_final.is_none_or(|first| txn.index < first)
+        };
+        self.all.extract_if(.., is_early).count()
+    }
+}
+
 impl Streaming for Bank {
-    type Kept = Vec<(Txn, Balances)>;
+    type Kept = Reads;
 
     fn take(&self, work: &mut CheckState<Self::Kept>, op: &Operation<'_>) {
         if op.f() != "read" || op.kind() != EventKind::Ok {
             return;
         }
+        if self.replicas_lag && work.phases.is_final(op.invoke) {
+            work.kept.first_final = Some(work.kept.first_final.unwrap_or(u64::MAX).min(op.index()));
+        }
         match op.output().and_then(balances) {
-            Some(balances) => work.kept.push((Txn::of(op), balances)),
+            Some(balances) => work.kept.all.push((Txn::of(op), balances)),
             None => work
                 .trouble
                 .skip(op, || "a read of a bank returns a map from accounts to whole numbers".to_owned()),
         }
     }
 
-    fn conclude(&self, work: CheckState<Self::Kept>) -> Finding {
-        let mut reads = work.kept;
+    fn conclude(&self, mut work: CheckState<Self::Kept>) -> Finding {
+        let given = self.initial.as_ref();
+        let given_balances = given.and_then(balances);
+        let opened = given_balances.as_ref().filter(|_| self.replicas_lag);
+        let early = opened.map_or(0, |opened| work.kept.remove_early(opened));
+        let mut reads = work.kept.all;
         sort_by_numbers(&mut reads, |(txn, _)| (txn.start, txn.index));
         let Some((_, first)) = reads.first() else {
-            return Finding::new(ABOUT.name, Verdict::Vacuous, "no read succeeded");
+            let why = if early > 0 { "no read showed the accounts" } else { "no read succeeded" };
+            return Finding::new(ABOUT.name, Verdict::Vacuous, why);
         };
-        let given = self.initial.as_ref();
         let given_total = given.and_then(Value::as_i64).map(i128::from);
-        let given_balances = given.and_then(balances);
         let expected = given_balances.as_ref().unwrap_or(first);
         let total = given_total.unwrap_or_else(|| sum(expected));
         let accounts: Vec<Atom> = expected.iter().map(|b| b.0).collect();
@@ -93,7 +135,10 @@ impl Streaming for Bank {
                 }
             }
         }
-        let what = format!("{} of {}", count(reads.len(), "read"), count(accounts.len(), "account"));
+        let mut what = format!("{} of {}", count(reads.len(), "read"), count(accounts.len(), "account"));
+        if early > 0 {
+            what += &format!("; {early} more from before their node had the accounts");
+        }
         let kinds = KINDS.iter().zip(counts).filter(|(_, n)| *n > 0);
         let found: Vec<String> = kinds.map(|(kind, n)| format!("{kind} {n}")).collect();
         let (verdict, summary) = if !found.is_empty() {
@@ -257,6 +302,33 @@ mod tests {
         assert_eq!(verdict(options(Some(json!(11)), true)), Verdict::Invalid);
         assert_eq!(verdict(options(Some(json!({"0": 5, "1": 5})), true)), Verdict::Valid);
         assert_eq!(verdict(options(Some(json!({"0": 5, "2": 5})), true)), Verdict::Invalid);
+    }
+
+    #[test]
+    fn a_replica_may_lack_the_accounts_until_it_has_shown_them() {
+        let (all, none) = (json!({"0": 5, "1": 5}), json!({}));
+        let options = Options { initial: Some(all.clone()), ..Options::default() };
+        let bank = Bank::default().with_lagging_replicas().with_options(&options);
+        for (node, second, is_final, expected) in [
+            ("n2", &none, false, Verdict::Valid),
+            ("n2", &json!({"0": 5}), false, Verdict::Valid),
+            ("n2", &json!({"0": 4}), false, Verdict::Invalid),
+            ("n2", &none, true, Verdict::Invalid),
+            ("n1", &none, false, Verdict::Invalid),
+        ] {
+            let mut history = history(&[all.clone(), second.clone()]);
+            for (event, node) in history.events.iter_mut().zip(["n1", "n1", node, node]) {
+                event.node = Some(node.into());
+            }
+            if is_final {
+                history
+                    .events
+                    .insert(2, ordeal_core::HarnessEvent::Phase(ordeal_core::Phase::FinalReads).at(2));
+                (0..).zip(&mut history.events).for_each(|(index, event)| event.index = index);
+            }
+            assert_eq!(bank.check(&history).verdict, expected, "{node} {second} {is_final}");
+        }
+        assert_eq!(bank.check(&history(&[none])).verdict, Verdict::Vacuous);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! `bank`: transfers between accounts, which never change the total.
 //!
 //! Promise: every read of all accounts is a snapshot, transfers are atomic, and no account is overdrawn. Snapshot
-//! isolation is sufficient.
+//! isolation is sufficient, so a replica may at first show a snapshot from before `open`.
 
 use ordeal_checkers::{Bank, Convergence, Options, Stats};
 use ordeal_core::{Ask, Checker, EachThread, EndState, Generator, Next, Op, Plan, Rng, Sequence, Workload};
@@ -109,7 +109,8 @@ impl Workload for Accounts {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(checker(balances(plan))), Box::new(Stats)];
+        let bank = checker(balances(plan)).with_lagging_replicas();
+        let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(bank), Box::new(Stats)];
         checkers.extend(convergence(plan, Convergence::new(["read"]).of_computed()));
         checkers
     }
