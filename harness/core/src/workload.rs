@@ -1,5 +1,7 @@
 //! Workloads: which operations clients send to a system, and which checkers examine the history.
 
+use serde_json::Value;
+
 use crate::{Checker, Event, Generator, Op, Plan};
 
 /// A guarantee of the system that the user can configure, e.g. the isolation level.
@@ -88,6 +90,12 @@ pub trait Workload: Send + Sync {
     /// Whether operations with this function can change the system's state. One that cannot and that times out is
     /// recorded as `fail`, because it certainly had no effect.
     fn mutates(&self, f: &str) -> bool;
+
+    /// Whether this operation counts as a write. It differs from [`Workload::mutates`] where the input decides, as in
+    /// transactions.
+    fn is_write(&self, f: &str, _input: &Value) -> bool {
+        self.mutates(f)
+    }
 
     /// The default faults, in the syntax of `--faults`; `None` if the workload has no preference.
     fn usual_faults(&self) -> Option<&'static str> {

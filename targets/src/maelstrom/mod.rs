@@ -28,6 +28,9 @@ pub struct MaelstromWorkload {
 /// How long nodes have to converge on an object of which there is only one, as in Maelstrom.
 pub(crate) const SETTLE_MS: u64 = 10_000;
 
+/// Maelstrom's exercises at weak levels are totally available stores, whose nodes need never see each other's writes.
+const TRANSACTIONS: &[(&str, &str)] = &[("durability", "from-snapshot-isolation")];
+
 const fn workload(name: &'static str, object: &'static str) -> MaelstromWorkload {
     MaelstromWorkload { name, object, promise: &[], single: false }
 }
@@ -45,8 +48,8 @@ pub const WORKLOADS: &[MaelstromWorkload] = &[
         ..workload("pn-counter", "counter")
     },
     workload("lin-kv", "register"),
-    workload("txn-list-append", "append"),
-    workload("txn-rw-register", "wr"),
+    MaelstromWorkload { promise: TRANSACTIONS, ..workload("txn-list-append", "append") },
+    MaelstromWorkload { promise: TRANSACTIONS, ..workload("txn-rw-register", "wr") },
     workload("kafka", "log"),
 ];
 

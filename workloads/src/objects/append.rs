@@ -5,6 +5,7 @@
 
 use ordeal_checkers::ListAppend;
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use serde_json::Value;
 
 use super::{Answer, Call, Missing, transactions};
 
@@ -34,7 +35,11 @@ pub const CALLS: &[Call] = &[Call {
 pub struct Append;
 
 impl Workload for Append {
-    described_by_constants!(transactions::PROMISE);
+    described_by_constants!(transactions::PROMISE, transactions::DURABILITY);
+
+    fn is_write(&self, _f: &str, input: &Value) -> bool {
+        transactions::has_write(input)
+    }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(transactions::Load::new(plan, "append"))

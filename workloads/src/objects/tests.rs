@@ -118,6 +118,15 @@ fn record(plan: &Plan, bug: Option<&str>, operations: usize) -> History {
 }
 
 #[test]
+fn a_transaction_is_a_write_only_if_one_of_its_steps_is() {
+    for (name, write) in [("append", "append"), ("wr", "w")] {
+        let workload = (find(name).unwrap().build)();
+        assert!(workload.is_write("txn", &json!([["r", 1, null], [write, 1, 2]])));
+        assert!(!workload.is_write("txn", &json!([["r", 1, null], ["r", 2, null]])));
+    }
+}
+
+#[test]
 fn every_object_is_valid_on_a_correct_system() {
     for entry in objects() {
         for finding in findings(entry, None) {

@@ -13,12 +13,20 @@ pub(super) use self::durability::FinalReads;
 use crate::draw::only_reads;
 
 const LEVEL: &str = "level";
-/// The promise of both workloads.
+/// The isolation that both workloads promise.
 pub(super) const PROMISE: Promise = Promise {
     name: LEVEL,
     about: "an isolation level, from read-uncommitted to strict-serializable (see checkers/README.md)",
     default: "strict-serializable",
     check: |text| Level::named(text).map(drop),
+};
+
+/// Whether they promise that committed writes stay.
+pub(super) const DURABILITY: Promise = Promise {
+    name: "durability",
+    about: "at which levels all nodes show the committed writes in the end: all, from-snapshot-isolation or none",
+    default: "all",
+    check: |text| super::one_of(text, &["all", "from-snapshot-isolation", "none"]),
 };
 
 /// The promised isolation level.
@@ -88,17 +96,25 @@ fn transaction(steps: Vec<Value>) -> Op {
 
 /// The checkers of a workload, given that of its isolation level.
 pub(super) fn checkers(plan: &Plan, isolation: Box<dyn Checker>) -> Vec<Box<dyn Checker>> {
-    let mut checkers = vec![isolation];
-    if keeps_writes(plan) {
-        checkers.push(Box::new(durability::Durability));
-    }
-    checkers.push(Box::new(Stats));
-    checkers
+    vec![isolation, Box::new(durability::Durability::of(plan)), Box::new(Stats)]
 }
 
-/// Whether every committed write must show in the end. Weaker levels allow lost updates.
+/// Whether committed writes must show in the end.
 fn keeps_writes(plan: &Plan) -> bool {
-    level(plan) >= Level::SnapshotIsolation
+    match plan.promise.get(DURABILITY.name).map(String::as_str) {
+        Some("none") => false,
+        Some("from-snapshot-isolation") => !allows_lost_updates(plan),
+        _ => true,
+    }
+}
+
+fn allows_lost_updates(plan: &Plan) -> bool {
+    level(plan) < Level::SnapshotIsolation
+}
+
+/// Whether a transaction has a step that is no read.
+pub(super) fn has_write(transaction: &Value) -> bool {
+    transaction.as_array().is_none_or(|steps| steps.iter().any(|step| step[0] != "r"))
 }
 
 /// An attempt at the final write, with this function as the writing step.

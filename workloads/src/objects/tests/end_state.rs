@@ -56,9 +56,19 @@ fn a_system_without_an_optional_operation_passes() {
 }
 
 #[test]
-fn transactions_that_are_forgotten_in_the_end_are_lost_at_levels_without_real_time() {
-    for name in ["append", "wr"] {
-        let plan = Plan { promise: [("level".to_owned(), "serializable".to_owned())].into(), ..plan(name) };
+fn transactions_that_are_forgotten_in_the_end_are_lost_unless_durability_is_not_promised() {
+    let promises = [
+        ("serializable", "from-snapshot-isolation", true),
+        ("read-uncommitted", "all", true),
+        ("read-committed", "from-snapshot-isolation", false),
+        ("serializable", "none", false),
+    ];
+    for (name, (level, durability, is_lost)) in
+        promises.into_iter().flat_map(|of| [("append", of), ("wr", of)])
+    {
+        let promise = [("level", level), ("durability", durability)];
+        let plan =
+            Plan { promise: promise.map(|(name, value)| (name.into(), value.into())).into(), ..plan(name) };
         let mut history = record(&plan, None, 100);
         let settled = ordeal_core::RunEvent::Settled { after_ms: 1, rounds: 1, outstanding: 0 };
         history.events.insert(0, settled.at(0));
@@ -67,8 +77,8 @@ fn transactions_that_are_forgotten_in_the_end_are_lost_at_levels_without_real_ti
         last.value.as_array_mut().unwrap().iter_mut().for_each(|step| step[2] = Value::Null);
         let findings = check(&plan, &history);
         findings.iter().for_each(says_what_is_wrong);
-        assert!(
-            findings.iter().flat_map(|finding| &finding.anomalies).any(|found| found.name == "lost-write")
-        );
+        let found = findings.iter().find(|finding| finding.checker == "durability").unwrap();
+        assert_eq!(found.anomalies.iter().any(|found| found.name == "lost-write"), is_lost, "{found:?}");
+        assert_eq!(found.summary.contains("not looked for"), !is_lost, "{found:?}");
     }
 }

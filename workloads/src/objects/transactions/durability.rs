@@ -1,5 +1,8 @@
 //! Committed writes show in the final reads. An isolation level without real time does not ensure that: it lets a lost
 //! transaction count as the last one.
+//!
+//! Levels below snapshot isolation allow lost updates. There an element may be missing from a list that has the element
+//! of a concurrent transaction, which may have overwritten it.
 
 use std::collections::{HashMap, HashSet};
 
@@ -10,7 +13,7 @@ use ordeal_core::{
 };
 use serde_json::{Value, json};
 
-use super::{keeps_writes, transaction};
+use super::{allows_lost_updates, keeps_writes, transaction};
 
 /// The keys that one final transaction reads.
 const BATCH: usize = 64;
@@ -102,7 +105,17 @@ impl EndState for FinalReads {
 }
 
 /// Checks that the final reads show every committed write.
-pub(super) struct Durability;
+#[derive(Clone, Copy, Default)]
+pub(super) struct Durability {
+    is_promised: bool,
+    allows_lost_updates: bool,
+}
+
+impl Durability {
+    pub(super) fn of(plan: &Plan) -> Self {
+        Durability { is_promised: keeps_writes(plan), allows_lost_updates: allows_lost_updates(plan) }
+    }
+}
 
 impl Checker for Durability {
     fn name(&self) -> String {
@@ -110,12 +123,15 @@ impl Checker for Durability {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::<Check>::default())
+        Some(Box::new(Check { checker: *self, ..Check::default() }))
     }
 }
 
 #[derive(Default)]
 struct Check {
+    checker: Durability,
+    /// If lost updates are allowed: the positions at which the transaction of each element began and ended.
+    appenders: HashMap<u64, (u64, u64)>,
     phases: Phases,
     /// Whether the run waited for replicas to catch up. Earlier releases and other tools did not.
     settled: bool,
@@ -124,8 +140,26 @@ struct Check {
     reads: Vec<(String, Value, [u64; 2])>,
 }
 
+impl Check {
+    /// Whether the list of this key in `reads` has an element that was appended concurrently with this write.
+    fn may_be_overwritten(&self, write: &Write, key: u64, reads: &Value) -> bool {
+        let Some((call, ret)) = self.appenders.get(&write.value) else { return false };
+        let lists = steps(reads).filter(|(read, _)| *read == key).filter_map(|(_, step)| step[2].as_array());
+        let mut others = lists.flatten().filter_map(|element| self.appenders.get(&element.as_u64()?));
+        others.any(|other| other.0 < *ret && *call < other.1)
+    }
+}
+
 impl Intake for Check {
     fn take(&mut self, op: &Operation<'_>) {
+        if !self.checker.is_promised {
+            return;
+        }
+        if self.checker.allows_lost_updates && op.kind() != EventKind::Fail {
+            let appends = steps(op.input()).filter(|(_, step)| step[0] == "append");
+            self.appenders
+                .extend(appends.filter_map(|(_, step)| Some((step[2].as_u64()?, (op.call, op.ret)))));
+        }
         let Some(end) = op.complete.filter(|end| end.kind == EventKind::Ok) else { return };
         let events = [op.index(), end.index];
         match self.phases.is_final(op.invoke) {
@@ -140,7 +174,11 @@ impl Intake for Check {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let finding = |verdict, summary: &str| Finding::new(Durability.name(), verdict, summary);
+        let finding = |verdict, summary: &str| Finding::new(self.checker.name(), verdict, summary);
+        if !self.checker.is_promised {
+            let why = "lost writes were not looked for: that needs `--promise durability=all`";
+            return finding(Verdict::Valid, why);
+        }
         if !self.settled {
             return finding(
                 Verdict::Valid,
@@ -149,10 +187,13 @@ impl Intake for Check {
         }
         let (mut unread, mut lost, mut anomalies) =
             (self.committed.0.keys().copied().collect::<HashSet<_>>(), HashSet::new(), Vec::new());
+        let mut overwritten = HashSet::new();
         for (read, result, events) in &self.reads {
             steps(result).for_each(|(key, _)| _ = unread.remove(&key));
             for (key, write) in self.committed.missing(result) {
-                if lost.insert(key) && anomalies.len() < REPORTED {
+                if self.may_be_overwritten(write, key, result) {
+                    overwritten.insert(write.value);
+                } else if lost.insert(key) && anomalies.len() < REPORTED {
                     let (value, at) = (write.value, seconds(write.committed_ns));
                     let anomaly = Anomaly {
                         name: "lost-write".to_owned(),
@@ -170,7 +211,12 @@ impl Intake for Check {
         let keys = count(self.committed.0.len(), "key");
         match (lost.len(), unread.len()) {
             (0, 0) => {
-                finding(Verdict::Valid, &format!("the final reads show the committed writes of {keys}"))
+                let mut summary = format!("the final reads show the committed writes of {keys}");
+                if !overwritten.is_empty() {
+                    let updates = count(overwritten.len(), "lost update");
+                    summary += &format!(", except for {updates}, which the isolation level allows");
+                }
+                finding(Verdict::Valid, &summary)
             }
             (0, unread) => {
                 finding(Verdict::Vacuous, &format!("no final read succeeded of {unread} of {keys}"))
@@ -179,6 +225,45 @@ impl Intake for Check {
                 anomalies,
                 ..finding(Verdict::Invalid, &format!("{lost} of {keys} lost committed writes"))
             },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::{HarnessEvent, History, Phase};
+
+    use super::*;
+
+    #[test]
+    fn only_a_concurrent_append_at_a_weak_level_excuses_a_missing_element() {
+        let event = |process: u64, kind: &str, step: Value| -> Event {
+            let event =
+                json!({"index": 0, "time": 0, "process": process, "type": kind, "f": "txn", "value": [step]});
+            serde_json::from_value(event).unwrap()
+        };
+        for (allows_lost_updates, order, list, expected) in [
+            (true, [0, 2, 1, 3], json!([2]), Verdict::Valid),
+            (true, [0, 2, 1, 3], json!([]), Verdict::Invalid),
+            (true, [0, 1, 2, 3], json!([2]), Verdict::Invalid),
+            (false, [0, 2, 1, 3], json!([2]), Verdict::Invalid),
+        ] {
+            let appends = [(1, "invoke"), (1, "ok"), (2, "invoke"), (2, "ok")];
+            let appends = appends.map(|(n, kind)| event(n, kind, json!(["append", 0, n])));
+            let mut events = order.map(|at: usize| appends[at].clone()).to_vec();
+            events.extend([
+                RunEvent::Settled { after_ms: 1, rounds: 1, outstanding: 0 }.at(0),
+                HarnessEvent::Phase(Phase::FinalReads).at(0),
+                event(3, "invoke", json!(["r", 0, null])),
+                event(3, "ok", json!(["r", 0, list])),
+            ]);
+            (0..).zip(&mut events).for_each(|(n, event)| (event.index, event.time) = (n, n));
+            let checker = Durability { is_promised: true, allows_lost_updates };
+            assert_eq!(
+                checker.check(&History { events, truncated: None }).verdict,
+                expected,
+                "{order:?} {list}"
+            );
         }
     }
 }
