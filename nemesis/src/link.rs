@@ -91,6 +91,10 @@ impl LinkFault {
         state.affected = links;
         let mut installed = args;
         installed["links"] = names(&state.affected);
+        let latency_us = rule.delay_us + rule.jitter_us + rule.reorder_us;
+        if latency_us > 0 {
+            installed[ordeal_core::Effects::LATENCY_US] = json!(latency_us);
+        }
         if !primaries.is_empty() {
             installed[selection::PRIMARIES] = json!(primaries);
         }

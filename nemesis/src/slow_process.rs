@@ -128,7 +128,10 @@ impl NodeFault for SlowProcess {
             state.beats.push(Beat::start(namespace, slice, shift)?);
         }
         let nodes: Vec<usize> = targets.iter().map(|target| target.node).collect();
-        Ok(json!({ "nodes": nodes, "down": down, "share": share, "period_ms": period_ms }))
+        let mut installed = json!({ "nodes": nodes, "down": down, "share": share, "period_ms": period_ms });
+        installed[ordeal_core::Effects::LATENCY_US] =
+            json!(slice.period.mul_f64(1.0 - share).as_micros() as u64);
+        Ok(installed)
     }
 
     async fn probe(&self, _: &dyn Cluster) -> Probe {

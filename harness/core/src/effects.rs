@@ -2,6 +2,7 @@
 //!
 //! In a history, the events of an injection have a field such as
 //! `"effects": {"stopped": ["n1"], "link-cut": [["n1", "n2"]]}`. An empty list means that the place is not known.
+//! An injection that makes its nodes or links wait also has `"latency-us": 3000000` there.
 
 mod derive;
 
@@ -57,9 +58,17 @@ enum Place {
 
 /// The effects of one injection, each with its nodes or links.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Effects(BTreeMap<Effect, BTreeSet<Place>>);
+pub struct Effects {
+    #[serde(flatten)]
+    places: BTreeMap<Effect, BTreeSet<Place>>,
+    #[serde(rename = "latency-us", skip_serializing_if = "Option::is_none")]
+    latency_us: Option<u64>,
+}
 
 impl Effects {
+    /// The field in which the result of [`crate::Fault::inject`] gives [`Effects::latency_us`].
+    pub const LATENCY_US: &str = "latency_us";
+
     /// These effects on the nodes and links in `installed`, the result of [`crate::Fault::inject`].
     pub fn new(effects: &[Effect], installed: &Value) -> Self {
         let installed = names::named(installed);
@@ -72,7 +81,10 @@ impl Effects {
                 fault_words::nodes(&installed).into_iter().map(|node| Place::Node(node.to_owned())).collect()
             }
         };
-        Effects(effects.iter().map(|&effect| (effect, places(effect))).collect())
+        Effects {
+            places: effects.iter().map(|&effect| (effect, places(effect))).collect(),
+            latency_us: installed[Self::LATENCY_US].as_u64(),
+        }
     }
 
     /// The effects of the injection to which this event belongs; none for other events. They are derived if the history
@@ -94,7 +106,7 @@ impl Effects {
         let known = recorded.iter().filter_map(|(effect, places)| {
             Some((Effect::deserialize(json!(effect)).ok()?, BTreeSet::deserialize(places).ok()?))
         });
-        Effects(known.collect())
+        Effects { places: known.collect(), latency_us: recorded.get("latency-us").and_then(Value::as_u64) }
     }
 
     /// The effects that a step of a plan will have, without their places.
@@ -102,9 +114,15 @@ impl Effects {
         Effects::new(&Effect::derive(&step.fault, &step.args), &Value::Null)
     }
 
+    /// How long a packet on an [`Effect::LinkDegraded`] link, or a step of an [`Effect::Slowed`] node, may be held up;
+    /// 0 if that is not known.
+    pub fn latency_us(&self) -> u64 {
+        self.latency_us.unwrap_or(0)
+    }
+
     /// Whether it has this effect anywhere.
     pub fn has(&self, effect: Effect) -> bool {
-        self.0.contains_key(&effect)
+        self.places.contains_key(&effect)
     }
 
     /// Whether it has this effect on the node or one of its links, or in an unknown place.
@@ -113,12 +131,12 @@ impl Effects {
             Place::Node(name) => name == node,
             Place::Link(from, to) => from == node || to == node,
         };
-        self.0.get(&effect).is_some_and(|places| places.is_empty() || places.iter().any(is_there))
+        self.places.get(&effect).is_some_and(|places| places.is_empty() || places.iter().any(is_there))
     }
 
     /// The nodes with this effect.
     pub fn nodes(&self, effect: Effect) -> impl Iterator<Item = &str> {
-        self.0.get(&effect).into_iter().flatten().filter_map(|place| match place {
+        self.places.get(&effect).into_iter().flatten().filter_map(|place| match place {
             Place::Node(node) => Some(&**node),
             Place::Link(..) => None,
         })
@@ -126,12 +144,12 @@ impl Effects {
 
     /// The nodes with any effect. The ends of links are not included.
     pub fn all_nodes(&self) -> BTreeSet<&str> {
-        self.0.keys().flat_map(|&effect| self.nodes(effect)).collect()
+        self.places.keys().flat_map(|&effect| self.nodes(effect)).collect()
     }
 
     /// The links with this effect, as pairs of sender and receiver. An end is a node or `clients`.
     pub fn links(&self, effect: Effect) -> impl Iterator<Item = (&str, &str)> {
-        self.0.get(&effect).into_iter().flatten().filter_map(|place| match place {
+        self.places.get(&effect).into_iter().flatten().filter_map(|place| match place {
             Place::Link(from, to) => Some((&**from, &**to)),
             Place::Node(_) => None,
         })
@@ -149,11 +167,16 @@ mod tests {
 
     #[test]
     fn recorded_effects_count_whatever_the_name_of_the_fault() {
-        let effects =
-            Effects::new(&[Effect::Slowed, Effect::LinkCut], &json!({"nodes": [1], "cut": [[0, 1]]}));
+        let effects = Effects::new(
+            &[Effect::Slowed, Effect::LinkCut],
+            &json!({"nodes": [1], "cut": [[0, 1]], "latency_us": 7}),
+        );
         let mut event =
             injected("kill", json!({"nodes": [0]})).of_injection(5, InjectionId::new(1), &effects);
-        assert_eq!(event.value["effects"], json!({"slowed": ["n2"], "link-cut": [["n1", "n2"]]}));
+        assert_eq!(
+            event.value["effects"],
+            json!({"slowed": ["n2"], "link-cut": [["n1", "n2"]], "latency-us": 7})
+        );
         event.value["effects"]["not-invented-yet"] = json!(["n1"]);
         assert_eq!(Effects::of(&event), effects);
     }

@@ -17,14 +17,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::arguments::share;
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
+use ordeal_core::{Cluster, Effect, Effects, Fault, FaultStep, Probe, Rng, Words};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::adaptive::{Fallback, unmarked};
 use super::damage::{WATCH, started_json};
 use super::{NodeChoice, disks_of, read_path_and_seed, take_call};
-use crate::disk::{Call, Disk, Rule};
+use crate::disk::{Action, Call, Disk, Rule};
 use crate::lifecycle::KilledNodes;
 use crate::node_fault::{NodeFault, Setup, on_nodes};
 use crate::nodes::{Running, running};
@@ -185,6 +185,10 @@ impl NodeFault for Ruled {
         if self.kind.after != After::GoOn {
             nodes.iter().for_each(|&node| cluster.expect_death(node));
         }
+        let mut installed = json!({ "nodes": nodes, "down": down });
+        if let Action::Delay { us } = rule.action {
+            installed[Effects::LATENCY_US] = json!(us);
+        }
         let (start, limit) = (Instant::now(), Duration::from_millis(step.for_ms / 2));
         let affected = self.apply(cluster, active, (&rule, seed), limit).await;
         if let Some(limit) =
@@ -193,7 +197,8 @@ impl NodeFault for Ruled {
             let rule = Rule { calls: vec![Call::Write, Call::Fsync], chance: 1.0, ..rule };
             self.apply(cluster, active, (&rule, seed), limit).await;
         }
-        Ok(json!({ "nodes": nodes, "down": down, "waited_ms": start.elapsed().as_millis() as u64 }))
+        installed["waited_ms"] = json!(start.elapsed().as_millis() as u64);
+        Ok(installed)
     }
 
     async fn probe(&self, cluster: &dyn Cluster) -> Probe {
