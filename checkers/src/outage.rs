@@ -7,6 +7,7 @@
 //! time in which no read, or no write, succeeds.
 //!
 //! Time in which the harness itself keeps half of the nodes from working together does not count towards the limit.
+//! Neither do operations that succeed slowly because of the latency that it adds to half of the nodes.
 //!
 //! The baseline is the load before the first fault, or else the time while no fault is active. If a function often
 //! fails there (a compare-and-set), quick failures with the same errors do not count as bad.
@@ -52,36 +53,44 @@ const CITED_MAX: usize = 3;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Outage {
     limit_ms: Option<u64>,
+    op_timeout_ms: Option<u64>,
 }
 
 impl Outage {
     /// Without a limit it only measures; with one, a longer outage is a violation.
     pub fn new(limit_ms: Option<u64>) -> Self {
-        Outage { limit_ms }
+        Outage { limit_ms, op_timeout_ms: None }
+    }
+
+    /// Excuses the time in which injected latency makes operations exceed this timeout. 0 means none.
+    #[must_use]
+    pub fn with_op_timeout_ms(self, timeout_ms: u64) -> Self {
+        Outage { op_timeout_ms: (timeout_ms > 0).then_some(timeout_ms), ..self }
     }
 
     /// Also measures reads, which have these functions, and all other operations separately.
     pub fn with_reads(self, reads: Vec<&'static str>) -> impl Checker {
-        ReadsAndWrites { limit_ms: self.limit_ms, reads }
+        self.with_reads_where(move |op| reads.contains(&op.f()))
+    }
+
+    /// The same, for reads that their function alone does not identify.
+    pub fn with_reads_where(self, is_read: impl Fn(&Operation<'_>) -> bool + Send + Sync) -> impl Checker {
+        ReadsAndWrites { outage: self, is_read }
     }
 }
 
-struct ReadsAndWrites {
-    limit_ms: Option<u64>,
-    reads: Vec<&'static str>,
+struct ReadsAndWrites<F> {
+    outage: Outage,
+    is_read: F,
 }
 
-impl Checker for ReadsAndWrites {
+impl<F: Fn(&Operation<'_>) -> bool + Send + Sync> Checker for ReadsAndWrites<F> {
     fn name(&self) -> String {
         ABOUT.name.to_owned()
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(AvailabilityLog {
-            limit_ms: self.limit_ms,
-            reads: self.reads.clone(),
-            ..AvailabilityLog::default()
-        }))
+        Some(Box::new(AvailabilityLog::new(self.outage, &self.is_read)))
     }
 }
 
@@ -91,7 +100,7 @@ impl Checker for Outage {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(AvailabilityLog { limit_ms: self.limit_ms, ..AvailabilityLog::default() }))
+        Some(Box::new(AvailabilityLog::new(*self, &|_| false)))
     }
 }
 
@@ -147,12 +156,12 @@ struct Measured {
     counted: Vec<Vec<Span>>,
 }
 
-#[derive(Default)]
-struct AvailabilityLog {
+struct AvailabilityLog<'c> {
     limit_ms: Option<u64>,
+    op_timeout_ns: u64,
     events: Vec<Event>,
     operations: Vec<OpTiming>,
-    reads: Vec<&'static str>,
+    is_read: &'c dyn Fn(&Operation<'_>) -> bool,
     functions: Vec<String>,
     nodes: Vec<String>,
 }
@@ -166,7 +175,7 @@ fn place(names: &mut Vec<String>, name: &str) -> u16 {
     }) as u16
 }
 
-impl Intake for AvailabilityLog {
+impl Intake for AvailabilityLog<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         self.operations.push(OpTiming {
             from_ns: op.invoke.time,
@@ -179,7 +188,7 @@ impl Intake for AvailabilityLog {
             node: place(&mut self.nodes, op.invoke.node.as_deref().unwrap_or_default()),
             kind: op.kind(),
             error: op.complete.and_then(|end| end.error.as_deref()).map_or(0, error_class),
-            is_read: self.reads.contains(&op.f()),
+            is_read: (self.is_read)(op),
         });
     }
 
@@ -192,7 +201,19 @@ impl Intake for AvailabilityLog {
     }
 }
 
-impl AvailabilityLog {
+impl<'c> AvailabilityLog<'c> {
+    fn new(outage: Outage, is_read: &'c dyn Fn(&Operation<'_>) -> bool) -> Self {
+        AvailabilityLog {
+            limit_ms: outage.limit_ms,
+            op_timeout_ns: outage.op_timeout_ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000_000)),
+            events: Vec::new(),
+            operations: Vec::new(),
+            is_read,
+            functions: Vec::new(),
+            nodes: Vec::new(),
+        }
+    }
+
     fn conclude(mut self) -> Finding {
         let timeline = Timeline::of(&self.events);
         let load = self.load(&timeline);
@@ -221,15 +242,7 @@ impl AvailabilityLog {
                 "no operation succeeded outside faults, so there is no baseline",
             );
         };
-        let mut slices = Slices::new(load, self.nodes.len());
-        for seen in &self.operations {
-            let bad = usual.is_bad(seen);
-            slices.add(
-                usize::from(seen.node),
-                if bad { seen.span() } else { (seen.from_ns, seen.to_ns) },
-                bad,
-            );
-        }
+        let slices = self.slices(load, |seen| usual.is_bad(seen));
         let measure = |scope: Scope| {
             // Writes may usually take much longer than reads.
             let [before, calm] = [&before, &calm]
@@ -237,13 +250,21 @@ impl AvailabilityLog {
             let own = Usual::of(&before, &calm, self.functions.len());
             let operations = Vec::from_iter(self.operations.iter().filter(|seen| scope.includes(seen)));
             let mut outages = gaps(&operations, own.as_ref().unwrap_or(&usual), load, first_ns);
+            let mut excused = self.forced(scope, &timeline, self.op_timeout_ns);
             if scope == Scope::All {
+                excused.extend(self.merely_slowed(&slices, &outages, &usual, load, &timeline));
                 outages.extend(slices.outages());
             }
-            self.without_forced(scope, merged(outages), &timeline)
+            let (outages, excused) = (merged(outages), merged(excused));
+            Measured {
+                scope,
+                counted: outages.iter().map(|span| without(*span, &excused)).collect(),
+                outages,
+            }
         };
+        let has_reads = self.operations.iter().any(|seen| seen.is_read);
         let scopes: &[Scope] =
-            if self.reads.is_empty() { &[Scope::All] } else { &[Scope::All, Scope::Reads, Scope::Writes] };
+            if !has_reads { &[Scope::All] } else { &[Scope::All, Scope::Reads, Scope::Writes] };
         let measured: Vec<Measured> = scopes.iter().copied().map(measure).collect();
         let outages = merged(measured.iter().flat_map(|of| of.outages.clone()).collect());
         self.judge(&measured, &outages, slices.width_ns(), &faults, &usual)
@@ -253,12 +274,48 @@ impl AvailabilityLog {
             .with("by_fault", json!(by_fault(&self.operations, &outages, &faults, &usual, load.1)))
     }
 
-    fn without_forced(&self, scope: Scope, outages: Vec<Span>, timeline: &Timeline) -> Measured {
+    fn slices(&self, load: Span, is_bad: impl Fn(&OpTiming) -> bool) -> Slices {
+        let mut slices = Slices::new(load, self.nodes.len());
+        for seen in &self.operations {
+            let bad = is_bad(seen);
+            slices.add(
+                usize::from(seen.node),
+                if bad { seen.span() } else { (seen.from_ns, seen.to_ns) },
+                bad,
+            );
+        }
+        slices
+    }
+
+    /// The parts of the outages in `slices` that consist only of successes which injected latency made slow.
+    fn merely_slowed(
+        &self,
+        slices: &Slices,
+        gaps: &[Span],
+        usual: &Usual,
+        load: Span,
+        timeline: &Timeline,
+    ) -> Vec<Span> {
+        if timeline.injections.iter().all(|fault| fault.effects.latency_us() == 0) {
+            return Vec::new();
+        }
+        let [slow, stopped] =
+            [usual.slow_ns, u64::MAX].map(|limit_ns| self.forced(Scope::All, timeline, limit_ns));
+        let slowed = Vec::from_iter(slow.into_iter().flat_map(|span| without(span, &stopped)));
+        let is_slowed = |seen: &OpTiming| {
+            seen.kind == EventKind::Ok && slowed.iter().any(|span| overlap(*span, seen.span()) > 0)
+        };
+        let others = self.slices(load, |seen| usual.is_bad(seen) && !is_slowed(seen)).outages();
+        let others = merged([&others, gaps].concat());
+        slices.outages().into_iter().flat_map(|span| without(span, &others)).collect()
+    }
+
+    /// The times in which faults keep the operations of this scope from succeeding within `limit_ns`.
+    fn forced(&self, scope: Scope, timeline: &Timeline, limit_ns: u64) -> Vec<Span> {
         let serving: BTreeSet<u16> =
             self.operations.iter().filter(|seen| scope.includes(seen)).map(|seen| seen.node).collect();
         let serving = serving.into_iter().map(|node| &*self.nodes[usize::from(node)]).collect();
-        let forced = forced(&timeline.injections, &self.events, &serving);
-        Measured { scope, counted: outages.iter().map(|span| without(*span, &forced)).collect(), outages }
+        forced(&timeline.injections, &self.events, &serving, limit_ns)
     }
 
     /// Compares the outages with the limit. `outages`: those of all scopes together.

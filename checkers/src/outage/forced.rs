@@ -1,5 +1,6 @@
 //! Times in which the harness itself keeps the system from working: half of a quorum, or all nodes of another role,
-//! are stopped, suspended or starved, or cannot reach one another.
+//! are stopped, suspended or starved, or cannot reach one another. A node or link whose latency is too high for any
+//! operation to end in time counts as suspended or cut.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,19 +10,41 @@ use super::{Span, merged};
 
 /// Nodes by name, each with a period.
 type OfNodes = Vec<(String, Span)>;
+/// Sender and receiver.
+type Link<'a> = (&'a str, &'a str);
+
+/// How often an operation of a correct system may wait for a slow link or disk: two round trips, or a few syncs.
+const WAITS: u64 = 4;
+
+/// The period in which an injection makes operations take `limit_ns` or longer. What it has held up stays late after
+/// the healing.
+fn too_slow(fault: &Injection, limit_ns: u64) -> Option<Span> {
+    let latency_ns = fault.effects.latency_us().saturating_mul(1_000);
+    let span = (fault.from_ns, fault.to_ns.saturating_add(latency_ns));
+    (latency_ns.saturating_mul(WAITS) >= limit_ns).then_some(span)
+}
 
 /// The times, in order, in which the harness leaves a role too few working nodes, or takes away most of the
-/// `serving` ones, to which clients send their requests.
-pub(super) fn forced(faults: &[Injection], events: &[Event], serving: &BTreeSet<&str>) -> Vec<Span> {
+/// `serving` ones, to which clients send their requests. An operation must end within `limit_ns`.
+pub(super) fn forced(
+    faults: &[Injection],
+    events: &[Event],
+    serving: &BTreeSet<&str>,
+    limit_ns: u64,
+) -> Vec<Span> {
     let (there, mut still) = lives(events);
+    let mut cuts: Vec<(Link<'_>, Span)> = Vec::new();
     for fault in faults {
         let nodes = fault.effects.nodes(Effect::Suspended).chain(fault.effects.nodes(Effect::Starved));
         still.extend(nodes.map(|node| (node.to_owned(), (fault.from_ns, fault.to_ns))));
+        cuts.extend(fault.effects.links(Effect::LinkCut).map(|link| (link, (fault.from_ns, fault.to_ns))));
+        if let Some(span) = too_slow(fault, limit_ns) {
+            still.extend(fault.effects.nodes(Effect::Slowed).map(|node| (node.to_owned(), span)));
+            cuts.extend(fault.effects.links(Effect::LinkDegraded).map(|link| (link, span)));
+        }
     }
-    let cutting: Vec<&Injection> = faults.iter().filter(|fault| fault.effects.has(Effect::LinkCut)).collect();
     let of_nodes = there.iter().chain(&still).flat_map(|(_, span)| [span.0, span.1]);
-    let mut times: Vec<u64> =
-        of_nodes.chain(cutting.iter().flat_map(|fault| [fault.from_ns, fault.to_ns])).collect();
+    let mut times: Vec<u64> = of_nodes.chain(cuts.iter().flat_map(|(_, span)| [span.0, span.1])).collect();
     times.sort_unstable();
     times.dedup();
     let topology = Topology::of(events);
@@ -31,8 +54,8 @@ pub(super) fn forced(faults: &[Injection], events: &[Event], serving: &BTreeSet<
             of.iter().filter(|(_, span)| covers(span)).map(|(node, _)| node.clone()).collect()
         };
         let (there, still) = (named(&there), named(&still));
-        let cuts = cutting.iter().filter(|fault| covers(&(fault.from_ns, fault.to_ns)));
-        let out = &out(still, cuts.copied()) & &there;
+        let links = Vec::from_iter(cuts.iter().filter(|(_, span)| covers(span)).map(|(link, _)| *link));
+        let out = &out(still, &links) & &there;
         let serving = |nodes: &BTreeSet<String>| serving.iter().filter(|node| nodes.contains(**node)).count();
         !there.is_empty() && (lacks_nodes(&topology, &out, &there) || 2 * serving(&out) > serving(&there))
     };
@@ -77,9 +100,8 @@ fn lives(events: &[Event]) -> (OfNodes, OfNodes) {
     (there, still)
 }
 
-/// An estimate of which nodes are unavailable: those that are stopped, and those that these faults cut off.
-fn out<'a>(mut out: BTreeSet<String>, cuts: impl Iterator<Item = &'a Injection>) -> BTreeSet<String> {
-    let links: Vec<(&str, &str)> = cuts.flat_map(|fault| fault.effects.links(Effect::LinkCut)).collect();
+/// An estimate of which nodes are unavailable: those that are stopped, and those that are cut off without these links.
+fn out(mut out: BTreeSet<String>, links: &[Link<'_>]) -> BTreeSet<String> {
     // Of two nodes that cannot communicate one is unavailable: the one with the most such links. Clients are not nodes.
     loop {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
@@ -112,7 +134,7 @@ mod tests {
     }
 
     fn forced(faults: &[&Injection], events: &[Event]) -> Vec<Span> {
-        super::forced(&Vec::from_iter(faults.iter().copied().cloned()), events, &BTreeSet::new())
+        super::forced(&Vec::from_iter(faults.iter().copied().cloned()), events, &BTreeSet::new(), 8_000)
     }
 
     fn started(node: &str, at: u64) -> Event {
@@ -146,7 +168,22 @@ mod tests {
         assert_eq!(forced(&[&lost], &three()), [(5, 9)]);
         let full = fault("disk-full", 5, 9, json!({"nodes": ["n1", "n2"]}));
         assert_eq!(forced(&[&full], &three()), [(5, 9)]);
-        assert_eq!(super::forced(&[], &five, &["n1"].into()), [(10, 20)], "all clients use this node");
+        assert_eq!(super::forced(&[], &five, &["n1"].into(), 8_000), [(10, 20)], "all clients use this node");
+    }
+
+    #[test]
+    fn a_latency_that_no_operation_can_outlast_is_forced() {
+        let three = ["n1", "n2", "n3"].map(|node| started(node, 1));
+        let all = json!([["n1", "n2"], ["n2", "n3"], ["n1", "n3"]]);
+        for (kind, installed, expected) in [
+            ("delay", json!({"links": all, "latency_us": 2}), &[(5, 2_009)][..]),
+            ("delay", json!({"links": all, "latency_us": 1}), &[]),
+            ("delay", json!({"links": [["n1", "n2"], ["n1", "n3"]], "latency_us": 9}), &[]),
+            ("slow-disk", json!({"nodes": ["n1", "n2"], "latency_us": 9}), &[(5, 9_009)]),
+            ("slow-disk", json!({"nodes": ["n1"], "latency_us": 9}), &[]),
+        ] {
+            assert_eq!(forced(&[&fault(kind, 5, 9, installed.clone())], &three), expected, "{installed}");
+        }
     }
 
     #[test]

@@ -211,3 +211,29 @@ fn the_restart_of_client_programs_after_a_timeout_does_not_count() {
     let finding = Outage::new(None).check(&history);
     assert_eq!(finding.measurements["outages_ms"], json!([[3_000.0, 4_000.0]]));
 }
+
+#[test]
+fn reads_and_writes_may_have_the_same_function() {
+    let history = failing(|_, at_ms| at_ms % 50 == 0 && (3_000..8_000).contains(&at_ms));
+    let history = changed(history, |event, at_ms| event.value = json!(at_ms % 50 == 0));
+    let finding = Outage::new(Some(2_000)).with_reads_where(|op| *op.input() == false).check(&history);
+    assert!(finding.anomalies[0].message.starts_with("no node served a write"), "{finding:?}");
+}
+
+#[test]
+fn injected_latency_excuses_what_it_forces_and_no_more() {
+    let verdict = |mut history: History, latency_ms: u64| {
+        for event in history.events.iter_mut().filter(|event| event.f == "inject") {
+            event.value["effects"] = json!({"slowed": ["n1", "n2", "n3"], "latency-us": latency_ms * 1_000});
+        }
+        let started = |node: &str| HarnessEvent::NodeStarted { node: node.to_owned(), version: None }.at(0);
+        history.events.splice(0..0, ["n1", "n2", "n3"].map(started));
+        (0..).zip(&mut history.events).for_each(|(index, event)| event.index = index);
+        Outage::new(Some(1_000)).with_op_timeout_ms(2_000).check(&history).verdict
+    };
+    let slow = || lasting(out(0, 0, 0), |_, at_ms| if (3_000..5_000).contains(&at_ms) { 300 } else { 5 });
+    assert_eq!([verdict(slow(), 100), verdict(slow(), 1)], [Verdict::Valid, Verdict::Invalid]);
+    let down = || out(3, 3_000, 5_000);
+    assert_eq!([verdict(down(), 600), verdict(down(), 100)], [Verdict::Valid, Verdict::Invalid]);
+    assert_eq!(verdict(out(3, 3_000, 9_000), 600), Verdict::Invalid, "it lasts long after the healing");
+}

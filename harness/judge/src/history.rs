@@ -12,7 +12,7 @@ use ordeal_core::{Checker, Event, Finding, History, Judgement, Totals};
 use ordeal_formats::{Item, ReadError, ReadOptions, Reader, Summary, events_between};
 use ordeal_report::Operations;
 
-use crate::checking::{Taker, check_all};
+use crate::checking::{Taker, check_each};
 
 /// A history with its findings.
 pub struct HistoryJudged {
@@ -41,13 +41,22 @@ pub fn judge_history(
     checkers: &[Box<dyn Checker>],
     drawn: bool,
 ) -> Result<HistoryJudged, ReadError> {
+    judge_with(reader, checkers, drawn)
+}
+
+/// The same, for checkers that borrow.
+pub(crate) fn judge_with(
+    reader: Reader,
+    checkers: &[Box<dyn Checker + '_>],
+    drawn: bool,
+) -> Result<HistoryJudged, ReadError> {
     let began = Instant::now();
     let mut takers: Vec<Taker<'_>> = checkers.iter().filter_map(|checker| Taker::of(&**checker)).collect();
     if takers.len() < checkers.len() {
         let (history, summary) = reader.collect()?;
         let parse_ms = ms(began);
         let began = Instant::now();
-        let findings = check_all(checkers, &history);
+        let findings = check_each(checkers, &history);
         let judge_ms = ms(began);
         let operations = if drawn { Operations::of(&history) } else { Operations::default() };
         return Ok(judged(findings, summary, history, operations, [parse_ms, judge_ms]));

@@ -35,21 +35,19 @@ pub fn has_misaddressed_messages(dir: &RunDir, plan: &Plan) -> bool {
 }
 
 /// Reports the nodes' names, and their messages per operation of the load.
-pub(crate) struct Messages {
+pub(crate) struct Messages<'w> {
     /// Ordeal's name of each node, and Maelstrom's.
     names: Vec<(String, String)>,
     messages: usize,
-    /// The functions that can change something.
-    writes: Vec<&'static str>,
+    workload: &'w dyn Workload,
 }
 
-impl Messages {
+impl<'w> Messages<'w> {
     /// `None` if the run had no such nodes.
-    pub(crate) fn of(dir: &RunDir, plan: &Plan, workload: &dyn Workload) -> Option<Self> {
+    pub(crate) fn of(dir: &RunDir, plan: &Plan, workload: &'w dyn Workload) -> Option<Self> {
         let names = Some(fields(dir, plan, "name")).filter(|names| !names.is_empty())?;
         let counts = fields(dir, plan, "messages").into_iter().filter_map(|(_, count)| count.parse().ok());
-        let writes = workload.functions().into_iter().filter(|f| workload.mutates(f)).collect();
-        Some(Messages { names, messages: counts.fold(0, usize::saturating_add), writes })
+        Some(Messages { names, messages: counts.fold(0, usize::saturating_add), workload })
     }
 
     /// Which node is which, if the names differ.
@@ -64,7 +62,7 @@ impl Messages {
     }
 }
 
-impl Checker for Messages {
+impl Checker for Messages<'_> {
     fn name(&self) -> String {
         NAME.to_owned()
     }
@@ -75,7 +73,7 @@ impl Checker for Messages {
 }
 
 struct LoadCounts<'a> {
-    checker: &'a Messages,
+    checker: &'a Messages<'a>,
     phases: Phases,
     operations: usize,
     writes: usize,
@@ -85,7 +83,7 @@ impl Intake for LoadCounts<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         if self.phases.at(op.invoke) < Some(Phase::Settle) {
             self.operations += 1;
-            self.writes += usize::from(self.checker.writes.contains(&op.f()));
+            self.writes += usize::from(self.checker.workload.is_write(op.f(), op.input()));
         }
     }
 

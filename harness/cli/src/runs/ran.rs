@@ -103,7 +103,8 @@ impl Starts {
         let (mut first_ns, mut load_ns, mut writes_ns) = (None, None, Vec::new());
         let run = RunDir::open(run);
         let workload = read_plan(&run.plan()).ok().and_then(|plan| find_workload(&plan.workload).ok());
-        let is_write = |f: &str| workload.as_ref().is_some_and(|workload| workload.mutates(f));
+        let is_write =
+            |op: &ordeal_core::Event| workload.as_ref().is_some_and(|w| w.is_write(&op.f, &op.value));
         let history = run.history();
         let read = file::open(&history, &ReadOptions::default()).ok()?.events(&mut |event| {
             if first_ns.is_none() && event.process.client().is_some() {
@@ -112,7 +113,7 @@ impl Starts {
             if load_ns.is_none() && HarnessEvent::of(event) == Some(HarnessEvent::Phase(Phase::Load)) {
                 load_ns = Some(event.time);
             }
-            if load_ns.is_some() && event.kind == EventKind::Ok && is_write(&event.f) {
+            if load_ns.is_some() && event.kind == EventKind::Ok && is_write(event) {
                 writes_ns.push(event.time);
             }
             if let Some(time) = times.get_mut(&event.index) {

@@ -161,7 +161,7 @@ impl<'a> Worker<'a> {
             let operations = &clients.standing.operations;
             if operations.are_awaited() {
                 let (mutates, node) =
-                    (clients.workload.mutates(&op.f), node.unwrap_or(clients.serving[place]));
+                    (clients.workload.is_write(&op.f, &op.value), node.unwrap_or(clients.serving[place]));
                 operations.tell(ObservedOperation { acknowledged, f: &op.f, mutates, node });
             }
         };
@@ -184,7 +184,7 @@ impl<'a> Worker<'a> {
             Outcome::Info(why) => event(EventKind::Info, node, op.value.clone(), Some(shortened(why))),
         };
         if completion.kind == EventKind::Ok {
-            if let Some(node) = node.filter(|_| clients.workload.mutates(&op.f)) {
+            if let Some(node) = node.filter(|_| clients.workload.is_write(&op.f, &op.value)) {
                 clients.standing.acknowledge(node);
             }
             tell_triggers(true, node);
