@@ -59,7 +59,7 @@ pub use lines::Lines;
 pub use link::{Distribution, End, Fabric, LinkCounters, LinkRule};
 pub use model::{Answer, Blind, Model, Open, Timed};
 pub use nodes::{ActionPart, ClusterSpec, DISK_FILES, DISK_KIND, Home, Launch, LaunchChange, NodeSpec};
-pub use op::{CLIENT_ERROR, Event, EventKind, Key, NEMESIS, Op, Outcome, Process};
+pub use op::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, Key, NEMESIS, Op, Outcome, Process};
 pub use plan::{Check, CheckTime, FaultStep, PLAN_VERSION, Plan, newer};
 pub use regions::Regions;
 pub use rng::Rng;

@@ -65,6 +65,8 @@ pub enum Outcome {
 /// Prefix of an operation's error if the client, or an adapter in front of the system, is at fault. Retrying such an
 /// operation is pointless.
 pub const CLIENT_ERROR: &str = "client error";
+/// How the error of an operation begins if its client's program exited, which a fault may explain.
+pub const CLIENT_EXITED: &str = "client exited";
 
 /// The process that an event belongs to: a numbered client, or the harness.
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

@@ -4,6 +4,7 @@
 
 mod availability;
 mod checking;
+mod client_exits;
 mod early;
 mod end_state;
 mod history;

@@ -3,14 +3,15 @@
 
 use ordeal_checkers::{Crashes, Faults, Outage, Recovery, UnknownOperations};
 use ordeal_core::{
-    Anomaly, Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, Verdict, Workload,
+    Anomaly, Checker, Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, Verdict, Workload,
 };
 use ordeal_formats::{Format, ReadError, ReadOptions, Reader};
 use ordeal_report::{Judged, LogLine};
 use ordeal_runner::RunDir;
 
 use crate::availability::Availability;
-use crate::history::{HistoryJudged, add_cited, judge_history};
+use crate::client_exits::ClientExits;
+use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
 use crate::{end_state, logs, panics, session, stalls, surplus};
 
@@ -108,7 +109,7 @@ fn find(
     reader: Reader,
     limits: &Limits,
 ) -> Result<(HistoryJudged, Vec<Finding>), ReadError> {
-    let mut checkers = workload.checkers(&dir.topology().workload_plan(plan));
+    let mut checkers: Vec<Box<dyn Checker + '_>> = workload.checkers(&dir.topology().workload_plan(plan));
     let of_answers = checkers.len();
     checkers.extend(Availability::of(plan).map(|checker| Box::new(checker) as _));
     checkers.extend(Messages::of(dir, plan, workload).map(|checker| Box::new(checker) as _));
@@ -119,19 +120,20 @@ fn find(
     }
     // A load that is a command records no client operations.
     if plan.load_command().is_none() && (!kinds.is_empty() || plan.max_outage_ms.is_some()) {
-        let reads = workload.functions().into_iter().filter(|f| !workload.mutates(f)).collect();
-        checkers.push(Box::new(Outage::new(plan.max_outage_ms).with_reads(reads)));
+        let outage = Outage::new(plan.max_outage_ms).with_op_timeout_ms(plan.op_timeout_ms);
+        checkers.push(Box::new(outage.with_reads_where(|op| !workload.is_write(op.f(), op.input()))));
     }
     let of_operations = checkers.len();
     checkers.push(Box::new(Faults::new(kinds)));
     checkers.push(Box::new(Crashes));
     checkers.push(Box::new(Recovery));
+    checkers.push(Box::new(ClientExits));
     checkers.iter_mut().for_each(|checker| checker.limit(limits));
     let functions = workload.functions();
     if !functions.is_empty() {
         checkers.push(Box::new(UnknownOperations::new(functions)));
     }
-    let mut file = judge_history(reader, &checkers, true)?;
+    let mut file = judge_with(reader, &checkers, true)?;
     let mut findings = std::mem::take(&mut file.findings);
     let has_operations = file.totals.ok + file.totals.fail + file.totals.info > 0;
     let session = session::finding(&file.history, has_operations);
@@ -144,7 +146,7 @@ fn find(
             .for_each(|finding| downgrade(finding, "a surplus answer of a client"));
         findings.insert(0, surplus);
     }
-    findings.retain(|finding| !UnknownOperations::is_silent(finding));
+    findings.retain(|finding| !UnknownOperations::is_silent(finding) && !ClientExits::is_silent(finding));
     findings.push(panics::in_logs(dir, plan, &file.history));
     // In a session, the plan's load command only serves to repeat the faults.
     let saved = ordeal_runner::checks::saved(plan, dir).into_iter();

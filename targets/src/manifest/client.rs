@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome, PROXY_VARIABLES};
+use ordeal_core::{BoxFuture, CLIENT_EXITED, Client, Op, Outcome, PROXY_VARIABLES};
 use ordeal_workloads::objects::{Call, wire};
 use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -180,7 +180,7 @@ impl CommandClient {
             Err(NoAnswer::Closed(half)) => {
                 let why = self.why_it_ended(half).await;
                 if self.conduct.as_ref().is_some_and(|conduct| !conduct.note_exit(&op.f)) {
-                    return wire::unknown(self.calls, op, format!("client exited: {why}"));
+                    return wire::unknown(self.calls, op, format!("{CLIENT_EXITED}: {why}"));
                 }
                 why
             }

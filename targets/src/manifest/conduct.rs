@@ -35,7 +35,7 @@ impl Conduct {
     }
 
     /// Notes an exit, and returns whether the client is broken. A correct client may exit when a fault cuts its
-    /// connection.
+    /// connection, so the judge decides about all other exits.
     pub(super) fn note_exit(&self, f: &str) -> bool {
         let mut exits = self.exits.lock().unwrap_or_else(PoisonError::into_inner);
         let count = exits.entry(f.to_owned()).or_insert(Some(0));
