@@ -13,6 +13,7 @@
 //! violation, unless the command evidently could not run.
 
 mod finding;
+mod not_run;
 mod output;
 
 use std::ffi::OsString;

@@ -8,44 +8,9 @@ use ordeal_core::{Anomaly, Finding, Verdict};
 use serde_json::Value;
 
 use super::Role;
+use super::not_run::why_not_run;
 use super::output::Output;
 
-/// A shell's exit codes for a command that is not executable, and for one that does not exist.
-const NOT_RUN: [i32; 2] = [126, 127];
-/// The exit code of pytest if it has collected no test.
-const PYTEST_NO_TESTS: i32 = 5;
-/// What test runners print if they found no test. Some then exit with 0.
-const NO_TESTS: &[&str] = &["no tests ran", "Ran 0 tests", "No tests found", "No test files found"];
-/// What interpreters, build tools and test runners print if they can't load a program.
-const NOT_LOADED: &[&str] = &[
-    "No module named",
-    "ImportError",
-    "NameError: ",
-    "SyntaxError: ",
-    "IndentationError: ",
-    "can't open file",
-    "during collection",
-    "file or directory not found",
-    "unrecognized arguments",
-    "Cannot find module",
-    "Cannot find package",
-    "Missing script",
-    "cannot load such file",
-    "Can't locate ",
-    "could not compile",
-    "could not find `Cargo.toml`",
-    "[build failed]",
-    "[setup failed]",
-    "go.mod file not found",
-    "COMPILATION ERROR",
-    "Could not find or load main class",
-    "Unable to access jarfile",
-    "No rule to make target",
-    "sh: 0: cannot open ",
-];
-/// What they print for a failed assertion.
-const ASSERTION_FAILED: &[&str] =
-    &["AssertionError", " - assert ", "E       assert ", "--- FAIL: ", "... FAILED"];
 /// How a line begins that names a failed test.
 const FAILED_TEST: &[&str] = &["FAIL: ", "--- FAIL: ", "FAILED "];
 
@@ -105,18 +70,6 @@ fn of_check(status: ExitStatus, stopped: bool, output: &Output) -> (Verdict, Str
             (Verdict::Valid, headline(output, "no violation found until the load ended"))
         }
         _ => broken(&headline(output, "it printed nothing")),
-    }
-}
-
-/// The line that shows that the command tested nothing; `None` if there is none, or if an assertion failed.
-fn why_not_run(status: ExitStatus, output: &Output) -> Option<&str> {
-    let find = |signs: &[&str]| output.lines().find(|line| signs.iter().any(|sign| line.contains(sign)));
-    match status.code()? {
-        code if NOT_RUN.contains(&code) => output.lines().next_back().or(Some("it printed nothing")),
-        _ if find(ASSERTION_FAILED).is_some() => None,
-        0 => find(NO_TESTS),
-        PYTEST_NO_TESTS => find(NO_TESTS).or_else(|| find(&[" deselected", " skipped"])),
-        _ => find(NOT_LOADED).or_else(|| find(NO_TESTS)),
     }
 }
 

@@ -11,6 +11,8 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 use tokio::process::{ChildStderr, ChildStdout};
 
+use super::not_run::reports_passes;
+
 const ANOMALIES_MAX: usize = 100;
 const LINE_BYTES_MAX: u64 = 64 << 10;
 /// Of the standard error, the log gets this much and the last lines.
@@ -30,6 +32,8 @@ pub(super) struct Output {
     /// The last other lines that are not blank.
     pub(super) stdout: VecDeque<String>,
     pub(super) stderr: VecDeque<String>,
+    /// Whether any line, kept or not, reported tests that passed.
+    pub(super) has_passed_tests: bool,
 }
 
 impl Output {
@@ -41,13 +45,17 @@ impl Output {
         exit: impl Future<Output = std::io::Result<ExitStatus>>,
     ) -> std::io::Result<(ExitStatus, Output)> {
         let (mut output, mut stderr_bytes) = (Output::default(), 0);
+        let (mut passed_stdout, mut passed_stderr) = (false, false);
         let results = async {
             each_line(stdout, |line| match anomaly(line) {
                 Some(anomaly) => {
                     output.anomaly_count += 1;
                     output.anomalies.extend((output.anomaly_count <= ANOMALIES_MAX).then_some(anomaly));
                 }
-                None => keep_last(&mut output.stdout, line),
+                None => {
+                    passed_stdout = passed_stdout || reports_passes(line);
+                    keep_last(&mut output.stdout, line);
+                }
             })
             .await;
             exit.await
@@ -58,6 +66,7 @@ impl Output {
             if stderr_bytes <= LOG_BYTES_MAX {
                 let _ = writeln!(log, "{line}");
             }
+            passed_stderr = passed_stderr || reports_passes(line);
             keep_last(&mut output.stderr, line);
         });
         let status = {
@@ -74,6 +83,7 @@ impl Output {
             let _ =
                 writeln!(log, "[cut; the last lines follow]\n{}", output.stderr.make_contiguous().join("\n"));
         }
+        output.has_passed_tests = passed_stdout || passed_stderr;
         Ok((status?, output))
     }
 
