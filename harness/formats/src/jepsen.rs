@@ -16,6 +16,7 @@ use crate::edn::{Edn, Name};
 use crate::fields::{as_text, function, read_key, read_kind};
 use crate::json::{Json, unsigned};
 use crate::lines::{Lines, excerpt};
+use crate::number::whole_numbers;
 use crate::pairs::Pairs;
 use crate::sequence::Sequence;
 use crate::sink::Sink;
@@ -99,6 +100,7 @@ pub(crate) struct Events<'s, 't> {
     pairs: Pairs<'s, 't>,
     sequence: Sequence,
     independent: bool,
+    converts_floats: bool,
     conventions: Conventions,
     /// The time of the last sorted event, and the number of the first event at that time.
     instant: (Stamp, u64),
@@ -116,6 +118,7 @@ pub(crate) struct Events<'s, 't> {
 impl<'s, 't> Events<'s, 't> {
     pub(crate) fn new(sink: &'s mut Sink<'t>, independent: bool) -> Self {
         Events {
+            converts_floats: sink.converts_floats,
             pairs: Pairs::in_file_order(sink),
             sequence: Sequence::default(),
             independent,
@@ -195,6 +198,9 @@ impl<'s, 't> Events<'s, 't> {
         self.pairs.clients.number(&mut process, kind)?;
         let mut key = read_key(raw.key.take());
         let mut value = raw.value.take();
+        if self.converts_floats {
+            whole_numbers(&mut value);
+        }
         let f = raw.f.take().unwrap_or_default();
         if let Process::Client(client) = process {
             if kind == EventKind::Invoke && f == "read" {

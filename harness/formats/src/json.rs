@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use serde_json::{Map, Value};
 
 use crate::MAX_DEPTH;
-use crate::number::{float, whole};
+use crate::number::{float, whole, whole_numbers};
 
 /// A text, and the current position in it.
 #[derive(Clone, Debug)]
@@ -229,7 +229,9 @@ impl<'t> Json<'t> {
                 return self.wrong("a digit");
             }
         }
-        Ok(float(&self.text[from..self.at]))
+        let mut number = float(&self.text[from..self.at]);
+        whole_numbers(&mut number);
+        Ok(number)
     }
 
     /// Reads a string; the next byte is its quotation mark.
@@ -341,7 +343,9 @@ mod tests {
             "0.1",
             "-1.5E-7",
         ] {
-            assert_eq!(parse(text).unwrap(), serde_json::from_str::<Value>(text).unwrap(), "{text}");
+            let mut expected: Value = serde_json::from_str(text).unwrap();
+            whole_numbers(&mut expected);
+            assert_eq!(parse(text).unwrap(), expected, "{text}");
         }
         for text in [
             "",

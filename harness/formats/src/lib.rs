@@ -43,6 +43,7 @@ mod txn;
 mod utf16;
 
 pub use cited::{event_at, events_between};
+pub use number::whole_numbers;
 pub use reader::{Profile, ReadOptions, Reader, Summary};
 pub use sink::Item;
 

@@ -28,7 +28,7 @@ pub struct Profile {
     pub format: Format,
     /// The model, if the format or the first lines determine it.
     pub model: Option<&'static str>,
-    /// Whether null as the result of a read means that the result is unknown, not that there was no value.
+    /// Whether null as the result of a read may mean that the result is unknown, not that there was no value.
     pub null_is_unknown: bool,
     /// Whether a failed compare-and-set proves that the value was another one.
     pub failed_cas_proves: bool,
@@ -81,6 +81,8 @@ pub struct Reader {
     source: Source,
     kind: Kind,
     independent: bool,
+    is_own: bool,
+    keeps_floats: bool,
 }
 
 impl Reader {
@@ -95,12 +97,25 @@ impl Reader {
             // Only Jepsen has keys in values; with `index` and `time` its lines look like Ordeal's.
             kind = Kind::JepsenJson;
         }
-        Ok(Reader { source, kind, independent: options.independent })
+        let is_own = detect::is_own(&mut source)?;
+        Ok(Reader { source, kind, independent: options.independent, is_own, keeps_floats: false })
+    }
+
+    /// Keeps `45.0` apart from `45` in EDN, as Clojure does.
+    #[must_use]
+    pub fn keeping_floats(self) -> Self {
+        Reader { keeps_floats: true, ..self }
+    }
+
+    /// Whether Ordeal recorded or generated the history, even if it was exported since.
+    pub fn is_own(&self) -> bool {
+        self.is_own
     }
 
     /// What follows from the format.
     pub fn profile(&self) -> Profile {
-        Profile::of(self.kind)
+        let profile = Profile::of(self.kind);
+        Profile { null_is_unknown: profile.null_is_unknown && !self.is_own, ..profile }
     }
 
     /// Passes on everything: completed operations when they complete, open ones at the end.
@@ -136,7 +151,9 @@ impl Reader {
     }
 
     fn run(self, mut sink: Sink<'_>) -> Result<Summary, ReadError> {
-        let Reader { mut source, kind, independent } = self;
+        let Reader { mut source, kind, independent, keeps_floats, .. } = self;
+        sink.converts_floats =
+            !keeps_floats && matches!(kind, Kind::JepsenEdn | Kind::JepsenText | Kind::PorcupineKv);
         let lines = match kind {
             Kind::Ordeal => ahead::read(&mut source, &mut sink),
             Kind::JepsenEdn | Kind::PorcupineKv => jepsen::read_edn(source, &mut sink, independent),

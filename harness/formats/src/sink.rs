@@ -25,6 +25,8 @@ pub(crate) struct Sink<'t> {
     /// Takes each event in the order of the file, if a whole history is wanted.
     event: Option<&'t mut TakeEvent<'t>>,
     pub(crate) counts: Counts,
+    /// Whether floats of EDN that are whole numbers become integers. Those of JSON always do.
+    pub(crate) converts_floats: bool,
 }
 
 /// Counts of what was read so far.
@@ -40,7 +42,7 @@ pub(crate) struct Counts {
 
 impl<'t> Sink<'t> {
     pub(crate) fn new(take: &'t mut dyn FnMut(Item<'_>), event: Option<&'t mut TakeEvent<'t>>) -> Self {
-        Sink { take, event, counts: Counts::default() }
+        Sink { take, event, counts: Counts::default(), converts_floats: false }
     }
 
     /// Counts an event, and passes it on in the order of the file.

@@ -1,5 +1,6 @@
 //! `ordeal check` and `ordeal report`: check a recorded run again, or a history file in any known format.
 
+mod nil_reads;
 mod selection;
 
 use std::fs::File;
@@ -9,6 +10,7 @@ use std::path::Path;
 use anyhow::Context;
 use ordeal_checkers::UnknownOperations;
 use ordeal_core::{Checker, Finding, Judgement, Totals, Verdict};
+use ordeal_formats::{Profile, Reader};
 use ordeal_judge::{HistoryJudged, add_cited, judge_history};
 use ordeal_report::{Judged, Operations, plain, plain_json};
 use ordeal_runner::RunDir;
@@ -94,11 +96,14 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
     let input = Rereadable::new(path, options);
     let (reader, reading) = input.open()?;
     let profile = reader.profile();
-    let checkers = selection::checkers(args, &profile)?;
+    let mut checkers = selection::checkers(args, &Profile { null_is_unknown: false, ..profile })?;
+    let nil_reads = selection::nil_reads(args, &reader)?;
+    let counts_nil = nil_reads.is_some();
+    checkers.extend(nil_reads.map(|counter| Box::new(counter) as _));
     // Created first, so that a path that cannot be written fails before the work, not after it.
     let order = args.order.as_deref().map(create_order).transpose()?;
     let watcher = Watcher::judging(reading);
-    let judged = judge_history(reader, &checkers, report.is_some());
+    let judged = judge_history(configured(args, reader), &checkers, report.is_some());
     watcher.finish();
     let judged = file::or_usage(path, judged).and_then(|file| refuse_other_units(args, &file).map(|()| file));
     if let (Err(_), Some(order)) = (&judged, &args.order) {
@@ -106,10 +111,9 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
         let _ = std::fs::remove_file(order);
     }
     let mut file = judged?;
-    if let Some(finding) = file.findings.first_mut()
-        && let Some(violation) = first_violation(input, path, &selection::rechecks(args, &profile, finding)?)?
-    {
-        *finding = violation;
+    let nil_counts = file.findings.pop_if(|_| counts_nil);
+    if let Some(finding) = file.findings.first_mut() {
+        recheck(args, (input, path), profile, finding, nil_counts.as_ref())?;
     }
     if args.workload.is_some() && profile.null_is_unknown {
         UnknownOperations::downgrade_if_ambiguous(&mut file.findings);
@@ -137,18 +141,33 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
     Ok(judgement)
 }
 
-/// Reads a history again for these checkers, if there are any.
-fn first_violation(
-    input: Rereadable<'_>,
-    path: &Path,
-    checkers: &[Box<dyn Checker>],
-) -> anyhow::Result<Option<Finding>> {
-    if checkers.is_empty() {
-        return Ok(None);
+fn configured(args: &CheckArgs, reader: Reader) -> Reader {
+    if selection::keeps_floats(args, &reader.profile()) { reader.keeping_floats() } else { reader }
+}
+
+/// Reads a history again if an initial value, or another meaning of nil, may change the finding.
+fn recheck(
+    args: &CheckArgs,
+    (input, path): (Rereadable<'_>, &Path),
+    profile: Profile,
+    finding: &mut Finding,
+    nil_counts: Option<&Finding>,
+) -> anyhow::Result<()> {
+    let profile = Profile { null_is_unknown: nil_counts.is_some(), ..profile };
+    let check = |checkers: &[Box<dyn Checker>]| -> anyhow::Result<Vec<Finding>> {
+        let Some(reader) = input.reopen()? else { return Ok(Vec::new()) };
+        Ok(file::or_usage(path, judge_history(configured(args, reader), checkers, false))?.findings)
+    };
+    let is_invalid = |finding: &Finding| finding.verdict == Verdict::Invalid;
+    let with_initial = selection::rechecks(args, &profile, finding)?;
+    if let Some(counts) = nil_counts.filter(|counts| is_invalid(finding) && nil_reads::number(counts) > 0) {
+        *finding = nil_reads::resolve(finding, check(&selection::nil_rechecks(args, &profile)?)?, counts);
+    } else if !with_initial.is_empty()
+        && let Some(violation) = check(&with_initial)?.into_iter().find(is_invalid)
+    {
+        *finding = violation;
     }
-    let Some(reader) = input.reopen()? else { return Ok(None) };
-    let findings = file::or_usage(path, judge_history(reader, checkers, false))?.findings;
-    Ok(findings.into_iter().find(|finding| finding.verdict == Verdict::Invalid))
+    Ok(())
 }
 
 fn write_page(page: &Path, judged: &Judged<'_>, operations: &Operations) -> anyhow::Result<()> {

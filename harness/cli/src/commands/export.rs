@@ -24,7 +24,7 @@ pub(crate) fn main(args: &ExportArgs) -> anyhow::Result<Exit> {
             None => return usage(format!("{} has no history", args.path.display())),
         },
     };
-    let reader = file::open(&path, &ReadOptions { format: args.from, independent: false })?;
+    let reader = file::open(&path, &ReadOptions { format: args.from, independent: false })?.keeping_floats();
     let mut text = if args.format == ExportFormat::Csv { COLUMNS.to_owned() } else { String::new() };
     let mut write = |event: &Event| {
         match args.format {

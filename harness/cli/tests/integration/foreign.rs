@@ -6,6 +6,8 @@ mod syntaxes;
 use std::fs::File;
 use std::path::Path;
 
+use serde_json::{Value, json};
+
 use crate::common::{ordeal, output, stderr, stdout};
 
 /// A history, the options of the check, the expected exit code, and a part of the output.
@@ -20,6 +22,8 @@ const CASES: &[Case] = &[
     // Information that the file lacks.
     (":read nil 0, :write 1 1, :read nil 1", "--model register", 3, "--initial 0"),
     (":read nil 0, :write 1 1, :read nil 1", "--model register --initial 0", 0, ""),
+    (":read nil nil, :write 1 1, :read nil 1", "--model register --initial 0", 0, "1 read returned nil"),
+    (":write 1 1, :read nil 1, :read nil nil", "--model register --initial 0", 3, "1 read returned nil"),
     (":write [1 5] [1 5], :write [2 6] [2 6], :read [1 nil] [1 5]", "--model register", 3, "--independent"),
     (":write [1 5] [1 5], :write [2 6] [2 6], :read [1 nil] [1 5]", "--model register --independent", 0, ""),
     // Completions with the value that the server stored.
@@ -37,7 +41,7 @@ const CASES: &[Case] = &[
         "",
     ),
     (":txn [[:r :x nil]] [[:r :x 0]], :txn [[:w :x 1]] [[:w :x 1]]", "--model rw-register", 3, "--initial 0"),
-    (":cas [1 2] false, :read nil nil", "--model register", 3, ""),
+    (":cas [1 2] false, :read nil nil", "--model register", 0, ""),
     // Clojure's values.
     (":write #{1 2} #{1 2}, :read nil #{2 1}", "--model register", 0, ""),
     (r#":write :a :a, :read nil "a""#, "--model register", 1, ""),
@@ -115,7 +119,16 @@ const CASES: &[Case] = &[
     (":add 1 1, :read nil nil", "--model grow-set", 1, ""),
     (":acquire nil true, :acquire nil false", "--model lock", 0, ""),
     (":write 1 1, :cas [2 3] false, :read nil 1", "--model sequential", 0, ""),
-    (":write 1 1, :read nil 1, :read nil nil", "--model register", 0, "1 read returned nil"),
+    (":add 1 1, :read nil [1.0]", "--model set-full", 0, ""),
+    (":generate nil 1, :generate nil 1.0", "--model unique-ids", 1, ""),
+    (
+        ":txn [[:append 1 1]] [[:append 1 1]], :txn [[:r 1 nil]] [[:r 1.0 [1.0]]]",
+        "--model list-append",
+        0,
+        "",
+    ),
+    (":txn [[:r 1 nil]] [[:r 1 0.0]]", "--model rw-register --initial 0.0", 0, ""),
+    (":write [1 5] [1 5], :read [1 nil] [1 5.0]", "--workload lin-kv", 0, ""),
     // Answers that are not understood are never valid, and hide no violation that other answers prove.
     (":add 2 2, :read nil 2, :read nil nil", "--model counter-bounds", 3, "returned null"),
     (":add 2 2, :read nil 2, :read nil nil", "--model g-counter", 3, "returned null"),
@@ -124,6 +137,38 @@ const CASES: &[Case] = &[
     (":add :two :two, :read nil 2", "--model counter-bounds", 3, "whole number"),
     (":add 1 1, :read nil :all, :read nil []", "--model set-full", 1, "lost"),
     (":add 1 1, :read nil [], :read nil :all", "--model set-full", 3, "must return an array"),
+    (":add 1 1, :read nil :all, :read nil []", "--model set-final", 1, "lost"),
+    (":add 1 1, :read nil [], :read nil :all", "--model set-final", 3, "must return an array"),
+    (
+        ":append 1 1, :append 2 2, :read nil :all, :read nil [1 2], :read nil [2 1]",
+        "--model log-prefix",
+        1,
+        "",
+    ),
+    (":enqueue 1 1, :drain nil :all, :dequeue nil 2", "--model total-queue", 1, "unexpected"),
+    (":enqueue 1 1, :drain nil :all, :dequeue nil nil", "--model total-queue", 3, "must return an array"),
+    (":append 1 1, :read nil :all, :read nil []", "--model list-append", 1, ""),
+    (":append 1 1, :read nil :all, :read nil [1]", "--model list-append", 3, "as an array"),
+    (
+        ":txn [[:r 1 nil] [:append 2 1]] [[:r 1 :x] [:append 2 1]], :txn [[:r 2 nil]] [[:r 2 []]]",
+        "--model list-append",
+        1,
+        "",
+    ),
+    (":txn [[:r 1 nil] [:w 2 1]] :done, :txn [[:r 2 nil]] [[:r 2 nil]]", "--model rw-register", 1, ""),
+    (
+        ":txn [[:r 1 nil] [:w 2 1]] :done, :txn [[:r 2 nil]] [[:r 2 1]]",
+        "--model rw-register",
+        3,
+        "list of steps",
+    ),
+    (
+        ":txn [[:w 2 1]] [[:w 2 1]], :txn [[:r 1 nil]] [], :txn [[:r 2 nil]] [[:r 2 7]]",
+        "--model causal",
+        1,
+        "",
+    ),
+    (":poll [[:poll]] :none, :poll [[:poll]] [[:poll {5 [[0 1]]}]]", "--model kafka", 1, ""),
     (r#":read nil {0 7}, :read nil {0 "7"}"#, "--model bank", 3, "whole numbers"),
     (":append 5 :first, :poll 0 [[0 5]]", "--model log-offsets", 3, "an offset or null"),
     (":poll [[:poll]] {1 [[0 5]]}", "--model kafka", 3, "must return its steps"),
@@ -236,6 +281,68 @@ fn histories_of_other_tools_get_the_right_verdict_or_advice() {
         }
     }
     assert!(wrong.is_empty(), "{} of {}:\n{}", wrong.len(), CASES.len(), wrong.join("\n"));
+}
+
+/// The exit code of checking these events with the same options in each syntax, which must agree.
+fn exit_in_every_syntax(events: &[Value], options: &str) -> i32 {
+    let mut stamped = events.to_vec();
+    for (event, n) in stamped.iter_mut().zip(0..) {
+        (event["index"], event["time"]) = (json!(n), json!(n));
+    }
+    let lines = |events: &[Value]| events.iter().map(|event| format!("{event}\n")).collect::<String>();
+    let edn = stamped.iter().map(|event| syntaxes::edn(event, false) + "\n").collect();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let exits = [edn, json!(stamped).to_string(), lines(&stamped), lines(events)].map(|text| {
+        std::fs::write(&file, text).unwrap();
+        let mut check = ordeal(&["check", file.path().to_str().unwrap()]);
+        check.args(options.split(' ')).output().unwrap().status.code().unwrap()
+    });
+    assert_eq!(exits, [exits[0]; 4], "{options}: {events:?}");
+    exits[0]
+}
+
+fn events(f: &str, input: Value, kind: &str, output: Value) -> [Value; 2] {
+    [("invoke", input), (kind, output)]
+        .map(|(kind, value)| json!({"process": 0, "type": kind, "f": f, "value": value}))
+}
+
+#[test]
+fn a_read_of_nil_means_the_same_in_every_syntax() {
+    let history = |reads: Value| {
+        let reads =
+            reads.as_array().unwrap().iter().flat_map(|read| events("read", Value::Null, "ok", read.clone()));
+        Vec::from_iter(events("write", json!(1), "ok", json!(1)).into_iter().chain(reads))
+    };
+    let start = json!({"process": "nemesis", "type": "info", "f": "phase", "value": "start"});
+    for (reads, expected) in
+        [(json!([1, null]), 3), (json!([null, null]), 3), (json!([null, 2]), 1), (json!([null]), 0)]
+    {
+        let history = history(reads);
+        assert_eq!(exit_in_every_syntax(&history, "--model register"), expected);
+        assert_eq!(exit_in_every_syntax(&history, "--model register --initial null"), 1);
+        let of_run = [std::slice::from_ref(&start), &history].concat();
+        assert_eq!(exit_in_every_syntax(&of_run, "--model register"), 1);
+    }
+}
+
+#[test]
+fn only_the_error_empty_says_that_a_queue_was_empty() {
+    for (error, expected) in [("empty", 1), ("empty reply from server", 3)] {
+        let mut history = [
+            events("enqueue", json!(1), "ok", json!(1)),
+            events("dequeue", Value::Null, "fail", Value::Null),
+        ]
+        .concat();
+        history[3]["error"] = json!(error);
+        assert_eq!(exit_in_every_syntax(&history, "--model total-queue"), expected);
+    }
+}
+
+#[test]
+fn whole_floats_are_integers_in_every_syntax() {
+    let history =
+        [events("enqueue", json!(1), "ok", json!(1)), events("drain", Value::Null, "ok", json!([1.0]))];
+    assert_eq!(exit_in_every_syntax(&history.concat(), "--model total-queue"), 0);
 }
 
 #[test]

@@ -6,9 +6,10 @@ use ordeal_checkers::{
     Budget, Choice, Functions, JUDGES, JudgeEntry, MODELS, Options, Renamed, Understood, UnknownOperations,
 };
 use ordeal_core::{Checker, Finding, Limits, Plan, names};
-use ordeal_formats::{Profile, ReadOptions};
+use ordeal_formats::{Format, Profile, ReadOptions, Reader, whole_numbers};
 use serde_json::Value;
 
+use super::nil_reads::NilReads;
 use crate::args::CheckArgs;
 use crate::exit::{UsageError, usage};
 
@@ -51,6 +52,29 @@ fn model<'a>(args: &'a CheckArgs, profile: &Profile) -> Option<&'a str> {
     }
 }
 
+fn is_register(args: &CheckArgs, profile: &Profile) -> bool {
+    let entry = model(args, profile).and_then(ordeal_checkers::judge_named);
+    entry.is_some_and(|entry| entry.about.name == "register")
+}
+
+/// Whether floats in EDN differ from integers, as they do in the registers of Knossos.
+pub(super) fn keeps_floats(args: &CheckArgs, profile: &Profile) -> bool {
+    let is_edn = matches!(profile.format, Format::JepsenEdn | Format::JepsenText);
+    is_edn && args.workload.is_none() && is_register(args, profile)
+}
+
+/// The counter of nil reads, unless they certainly mean that a register was empty.
+pub(super) fn nil_reads(args: &CheckArgs, reader: &Reader) -> anyhow::Result<Option<NilReads>> {
+    let profile = reader.profile();
+    // Jepsen's events as JSON lines look like Ordeal's.
+    let may_be_jepsen = profile.format == Format::Ordeal && args.format.is_none() && !reader.is_own();
+    let is_ambiguous = (profile.null_is_unknown || may_be_jepsen)
+        && is_register(args, &profile)
+        && !is_lin_kv(args)
+        && args.initial != Some(Value::Null);
+    is_ambiguous.then(|| Ok(NilReads { renamed: renamed(args)? })).transpose()
+}
+
 /// The checkers for the file.
 pub(super) fn checkers(args: &CheckArgs, profile: &Profile) -> anyhow::Result<Vec<Box<dyn Checker>>> {
     let checkers = match (model(args, profile), &args.workload) {
@@ -73,6 +97,22 @@ pub(super) fn rechecks(
     let Some(name) = model(args, profile) else { return Ok(Vec::new()) };
     let entry = find(name)?;
     Ok(limited(entry.rechecks(&judge_options(args, profile, entry), &renamed(args)?, finding), args))
+}
+
+/// The checkers for a register history with a violation and ambiguous nil reads: one that leaves them out and, if an
+/// initial value was given, one for which they show a register that was never written.
+pub(super) fn nil_rechecks(args: &CheckArgs, profile: &Profile) -> anyhow::Result<Vec<Box<dyn Checker>>> {
+    let mut checkers = checkers(args, profile)?;
+    if args.initial.is_some() {
+        let entry = find("register")?;
+        let options = Options {
+            initial: Some(Value::Null),
+            null_is_unknown: false,
+            ..judge_options(args, profile, entry)
+        };
+        checkers.push(entry.held(&options, renamed(args)?).or_else(usage)?);
+    }
+    Ok(checkers)
 }
 
 fn of_model(args: &CheckArgs, profile: &Profile, name: &str) -> anyhow::Result<Vec<Box<dyn Checker>>> {
@@ -161,6 +201,10 @@ fn judge_options(args: &CheckArgs, profile: &Profile, entry: &JudgeEntry) -> Opt
     let Limits { time_ms, memory_bytes, all } = limits(args);
     let budget = Budget::default();
     let implied = if is_lin_kv(args) { Some(Value::Null) } else { profile.initial(entry.about.name) };
+    let mut initial = args.initial.clone().or(implied);
+    if !keeps_floats(args, profile) {
+        initial.iter_mut().for_each(whole_numbers);
+    }
     Options {
         budget: Budget {
             time_ms: time_ms.unwrap_or(budget.time_ms),
@@ -175,7 +219,7 @@ fn judge_options(args: &CheckArgs, profile: &Profile, entry: &JudgeEntry) -> Opt
         max_versions: args.max_versions,
         max_ms: args.max_staleness.map(|bound| bound.as_millis() as u64),
         lease_ms: args.lease.map(|bound| bound.as_millis() as u64),
-        initial: args.initial.clone().or(implied),
+        initial,
         null_is_unknown: profile.null_is_unknown,
         failed_cas_proves: profile.failed_cas_proves,
     }

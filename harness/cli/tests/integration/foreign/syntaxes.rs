@@ -70,7 +70,7 @@ fn written(history: &History, rng: &mut Rng, probability: f64) -> Vec<Value> {
 }
 
 /// A value as Clojure writes it, with keywords for plain words if `keywords`.
-fn edn(value: &Value, keywords: bool) -> String {
+pub(super) fn edn(value: &Value, keywords: bool) -> String {
     match value {
         Value::Null => "nil".to_owned(),
         Value::String(word)
@@ -95,7 +95,6 @@ fn edn(value: &Value, keywords: bool) -> String {
 
 fn verdict(entry: &JudgeEntry, text: &str) -> Verdict {
     let reader = Reader::open(Box::new(Cursor::new(text.to_owned())), &ReadOptions::default()).unwrap();
-    // What a register's read of null means depends on the format, as the manual says; here it is the same for all.
     let checker = entry.held(&Options::default(), Renamed::new()).unwrap();
     judge_history(reader, &[checker], false).unwrap_or_else(|e| panic!("{e}: {text}")).findings[0].verdict
 }
