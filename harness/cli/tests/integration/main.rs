@@ -16,7 +16,10 @@ mod foreign;
 mod maelstrom;
 mod memory;
 mod record;
+mod roles;
 mod sentences;
+mod sessions;
+mod stack;
 mod systems;
 mod tidy;
 

@@ -14,11 +14,12 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::null::{NullClient, NullWorkload};
 use ordeal_core::{
-    BoxFuture, Client, Cluster, ClusterSpec, Event, EventKind, Fault, FaultStep, History, Launch, Membership,
-    NodeSpec, Plan, Primary, Probe, Rng, Target, TargetError, Timeline, Words,
+    BoxFuture, Client, Cluster, ClusterSpec, Decision, Event, EventKind, Fault, FaultStep, History, Launch,
+    Membership, NodeSpec, Observation, Order, Plan, Primary, Probe, Rng, Scheduler, Target, TargetError,
+    Timeline, Words,
 };
 use ordeal_runner::sandbox::{self, INIT_COMMAND};
-use ordeal_runner::{Progress, RunConfig, RunDir, run};
+use ordeal_runner::{LiveCluster, Progress, RunConfig, RunDir, run, run_on};
 use ordeal_testing::{need_namespaces, skip};
 use serde_json::json;
 use tokio::sync::watch;
@@ -29,6 +30,8 @@ const CAPTURE: &str = "packets.pcap";
 const JOINING: &str = "joining";
 /// A run in which each fault has a trigger.
 const TRIGGERED: &str = "triggered";
+/// A run whose faults a [`Reactive`] chooses.
+const REACTIVE: &str = "reactive";
 
 /// Plays the part that the command line names, if any: a run, a node, or the init process of a node.
 pub(crate) fn play_part() -> Option<ExitCode> {
@@ -283,6 +286,19 @@ fn survivors(run_dir: &Path) -> Vec<String> {
     lines.filter(|line| line.contains(run_dir.to_str().unwrap())).collect()
 }
 
+#[test]
+fn a_scheduler_decides_by_what_it_observes() {
+    need_namespaces();
+    let dir = tempfile::tempdir().unwrap();
+    let run_dir = dir.path().join("run");
+    let out = this(&["run", run_dir.to_str().unwrap(), REACTIVE]).output().unwrap();
+    assert!(out.status.success(), "{}", String::from_utf8_lossy(&out.stderr));
+    let events = read(&run_dir).events;
+    let injection = events.iter().position(|event| event.f == "inject").unwrap();
+    assert!(events[..injection].iter().filter(|event| event.kind == EventKind::Ok).count() >= 20);
+    assert!(events.iter().any(|event| event.f == "stopped-at-violation" && event.value == "healed"));
+}
+
 // ---- inside the sandbox ----
 
 /// Enters the sandbox and runs a small plan against nodes of this kind.
@@ -299,7 +315,7 @@ fn inside(path: &Path, kind: &str) -> ExitCode {
     }
     let (_interrupt, interrupted) = watch::channel(false);
     let progress = Arc::new(Progress::default());
-    let duration_ms = if ["long", TRIGGERED].contains(&kind) { 60_000 } else { 300 };
+    let duration_ms = if ["long", TRIGGERED, REACTIVE].contains(&kind) { 60_000 } else { 300 };
     let config = RunConfig {
         plan: match kind {
             JOINING => Plan { nodes: 4, joining: 1, faults: vec![join_at(400)], ..plan(1_000) },
@@ -311,6 +327,7 @@ fn inside(path: &Path, kind: &str) -> ExitCode {
         faults: match kind {
             JOINING => test_faults(&[JOINING], &progress),
             TRIGGERED => test_faults(&["kill", "pause", "loss", "partition", RESTART], &progress),
+            REACTIVE => test_faults(&["pause"], &progress),
             _ => Vec::new(),
         },
         dir,
@@ -321,7 +338,15 @@ fn inside(path: &Path, kind: &str) -> ExitCode {
         interrupt: interrupted,
     };
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    match runtime.block_on(run(config)) {
+    let ran = runtime.block_on(async {
+        if kind != REACTIVE {
+            return run(config).await;
+        }
+        let mut scheduler =
+            Reactive { acknowledged: 0, ordered: false, progress: Arc::clone(&config.progress) };
+        run_on(&LiveCluster::create(config).await?, &mut scheduler).await
+    });
+    match ran {
         Ok(_) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error}");
@@ -380,6 +405,41 @@ fn triggered_steps() -> Vec<FaultStep> {
         trigger: serde_json::from_value(trigger).unwrap(),
     };
     triggers.map(step).collect()
+}
+
+/// Orders one fault after 20 acknowledgements, and ends the load when it sees its healing.
+struct Reactive {
+    acknowledged: u32,
+    ordered: bool,
+    progress: Arc<Progress>,
+}
+
+impl Scheduler for Reactive {
+    fn next(&mut self, now_ms: u64) -> Decision {
+        if self.acknowledged < 20 || std::mem::replace(&mut self.ordered, true) {
+            return Decision::Wait;
+        }
+        let step = FaultStep {
+            at_ms: now_ms,
+            for_ms: 10,
+            fault: "pause".to_owned(),
+            args: json!({}),
+            trigger: None,
+        };
+        Decision::Inject(Order::new(0, step))
+    }
+
+    fn observe(&mut self, observation: Observation<'_>) {
+        match observation {
+            Observation::Event(event) if event.kind == EventKind::Ok => self.acknowledged += 1,
+            Observation::Event(event) if event.f == "heal" => self.progress.end_load("healed"),
+            _ => {}
+        }
+    }
+
+    fn observes_operations(&self) -> bool {
+        true
+    }
 }
 
 /// The faults with these names. With [`triggered_steps`], the load ends when all but the impossible one were injected.
