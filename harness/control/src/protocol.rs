@@ -1,5 +1,7 @@
 //! The lines on the control socket: one JSON object for each request, and one for each reply.
 
+use std::fmt::Display;
+
 use ordeal_core::Key;
 use ordeal_planner::PlanError;
 use ordeal_runner::{CallError, RunError};
@@ -72,14 +74,14 @@ pub(crate) enum Code {
 pub(crate) type Reply = Result<Value, Refusal>;
 
 impl Code {
-    pub(crate) fn because(self, message: impl ToString) -> Refusal {
+    pub(crate) fn because(self, message: impl Display) -> Refusal {
         Refusal { code: self, message: message.to_string() }
     }
 }
 
 impl Request {
     pub(crate) fn parse(line: &[u8]) -> Result<Request, Refusal> {
-        let malformed = |why: &dyn std::fmt::Display| {
+        let malformed = |why: &dyn Display| {
             Code::Invalid
                 .because(format!("expected one JSON object per line, such as {{\"call\":\"status\"}}: {why}"))
         };

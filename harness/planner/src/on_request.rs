@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ordeal_core::{Fault, FaultStep, Plan, Rng, Target, Workload};
-use ordeal_nemesis::{Asked, FaultContext, Kind, When};
+use ordeal_nemesis::{Asked, FaultContext, Group, Kind, When};
 
 use crate::error::{PlanError, invalid};
 use crate::faults::{action_names, check_steps, refused, setting};
@@ -13,7 +13,7 @@ use crate::{Resolved, RunRequest};
 
 /// What a session prepares unless it is told otherwise. Disk and clock faults change the nodes' environment even while
 /// none is active.
-const PREPARED_IN_SESSIONS: &str = "link";
+const PREPARED_IN_SESSIONS: Group = Group::Link;
 /// The duration that a fault on request is told. One that acts step by step takes up to half of it.
 const PACE_MS: u64 = 10_000;
 /// How long the plan of a session continues after its last fault.
@@ -35,45 +35,24 @@ pub(crate) fn prepare(
     request: &RunRequest,
     context: &Arc<FaultContext>,
 ) -> Result<FaultParser, PlanError> {
-    let asked = request.prepare.as_ref().or(resolved.plan.promise.get(Plan::PREPARE));
-    let usual = if request.is_session { PREPARED_IN_SESSIONS } else { "none" };
-    let clauses = ordeal_nemesis::parse(asked.map_or(usual, String::as_str));
-    let clauses = clauses.map_err(|why| PlanError::Invalid(format!("--prepare: {why}")))?;
-    if clauses.iter().any(|clause| clause.when != When::Drawn || !clause.words.is_empty()) {
-        return invalid("--prepare takes groups of faults without arguments or times, such as `disk, clock`");
-    }
+    let Resolved { plan, target, workload, faults, .. } = resolved;
+    let asked = request.prepare.as_ref().or(plan.promise.get(Plan::PREPARE));
+    let mut prepared = match asked {
+        Some(groups) => asked_groups(groups, context, plan.all_nodes())?,
+        None if request.is_session => vec![PREPARED_IN_SESSIONS],
+        None => Vec::new(),
+    };
+    // The kinds of a group share their preparation.
+    prepared.extend(faults.iter().filter_map(|fault| Some(ordeal_nemesis::find(fault.name())?.group)));
     let mut kinds = BTreeMap::new();
     for kind in ordeal_nemesis::all() {
-        let planned = resolved.faults.iter().find(|fault| fault.name() == kind.name).cloned();
-        // The kinds of a group share their preparation.
-        let is_asked = clauses.iter().any(|clause| clause.kind.group == kind.group);
-        let is_planned = |other: &Kind| {
-            other.group == kind.group && resolved.plan.all_fault_kinds().iter().any(|name| name == other.name)
+        let fault = match faults.iter().find(|fault| fault.name() == kind.name) {
+            Some(planned) => Ok(Arc::clone(planned)),
+            None => build(kind, &prepared, context, plan.all_nodes())
+                .inspect(|fault| faults.push(Arc::clone(fault))),
         };
-        let is_prepared =
-            !kind.needs_preparation() || is_asked || ordeal_nemesis::all().iter().any(is_planned);
-        let fault = match planned.clone().map_or_else(|| kind.usable(context, resolved.plan.all_nodes()), Ok)
-        {
-            Err(why)
-                if kind.needs_preparation()
-                    && is_asked
-                    && asked.is_some()
-                    && !kind_has_usable(kind, context, &resolved.plan) =>
-            {
-                return Err(refused(kind)(why));
-            }
-            Err(why) => Err(refused(kind)(why).to_string()),
-            Ok(_) if !is_prepared => Err(format!(
-                "`{}` must be prepared before the nodes start: start the cluster with `--prepare {}`",
-                kind.name,
-                kind.group.name()
-            )),
-            Ok(fault) => Ok(fault),
-        };
-        resolved.faults.extend(fault.iter().filter(|_| planned.is_none()).cloned());
         kinds.insert(kind.name, fault);
     }
-    let Resolved { plan, target, workload, .. } = resolved;
     let rng = Mutex::new(Rng::fork(plan.seed, "faults on request"));
     Ok(FaultParser {
         plan: plan.clone(),
@@ -84,10 +63,39 @@ pub(crate) fn prepare(
     })
 }
 
-/// Whether any kind in the group of this one can be used.
-fn kind_has_usable(kind: &Kind, context: &Arc<FaultContext>, plan: &Plan) -> bool {
-    let mut group = ordeal_nemesis::all().iter().filter(|other| other.group == kind.group);
-    group.any(|other| other.usable(context, plan.all_nodes()).is_ok())
+/// Reads the value of `--prepare`, and refuses groups that this machine cannot prepare.
+fn asked_groups(text: &str, context: &Arc<FaultContext>, nodes: usize) -> Result<Vec<Group>, PlanError> {
+    let clauses =
+        ordeal_nemesis::parse(text).map_err(|why| PlanError::Invalid(format!("--prepare: {why}")))?;
+    if clauses.iter().any(|clause| clause.when != When::Drawn || !clause.words.is_empty()) {
+        return invalid("--prepare takes groups of faults without arguments or times, such as `disk, clock`");
+    }
+    let mut groups = Vec::new();
+    for kind in clauses.iter().map(|clause| clause.kind).filter(|kind| kind.needs_preparation()) {
+        if !groups.contains(&kind.group) {
+            kind.usable(context, nodes).map_err(refused(kind))?;
+            groups.push(kind.group);
+        }
+    }
+    Ok(groups)
+}
+
+/// The fault, or why a cluster with these groups prepared lacks it.
+fn build(
+    kind: &Kind,
+    prepared: &[Group],
+    context: &Arc<FaultContext>,
+    nodes: usize,
+) -> Result<Arc<dyn Fault>, String> {
+    let fault = kind.usable(context, nodes).map_err(|why| refused(kind)(why).to_string())?;
+    match !kind.needs_preparation() || prepared.contains(&kind.group) {
+        true => Ok(fault),
+        false => Err(format!(
+            "`{}` must be prepared before the nodes start: start the cluster with `--prepare {}`",
+            kind.name,
+            kind.group.name()
+        )),
+    }
 }
 
 impl FaultParser {

@@ -154,7 +154,9 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         (Some(workload), _) => workload.clone(),
         (None, Some(System::Known(entry))) => entry.workload_for(request.bug.as_deref()).to_owned(),
         (None, Some(System::Described(_, manifest, _))) => manifest.workload.clone(),
-        (None, None) => return invalid("name a workload or a target".to_owned()),
+        (None, None) => {
+            return invalid("name a system with --target, or a workload that has a reference target");
+        }
     };
     let asks = find_workload(&workload)?;
     let system = match (system, ordeal_targets::default_target(&workload)) {

@@ -1,11 +1,12 @@
 //! Which faults were in force during given operations.
 
-use ordeal_core::{FaultWindow, History, Operation, Outage, Timeline, fault_in_words};
+use ordeal_core::{FaultWindow, History, Operation, Outage, Timeline, Topology, fault_in_words, names};
 
 /// The faults of a run, and when nodes were down.
 pub(crate) struct Faults {
     windows: Vec<FaultWindow>,
     outages: Vec<Outage>,
+    topology: Topology,
 }
 
 /// From and to, in nanoseconds.
@@ -20,7 +21,7 @@ impl Faults {
     pub(crate) fn of(history: &History) -> Self {
         let timeline = Timeline::of(&history.events);
         let outages = timeline.outages().into_iter().filter(|outage| outage.down).collect();
-        Faults { outages, windows: timeline.faults }
+        Faults { outages, windows: timeline.faults, topology: Topology::of(&history.events) }
     }
 
     /// Describes the faults that were active during any of these spans, and those that were active only between them.
@@ -32,6 +33,7 @@ impl Faults {
             let in_one = spans.iter().find_map(|span| self.words(fault, *span));
             let list = if in_one.is_some() { &mut during } else { &mut between };
             let Some(words) = in_one.or_else(|| self.words(fault, (from_ns, to_ns))) else { continue };
+            let words = with_roles(&words, &self.topology);
             // Each is listed once, such that the list begins and ends with the faults next to the evidence.
             if list.first() != Some(&words) {
                 list.retain(|listed| *listed != words);
@@ -82,6 +84,19 @@ impl Faults {
     }
 }
 
+/// Puts the name of a role before its nodes, if there are several roles: `partition api n1 n2 | db n3`.
+fn with_roles(words: &str, topology: &Topology) -> String {
+    let (mut all, mut previous) = (Vec::new(), None);
+    for word in words.split(' ') {
+        let role = names::index(word.trim_end_matches(',')).and_then(|node| topology.role_of(node));
+        let role = role.filter(|_| topology.roles().len() > 1).map(|role| &*role.name);
+        all.extend(role.filter(|_| role != previous));
+        all.push(word);
+        previous = role;
+    }
+    all.join(" ")
+}
+
 /// The interval of an operation; only its start if its end is unknown.
 pub(crate) fn span(op: &Operation<'_>) -> Span {
     (op.invoke.time, op.complete.unwrap_or(op.invoke).time)
@@ -93,6 +108,14 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn nodes_of_faults_have_their_roles() {
+        let topology =
+            Topology::new(vec![ordeal_core::Role::new("api", 0..2), ordeal_core::Role::new("db", 2..4)]);
+        assert_eq!(with_roles("partition n1 n2 n3 | n4", &topology), "partition api n1 n2 db n3 | db n4");
+        assert_eq!(with_roles("kill n1", &Topology::default()), "kill n1");
+    }
 
     fn report(fault: &str, installed: Value) -> FaultReport {
         FaultReport { fault: fault.to_owned(), installed, proved: true, ..FaultReport::default() }

@@ -9,7 +9,6 @@ use super::run::ClusterArgs;
 #[derive(Debug, clap::Args)]
 pub(crate) struct UpArgs {
     /// The workload of `ordeal load` and `ordeal invoke` [default: the target's usual workload]
-    #[arg(required_unless_present = "target")]
     pub(crate) workload: Option<String>,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,

@@ -139,7 +139,7 @@ impl LiveCluster {
             let ops = self.config.workload.opening(&self.workload_plan);
             self.clients.open(ops, &self.config.interrupt, self.contact_deadline())
         };
-        Ok(self.load.opened.get_or_try_init(opening).await.map(|()| ())?)
+        Ok(self.load.opened.get_or_try_init(opening).await.copied()?)
     }
 
     /// Also runs the first operations of the load, once, to see that clients and the system understand each other.
@@ -149,7 +149,7 @@ impl LiveCluster {
         let (cluster, interrupt) = (&driver.cluster.0, &self.config.interrupt);
         let meet =
             || self.clients.meet(&self.source, interrupt, self.contact_deadline(), || cluster.all_exited());
-        let met = self.load.contact.get_or_try_init(meet).await.map(|()| ());
+        let met = self.load.contact.get_or_try_init(meet).await.copied();
         self.config.progress.wait(None);
         let Err(LoadError::NoContact(why)) = met else { return Ok(met?) };
         let state = match cluster.exited().first() {
