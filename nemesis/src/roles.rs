@@ -55,7 +55,7 @@ pub(crate) fn expand(
     for word in words.iter() {
         match nodes_of(word, topology) {
             Some(nodes) => selected.extend(nodes),
-            None => others.push(in_links(word, topology).unwrap_or_else(|| in_sides(word, topology))),
+            None => others.push(in_links(word, topology).map_or_else(|| in_sides(word, kind, topology), Ok)?),
         }
     }
     let mut others = Words::parse(&others.join(","));
@@ -108,17 +108,23 @@ fn in_links(word: &str, topology: &Topology) -> Option<String> {
 }
 
 /// Expands the roles in `api | db+n5`. Any other word stays as it is.
-fn in_sides(word: &str, topology: &Topology) -> String {
-    let node = |name: &str| nodes_of(name, topology).or_else(|| Some(vec![names::index(name)?]));
-    let side = |side: &str| {
-        let nodes: Option<Vec<_>> =
-            side.split(['+', ' ']).filter(|name| !name.is_empty()).map(node).collect();
-        Some(joined(&nodes?.concat(), "+"))
+fn in_sides(word: &str, kind: &Kind, topology: &Topology) -> Result<String, String> {
+    let node = |name: &str| {
+        let nodes = nodes_of(name, topology).or_else(|| Some(vec![names::index(name)?]));
+        nodes.ok_or_else(|| format!("there is no node or role `{name}`"))
     };
-    word.split('|')
-        .map(side)
-        .collect::<Option<Vec<_>>>()
-        .map_or_else(|| word.to_owned(), |sides| sides.join("|"))
+    let side = |side: &str| {
+        let nodes: Result<Vec<_>, String> =
+            side.split(['+', ' ']).filter(|name| !name.is_empty()).map(node).collect();
+        Ok(joined(&nodes?.concat(), "+"))
+    };
+    match word.split('|').map(side).collect::<Result<Vec<_>, String>>() {
+        Ok(sides) => Ok(sides.join("|")),
+        Err(why) if kind.group == Group::Network && word.contains('|') && !topology.roles().is_empty() => {
+            Err(why)
+        }
+        Err(_) => Ok(word.to_owned()),
+    }
 }
 
 fn joined(nodes: &[usize], separator: &str) -> String {
@@ -165,6 +171,7 @@ mod tests {
         assert_eq!(Vec::from_iter(drawn("db, majority")), ["n3,n4", "n3,n5", "n4,n5"]);
         assert!(expanded("kill", "3, api", 1).unwrap_err().contains("between 1 and 2"));
         assert!(expanded("kill", "primary, db", 1).unwrap_err().contains("cannot be combined with a role"));
+        assert_eq!(expanded("partition", "api | cache", 1).unwrap_err(), "there is no node or role `cache`");
         assert!(check_role_names(&["db", "primary"]).unwrap_err().contains("[roles.primary]"));
     }
 }

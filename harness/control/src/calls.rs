@@ -95,7 +95,7 @@ impl Context {
                 )
             }
             Request::Address { node, port } => {
-                let own = SocketAddr::from((self.node(&node)?.ip, port));
+                let own = SocketAddr::from((self.node(&node)?.ip, port.get()));
                 cluster.processes().ok_or(CallError::NoProcesses)?;
                 let address =
                     if caller == Caller::Inside { Ok(own) } else { self.endpoint.forwarder.address(own) };

@@ -1,6 +1,7 @@
 //! The lines on the control socket: one JSON object for each request, and one for each reply.
 
 use std::fmt::Display;
+use std::num::NonZeroU16;
 
 use ordeal_core::Key;
 use ordeal_planner::PlanError;
@@ -47,7 +48,7 @@ pub(crate) enum Request {
     },
     Address {
         node: String,
-        port: u16,
+        port: NonZeroU16,
     },
     Check {},
     Stop {},
@@ -81,17 +82,18 @@ impl Code {
 
 impl Request {
     pub(crate) fn parse(line: &[u8]) -> Result<Request, Refusal> {
-        let malformed = |why: &dyn Display| {
+        let mut fields: serde_json::Map<String, Value> = serde_json::from_slice(line).map_err(|why| {
             Code::Invalid
                 .because(format!("expected one JSON object per line, such as {{\"call\":\"status\"}}: {why}"))
-        };
-        let mut fields: serde_json::Map<String, Value> =
-            serde_json::from_slice(line).map_err(|e| malformed(&e))?;
+        })?;
         if let Some(version) = fields.remove("version").filter(|version| *version != VERSION) {
             return Err(Code::Invalid
                 .because(format!("this ordeal speaks version {VERSION} of the protocol, not {version}")));
         }
-        Request::deserialize(Value::Object(fields)).map_err(|e| malformed(&e))
+        let request = Value::Object(fields);
+        let malformed =
+            |why| Code::Invalid.because(format!("the call {} is malformed: {why}", request["call"]));
+        Request::deserialize(&request).map_err(malformed)
     }
 }
 
@@ -151,7 +153,10 @@ mod tests {
             (br#"{"call":"explode"}"#, "unknown variant `explode`, expected one of `status`"),
             (br#"{"call":"inject"}"#, "missing field `fault`"),
             (br#"{"call":"status","verbose":true}"#, "unknown field `verbose`"),
-            (br#"{"call":"address","node":"n1","port":70000}"#, "expected u16"),
+            (
+                br#"{"call":"address","node":"n1","port":70000}"#,
+                "the call \"address\" is malformed: invalid value: integer `70000`",
+            ),
             (br#"{"call":"status","version":2}"#, "version 1 of the protocol, not 2"),
         ] {
             let refusal = Request::parse(line).unwrap_err();

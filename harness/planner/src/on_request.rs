@@ -104,13 +104,15 @@ impl FaultParser {
     /// # Errors
     /// What is not understood, or why this cluster cannot have this fault.
     pub fn parse(&self, text: &str) -> Result<FaultStep, PlanError> {
-        let clauses =
-            ordeal_nemesis::parse_with(text, &action_names(&*self.target)).map_err(PlanError::Invalid)?;
+        let parse = |text: &str| ordeal_nemesis::parse_with(text, &action_names(&*self.target));
+        // A duration without a time is no clause, but its mistake is the duration.
+        let clauses = parse(text)
+            .or_else(|why| parse(&format!("{text} at 1s")).map_err(|_| PlanError::Invalid(why)))?;
         let clause = match &clauses[..] {
             [clause] if clause.by_name && clause.when == When::Drawn => clause,
             [clause] if clause.by_name => {
                 return invalid(
-                    "leave out the time or trigger: the fault is injected at once, and lasts until it is healed",
+                    "leave out the time, duration or trigger: the fault is injected at once, and lasts until it is healed",
                 );
             }
             _ => {

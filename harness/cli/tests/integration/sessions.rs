@@ -120,6 +120,7 @@ fn a_malformed_or_impossible_request_leaves_the_cluster_as_it_was() {
         "kill(n9)",
         "kill(web)",
         "kill at 3s",
+        "kill for 3s",
         "kill, pause",
         "all",
         "power-loss",

@@ -41,7 +41,9 @@ impl LiveCluster {
     /// If the target has no processes.
     pub fn node_status(&self, node: usize) -> Result<NodeStatus, CallError> {
         let cluster = &self.driver()?.cluster;
-        let state = match cluster.init_pid(node) {
+        // A process loses its namespaces as soon as it exits, before the cluster has learnt of it.
+        let is_alive = |pid: &i32| std::fs::read_link(format!("/proc/{pid}/ns/net")).is_ok();
+        let state = match cluster.init_pid(node).filter(is_alive) {
             Some(init_pid) => NodeState::Running { init_pid },
             None if node < cluster.joined() => NodeState::Down,
             None => NodeState::NotJoined,
@@ -55,8 +57,13 @@ impl LiveCluster {
     /// Those that are down, or not ready within the timeout.
     pub async fn wait_ready(&self, nodes: Vec<usize>, timeout: Duration) -> Result<(), CallError> {
         let (cluster, config) = (&self.driver()?.cluster.0, &self.config);
-        let unready =
+        let mut unready =
             cluster.wait_ready(nodes, timeout, Dead::GiveUp, &config.interrupt, &config.progress).await;
+        // After an exit, the others may only not have answered yet.
+        let exited = cluster.exited();
+        if unready.iter().any(|id| exited.contains(&&**id)) {
+            unready.retain(|id| exited.contains(&&**id));
+        }
         cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(CallError::NotReady(why)))
     }
 }
