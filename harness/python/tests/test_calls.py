@@ -32,6 +32,7 @@ def test_a_fault_lasts_for_its_block(shop):
 
 def test_an_exception_heals_and_waits_too(shop):
     with pytest.raises(ZeroDivisionError), shop.fault("kill(db)"):
+        assert shop.status().node("db").state == "down"
         assert ask(shop.address("api-1", 7000), "read exception") == "unavailable"
         raise ZeroDivisionError
     assert ask(shop.address("db", 7000), "read exception") == "[]"
