@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Effect, InjectionId, Key, NodeSpec, Op, Outcome, fault_in_words, names};
+use ordeal_core::{Effect, InjectionId, Key, NodeSpec, Op, Outcome, Workload, fault_in_words, names};
 use ordeal_planner::FaultParser;
 use ordeal_runner::{CallError, Injected, LiveCluster, NodeState, RunError};
 use serde_json::{Value, json};
@@ -184,7 +184,7 @@ impl Context {
 
     async fn invoke(&self, node: Option<&str>, op: &Op) -> Reply {
         let node = node.map(|name| self.node(name)).transpose()?.map(|node| node.index);
-        check_form(&self.cluster.config().plan.workload, op).map_err(|why| Code::Invalid.because(why))?;
+        check_form(&*self.cluster.config().workload, op).map_err(|why| Code::Invalid.because(why))?;
         let (outcome, node) = self.cluster.invoke(node, op).await?;
         let node = node.map(names::node);
         Ok(match outcome {
@@ -216,9 +216,17 @@ fn injection(injected: &Injected) -> Value {
     })
 }
 
-/// Refuses an operation of a standard object whose key or value has another type than in the manual's example.
-fn check_form(workload: &str, op: &Op) -> Result<(), String> {
-    let calls = ordeal_workloads::find(workload).map_or(&[][..], |entry| entry.calls);
+/// Refuses an operation that its workload cannot read, or whose key or value has another type than in the manual's
+/// example for a standard object.
+fn check_form(workload: &dyn Workload, op: &Op) -> Result<(), String> {
+    let name = workload.name();
+    if workload.functions().contains(&&*op.f) && !workload.is_well_formed(op) {
+        return Err(format!(
+            "`{}` of `{name}` takes another key or value; for examples, see `ordeal show` of a run of this workload",
+            op.f
+        ));
+    }
+    let calls = ordeal_workloads::find(name).map_or(&[][..], |entry| entry.calls);
     let Some(call) = calls.iter().find(|call| call.f == op.f) else { return Ok(()) };
     let example: Value = serde_json::from_str(call.value).unwrap_or_default();
     // A lock may have no token to release, and an echo returns anything.

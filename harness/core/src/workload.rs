@@ -87,6 +87,11 @@ pub trait Workload: Send + Sync {
         Vec::new()
     }
 
+    /// Whether the key and the value of an operation that a user wrote have the form that its function needs.
+    fn is_well_formed(&self, _op: &Op) -> bool {
+        true
+    }
+
     /// Whether operations with this function can change the system's state. One that cannot and that times out is
     /// recorded as `fail`, because it certainly had no effect.
     fn mutates(&self, f: &str) -> bool;

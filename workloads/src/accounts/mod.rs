@@ -151,6 +151,10 @@ pub struct Accounts;
 impl Workload for Accounts {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        AccountOp::try_from(op).is_ok()
+    }
+
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(load::Load::new(plan))
     }

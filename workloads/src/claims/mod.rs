@@ -173,6 +173,10 @@ pub struct Claims;
 impl Workload for Claims {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        ClaimOp::try_from(op).is_ok()
+    }
+
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(load::Load::new(plan))
     }

@@ -136,6 +136,10 @@ pub struct Inventory;
 impl Workload for Inventory {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        InventoryOp::try_from(op).is_ok()
+    }
+
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(Load::new(plan))
     }

@@ -67,6 +67,10 @@ fn machine(n: u64) -> String {
 impl Workload for Iot {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        IotOp::try_from(op).is_ok()
+    }
+
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(Load {
             rng: Rng::fork(plan.seed, "operations"),

@@ -115,6 +115,10 @@ pub struct Orders;
 impl Workload for Orders {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        OrderOp::try_from(op).is_ok()
+    }
+
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(load::Load::new(plan))
     }

@@ -101,6 +101,10 @@ pub struct Patients;
 impl Workload for Patients {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        PatientOp::try_from(op).is_ok()
+    }
+
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(Load {
             rng: Rng::fork(plan.seed, "operations"),

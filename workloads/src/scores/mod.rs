@@ -105,6 +105,10 @@ pub struct Scores;
 impl Workload for Scores {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        ScoreOp::read(op).is_ok()
+    }
+
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(Load::new(plan))
     }

@@ -143,6 +143,10 @@ pub struct Stocks;
 impl Workload for Stocks {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        StockOp::read(op).is_ok()
+    }
+
     fn usual_faults(&self) -> Option<&'static str> {
         Some(
             "partition, kill, pause, clock-step, clock-drift; pause(last-acknowledged) every 9s for 3s from 2s; \

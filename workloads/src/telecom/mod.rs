@@ -141,6 +141,10 @@ pub struct Telecom;
 impl Workload for Telecom {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        TelecomOp::try_from(op).is_ok()
+    }
+
     fn usual_faults(&self) -> Option<&'static str> {
         Some("partition, kill, join")
     }

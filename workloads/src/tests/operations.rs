@@ -51,6 +51,16 @@ fn operations_survive_a_round_trip_through_op() {
 }
 
 #[test]
+fn every_use_case_tells_its_own_operations_from_malformed_ones() {
+    for entry in crate::WORKLOADS.iter().filter(|entry| entry.calls.is_empty() && entry.client.is_some()) {
+        let (workload, ops) = ((entry.build)(), draw(entry.name, 4));
+        assert!(ops.iter().all(|op| workload.is_well_formed(op)), "{}", entry.name);
+        let write = ops.iter().find(|op| workload.mutates(&op.f) && !op.value.is_null()).unwrap();
+        assert!(!workload.is_well_formed(&Op { value: json!([[true]]), ..write.clone() }), "{}", entry.name);
+    }
+}
+
+#[test]
 fn foreign_operations_are_refused() {
     let foreign = [
         Op::new("delete", Key::Int(1), Value::Null),

@@ -111,6 +111,10 @@ pub struct Trades;
 impl Workload for Trades {
     named_by_constants!();
 
+    fn is_well_formed(&self, op: &Op) -> bool {
+        TradeOp::try_from(op).is_ok()
+    }
+
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(load::Load::new(plan))
     }
