@@ -165,16 +165,22 @@ pub(crate) enum NewCommand {
 #[derive(Debug, Subcommand)]
 pub(crate) enum TargetCommand {
     /// Start the system, try each kind of operation, and show the results
-    Check {
-        /// The manifest, or its folder
-        target: PathBuf,
-        /// Try only this workload [default: all workloads that the system serves]
-        #[arg(long)]
-        workload: Option<String>,
-        /// An option of the system; may be repeated
-        #[arg(long = "option", short = 'o', value_name = "NAME=VALUE")]
-        options: Vec<String>,
-    },
+    Check(TargetCheckArgs),
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct TargetCheckArgs {
+    /// The manifest, or its folder
+    pub(crate) target: PathBuf,
+    /// Try only this workload [default: all workloads that the system serves]
+    #[arg(long)]
+    pub(crate) workload: Option<String>,
+    /// Try this build of the system
+    #[arg(long, value_name = "PATH")]
+    pub(crate) binary: Option<PathBuf>,
+    /// An option of the system; may be repeated
+    #[arg(long = "option", short = 'o', value_name = "NAME=VALUE")]
+    pub(crate) options: Vec<String>,
 }
 
 #[derive(Debug, Subcommand)]

@@ -85,9 +85,7 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         Command::Bench(BenchCommand::Search(args)) => commands::bench_search::main(&args),
         Command::EchoClient => commands::bench_clients::echo(),
         Command::New(NewCommand::Target { folder, from }) => commands::new::target(&folder, from.as_deref()),
-        Command::Target(TargetCommand::Check { target, workload, options }) => {
-            commands::target::check(&target, workload.as_deref(), &options)
-        }
+        Command::Target(TargetCommand::Check(args)) => commands::target::check(&args),
         Command::Client(ClientCommand::Check { command, without }) => {
             commands::client::check(&command, &without)
         }

@@ -1,6 +1,5 @@
 //! `ordeal target check`: starts a system from its manifest, and tries its operations.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,6 +11,7 @@ use ordeal_runner::{LiveCluster, Progress, RunDir};
 use ordeal_targets::manifest::Manifest;
 use tokio::sync::watch;
 
+use crate::args::TargetCheckArgs;
 use crate::exit::{Exit, UsageError, eprint, print};
 use crate::progress::Watcher;
 use crate::resolve::resolve;
@@ -21,9 +21,10 @@ use crate::tryout::{KEY_RANGE, KEYS, Tryout};
 const ELECTION_MAX: Duration = Duration::from_secs(15);
 const POLL_PAUSE: Duration = Duration::from_millis(200);
 
-pub(crate) fn check(path: &Path, workload: Option<&str>, options: &[String]) -> anyhow::Result<Exit> {
-    let manifest = Manifest::read(path).map_err(|e| UsageError(e.to_string()))?;
-    let resolved = resolved(path, workload.unwrap_or(&manifest.workload), options)?;
+pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
+    let manifest = Manifest::read(&args.target).map_err(|e| UsageError(e.to_string()))?;
+    let workload = args.workload.as_deref();
+    let resolved = resolved(args, workload.unwrap_or(&manifest.workload))?;
     // Created outside the sandbox, so that it is deleted whatever happens inside.
     let temporary = Scratch::new().context("cannot create a directory")?;
     let dir = RunDir::create(&temporary.path().join("try"))?;
@@ -39,24 +40,24 @@ pub(crate) fn check(path: &Path, workload: Option<&str>, options: &[String]) -> 
     let (_interrupt, interrupt) = watch::channel(false);
     let progress = Arc::new(Progress::default());
     let config = resolved.config(dir, Arc::clone(&progress), interrupt)?;
-    let watcher = Watcher::start(progress);
-    let tried = runtime.block_on(async {
+    runtime.block_on(async {
         let cluster = LiveCluster::create(config).await?;
+        let watcher = Watcher::start(progress);
         let started = cluster.start().await;
+        watcher.finish();
         let tried = if started.is_ok() { try_all(&cluster, &manifest, only.as_deref()).await } else { Ok(Exit::Harness) };
         let hint = "the system could not be tried; `ordeal up --target …` starts it with a shell, for `ordeal logs n1`";
         cluster.stop_completely(started).await.context(hint)?;
         tried
-    });
-    watcher.finish();
-    tried
+    })
 }
 
 /// The plan that `ordeal run` would follow, without faults.
-fn resolved(path: &Path, workload: &str, options: &[String]) -> anyhow::Result<Resolved> {
-    let (mut request, path) = (RunRequest::default(), path.display().to_string());
+fn resolved(args: &TargetCheckArgs, workload: &str) -> anyhow::Result<Resolved> {
+    let (mut request, path) = (RunRequest::default(), args.target.display().to_string());
     request.target = Some(if path.contains('/') { path } else { format!("./{path}") });
-    (request.faults, request.seed, request.options) = (Some("none".to_owned()), Some(1), options.to_vec());
+    (request.faults, request.seed) = (Some("none".to_owned()), Some(1));
+    (request.options, request.binary) = (args.options.clone(), args.binary.clone());
     match workload {
         // A system without clients is only started. Its plan needs a load, which is not run.
         Plan::COMMAND => request.load = Some("true".to_owned()),
@@ -77,12 +78,12 @@ async fn try_all(cluster: &LiveCluster, manifest: &Manifest, only: Option<&str>)
     };
     let served = target.workloads().iter().filter(|name| only.is_none_or(|only| only == **name));
     for (name, nth) in served.zip(0..) {
-        let plan = Plan {
+        let plan = topology.workload_plan(&Plan {
             workload: (*name).to_owned(),
             promise: manifest.promised_for(&*find_workload(name)?),
             keys: target.objects_max(name).unwrap_or(KEYS).min(KEYS),
-            ..topology.workload_plan(&cluster.config().plan)
-        };
+            ..cluster.config().plan.clone()
+        });
         exit = exit.max(try_workload(&plan, nth * KEY_RANGE, target, cluster.spec()).await?);
     }
     Ok(exit)
