@@ -144,7 +144,7 @@ fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::f
     }
     for (f, error, failures) in format::commonest_errors(judged).into_iter().take(ERRORS) {
         let failed =
-            format!("`{}` failed {} with: {}", line(&f), format::count(failures, "time"), line(&error));
+            format!("`{}` ended {} with: {}", line(&f), format::count(failures, "time"), line(&error));
         write_wrapped(out, "  ", &failed, style)?;
     }
     writeln!(out)
