@@ -148,7 +148,12 @@ impl Topology {
     /// The plan as its workload sees it: with only the nodes that serve clients.
     pub fn workload_plan(&self, plan: &Plan) -> Plan {
         let (nodes, all) = (self.serving(plan.nodes).len(), self.serving(plan.all_nodes()).len());
-        Plan { nodes, joining: all - nodes, ..plan.clone() }
+        let mut plan = Plan { nodes, joining: all - nodes, ..plan.clone() };
+        // Replicas cannot be read one by one through a client that chooses the node itself.
+        if self.client_routes {
+            plan.promise.insert(Plan::ANSWERS.to_owned(), "primary".to_owned());
+        }
+        plan
     }
 
     /// The roles in stages, each of which can start when the earlier ones are ready.
@@ -232,6 +237,7 @@ mod tests {
         let seen = stack().workload_plan(&plan);
         assert_eq!((seen.nodes, seen.joining), (1, 1));
         assert_eq!(Topology::default().workload_plan(&plan), plan);
+        assert!(stack().with_client_routes(true).workload_plan(&plan).only_primary_answers());
     }
 
     #[test]

@@ -27,8 +27,7 @@ impl Manifest {
         if !without.is_empty() {
             promised.insert("without".to_owned(), without.join(","));
         }
-        // Replicas cannot be read one by one through a client that chooses the node itself.
-        if self.answers == Answers::Primary || self.client_routes {
+        if self.answers == Answers::Primary {
             promised.insert(Plan::ANSWERS.to_owned(), "primary".to_owned());
         }
         promised.retain(|name, _| workload.promises().iter().any(|promise| promise.name == name));
