@@ -35,6 +35,16 @@ def normalized(value: Any) -> Any:
     return {key: normalized(part) for key, part in kept.items()}
 
 
+def without_aliases(value: Any, aliases: dict[str, str]) -> Any:
+    """A normalized signature with the types that aliases stand for."""
+    if isinstance(value, list):
+        return [without_aliases(part, aliases) for part in value]
+    if not isinstance(value, dict):
+        return value
+    kept = {key: without_aliases(part, aliases) for key, part in value.items()}
+    return kept | {"path": aliases.get(kept["path"], kept["path"])} if "path" in kept else kept
+
+
 class Api:
     """The public items of the crates of a workspace."""
 
@@ -44,6 +54,8 @@ class Api:
         self.facts: dict[str, Any] = {}
         # What a program must list in full, so nothing may be added: fields, variants, required methods.
         self.closed: dict[str, set[str]] = {}
+        # The type that each alias stands for, so that a type can be renamed.
+        self.aliases: dict[str, str] = {}
         for name, crate in crates.items():
             self.add(crate, crate["root"], name)
 
@@ -67,6 +79,7 @@ class Api:
         elif kind == "trait":
             self.add_trait(crate, inner, path)
         elif kind == "type_alias" and (alias := inner["type"].get("resolved_path")) and not alias["args"]:
+            self.aliases[item["name"]] = normalized(alias)["path"]
             self.add(crate, alias["id"], path)
         elif kind in ("constant", "static", "assoc_const"):
             self.facts[f"constant {path}"] = normalized(inner["type"])
@@ -132,7 +145,7 @@ def breaks(old: Api, new: Api) -> list[str]:
     for fact, signature in old.facts.items():
         if fact not in new.facts:
             found.append(f"{fact}: removed")
-        elif new.facts[fact] != signature:
+        elif without_aliases(new.facts[fact], new.aliases) != without_aliases(signature, new.aliases):
             found.append(f"{fact}: changed")
     for what, names in old.closed.items():
         if what not in new.closed:

@@ -13,6 +13,7 @@ pub use private::open;
 pub struct Step { pub at: u64 }
 impl Step { pub fn end(&self) -> u64 { 0 } }
 pub enum Verdict { Valid, Invalid(u8) }
+pub fn judge() -> Verdict { Verdict::Valid }
 pub trait Fault { fn name(&self); }
 """
 
@@ -35,6 +36,7 @@ class PublicApi(unittest.TestCase):
             ("pub at: u64", "pub at: u64, pub node: u8", "fields of a::Step: added node"),
             ("pub at: u64", "pub at: u64, node: u8", "fields of a::Step: can no longer be listed in full"),
             ("pub at: u64", "pub at: u32", "struct field a::Step::at: changed"),
+            ("-> Verdict { Verdict::Valid }", "-> Step { Step { at: 0 } }", "function a::judge: changed"),
             ("#[derive(Clone)]", "", "impl Clone for a::Step: removed"),
             ("Valid,", "Valid, Unknown,", "variants of a::Verdict: added Unknown"),
             ("pub enum", "#[non_exhaustive] pub enum", "variants of a::Verdict: can no longer be listed in full"),

@@ -146,14 +146,7 @@ fn write_history(
             write_edn(&mut text, &event, keyed);
             out.write_all(text.as_bytes())?;
         } else {
-            let version =
-                (event.index == 0).then(|| format!(r#"{{"version":{},"#, ordeal_core::HISTORY_VERSION));
-            match version {
-                Some(version) => {
-                    out.write_all(serde_json::to_string(&event)?.replacen('{', &version, 1).as_bytes())?;
-                }
-                None => serde_json::to_writer(&mut *out, &event)?,
-            }
+            serde_json::to_writer(&mut *out, &event)?;
             out.write_all(b"\n")?;
         }
     }
