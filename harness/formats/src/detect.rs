@@ -75,16 +75,14 @@ pub(crate) fn kind(source: &mut Source, format: Option<Format>) -> Result<Kind, 
     })
 }
 
-/// Whether Ordeal wrote the history, in whatever syntax: it begins with its version, or with the phase `start` of a run.
-/// Consumes nothing.
+/// Whether the history is of a run, in whatever syntax: it begins with the phase `start`. Consumes nothing.
 pub(crate) fn is_own(source: &mut Source) -> Result<bool, ReadError> {
     const START: [&str; 6] = ["process", "nemesis", "f", "phase", "value", "start"];
     let bytes = source.look(EXAMINED_BYTES)?;
     let first = bytes[..bytes.len().min(EXAMINED_BYTES)].split(|byte| *byte == b'}').next();
     let first = String::from_utf8_lossy(first.unwrap_or_default());
     let words = Vec::from_iter(first.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()));
-    let is_start = START.chunks(2).all(|field| words.windows(2).any(|pair| pair == field));
-    Ok(is_start || (first.starts_with(r#"{"version":"#) && words.get(2) == Some(&"index")))
+    Ok(START.chunks(2).all(|field| words.windows(2).any(|pair| pair == field)))
 }
 
 fn guess(text: &str) -> Result<Format, ReadError> {

@@ -107,11 +107,6 @@ impl Reader {
         Reader { keeps_floats: true, ..self }
     }
 
-    /// Whether Ordeal recorded or generated the history, even if it was exported since.
-    pub fn is_own(&self) -> bool {
-        self.is_own
-    }
-
     /// What follows from the format.
     pub fn profile(&self) -> Profile {
         let profile = Profile::of(self.kind);

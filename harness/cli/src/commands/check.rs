@@ -97,7 +97,7 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
     let (reader, reading) = input.open()?;
     let profile = reader.profile();
     let mut checkers = selection::checkers(args, &Profile { null_is_unknown: false, ..profile })?;
-    let nil_reads = selection::nil_reads(args, &reader)?;
+    let nil_reads = selection::nil_reads(args, &profile)?;
     let counts_nil = nil_reads.is_some();
     checkers.extend(nil_reads.map(|counter| Box::new(counter) as _));
     // Created first, so that a path that cannot be written fails before the work, not after it.

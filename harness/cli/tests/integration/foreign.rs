@@ -293,8 +293,11 @@ fn exit_in_every_syntax(events: &[Value], options: &str) -> i32 {
     let edn = stamped.iter().map(|event| syntaxes::edn(event, false) + "\n").collect();
     let file = tempfile::NamedTempFile::new().unwrap();
     let exits = [edn, json!(stamped).to_string(), lines(&stamped), lines(events)].map(|text| {
-        std::fs::write(&file, text).unwrap();
+        std::fs::write(&file, &text).unwrap();
         let mut check = ordeal(&["check", file.path().to_str().unwrap()]);
+        if text == lines(&stamped) {
+            check.args(["--format", "jepsen-json"]);
+        }
         check.args(options.split(' ')).output().unwrap().status.code().unwrap()
     });
     assert_eq!(exits, [exits[0]; 4], "{options}: {events:?}");
@@ -323,6 +326,19 @@ fn a_read_of_nil_means_the_same_in_every_syntax() {
         let of_run = [std::slice::from_ref(&start), &history].concat();
         assert_eq!(exit_in_every_syntax(&of_run, "--model register"), 1);
     }
+}
+
+#[test]
+fn in_the_format_ordeal_a_read_of_null_shows_an_empty_register() {
+    let history = [events("write", json!(1), "ok", json!(1)), events("read", Value::Null, "ok", Value::Null)];
+    let stamp = |(mut event, n): (Value, u64)| {
+        (event["index"], event["time"]) = (json!(n), json!(n));
+        format!("{event}\n")
+    };
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, history.concat().into_iter().zip(0..).map(stamp).collect::<String>()).unwrap();
+    let checked = ordeal(&["check", file.path().to_str().unwrap(), "--model", "register"]).output().unwrap();
+    assert_eq!(checked.status.code(), Some(1));
 }
 
 #[test]

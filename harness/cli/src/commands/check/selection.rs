@@ -6,7 +6,7 @@ use ordeal_checkers::{
     Budget, Choice, Functions, JUDGES, JudgeEntry, MODELS, Options, Renamed, Understood, UnknownOperations,
 };
 use ordeal_core::{Checker, Finding, Limits, Plan, names};
-use ordeal_formats::{Format, Profile, ReadOptions, Reader, whole_numbers};
+use ordeal_formats::{Format, Profile, ReadOptions, whole_numbers};
 use serde_json::Value;
 
 use super::nil_reads::NilReads;
@@ -64,12 +64,9 @@ pub(super) fn keeps_floats(args: &CheckArgs, profile: &Profile) -> bool {
 }
 
 /// The counter of nil reads, unless they certainly mean that a register was empty.
-pub(super) fn nil_reads(args: &CheckArgs, reader: &Reader) -> anyhow::Result<Option<NilReads>> {
-    let profile = reader.profile();
-    // Jepsen's events as JSON lines look like Ordeal's.
-    let may_be_jepsen = profile.format == Format::Ordeal && args.format.is_none() && !reader.is_own();
-    let is_ambiguous = (profile.null_is_unknown || may_be_jepsen)
-        && is_register(args, &profile)
+pub(super) fn nil_reads(args: &CheckArgs, profile: &Profile) -> anyhow::Result<Option<NilReads>> {
+    let is_ambiguous = profile.null_is_unknown
+        && is_register(args, profile)
         && !is_lin_kv(args)
         && args.initial != Some(Value::Null);
     is_ambiguous.then(|| Ok(NilReads { renamed: renamed(args)? })).transpose()
