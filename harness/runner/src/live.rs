@@ -46,7 +46,8 @@ pub struct LiveCluster {
     clients: Arc<Clients>,
     source: Arc<Source>,
     load: load::LoadState,
-    pub(crate) load_failed: watch::Sender<bool>,
+    /// Set when all clients of the load have ended by themselves or were stopped: whether without an error.
+    pub(crate) load_ended: watch::Sender<Option<bool>>,
     injections: Mutex<faults::OnRequest>,
     faults_begun: OnceLock<Instant>,
     /// Whether calls are accepted. Each holds the lock while it runs.
@@ -103,7 +104,7 @@ impl LiveCluster {
                 recording: Mutex::new(Some((recorder, tasks))),
                 driver,
                 load: load::LoadState::default(),
-                load_failed: watch::Sender::new(false),
+                load_ended: watch::Sender::new(None),
                 injections: Mutex::default(),
                 faults_begun: OnceLock::new(),
                 is_open: RwLock::new(true),

@@ -65,7 +65,12 @@ async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) 
     let stop = stop_flag(cluster, start + Duration::from_millis(plan.duration_ms), has_command_ended);
     cluster.start_load().await?;
     let load = async {
-        let _ = stop.clone().wait_for(|stopped| *stopped).await;
+        let (mut stop, mut ended) = (stop.clone(), cluster.load_ended.subscribe());
+        // A generator may run out of operations.
+        tokio::select! {
+            _ = stop.wait_for(|stopped| *stopped) => {}
+            _ = ended.wait_for(Option::is_some) => {}
+        }
         cluster.stop_load().await
     };
     let faults = async {
@@ -99,8 +104,7 @@ fn stop_flag(
     deadline: Instant,
     mut command_ended: watch::Receiver<bool>,
 ) -> watch::Receiver<bool> {
-    let (mut interrupt, mut load_failed) =
-        (cluster.config.interrupt.clone(), cluster.load_failed.subscribe());
+    let (mut interrupt, mut load_ended) = (cluster.config.interrupt.clone(), cluster.load_ended.subscribe());
     let mut violation = cluster.config.progress.violation();
     let (stop, stopped) = watch::channel(false);
     tokio::spawn(async move {
@@ -108,10 +112,40 @@ fn stop_flag(
             () = tokio::time::sleep_until(deadline) => {}
             Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => {}
             Ok(_) = command_ended.wait_for(|ended| *ended) => {}
-            Ok(_) = load_failed.wait_for(|failed| *failed) => {}
+            Ok(_) = load_ended.wait_for(|is_ok| *is_ok == Some(false)) => {}
             Ok(_) = violation.wait_for(Option::is_some) => {}
         }
         stop.send_replace(true);
     });
     stopped
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use ordeal_core::Plan;
+    use ordeal_core::null::{NullTarget, NullWorkload};
+
+    use super::*;
+    use crate::RunDir;
+
+    #[tokio::test]
+    async fn a_load_without_faults_ends_with_its_generator() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_interrupt, interrupt) = watch::channel(false);
+        let config = RunConfig {
+            plan: Plan { concurrency: 2, duration_ms: 3_600_000, ..Plan::nothing("null", "null") },
+            target: Arc::new(NullTarget),
+            workload: Arc::new(NullWorkload),
+            faults: Vec::new(),
+            class: |_| None,
+            dir: RunDir::create(&folder.path().join("run")).unwrap(),
+            harness: "ordeal".into(),
+            capture: None,
+            progress: Arc::default(),
+            interrupt,
+        };
+        tokio::time::timeout(Duration::from_secs(60), run(config)).await.unwrap().unwrap();
+    }
 }

@@ -44,12 +44,12 @@ impl LiveCluster {
             running.get_or_insert_with(|| {
                 let (stop, stopped) = watch::channel(false);
                 let (clients, source) = (Arc::clone(&self.clients), Arc::clone(&self.source));
-                let (workers, failed) = (self.config.plan.concurrency, self.load_failed.clone());
+                let (workers, ended) = (self.config.plan.concurrency, self.load_ended.clone());
+                ended.send_replace(None);
                 let workers = tokio::spawn(async move {
-                    clients
-                        .load(&source, workers, &stopped)
-                        .await
-                        .inspect_err(|_| _ = failed.send_replace(true))
+                    let outcome = clients.load(&source, workers, &stopped).await;
+                    ended.send_replace(Some(outcome.is_ok()));
+                    outcome
                 });
                 Running { stop, workers }
             });
