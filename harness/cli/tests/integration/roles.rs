@@ -34,12 +34,14 @@ fn roles_start_in_order_and_clients_use_only_theirs() {
 
 #[test]
 fn an_outage_is_excused_if_a_fault_takes_a_whole_role_away() {
-    let faults = |faults| ["--faults", faults, "--for", "8s", "--max-outage", "3s", "--op-timeout", "500ms"];
-    let stack = Stack::new(&[]);
+    // Operations wait for the end of the pause. A timeout would restart its client, which takes long on a busy machine.
+    let faults = |faults| ["--faults", faults, "--for", "8s", "--max-outage", "3s", "--op-timeout", "30s"];
+    let (proxy, client) = (("proxy.py", "7000), 0.5)", "7000))"), ("client.py", "[2])), 1)", "[2])))"));
+    let stack = Stack::new(&[proxy, client]);
     let (code, printed) = stack.ordeal("run", &faults("pause(db) at 1s for 5s"));
     assert_eq!(code, Some(0), "{printed}");
     // Here the clients depend on one proxy, although the other one is left.
-    let stack = Stack::new(&[("target.toml", r#""{ip}", "8000""#, r#""api-1", "8000""#)]);
+    let stack = Stack::new(&[proxy, client, ("target.toml", r#""{ip}", "8000""#, r#""api-1", "8000""#)]);
     let (code, printed) = stack.ordeal("run", &faults("pause(api-1) at 1s for 5s"));
     assert!(code == Some(1) && printed.contains("outage-too-long"), "{printed}");
 }
