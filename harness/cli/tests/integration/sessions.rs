@@ -64,6 +64,9 @@ fn a_test_drives_its_cluster_and_reaches_it_with_its_own_driver() {
 
     assert_eq!(cluster.invoke("api-1", "write", 1, 1_000_000_000).unwrap().outcome, Outcome::Ok);
     assert_eq!(cluster.invoke("api-2", "read", 1, ()).unwrap().value, 1_000_000_000);
+    // The load is too short to be sure of a successful `cas`, without which the run is vacuous.
+    let swapped = cluster.invoke("api-1", "cas", 1, [1_000_000_000, 1_000_000_001]).unwrap();
+    assert_eq!(swapped.outcome, Outcome::Ok);
     cluster.start_load().unwrap();
     assert_eq!(cluster.inject("kill(primary)").unwrap().description, "kill n3");
     assert_eq!(cluster.status().unwrap().node("db").unwrap().state, NodeState::Down);
