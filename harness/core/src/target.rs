@@ -1,5 +1,6 @@
 //! Targets: how to start a system's nodes, tell when they are ready, and send them requests.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -55,6 +56,16 @@ pub trait Target: Send + Sync {
     /// The roles of its nodes.
     fn topology(&self) -> Topology {
         Topology::default()
+    }
+
+    /// The faults that the system is meant to survive, in the syntax of `--faults`; `None`: those of `all`.
+    fn survives(&self) -> Option<&str> {
+        None
+    }
+
+    /// The options that a search may vary, each with values under which the system keeps its promises.
+    fn free_options(&self) -> BTreeMap<String, Vec<String>> {
+        BTreeMap::new()
     }
 
     /// How to start the node; `None` if the system runs inside the harness, without processes.

@@ -52,6 +52,11 @@ pub trait Workload: Send + Sync {
         &[]
     }
 
+    /// The settings among [`Workload::promises`] that only shape the load, each with the values that a search tries.
+    fn load_settings(&self) -> &'static [(&'static str, &'static [&'static str])] {
+        &[]
+    }
+
     /// The operations of the load. All randomness must come from the plan's seed.
     fn generator(&self, plan: &Plan) -> Box<dyn Generator>;
 

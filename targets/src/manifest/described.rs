@@ -367,6 +367,15 @@ impl Target for Described {
         self.manifest.maelstrom.iter().any(|w| w.object == workload && w.single).then_some(1)
     }
 
+    fn survives(&self) -> Option<&str> {
+        self.manifest.survives.as_deref()
+    }
+
+    fn free_options(&self) -> BTreeMap<String, Vec<String>> {
+        let free = self.manifest.options.iter().filter(|(_, option)| !option.vary.is_empty());
+        free.map(|(name, option)| (name.clone(), option.vary.clone())).collect()
+    }
+
     fn settle_ms(&self) -> u64 {
         let spread = self.manifest.maelstrom.iter().any(|w| w.single || w.name == "kafka");
         self.manifest.settle_ms.unwrap_or(if spread { maelstrom::SETTLE_MS } else { 0 })

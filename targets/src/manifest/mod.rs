@@ -149,6 +149,8 @@ pub struct Manifest {
     #[serde(default)]
     check: Vec<CheckConfig>,
     faults: Option<String>,
+    /// The faults that the system is meant to survive, from which a search draws.
+    survives: Option<String>,
     duration: Option<Millis>,
     warmup: Option<Millis>,
     rate: Option<Rate>,
@@ -202,6 +204,9 @@ struct OptionConfig {
     /// The possible values. Empty: any.
     #[serde(default)]
     values: Vec<String>,
+    /// Other values under which the system keeps its promises; a search tries them.
+    #[serde(default)]
+    vary: Vec<String>,
 }
 
 fn usual_nodes() -> usize {

@@ -7,7 +7,7 @@ use ordeal_core::Plan;
 use super::actions::ActionConfig;
 use super::commands::Values;
 use super::ready::{Ready, Sign};
-use super::{CheckConfig, Manifest};
+use super::{CheckConfig, Manifest, OptionConfig};
 use crate::maelstrom;
 
 /// The signals that can ask a program to exit.
@@ -149,6 +149,13 @@ impl Manifest {
             return Err(format!(
                 "an option cannot be called `{name}`: the placeholder {{{name}}} is reserved"
             ));
+        }
+        for (name, OptionConfig { values, vary, .. }) in &self.options {
+            if let Some(value) = vary.iter().find(|value| !values.is_empty() && !values.contains(value)) {
+                return Err(format!(
+                    "[options.{name}]: `vary` has `{value}`, which is not among its `values`"
+                ));
+            }
         }
         let mut names = BTreeSet::from([Plan::LOAD]);
         if let Some(check) = self.check.iter().find(|check| !names.insert(&check.name)) {
