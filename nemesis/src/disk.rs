@@ -19,6 +19,7 @@
 //! VLDB 2024) and ALICE (Pillai et al., OSDI 2014).
 
 mod attributes;
+mod census;
 mod core;
 mod fs;
 mod journal;
@@ -40,7 +41,7 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use ordeal_core::{Cluster, DISK_FILES, names};
+use ordeal_core::{Cluster, DISK_FILES, RunEvent, names};
 use serde::{Deserialize, Serialize};
 
 use self::core::Core;
@@ -90,9 +91,13 @@ impl Disks {
     }
 
     /// Unmounts the disks, after the last node has exited, and moves the files to the data directories. Idempotent.
-    pub(crate) async fn unmount_all(&self, _: &dyn Cluster) -> Result<(), String> {
+    pub(crate) async fn unmount_all(&self, cluster: &dyn Cluster) -> Result<(), String> {
         let _busy = self.busy.lock().await;
-        let mounted = std::mem::take(&mut *self.mounted());
+        let (mounted, mut calls) = (std::mem::take(&mut *self.mounted()), BTreeMap::new());
+        mounted.iter().for_each(|disk| disk.hazards.census.add_to(&mut calls));
+        if !calls.is_empty() {
+            cluster.note("file-calls", RunEvent::FileCalls(calls).at(0).value);
+        }
         blocking(move || {
             let errors: Vec<String> = mounted.iter().filter_map(|disk| disk.unmount().err()).collect();
             if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }

@@ -203,6 +203,13 @@ pub fn class(fault: &str) -> Option<&'static str> {
     find(fault).and_then(|kind| kind.excludes.class())
 }
 
+/// The names of the groups to which none of these kinds belongs.
+pub fn groups_without(faults: &[String]) -> Vec<&'static str> {
+    let is_used =
+        |group: &Group| faults.iter().filter_map(|name| find(name)).any(|kind| kind.group == *group);
+    Group::ALL.into_iter().filter(|group| !is_used(group)).map(Group::name).collect()
+}
+
 /// The kind of this name.
 pub fn find(name: &str) -> Option<&'static Kind> {
     KINDS.iter().find(|kind| kind.name == name)

@@ -57,12 +57,13 @@ pub use clock::Clocks;
 pub use disk::Disks;
 pub use in_force::InForce;
 pub use join::NAME as JOIN;
-pub use kinds::{Excludes, Group, Kind, Severity, all, class, find};
+pub use kinds::{Excludes, Group, Kind, Severity, all, class, find, groups_without};
 pub use machine::machine;
 pub use roles::check_role_names;
 pub use schedule::{
     Asked, Clause, RunFacts, Setting, TRIGGERS, When, arguments, check_action_names, check_triggers,
-    no_more_than_can_join, once_at_a_time, parse, parse_with, schedule, schedule_with_roles,
+    no_more_than_can_join, once_at_a_time, parse, parse_with, schedule, schedule_paced, schedule_with_roles,
+    usual_duration_ms,
 };
 pub use upgrade::NAME as UPGRADE;
 

@@ -9,6 +9,7 @@
 mod drawing;
 mod exclusion;
 mod meaning;
+mod pacing;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -18,6 +19,7 @@ mod triggers;
 use ordeal_core::{Fault, FaultStep, Rng, Topology};
 use serde_json::Value;
 
+pub use self::drawing::usual_duration_ms;
 pub use self::exclusion::once_at_a_time;
 use self::exclusion::{conflict, exclude, find_alive};
 pub use self::meaning::check_action_names;
@@ -71,6 +73,28 @@ pub fn schedule_with_roles(
     setting: Setting,
     topology: &Topology,
 ) -> Result<Vec<FaultStep>, String> {
+    plan(asked, setting, topology, false)
+}
+
+/// The same, with conditions that adapt the drawn faults to the pace of the system. Waiting would move faults with a
+/// fixed time too, so a schedule that has any gets no conditions.
+///
+/// # Errors
+/// As [`schedule`].
+pub fn schedule_paced(
+    asked: &[Asked<'_>],
+    setting: Setting,
+    topology: &Topology,
+) -> Result<Vec<FaultStep>, String> {
+    plan(asked, setting, topology, asked.iter().all(|asked| asked.clause.when == When::Drawn))
+}
+
+fn plan(
+    asked: &[Asked<'_>],
+    setting: Setting,
+    topology: &Topology,
+    is_paced: bool,
+) -> Result<Vec<FaultStep>, String> {
     if setting.duration_ms == 0 {
         return Ok(Vec::new());
     }
@@ -99,7 +123,7 @@ pub fn schedule_with_roles(
     // Drawn faults make room for those with fixed times.
     let free = |step: &FaultStep| !steps.iter().any(|timed| exclude(step, timed));
     let (free, overlapping): (Vec<_>, Vec<_>) =
-        drawing::draw(&drawn, setting, topology)?.into_iter().partition(free);
+        drawing::draw(&drawn, setting, topology, is_paced)?.into_iter().partition(free);
     steps.extend(free);
     for name in drawn.iter().map(|asked| asked.fault.name()) {
         if steps.iter().any(|step| step.fault == name) {

@@ -25,7 +25,10 @@ pub(crate) fn judge_run(dir: &RunDir, limits: &Limits) -> anyhow::Result<RunJudg
     let watcher = Watcher::judging(reading);
     let judged = ordeal_judge::judge_run(dir, plan, &*workload, reader, limits);
     watcher.finish();
-    file::or_usage(&path, judged)
+    let mut judged = file::or_usage(&path, judged)?;
+    let untried = ordeal_nemesis::groups_without(&judged.plan.all_fault_kinds());
+    ordeal_judge::note_untried(&mut judged.judgement, &untried);
+    Ok(judged)
 }
 
 /// Writes the verdict and the report into the run directory; only these files are ever replaced. A failure, such as a

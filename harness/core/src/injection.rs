@@ -91,6 +91,9 @@ pub struct Aim {
 }
 
 impl Aim {
+    /// The argument in which a fault on links has the nodes that `primary` stood for.
+    pub const PRIMARIES: &'static str = "primaries";
+
     /// An injection with these arguments and locks.
     pub fn new(args: Value, locks: Vec<Lock>) -> Self {
         Aim { args, locks }
@@ -99,5 +102,10 @@ impl Aim {
     /// The nodes of its locks.
     pub fn nodes(&self) -> Vec<usize> {
         self.locks.iter().filter_map(|lock| lock.node).collect()
+    }
+
+    /// The nodes that it is aimed at, as far as they are known: those of its locks, or the primaries.
+    pub fn targets(&self) -> Vec<usize> {
+        serde_json::from_value(self.args[Aim::PRIMARIES].clone()).unwrap_or_else(|_| self.nodes())
     }
 }

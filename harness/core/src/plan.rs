@@ -28,7 +28,8 @@ pub struct Plan {
     /// Settings of the target, e.g. `binary` or `read-mode`.
     #[serde(default)]
     pub options: BTreeMap<String, String>,
-    /// The guarantees of the system that the workload lets users configure, e.g. `level` or `lease-ms`.
+    /// The guarantees of the system that the workload lets users configure, e.g. `level` or `lease-ms`, and
+    /// further settings of the load, e.g. `extra-ms`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub promise: BTreeMap<String, String>,
     /// The number of initial members.
@@ -204,7 +205,7 @@ pub struct FaultStep {
     pub for_ms: u64,
     /// Its kind, e.g. `partition`.
     pub fault: String,
-    /// The fault's own arguments, such as its nodes.
+    /// The fault's own arguments, such as its nodes, and the conditions `after` and `until`.
     pub args: Value,
     /// The event after which to inject it; default: inject it at `at_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

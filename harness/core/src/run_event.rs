@@ -1,10 +1,12 @@
 //! What the runner records about a run as a whole. These events are not part of [`crate::HarnessEvent`], because
 //! programs match that exhaustively.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::{Event, EventKind, Process, Topology};
+use crate::{Condition, Event, EventKind, Process, Topology};
 
 /// An observation of the runner. In a history, it belongs to the process `nemesis`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +27,28 @@ pub enum RunEvent {
         /// For how long.
         for_ms: u64,
     },
+    /// The nodes that consider themselves primary differ from those that did before.
+    Primaries {
+        /// Their names; at least one.
+        nodes: Vec<String>,
+    },
+    /// The schedule has waited for the system.
+    Waited {
+        /// What it waited for.
+        condition: Condition,
+        /// For how long.
+        for_ms: u64,
+        /// Whether the condition was met in the end.
+        met: bool,
+    },
+    /// From now on, the schedule is this far behind the times of the plan.
+    Delayed {
+        /// By how much.
+        by_ms: u64,
+    },
+    /// How often nodes created, renamed, deleted or truncated files, by call and pattern of the path. Only runs with disk
+    /// faults have it.
+    FileCalls(BTreeMap<String, BTreeMap<String, u64>>),
     /// The runner stopped repeating the final reads.
     Settled {
         /// The time from the first round to the end of the last.

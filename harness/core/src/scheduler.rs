@@ -1,8 +1,19 @@
 //! Schedulers decide which fault comes next. They see the events of a run, and do no I/O.
 
+mod paced;
+
 use std::collections::VecDeque;
 
-use crate::{Event, FaultStep};
+pub use self::paced::PacedPlan;
+use crate::{Condition, Event, FaultStep, Plan};
+
+/// The scheduler that follows this plan.
+pub fn scheduler_for(plan: &Plan) -> Box<dyn Scheduler> {
+    match plan.is_paced() {
+        true => Box::new(PacedPlan::new(plan)),
+        false => Box::new(FixedPlan::new(&plan.faults)),
+    }
+}
 
 /// Decides on the faults of a load. Times are in milliseconds after its start.
 pub trait Scheduler: Send {
@@ -16,6 +27,11 @@ pub trait Scheduler: Send {
     fn observes_operations(&self) -> bool {
         false
     }
+
+    /// How far it is behind the times of its plan, because it has waited for the system.
+    fn delay_ms(&self) -> u64 {
+        0
+    }
 }
 
 /// What a scheduler wants.
@@ -25,10 +41,24 @@ pub enum Decision {
     /// To inject this fault as soon as its trigger has occurred and its nodes are free, and to heal it after its
     /// duration.
     Inject(Order),
+    /// To observe [`Observation::Awaited`] when this wait is over.
+    Await(Wait),
+    /// To end the load before its limit.
+    EndLoad,
     /// To be asked again at this time, or after an observation before that.
     WaitUntil(u64),
     /// To be asked again after the next observation.
     Wait,
+}
+
+/// A wait for a condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Wait {
+    /// The condition.
+    pub condition: Condition,
+    /// When to give up.
+    pub until_ms: u64,
 }
 
 /// A fault to inject.
@@ -41,12 +71,14 @@ pub struct Order {
     pub step: FaultStep,
     /// Whether to search for its target, such as a primary, until the load ends, instead of half of its duration.
     pub is_last_chance: bool,
+    /// What to wait for after its duration, before it is healed.
+    pub until: Option<Wait>,
 }
 
 impl Order {
     /// An order that is skipped if its target is not found in time.
     pub fn new(tag: usize, step: FaultStep) -> Self {
-        Order { tag, step, is_last_chance: false }
+        Order { tag, step, is_last_chance: false, until: None }
     }
 }
 
@@ -62,12 +94,28 @@ pub enum Observation<'a> {
         tag: usize,
         /// Whether it was injected.
         injected: bool,
+        /// Whether it took effect.
+        proved: bool,
+        /// The time.
+        now_ms: u64,
+    },
+    /// The result of a wait, directly before the end of its order or [`Observation::Awaited`].
+    Waited {
+        /// Its condition.
+        condition: Condition,
+        /// Whether that was met in time.
+        met: bool,
+    },
+    /// The wait of a [`Decision::Await`] is over.
+    Awaited {
+        /// The time.
+        now_ms: u64,
     },
     /// The load is over. From now on, the scheduler may only order what was due before.
     LoadEnded,
 }
 
-/// The scheduler that follows a plan.
+/// The scheduler that follows the times of a plan, and ignores its conditions.
 #[derive(Debug)]
 pub struct FixedPlan {
     lanes: Vec<Lane>,
@@ -98,6 +146,11 @@ impl FixedPlan {
         }
         FixedPlan { lanes }
     }
+
+    /// The next step of each lane.
+    fn upcoming(&self) -> impl Iterator<Item = &FaultStep> {
+        self.lanes.iter().filter_map(|lane| lane.steps.front())
+    }
 }
 
 impl Scheduler for FixedPlan {
@@ -110,11 +163,12 @@ impl Scheduler for FixedPlan {
             return Decision::WaitUntil(at_ms);
         };
         lane.is_busy = true;
-        Decision::Inject(Order { tag, step, is_last_chance: !lane.any_injected && lane.steps.is_empty() })
+        let is_last_chance = !lane.any_injected && lane.steps.is_empty();
+        Decision::Inject(Order { is_last_chance, ..Order::new(tag, step) })
     }
 
     fn observe(&mut self, observation: Observation<'_>) {
-        if let Observation::Finished { tag, injected } = observation {
+        if let Observation::Finished { tag, injected, .. } = observation {
             let lane = &mut self.lanes[tag];
             (lane.is_busy, lane.any_injected) = (false, lane.any_injected || injected);
         }
@@ -130,7 +184,7 @@ mod tests {
     }
 
     fn order(tag: usize, step: &FaultStep, is_last_chance: bool) -> Decision {
-        Decision::Inject(Order { tag, step: step.clone(), is_last_chance })
+        Decision::Inject(Order { is_last_chance, ..Order::new(tag, step.clone()) })
     }
 
     #[test]
@@ -141,7 +195,7 @@ mod tests {
         assert_eq!(plan.next(5), order(0, &steps[0], false));
         assert_eq!(plan.next(40), order(1, &steps[1], true));
         assert_eq!(plan.next(40), Decision::Wait);
-        plan.observe(Observation::Finished { tag: 0, injected: false });
+        plan.observe(Observation::Finished { tag: 0, injected: false, proved: false, now_ms: 41 });
         assert_eq!(plan.next(41), order(0, &steps[2], true));
     }
 

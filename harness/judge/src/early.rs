@@ -119,7 +119,7 @@ async fn watch_load(
 fn is_over(progress: &Progress) -> bool {
     match progress.phase() {
         None | Some(Phase::Start | Phase::WarmUp) => false,
-        Some(Phase::Load) => progress.elapsed().is_some_and(|(so_far, all)| so_far >= all),
+        Some(Phase::Load) => progress.is_load_over(),
         Some(_) => true,
     }
 }

@@ -5,6 +5,7 @@
 mod availability;
 mod checking;
 mod client_exits;
+mod coverage;
 mod early;
 mod end_state;
 mod history;
@@ -19,6 +20,7 @@ mod surplus;
 
 pub use availability::AVAILABILITY;
 pub use checking::check_all;
+pub use coverage::note_untried;
 pub use early::{Found, SkipFinalReads, stop_at_violation, violations_so_far};
 pub use history::{HistoryJudged, add_cited, judge_history};
 pub use maelstrom::has_misaddressed_messages;

@@ -11,6 +11,7 @@ use ordeal_runner::RunDir;
 
 use crate::availability::Availability;
 use crate::client_exits::ClientExits;
+use crate::coverage::Coverage;
 use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
 use crate::{end_state, logs, panics, session, stalls, surplus};
@@ -124,6 +125,9 @@ fn find(
         checkers.push(Box::new(outage.with_reads_where(|op| !workload.is_write(op.f(), op.input()))));
     }
     let of_operations = checkers.len();
+    if !kinds.is_empty() {
+        checkers.push(Box::new(Coverage::new(plan, workload)));
+    }
     checkers.push(Box::new(Faults::new(kinds)));
     checkers.push(Box::new(Crashes));
     checkers.push(Box::new(Recovery));

@@ -9,6 +9,7 @@ use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, RunFacts, Setting, When}
 use ordeal_targets::manifest::Manifest;
 
 use crate::error::{PlanError, invalid};
+use crate::plan_file::TIME_MS_MAX;
 use crate::systems::System;
 use crate::{Resolved, RunRequest, first_launch};
 
@@ -27,6 +28,10 @@ pub(crate) fn asked_faults(
     if request.faults.is_none() {
         // Defaults that do not fit into a short load are dropped silently.
         clauses.retain(|clause| clause.when.times(duration_ms).is_ok());
+    }
+    if let Some(kinds) = &request.only_kinds {
+        clauses
+            .retain(|clause| clause.when != When::Drawn || kinds.iter().any(|kind| kind == clause.kind.name));
     }
     Ok(clauses)
 }
@@ -156,8 +161,18 @@ pub(crate) fn choose_faults(
         asked.extend(object.map(|fault| Asked { clause, fault: &**fault }));
     }
     let (setting, topology) = (setting(plan, &*resolved.target), resolved.target.topology());
-    plan.faults =
-        ordeal_nemesis::schedule_with_roles(&asked, setting, &topology).map_err(in_faults(request))?;
+    let workload = &resolved.workload;
+    // The conditions are about writes.
+    let has_writes = workload.functions().iter().any(|f| workload.mutates(f));
+    let schedule = match has_writes && plan.duration_ms >= PACED_MS_MIN {
+        true => ordeal_nemesis::schedule_paced,
+        false => ordeal_nemesis::schedule_with_roles,
+    };
+    plan.faults = schedule(&asked, setting, &topology).map_err(in_faults(request))?;
+    if plan.is_paced() && request.duration.is_none() {
+        let extra_ms = (2 * plan.duration_ms + EXTRA_MS).min(TIME_MS_MAX);
+        plan.promise.entry(Plan::EXTRA_MS.to_owned()).or_insert(extra_ms.to_string());
+    }
     plan.fault_kinds = resolved.faults.iter().map(|fault| fault.name().to_owned()).collect();
     plan.faults_skipped = unusable;
     check_steps(&resolved.plan, &resolved.target, &*resolved.workload)
@@ -187,7 +202,9 @@ fn keep_faults(
         let kind = ordeal_nemesis::find(&name).ok_or_else(unknown)?;
         let fault = kind.usable(context, plan.all_nodes()).map_err(refused(kind))?;
         for step in plan.faults.iter().filter(|step| step.fault == name) {
-            fault.check(&step.args, plan.all_nodes()).map_err(|why| {
+            let checked = step.check_conditions(resolved.target.primary().is_some());
+            let args = step.clone().without_conditions().args;
+            checked.and_then(|()| fault.check(&args, plan.all_nodes())).map_err(|why| {
                 let anew = if request.nodes.is_some() { "; use `--faults` to plan new ones" } else { "" };
                 PlanError::Invalid(format!("the plan: {name} at {} ms: {why}{anew}", step.at_ms))
             })?;
@@ -248,6 +265,10 @@ pub(crate) fn check_steps(
 
 /// The default faults: they find the most bugs, and need nothing special of the machine.
 const DEFAULT_FAULTS: &str = "partition, kill, pause";
+/// A shorter load has no time to wait for the system.
+const PACED_MS_MIN: u64 = 10_000;
+/// Unless its duration was requested, a paced load may take three times as long as planned, and this much more.
+const EXTRA_MS: u64 = 120_000;
 
 pub(crate) fn refused(kind: &Kind) -> impl Fn(String) -> PlanError {
     let name = kind.name;

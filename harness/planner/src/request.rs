@@ -18,6 +18,8 @@ pub struct RunRequest {
     pub prepare: Option<String>,
     pub bug: Option<String>,
     pub faults: Option<String>,
+    /// If set, faults without a time are left out unless they are of these kinds.
+    pub only_kinds: Option<Vec<String>>,
     pub upgrade: Option<Upgrade>,
     pub roll_back: bool,
     pub clock_monotonic: bool,

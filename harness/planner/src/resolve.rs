@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ordeal_core::{Check, CheckTime, Fault, Plan, Target, Workload, names};
-use ordeal_nemesis::Clause;
+use ordeal_core::{Check, CheckTime, Fault, Plan, Promise, Target, Workload, names};
+use ordeal_nemesis::{Clause, When};
 use ordeal_runner::{Progress, RunConfig, RunDir};
 use ordeal_targets::manifest::Manifest;
 use ordeal_targets::program_or_name;
@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use crate::error::{PlanError, invalid};
 use crate::faults::{asked_faults, choose_faults, fault_context, joining};
-use crate::plan_file::check_ranges;
+use crate::plan_file::{TIME_MS_MAX, check_ranges};
 use crate::systems::{System, build_target, find_target};
 use crate::{
     CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, RunRequest, Scratch, first_launch, moved, on_request,
@@ -25,6 +25,16 @@ use crate::{
 const CLIENTS: Concurrency = Concurrency::PerNode(4);
 /// The default timeout of an operation.
 pub const OP_TIMEOUT_MS: u64 = 2_000;
+/// A setting that every workload accepts.
+const EXTRA: Promise = Promise {
+    name: Plan::EXTRA_MS,
+    about: "by how much waiting for the system may prolong the load",
+    default: "0",
+    check: |text| match text.parse::<u64>() {
+        Ok(0..=TIME_MS_MAX) => Ok(()),
+        _ => Err(format!("expected a number of milliseconds, up to a week, not `{text}`")),
+    },
+};
 
 /// A plan and what carries it out.
 pub struct Resolved {
@@ -190,7 +200,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         keys: defaults.keys.unwrap_or(20),
         // A command has no warm-up.
         warmup_ms: if workload == Plan::COMMAND { 0 } else { defaults.warmup_ms.unwrap_or(2_000) },
-        duration_ms: defaults.duration_ms.unwrap_or(20_000),
+        duration_ms: defaults.duration_ms.unwrap_or_else(|| ordeal_nemesis::usual_duration_ms(&[])),
         op_timeout_ms: defaults.op_timeout_ms.unwrap_or(OP_TIMEOUT_MS),
         ready_timeout_ms: defaults.ready_timeout_ms.unwrap_or(60_000),
         seed: draw_seed(),
@@ -209,6 +219,10 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         return Ok((plan, system, Vec::new()));
     }
     let mut asked = asked_faults(request, &*asks, &system, plan.duration_ms)?;
+    let is_drawn = asked.iter().all(|clause| clause.when == When::Drawn);
+    if is_drawn && request.duration.is_none() && defaults.duration_ms.is_none() {
+        plan.duration_ms = ordeal_nemesis::usual_duration_ms(&asked);
+    }
     plan.joining = joining(request, &asked, system.joining(), plan.duration_ms)?;
     if let Some(upgrade) = &request.upgrade {
         let Some(name) = version_option else {
@@ -273,7 +287,7 @@ fn reread(
 /// The promise that is wrong.
 pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>) -> Result<(), PlanError> {
     for (name, value) in promise {
-        let mut known = workload.promises().iter().chain([&ordeal_judge::AVAILABILITY]);
+        let mut known = workload.promises().iter().chain([&ordeal_judge::AVAILABILITY, &EXTRA]);
         let Some(known) = known.find(|promise| promise.name == name) else {
             let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();
             let all = if all.is_empty() { "none".to_owned() } else { all.join(", ") };

@@ -29,6 +29,9 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
     let options =
         [("read-mode", &request.read_mode), ("latency", &request.latency), ("topology", &request.topology)];
     plan.options.extend(options.into_iter().filter_map(given));
+    if request.duration.is_some() {
+        plan.promise.remove(Plan::EXTRA_MS);
+    }
     plan.promise.extend(pairs("--promise", &request.promise)?);
     if request.consistency_models.as_ref().is_some_and(|levels| levels.contains(',')) {
         return invalid(

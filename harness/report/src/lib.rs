@@ -33,7 +33,7 @@ pub use junit::{Case, junit, junit_suite};
 pub use markdown::markdown;
 pub use operations::Operations;
 pub use page::page;
-pub use sentence::{headline, note_faults};
+pub use sentence::{CAVEATS, headline, note_faults};
 pub use text::{Style, event, history, text, verdict_line};
 
 use std::path::Path;

@@ -24,6 +24,19 @@ pub fn headline(judgement: &Judgement) -> Option<String> {
     (verdict != Verdict::Valid).then_some(sentence)
 }
 
+/// The measurement in which a valid finding lists the reasons why its run has tested little.
+pub const CAVEATS: &str = "caveats";
+
+/// What stands beside the verdict: the headline, or why a valid run has tested little.
+pub(crate) fn lead(judgement: &Judgement) -> Option<String> {
+    headline(judgement).or_else(|| {
+        let lists =
+            judgement.findings.iter().filter_map(|finding| finding.measurements.get(CAVEATS)?.as_array());
+        let caveats: Vec<&str> = lists.flatten().filter_map(|caveat| caveat.as_str()).collect();
+        (!caveats.is_empty()).then(|| format!("This run has tested little: {}.", caveats.join(", and ")))
+    })
+}
+
 /// The name of an anomaly as a title: `lost-element` is a lost element.
 pub(crate) fn title(name: &str) -> String {
     if name == "nonlinearizable" {

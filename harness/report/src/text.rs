@@ -92,7 +92,7 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
         writeln!(out, "  run again   {command}")?;
     }
     writeln!(out)?;
-    if let Some(why) = sentence::headline(judged.judgement) {
+    if let Some(why) = sentence::lead(judged.judgement) {
         write_wrapped(out, "  ", &pairs::cut(&line(&why), HEADLINE), style)?;
     }
     // Repeated at the end, because the top may have scrolled away.

@@ -1,5 +1,6 @@
 //! Carries out the orders of a scheduler: each fault waits for its trigger, finds its target, and takes its locks.
 
+mod conditions;
 mod injections;
 mod locks;
 
@@ -7,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{
-    Aim, Decision, Fault, FaultStep, HarnessEvent, Lock, Observation, Order, Scheduler, Trigger, names,
+    Aim, Cluster, Decision, Fault, FaultStep, HarnessEvent, Lock, Observation, Order, RunEvent, Scheduler,
+    Trigger, names,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -22,6 +24,10 @@ use crate::{CallError, Journal, Progress, RecorderError, RunConfig, RunError, tr
 const PUNCTUAL: Duration = Duration::from_millis(200);
 /// The interval between searches for the target of a fault.
 const AIM_INTERVAL: Duration = Duration::from_millis(50);
+/// The shortest pause between two queries that only watch the primary.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+/// That pause is also this many times as long as the query, for which a target may start programs.
+const WATCH_SHARE: u32 = 10;
 
 /// The state shared by the tasks of all faults.
 #[derive(Clone)]
@@ -47,42 +53,60 @@ impl Driver {
         }
     }
 
-    /// Injects and heals the faults that the scheduler orders, until `stop` is set and the last of them is healed.
+    /// Injects and heals the faults that the scheduler orders, until `stop` is set and the last of them is healed. Sets
+    /// `end_load` if the scheduler ends the load.
     pub(crate) async fn follow(
         &self,
         scheduler: &mut dyn Scheduler,
         kinds: &[Arc<dyn Fault>],
         start: Instant,
+        end_load: &watch::Sender<bool>,
         mut stop: watch::Receiver<bool>,
     ) -> Result<(), RunError> {
         let mut events = self.journal.subscribe(scheduler.observes_operations());
-        let (mut orders, mut ended_ms) = (JoinSet::new(), None);
-        let load_ms = || start.elapsed().as_millis() as u64;
+        let (mut tasks, mut ended_ms, mut delay_ms) = (JoinSet::new(), None, 0);
         loop {
-            let wake_ms = match scheduler.next(ended_ms.unwrap_or_else(load_ms)) {
+            if delay_ms != scheduler.delay_ms() {
+                self.progress.prolong(Duration::from_millis(scheduler.delay_ms().saturating_sub(delay_ms)));
+                delay_ms = scheduler.delay_ms();
+                self.journal.record(RunEvent::Delayed { by_ms: delay_ms }.at(self.journal.now())).await?;
+            }
+            let wake_ms = match scheduler.next(ended_ms.unwrap_or_else(|| since(start))) {
                 Decision::Inject(order) => {
                     let kind = kinds.iter().find(|kind| kind.name() == order.step.fault);
                     let kind = kind.ok_or_else(|| CallError::NotPrepared(order.step.fault.clone()))?;
-                    let (tag, injection) =
-                        (order.tag, self.clone().carry_out(Arc::clone(kind), order, start, stop.clone()));
-                    orders.spawn(async move {
-                        injection.await.map(|injected| Observation::Finished { tag, injected })
+                    tasks.spawn(self.clone().carry_out(Arc::clone(kind), order, start, stop.clone()));
+                    continue;
+                }
+                Decision::Await(wait) => {
+                    let (driver, stop) = (self.clone(), stop.clone());
+                    tasks.spawn(async move {
+                        let met = driver.wait_for(wait, &[], start, &stop).await?;
+                        let waited = Observation::Waited { condition: wait.condition, met };
+                        Ok(vec![waited, Observation::Awaited { now_ms: since(start) }])
                     });
                     continue;
+                }
+                Decision::EndLoad => {
+                    end_load.send_replace(true);
+                    None
                 }
                 Decision::WaitUntil(ms) if ended_ms.is_none() => Some(ms),
                 _ => None,
             };
-            if ended_ms.is_some() && orders.is_empty() {
+            if ended_ms.is_some() && tasks.is_empty() {
                 return Ok(());
             }
             let wake = start + Duration::from_millis(wake_ms.unwrap_or(0));
             tokio::select! {
                 biased;
-                Some(finished) = orders.join_next() => scheduler.observe(finished.map_err(|e| RunError::Harness(e.to_string()))??),
+                Some(finished) = tasks.join_next() => {
+                    let observations = finished.map_err(|e| RunError::Harness(e.to_string()))??;
+                    observations.into_iter().for_each(|observation| scheduler.observe(observation));
+                }
                 () = tokio::time::sleep_until(wake), if wake_ms.is_some() => {}
                 _ = stop.wait_for(|stopped| *stopped), if ended_ms.is_none() => {
-                    ended_ms = Some(load_ms());
+                    ended_ms = Some(since(start));
                     scheduler.observe(Observation::LoadEnded);
                 }
                 event = events.recv() => event.iter().for_each(|event| scheduler.observe(Observation::Event(event))),
@@ -90,14 +114,32 @@ impl Driver {
         }
     }
 
-    /// Injects and heals one fault, and returns whether it was injected.
+    /// Asks for the primary between faults, so that the history has its changes, until it is cancelled. While a node
+    /// hangs, queries would slow down those of the faults.
+    pub(crate) async fn watch_primary(&self) {
+        loop {
+            let begun = Instant::now();
+            if !self.progress.faults().is_empty() {
+                tokio::time::sleep(AIM_INTERVAL).await;
+            } else if self.cluster.primaries().await.is_some() {
+                tokio::time::sleep(WATCH_INTERVAL.max(begun.elapsed() * WATCH_SHARE)).await;
+            } else {
+                return;
+            }
+        }
+    }
+
+    /// Injects and heals one fault, and returns what its scheduler learns.
     async fn carry_out(
         self,
         fault: Arc<dyn Fault>,
-        Order { step, is_last_chance, .. }: Order,
+        Order { tag, step, is_last_chance, until, .. }: Order,
         start: Instant,
         mut stop: watch::Receiver<bool>,
-    ) -> Result<bool, RecorderError> {
+    ) -> Result<Vec<Observation<'static>>, RecorderError> {
+        let step = step.without_conditions();
+        let finished =
+            |injected, proved| Observation::Finished { tag, injected, proved, now_ms: since(start) };
         let (due, planned) = (start + Duration::from_millis(step.at_ms), Duration::from_millis(step.for_ms));
         let aim_timeout = if is_last_chance { Duration::MAX } else { planned / 2 };
         let turn = match &step.trigger {
@@ -109,16 +151,25 @@ impl Driver {
         };
         let (permit, delay) = match turn {
             Ok(turn) => turn,
-            Err(why) => return self.injections.skip(&step, why).await.map(|()| false),
+            Err(why) => return self.injections.skip(&step, why).await.map(|()| vec![finished(false, false)]),
         };
         // A fault that others have delayed is shortened, so that the schedule catches up.
-        let end = Instant::now() + planned.saturating_sub(delay);
-        let Some(attempt) = self.injections.inject(&fault, &step, permit).await? else { return Ok(false) };
+        let (end, hit) = (Instant::now() + planned.saturating_sub(delay), permit.aim.targets());
+        let Some(attempt) = self.injections.inject(&fault, &step, permit).await? else {
+            return Ok(vec![finished(false, false)]);
+        };
+        let mut observations = Vec::new();
         if fault.lasts() {
             let least = attempt.in_force_since.map_or(end, |since| since + planned / 2);
             wait_until(end.max(least), &mut stop).await;
+            if let Some(wait) = until.filter(|_| attempt.report.proved) {
+                let met = self.wait_for(wait, &hit, start, &stop).await?;
+                observations.push(Observation::Waited { condition: wait.condition, met });
+            }
         }
-        self.injections.heal(attempt.id).await.map(|_| true)
+        self.injections.heal(attempt.id).await?;
+        observations.push(finished(true, attempt.report.proved));
+        Ok(observations)
     }
 
     /// Finds the step's target and takes its locks, without waiting for other faults.
@@ -230,6 +281,10 @@ impl Driver {
             }
         }
     }
+}
+
+fn since(start: Instant) -> u64 {
+    start.elapsed().as_millis() as u64
 }
 
 /// Waits until `deadline`, or until `stop` is set; returns whether it was stopped. A deadline that has passed takes

@@ -183,6 +183,8 @@ impl LiveCluster {
                 self.enter(Phase::Settle).await?;
                 if let Some(driver) = &self.driver {
                     lifecycle::settle(&driver.cluster.0, &self.config, &self.journal).await?;
+                    // The history gets the last change of primary.
+                    driver.cluster.primaries().await;
                 }
                 end_state::observe(self).await?;
             }

@@ -1,7 +1,7 @@
 //! The state of a run in progress, for display.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -17,6 +17,7 @@ pub struct Progress {
     fail: AtomicU64,
     info: AtomicU64,
     stage: Mutex<Option<Stage>>,
+    is_load_over: AtomicBool,
     faults: Mutex<BTreeMap<(&'static str, InjectionId), String>>,
     waiting: Mutex<Option<String>>,
     /// The anomaly at which the load ends early.
@@ -57,6 +58,21 @@ impl Progress {
     pub(crate) fn enter(&self, phase: Phase, lasts: Option<Duration>) {
         let stage = Stage { phase, since: Instant::now(), lasts };
         *self.stage.lock().unwrap_or_else(PoisonError::into_inner) = Some(stage);
+    }
+
+    /// Adds to the planned duration of the phase.
+    pub(crate) fn prolong(&self, by: Duration) {
+        let mut stage = self.stage.lock().unwrap_or_else(PoisonError::into_inner);
+        stage.iter_mut().flat_map(|stage| &mut stage.lasts).for_each(|lasts| *lasts += by);
+    }
+
+    pub(crate) fn close_load(&self) {
+        self.is_load_over.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the time of the load is over. Operations and faults may still be finishing.
+    pub fn is_load_over(&self) -> bool {
+        self.is_load_over.load(Ordering::Relaxed)
     }
 
     pub(crate) fn fault(&self, fault: &'static str, id: InjectionId, installed: Option<String>) {

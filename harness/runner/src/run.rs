@@ -2,9 +2,10 @@
 //!
 //! start → warm-up → load with faults → heal → settle → final reads and write → stop
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, CheckTime, FixedPlan, Phase, Scheduler};
+use ordeal_core::{BoxFuture, CheckTime, Phase, Scheduler, scheduler_for};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -18,8 +19,8 @@ use crate::{LiveCluster, RunConfig, RunError, Summary};
 pub fn run(config: RunConfig) -> BoxFuture<'static, Result<Summary, RunError>> {
     // Boxed, so that it is compiled in this crate, not in every crate that awaits it.
     Box::pin(async move {
-        let mut scheduler = FixedPlan::new(&config.plan.faults);
-        run_on(&LiveCluster::create(config).await?, &mut scheduler).await
+        let mut scheduler = scheduler_for(&config.plan);
+        run_on(&LiveCluster::create(config).await?, &mut *scheduler).await
     })
 }
 
@@ -61,8 +62,8 @@ async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) 
         cluster.begin_faults().await?;
     }
     let start = Instant::now() + Duration::from_millis(plan.warmup_ms);
-    let (command_ended, has_command_ended) = watch::channel(false);
-    let stop = stop_flag(cluster, start + Duration::from_millis(plan.duration_ms), has_command_ended);
+    let (end_load, has_ended) = watch::channel(false);
+    let stop = stop_flag(cluster, start + Duration::from_millis(plan.load_limit_ms()), has_ended);
     cluster.start_load().await?;
     let load = async {
         let (mut stop, mut ended) = (stop.clone(), cluster.load_ended.subscribe());
@@ -82,13 +83,20 @@ async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) 
         }
         let command = async {
             if cluster.run_load_command(&stop).await {
-                command_ended.send_replace(true);
+                end_load.send_replace(true);
             }
         };
         let scheduled = async {
-            match &cluster.driver {
-                Some(driver) => driver.follow(scheduler, &cluster.config.faults, start, stop.clone()).await,
-                None => Ok(()),
+            let Some(driver) = &cluster.driver else { return Ok(()) };
+            let watch = async {
+                if !cluster.config.faults.is_empty() {
+                    driver.watch_primary().await;
+                }
+                std::future::pending().await
+            };
+            tokio::select! {
+                followed = driver.follow(scheduler, &cluster.config.faults, start, &end_load, stop.clone()) => followed,
+                never = watch => never,
             }
         };
         tokio::join!(scheduled, command, cluster.run_checks(CheckTime::Load, &stop)).0
@@ -97,24 +105,26 @@ async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) 
     loaded.and(injected)
 }
 
-/// A flag that becomes true at `deadline`, or earlier after an interrupt, the end of the load command, a failure of the
-/// load, or a violation.
+/// A flag that becomes true at `deadline`, or earlier after an interrupt, the end of the load command or the schedule,
+/// a failure of the load, or a violation.
 fn stop_flag(
     cluster: &LiveCluster,
     deadline: Instant,
-    mut command_ended: watch::Receiver<bool>,
+    mut has_ended: watch::Receiver<bool>,
 ) -> watch::Receiver<bool> {
     let (mut interrupt, mut load_ended) = (cluster.config.interrupt.clone(), cluster.load_ended.subscribe());
-    let mut violation = cluster.config.progress.violation();
+    let progress = Arc::clone(&cluster.config.progress);
+    let mut violation = progress.violation();
     let (stop, stopped) = watch::channel(false);
     tokio::spawn(async move {
         tokio::select! {
             () = tokio::time::sleep_until(deadline) => {}
             Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => {}
-            Ok(_) = command_ended.wait_for(|ended| *ended) => {}
+            Ok(_) = has_ended.wait_for(|ended| *ended) => {}
             Ok(_) = load_ended.wait_for(|is_ok| *is_ok == Some(false)) => {}
             Ok(_) = violation.wait_for(Option::is_some) => {}
         }
+        progress.close_load();
         stop.send_replace(true);
     });
     stopped
@@ -122,8 +132,6 @@ fn stop_flag(
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use ordeal_core::Plan;
     use ordeal_core::null::{NullTarget, NullWorkload};
 

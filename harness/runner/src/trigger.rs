@@ -89,8 +89,25 @@ async fn new_primary(cluster: &Handle, wanted: Option<usize>) -> Result<usize, S
             // A primary that does not answer once is still primary.
             *before = now;
         }
-        tokio::time::sleep((begun.elapsed() * (ASK_SHARE - 1)).clamp(ASK, ASK_MAX)).await;
+        pause_after(begun).await;
     }
+}
+
+/// Waits until a node other than these is primary. `false` if the target cannot tell.
+pub(crate) async fn other_primary(cluster: &Handle, nodes: &[usize]) -> bool {
+    loop {
+        let begun = Instant::now();
+        let Some(primaries) = cluster.primaries().await else { return false };
+        if primaries.iter().any(|primary| !nodes.contains(primary)) {
+            return true;
+        }
+        pause_after(begun).await;
+    }
+}
+
+/// Waits after a query for the primary that began then.
+async fn pause_after(begun: Instant) {
+    tokio::time::sleep((begun.elapsed() * (ASK_SHARE - 1)).clamp(ASK, ASK_MAX)).await;
 }
 
 /// Follows the logs until a new line contains the text, and returns the node that logged it.

@@ -20,6 +20,7 @@ use nix::errno::Errno;
 
 use super::Call;
 use super::attributes::Ids;
+use super::census::Census;
 use super::core::Core;
 use super::rules::{Asked, Rules, Strike};
 use super::traps::Traps;
@@ -27,11 +28,12 @@ use super::traps::Traps;
 /// The maximum number of delayed calls with threads of their own; further ones delay other calls.
 const LATE_MAX: usize = 256;
 
-/// The rules and traps of a disk. They outlive mounts.
+/// The rules, traps and counts of a disk. They outlive mounts.
 #[derive(Debug, Default)]
 pub(super) struct Hazards {
     pub(super) rules: Rules,
     pub(super) traps: Traps,
+    pub(super) census: Census,
     late: AtomicUsize,
 }
 
@@ -124,10 +126,11 @@ impl Served {
         reply: R,
         act: impl FnOnce(&Core, &Strike, R) + Send + 'static,
     ) {
+        let name = |ino: INodeNo, child: Option<&OsStr>| self.core.live_name(ino.0, child.map(Path::new));
+        self.hazards.census.count(about.call, || name(about.ino, about.name));
         if self.quiet() {
             return act(&self.core, &Strike::default(), reply);
         }
-        let name = |ino: INodeNo, child: Option<&OsStr>| self.core.live_name(ino.0, child.map(Path::new));
         let mut names: Vec<PathBuf> = vec![name(about.ino, about.name)];
         names.extend(about.to.map(|(directory, to)| name(directory, Some(to))));
         if self.hazards.traps.step_on(about.call, &names, about.pid) {

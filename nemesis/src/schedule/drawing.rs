@@ -13,6 +13,7 @@
 //! - A fault that stops most nodes would hide the others of its period, so it is brief and begins during one of them.
 //! - No variant (such as the number of killed nodes, the shape of a partition, or the order of magnitude of a delay) is
 //!   repeated while another one can be drawn.
+//! - In a paced schedule, the second period and every eighth after it is a failover: see [`super::pacing`].
 //! - A fault begins within the first second; the last one ends before the load does.
 
 use std::collections::BTreeSet;
@@ -21,7 +22,8 @@ use std::iter::repeat_n;
 use ordeal_core::{FaultStep, Rng, Topology};
 use serde_json::Value;
 
-use super::{Asked, Setting, arguments};
+use super::pacing::{Failovers, wait_for_writes};
+use super::{Asked, Clause, Setting, arguments};
 use crate::disk_faults::power_loss;
 use crate::{Excludes, Kind, clock, kill, partition, pause, selection};
 
@@ -49,6 +51,10 @@ const PERIOD_MS: u64 = {
 };
 /// The last period in each group of this size has no fault.
 const GROUP: usize = 10;
+/// The first period that is a failover, and the distance to the next.
+const FAILOVERS: (usize, usize) = (1, 8);
+/// The usual duration of a load, and the longest that many kinds of fault make it.
+const USUAL_MS: (u64, u64) = (20_000, 60_000);
 /// The probability that a period gets a card of a deck even if that is not necessary.
 const TAKES_PART: f64 = 0.6;
 /// The probability that it gets one more kind without an exclusion group.
@@ -64,6 +70,14 @@ pub(super) struct Period {
     pub(super) faults: Vec<usize>,
     fault_ms: u64,
     quiet_ms: u64,
+    is_failover: bool,
+}
+
+/// How long a load should last so that each of these faults gets a period.
+pub fn usual_duration_ms(clauses: &[Clause]) -> u64 {
+    let kinds: Vec<&Kind> = clauses.iter().map(|clause| clause.kind).collect();
+    let cards = decks(&kinds, USUAL_MS.0).iter().map(|deck| deck.wanted as u64).max().unwrap_or(0);
+    (cards * PERIOD_MS).next_multiple_of(10_000).clamp(USUAL_MS.0, USUAL_MS.1)
 }
 
 /// Draws the steps of faults without a fixed time.
@@ -71,6 +85,7 @@ pub(super) fn draw(
     asked: &[Asked<'_>],
     setting: Setting,
     topology: &Topology,
+    is_paced: bool,
 ) -> Result<Vec<FaultStep>, String> {
     if asked.is_empty() {
         return Ok(Vec::new());
@@ -80,7 +95,11 @@ pub(super) fn draw(
     let lead_ms = rng.between(100, 900).min(duration_ms / 10);
     let room_ms = duration_ms - lead_ms;
     let kinds: Vec<&Kind> = asked.iter().map(|a| a.clause.kind).collect();
-    let periods = deal(rng, &kinds, duration_ms, room_ms);
+    let mut periods = deal(rng, &kinds, duration_ms, room_ms);
+    let (pace, failovers) = (&mut Rng::fork(seed, "pace"), Failovers::of(asked, setting, topology));
+    if let Some(failovers) = failovers.as_ref().filter(|_| is_paced) {
+        periods = with_failovers(periods, failovers);
+    }
     let total_ms: u64 = periods.iter().map(|p| p.fault_ms + p.quiet_ms).sum();
     let fit = |ms: u64| {
         if total_ms > room_ms { ms * room_ms / total_ms } else { ms }
@@ -104,11 +123,32 @@ pub(super) fn draw(
         for (position, (hides, index, args)) in faults.into_iter().enumerate() {
             let (delay_ms, for_ms) = place(rng, position, length_ms, hides);
             let fault = asked[index].fault.name().to_owned();
-            steps.push(FaultStep { at_ms: begin_ms + delay_ms, for_ms, fault, args, trigger: None });
+            let mut step = FaultStep { at_ms: begin_ms + delay_ms, for_ms, fault, args, trigger: None };
+            if let Some(failovers) = failovers.as_ref().filter(|_| period.is_failover) {
+                failovers.aim(&mut step, &asked[index], pace, setting.nodes)?;
+            }
+            if is_paced && position == 0 {
+                wait_for_writes(&mut step, steps.is_empty(), pace);
+            }
+            steps.push(step);
         }
         elapsed_ms += period.fault_ms + period.quiet_ms;
     }
     Ok(steps)
+}
+
+/// Inserts the periods that are failovers.
+fn with_failovers(periods: Vec<Period>, failovers: &Failovers) -> Vec<Period> {
+    let (first, distance) = FAILOVERS;
+    let mut all = Vec::new();
+    for period in periods {
+        all.push(period);
+        if all.len() % distance == first {
+            let faults = vec![failovers.fault(all.len() / distance)];
+            all.push(Period { faults, fault_ms: FAULT_MS[0].0, quiet_ms: QUIET_MS.0, is_failover: true });
+        }
+    }
+    all
 }
 
 /// Whether an injection stops a majority of the nodes.
@@ -147,8 +187,8 @@ pub(super) fn variant(args: &Value) -> String {
     }
 }
 
-/// Creates periods until the time is filled, and every deck was dealt as often as required.
-pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u64) -> Vec<Period> {
+/// The decks for a load of this duration.
+fn decks(kinds: &[&Kind], duration_ms: u64) -> Vec<Deck> {
     let turns = if duration_ms >= VERY_LONG_MS { 2 } else { 1 };
     let deck = |excludes: Excludes| {
         let twice = |kind: &Kind| duration_ms >= LONG_MS && FREQUENT.contains(&kind.name);
@@ -161,9 +201,13 @@ pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u6
         let all: Vec<usize> = of_it.flat_map(|(i, kind)| repeat_n(i, 1 + usize::from(twice(kind)))).collect();
         Deck { wanted: all.len() * turns, all, cards: Vec::new(), alone: excludes != Excludes::Nothing }
     };
-    let mut decks: Vec<Deck> =
-        [Excludes::LIFECYCLE, Excludes::Clocks, Excludes::Nothing].map(deck).into_iter().collect();
-    decks.retain(|deck| !deck.all.is_empty());
+    let decks = [Excludes::LIFECYCLE, Excludes::Clocks, Excludes::Nothing].map(deck);
+    decks.into_iter().filter(|deck| !deck.all.is_empty()).collect()
+}
+
+/// Creates periods until the time is filled, and every deck was dealt as often as required.
+pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u64) -> Vec<Period> {
+    let mut decks = decks(kinds, duration_ms);
     let most = decks.iter().map(|deck| deck.wanted).max().unwrap_or(0);
     let tight = room_ms / PERIOD_MS < (most + most / (GROUP - 1)) as u64;
     let mut periods: Vec<Period> = Vec::new();
@@ -186,6 +230,7 @@ pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u6
             faults,
             fault_ms: rng.between(least_ms, most_ms),
             quiet_ms: rng.between(QUIET_MS.0, QUIET_MS.1),
+            is_failover: false,
         };
         total_ms += period.fault_ms + period.quiet_ms;
         periods.push(period);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use ordeal_control::{Endpoint, Server};
-use ordeal_core::{FixedPlan, Verdict};
+use ordeal_core::{Verdict, scheduler_for};
 use ordeal_judge::{Found, SkipFinalReads};
 use ordeal_planner::{FaultParser, Resolved};
 use ordeal_runner::{LiveCluster, Progress, RunConfig, RunError};
@@ -90,7 +90,7 @@ async fn follow_plan(
     let _server =
         endpoint.map(|endpoint| Server::start(endpoint, Arc::clone(&cluster), faults, false)).transpose()?;
     let RunConfig { plan, dir, interrupt, .. } = cluster.config();
-    match ordeal_runner::run_on(&cluster, &mut FixedPlan::new(&plan.faults)).await {
+    match ordeal_runner::run_on(&cluster, &mut *scheduler_for(plan)).await {
         // The verdict names the cause and its remedy.
         Err(RunError::NoContact(_)) if ordeal_judge::has_misaddressed_messages(dir, plan) => return Ok(()),
         ran => _ = ran?,

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use ordeal_campaign::Moment;
-use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, Verdict};
+use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Verdict};
 use ordeal_formats::ReadOptions;
 use ordeal_planner::find_workload;
 use ordeal_runner::RunDir;
@@ -85,7 +85,7 @@ fn violations(judgement: &Judgement) -> impl Iterator<Item = &Anomaly> {
 pub(crate) struct Detection {
     /// From the first operation, in seconds.
     pub(crate) after_s: f64,
-    /// From the start of the load with faults.
+    /// From the start of the load with faults, in the times of the plan.
     pub(crate) load: Moment,
 }
 
@@ -95,13 +95,15 @@ struct Starts {
     first_ns: Option<u64>,
     load_ns: Option<u64>,
     writes_ns: Vec<u64>,
+    /// From when on the schedule was how far behind its plan, in nanoseconds.
+    delays_ns: Vec<(u64, u64)>,
 }
 
 impl Starts {
     /// Reads a history, and notes the times of these events.
     fn read(run: &Path, times: &mut BTreeMap<u64, Option<u64>>) -> Option<Starts> {
         let (mut first_ns, mut load_ns, mut writes_ns) = (None, None, Vec::new());
-        let run = RunDir::open(run);
+        let (run, mut delays_ns) = (RunDir::open(run), Vec::new());
         let workload = read_plan(&run.plan()).ok().and_then(|plan| find_workload(&plan.workload).ok());
         let is_write =
             |op: &ordeal_core::Event| workload.as_ref().is_some_and(|w| w.is_write(&op.f, &op.value));
@@ -116,20 +118,28 @@ impl Starts {
             if load_ns.is_some() && event.kind == EventKind::Ok && is_write(event) {
                 writes_ns.push(event.time);
             }
+            if let Some(RunEvent::Delayed { by_ms }) = RunEvent::of(event) {
+                delays_ns.push((event.time, by_ms.saturating_mul(1_000_000)));
+            }
             if let Some(time) = times.get_mut(&event.index) {
                 *time = Some(event.time);
             }
         });
         read.ok()?;
-        Some(Starts { first_ns, load_ns, writes_ns })
+        Some(Starts { first_ns, load_ns, writes_ns, delays_ns })
     }
 
     fn until(&self, time_ns: u64) -> Detection {
         let since = |from_ns: Option<u64>| time_ns.saturating_sub(from_ns.unwrap_or(0));
         let writes = self.writes_ns.partition_point(|at_ns| *at_ns <= time_ns) as u64;
+        // The plan's clock stood still before each further delay was recorded.
+        let (earlier, later) =
+            self.delays_ns.split_at(self.delays_ns.partition_point(|(at, _)| *at <= time_ns));
+        let running_ns = time_ns.saturating_sub(earlier.last().map_or(0, |(_, by_ns)| *by_ns));
+        let planned_ns = later.first().map_or(running_ns, |(at, by)| running_ns.min(at.saturating_sub(*by)));
         Detection {
             after_s: since(self.first_ns) as f64 / 1e9,
-            load: Moment { ms: since(self.load_ns) / 1_000_000, writes },
+            load: Moment { ms: planned_ns.saturating_sub(self.load_ns.unwrap_or(0)) / 1_000_000, writes },
         }
     }
 }

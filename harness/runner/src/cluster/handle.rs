@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError};
 
 use ordeal_core::{
     ActionPart, BoxFuture, Cluster, ClusterSpec, Event, EventKind, Fabric, Launch, LaunchChange, NodeSpec,
-    Process, Trigger,
+    Process, RunEvent, Trigger, names,
 };
 
 use super::LocalCluster;
@@ -127,10 +127,13 @@ impl Cluster for Handle {
             if let Some((Trigger::Primary { .. }, node)) = self.1 {
                 return Some(vec![node]);
             }
-            match self.0.target.primary() {
-                Some(primary) => Some(primary.primaries(&self.0.spec).await),
-                None => None,
+            let primaries = self.0.target.primary()?.primaries(&self.0.spec).await;
+            if self.0.standing.set_primaries(&primaries) {
+                let nodes = primaries.iter().copied().map(names::node).collect();
+                // A failure of the journal ends the run elsewhere.
+                let _ = self.0.journal.record(RunEvent::Primaries { nodes }.at(self.0.journal.now())).await;
             }
+            Some(primaries)
         })
     }
 

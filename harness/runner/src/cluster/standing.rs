@@ -1,7 +1,7 @@
 //! Which nodes have joined, and what clients do: shared by the cluster and its clients.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use ordeal_core::ClusterSpec;
 
@@ -15,6 +15,8 @@ pub(crate) struct Standing {
     members: AtomicUsize,
     /// The node that last acknowledged a write, plus one; 0 before the first.
     acknowledged: AtomicUsize,
+    /// The last nodes that were seen to be primary.
+    primaries: Mutex<Vec<usize>>,
     /// The faults that wait for operations of clients.
     pub(crate) operations: Operations,
 }
@@ -27,6 +29,7 @@ impl Standing {
             started: founders(),
             members: founders(),
             acknowledged: AtomicUsize::new(0),
+            primaries: Mutex::default(),
             operations: Operations::default(),
         })
     }
@@ -39,6 +42,12 @@ impl Standing {
     /// The node that last acknowledged a write.
     pub(super) fn last_acknowledged(&self) -> Option<usize> {
         self.acknowledged.load(Ordering::Relaxed).checked_sub(1)
+    }
+
+    /// Records the primaries, if there are any. Returns whether they differ from the last ones.
+    pub(super) fn set_primaries(&self, nodes: &[usize]) -> bool {
+        let mut known = self.primaries.lock().unwrap_or_else(PoisonError::into_inner);
+        !nodes.is_empty() && std::mem::replace(&mut *known, nodes.to_vec()) != nodes
     }
 
     /// The number of members.

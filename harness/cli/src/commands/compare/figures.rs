@@ -62,8 +62,8 @@ impl Ran {
         let run = RunDir::open(dir);
         let plan = resolve::read_plan(&run.plan())?;
         let VerdictFile { judgement, .. } = judge::read_verdict(&run)?;
-        let planned_s = plan.duration_ms as f64 / 1e3;
-        let load_s = measured_load_s(&run).map_or(planned_s, |s| s.min(planned_s)).max(0.001);
+        let [planned_s, limit_s] = [plan.duration_ms, plan.load_limit_ms()].map(|ms| ms as f64 / 1e3);
+        let load_s = measured_load_s(&run).map_or(planned_s, |s| s.min(limit_s)).max(0.001);
         let value = |figure: &Figure| {
             let finding = judgement.findings.iter().find(|finding| finding.checker == figure.place.0)?;
             let all = Value::Object(finding.measurements.clone().into_iter().collect());

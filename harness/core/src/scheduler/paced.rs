@@ -1,0 +1,406 @@
+//! The scheduler that follows a plan at the pace of the system.
+//!
+//! The plan's times are those of a clock that stands still while a condition is waited for, so a wait delays all later
+//! steps alike. Invariants:
+//! - No wait is longer than [`WAIT_MS`]. A condition that was not met in that time is only waited for briefly, until it
+//!   is met again.
+//! - Waiting never takes the time that is needed to inject each kind of fault once, and every step that changes
+//!   members or versions, before the load reaches its limit.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::{Decision, FixedPlan, Observation, Order, Scheduler, Wait};
+use crate::{Condition, Effect, Effects, FaultStep, Plan};
+
+/// The longest wait for a condition. Few systems take longer to fail over with their default settings.
+const WAIT_MS: u64 = 45_000;
+/// The same for a condition that was last not met.
+const BRIEF_WAIT_MS: u64 = 2_000;
+/// How long a system that recovered late works before the next fault.
+const REST_MS: u64 = 500;
+/// How often a kind of fault that has not taken effect is tried again.
+const RETRIES: usize = 3;
+/// The shortest duration of the first retry. It doubles with each.
+const RETRY_MS: u64 = 2_000;
+/// The tag of a retry, which no order of a [`FixedPlan`] has.
+const RETRY: usize = usize::MAX;
+
+/// Follows a plan with conditions, and injects kinds of fault again that did not take effect.
+#[derive(Debug)]
+pub struct PacedPlan {
+    steps: FixedPlan,
+    /// The times at which the clock waits for the faults before them and a condition. The last is the end of the load.
+    gates: VecDeque<(u64, Option<Condition>)>,
+    state: Gate,
+    /// The planned steps of the orders that are not finished, by tag.
+    active: BTreeMap<usize, FaultStep>,
+    /// The kinds that have not taken effect yet.
+    unproved: BTreeMap<String, Unproved>,
+    unmet: BTreeSet<Condition>,
+    /// How far the clock is behind the time of the load.
+    delay_ms: u64,
+    duration_ms: u64,
+    limit_ms: u64,
+    /// The end of the last step of a lasting change.
+    lasting_ms: u64,
+    has_ended: bool,
+}
+
+/// The progress at the next gate.
+#[derive(Debug)]
+enum Gate {
+    Closed,
+    /// Waits for its condition.
+    Waiting,
+    /// Waits for the nodes, to inject this step again.
+    BeforeRetry(FaultStep),
+    /// Orders that step.
+    RetryDue(FaultStep),
+}
+
+#[derive(Debug, Default)]
+struct Unproved {
+    /// The steps that can be tried again.
+    steps: Vec<FaultStep>,
+    retries: usize,
+}
+
+impl Unproved {
+    /// Its first step from this time on.
+    fn next_turn(&self, at_ms: u64) -> Option<&FaultStep> {
+        self.steps.get(self.steps.partition_point(|step| step.at_ms < at_ms))
+    }
+}
+
+/// Each action of an operator counts as a kind of its own.
+fn kind(step: &FaultStep) -> String {
+    format!("{} {}", step.fault, step.args["action"])
+}
+
+fn end_ms(step: &FaultStep) -> u64 {
+    step.at_ms.saturating_add(step.for_ms)
+}
+
+/// Whether it is one step of a lasting change, which can be neither left out nor repeated.
+fn is_lasting(step: &FaultStep) -> bool {
+    let effects = Effects::of_step(step);
+    [Effect::Joins, Effect::Leaves, Effect::VersionChanged].into_iter().any(|effect| effects.has(effect))
+}
+
+impl PacedPlan {
+    /// Follows the faults of this plan, which are sorted by time.
+    pub fn new(plan: &Plan) -> Self {
+        let gates = plan.faults.iter().filter_map(|step| Some((step.at_ms, Some(step.after()?))));
+        let mut unproved = BTreeMap::<String, Unproved>::new();
+        for step in plan.faults.iter().filter(|step| step.trigger.is_none() && !is_lasting(step)) {
+            unproved.entry(kind(step)).or_default().steps.push(step.clone().without_conditions());
+        }
+        PacedPlan {
+            steps: FixedPlan::new(&plan.faults),
+            gates: gates.chain([(plan.duration_ms, None)]).collect(),
+            state: Gate::Closed,
+            active: BTreeMap::new(),
+            unproved,
+            unmet: BTreeSet::new(),
+            delay_ms: 0,
+            duration_ms: plan.duration_ms,
+            limit_ms: plan.load_limit_ms(),
+            lasting_ms: plan.faults.iter().filter(|step| is_lasting(step)).map(end_ms).max().unwrap_or(0),
+            has_ended: false,
+        }
+    }
+
+    /// The latest time of the load at which the clock must go on from `at_ms`.
+    fn latest_ms(&self, at_ms: u64) -> u64 {
+        let first_turns = self.unproved.values().filter_map(|kind| kind.next_turn(at_ms)).map(end_ms);
+        self.limit_ms.saturating_sub(first_turns.fold(at_ms.max(self.lasting_ms), u64::max) - at_ms)
+    }
+
+    /// The wait that holds the clock at `at_ms`; `None` if there is no time for it.
+    fn wait(&self, condition: Condition, at_ms: u64, now_ms: u64) -> Option<Wait> {
+        let from_ms = now_ms.max(at_ms + self.delay_ms);
+        let longest_ms = if self.unmet.contains(&condition) { BRIEF_WAIT_MS } else { WAIT_MS };
+        let until_ms = self.latest_ms(at_ms).min(from_ms + longest_ms);
+        (until_ms > from_ms).then_some(Wait { condition, until_ms })
+    }
+
+    /// Lets the clock go on from `at_ms` at this time of the load, or as much earlier as the limit demands.
+    fn resume(&mut self, at_ms: u64, from_ms: u64) {
+        self.delay_ms = self.delay_ms.max(from_ms.min(self.latest_ms(at_ms)).saturating_sub(at_ms));
+    }
+
+    /// Takes a step of a kind that has had all its turns without effect, if there is time for it at this gate.
+    fn retry(&mut self, at_ms: u64, now_ms: u64) -> Option<FaultStep> {
+        let room_ms = self.latest_ms(at_ms).saturating_sub(now_ms);
+        let pending: BTreeSet<String> = self.steps.upcoming().chain(self.active.values()).map(kind).collect();
+        let unproved = self.unproved.iter_mut();
+        let mut due =
+            unproved.filter(|(name, kind)| !pending.contains(*name) && kind.next_turn(at_ms).is_none());
+        due.find_map(|(_, Unproved { steps, retries })| {
+            let step = &steps[*retries % steps.len()];
+            let for_ms = step.for_ms.max(RETRY_MS << *retries);
+            (*retries < RETRIES && for_ms < room_ms).then(|| {
+                *retries += 1;
+                FaultStep { for_ms, ..step.clone() }
+            })
+        })
+    }
+
+    /// What to do at the next gate, if anything. Opens it if nothing is left to wait for.
+    fn at_gate(&mut self, now_ms: u64) -> Option<Decision> {
+        let &(at_ms, condition) = self.gates.front()?;
+        match std::mem::replace(&mut self.state, Gate::Closed) {
+            Gate::Closed => {}
+            Gate::RetryDue(step) => {
+                let step = FaultStep { at_ms: now_ms, ..step };
+                self.active.insert(RETRY, FaultStep { at_ms, for_ms: 0, ..step.clone() });
+                return Some(Decision::Inject(Order::new(RETRY, step)));
+            }
+            waiting => {
+                self.state = waiting;
+                return None;
+            }
+        }
+        // A fault with a trigger may wait for ever.
+        let is_before =
+            |step: &FaultStep| step.trigger.is_none() && end_ms(step) <= at_ms && !self.stays(step);
+        let is_busy = self.active.contains_key(&RETRY)
+            || self.steps.upcoming().chain(self.active.values()).any(is_before);
+        if is_busy && now_ms < self.latest_ms(at_ms) {
+            return None;
+        }
+        if let Some(step) = self.retry(at_ms, now_ms) {
+            let wait = self.wait(Condition::Ready, at_ms, now_ms);
+            let Some(Wait { condition, until_ms }) = wait else {
+                self.state = Gate::RetryDue(step);
+                return self.at_gate(now_ms);
+            };
+            let until_ms = until_ms.min(self.latest_ms(at_ms) - step.for_ms);
+            self.state = Gate::BeforeRetry(step);
+            return Some(Decision::Await(Wait { condition, until_ms }));
+        }
+        let due_ms = at_ms + self.delay_ms;
+        match condition.map(|condition| self.wait(condition, at_ms, now_ms)) {
+            Some(Some(wait)) => {
+                self.state = Gate::Waiting;
+                Some(Decision::Await(wait))
+            }
+            Some(None) => {
+                self.resume(at_ms, now_ms);
+                self.gates.pop_front();
+                self.at_gate(now_ms)
+            }
+            None => (now_ms >= due_ms).then_some(Decision::EndLoad),
+        }
+    }
+
+    /// Whether it lasts to the end of the load, however late that is.
+    fn stays(&self, step: &FaultStep) -> bool {
+        end_ms(step) >= self.duration_ms && step.until().is_none()
+    }
+
+    /// The time at which the clock stands still next.
+    fn barrier_ms(&self) -> u64 {
+        let held = self.active.values().filter(|step| step.trigger.is_none() && step.until().is_some());
+        held.map(end_ms).chain(self.gates.front().map(|(at_ms, _)| *at_ms)).min().unwrap_or(u64::MAX)
+    }
+}
+
+impl Scheduler for PacedPlan {
+    fn next(&mut self, now_ms: u64) -> Decision {
+        if let Some(decision) = (!self.has_ended).then(|| self.at_gate(now_ms)).flatten() {
+            return decision;
+        }
+        let Some(last_ms) = self.barrier_ms().checked_sub(1) else { return Decision::Wait };
+        let clock_ms = now_ms.saturating_sub(self.delay_ms);
+        match self.steps.next(clock_ms.min(last_ms)) {
+            Decision::Inject(mut order) => {
+                self.active.insert(order.tag, order.step.clone());
+                order.until =
+                    order.step.until().and_then(|until| self.wait(until, end_ms(&order.step), now_ms));
+                if self.stays(&order.step) {
+                    order.step.for_ms += self.limit_ms - self.duration_ms;
+                }
+                order.step.at_ms += self.delay_ms;
+                // To search until the load ends would hold up the next gate, and a retry follows anyway.
+                order.is_last_chance = false;
+                Decision::Inject(order)
+            }
+            Decision::WaitUntil(at_ms) if at_ms <= last_ms => Decision::WaitUntil(at_ms + self.delay_ms),
+            _ if clock_ms <= last_ms => Decision::WaitUntil(last_ms + 1 + self.delay_ms),
+            _ => Some(self.latest_ms(last_ms + 1))
+                .filter(|ms| *ms > now_ms)
+                .map_or(Decision::Wait, Decision::WaitUntil),
+        }
+    }
+
+    fn observe(&mut self, observation: Observation<'_>) {
+        match observation {
+            Observation::Finished { tag, proved, now_ms, .. } => {
+                if tag != RETRY {
+                    self.steps.observe(observation);
+                }
+                let Some(step) = self.active.remove(&tag) else { return };
+                if proved {
+                    self.unproved.remove(&kind(&step));
+                }
+                if tag == RETRY || step.trigger.is_none() && step.until().is_some() {
+                    self.resume(end_ms(&step), now_ms);
+                }
+            }
+            Observation::Waited { condition, met, .. } => {
+                _ = if met { self.unmet.remove(&condition) } else { self.unmet.insert(condition) };
+            }
+            Observation::Awaited { now_ms } => match std::mem::replace(&mut self.state, Gate::Closed) {
+                Gate::BeforeRetry(step) => self.state = Gate::RetryDue(step),
+                _ => {
+                    let passed = self.gates.pop_front().map(|(at_ms, _)| at_ms);
+                    if let Some(at_ms) = passed.filter(|at_ms| now_ms > at_ms + self.delay_ms) {
+                        self.resume(at_ms, now_ms + REST_MS);
+                    }
+                }
+            },
+            Observation::LoadEnded => self.has_ended = true,
+            Observation::Event(_) => {}
+        }
+    }
+
+    fn delay_ms(&self) -> u64 {
+        self.delay_ms
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// A system that needs this long to meet any condition, and on which these kinds of fault fail so many times.
+    struct System {
+        reacts_ms: u64,
+        failures: Vec<(&'static str, usize)>,
+    }
+
+    /// The faults as name, start and end, and the end of the load.
+    fn follow(plan: &Plan, mut system: System) -> (Vec<(String, u64, u64)>, u64) {
+        let (mut scheduler, mut now_ms) = (PacedPlan::new(plan), 0);
+        let (mut pending, mut faults) = (Vec::<(u64, Observation<'_>)>::new(), Vec::new());
+        let reacts_ms = system.reacts_ms;
+        let waited = |Wait { condition, until_ms }, from_ms: u64| {
+            let met = from_ms + reacts_ms <= until_ms;
+            (until_ms.min(from_ms + reacts_ms).max(from_ms), Observation::Waited { condition, met })
+        };
+        while now_ms < plan.load_limit_ms() {
+            let wake_ms = match scheduler.next(now_ms) {
+                Decision::EndLoad => return (faults, now_ms),
+                Decision::Inject(Order { tag, step, until, .. }) => {
+                    pending.extend(until.map(|wait| waited(wait, now_ms + step.for_ms)));
+                    let end_ms =
+                        until.map_or(now_ms + step.for_ms, |wait| waited(wait, now_ms + step.for_ms).0);
+                    let fails =
+                        system.failures.iter_mut().find(|(kind, left)| *kind == step.fault && *left > 0);
+                    let proved = fails.map(|(_, left)| *left -= 1).is_none();
+                    pending.push((
+                        end_ms,
+                        Observation::Finished { tag, injected: true, proved, now_ms: end_ms },
+                    ));
+                    faults.push((step.fault, now_ms, end_ms));
+                    continue;
+                }
+                Decision::Await(wait) => {
+                    let (end_ms, waited) = waited(wait, now_ms);
+                    pending.extend([(end_ms, waited), (end_ms, Observation::Awaited { now_ms: end_ms })]);
+                    continue;
+                }
+                Decision::WaitUntil(ms) => ms,
+                Decision::Wait => plan.load_limit_ms(),
+            };
+            assert!(wake_ms > now_ms, "the scheduler spins at {now_ms}");
+            now_ms = pending.iter().map(|(at_ms, _)| *at_ms).fold(wake_ms, u64::min);
+            pending
+                .extract_if(.., |(at_ms, _)| *at_ms == now_ms)
+                .for_each(|(_, seen)| scheduler.observe(seen));
+        }
+        (faults, plan.load_limit_ms())
+    }
+
+    fn plan(extra_ms: u64) -> Plan {
+        let step = |fault: &str, at_ms, args: Value| FaultStep {
+            at_ms,
+            for_ms: 2_000,
+            fault: fault.to_owned(),
+            args,
+            trigger: None,
+        };
+        let mut plan = Plan {
+            faults: vec![
+                step("partition", 1_000, json!({ "until": "new-primary" })),
+                step("kill", 4_000, json!({ "after": "writes" })),
+                step("pause", 5_000, json!({})),
+                step("kill", 8_000, json!({ "after": "writes" })),
+            ],
+            duration_ms: 11_000,
+            ..Plan::nothing("register", "simulated")
+        };
+        plan.promise.insert(Plan::EXTRA_MS.to_owned(), extra_ms.to_string());
+        plan
+    }
+
+    fn starts(faults: &[(String, u64, u64)]) -> Vec<u64> {
+        faults.iter().map(|fault| fault.1).collect()
+    }
+
+    #[test]
+    fn a_fast_system_gets_the_planned_times() {
+        let (faults, end_ms) = follow(&plan(100_000), System { reacts_ms: 0, failures: Vec::new() });
+        assert_eq!((starts(&faults), end_ms), (vec![1_000, 4_000, 5_000, 8_000], 11_000));
+    }
+
+    #[test]
+    fn a_slow_system_delays_later_faults_and_keeps_their_overlap() {
+        let (faults, end_ms) = follow(&plan(100_000), System { reacts_ms: 10_000, failures: Vec::new() });
+        assert_eq!(faults[0], ("partition".to_owned(), 1_000, 13_000));
+        assert_eq!((starts(&faults), end_ms), (vec![1_000, 23_500, 24_500, 37_000], 40_000));
+    }
+
+    #[test]
+    fn a_dead_system_is_waited_for_once() {
+        let (faults, _) = follow(&plan(1_000_000), System { reacts_ms: 1 << 40, failures: Vec::new() });
+        assert_eq!(faults[0].2, 3_000 + WAIT_MS);
+        assert_eq!(faults[3].1 - faults[2].2, 1_000 + BRIEF_WAIT_MS + REST_MS);
+    }
+
+    #[test]
+    fn every_kind_gets_its_turn_within_the_limit() {
+        for extra_ms in [0, 3_000, 20_000] {
+            let (faults, end_ms) =
+                follow(&plan(extra_ms), System { reacts_ms: 30_000, failures: Vec::new() });
+            let pause = faults.iter().find(|fault| fault.0 == "pause").unwrap();
+            assert!(pause.2 <= end_ms && end_ms == 11_000 + extra_ms, "{extra_ms}: {faults:?}");
+        }
+    }
+
+    #[test]
+    fn a_kind_without_effect_is_tried_again_a_few_times() {
+        for (failures, injections) in [(1, 2), (2, 3), (100, 1 + RETRIES)] {
+            let system = System { reacts_ms: 0, failures: vec![("pause", failures)] };
+            let (faults, _) = follow(&plan(100_000), system);
+            let pauses: Vec<_> = faults.iter().filter(|fault| fault.0 == "pause").collect();
+            assert_eq!((pauses.len(), &*faults[faults.len() - 1].0), (injections, "kill"), "{faults:?}");
+            let is_alone = |retry: &&(String, u64, u64)| {
+                faults.iter().all(|other| other == *retry || other.2 <= retry.1 || retry.2 <= other.1)
+            };
+            assert!(pauses[1..].iter().all(is_alone), "{faults:?}");
+        }
+    }
+
+    #[test]
+    fn a_fault_that_lasts_to_the_end_does_not_hold_up_the_others() {
+        let mut plan = plan(100_000);
+        plan.faults[2].for_ms = 6_000;
+        let (faults, end_ms) = follow(&plan, System { reacts_ms: 0, failures: Vec::new() });
+        assert_eq!((starts(&faults), end_ms), (vec![1_000, 4_000, 5_000, 8_000], 11_000));
+        assert!(faults[2].2 >= plan.load_limit_ms(), "it would last through any delay");
+    }
+}

@@ -1,0 +1,220 @@
+//! What a run with faults has tested: a valid verdict means little if the system hardly worked, or never failed over.
+
+use std::collections::BTreeSet;
+
+use ordeal_checkers::format::count;
+use ordeal_core::{
+    Checker, Condition, Event, EventKind, Finding, HarnessEvent, Intake, Judgement, Operation, Phase, Phases,
+    Plan, RunEvent, Timeline, Verdict, Workload,
+};
+use ordeal_report::CAVEATS;
+
+/// The name of its finding.
+const NAME: &str = "coverage";
+/// The system is out of service if no write succeeds for this long, and for as long as this many operations take.
+const GAP_NS: u64 = 1_000_000_000;
+const GAP_OPERATIONS: f64 = 50.0;
+/// A run with less time in service says so beside its verdict.
+const IN_SERVICE_MIN: f64 = 0.2;
+
+/// Measures what was tested. Its finding is always valid.
+pub(crate) struct Coverage<'a> {
+    workload: &'a dyn Workload,
+    gap_ns: u64,
+}
+
+impl<'a> Coverage<'a> {
+    pub(crate) fn new(plan: &Plan, workload: &'a dyn Workload) -> Self {
+        let slow_ns = plan.rate.map_or(0.0, |rate| GAP_OPERATIONS / rate * 1e9);
+        Coverage { workload, gap_ns: GAP_NS.max(slow_ns as u64) }
+    }
+}
+
+impl Checker for Coverage<'_> {
+    fn name(&self) -> String {
+        NAME.to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::new(Observed { of: self, events: Vec::new(), writes_ns: Vec::new(), has_writes: false }))
+    }
+}
+
+struct Observed<'a> {
+    of: &'a Coverage<'a>,
+    /// Those of the harness.
+    events: Vec<Event>,
+    /// When writes were acknowledged.
+    writes_ns: Vec<u64>,
+    has_writes: bool,
+}
+
+impl Intake for Observed<'_> {
+    fn take(&mut self, op: &Operation<'_>) {
+        if self.of.workload.is_write(op.f(), op.input()) {
+            self.has_writes = true;
+            self.writes_ns.extend(op.complete.filter(|end| end.kind == EventKind::Ok).map(|end| end.time));
+        }
+    }
+
+    fn mark(&mut self, event: &Event) {
+        self.events.push(event.clone());
+    }
+
+    fn finish(mut self: Box<Self>) -> Finding {
+        let (mut finding, mut parts, mut caveats) = (Finding::new(NAME, Verdict::Valid, ""), vec![], vec![]);
+        if let Some(changes) = changes_of_primary(&self.events) {
+            parts.push(format!("{} of primary seen", count(changes, "change")));
+            caveats.extend((changes == 0).then(|| "the primary never changed".to_owned()));
+            finding = finding.with("primary_changes", changes);
+        }
+        let restarts = restarts(&self.events);
+        parts.push(count(restarts, "restart"));
+        self.writes_ns.sort_unstable();
+        if let Some(Writes { during, after, in_service }) = self.writes() {
+            let percent = (in_service * 100.0).round();
+            parts.push(format!("{} acknowledged during faults, {after} after them", count(during, "write")));
+            parts.push(format!("in service for {percent} % of the load"));
+            if in_service < IN_SERVICE_MIN {
+                caveats.push(format!("writes succeeded in only {percent} % of the load's time"));
+            }
+            finding = finding.with("writes_during_faults", during).with("writes_after_faults", after);
+            finding = finding.with("in_service", in_service);
+        }
+        parts.extend(unmet(&self.events).iter().map(|condition| format!("waited in vain for {condition}")));
+        finding.summary = parts.join("; ");
+        finding.with("restarts", restarts).with(CAVEATS, caveats)
+    }
+}
+
+/// The acknowledged writes of the load.
+struct Writes {
+    during: usize,
+    /// Those after the first fault, while none was active.
+    after: usize,
+    /// The share of the time in which writes succeeded.
+    in_service: f64,
+}
+
+impl Observed<'_> {
+    /// `None` if the load has no writes, or has not ended.
+    fn writes(&self) -> Option<Writes> {
+        let Timeline { phases, faults, .. } = Timeline::of(&self.events);
+        let (from_ns, to_ns) = load(&phases).filter(|_| self.has_writes)?;
+        let before = |time_ns: u64| self.writes_ns.partition_point(|&at_ns| at_ns < time_ns.min(to_ns));
+        let (mut during, mut counted_ns) = (0, 0);
+        for fault in &faults {
+            let begin_ns = fault.from_ns.max(counted_ns);
+            counted_ns = fault.to_ns.max(begin_ns);
+            during += before(counted_ns) - before(begin_ns);
+        }
+        let after = before(to_ns) - before(faults.first().map_or(to_ns, |first| first.from_ns)) - during;
+        let (mut out_ns, mut last_ns) = (0, from_ns);
+        for &at_ns in self.writes_ns[before(from_ns)..before(to_ns)].iter().chain([&to_ns]) {
+            out_ns += Some(at_ns - last_ns).filter(|gap_ns| *gap_ns > self.of.gap_ns).unwrap_or(0);
+            last_ns = at_ns;
+        }
+        Some(Writes { during, after, in_service: 1.0 - out_ns as f64 / (to_ns - from_ns) as f64 })
+    }
+}
+
+/// The start and the end of the load with faults.
+fn load(phases: &Phases) -> Option<(u64, u64)> {
+    let (_, from_ns, lasted_ns) = phases.lasted().find(|(phase, ..)| *phase == Phase::Load)?;
+    Some((from_ns, from_ns + lasted_ns.filter(|ns| *ns > 0)?))
+}
+
+/// How often a node became primary after the first; `None` if the history names none.
+fn changes_of_primary(events: &[Event]) -> Option<usize> {
+    let primaries = events.iter().filter_map(|event| match RunEvent::of(event)? {
+        RunEvent::Primaries { nodes } => Some(nodes),
+        _ => None,
+    });
+    let primaries: Vec<Vec<String>> = primaries.collect();
+    let is_change = |pair: &&[Vec<String>]| pair[1].iter().any(|node| !pair[0].contains(node));
+    (!primaries.is_empty()).then(|| primaries.windows(2).filter(is_change).count())
+}
+
+fn restarts(events: &[Event]) -> usize {
+    let mut started = BTreeSet::new();
+    let is_restart = |event: &&Event| match HarnessEvent::of(event) {
+        Some(HarnessEvent::NodeStarted { node, .. }) => !started.insert(node),
+        _ => false,
+    };
+    events.iter().filter(is_restart).count()
+}
+
+fn unmet(events: &[Event]) -> BTreeSet<Condition> {
+    let unmet = |event| match RunEvent::of(event)? {
+        RunEvent::Waited { condition, met: false, .. } => Some(condition),
+        _ => None,
+    };
+    events.iter().filter_map(unmet).collect()
+}
+
+/// Adds the groups of faults that a run did not try to the finding about its coverage.
+pub fn note_untried(judgement: &mut Judgement, groups: &[&str]) {
+    for finding in judgement.findings.iter_mut().filter(|finding| finding.checker == NAME) {
+        finding.measurements.insert("untried".to_owned(), groups.into());
+        if !groups.is_empty() {
+            finding.summary += &format!("; faults not tried: {}", groups.join(", "));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::{FaultReport, History};
+    use serde_json::json;
+
+    use super::*;
+
+    const S: u64 = 1_000_000_000;
+
+    /// The finding about a load of 10 s with a fault from 2 to 4 s, ten writes in each of these seconds, and these
+    /// primaries.
+    fn finding(seconds: &[u64], primaries: &[&str]) -> Finding {
+        let report = FaultReport { fault: "kill".to_owned(), proved: true, ..FaultReport::default() };
+        let started = HarnessEvent::NodeStarted { node: "n1".to_owned(), version: None };
+        let harness = [
+            (0, started.clone()),
+            (0, HarnessEvent::Phase(Phase::Load)),
+            (2, HarnessEvent::Inject { fault: "kill".to_owned(), args: json!({}) }),
+            (2, HarnessEvent::Injected(report.clone())),
+            (4, HarnessEvent::Heal { fault: "kill".to_owned() }),
+            (4, started),
+            (4, HarnessEvent::Healed(report)),
+            (10, HarnessEvent::Phase(Phase::Heal)),
+        ];
+        let mut events: Vec<_> = harness.iter().map(|(s, event)| json!(event.at(s * S))).collect();
+        let primary = |node: &&str| json!(RunEvent::Primaries { nodes: vec![(*node).to_owned()] }.at(0));
+        events.extend(primaries.iter().map(primary));
+        for time in seconds.iter().flat_map(|s| (0..10).map(move |tenth| s * S + tenth * S / 10 + 1)) {
+            let event = |kind| json!({ "time": time, "process": 0, "type": kind, "f": "write", "value": 1 });
+            events.extend(["invoke", "ok"].map(event));
+        }
+        events.sort_by_key(|event| event["time"].as_u64());
+        events.iter_mut().enumerate().for_each(|(index, event)| event["index"] = json!(index));
+        let history = History::parse(&events.iter().map(|event| format!("{event}\n")).collect::<String>());
+        let workload = (ordeal_workloads::find("register").unwrap().build)();
+        Coverage::new(&Plan::nothing("register", "memory"), &*workload).check(&history.unwrap())
+    }
+
+    #[test]
+    fn a_run_says_what_it_has_tested() {
+        let tested = finding(&[0, 1, 2, 7, 8, 9], &["n1", "n2", "n1"]);
+        assert_eq!(
+            tested.summary,
+            "2 changes of primary seen; 1 restart; 10 writes acknowledged during faults, 30 after them; in service for 59 % \
+             of the load"
+        );
+        assert_eq!(tested.measurements[CAVEATS], json!([]));
+    }
+
+    #[test]
+    fn a_run_that_tested_little_has_caveats() {
+        let caveats = ["the primary never changed", "writes succeeded in only 9 % of the load's time"];
+        assert_eq!(finding(&[0], &["n1"]).measurements[CAVEATS], json!(caveats));
+        assert!(!finding(&[0], &[]).summary.contains("primary"));
+    }
+}

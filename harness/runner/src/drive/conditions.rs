@@ -1,0 +1,69 @@
+//! Waits for the conditions of a paced schedule, and records the waits that held it up.
+
+use std::time::Duration;
+
+use ordeal_core::{Condition, RunEvent, Wait};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::{Driver, wait_until};
+use crate::cluster::Dead;
+use crate::operations::Awaited;
+use crate::{Progress, RecorderError, trigger};
+
+/// So many acknowledged writes show that writes succeed.
+const WRITES: u64 = 5;
+/// Shorter waits are neither shown nor recorded.
+const NOTABLE: Duration = Duration::from_secs(2);
+
+impl Driver {
+    /// Waits until the condition is met, and returns whether it was. `hit`: the nodes of the fault that lasts until
+    /// then. `start`: the start of the load.
+    pub(super) async fn wait_for(
+        &self,
+        Wait { condition, until_ms, .. }: Wait,
+        hit: &[usize],
+        start: Instant,
+        stop: &watch::Receiver<bool>,
+    ) -> Result<bool, RecorderError> {
+        let (begun, (give_up, given_up)) = (Instant::now(), watch::channel(false));
+        let (deadline, mut stop) = (start + Duration::from_millis(until_ms), stop.clone());
+        let limit = async {
+            if !wait_until(deadline.min(begun + NOTABLE), &mut stop).await && Instant::now() < deadline {
+                self.progress.wait(Some(format!("waiting for {condition}")));
+                wait_until(deadline, &mut stop).await;
+            }
+            give_up.send_replace(true);
+            std::future::pending().await
+        };
+        let met = tokio::select! {
+            met = self.is_met(condition, hit, given_up) => met,
+            never = limit => never,
+        };
+        if begun.elapsed() >= NOTABLE {
+            self.progress.wait(None);
+            let waited = RunEvent::Waited { condition, for_ms: begun.elapsed().as_millis() as u64, met };
+            self.journal.record(waited.at(self.journal.now())).await?;
+        }
+        Ok(met)
+    }
+
+    async fn is_met(&self, condition: Condition, hit: &[usize], mut stop: watch::Receiver<bool>) -> bool {
+        let cluster = &self.cluster.0;
+        let first = match condition {
+            Condition::NewPrimary => tokio::select! {
+                found = trigger::other_primary(&self.cluster, hit) => found,
+                _ = stop.wait_for(|stopped| *stopped) => false,
+            },
+            Condition::Ready => {
+                // Only `stop` ends this wait, and the progress already says what it is for.
+                let (timeout, unshown) = (Duration::from_secs(u32::MAX.into()), Progress::default());
+                cluster.wait_ready(cluster.members(), timeout, Dead::WaitForOthers, &stop, &unshown).await;
+                true
+            }
+            _ => true,
+        };
+        let writes = Awaited { acknowledged: true, ..Awaited::default() };
+        first && cluster.operations().wait(writes, WRITES, &mut stop).await.is_ok()
+    }
+}

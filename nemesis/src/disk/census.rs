@@ -1,0 +1,68 @@
+//! Counts the calls that change a disk's files as a whole. They are rare, and mark the steps of snapshots, compactions
+//! and log rotations, so a search crashes nodes there.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+
+use super::Call;
+
+/// The most patterns that are told apart.
+const PATTERNS_MAX: usize = 200;
+
+/// The number of calls, by kind and pattern of the path.
+#[derive(Debug, Default)]
+pub(super) struct Census(Mutex<BTreeMap<(Call, String), u64>>);
+
+impl Census {
+    /// Counts a call, if it is of a rare kind.
+    pub(super) fn count(&self, call: Call, path: impl FnOnce() -> std::path::PathBuf) {
+        if !matches!(call, Call::Create | Call::Rename | Call::Unlink | Call::Truncate) {
+            return;
+        }
+        let (key, mut counts) =
+            ((call, pattern(&path())), self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        if counts.len() < PATTERNS_MAX || counts.contains_key(&key) {
+            *counts.entry(key).or_default() += 1;
+        }
+    }
+
+    /// Adds its counts to these.
+    pub(super) fn add_to(&self, all: &mut BTreeMap<String, BTreeMap<String, u64>>) {
+        for ((call, pattern), count) in &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {
+            let call = serde_json::json!(call).as_str().unwrap_or_default().to_owned();
+            *all.entry(call).or_default().entry(pattern.clone()).or_default() += count;
+        }
+    }
+}
+
+/// The path with `*` for each word that has a digit.
+fn pattern(path: &Path) -> String {
+    let path = path.to_string_lossy();
+    let mut pattern = String::new();
+    for part in path.split_inclusive(|c: char| !c.is_alphanumeric()) {
+        let word = part.trim_end_matches(|c: char| !c.is_alphanumeric());
+        pattern += if word.contains(|c: char| c.is_ascii_digit()) { "*" } else { word };
+        pattern += &part[word.len()..];
+    }
+    pattern
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::matches;
+
+    #[test]
+    fn files_that_differ_in_numbers_share_a_pattern_that_matches_them() {
+        let (census, mut all) = (Census::default(), BTreeMap::new());
+        let paths = ["member/snap/0002-00a7.snap", "member/snap/0003-1f00.snap"];
+        for path in paths {
+            census.count(Call::Rename, || path.into());
+            census.count(Call::Write, || path.into());
+        }
+        census.add_to(&mut all);
+        assert_eq!(serde_json::json!(all), serde_json::json!({ "rename": { "member/snap/*-*.snap": 2 } }));
+        assert!(paths.iter().all(|path| matches(b"member/snap/*-*.snap", path.as_bytes())));
+    }
+}

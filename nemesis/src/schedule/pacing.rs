@@ -1,0 +1,72 @@
+//! Adds the conditions with which drawn faults follow the pace of the system.
+//!
+//! Drawn times fit a system that reacts within a second. For slower ones, most periods wait until writes succeed, and
+//! some faults take out one node, the primary if that is known, until the system has failed over.
+
+use ordeal_core::{Condition, FaultStep, Rng, Topology, Words, names};
+
+use super::{Asked, Setting};
+use crate::{kill, partition, pause, selection};
+
+/// The kinds that make a system fail over. A partition is first, because only there the old primary keeps working.
+const FAILOVER_KINDS: [&str; 3] = [partition::NAME, pause::NAME, kill::NAME];
+/// The probability that a period waits for successful writes. The others test faults during a recovery.
+const WAITS: f64 = 0.8;
+/// With fewer nodes, the others are no majority.
+const REPLICAS_MIN: usize = 3;
+
+/// The faults that can force a failover.
+pub(super) struct Failovers {
+    /// Indices of the requested faults.
+    faults: Vec<usize>,
+    /// The nodes to take out, if there is no primary.
+    replicas: Vec<usize>,
+    has_primary: bool,
+}
+
+impl Failovers {
+    /// `None` if the requested faults cannot force one.
+    pub(super) fn of(asked: &[Asked<'_>], setting: Setting, topology: &Topology) -> Option<Self> {
+        let Setting { has_primary, .. } = setting;
+        let founders = setting.nodes - setting.joining;
+        let is_open = |words: &Words| words.are_all(|word| has_primary && word == selection::PRIMARY);
+        let index = |name| asked.iter().position(|a| a.fault.name() == name && is_open(&a.clause.words));
+        let peers = |node| topology.role_of(node).map_or(founders, |role| role.nodes.len());
+        let replicas: Vec<usize> = (0..founders).filter(|&node| peers(node) >= REPLICAS_MIN).collect();
+        let faults: Vec<usize> = FAILOVER_KINDS.into_iter().filter_map(index).collect();
+        let can_fail_over = if has_primary { founders > 1 } else { !replicas.is_empty() };
+        (can_fail_over && !faults.is_empty()).then_some(Failovers { faults, replicas, has_primary })
+    }
+
+    /// The index of the requested fault for the failover with this number.
+    pub(super) fn fault(&self, number: usize) -> usize {
+        self.faults[number % self.faults.len()]
+    }
+
+    /// Aims a step at its node, and makes it last until the system has reacted.
+    pub(super) fn aim(
+        &self,
+        step: &mut FaultStep,
+        asked: &Asked<'_>,
+        rng: &mut Rng,
+        nodes: usize,
+    ) -> Result<(), String> {
+        let (node, reaction) = match self.has_primary {
+            true => (selection::PRIMARY.to_owned(), Condition::NewPrimary),
+            false => (names::node(*rng.pick(&self.replicas)), Condition::Writes),
+        };
+        step.args = asked.fault.read(Words::parse(&node), rng, nodes, self.has_primary)?;
+        // A node that restarts at once may stay primary.
+        step.args.as_object_mut().and_then(|args| args.remove("restart"));
+        step.set_after(Condition::Ready);
+        step.set_until(reaction);
+        Ok(())
+    }
+}
+
+/// Makes most of the steps that begin a period wait for successful writes, and the first in any case.
+pub(super) fn wait_for_writes(step: &mut FaultStep, is_first: bool, rng: &mut Rng) {
+    if (rng.chance(WAITS) || is_first) && step.after().is_none() {
+        step.set_after(Condition::Writes);
+    }
+}
