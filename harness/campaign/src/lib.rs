@@ -4,6 +4,9 @@
 //! tested against a simulated system.
 
 pub mod audit;
+pub mod explore;
+mod failures;
+mod governor;
 mod means;
 mod shard;
 mod share;
@@ -12,6 +15,8 @@ mod tally;
 mod variation;
 mod violations;
 
+pub use failures::Failures;
+pub use governor::{Governor, Usage};
 pub use means::{Difference, difference, mean, median, paired_difference};
 pub use shard::Shard;
 pub use share::Share;

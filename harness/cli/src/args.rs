@@ -24,7 +24,7 @@ pub(crate) use self::many::{
 pub(crate) use self::run::{ClusterArgs, Expect, RunArgs, SkipFinalReads, Summaries};
 pub(crate) use self::session::{LoadAction, SessionCommand, UpArgs};
 use self::values::duration;
-pub(crate) use self::values::{Rate, shard};
+pub(crate) use self::values::shard;
 
 /// Tests distributed systems: runs a system's real processes in a private sandbox, drives clients against it, injects
 /// faults, and checks what the clients saw.
@@ -297,13 +297,16 @@ pub(crate) struct BenchSearchArgs {
     /// Compare with this bug (see `ordeal list bugs`); may be repeated [default: the ten that audits missed most often]
     #[arg(long = "bug", value_name = "BUG")]
     pub(crate) bugs: Vec<String>,
+    /// Do not tell either side which kinds of fault reveal the bug
+    #[arg(long)]
+    pub(crate) blind: bool,
     /// The most runs per bug with each kind of plan
     #[arg(long, default_value = "10", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub(crate) runs: u32,
     /// The seed of the first run; further runs use the next ones
     #[arg(long, default_value = "1")]
     pub(crate) seed: u64,
-    /// Number of parallel runs [default: the number of cores]
+    /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
 }

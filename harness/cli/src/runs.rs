@@ -2,6 +2,7 @@
 
 mod ran;
 mod source;
+mod usage;
 
 use std::ffi::OsString;
 use std::fs;
@@ -14,14 +15,15 @@ use nix::errno::Errno;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use ordeal_campaign::Governor;
+use ordeal_planner::this_program;
 use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 pub(crate) use self::ran::{Ran, why_not_run};
 pub(crate) use self::source::Source;
-use ordeal_planner::this_program;
-
+use self::usage::Meter;
 use crate::exit::eprint;
 use crate::signals;
 
@@ -81,17 +83,17 @@ enum Order {
     Kill,
 }
 
-/// Carries out a campaign with `jobs` parallel runs. Returns whether it was interrupted; its runs are then interrupted
-/// too.
+/// Carries out a campaign with `jobs` parallel runs, or as many as the machine has room for. Returns whether it was
+/// interrupted; its runs are then interrupted too.
 ///
 /// # Errors
 /// If a run cannot be started, or the campaign fails. Runs in progress are then killed.
-pub(crate) fn carry_out<C: Campaign>(campaign: &mut C, jobs: usize) -> anyhow::Result<bool> {
+pub(crate) fn carry_out<C: Campaign>(campaign: &mut C, jobs: Option<u16>) -> anyhow::Result<bool> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(carry_out_all(campaign, jobs))
 }
 
-async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: usize) -> anyhow::Result<bool> {
+async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: Option<u16>) -> anyhow::Result<bool> {
     let interrupt = signals::interrupted(|again| {
         if !again {
             eprint("ordeal: interrupted; healing and stopping the runs");
@@ -99,8 +101,13 @@ async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: usize) -> anyhow::Re
     })?;
     let mut processes = JoinSet::new();
     let mut running: Vec<Running<C::Id>> = Vec::new();
+    let (mut governor, mut meter) = (Governor::new(cores()), Meter::start());
     loop {
         let interrupted = *interrupt.borrow();
+        if let Some(usage) = jobs.is_none().then(|| meter.read(running.len())).flatten() {
+            governor.observe(usage);
+        }
+        let jobs = jobs.map_or(governor.limit(), usize::from);
         for run in &mut running {
             if run.wanted && !interrupted && !campaign.is_wanted(&run.id) {
                 run.wanted = false;
@@ -122,6 +129,9 @@ async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: usize) -> anyhow::Re
                 let out = ended.context("a task panicked")??;
                 let Some(place) = running.iter().position(|run| run.out == out) else { continue };
                 let run = running.swap_remove(place);
+                if ran::has_stalled(&out) {
+                    governor.stalled();
+                }
                 if run.wanted {
                     campaign.ended(run.id, &out, interrupted)?;
                 } else {
@@ -140,10 +150,9 @@ async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: usize) -> anyhow::Re
     }
 }
 
-/// The number of parallel runs. The default is the number of cores, because a run uses about one.
-pub(crate) fn parallel_runs(asked: Option<u16>) -> usize {
-    let cores = || std::thread::available_parallelism().map_or(1, usize::from);
-    asked.map_or_else(cores, usize::from)
+/// The number of cores that this process may use.
+pub(crate) fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// The file with the output of a run.

@@ -3,6 +3,9 @@
 use ordeal_checkers::format::{count, seconds};
 use ordeal_core::{Anomaly, Finding, History, Judgement, RunEvent, Verdict};
 
+/// The finding about the stalls of a run that had any.
+pub const STALLS: &str = "stalls";
+
 /// The anomalies that mean that something did not happen in time. A lock is among them, because its lease ends if the
 /// client does not renew it.
 const TIME_BOUND: &[&str] = &[
@@ -53,7 +56,7 @@ pub(crate) fn excuse(judgement: &mut Judgement, history: &History) {
         seconds(longest.from_ns),
         seconds(longest.to_ns)
     );
-    findings.push(Finding::new("stalls", Verdict::Valid, summary).with("stalls", stalls.len()));
+    findings.push(Finding::new(STALLS, Verdict::Valid, summary).with("stalls", stalls.len()));
     *judgement = Judgement::of(findings);
 }
 

@@ -13,7 +13,7 @@ use ordeal_targets::program_or_name;
 use tokio::sync::watch;
 
 use crate::error::{PlanError, invalid};
-use crate::faults::{asked_faults, choose_faults, fault_context, joining};
+use crate::faults::{action_names, asked_faults, choose_faults, fault_context, joining};
 use crate::plan_file::{TIME_MS_MAX, check_ranges};
 use crate::systems::{System, build_target, find_target};
 use crate::{
@@ -57,6 +57,12 @@ pub struct Resolved {
 }
 
 impl Resolved {
+    /// The faults that the system is meant to survive, in the syntax of `--faults`; `None` if it has no processes.
+    pub fn survived_faults(&self) -> Option<String> {
+        let all = if action_names(&*self.target).is_empty() { "all" } else { "all, action" };
+        self.processes.then(|| self.target.survives().unwrap_or(all).to_owned())
+    }
+
     /// The input of a run in this directory. It needs `self` to stay alive.
     ///
     /// # Errors

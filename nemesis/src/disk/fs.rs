@@ -23,7 +23,7 @@ use super::attributes::Ids;
 use super::census::Census;
 use super::core::Core;
 use super::rules::{Asked, Rules, Strike};
-use super::traps::Traps;
+use super::traps::{Traps, is_doomed};
 
 /// The maximum number of delayed calls with threads of their own; further ones delay other calls.
 const LATE_MAX: usize = 256;
@@ -143,7 +143,7 @@ impl Served {
         };
         let asked = Asked { call: about.call, names: &names, needs_space: &needs_space };
         let strike = self.hazards.rules.strike(&asked);
-        let About { syncs, pid, .. } = about;
+        let About { call, syncs, pid, .. } = about;
         let act = move |core: &Core, strike: &Strike| match strike.error {
             Some(errno) => {
                 if let Some(handle) = syncs {
@@ -151,6 +151,8 @@ impl Served {
                 }
                 reply.refuse(errno);
             }
+            // Its delay has ended early. If it completed, a slow sync could never be lost with the power.
+            None if call == Call::Fsync && !strike.waits.is_empty() && is_doomed(pid) => reply.refuse(Errno::EIO),
             None => act(core, strike, reply),
         };
         if strike.waits.is_empty() { act(&self.core, &strike) } else { self.later(pid, strike, act) }

@@ -368,7 +368,7 @@ impl Target for Described {
     }
 
     fn survives(&self) -> Option<&str> {
-        self.manifest.survives.as_deref()
+        self.manifest.survives.as_deref().or(self.manifest.usual_faults())
     }
 
     fn free_options(&self) -> BTreeMap<String, Vec<String>> {

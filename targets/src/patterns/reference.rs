@@ -220,6 +220,10 @@ impl Target for ReferenceTarget {
         }
     }
 
+    fn survives(&self) -> Option<&str> {
+        (self.has_versions && self.current() == FIRST_VERSION).then_some("all, upgrade(to=2, roll-back)")
+    }
+
     fn primary(&self) -> Option<&dyn Primary> {
         self.reference.leads.is_some().then_some(self as &dyn Primary)
     }

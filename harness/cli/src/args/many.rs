@@ -51,9 +51,12 @@ pub(crate) struct AuditArgs {
     /// [default: as for `ordeal run`]
     #[arg(long, value_name = "SCHEDULE", conflicts_with = "bugs")]
     pub(crate) faults: Vec<String>,
-    /// Duration of the load with faults in each run
-    #[arg(long = "for", value_name = "DURATION", default_value = "30s", value_parser = duration)]
-    pub(crate) duration: Duration,
+    /// Run each bug with the default faults, instead of those that are known to reveal it
+    #[arg(long, conflicts_with = "sound")]
+    pub(crate) blind: bool,
+    /// Duration of the load with faults in each run [default: 30s; with --blind, as for `ordeal run`]
+    #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
+    pub(crate) duration: Option<Duration>,
     /// Number of runs per unmodified target; also the most runs per bug, which end when it is caught
     #[arg(long, default_value = "3", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub(crate) runs: u32,
@@ -67,9 +70,9 @@ pub(crate) struct AuditArgs {
     /// Run one part of an audit split over several machines, e.g. 3/20; `ordeal merge` combines the tables
     #[arg(long, value_name = "PART/PARTS", value_parser = shard)]
     pub(crate) shard: Option<Shard>,
-    /// Number of parallel runs
-    #[arg(long, default_value = "1", value_parser = clap::value_parser!(u16).range(1..=64))]
-    pub(crate) jobs: u16,
+    /// Number of parallel runs [default: as many as processors and memory allow]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]
+    pub(crate) jobs: Option<u16>,
     /// The directory for the runs; an audit that was interrupted there continues [default: results/audit/TIME]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
@@ -78,6 +81,13 @@ pub(crate) struct AuditArgs {
     pub(crate) table: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) summaries: Summaries,
+}
+
+impl AuditArgs {
+    /// The duration of the load; `None`: that of a default run.
+    pub(crate) fn load_time(&self) -> Option<Duration> {
+        self.duration.or((!self.blind).then_some(Duration::from_secs(30)))
+    }
 }
 
 #[derive(Debug, clap::Args)]
@@ -91,7 +101,7 @@ pub(crate) struct RepeatArgs {
     /// Count the runs that fail with this anomaly [default: the anomalies of the recorded run]
     #[arg(long, value_name = "ANOMALY")]
     pub(crate) anomaly: Option<String>,
-    /// Number of parallel runs [default: the number of cores]
+    /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
     /// The directory for the runs, which must not exist [default: results/repeat/TIME]
@@ -115,7 +125,7 @@ pub(crate) struct ShrinkArgs {
     /// The time limit of the search
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub(crate) budget: Duration,
-    /// Number of parallel runs [default: the number of cores]
+    /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
     /// The directory for the result; an earlier search there continues [default: results/shrink/TIME]
@@ -135,7 +145,8 @@ pub(crate) struct SearchArgs {
     /// reference target]
     #[arg(long)]
     pub(crate) target: Option<String>,
-    /// The faults to choose from, as for `ordeal run`; each run has some of them [default: as for `ordeal run`]
+    /// The faults to choose from, as for `ordeal run`; each run has some of them [default: the manifest's `survives`,
+    /// else `all` and the system's actions]
     #[arg(long, value_name = "SCHEDULE")]
     pub(crate) faults: Option<String>,
     /// Duration of the search
@@ -147,10 +158,13 @@ pub(crate) struct SearchArgs {
     /// Run one part of a search split over several machines, e.g. 3/20; `ordeal merge` combines the results
     #[arg(long, value_name = "PART/PARTS", value_parser = shard)]
     pub(crate) shard: Option<Shard>,
-    /// Number of parallel runs [default: the number of cores]
+    /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
-    /// The directory for the runs with violations, which must not exist [default: results/search/TIME]
+    /// Use all of the budget for searching, and none for confirming and shrinking violations
+    #[arg(long)]
+    pub(crate) no_shrink: bool,
+    /// The directory for the runs with violations; an earlier search there continues [default: results/search/TIME]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
     /// Further arguments of `ordeal run`, e.g. `--nodes 3`

@@ -12,6 +12,7 @@ use std::fs;
 use std::hash::{DefaultHasher, Hasher};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context;
 use ordeal_campaign::audit::{self, Audit, Ran, Row, Settings};
@@ -40,12 +41,12 @@ fn audit(args: &AuditArgs) -> anyhow::Result<Exit> {
     let bar = Counted::start(candidates.len());
     let subjects = candidates.iter().map(|candidate| candidate.subject.clone()).collect();
     let audit = Audit::new(subjects, settings(args));
-    let mut running = Running { for_ms: args.duration.as_millis(), dir: dir.clone(), candidates, audit, bar };
-    let interrupted = carry_out(&mut running, args.jobs.into());
+    let mut running = Running { load_time: args.load_time(), dir: dir.clone(), candidates, audit, bar };
+    let interrupted = carry_out(&mut running, args.jobs);
     running.bar.finish();
     let interrupted = interrupted?;
     let rows = running.audit.into_rows();
-    let table = audit::markdown(args.duration, settings(args), &rows);
+    let table = table(args, &rows);
     fs::write(dir.join("table.md"), &table).with_context(|| dir.display().to_string())?;
     print(&table);
     if let Some(file) = &args.table {
@@ -71,6 +72,11 @@ fn settings(args: &AuditArgs) -> Settings {
     Settings { seed: args.seed, runs: args.runs, all_runs: args.all_runs, shard: args.shard }
 }
 
+fn table(args: &AuditArgs, rows: &[Row]) -> String {
+    let usual = Duration::from_millis(ordeal_nemesis::usual_duration_ms(&[]));
+    audit::markdown(args.load_time().unwrap_or(usual), settings(args), rows)
+}
+
 /// A subject as a test case of JUnit.
 fn case((subject, runs): &Row) -> Case {
     Case {
@@ -93,7 +99,7 @@ fn directory(args: &AuditArgs) -> anyhow::Result<PathBuf> {
         Ok(before) => {
             let known: Value = serde_json::from_str(&before).unwrap_or_default();
             let dir = dir.display();
-            if known["for_ms"] != settings["for_ms"] || known["faults"] != settings["faults"] {
+            if ["for_ms", "faults", "blind"].iter().any(|name| known[name] != settings[name]) {
                 let before = before.trim();
                 return usage(format!("{dir} holds runs of other settings ({before}): use another --out"));
             }
@@ -126,7 +132,7 @@ fn build() -> anyhow::Result<String> {
 
 /// An audit in progress, with its directory and its progress bar.
 struct Running {
-    for_ms: u128,
+    load_time: Option<Duration>,
     dir: PathBuf,
     /// In the order of the audit's subjects.
     candidates: Vec<Candidate>,
@@ -164,12 +170,8 @@ impl Campaign for Running {
             match self.place(candidate, seed) {
                 Err(ran) => self.take(place, seed, ran),
                 Ok(out) => {
-                    let more = [
-                        "--for".to_owned(),
-                        format!("{}ms", self.for_ms),
-                        "--seed".to_owned(),
-                        seed.to_string(),
-                    ];
+                    let time = self.load_time.map(|time| format!("--for={}ms", time.as_millis()));
+                    let more = time.into_iter().chain([format!("--seed={seed}")]);
                     let arguments = candidate.arguments().into_iter().chain(more).map(Into::into).collect();
                     return Ok(Next::Run(Job { id: (place, seed), arguments, out }));
                 }

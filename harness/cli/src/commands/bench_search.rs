@@ -1,21 +1,24 @@
 //! `ordeal bench search`: compares the plans of `ordeal search` with the default schedule, by the runs that each needs
 //! to find a planted bug.
 //!
-//! Both choose from the kinds of fault that reveal the bug, without the times and nodes that `ordeal list bugs` has for
-//! it.
+//! Unless they are blind, both choose from the kinds of fault that reveal the bug, without the times and nodes that
+//! `ordeal list bugs` has for it.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::Context;
+use ordeal_campaign::explore::Proposal;
 use ordeal_core::Bug;
 use ordeal_targets::{Entry, TARGETS};
 
-use super::search;
-use crate::args::BenchSearchArgs;
+use super::search::observed::Observed;
+use super::search::plans::Plans;
+use crate::args::{BenchSearchArgs, run_arguments};
 use crate::exit::{Exit, eprint, print, usage};
-use crate::runs::{self, Campaign, Job, Next, Ran, carry_out, parallel_runs, why_not_run};
+use crate::runs::{self, Campaign, Job, Next, Ran, carry_out, why_not_run};
 
 /// The bugs that audits missed most often.
 const RAREST: [&str; 10] = [
@@ -34,7 +37,7 @@ const RAREST: [&str; 10] = [
 pub(crate) fn main(args: &BenchSearchArgs) -> anyhow::Result<Exit> {
     let dir = tempfile::tempdir().context("cannot create a directory for the runs")?;
     let mut comparison = Comparison { args, dir: dir.path().to_owned(), sides: sides(args)? };
-    let interrupted = carry_out(&mut comparison, parallel_runs(args.jobs))?;
+    let interrupted = carry_out(&mut comparison, args.jobs)?;
     print(&comparison.table());
     Ok(if interrupted { Exit::Undecided } else { Exit::Valid })
 }
@@ -51,17 +54,21 @@ fn sides(args: &BenchSearchArgs) -> anyhow::Result<Vec<Side>> {
             |target: &'static Entry| Some((target, target.bugs.iter().find(|bug| bug.name == name)?));
         let known = sides.len();
         for (target, bug) in TARGETS.iter().filter_map(with_it) {
-            let side = |searches| Side {
+            let words = words(target, bug, args.blind)?;
+            let plans = Plans::new(run_arguments(&words)?.request(), None)?;
+            let side = |plans| Side {
                 target,
                 bug,
-                searches,
+                words: words.clone(),
+                plans,
+                proposal: None,
                 runs: 0,
                 seconds: 0.0,
                 found: false,
                 failed: false,
                 began: None,
             };
-            sides.extend([side(false), side(true)]);
+            sides.extend([side(None), side(Some(plans))]);
         }
         if sides.len() == known {
             return usage(format!("no target has a bug `{name}` (see `ordeal list bugs`)"));
@@ -70,12 +77,24 @@ fn sides(args: &BenchSearchArgs) -> anyhow::Result<Vec<Side>> {
     Ok(sides)
 }
 
+/// The arguments of `ordeal run` for a bug.
+fn words(target: &Entry, bug: &Bug, is_blind: bool) -> anyhow::Result<Vec<String>> {
+    let clauses = ordeal_nemesis::parse(bug.faults).map_err(anyhow::Error::msg)?;
+    let kinds: BTreeSet<&str> = clauses.iter().map(|clause| clause.kind.name).collect();
+    let faults = (!is_blind).then(|| format!("--faults={}", Vec::from_iter(kinds).join(",")));
+    let words = [target.workload_for(Some(bug.name)), "--target", target.name, "--bug", bug.name];
+    Ok(words.map(str::to_owned).into_iter().chain(faults).collect())
+}
+
 /// The runs of a bug with one kind of plan. They run one after another, until the bug is found.
 struct Side {
     target: &'static Entry,
     bug: &'static Bug,
-    /// Whether the plans are those of `ordeal search`.
-    searches: bool,
+    words: Vec<String>,
+    /// The plans of `ordeal search`; `None` for the default schedule.
+    plans: Option<Plans>,
+    /// That of the current run.
+    proposal: Option<Proposal>,
     runs: u32,
     /// The duration of all runs.
     seconds: f64,
@@ -88,27 +107,17 @@ struct Side {
 
 impl Side {
     /// The arguments of `ordeal run` for this run.
-    fn arguments(&self, seed: u64, plan: &Path) -> anyhow::Result<Vec<OsString>> {
-        let Side { target, bug, .. } = self;
-        let clauses = ordeal_nemesis::parse(bug.faults).map_err(anyhow::Error::msg)?;
-        let mut kinds: Vec<&str> = clauses.iter().map(|clause| clause.kind.name).collect();
-        kinds.sort_unstable();
-        kinds.dedup();
-        let faults = kinds.join(",");
-        let workload = target.workload_for(Some(bug.name));
-        let words = [workload, "--target", target.name, "--bug", bug.name, "--faults", &faults];
-        let words = words.map(str::to_owned).to_vec();
-        let mut arguments: Vec<OsString> = match self.searches {
-            false => {
-                words.into_iter().chain(["--seed".to_owned(), seed.to_string()]).map(Into::into).collect()
-            }
-            true => {
-                std::fs::write(plan, search::plan(&words, seed)?.to_json())
-                    .with_context(|| plan.display().to_string())?;
-                vec!["--plan".into(), plan.into()]
+    fn arguments(&mut self, seed: u64, file: &Path) -> anyhow::Result<Vec<OsString>> {
+        let mut arguments: Vec<OsString> = match &mut self.plans {
+            None => self.words.iter().cloned().chain([format!("--seed={seed}")]).map(Into::into).collect(),
+            Some(plans) => {
+                let (proposal, plan) = plans.next(seed)?;
+                std::fs::write(file, plan.to_json()).with_context(|| file.display().to_string())?;
+                self.proposal = Some(proposal);
+                vec!["--plan".into(), file.into()]
             }
         };
-        arguments.push(format!("--stop-at-violation={}", bug.anomalies.join(",")).into());
+        arguments.push(format!("--stop-at-violation={}", self.bug.anomalies.join(",")).into());
         arguments.extend(["--skip-final-reads", "found"].map(Into::into));
         Ok(arguments)
     }
@@ -137,7 +146,11 @@ impl Comparison<'_> {
             table += &format!("| `{}` | `{}` | {default} | {searched} |\n", target.name, bug.name);
         }
         let total = |searches: bool| {
-            self.sides.iter().filter(|side| side.searches == searches).map(|side| side.runs).sum::<u32>()
+            self.sides
+                .iter()
+                .filter(|side| side.plans.is_some() == searches)
+                .map(|side| side.runs)
+                .sum::<u32>()
         };
         table
             + &format!(
@@ -189,7 +202,10 @@ impl Campaign for Comparison<'_> {
         side.runs += 1;
         side.seconds += began.elapsed().as_secs_f64();
         side.found = ran.anomalies.iter().any(|anomaly| side.bug.anomalies.contains(&&**anomaly));
-        let what = if side.searches { "search" } else { "default schedule" };
+        if let (Some(plans), Some(proposal)) = (&mut side.plans, side.proposal.take()) {
+            plans.explorer.observe(&proposal.lesson(Observed::read(out).events));
+        }
+        let what = if side.plans.is_some() { "search" } else { "default schedule" };
         let found = if side.found { "found" } else { "not found" };
         eprint(&format!("{} with {}, {what}, run {}: {found}", side.target.name, side.bug.name, side.runs));
         runs::discard(out);

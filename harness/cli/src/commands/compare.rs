@@ -81,7 +81,7 @@ fn run_both(args: &CompareArgs) -> anyhow::Result<Option<[PathBuf; 2]>> {
             turns.push_back(Job { id, arguments, out: folders[turn].join(format!("seed-{seed}")) });
         }
     }
-    if carry_out(&mut InTurn(turns), 1)? {
+    if carry_out(&mut InTurn(turns), Some(1))? {
         eprint(&format!("ordeal: interrupted; the runs so far are in {}", dir.display()));
         return Ok(None);
     }

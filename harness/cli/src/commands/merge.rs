@@ -70,11 +70,9 @@ fn combine(parts: Vec<Part>) -> anyhow::Result<Exit> {
     let mut all: Option<Found> = None;
     for Part { dir, contents, .. } in parts {
         let Contents::Search(mut found) = contents else { continue };
-        for violation in &mut found.violations.found {
-            violation.smallest.run = dir.join(&violation.smallest.run).display().to_string();
-        }
+        found.locate(&dir);
         match &mut all {
-            Some(all) => all.violations.merge(found.violations),
+            Some(all) => all.merge(found),
             None => all = Some(found),
         }
     }

@@ -13,7 +13,7 @@ use ordeal_report::plain;
 use crate::args::RepeatArgs;
 use crate::exit::{Exit, UsageError, eprint, print};
 use crate::progress::Counted;
-use crate::runs::{self, Campaign, Job, Next, Ran, Source, carry_out, parallel_runs, why_not_run};
+use crate::runs::{self, Campaign, Job, Next, Ran, Source, carry_out, why_not_run};
 use crate::{index, stamp};
 
 pub(crate) fn main(args: &RepeatArgs) -> anyhow::Result<Exit> {
@@ -37,7 +37,7 @@ pub(crate) fn main(args: &RepeatArgs) -> anyhow::Result<Exit> {
         counts: Counts::default(),
         progress,
     };
-    let interrupted = carry_out(&mut repeat, parallel_runs(args.jobs));
+    let interrupted = carry_out(&mut repeat, args.jobs);
     repeat.progress.finish();
     interrupted?;
     match args.out {

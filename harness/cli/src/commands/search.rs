@@ -1,32 +1,45 @@
-//! `ordeal search`: runs many different plans, and collects the distinct violations.
+//! `ordeal search`: runs many different plans, collects the distinct violations, and shrinks them.
 //!
-//! [`ordeal_campaign::Variation`] chooses how runs differ. Only the smallest run of each anomaly is kept. `search.json`
-//! is updated after every run, so a crash of the machine loses no results.
+//! [`ordeal_campaign::explore`] chooses the runs. Only the smallest run of each anomaly is kept. The results are saved
+//! after every run, so a search can continue after a crash of the machine.
 
 pub(super) mod found;
+mod journal;
+pub(super) mod observed;
+pub(super) mod plans;
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use ordeal_campaign::{Example, Variation, Violations};
+use ordeal_campaign::explore::{Proposal, Tactic};
+use ordeal_campaign::{Example, Violations};
 use ordeal_core::{Finding, Judgement, Plan, Verdict};
 use ordeal_report::plain;
 
-use self::found::Found;
-use crate::args::{Rate, SearchArgs, run_arguments};
+use self::found::{Explored, Found, Shrunk};
+use self::journal::Entry;
+use self::observed::Observed;
+use self::plans::Plans;
+use super::shrink;
+use crate::args::{SearchArgs, ShrinkArgs, run_arguments};
 use crate::exit::{Exit, UsageError, eprint, print, usage};
-use crate::resolve::resolve;
-use crate::runs::{self, Campaign, Job, Next, Ran, carry_out, parallel_runs, why_not_run};
+use crate::resolve::read_plan;
+use crate::runs::{self, Campaign, Job, Next, Ran, carry_out, why_not_run};
 use crate::{index, stamp};
 
 /// The search ends after this many consecutive runs that cannot be carried out.
 const FAILURES: u32 = 5;
+/// If there are violations, this part of the budget is for shrinking them.
+const FOR_SHRINKING: f64 = 0.25;
+/// The least time in which a violation can be shrunk, and the most that it gets.
+const SHRINK_TIME: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(600));
+/// The share of runs in which a shrunk plan must fail. It is low, because what only a search finds is rare.
+const SHRUNK_RATE: f64 = 0.5;
 
 pub(crate) fn main(args: &SearchArgs) -> anyhow::Result<Exit> {
-    let words = words(args);
-    let run = run_arguments(&words)?;
+    let run = run_arguments(words(args))?;
     let given = run.plan.is_some()
         || run.cluster.out.is_some()
         || run.cluster.seed.is_some()
@@ -36,44 +49,20 @@ pub(crate) fn main(args: &SearchArgs) -> anyhow::Result<Exit> {
             "`search` sets these itself: leave out --plan, --out, --seed, --for, --dry-run and --stop-at-violation",
         );
     }
-    let what = resolve(&run.request())?.plan;
     let dir = args.out.clone().unwrap_or_else(|| Path::new("results/search").join(stamp::now()));
-    if dir.exists() {
-        return usage(format!("{} exists already: use another --out", dir.display()));
-    }
-    std::fs::create_dir_all(&dir).map_err(|e| UsageError(format!("{}: {e}", dir.display())))?;
-    eprint(&format!(
-        "ordeal: searching {} on {} for {} s, in {}",
-        what.workload,
-        what.target,
-        args.budget.as_secs(),
-        dir.display()
-    ));
-    let mut search = Search {
-        words,
-        dir: dir.clone(),
-        first_seed: args.seed,
-        next_seed: args.seed,
-        began: Instant::now(),
-        budget: args.budget,
-        found: Found {
-            what: args_in_words(args),
-            shard: args.shard,
-            seconds: 0,
-            violations: Violations::default(),
-        },
-        plans: HashMap::new(),
-        failures: 0,
-    };
-    search.found.save(&dir)?;
-    carry_out(&mut search, parallel_runs(args.jobs))?;
-    search.found.seconds = search.began.elapsed().as_secs();
-    search.found.save(&dir)?;
+    let mut search = Search::open(args, dir.clone(), Plans::new(run.request(), args.shard)?)?;
+    let (Plan { workload, target, .. }, left_s) = (&search.plans.sample, search.time_left().as_secs());
+    eprint(&format!("ordeal: searching {workload} on {target} for {left_s} s, in {}", dir.display()));
+    let interrupted = carry_out(&mut search, args.jobs)? || search.shrink()?;
+    search.save()?;
     match args.out {
         None => index::update_above(&dir),
         Some(_) => index::update_around(&dir),
     }
     print(&plain(&search.found.text(&dir)));
+    if interrupted {
+        eprint(&format!("ordeal: interrupted; the same command with --out {} continues", dir.display()));
+    }
     Ok(search.found.exit())
 }
 
@@ -87,51 +76,127 @@ fn words(args: &SearchArgs) -> Vec<String> {
     words
 }
 
-/// Identifies the search; equal in all its parts.
-fn args_in_words(args: &SearchArgs) -> String {
-    format!("{} from seed {}", words(args).join(" "), args.seed)
-}
-
-/// The plan of the run with this seed, with these arguments of `ordeal run`.
-pub(super) fn plan(words: &[String], seed: u64) -> anyhow::Result<Plan> {
-    let variation = Variation::new(seed);
-    let more =
-        ["--seed".to_owned(), seed.to_string(), "--for".to_owned(), format!("{}ms", variation.drawn_ms())];
-    let run = run_arguments(words.iter().chain(&more))?;
-    let mut plan = variation.of(resolve(&run.request())?.plan);
-    // Settings given by the user stay.
-    plan.keys = run.cluster.keys.unwrap_or(plan.keys);
-    plan.warmup_ms = run.warmup.map_or(plan.warmup_ms, |time| time.as_millis() as u64);
-    if let Some(Rate(rate)) = run.cluster.rate {
-        plan.rate = rate;
-    }
-    Ok(plan)
-}
-
-struct Search {
-    words: Vec<String>,
+struct Search<'a> {
+    args: &'a SearchArgs,
     dir: PathBuf,
-    first_seed: u64,
+    plans: Plans,
     next_seed: u64,
+    /// How long it ran before it was interrupted, and when it continued.
+    earlier: Duration,
     began: Instant,
-    budget: Duration,
     found: Found,
-    /// The plans of the runs in progress.
-    plans: HashMap<u64, Plan>,
+    /// The runs in progress.
+    running: HashMap<u64, (Proposal, Plan)>,
     /// Consecutive runs that could not be carried out.
     failures: u32,
 }
 
-impl Search {
-    /// Adds a run, and keeps its directory only if it is the smallest with some anomaly.
-    fn add(&mut self, seed: u64, ran: &Ran, plan: &Plan, out: &Path) {
-        let after_s = self.began.elapsed().as_secs();
-        let name = seed.to_string();
+impl<'a> Search<'a> {
+    /// Begins a search in a new directory, or continues the same search in an existing one.
+    fn open(args: &'a SearchArgs, dir: PathBuf, mut plans: Plans) -> anyhow::Result<Self> {
+        let what = format!("{} from seed {}", words(args).join(" "), args.seed);
+        let earlier = std::fs::read_to_string(dir.join(found::FILE)).ok().and_then(|text| Found::read(&text));
+        let found = match earlier {
+            Some(found)
+                if (&found.what, found.shard) == (&what, args.shard)
+                    && !found.explored.schedule.is_empty() =>
+            {
+                found
+            }
+            _ if dir.exists() => {
+                return usage(format!(
+                    "{} exists already, and does not hold this search: use another --out",
+                    dir.display()
+                ));
+            }
+            _ => {
+                let kinds = plans.sample.fault_kinds.iter().map(|kind| (kind.clone(), 0)).collect();
+                let explored = Explored { schedule: plans.faults().to_owned(), kinds, ..Explored::default() };
+                Found { what, shard: args.shard, seconds: 0, violations: Violations::default(), explored }
+            }
+        };
+        std::fs::create_dir_all(&dir).map_err(|e| UsageError(format!("{}: {e}", dir.display())))?;
+        found.save(&dir)?;
+        let runs = journal::read(&dir)?;
+        runs.iter().for_each(|run| plans.explorer.observe(&run.lesson));
+        Ok(Search {
+            args,
+            dir,
+            plans,
+            next_seed: runs.iter().map(|run| run.seed.saturating_add(1)).fold(args.seed, u64::max),
+            earlier: Duration::from_secs(found.seconds),
+            began: Instant::now(),
+            found,
+            running: HashMap::new(),
+            failures: 0,
+        })
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.earlier + self.began.elapsed()
+    }
+
+    fn time_left(&self) -> Duration {
+        self.args.budget.saturating_sub(self.elapsed())
+    }
+
+    fn save(&mut self) -> anyhow::Result<()> {
+        (self.found.seconds, self.found.explored.events) =
+            (self.elapsed().as_secs(), self.plans.explorer.events());
+        self.found.save(&self.dir)
+    }
+
+    /// The first anomaly of each group that is still to be shrunk, with its smallest run.
+    fn to_shrink(&self) -> Vec<(String, String)> {
+        let firsts = self.found.groups().into_iter().map(|group| group[0]).filter(|_| !self.args.no_shrink);
+        let left = firsts.filter(|first| !self.found.explored.shrunk.contains_key(&first.anomaly));
+        left.map(|first| (first.anomaly.clone(), first.smallest.run.clone())).collect()
+    }
+
+    /// Confirms and shrinks violations in the time that is left. Returns whether it was interrupted.
+    fn shrink(&mut self) -> anyhow::Result<bool> {
+        let (violations, (least, most)) = (self.to_shrink(), SHRINK_TIME);
+        for (done, (anomaly, run)) in violations.iter().enumerate() {
+            if self.time_left() < least {
+                break;
+            }
+            let out = format!("{run}-shrunk-{done}");
+            let args = ShrinkArgs {
+                dir: self.dir.join(run),
+                anomaly: Some(anomaly.clone()),
+                failure_rate: SHRUNK_RATE,
+                budget: (self.time_left() / (violations.len() - done) as u32).clamp(least, most),
+                jobs: self.args.jobs,
+                out: Some(self.dir.join(&out)),
+                run: Vec::new(),
+            };
+            match shrink::shrink(&args) {
+                Ok((_, true)) => return Ok(true),
+                Ok((result, false)) => {
+                    let faults = read_plan(&self.dir.join(&out).join("plan.json"))?.all_fault_kinds();
+                    let shrunk =
+                        Shrunk { run: out, summary: result.summary, faults: faults.into_iter().collect() };
+                    self.found.explored.shrunk.insert(anomaly.clone(), shrunk);
+                    self.save()?;
+                }
+                Err(error) => eprint(&plain(&format!("ordeal: `{anomaly}` was not shrunk: {error:#}"))),
+            }
+        }
+        Ok(false)
+    }
+
+    /// Adds a decided run, and keeps its directory only if it is the smallest with some anomaly.
+    fn add(&mut self, entry: &Entry, ran: &Ran, plan: &Plan, out: &Path) {
+        let (name, after_s) = (entry.seed.to_string(), entry.after_s);
         let seen = ran.anomalies.iter().map(|anomaly| {
             let headline = headline(&ran.judgement, anomaly);
             (anomaly.clone(), Example::new(name.clone(), headline, plan))
         });
-        let violations = &mut self.found.violations;
+        let Found { violations, explored, .. } = &mut self.found;
+        if !ran.anomalies.is_empty() {
+            explored.failures.add(ran.anomalies.iter().cloned().collect(), entry.faults.clone());
+        }
+        entry.faults.iter().for_each(|kind| *explored.kinds.entry(kind.clone()).or_default() += 1);
         let before: Vec<String> = violations.found.iter().map(|known| known.smallest.run.clone()).collect();
         for anomaly in violations.add(seen.collect(), after_s) {
             eprint(&format!("{after_s:>5} s  found `{anomaly}`, in {}", out.display()));
@@ -153,23 +218,27 @@ fn headline(judgement: &Judgement, anomaly: &str) -> String {
     ordeal_report::headline(one.as_ref().unwrap_or(judgement)).unwrap_or_default()
 }
 
-impl Campaign for Search {
+impl Campaign for Search<'_> {
     type Id = u64;
 
     fn next(&mut self) -> anyhow::Result<Next<u64>> {
-        if self.began.elapsed() >= self.budget {
+        let reserved = Some(self.args.budget.mul_f64(FOR_SHRINKING)).filter(|time| *time >= SHRINK_TIME.0);
+        let needed = SHRINK_TIME.1 * self.to_shrink().len() as u32;
+        if self.time_left() <= reserved.unwrap_or_default().min(needed) {
             return Ok(Next::Done);
         }
-        while self.found.shard.is_some_and(|shard| !shard.has(self.next_seed - self.first_seed)) {
+        while self.args.shard.is_some_and(|shard| !shard.has(self.next_seed - self.args.seed)) {
             self.next_seed += 1;
         }
         let seed = self.next_seed;
         self.next_seed += 1;
-        let plan = plan(&self.words, seed)?;
+        let (proposal, plan) = self.plans.next(seed)?;
         let out = self.dir.join(seed.to_string());
+        // It may be left from a search that was killed.
+        runs::discard(&out);
         let file = out.with_extension("json");
         std::fs::write(&file, plan.to_json()).with_context(|| file.display().to_string())?;
-        self.plans.insert(seed, plan);
+        self.running.insert(seed, (proposal, plan));
         let arguments = ["--plan".into(), file.into_os_string()];
         let stop = ["--stop-at-violation", "--skip-final-reads", "found"].map(Into::into);
         Ok(Next::Run(Job { id: seed, arguments: arguments.into_iter().chain(stop).collect(), out }))
@@ -177,26 +246,47 @@ impl Campaign for Search {
 
     fn ended(&mut self, seed: u64, out: &Path, interrupted: bool) -> anyhow::Result<()> {
         let _ = std::fs::remove_file(out.with_extension("json"));
-        let Some(plan) = self.plans.remove(&seed) else { return Ok(()) };
-        let Some(ran) = Ran::read(out) else {
+        let Some((proposal, plan)) = self.running.remove(&seed) else { return Ok(()) };
+        let Some(ran) = Ran::read(out).filter(|ran| !interrupted || !ran.anomalies.is_empty()) else {
             let why = why_not_run(out);
             runs::discard(out);
-            self.failures += u32::from(!interrupted);
-            if self.failures >= FAILURES {
-                anyhow::bail!("{FAILURES} runs in a row could not be carried out: {why}");
+            if !interrupted {
+                self.failures += 1;
+                self.found.violations.undecided += 1;
+                eprint(&plain(&format!(
+                    "{:>5} s  run {seed} could not be carried out: {why}",
+                    self.elapsed().as_secs()
+                )));
             }
+            anyhow::ensure!(
+                self.failures < FAILURES,
+                "{FAILURES} runs in a row could not be carried out: {why}"
+            );
             return Ok(());
         };
         self.failures = 0;
         let _ = std::fs::remove_file(runs::log(out));
-        let valid = ran.judgement.verdict == Verdict::Valid;
-        if valid || !ran.anomalies.is_empty() {
-            self.add(seed, &ran, &plan, out);
+        let (Observed { faults, events }, is_independent) =
+            (Observed::read(out), proposal.tactic == Tactic::Random);
+        let entry = Entry {
+            seed,
+            after_s: self.elapsed().as_secs(),
+            verdict: ran.judgement.verdict,
+            headline: ordeal_report::headline(&ran.judgement),
+            anomalies: journal::anomalies(&ran.judgement),
+            faults,
+            settings: proposal.options.clone().into_iter().chain(proposal.promise.clone()).collect(),
+            lesson: proposal.lesson(events),
+        };
+        self.plans.explorer.observe(&entry.lesson);
+        journal::append(&self.dir, &entry)?;
+        if entry.verdict == Verdict::Valid || !ran.anomalies.is_empty() {
+            self.found.explored.independent_runs += u32::from(is_independent);
+            self.add(&entry, &ran, &plan, out);
         } else {
-            self.found.violations.undecided += u32::from(!interrupted);
+            self.found.violations.undecided += 1;
             runs::discard(out);
         }
-        self.found.seconds = self.began.elapsed().as_secs();
-        self.found.save(&self.dir)
+        self.save()
     }
 }

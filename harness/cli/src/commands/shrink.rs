@@ -19,7 +19,7 @@ use ordeal_campaign::{Candidate, Decided, Moment, Next as Proposed, Outcome, Set
 use self::journal::{Begun, Journal};
 use crate::args::ShrinkArgs;
 use crate::exit::{Exit, eprint, print, usage};
-use crate::runs::{self, Campaign, Job, Next, Ran, Source, carry_out, parallel_runs, why_not_run};
+use crate::runs::{self, Campaign, Job, Next, Ran, Source, carry_out, why_not_run};
 use crate::terminal::argument;
 use crate::{index, stamp};
 
@@ -31,13 +31,20 @@ const BROKEN: u32 = 3;
 const FOR_MEASURING: f64 = 0.2;
 
 pub(crate) fn main(args: &ShrinkArgs) -> anyhow::Result<Exit> {
+    let (found, interrupted) = shrink(args)?;
+    print(&found.text);
+    Ok(if found.fails && !interrupted { Exit::Valid } else { Exit::Undecided })
+}
+
+/// Shrinks a run. Also returns whether it was interrupted.
+pub(super) fn shrink(args: &ShrinkArgs) -> anyhow::Result<(result::Found, bool)> {
     let source = Source::read(&args.dir)?;
     let begun = begin(args, &source)?;
     let dir = args.out.clone().unwrap_or_else(|| Path::new("results/shrink").join(stamp::now()));
     let journal = Journal::open(&dir, &begun)?;
     eprint(&format!("ordeal: shrinking {} in {}", args.dir.display(), dir.display()));
     let settings = Settings { bound: args.failure_rate, measured: MEASURED };
-    let jobs = parallel_runs(args.jobs);
+    let jobs = args.jobs.map_or_else(runs::cores, usize::from);
     let mut search = Search {
         shrinker: Shrinker::new(begun.plan.clone(), begun.seen, settings),
         journal,
@@ -62,17 +69,16 @@ pub(crate) fn main(args: &ShrinkArgs) -> anyhow::Result<Exit> {
         argument(&dir)
     );
     let interrupted =
-        carry_out(&mut search, jobs).with_context(|| format!("the search stopped, and {again}"))?;
+        carry_out(&mut search, args.jobs).with_context(|| format!("the search stopped, and {again}"))?;
     let found = result::write(&search, &args.dir)?;
     match args.out {
         None => index::update_above(&dir),
         Some(_) => index::update_around(&dir),
     }
-    print(&found.text);
     if interrupted {
         eprint(&format!("ordeal: interrupted; {again}"));
     }
-    Ok(if found.fails && !interrupted { Exit::Valid } else { Exit::Undecided })
+    Ok((found, interrupted))
 }
 
 /// The plan to shrink, and the anomaly that must remain.

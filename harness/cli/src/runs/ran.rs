@@ -64,6 +64,12 @@ impl Ran {
     }
 }
 
+/// Whether the harness of a run did not get its turn in time.
+pub(super) fn has_stalled(run: &Path) -> bool {
+    let is_stall = |finding: &Finding| finding.checker == ordeal_judge::STALLS;
+    judge::read_verdict(&RunDir::open(run)).is_ok_and(|file| file.judgement.findings.iter().any(is_stall))
+}
+
 /// The anomaly that ended the load early. The verdict only names it if the final reads were skipped.
 fn stopped_at(run: &Path) -> Option<String> {
     let mut found = None;

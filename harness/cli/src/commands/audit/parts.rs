@@ -17,7 +17,8 @@ pub(in crate::commands) const FILE: &str = "audit.json";
 /// The settings of an audit, as stored in [`FILE`].
 pub(super) fn settings(args: &AuditArgs, build: &str) -> Value {
     json!({
-        "for_ms": args.duration.as_millis() as u64,
+        "for_ms": args.load_time().map(|time| time.as_millis() as u64),
+        "blind": args.blind,
         "faults": args.faults,
         "build": build,
         "targets": args.targets,
@@ -40,12 +41,13 @@ fn arguments(settings: &Value) -> Option<AuditArgs> {
         bugs: texts("bugs")?,
         sound: settings["sound"].as_bool()?,
         faults: texts("faults")?,
-        duration: Duration::from_millis(settings["for_ms"].as_u64()?),
+        blind: settings["blind"] == true,
+        duration: settings["for_ms"].as_u64().map(Duration::from_millis),
         runs: u32::try_from(settings["runs"].as_u64()?).ok()?,
         seed: settings["seed"].as_u64()?,
         all_runs: settings["all_runs"].as_bool()?,
         shard: settings["shard"].as_str().map(shard).transpose().ok()?,
-        jobs: 1,
+        jobs: None,
         out: None,
         table: None,
         summaries: Summaries { junit: None, markdown: None },
@@ -77,6 +79,6 @@ pub(in crate::commands) fn merge(dirs: &[&Path], settings: &Value) -> anyhow::Re
         let runs: Vec<_> = super::settings(&args).seeds().filter_map(ran).collect();
         rows.push((candidate.subject, runs));
     }
-    print(&audit::markdown(args.duration, super::settings(&args), &rows));
+    print(&super::table(&args, &rows));
     Ok(Exit::of(audit::verdict(&rows), false))
 }

@@ -77,7 +77,7 @@ pub(super) fn candidates(args: &AuditArgs) -> anyhow::Result<Vec<Candidate>> {
         for bug in target.bugs {
             if args.bugs.is_empty() || args.bugs.iter().any(|name| name == bug.name) {
                 let name = format!("{}-{}", target.name, bug.name);
-                add(target, Some(bug), Some(bug.faults.to_owned()), name);
+                add(target, Some(bug), (!args.blind).then(|| bug.faults.to_owned()), name);
             }
         }
     }

@@ -1,9 +1,11 @@
 //! The results of a search, or of a part of one, as a file and as text.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use ordeal_campaign::{Shard, Violations};
-use ordeal_report::count;
+use ordeal_campaign::{Failures, Shard, Share, Violation, Violations};
+use ordeal_report::{count, shell_word};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::args::shard;
@@ -19,60 +21,140 @@ pub(in crate::commands) struct Found {
     pub(in crate::commands) what: String,
     pub(in crate::commands) shard: Option<Shard>,
     /// How long the search took.
-    pub(in crate::commands) seconds: u64,
-    pub(in crate::commands) violations: Violations,
+    pub(super) seconds: u64,
+    pub(super) violations: Violations,
+    pub(super) explored: Explored,
+}
+
+/// What the search has tried, and what it knows about its failures.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Explored {
+    /// The decided runs that were drawn at random. Only they bound the failure rate.
+    pub(super) independent_runs: u32,
+    /// The faults of the search, in the syntax of `--faults`.
+    pub(super) schedule: String,
+    /// In how many runs each kind of fault took effect.
+    pub(super) kinds: BTreeMap<String, u32>,
+    /// The number of events that were seen, and of those at which a fault was aimed.
+    pub(super) events: (usize, usize),
+    pub(super) failures: Failures,
+    /// By anomaly.
+    pub(super) shrunk: BTreeMap<String, Shrunk>,
+}
+
+/// The result of `shrink` for a violation.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Shrunk {
+    /// Its directory.
+    pub(super) run: String,
+    /// Its faults, and how often they fail.
+    pub(super) summary: String,
+    pub(super) faults: BTreeSet<String>,
 }
 
 impl Found {
-    pub(in crate::commands) fn save(&self, dir: &Path) -> anyhow::Result<()> {
-        let Found { what, shard, seconds, violations } = self;
-        let shard = shard.map(|shard| shard.to_string());
-        let all = json!({ "what": what, "shard": shard, "seconds": seconds, "found": violations.to_json() });
+    pub(super) fn save(&self, dir: &Path) -> anyhow::Result<()> {
+        let Found { what, shard, seconds, violations, explored } = self;
+        let (shard, found) = (shard.map(|shard| shard.to_string()), violations.to_json());
+        let all =
+            json!({ "what": what, "shard": shard, "seconds": seconds, "found": found, "explored": explored });
         judge::replace(&dir.join(FILE), format!("{all:#}\n").as_bytes())
     }
 
     /// Reads what [`Found::save`] wrote; `None` if it is something else.
     pub(in crate::commands) fn read(text: &str) -> Option<Found> {
         let value: Value = serde_json::from_str(text).ok()?;
+        let violations = Violations::from_json(&value["found"])?;
+        // Earlier versions drew all runs at random.
+        let earlier = Explored { independent_runs: violations.runs, ..Explored::default() };
         Some(Found {
             what: value["what"].as_str()?.to_owned(),
             shard: value["shard"].as_str().map(shard).transpose().ok()?,
             seconds: value["seconds"].as_u64()?,
-            violations: Violations::from_json(&value["found"])?,
+            violations,
+            explored: Option::deserialize(&value["explored"]).ok()?.unwrap_or(earlier),
         })
     }
 
-    /// All violations with their smallest runs, which are in this directory.
+    /// Makes the paths of its runs relative to the folder that has this directory of the search.
+    pub(in crate::commands) fn locate(&mut self, dir: &Path) {
+        let smallest = self.violations.found.iter_mut().map(|violation| &mut violation.smallest.run);
+        for run in smallest.chain(self.explored.shrunk.values_mut().map(|shrunk| &mut shrunk.run)) {
+            *run = dir.join(&*run).display().to_string();
+        }
+    }
+
+    /// Adds another part of the search.
+    pub(in crate::commands) fn merge(&mut self, other: Found) {
+        let (ours, theirs) = (&mut self.explored, other.explored);
+        ours.independent_runs = ours.independent_runs.saturating_add(theirs.independent_runs);
+        for (kind, runs) in theirs.kinds {
+            ours.kinds.entry(kind).and_modify(|ours| *ours = ours.saturating_add(runs)).or_insert(runs);
+        }
+        // Parts see nearly the same events, and strike at different ones.
+        let known = ours.events.0.max(theirs.events.0);
+        ours.events = (known, ours.events.1.saturating_add(theirs.events.1).min(known));
+        ours.failures.merge(theirs.failures);
+        ours.shrunk.extend(theirs.shrunk);
+        self.violations.merge(other.violations);
+    }
+
+    /// The violations that occur together, the most frequent of each group first.
+    pub(super) fn groups(&self) -> Vec<Vec<&Violation>> {
+        self.explored.failures.group(&self.violations)
+    }
+
+    /// All violations with their smallest runs, which are in this directory, and what was tried.
     pub(in crate::commands) fn text(&self, dir: &Path) -> String {
-        let Violations { runs, undecided, found, .. } = &self.violations;
-        let share = self.violations.share();
+        let (Violations { runs, undecided, .. }, groups) = (&self.violations, self.groups());
+        let (share, independent) =
+            (self.violations.share(), Share { hits: 0, runs: self.explored.independent_runs });
         let undecided =
             if *undecided > 0 { format!(" {undecided} more runs were undecided.") } else { String::new() };
-        if found.is_empty() {
-            return match runs {
-                0 => format!("No run came to a verdict.{undecided}\n"),
-                _ if self.exit() == Exit::Undecided => {
-                    format!("{share} runs fail.{undecided} That is too many to call the search a pass.\n")
-                }
-                _ => format!("{share} runs fail; the failure rate is {}.{undecided}\n", share.in_words()),
-            };
+        let first = match (groups.len() as u64, runs) {
+            (0, 0) => format!("No run came to a verdict.{undecided}"),
+            (0, _) if self.exit() == Exit::Undecided => {
+                format!("{share} runs fail.{undecided} That is too many to call the search a pass.")
+            }
+            (0, _) if independent.runs == 0 => format!("{share} runs fail.{undecided}"),
+            (0, _) => format!(
+                "{share} runs fail; by the {} drawn at random, the failure rate is {}.{undecided}",
+                independent.runs,
+                independent.in_words()
+            ),
+            (distinct, _) => {
+                format!("{} in {runs} runs; {share} fail.{undecided}", count(distinct, "distinct violation"))
+            }
+        };
+        let groups: String = groups.iter().map(|group| self.group_text(group, dir)).collect();
+        format!("{first}\n{groups}{}", self.explored.text())
+    }
+
+    fn group_text(&self, group: &[&Violation], dir: &Path) -> String {
+        let Violation { anomaly, runs, smallest, .. } = group[0];
+        let first_s = group.iter().map(|violation| violation.first_s).min().unwrap_or(0);
+        let mut lines = vec![smallest.headline.clone()];
+        let others: Vec<String> = group[1..].iter().map(|other| format!("`{}`", other.anomaly)).collect();
+        lines.extend((!others.is_empty()).then(|| format!("occurs together with {}", others.join(", "))));
+        let needed = match self.explored.shrunk.get(anomaly) {
+            Some(Shrunk { run, summary, faults }) => {
+                lines.push(format!("{summary} See {}", argument(dir.join(run))));
+                Some(("needs", faults.clone()))
+            }
+            None => {
+                let (faults, load_s) = (count(smallest.faults, "fault"), smallest.load_ms as f64 / 1e3);
+                let run = argument(dir.join(&smallest.run));
+                lines.push(format!("smallest plan: {faults}, {load_s:.1} s of load; ordeal shrink {run}"));
+                self.explored.failures.common_faults(anomaly).map(|faults| ("every failing run had", faults))
+            }
+        };
+        if let Some((words, faults)) = needed.filter(|(_, faults)| !faults.is_empty()) {
+            let faults = Vec::from_iter(faults);
+            let without = shell_word(&format!("{}; -{}", self.explored.schedule, faults.join(", -")));
+            lines.push(format!("{words} {}; to leave that out: --faults {without}", faults.join(", ")));
         }
-        let distinct = count(found.len() as u64, "distinct violation");
-        let mut text = format!("{distinct} in {runs} runs; {share} fail.{undecided}\n");
-        for violation in found {
-            let smallest = &violation.smallest;
-            text += &format!(
-                "\n`{}` in {}, first after {} s\n   {}\n   smallest plan: {}, {:.1} s of load; ordeal shrink {}\n",
-                violation.anomaly,
-                count(violation.runs.into(), "run"),
-                violation.first_s,
-                smallest.headline,
-                count(smallest.faults, "fault"),
-                smallest.load_ms as f64 / 1e3,
-                argument(dir.join(&smallest.run)),
-            );
-        }
-        text
+        let lines: String = lines.iter().map(|line| format!("   {line}\n")).collect();
+        format!("\n`{anomaly}` in {}, first after {first_s} s\n{lines}", count((*runs).into(), "run"))
     }
 
     pub(in crate::commands) fn exit(&self) -> Exit {
@@ -81,5 +163,27 @@ impl Found {
             all if all.share().is_representative(all.undecided) => Exit::Valid,
             _ => Exit::Undecided,
         }
+    }
+}
+
+impl Explored {
+    fn text(&self) -> String {
+        if self.kinds.is_empty() {
+            return String::new();
+        }
+        let (tried, untried): (Vec<_>, Vec<_>) = self.kinds.iter().partition(|(_, runs)| **runs > 0);
+        let tried: Vec<String> = tried.iter().map(|(kind, runs)| format!("{kind} {runs}")).collect();
+        let untried: Vec<&str> = untried.iter().map(|(kind, _)| kind.as_str()).collect();
+        let (known, struck) = self.events;
+        let mut text = format!(
+            "\nRuns by kind of fault: {}.\n",
+            if tried.is_empty() { "none".into() } else { tried.join(", ") }
+        );
+        if !untried.is_empty() {
+            text += &format!("Not yet tried: {}.\n", untried.join(", "));
+        }
+        text + &format!(
+            "Faults were aimed at {struck} of {known} events seen (log lines, calls on files, elections).\n"
+        )
     }
 }

@@ -19,7 +19,9 @@ const BEFORE_SHARING: &str = "Before you share this directory, check it for secr
                               arguments of faults, and the nodes' logs and data.";
 
 /// The summary of the result.
-pub(super) struct Found {
+pub(in crate::commands) struct Found {
+    /// The faults, and how often they fail.
+    pub(in crate::commands) summary: String,
     pub(super) text: String,
     /// Whether the result fails as often as requested.
     pub(super) fails: bool,
@@ -52,8 +54,8 @@ pub(super) fn write(search: &Search, original: &Path) -> anyhow::Result<Found> {
         report = ordeal_report::markdown(&judged.judged(&dir));
     }
     let (at, anomaly) = (search.dir.display(), &search.anomaly);
-    let mut text = format!("{}: {share} runs fail with `{anomaly}`.\n", sentence::faults(plan, &faults));
-    text += &format!("{}; {}\n", share.in_words(), size(plan));
+    let first = format!("{}: {share} runs fail with `{anomaly}`.", sentence::faults(plan, &faults));
+    let mut text = format!("{first}\n{}; {}\n", share.in_words(), size(plan));
     let bound = search.shrinker.settings().bound;
     let shortfall = shortfall(best.measured.share(), bound);
     if let Some(why) = &shortfall {
@@ -76,7 +78,7 @@ pub(super) fn write(search: &Search, original: &Path) -> anyhow::Result<Found> {
         "{text}Run again: ordeal run --plan {}\nReport: {at}/report.html\n{BEFORE_SHARING}\n",
         argument(dir.plan())
     );
-    Ok(Found { text: plain(&text).into_owned(), fails: shortfall.is_none() })
+    Ok(Found { summary: first, text: plain(&text).into_owned(), fails: shortfall.is_none() })
 }
 
 /// Why the measuring runs do not show that the result fails often enough; `None` if they do, however the missing ones

@@ -1,0 +1,130 @@
+//! The kinds of fault of a search, what each is good for, and how often it is drawn.
+
+use ordeal_core::{Effect, Effects, FaultStep, Rng};
+use serde_json::Value;
+
+/// How often the kinds with each effect are drawn, all together. A kind belongs to the first effect that it has. Crashes
+/// and partitions find most bugs.
+const WEIGHTS: [(Effect, f64); 12] = [
+    (Effect::DataDamaged, 2.0),
+    (Effect::VersionChanged, 1.5),
+    (Effect::Leaves, 1.0),
+    (Effect::Joins, 1.0),
+    (Effect::Stopped, 4.0),
+    (Effect::Operated, 2.5),
+    (Effect::LinkCut, 2.0),
+    (Effect::Suspended, 1.0),
+    (Effect::ClockWrong, 1.2),
+    (Effect::Slowed, 1.2),
+    (Effect::LinkDegraded, 1.0),
+    (Effect::Starved, 0.6),
+];
+/// Among the kinds with its effect, one of the default faults is drawn this much more often.
+const USUAL: f64 = 3.0;
+
+/// A kind of fault that a search may inject.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct FaultKind {
+    /// Its name.
+    pub name: String,
+    /// Whether the search may choose its nodes, because the user gave no arguments.
+    pub is_free: bool,
+    /// Whether a node can be stopped while it is active there.
+    pub can_overlap: bool,
+    /// Whether it is among the default faults of a run.
+    pub is_usual: bool,
+    effects: Effects,
+    /// Whether it strikes at a call on a file.
+    pub(super) traps_calls: bool,
+}
+
+impl FaultKind {
+    /// The kind of this step, with all flags off.
+    pub fn of(step: &FaultStep) -> Self {
+        FaultKind {
+            name: step.fault.clone(),
+            is_free: false,
+            can_overlap: false,
+            is_usual: false,
+            effects: Effects::of_step(&FaultStep { args: Value::Null, ..step.clone() }),
+            traps_calls: step.args["nth"].is_number(),
+        }
+    }
+
+    /// Whether it has this effect.
+    pub fn has(&self, effect: Effect) -> bool {
+        self.effects.has(effect)
+    }
+
+    fn has_any(&self, effects: &[Effect]) -> bool {
+        effects.iter().any(|&effect| self.has(effect))
+    }
+
+    /// Whether its injections can come in any number and order.
+    pub(super) fn can_repeat(&self) -> bool {
+        !self.has_any(&[Effect::Joins, Effect::Leaves, Effect::VersionChanged])
+    }
+
+    /// Whether it stops or suspends a node at once, for as long as it lasts.
+    pub(super) fn halts_a_node(&self) -> bool {
+        self.is_free
+            && self.can_repeat()
+            && !self.traps_calls
+            && !self.has(Effect::Restarted)
+            && self.has_any(&[Effect::Stopped, Effect::Suspended])
+    }
+
+    pub(super) fn takes_a_node_away(&self) -> bool {
+        self.halts_a_node() || self.is_free && self.has(Effect::LinkCut)
+    }
+
+    /// Whether a system can work under it for a whole run.
+    pub(super) fn can_be_background(&self) -> bool {
+        self.can_overlap && self.has_any(&[Effect::Slowed, Effect::LinkDegraded, Effect::ClockWrong])
+    }
+
+    /// Whether one of the two would keep the other from its nodes.
+    pub(super) fn clashes_with(&self, other: &FaultKind) -> bool {
+        self.name == other.name || self.has(Effect::ClockWrong) && other.has(Effect::ClockWrong)
+    }
+
+    fn class(&self) -> Option<(Effect, f64)> {
+        WEIGHTS.into_iter().find(|(effect, _)| self.has(*effect))
+    }
+
+    /// How often it is drawn from these kinds.
+    pub(super) fn weight(&self, among: &[&FaultKind]) -> f64 {
+        let share = |kind: &FaultKind| if kind.is_usual { USUAL } else { 1.0 };
+        let class: f64 =
+            among.iter().filter(|kind| kind.class() == self.class()).map(|kind| share(kind)).sum();
+        self.class().map_or(1.0, |(_, weight)| weight) * share(self) / class
+    }
+}
+
+/// Draws up to `count` different kinds; those with fewer `tries` more often.
+pub(super) fn draw(
+    kinds: &[&FaultKind],
+    count: usize,
+    rng: &mut Rng,
+    tries: impl Fn(&FaultKind) -> u32,
+) -> Vec<FaultKind> {
+    let mut drawn: Vec<FaultKind> = Vec::new();
+    for _ in 0..count {
+        let left: Vec<&FaultKind> = kinds.iter().copied().filter(|kind| !drawn.contains(kind)).collect();
+        let weight = |kind: &&FaultKind| kind.weight(kinds) / f64::from(1 + tries(kind)).sqrt();
+        drawn.extend(pick(&left, rng, weight).map(|kind| (*kind).clone()));
+    }
+    drawn
+}
+
+/// Draws one of the items, in proportion to its weight.
+pub(super) fn pick<'a, T>(items: &'a [T], rng: &mut Rng, weight: impl Fn(&T) -> f64) -> Option<&'a T> {
+    let weights: Vec<f64> = items.iter().map(weight).collect();
+    let mut left = weights.iter().sum::<f64>() * rng.below(1 << 32) as f64 / (1_u64 << 32) as f64;
+    let is_hit = |weight: &f64| {
+        left -= weight;
+        left < 0.0
+    };
+    weights.iter().position(is_hit).map(|place| &items[place]).or(items.last())
+}

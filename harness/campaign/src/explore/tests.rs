@@ -1,0 +1,131 @@
+use ordeal_core::{Effects, FaultStep, Trigger};
+use serde_json::json;
+
+use super::*;
+
+const KINDS: [&str; 10] = [
+    "kill",
+    "pause",
+    "partition",
+    "action",
+    "slow-disk",
+    "clock-step",
+    "bit-rot",
+    "crash-point",
+    "join",
+    "leave",
+];
+
+fn step(fault: &str, at_ms: u64) -> FaultStep {
+    let args = match fault {
+        "partition" => json!({ "shape": "primary" }),
+        "action" => json!({ "nodes": [0], "action": "backup" }),
+        "crash-point" => json!({ "nodes": [0], "call": "fsync", "nth": 3 }),
+        _ => json!({ "nodes": [at_ms / 1_000 % 3] }),
+    };
+    FaultStep { at_ms, for_ms: 1_000, fault: fault.to_owned(), args, trigger: None }
+}
+
+fn explorer(is_free: bool) -> Explorer {
+    let kind = |name| FaultKind {
+        is_free,
+        can_overlap: ["partition", "action", "slow-disk", "clock-step"].contains(&name),
+        ..FaultKind::of(&step(name, 0))
+    };
+    let options = [("snapshots".to_owned(), vec!["early".to_owned()])].into();
+    Explorer::new(Space { kinds: KINDS.map(kind).into(), nodes: 3, options, ..Space::default() }, None)
+}
+
+/// The plan of a proposal, from drawn faults that follow one another.
+fn plan(proposal: &Proposal) -> Plan {
+    let (kinds, times) = (proposal.kinds(), (0..proposal.drawn_ms - 2_000).step_by(2_000));
+    let faults = kinds.iter().cycle().zip(times).map(|(kind, at_ms)| step(kind, at_ms)).collect();
+    let drawn =
+        Plan { faults, duration_ms: proposal.drawn_ms, nodes: 3, ..Plan::nothing("register", "simulated") };
+    proposal.apply(Plan { fault_kinds: kinds, ..drawn })
+}
+
+/// What a system shows whose compaction logs one line, and whose restarts log many.
+fn events(plan: &Plan) -> BTreeSet<Sighting> {
+    let mut events = BTreeSet::from([(Event::File("rename".to_owned(), "*.tmp".to_owned()), None)]);
+    for step in &plan.faults {
+        let mut log =
+            |text: String, action| events.insert((Event::Log(text), Some((step.fault.clone(), action))));
+        if Effects::of_step(step).has(Effect::Stopped) {
+            (0..100).for_each(|line| _ = log(format!("start {line}"), None));
+        } else if step.fault == "action" {
+            log("compacting".to_owned(), Some("compact".to_owned()));
+        }
+    }
+    events
+}
+
+fn search(explorer: &mut Explorer, runs: u64) -> Vec<(Proposal, Plan, Lesson)> {
+    let run = |seed| {
+        let proposal = explorer.propose(seed);
+        let plan = plan(&proposal);
+        let lesson = proposal.clone().lesson(events(&plan));
+        explorer.observe(&lesson);
+        (proposal, plan, lesson)
+    };
+    (1..=runs).map(run).collect()
+}
+
+#[test]
+fn a_search_tries_every_tactic_kind_and_setting_in_plans_that_are_possible() {
+    let runs = search(&mut explorer(true), 200);
+    let tactics: BTreeSet<Tactic> = runs.iter().map(|run| run.0.tactic).collect();
+    let kinds: BTreeSet<&String> = runs.iter().flat_map(|run| &run.1.fault_kinds).collect();
+    let options: BTreeSet<usize> = runs.iter().map(|run| run.0.options.len()).collect();
+    assert_eq!((tactics.len(), kinds.len(), options.len()), (6, KINDS.len(), 2));
+    for (_, plan, _) in &runs {
+        let has = |kind: &str| plan.faults.iter().any(|step| step.fault == kind);
+        assert!(plan.faults.iter().all(|step| step.at_ms + step.for_ms <= plan.duration_ms), "{plan:?}");
+        assert!(
+            plan.faults.is_sorted_by_key(|step| step.at_ms) && !(has("leave") && has("bit-rot")),
+            "{plan:?}"
+        );
+        let damaged = plan.faults.iter().filter(|step| step.fault == "bit-rot");
+        assert!(
+            damaged.map(|step| step.args["nodes"].to_string()).collect::<BTreeSet<_>>().len() <= 1,
+            "{plan:?}"
+        );
+    }
+}
+
+#[test]
+fn a_rare_event_is_struck_soon_and_its_cause_is_repeated() {
+    let runs = search(&mut explorer(true), 60);
+    let trigger = Some(Trigger::Logged { text: "compacting".to_owned(), node: None });
+    let is_struck = |plan: &Plan| {
+        let has_cause =
+            |at_ms| plan.faults.iter().any(|step| step.at_ms == at_ms && step.args["action"] == "compact");
+        plan.faults.iter().any(|step| step.trigger == trigger && has_cause(step.at_ms))
+    };
+    assert!(runs.iter().any(|run| is_struck(&run.1)));
+    assert!(runs.iter().flat_map(|run| &run.1.faults).any(|step| step.args["path"] == "*.tmp"));
+}
+
+#[test]
+fn faults_with_arguments_of_the_user_get_no_triggers() {
+    for (_, plan, _) in search(&mut explorer(false), 100) {
+        assert!(
+            plan.faults.iter().all(|step| step.trigger.is_none() && step.args["shape"] != "one"),
+            "{plan:?}"
+        );
+    }
+}
+
+#[test]
+fn the_lessons_continue_a_search_but_do_not_change_its_independent_runs() {
+    let (mut first, mut resumed, mut fresh) = (explorer(true), explorer(true), explorer(true));
+    for (.., lesson) in search(&mut first, 50) {
+        resumed.observe(&serde_json::from_value(json!(lesson)).unwrap());
+    }
+    for seed in 51..75 {
+        let (proposal, unaware) = (first.propose(seed), fresh.propose(seed));
+        assert_eq!(plan(&proposal), plan(&resumed.propose(seed)));
+        assert_eq!(proposal.tactic == Tactic::Random, unaware.tactic == Tactic::Random);
+        assert!(proposal.tactic != Tactic::Random || plan(&proposal) == plan(&unaware));
+    }
+}
