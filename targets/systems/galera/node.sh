@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prepares a node, then becomes its server: node.sh DATA_DIR ID IP PEERS
+# Prepares a node, then runs its server: node.sh DATA_DIR ID IP PEERS
 PATH=$PATH:/usr/sbin
 cd "$1" || exit 1
 config=--defaults-file=$1/my.cnf
@@ -19,4 +19,4 @@ elif [ "$2" = n1 ]; then
 else
     mkdir db
 fi
-exec mariadbd "$config" $begin
+exec "$(dirname "$0")/supervise.py" "$@" mariadbd "$config" $begin
