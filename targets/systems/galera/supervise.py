@@ -65,7 +65,7 @@ def main(data_dir: str, name: str, ip: str, peers: str, *command: str) -> None:
     deadline = time.monotonic() + OTHERS_STOP_S
     while any(map(is_running, nodes)) and time.monotonic() < deadline:
         time.sleep(0.1)
-    script = Path(__file__).with_name("node.sh")
+    script = str(Path(__file__).with_name("node.sh"))
     os.execv(script, [script, data_dir, name, ip, peers])
 
 
