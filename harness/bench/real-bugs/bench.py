@@ -1,0 +1,186 @@
+#!/usr/bin/env python3
+"""Searches releases with publicly reported bugs, without knowing their triggers, and prints the time to detection."""
+
+import argparse
+import json
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from bugs import Bug, Release, Run, Unusable, load
+
+HERE = Path(__file__).resolve().parent
+BUILD = HERE.parents[2] / "target"
+POLL_S = 0.2
+STOP_TIMEOUT_S = 60
+# How long a search may take beyond its budget, for its last runs.
+OVERTIME_S = 900
+# Valid, invalid and undecided. Any other exit code means that the search did not work.
+VERDICT_CODES = (0, 1, 3)
+UNITS_S = {"s": 1, "m": 60, "h": 3600}
+
+
+@dataclass
+class Search:
+    """The search of one release for one bug. Its only state is the folder of `ordeal search`."""
+
+    bug: Bug
+    release: Release
+    options: argparse.Namespace
+    error: str = ""
+
+    @property
+    def is_control(self) -> bool:
+        return self.release != self.bug.affected
+
+    @property
+    def folder(self) -> Path:
+        """A blind search is the same for all bugs of a deployment, so they share one folder."""
+        words = [self.release.name, self.bug.target, self.bug.workload, *self.bug.settings]
+        return Path(self.options.out, f"seed-{self.options.seed}", re.sub(r"[^\w.]+", "-", " ".join(words)))
+
+    def runs(self) -> list[Run]:
+        """The ended runs, up to the first detection."""
+        path, runs = self.folder / "runs.jsonl", []
+        # What follows the last line break is still being written.
+        for line in path.read_bytes().split(b"\n")[:-1] if path.exists() else []:
+            runs.append(json.loads(line))
+            if self.bug.symptom.shown_by(runs[-1]):
+                break
+        return runs
+
+    def detection(self) -> Run | None:
+        return next(filter(self.bug.symptom.shown_by, self.runs()), None)
+
+    def is_found_in_time(self) -> bool:
+        run = self.detection()
+        return run is not None and run["after_s"] <= self.options.budget
+
+    def run(self) -> None:
+        """Starts or resumes the search, until the first detection or the end of the budget."""
+        if self.detection():
+            return
+        arguments = self.release.install(self.options.packages)
+        command = [self.options.ordeal, "search", self.bug.workload, "--target", self.bug.target]
+        command += ["--budget", f"{self.options.budget}s", "--seed", str(self.options.seed)]
+        command += ["--out", str(self.folder), "--no-shrink", "--", *arguments, *self.bug.settings]
+        log = Path(f"{self.folder}.log")
+        log.parent.mkdir(parents=True, exist_ok=True)
+        print(f"{self.bug.row}: searching {self.release.name}, see {log}", file=sys.stderr)
+        with log.open("a") as output:
+            # In its own session, Ctrl-C reaches it only once, through `stop`.
+            process = subprocess.Popen(command, stdout=output, stderr=output, start_new_session=True)
+        try:
+            for _ in range(int((self.options.budget + OVERTIME_S) / POLL_S)):
+                with suppress(subprocess.TimeoutExpired):
+                    process.wait(POLL_S)
+                if self.detection():
+                    return
+                if process.returncode is not None:
+                    break
+        finally:
+            stop(process)
+        if process.returncode not in VERDICT_CODES:
+            raise Unusable(f"the search ended with code {process.returncode}, see {log}")
+        if not any(run["verdict"] in ("valid", "invalid") for run in self.runs()):
+            raise Unusable(f"no run was decided, see {log}")
+
+    def result(self) -> str:
+        run = self.detection()
+        if run is None:
+            return f"error: {self.error}" if self.error else "no symptom" if self.is_control else "not found"
+        when = f"after {run['after_s']:.0f} s (seed {run['seed']})"
+        if self.is_control:
+            return f"**symptom** {when}"
+        return f"**found** {when}" if self.is_found_in_time() else f"too late: {when}"
+
+    def table_row(self) -> str:
+        runs = self.runs()
+        others = {anomaly["name"] for run in runs if not self.bug.symptom.shown_by(run) for anomaly in run["anomalies"]}
+        release = f"{self.release.package} {self.release.version}{' (control)' if self.is_control else ''}"
+        cells = [
+            f"[{self.bug.row}]({self.bug.report})",
+            release,
+            self.result(),
+            str(len(runs)),
+            ", ".join(sorted(others)),
+        ]
+        return f"| {' | '.join(cells)} |"
+
+
+def stop(process: subprocess.Popen[bytes]) -> None:
+    process.terminate()
+    try:
+        process.wait(STOP_TIMEOUT_S)
+    except subprocess.TimeoutExpired:
+        process.kill()
+        process.wait()
+
+
+def seconds(duration: str) -> int:
+    match = re.fullmatch(r"([1-9]\d*)([smh])", duration)
+    if match is None:
+        raise argparse.ArgumentTypeError(f"`{duration}` is not a duration such as 90s, 10m or 1h")
+    return int(match[1]) * UNITS_S[match[2]]
+
+
+def absolute(path: str) -> Path:
+    return Path(path).resolve()
+
+
+def parse(arguments: list[str]) -> list[Search]:
+    parser = argparse.ArgumentParser(description=__doc__)
+    add = parser.add_argument
+    add("rows", nargs="*", metavar="ROW", help="the rows to run (default: all)")
+    add("--controls", action="store_true", help="search the fixed or unaffected releases instead")
+    add("--seed", type=int, default=1, help="the seed of each search (default: 1)")
+    add("--budget", type=seconds, default="10m", help="the duration of each search (default: 10m)")
+    add("--ordeal", default="ordeal", metavar="PATH", help="the program (default: the one in PATH)")
+    add("--packages", type=absolute, default=BUILD / "real-bugs/packages", metavar="DIR", help="for the releases")
+    add("--out", type=absolute, default=BUILD / "real-bugs", metavar="DIR", help="for the searches")
+    add("--bugs", type=absolute, default=HERE / "bugs.toml", metavar="FILE", help="another data file")
+    options = parser.parse_intermixed_args(arguments)
+    bugs = load(options.bugs)
+    if unknown := [row for row in options.rows if row not in bugs]:
+        parser.error(f"there is no row {unknown[0]}; there are: {' '.join(bugs)}")
+    if shutil.which(options.ordeal) is None:
+        parser.error(f"cannot run `{options.ordeal}`: build it, and name it with --ordeal")
+    chosen = [bugs[row] for row in options.rows or bugs]
+    searches = [
+        Search(bug, release, options)
+        for bug in chosen
+        if (release := bug.control if options.controls else bug.affected)
+    ]
+    if not searches:
+        parser.error("none of these rows has a packaged control")
+    return searches
+
+
+def main(arguments: list[str]) -> int:
+    searches = parse(arguments)
+    print("| bug | release | result | runs | anomalies of other runs |\n|---|---|---|---|---|", flush=True)
+    for search in searches:
+        try:
+            search.run()
+        except Unusable as error:
+            search.error = str(error)
+        print(search.table_row(), flush=True)
+    options = searches[0].options
+    alarms = sum(search.is_control and search.detection() is not None for search in searches)
+    count, what = (alarms, "Symptom in") if options.controls else (sum(map(Search.is_found_in_time, searches)), "Found")
+    print(f"\n{what} {count} of {len(searches)}, with seed {options.seed} and {options.budget} s each.")
+    return 2 if any(search.error for search in searches) else 1 if alarms else 0
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except KeyboardInterrupt:
+        print("interrupted; the same command resumes", file=sys.stderr)
+        sys.exit(130)

@@ -1,0 +1,157 @@
+"""Runs the benchmark with a fake `ordeal` and a fake `micromamba`."""
+
+import json
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import bugs
+
+HERE = Path(__file__).resolve().parent
+DATA = """
+[[package]]
+installer = "conda"
+name = "db"
+versions = ["1.0", "1.1"]
+arguments = ["--binary", "{dir}/bin/db"]
+
+[bug.A]
+report = "report-a"
+target = "db"
+workload = "register"
+affected = "db-1.0"
+control = "db-1.1"
+settings = ["--nodes", "1"]
+symptom = { anomalies = ["panic"], message = "out of range", ambiguous_with = ["power-loss"] }
+
+[bug.B]
+report = "report-b"
+target = "db"
+workload = "register"
+affected = "db-1.0"
+settings = ["--nodes", "1"]
+symptom = { anomalies = ["lost"] }
+"""
+# Appends the text of script.json to runs.jsonl, then exits with its code or waits for SIGTERM.
+ORDEAL = """
+import json, os, signal, sys
+from pathlib import Path
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+text, end = json.loads(Path("script.json").read_text())
+with open("calls", "a") as calls:
+    print(*sys.argv[1:], file=calls)
+out = Path(sys.argv[sys.argv.index("--out") + 1])
+out.mkdir(exist_ok=True)
+with open(out / "runs.jsonl", "a") as runs:
+    runs.write(text)
+if isinstance(end, int):
+    sys.exit(end)
+if end == "interrupt":
+    os.kill(os.getppid(), signal.SIGTERM)
+if signal.sigtimedwait([signal.SIGTERM], 60):
+    Path("stopped").touch()
+"""
+MICROMAMBA = """
+import sys
+from pathlib import Path
+with open("installations", "a") as installations:
+    print(sys.argv[-1], file=installations)
+records = Path(sys.argv[sys.argv.index("--prefix") + 1], "conda-meta")
+records.mkdir(parents=True)
+(records / (sys.argv[-1].replace("==", "-") + "-0.json")).touch()
+"""
+
+
+def run(after_s: int, name: str = "", message: str = "out of range", fault: str = "kill", verdict: str = "") -> str:
+    anomalies = [{"name": name, "checker": "logs", "message": message}] if name else []
+    verdict = verdict or ("invalid" if name else "valid")
+    return (
+        json.dumps({"seed": 7, "after_s": after_s, "verdict": verdict, "anomalies": anomalies, "faults": [fault]})
+        + "\n"
+    )
+
+
+class Benchmark(unittest.TestCase):
+    def setUp(self) -> None:
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+        (self.dir / "bugs.toml").write_text(DATA)
+        for name, text in ("ordeal", ORDEAL), ("micromamba", MICROMAMBA):
+            (self.dir / name).write_text(f"#!{sys.executable}{text}")
+            (self.dir / name).chmod(0o755)
+
+    def bench(self, arguments: str, *runs: str, end: int | str = 0, code: int = 0) -> str:
+        (self.dir / "script.json").write_text(json.dumps(["".join(runs), end]))
+        command = [
+            sys.executable,
+            "-B",
+            HERE / "bench.py",
+            *f"--bugs bugs.toml --packages p --out o {arguments}".split(),
+        ]
+        done = subprocess.run(
+            command, cwd=self.dir, env={"PATH": self.dir}, capture_output=True, text=True, timeout=120
+        )
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def lines(self, name: str) -> list[str]:
+        return (self.dir / name).read_text().splitlines()
+
+    def test_the_search_is_told_only_the_deployment(self) -> None:
+        self.bench("A --seed 5 --budget 2m", run(1))
+        out = self.dir / "o/seed-5/db-1.0-db-register-nodes-1"
+        search = f"search register --target db --budget 120s --seed 5 --out {out} --no-shrink"
+        self.assertEqual(self.lines("calls"), [f"{search} -- --binary {self.dir}/p/db-1.0/bin/db --nodes 1"])
+
+    def test_a_row_stops_at_its_first_detection(self) -> None:
+        output = self.bench("A", run(20, "lost"), run(41, "panic"), run(60, "panic"), end="wait")
+        self.assertIn("| [A](report-a) | db 1.0 | **found** after 41 s (seed 7) | 2 | lost |", output)
+        self.assertIn("Found 1 of 1", output)
+        self.assertTrue((self.dir / "stopped").exists())
+
+    def test_only_the_symptom_counts(self) -> None:
+        others = [run(1, "lost"), run(2, "panic", message="nil"), run(3, "panic", fault="power-loss")]
+        unfinished = run(5, "panic").rstrip()
+        output = self.bench("A", *others, run(4, "panic", verdict="unknown"), unfinished, end=1)
+        self.assertIn("| not found | 4 | lost, panic |", output)
+
+    def test_a_detection_after_the_budget_does_not_count(self) -> None:
+        output = self.bench("A --budget 30s", run(31, "panic"))
+        self.assertIn("too late: after 31 s", output)
+        self.assertIn("Found 0 of 1", output)
+
+    def test_an_interrupted_row_resumes_and_a_detected_one_is_kept(self) -> None:
+        self.bench("A", run(20), end="interrupt", code=130)
+        self.assertTrue((self.dir / "stopped").exists())
+        for _ in range(2):
+            self.assertIn("after 50 s (seed 7) | 2 |", self.bench("A", run(50, "panic")))
+        first, second = self.lines("calls")
+        self.assertEqual(first, second)
+        self.assertEqual(self.lines("installations"), ["db==1.0"])
+
+    def test_rows_of_one_deployment_share_a_search(self) -> None:
+        self.assertIn("Found 2 of 2", self.bench("", run(20, "lost"), run(41, "panic")))
+        self.assertEqual(len(self.lines("calls")), 1)
+
+    def test_a_control_must_not_show_the_symptom(self) -> None:
+        self.assertIn("| db 1.1 (control) | no symptom |", self.bench("--controls", run(1, "lost")))
+        self.assertIn("Symptom in 1 of 1", self.bench("--controls", run(700, "panic"), code=1))
+        self.assertEqual(self.lines("installations"), ["db==1.1"])
+
+    def test_a_search_that_tested_nothing_is_an_error(self) -> None:
+        self.assertIn("ended with code 4", self.bench("A", end=4, code=2))
+        self.assertIn("no run was decided", self.bench("--controls", run(1, verdict="vacuous"), end=3, code=2))
+
+    def test_a_missing_installer_is_named(self) -> None:
+        (self.dir / "micromamba").unlink()
+        self.assertIn("db-1.0 needs micromamba in PATH", self.bench("A", code=2))
+
+    def test_wrong_arguments_are_refused(self) -> None:
+        self.assertIn("there are: A B", self.bench("Z", code=2))
+        self.assertIn("not a duration", self.bench("--budget 10", code=2))
+        self.assertIn("packaged control", self.bench("B --controls", code=2))
+
+    def test_no_row_tells_the_search_about_faults_or_load(self) -> None:
+        for bug in bugs.load(HERE / "bugs.toml").values():
+            self.assertLessEqual(set(bug.settings[::2]), {"--nodes", "-o"}, bug.row)
