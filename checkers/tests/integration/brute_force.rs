@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 const HISTORIES: u64 = 200_000;
 
 /// Whether some order of the calls explains them: tries every order, without a memo.
-fn legal<M: Model>(model: &M, ops: &[(M::Call, u64, u64)], state: &M::State, done: u32) -> bool {
+pub(crate) fn legal<M: Model>(model: &M, ops: &[(M::Call, u64, u64)], state: &M::State, done: u32) -> bool {
     let waiting = |i: usize| done & (1 << i) == 0;
     let must = (0..ops.len()).filter(|&i| waiting(i) && ops[i].2 != Operation::OPEN);
     let Some(first_end) = must.map(|i| ops[i].2).min() else {
@@ -25,7 +25,7 @@ fn legal<M: Model>(model: &M, ops: &[(M::Call, u64, u64)], state: &M::State, don
     (0..ops.len()).any(|i| {
         let (call, start, _) = &ops[i];
         let mut after = model.step(state, call).into_iter();
-        waiting(i) && *start < first_end && after.any(|after| legal(model, ops, &after, done | 1 << i))
+        waiting(i) && *start <= first_end && after.any(|after| legal(model, ops, &after, done | 1 << i))
     })
 }
 

@@ -89,20 +89,6 @@ fn random_history<M: Model>(model: &M, rng: &mut Rng, ask: fn(&mut Rng) -> Asked
     History { events: events.collect(), truncated: None }
 }
 
-/// Whether some order of the calls explains them: tries every order, without a memo.
-fn legal<M: Model>(model: &M, ops: &[(M::Call, u64, u64)], state: &M::State, done: u32) -> bool {
-    let waiting = |i: usize| done & (1 << i) == 0;
-    let must = (0..ops.len()).filter(|&i| waiting(i) && ops[i].2 != Operation::OPEN);
-    let Some(first_end) = must.map(|i| ops[i].2).min() else {
-        return true;
-    };
-    (0..ops.len()).any(|i| {
-        let (call, start, _) = &ops[i];
-        let mut after = model.step(state, call).into_iter();
-        waiting(i) && *start <= first_end && after.any(|after| legal(model, ops, &after, done | 1 << i))
-    })
-}
-
 fn agree<M: Model + Clone + 'static>(model: &M, ask: fn(&mut Rng) -> Asked) {
     let checker = Linearizable::new(model.clone());
     let (mut valid, mut invalid) = (0, 0);
@@ -111,7 +97,7 @@ fn agree<M: Model + Clone + 'static>(model: &M, ask: fn(&mut Rng) -> Asked) {
         let ops = history.operations().unwrap();
         let checked = ops.iter().filter(|op| op.kind() != EventKind::Fail);
         let calls = checked.filter_map(|op| Some((model.call(op).unwrap()?, op.call, op.ret)));
-        let expected = legal(model, &calls.collect::<Vec<_>>(), &model.init(), 0);
+        let expected = crate::brute_force::legal(model, &calls.collect::<Vec<_>>(), &model.init(), 0);
         let finding = checker.check(&history);
         let text =
             || history.events.iter().map(|e| serde_json::to_string(e).unwrap() + "\n").collect::<String>();

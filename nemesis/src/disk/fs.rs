@@ -152,7 +152,9 @@ impl Served {
                 reply.refuse(errno);
             }
             // Its delay has ended early. If it completed, a slow sync could never be lost with the power.
-            None if call == Call::Fsync && !strike.waits.is_empty() && is_doomed(pid) => reply.refuse(Errno::EIO),
+            None if call == Call::Fsync && !strike.waits.is_empty() && is_doomed(pid) => {
+                reply.refuse(Errno::EIO)
+            }
             None => act(core, strike, reply),
         };
         if strike.waits.is_empty() { act(&self.core, &strike) } else { self.later(pid, strike, act) }

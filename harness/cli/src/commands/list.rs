@@ -1,122 +1,140 @@
-//! `ordeal list`: prints the registries.
+//! `ordeal list`: prints the registries, as text or as JSON.
 
-mod data;
-
-use std::fmt::Write;
-
-use ordeal_nemesis::{Group, Severity};
-use serde_json::Value;
+use ordeal_checkers::About;
+use ordeal_nemesis::Severity;
+use serde_json::{Map, Value, json};
 
 use crate::args::{ListArgs, Listed};
 use crate::exit::{Exit, print};
 
+const ALL: [Listed; 6] =
+    [Listed::Targets, Listed::Workloads, Listed::Faults, Listed::Checkers, Listed::Bugs, Listed::Violations];
+
 pub(crate) fn main(args: &ListArgs) -> anyhow::Result<Exit> {
-    let all = [
-        Listed::Targets,
-        Listed::Workloads,
-        Listed::Faults,
-        Listed::Checkers,
-        Listed::Bugs,
-        Listed::Violations,
-    ];
-    let listed: &[Listed] = match &args.what {
-        Some(one) => std::slice::from_ref(one),
-        None => &all,
-    };
+    let listed = args.what.as_ref().map_or(&ALL[..], std::slice::from_ref);
+    let lists = listed.iter().map(|what| (format!("{what:?}").to_lowercase(), List::of(*what)));
     if args.json {
-        let lists = listed.iter().map(|what| (name(*what), data::entries(*what).into()));
-        print(&format!("{:#}\n", Value::Object(lists.collect())));
-        return Ok(Exit::Valid);
+        let lists: Map<String, Value> = lists.map(|(name, list)| (name, list.entries.into())).collect();
+        print(&format!("{:#}\n", Value::Object(lists)));
+    } else {
+        let titled = |(name, list): (String, List)| match listed.len() {
+            1 => list.text,
+            _ => format!("{name}:\n{}", list.text),
+        };
+        print(&lists.map(titled).collect::<Vec<_>>().join("\n"));
     }
-    let mut out = String::new();
-    for (i, what) in listed.iter().enumerate() {
-        if listed.len() > 1 {
-            let gap = if i > 0 { "\n" } else { "" };
-            writeln!(out, "{gap}{}:", name(*what))?;
-        }
-        write_list(&mut out, *what)?;
-    }
-    print(&out);
     Ok(Exit::Valid)
 }
 
-fn name(what: Listed) -> String {
-    format!("{what:?}").to_lowercase()
+/// One registry in both forms.
+#[derive(Default)]
+struct List {
+    text: String,
+    entries: Vec<Value>,
 }
 
-fn write_list(out: &mut String, what: Listed) -> std::fmt::Result {
-    match what {
-        Listed::Targets => {
-            for target in ordeal_targets::TARGETS {
-                row(out, target.name, target.about)?;
-                for option in target.options {
-                    row(out, &format!("    -o {}={}", option.name, option.default), option.about)?;
-                }
-            }
-            for system in ordeal_targets::shipped::SYSTEMS {
-                row(out, system.name, system.about())?;
-            }
+impl List {
+    fn of(what: Listed) -> List {
+        let mut list = List::default();
+        match what {
+            Listed::Targets => list.targets(),
+            Listed::Workloads => list.workloads(),
+            Listed::Faults => list.faults(),
+            Listed::Checkers => list.checkers(),
+            Listed::Bugs => list.bugs(),
+            Listed::Violations => list.violations(),
         }
-        Listed::Workloads => {
-            for workload in ordeal_workloads::WORKLOADS {
-                row(out, workload.name, workload.about)?;
-                for promise in (workload.build)().promises() {
-                    let choice = format!("    --promise {}={}", promise.name, promise.default);
-                    row(out, &choice, promise.about)?;
-                }
-            }
+        list
+    }
+
+    fn row(&mut self, name: &str, about: &str) {
+        self.text += &format!("  {name:<44} {about}\n");
+    }
+
+    /// Adds an entry with these further fields.
+    fn entry(&mut self, name: &str, about: &str, mut fields: Value) {
+        (fields["name"], fields["about"]) = (name.into(), about.into());
+        self.entries.push(fields);
+    }
+
+    /// Adds the row of a setting that the user may choose with this flag, and returns its entry.
+    fn choice(&mut self, flag: &str, name: &str, about: &str, default: &str) -> Value {
+        self.row(&format!("    {flag} {name}={default}"), about);
+        json!({ "name": name, "about": about, "default": default })
+    }
+
+    fn targets(&mut self) {
+        let built_in =
+            ordeal_targets::TARGETS.iter().map(|target| (target.name, target.about, target.options));
+        let shipped =
+            ordeal_targets::shipped::SYSTEMS.iter().map(|system| (system.name, system.about(), &[][..]));
+        for (name, about, options) in built_in.chain(shipped) {
+            self.row(name, about);
+            let options: Vec<_> =
+                options.iter().map(|o| self.choice("-o", o.name, o.about, o.default)).collect();
+            self.entry(name, about, json!({ "options": options }));
         }
-        Listed::Faults => {
-            for group in Group::ALL {
-                for fault in ordeal_nemesis::all().iter().filter(|fault| fault.group == group) {
-                    let note = match fault.severity {
-                        Severity::Survivable => "",
-                        Severity::Damaging => " (not in `all`: few systems claim to survive it)",
-                        Severity::OnRequest => {
-                            " (not in `all`: needs arguments, or a manifest that has them)"
-                        }
-                    };
-                    row(out, &format!("{} {}", group.name(), fault.name), &format!("{}{note}", fault.about))?;
-                }
-            }
-            for (trigger, about) in ordeal_nemesis::TRIGGERS {
-                row(out, &format!("FAULT {trigger}"), about)?;
-            }
+    }
+
+    fn workloads(&mut self) {
+        for workload in ordeal_workloads::WORKLOADS {
+            self.row(workload.name, workload.about);
+            let promises = (workload.build)().promises().iter();
+            let promises: Vec<_> =
+                promises.map(|p| self.choice("--promise", p.name, p.about, p.default)).collect();
+            self.entry(workload.name, workload.about, json!({ "promises": promises }));
         }
-        Listed::Checkers => {
-            for checker in ordeal_checkers::CHECKERS {
-                row(out, checker.name, checker.about)?;
-            }
-            for model in ordeal_checkers::MODELS {
-                row(out, &format!("--model {}", model.about.name), model.about.about)?;
-            }
-            let judges: Vec<_> = ordeal_checkers::JUDGES.iter().map(|judge| judge.about.name).collect();
-            row(out, "--model CHECKER", &format!("one of the above: {}", judges.join(", ")))?;
+    }
+
+    fn faults(&mut self) {
+        for fault in ordeal_nemesis::all() {
+            let note = match fault.severity {
+                Severity::Survivable => "",
+                Severity::Damaging => " (not in `all`: few systems claim to survive it)",
+                Severity::OnRequest => " (not in `all`: needs arguments, or a manifest that has them)",
+            };
+            let (group, in_all) = (fault.group.name(), fault.severity == Severity::Survivable);
+            self.row(&format!("{group} {}", fault.name), &format!("{}{note}", fault.about));
+            self.entry(fault.name, fault.about, json!({ "group": group, "in_all": in_all }));
         }
-        Listed::Bugs => {
-            for target in ordeal_targets::TARGETS {
-                for bug in target.bugs {
-                    row(out, &format!("{} --bug {}", target.name, bug.name), bug.about)?;
-                    row(
-                        out,
-                        &format!("    --faults {}", bug.faults),
-                        &format!("seen as {}", bug.anomalies.join(", ")),
-                    )?;
-                }
-            }
+        for (trigger, about) in ordeal_nemesis::TRIGGERS {
+            self.row(&format!("FAULT {trigger}"), about);
         }
-        Listed::Violations => {
-            for object in ordeal_simulator::OBJECTS {
-                row(out, &format!("generate {}", object.name), object.about)?;
-                for violation in object.violations.iter().map(|violation| violation.entry()) {
-                    row(out, &format!("    --violation {}", violation.name), violation.about)?;
-                }
+    }
+
+    fn checkers(&mut self) {
+        let checkers = ordeal_checkers::CHECKERS.iter().map(|about| ("checker", "", about));
+        let models = ordeal_checkers::MODELS.iter().map(|model| ("model", "--model ", &model.about));
+        for (kind, flag, About { name, about }) in checkers.chain(models) {
+            self.row(&format!("{flag}{name}"), about);
+            self.entry(name, about, json!({ "kind": kind }));
+        }
+        let judges: Vec<_> = ordeal_checkers::JUDGES.iter().map(|judge| judge.about.name).collect();
+        self.row("--model CHECKER", &format!("one of the above: {}", judges.join(", ")));
+    }
+
+    fn bugs(&mut self) {
+        for target in ordeal_targets::TARGETS {
+            for bug in target.bugs {
+                self.row(&format!("{} --bug {}", target.name, bug.name), bug.about);
+                self.row(
+                    &format!("    --faults {}", bug.faults),
+                    &format!("seen as {}", bug.anomalies.join(", ")),
+                );
+                let fields =
+                    json!({ "target": target.name, "faults": bug.faults, "anomalies": bug.anomalies });
+                self.entry(bug.name, bug.about, fields);
             }
         }
     }
-    Ok(())
-}
 
-fn row(out: &mut String, name: &str, about: &str) -> std::fmt::Result {
-    writeln!(out, "  {name:<44} {about}")
+    fn violations(&mut self) {
+        for object in ordeal_simulator::OBJECTS {
+            self.row(&format!("generate {}", object.name), object.about);
+            for violation in object.violations.iter().map(|violation| violation.entry()) {
+                self.row(&format!("    --violation {}", violation.name), violation.about);
+                self.entry(violation.name, violation.about, json!({ "model": object.name }));
+            }
+        }
+    }
 }
