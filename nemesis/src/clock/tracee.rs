@@ -34,6 +34,8 @@ const PAGE: u64 = PAGE_BYTES as u64;
 const PAGES: u64 = 3;
 /// A jump reaches 2 GiB.
 const REACH: u64 = 1 << 30;
+/// The stack hardly ever grows to the far end of a gap of this size; the kernel leaves it twice as much.
+const STACK_ROOM: u64 = 64 << 20;
 
 /// Why an operation on a process failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -257,7 +259,7 @@ pub(super) fn read(pid: i32) -> Result<Reading, Trouble> {
 /// The memory map of a process.
 struct Maps {
     ranges: Vec<(u64, u64)>,
-    /// The start of the main thread's stack: the gap below it must stay free, for the stack to grow.
+    /// The start of the main thread's stack. It grows into the gap below it.
     stack: Option<u64>,
     vdso: (u64, u64),
 }
@@ -289,12 +291,33 @@ impl Maps {
         const SPARE: u64 = 4 * PAGE;
         let bytes = PAGES * PAGE + 2 * SPARE;
         let gaps = || {
-            let gaps = self.ranges.windows(2).map(|pair| (pair[0].1, pair[1].0));
-            gaps.filter(|(from, to)| to - from >= bytes && Some(*to) != self.stack)
+            self.ranges.windows(2).map(|pair| (pair[0].1, pair[1].0)).filter(|(from, to)| to - from >= bytes)
         };
-        let below = gaps().rev().find(|(_, to)| *to <= self.vdso.0).map(|(_, to)| to - SPARE - PAGES * PAGE);
-        let above = || gaps().find(|(from, _)| *from >= self.vdso.1).map(|(from, _)| from + SPARE);
+        let is_stack = |to: u64| Some(to) == self.stack;
+        let below = gaps().rev().find(|(_, to)| *to <= self.vdso.0 && !is_stack(*to));
+        let below = below.map(|(_, to)| to - SPARE - PAGES * PAGE);
+        // Go reserves over a gigabyte directly below the vDSO, and on newer kernels only the stack is above it.
+        let is_free = |from: u64, to: u64| !is_stack(to) || to - from >= STACK_ROOM;
+        let above = || {
+            gaps().find(|&(from, to)| from >= self.vdso.1 && is_free(from, to)).map(|(from, _)| from + SPARE)
+        };
         let near = |address: &u64| address.abs_diff(self.vdso.0) < REACH;
         below.filter(near).or_else(|| above().filter(near))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn there_is_room_above_the_vdso_if_all_below_it_is_reserved() {
+        let (vdso, end) = (0x7f00_0000_0000, 0x7f00_0000_2000);
+        let hole = |stack: u64| {
+            let ranges =
+                vec![(0x40_0000, 0x50_0000), (vdso - 2 * REACH, vdso), (vdso, end), (stack, stack + PAGE)];
+            Maps { ranges, stack: Some(stack), vdso: (vdso, end) }.hole()
+        };
+        assert_eq!((hole(end + (128 << 20)), hole(end + (8 << 20))), (Some(end + 4 * PAGE), None));
     }
 }

@@ -27,10 +27,11 @@ fn step(fault: &str, at_ms: u64) -> FaultStep {
 }
 
 fn explorer(is_free: bool) -> Explorer {
-    let kind = |name| FaultKind {
-        is_free,
-        can_overlap: ["partition", "action", "slow-disk", "clock-step"].contains(&name),
-        ..FaultKind::of(&step(name, 0))
+    let kind = |name| {
+        let mut kind = FaultKind::of(&step(name, 0));
+        kind.is_free = is_free;
+        kind.can_overlap = ["partition", "action", "slow-disk", "clock-step"].contains(&name);
+        kind
     };
     let options = [("snapshots".to_owned(), vec!["early".to_owned()])].into();
     Explorer::new(Space { kinds: KINDS.map(kind).into(), nodes: 3, options, ..Space::default() }, None)

@@ -240,7 +240,12 @@ impl Campaign for Search<'_> {
         std::fs::write(&file, plan.to_json()).with_context(|| file.display().to_string())?;
         self.running.insert(seed, (proposal, plan));
         let arguments = ["--plan".into(), file.into_os_string()];
-        let stop = ["--stop-at-violation", "--skip-final-reads", "found"].map(Into::into);
+        // A run that ends at a known violation could not show another one.
+        let is_first = self.found.violations.found.is_empty();
+        let stop = ["--stop-at-violation", "--skip-final-reads", "found"]
+            .into_iter()
+            .filter(|_| is_first)
+            .map(Into::into);
         Ok(Next::Run(Job { id: seed, arguments: arguments.into_iter().chain(stop).collect(), out }))
     }
 

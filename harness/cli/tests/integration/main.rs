@@ -15,6 +15,7 @@ mod faults;
 mod foreign;
 mod maelstrom;
 mod memory;
+mod pace;
 mod record;
 mod roles;
 mod sentences;

@@ -147,3 +147,21 @@ fn bits_flip_in_reads_and_writes_only_while_a_rule_is_set() {
         until("the damage is read", || flipped(&fs::read(home.path("file")).unwrap()) == writes);
     });
 }
+
+#[test]
+fn a_delayed_sync_does_not_complete_when_its_caller_is_killed() {
+    sandboxed(|| {
+        let home = Home::new();
+        home.disk.set_rules("t", rule(&[Call::Fsync], None, Action::Delay { us: 60_000_000 }), 1);
+        let mut writer = std::process::Command::new("dd");
+        writer
+            .args(["if=/dev/zero", "count=1", "conv=fsync"])
+            .arg(format!("of={}", home.path("log").display()));
+        let mut writer = writer.spawn().unwrap();
+        until("the sync is delayed", || home.disk.affected("t").get(&Call::Fsync) == Some(&1));
+        writer.kill().unwrap();
+        writer.wait().unwrap();
+        home.disk.crash(0.0, 1).unwrap();
+        assert_eq!(fs::read(home.path("log")).unwrap_or_default(), b"");
+    });
+}
