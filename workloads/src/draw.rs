@@ -1,34 +1,110 @@
-//! Random choices that several workloads share: which key, and which clients only read.
+//! Random choices that several workloads share: which key, and which clients only read. Settings of the plan shape both.
+//!
+//! Invariant: a setting that is absent or has its default draws no random number, so stored seeds keep their meaning.
 
-use ordeal_core::{Ask, Rng};
+use ordeal_core::{Ask, Plan, Promise, Rng};
+
+use crate::objects::one_of;
+
+/// A promise that only shapes the load.
+pub(crate) struct Setting {
+    pub(crate) promise: Promise,
+    /// The values that a search tries, the default first.
+    pub(crate) values: &'static [&'static str],
+}
+
+impl Setting {
+    /// Its value in this plan.
+    pub(crate) fn of<'p>(&self, plan: &'p Plan) -> &'p str {
+        plan.promise.get(self.promise.name).map_or(self.promise.default, String::as_str)
+    }
+}
+
+const MIXES: &[&str] = &["usual", "writes", "reads"];
+/// The share of reads.
+pub(crate) const MIX: Setting = Setting {
+    promise: Promise {
+        name: "mix",
+        about: "`usual`: every second client only reads; `writes`: none does; `reads`: the others write less, too",
+        default: MIXES[0],
+        check: |text| one_of(text, MIXES),
+    },
+    values: MIXES,
+};
+
+const SKEWS: &[&str] = &["uniform", "exponential"];
+/// The distribution of keys.
+pub(crate) const SKEW: Setting = Setting {
+    promise: Promise {
+        name: "skew",
+        about: "`uniform`: all keys are equally likely; `exponential`: each is half as likely as the previous one",
+        default: SKEWS[0],
+        check: |text| one_of(text, SKEWS),
+    },
+    values: SKEWS,
+};
 
 /// The probability that the next operation uses the same key as the previous one. Bursts of concurrent operations on
 /// one key provoke races.
 const STAY: f64 = 0.75;
+/// With `mix=reads`, the share of its turns in which a client that writes only reads.
+const EXTRA_READS: f64 = 0.75;
 
 /// Chooses keys at random.
 pub(crate) struct Keys {
     count: u64,
+    is_skewed: bool,
     current: u64,
 }
 
 impl Keys {
-    /// Chooses from `0..count`, at least one key.
-    pub(crate) fn new(count: u64) -> Self {
-        Keys { count: count.max(1), current: 0 }
+    /// Chooses from `0..count`, at least one key, as [`SKEW`] says.
+    pub(crate) fn new(plan: &Plan, count: u64) -> Self {
+        Keys { count: count.max(1), is_skewed: SKEW.of(plan) == "exponential", current: 0 }
     }
 
-    /// The next key.
+    /// The next key, which is often the previous one.
     pub(crate) fn next(&mut self, rng: &mut Rng) -> u64 {
         if !rng.chance(STAY) {
-            self.current = rng.below(self.count);
+            self.current = self.any(rng);
         }
         self.current
     }
+
+    /// A key that is independent of the previous one.
+    pub(crate) fn any(&self, rng: &mut Rng) -> u64 {
+        match self.is_skewed {
+            true => u64::from(rng.next_u64().leading_zeros()) % self.count,
+            false => rng.below(self.count),
+        }
+    }
 }
 
-/// Whether this client only reads: every second client of a node does. Clients that write to a partitioned node hang
-/// until they time out; without readers, nobody would observe what the node still returns.
+/// Chooses the turns in which a client only reads, as [`MIX`] says.
+pub(crate) struct Readers {
+    nodes: usize,
+    has_readers: bool,
+    /// Draws the extra reads of `mix=reads`.
+    extra: Option<Rng>,
+}
+
+impl Readers {
+    /// For clients that are spread over this many nodes.
+    pub(crate) fn new(plan: &Plan, nodes: usize) -> Self {
+        let mix = MIX.of(plan);
+        let extra = (mix == "reads").then(|| Rng::fork(plan.seed, "mix"));
+        Readers { nodes, has_readers: mix != "writes", extra }
+    }
+
+    /// Whether the next operation of this client must be a read.
+    pub(crate) fn must_read(&mut self, ask: Ask) -> bool {
+        (self.has_readers && only_reads(ask, self.nodes))
+            || self.extra.as_mut().is_some_and(|rng| rng.chance(EXTRA_READS))
+    }
+}
+
+/// Whether this client only reads in the usual mix: every second client of a node does. Clients that write to a
+/// partitioned node hang until they time out; without readers, nobody would observe what the node still returns.
 pub(crate) fn only_reads(ask: Ask, nodes: usize) -> bool {
     ask.thread / nodes.max(1) % 2 == 1
 }

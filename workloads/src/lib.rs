@@ -18,6 +18,19 @@ macro_rules! named_by_constants {
     };
 }
 
+/// The methods of [`Workload`] that list its promises, and after the semicolon the [`draw::Setting`]s of its load.
+macro_rules! configured_by {
+    ($($promise:expr),*; $($setting:expr),*) => {
+        fn promises(&self) -> &'static [ordeal_core::Promise] {
+            const { &[$($promise,)* $($setting.promise,)*] }
+        }
+
+        fn load_settings(&self) -> &'static [(&'static str, &'static [&'static str])] {
+            const { &[$(($setting.promise.name, $setting.values),)*] }
+        }
+    };
+}
+
 pub mod accounts;
 mod adapter;
 mod attempts;

@@ -5,7 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
 use super::{AccountOp, OPENING, Opening, Transfer, account_count, account_name, all_accounts};
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, Readers};
 
 /// How often each operation is drawn, in percent: by clients that also write, and by those that only read. The rest are
 /// reads of one account.
@@ -28,7 +28,7 @@ const REMEMBERED: usize = 300;
 /// The load.
 pub(super) struct Load {
     rng: Rng,
-    nodes: usize,
+    readers: Readers,
     all: Vec<String>,
     /// Accounts that must still be opened, and the number of accounts that are not known to be open.
     to_open: VecDeque<String>,
@@ -48,11 +48,11 @@ impl Load {
         let all = all_accounts(plan);
         Load {
             rng: Rng::fork(plan.seed, "operations"),
-            nodes: plan.all_nodes(),
+            readers: Readers::new(plan, plan.all_nodes()),
             to_open: all.iter().cloned().collect(),
             all,
             closed: account_count(plan),
-            keys: Keys::new(account_count(plan)),
+            keys: Keys::new(plan, account_count(plan)),
             transfers: 0,
             next_up: VecDeque::new(),
             made: VecDeque::new(),
@@ -120,7 +120,8 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let op: Op = self.draw(only_reads(ask, self.nodes)).into();
+        let must_read = self.readers.must_read(ask);
+        let op: Op = self.draw(must_read).into();
         self.open.insert(ask.process, op.clone());
         Next::Op(op)
     }

@@ -24,7 +24,7 @@ use serde_json::{Map, Value, json};
 use crate::NotMine;
 use crate::adapter::Adapter;
 use crate::catching_up::{Progress, end_state};
-use crate::draw::fresh_id;
+use crate::draw::{MIX, SKEW, fresh_id};
 use crate::objects::bank;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
@@ -150,6 +150,7 @@ pub struct Accounts;
 
 impl Workload for Accounts {
     named_by_constants!();
+    configured_by!(; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         AccountOp::try_from(op).is_ok()

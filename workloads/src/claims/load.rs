@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Adjustment, ClaimOp, Confirmation, Document, NewClaim, claim_name, policy_name};
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, Readers};
 
 /// The number of operations on a claim before its policy gets the next one.
 const CLAIM_OPS: u32 = 14;
@@ -74,6 +74,7 @@ pub(super) struct Load {
     rng: Rng,
     keys: Keys,
     nodes: usize,
+    readers: Readers,
     claims: Vec<Current>,
     /// The number of request ids used; each is unique in a run.
     requests: u64,
@@ -94,8 +95,9 @@ impl Load {
         let keys = plan.keys.max(1);
         Load {
             rng: Rng::fork(plan.seed, "operations"),
-            keys: Keys::new(keys),
+            keys: Keys::new(plan, keys),
             nodes: plan.nodes,
+            readers: Readers::new(plan, plan.nodes),
             claims: vec![Current::default(); keys as usize],
             requests: 0,
             open: BTreeSet::new(),
@@ -112,7 +114,7 @@ impl Load {
     }
 
     fn draw(&mut self, ask: Ask) -> Draw {
-        let writes = if only_reads(ask, self.nodes) { &[][..] } else { &WRITES };
+        let writes = if self.readers.must_read(ask) { &[][..] } else { &WRITES };
         let adjustments = if ask.thread < self.nodes { &ADJUSTMENTS[..] } else { &[] };
         let all = || writes.iter().chain(adjustments).chain(&READS);
         let mut at = self.rng.below(all().map(|(weight, _)| weight).sum());

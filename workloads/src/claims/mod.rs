@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use crate::NotMine;
 use crate::catching_up::{Progress, end_state};
-use crate::draw::fresh_id;
+use crate::draw::{MIX, SKEW, fresh_id};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 
@@ -172,6 +172,7 @@ pub struct Claims;
 
 impl Workload for Claims {
     named_by_constants!();
+    configured_by!(; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         ClaimOp::try_from(op).is_ok()

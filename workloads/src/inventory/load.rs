@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
 
 use super::{InventoryOp, sku};
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, Readers};
 
 /// How often each operation is drawn, in percent, by clients that also write.
 const MOVEMENTS: u64 = 72;
@@ -20,7 +20,7 @@ const AGAIN: f64 = 0.08;
 pub(super) struct Load {
     rng: Rng,
     skus: Keys,
-    nodes: usize,
+    readers: Readers,
     /// The number of requests so far; each is unique in a run.
     requests: u64,
     /// The pending update of each client, with its node.
@@ -33,8 +33,8 @@ impl Load {
     pub(super) fn new(plan: &Plan) -> Self {
         Load {
             rng: Rng::fork(plan.seed, "operations"),
-            skus: Keys::new(plan.keys),
-            nodes: plan.nodes,
+            skus: Keys::new(plan, plan.keys),
+            readers: Readers::new(plan, plan.nodes),
             requests: 0,
             open: HashMap::new(),
             again: HashMap::new(),
@@ -60,7 +60,7 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let writes = !only_reads(ask, self.nodes);
+        let writes = !self.readers.must_read(ask);
         let again = if writes { self.again.remove(&ask.node) } else { None };
         let op = again.unwrap_or_else(|| self.draw(writes).into());
         if matches!(&*op.f, "move" | "count") {

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use crate::NotMine;
 use crate::catching_up::{Progress, end_state};
-use crate::draw::fresh_id;
+use crate::draw::{MIX, SKEW, fresh_id};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use answers::Rule;
@@ -135,6 +135,7 @@ pub struct Inventory;
 
 impl Workload for Inventory {
     named_by_constants!();
+    configured_by!(; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         InventoryOp::try_from(op).is_ok()

@@ -22,7 +22,7 @@ use ordeal_core::{
 };
 use serde_json::Value;
 
-use crate::draw::{Keys, fresh_id, only_reads};
+use crate::draw::{Keys, MIX, Readers, SKEW, fresh_id};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 
@@ -66,6 +66,7 @@ fn machine(n: u64) -> String {
 
 impl Workload for Iot {
     named_by_constants!();
+    configured_by!(; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         IotOp::try_from(op).is_ok()
@@ -74,9 +75,9 @@ impl Workload for Iot {
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(Load {
             rng: Rng::fork(plan.seed, "operations"),
-            machines: Keys::new(plan.keys),
+            machines: Keys::new(plan, plan.keys),
             thresholds: Machine::default().thresholds().to_vec(),
-            nodes: plan.nodes,
+            readers: Readers::new(plan, plan.nodes),
             requests: 0,
             events_from: [1; CONSUMERS],
             log_from: [0; CONSUMERS],
@@ -132,7 +133,7 @@ struct Load {
     rng: Rng,
     machines: Keys,
     thresholds: Vec<Threshold>,
-    nodes: usize,
+    readers: Readers,
     /// The number of request ids used; each is unique in a run.
     requests: u64,
     /// The next position of each consumer.
@@ -184,7 +185,7 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let changes = if only_reads(ask, self.nodes) { 0 } else { RESETS + READINGS };
+        let changes = if self.readers.must_read(ask) { 0 } else { RESETS + READINGS };
         let draw = self.rng.below(ALL_READS + changes);
         let op = match draw.checked_sub(ALL_READS) {
             None => self.ask(draw),

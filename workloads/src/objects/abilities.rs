@@ -1,4 +1,4 @@
-//! Promises of every object, which say what a system can't do.
+//! Promises of every object, which say what a system can't do, and the setting that leaves an operation out.
 
 use ordeal_core::{Plan, Promise};
 
@@ -28,6 +28,30 @@ pub(super) const ANSWERS: Promise = Promise {
     default: "all",
     check: |text| one_of(text, &["all", "primary"]),
 };
+
+/// The setting that leaves an operation out of the load, although the system has it.
+macro_rules! omit {
+    ($f:literal) => {
+        $crate::draw::Setting {
+            promise: ordeal_core::Promise {
+                name: $crate::objects::abilities::OMIT,
+                about: concat!("`", $f, "`: the load leaves this operation out"),
+                default: "none",
+                check: |text| $crate::objects::one_of(text, &["none", $f]),
+            },
+            values: &["none", $f],
+        }
+    };
+}
+pub(super) use omit;
+
+/// The name of that setting.
+pub(super) const OMIT: &str = "omit";
+
+/// Whether the load has this operation.
+pub(super) fn is_in_load(plan: &Plan, f: &str) -> bool {
+    supports(plan, f) && plan.promise.get(OMIT).is_none_or(|omitted| omitted != f)
+}
 
 /// Whether the system has this operation.
 pub(super) fn supports(plan: &Plan, f: &str) -> bool {

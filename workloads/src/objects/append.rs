@@ -8,6 +8,7 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use serde_json::Value;
 
 use super::{Answer, Call, Missing, transactions};
+use crate::draw::{MIX, SKEW};
 
 /// The workload's name.
 pub const NAME: &str = "append";
@@ -35,7 +36,7 @@ pub const CALLS: &[Call] = &[Call {
 pub struct Append;
 
 impl Workload for Append {
-    described_by_constants!(transactions::PROMISE, transactions::DURABILITY);
+    described_by_constants!(transactions::PROMISE, transactions::DURABILITY; MIX, SKEW, transactions::KEY_WRITES);
 
     fn is_write(&self, _f: &str, input: &Value) -> bool {
         transactions::has_write(input)

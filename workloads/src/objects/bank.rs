@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use super::abilities::supports;
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer};
-use crate::draw::only_reads;
+use crate::draw::{Keys, MIX, Readers, SKEW};
 
 /// The workload's name.
 pub const NAME: &str = "bank";
@@ -83,7 +83,7 @@ pub(crate) fn checker(balances: Value) -> Bank {
 pub struct Accounts;
 
 impl Workload for Accounts {
-    described_by_constants!();
+    described_by_constants!(; MIX, SKEW);
 
     fn opening(&self, plan: &Plan) -> Vec<Op> {
         Vec::from_iter(supports(plan, "open").then(|| op("open", balances(plan))))
@@ -91,7 +91,8 @@ impl Workload for Accounts {
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         let rng = Rng::fork(plan.seed, "operations");
-        Box::new(Load { rng, accounts: accounts(plan), nodes: plan.nodes })
+        let payers = Keys::new(plan, accounts(plan));
+        Box::new(Load { rng, accounts: accounts(plan), payers, readers: Readers::new(plan, plan.nodes) })
     }
 
     fn final_generator(&self, _plan: &Plan) -> Box<dyn Generator> {
@@ -119,15 +120,16 @@ impl Workload for Accounts {
 struct Load {
     rng: Rng,
     accounts: u64,
-    nodes: usize,
+    payers: Keys,
+    readers: Readers,
 }
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        if only_reads(ask, self.nodes) || self.rng.below(READS_ONE_IN) == 0 {
+        if self.readers.must_read(ask) || self.rng.below(READS_ONE_IN) == 0 {
             return Next::Op(op("read", Value::Null));
         }
-        let from = self.rng.below(self.accounts);
+        let from = self.payers.any(&mut self.rng);
         let to = (from + 1 + self.rng.below(self.accounts - 1)) % self.accounts;
         let amount = 1 + self.rng.below(AMOUNT_MAX);
         Next::Op(op("transfer", json!({ "from": from, "to": to, "amount": amount })))

@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer, one_of, read_all, reads_and_writes};
+use crate::draw::{MIX, SKEW};
 
 /// The workload's name.
 pub const NAME: &str = "counter";
@@ -54,7 +55,7 @@ const READS_ONE_IN: u64 = 4;
 pub struct Counters;
 
 impl Workload for Counters {
-    described_by_constants!(READS_PROMISE, AMOUNTS_PROMISE);
+    described_by_constants!(READS_PROMISE, AMOUNTS_PROMISE; MIX, SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         let any = plan.promise.get(AMOUNTS).is_some_and(|amounts| amounts == "any");

@@ -41,7 +41,7 @@ const REPORTED_MAX: usize = 10;
 pub struct Echo;
 
 impl Workload for Echo {
-    described_by_constants!();
+    described_by_constants!(;);
 
     fn generator(&self, _plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load { asked: 0 })

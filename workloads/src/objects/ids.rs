@@ -33,7 +33,7 @@ pub const CALLS: &[Call] = &[Call {
 pub struct Ids;
 
 impl Workload for Ids {
-    described_by_constants!();
+    described_by_constants!(;);
 
     fn generator(&self, _plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load)

@@ -11,6 +11,7 @@ use ordeal_core::{
 use serde_json::Value;
 
 use super::{Answer, Call, DONE, Missing, is_integer_or_null};
+use crate::draw::{Keys, SKEW};
 
 /// The workload's name.
 pub const NAME: &str = "lock";
@@ -62,11 +63,11 @@ const TURNS: u64 = 2;
 pub struct Locks;
 
 impl Workload for Locks {
-    described_by_constants!(PROMISE);
+    described_by_constants!(PROMISE; SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         let rng = Rng::fork(plan.seed, "operations");
-        Box::new(Load { rng, locks: plan.keys.clamp(1, LOCKS_MAX), held: HashMap::new() })
+        Box::new(Load { rng, locks: Keys::new(plan, plan.keys.min(LOCKS_MAX)), held: HashMap::new() })
     }
 
     /// None: a client that held a lock at the end of the load may hold it forever.
@@ -86,7 +87,7 @@ impl Workload for Locks {
 
 struct Load {
     rng: Rng,
-    locks: u64,
+    locks: Keys,
     /// The lock that each client holds, with its token.
     held: HashMap<u64, (Key, Value)>,
 }
@@ -98,7 +99,7 @@ impl Generator for Load {
                 Next::Op(Op { f: "release".into(), key: Some(lock.clone()), value: token.clone() })
             }
             Some(_) => Next::Pending,
-            None => Next::Op(Op::new("acquire", Key::Int(self.rng.below(self.locks) as i64), Value::Null)),
+            None => Next::Op(Op::new("acquire", Key::Int(self.locks.any(&mut self.rng) as i64), Value::Null)),
         }
     }
 

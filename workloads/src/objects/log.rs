@@ -8,10 +8,10 @@ use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Key, Next
 use serde_json::{Value, json};
 use std::collections::HashMap;
 
-use super::abilities::supports;
+use super::abilities::{is_in_load, omit};
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, Missing, are_integers, is_integer, is_integer_or_null, read_all};
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, MIX, Readers, SKEW};
 
 /// The workload's name.
 pub const NAME: &str = "log";
@@ -76,14 +76,14 @@ fn are_entries(value: &Value) -> bool {
 pub struct Logs;
 
 impl Workload for Logs {
-    described_by_constants!();
+    described_by_constants!(; MIX, SKEW, omit!("poll"));
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load {
             rng: Rng::fork(plan.seed, "operations"),
-            keys: Keys::new(plan.keys),
-            nodes: plan.nodes,
-            has_poll: supports(plan, "poll"),
+            keys: Keys::new(plan, plan.keys),
+            readers: Readers::new(plan, plan.nodes),
+            has_poll: is_in_load(plan, "poll"),
             appended: 0,
             newest: HashMap::new(),
         })
@@ -103,7 +103,7 @@ impl Workload for Logs {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(LogPrefix::default())];
-        if supports(plan, "poll") {
+        if is_in_load(plan, "poll") {
             checkers.push(Box::new(LogOffsets));
         }
         checkers.push(Box::new(SetDurability::new("append", "read")));
@@ -115,7 +115,7 @@ impl Workload for Logs {
 struct Load {
     rng: Rng,
     keys: Keys,
-    nodes: usize,
+    readers: Readers,
     has_poll: bool,
     /// The last value appended; every entry is unique in a run.
     appended: i64,
@@ -126,7 +126,7 @@ struct Load {
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let key = Key::Int(self.keys.next(&mut self.rng) as i64);
-        let appends = if only_reads(ask, self.nodes) { 0 } else { APPENDS };
+        let appends = if self.readers.must_read(ask) { 0 } else { APPENDS };
         let polls = if self.has_poll { POLLS } else { 0 };
         let draw = self.rng.below(READS + polls + appends);
         Next::Op(if draw < READS {

@@ -5,14 +5,11 @@
 //! JSON (see [`wire`]). Use cases check their parts with the same checkers.
 
 /// The methods of [`ordeal_core::Workload`] that all objects implement alike, from the constants of their modules.
-/// The arguments are the object's own promises.
+/// The arguments are the object's own promises, and after the semicolon the settings of its load.
 macro_rules! described_by_constants {
-    ($($promise:expr),*) => {
+    ($($promise:expr),*; $($setting:expr),*) => {
         named_by_constants!();
-
-        fn promises(&self) -> &'static [ordeal_core::Promise] {
-            &[$($promise,)* super::abilities::WITHOUT, super::abilities::ANSWERS]
-        }
+        configured_by!($($promise,)* super::abilities::WITHOUT, super::abilities::ANSWERS; $($setting),*);
 
         fn functions(&self) -> Vec<&'static str> {
             CALLS.iter().map(|call| call.f).collect()
@@ -44,10 +41,10 @@ pub mod wire;
 pub mod wr;
 
 use ordeal_checkers::Convergence;
-use ordeal_core::{Ask, Checker, EachThread, Generator, Key, Next, Op, Plan, Rng, Sequence};
+use ordeal_core::{Ask, Checker, EachThread, Generator, Key, Next, Op, Plan, Promise, Rng, Sequence};
 use serde_json::Value;
 
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, Readers};
 
 pub use http::client;
 
@@ -128,8 +125,8 @@ fn final_write(plan: &Plan, attempt: u64, f: &'static str) -> Op {
     Op::new(f, final_key(plan, attempt), (UNUSED + attempt).into())
 }
 
-/// Generates reads and writes of random keys. One in `reads_one_in` operations is a read, and all are for clients that
-/// [only read](only_reads).
+/// Generates reads and writes of random keys. One in `reads_one_in` operations is a read, besides those of
+/// [`Readers`].
 fn reads_and_writes(
     plan: &Plan,
     reads_one_in: u64,
@@ -137,8 +134,8 @@ fn reads_and_writes(
 ) -> Box<dyn Generator> {
     Box::new(ReadsAndWrites {
         rng: Rng::fork(plan.seed, "operations"),
-        keys: Keys::new(plan.keys),
-        nodes: plan.nodes,
+        keys: Keys::new(plan, plan.keys),
+        readers: Readers::new(plan, plan.nodes),
         reads_one_in,
         write,
     })
@@ -147,7 +144,7 @@ fn reads_and_writes(
 struct ReadsAndWrites<W> {
     rng: Rng,
     keys: Keys,
-    nodes: usize,
+    readers: Readers,
     reads_one_in: u64,
     /// Generates a write of this key.
     write: W,
@@ -156,7 +153,7 @@ struct ReadsAndWrites<W> {
 impl<W: FnMut(&mut Rng, Key) -> Op + Send> Generator for ReadsAndWrites<W> {
     fn next(&mut self, ask: Ask) -> Next {
         let key = Key::Int(self.keys.next(&mut self.rng) as i64);
-        if only_reads(ask, self.nodes) || self.rng.below(self.reads_one_in) == 0 {
+        if self.readers.must_read(ask) || self.rng.below(self.reads_one_in) == 0 {
             return Next::Op(Op::new("read", key, Value::Null));
         }
         Next::Op((self.write)(&mut self.rng, key))
@@ -180,8 +177,22 @@ fn are_integers(value: &Value) -> bool {
     value.as_array().is_some_and(|all| all.iter().all(is_integer))
 }
 
+/// Validates that the text is a whole number above 0.
+fn positive(text: &str) -> Result<(), String> {
+    match text.parse::<u32>() {
+        Ok(1..) => Ok(()),
+        _ => Err(format!("expected a whole number above 0, not `{text}`")),
+    }
+}
+
+/// The value of a promise that is [`positive`].
+fn number(plan: &Plan, promise: &Promise) -> u64 {
+    let given = plan.promise.get(promise.name).and_then(|text| text.parse().ok());
+    given.or(promise.default.parse().ok()).unwrap_or(1)
+}
+
 /// Validates that the text is one of these words.
-fn one_of(text: &str, words: &[&str]) -> Result<(), String> {
+pub(crate) fn one_of(text: &str, words: &[&str]) -> Result<(), String> {
     match words.contains(&text) {
         true => Ok(()),
         false => Err(format!("expected {}, not `{text}`", words.join(" or "))),

@@ -10,9 +10,9 @@ use ordeal_core::{Ask, Checker, EndState, Generator, Key, Next, Op, Plan, Promis
 use serde_json::{Value, json};
 
 use self::backlog::Backlog;
-use super::abilities::supports;
+use super::abilities::{is_in_load, omit};
 use super::{Answer, Call, DONE, Missing, are_integers, is_integer_or_null, one_of};
-use crate::draw::Keys;
+use crate::draw::{Keys, SKEW};
 
 /// The workload's name.
 pub const NAME: &str = "queue";
@@ -62,11 +62,16 @@ const PROMISE: Promise = Promise {
 pub struct Queues;
 
 impl Workload for Queues {
-    described_by_constants!(PROMISE);
+    described_by_constants!(PROMISE; SKEW, omit!("dequeue"));
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         let rng = Rng::fork(plan.seed, "operations");
-        Box::new(Load { rng, keys: Keys::new(plan.keys), has_dequeue: supports(plan, "dequeue"), put: 0 })
+        Box::new(Load {
+            rng,
+            keys: Keys::new(plan, plan.keys),
+            has_dequeue: is_in_load(plan, "dequeue"),
+            put: 0,
+        })
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

@@ -11,11 +11,11 @@ use ordeal_checkers::{Convergence, Linearizable, Stats, VersionedRegister};
 use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Workload};
 use serde_json::{Value, json};
 
-use super::abilities::supports;
+use super::abilities::{is_in_load, omit};
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, Missing, convergence, is_integer_or_null, read_all};
 use crate::NotMine;
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, MIX, Readers, SKEW};
 
 /// The workload's name.
 pub const NAME: &str = "register";
@@ -130,7 +130,7 @@ pub(crate) fn linearizable(read: &'static str, write: &'static str) -> Box<dyn C
 pub struct Register;
 
 impl Workload for Register {
-    described_by_constants!();
+    described_by_constants!(; MIX, SKEW, omit!("cas"));
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load::new(plan))
@@ -160,7 +160,7 @@ impl Workload for Register {
 struct Load {
     rng: Rng,
     keys: Keys,
-    nodes: usize,
+    readers: Readers,
     has_cas: bool,
     /// The last value written; every value is unique in a run.
     value: i64,
@@ -172,9 +172,9 @@ impl Load {
     fn new(plan: &Plan) -> Self {
         Load {
             rng: Rng::fork(plan.seed, "operations"),
-            keys: Keys::new(plan.keys),
-            nodes: plan.nodes,
-            has_cas: supports(plan, "cas"),
+            keys: Keys::new(plan, plan.keys),
+            readers: Readers::new(plan, plan.nodes),
+            has_cas: is_in_load(plan, "cas"),
             value: 0,
             seen: HashMap::new(),
         }
@@ -190,7 +190,7 @@ impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let key = self.keys.next(&mut self.rng) as i64;
         let draw = self.rng.below(READS + WRITES + SWAPS);
-        let op = if draw < READS || only_reads(ask, self.nodes) {
+        let op = if draw < READS || self.readers.must_read(ask) {
             RegisterOp::Read { key }
         } else if let Some(seen) = self.seen.get(&key).copied()
             && self.has_cas

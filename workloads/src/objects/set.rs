@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, are_integers, convergence, one_of, read_all, reads_and_writes};
+use crate::draw::{MIX, SKEW};
 
 /// The workload's name.
 pub const NAME: &str = "set";
@@ -55,7 +56,7 @@ pub(crate) fn linearizable(add: &'static str, read: &'static str) -> Box<dyn Che
 pub struct Set;
 
 impl Workload for Set {
-    described_by_constants!(PROMISE);
+    described_by_constants!(PROMISE; MIX, SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         // Every element is unique in a run.

@@ -136,6 +136,24 @@ fn every_object_is_valid_on_a_correct_system() {
 }
 
 #[test]
+fn every_setting_of_a_load_changes_it_and_leaves_it_valid() {
+    for entry in objects() {
+        let usual = record(&plan(entry.name), None, OPERATIONS / 2);
+        for (name, values) in (entry.build)().load_settings() {
+            for (place, value) in values.iter().enumerate() {
+                let plan =
+                    Plan { promise: [(name.to_string(), value.to_string())].into(), ..plan(entry.name) };
+                let history = record(&plan, None, OPERATIONS / 2);
+                assert_eq!(history == usual, place == 0, "{} {name}={value}", entry.name);
+                for finding in check(&plan, &history) {
+                    assert_eq!(finding.verdict, Verdict::Valid, "{} {name}={value}: {finding:?}", entry.name);
+                }
+            }
+        }
+    }
+}
+
+#[test]
 fn every_object_has_planted_bugs_that_cause_the_expected_anomalies() {
     for entry in objects() {
         let bugs = memory::BUGS.iter().filter(|bug| memory::workload_of(bug.name) == entry.name);

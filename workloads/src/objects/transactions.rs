@@ -10,7 +10,7 @@ use ordeal_core::{Ask, Checker, Generator, Key, Next, Op, Plan, Promise, Rng};
 use serde_json::{Value, json};
 
 pub(super) use self::durability::FinalReads;
-use crate::draw::only_reads;
+use crate::draw::{Keys, Readers, Setting};
 
 const LEVEL: &str = "level";
 /// The isolation that both workloads promise.
@@ -29,6 +29,17 @@ pub(super) const DURABILITY: Promise = Promise {
     check: |text| super::one_of(text, &["all", "from-snapshot-isolation", "none"]),
 };
 
+/// The lifetime of keys.
+pub(super) const KEY_WRITES: Setting = Setting {
+    promise: Promise {
+        name: "key-writes",
+        about: "how often a key is written before a new one replaces it",
+        default: "32",
+        check: super::positive,
+    },
+    values: &["32", "4", "16", "128"],
+};
+
 /// The promised isolation level.
 pub(super) fn level(plan: &Plan) -> Level {
     plan.promise.get(LEVEL).and_then(|level| Level::named(level).ok()).unwrap_or_default()
@@ -36,18 +47,19 @@ pub(super) fn level(plan: &Plan) -> Level {
 
 /// The most keys in use at a time.
 const KEYS_MAX: u64 = 8;
-/// How often a key is written before a new one replaces it.
-const WRITES_PER_KEY: u64 = 32;
 /// The most steps in a transaction.
 const STEPS_MAX: u64 = 4;
 
 /// Generates transactions with this function as the writing step.
 pub(super) struct Load {
     rng: Rng,
-    nodes: usize,
+    readers: Readers,
     write: &'static str,
     /// The keys in use, and how often each was written.
     keys: Vec<(u64, u64)>,
+    /// Chooses among them.
+    places: Keys,
+    key_writes: u64,
     next_key: u64,
     /// The last value written; every value is unique in a run.
     written: u64,
@@ -58,22 +70,24 @@ impl Load {
         let keys = plan.keys.clamp(1, KEYS_MAX);
         Load {
             rng: Rng::fork(plan.seed, "operations"),
-            nodes: plan.nodes,
+            readers: Readers::new(plan, plan.nodes),
             write,
             keys: (0..keys).map(|key| (key, 0)).collect(),
+            places: Keys::new(plan, keys),
+            key_writes: super::number(plan, &KEY_WRITES.promise),
             next_key: keys,
             written: 0,
         }
     }
 
     fn step(&mut self, reads: bool) -> Value {
-        let at = self.rng.below(self.keys.len() as u64) as usize;
+        let at = self.places.any(&mut self.rng) as usize;
         let key = self.keys[at].0;
         if reads || self.rng.below(2) == 0 {
             return json!(["r", key, null]);
         }
         self.keys[at].1 += 1;
-        if self.keys[at].1 == WRITES_PER_KEY {
+        if self.keys[at].1 == self.key_writes {
             self.keys[at] = (self.next_key, 0);
             self.next_key += 1;
         }
@@ -84,7 +98,7 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let reads = only_reads(ask, self.nodes);
+        let reads = self.readers.must_read(ask);
         let steps = 1 + self.rng.below(STEPS_MAX);
         Next::Op(transaction((0..steps).map(|_| self.step(reads)).collect()))
     }

@@ -16,7 +16,7 @@ use ordeal_core::{Ask, Checker, EachThread, Generator, Key, Next, Op, Plan, Rng,
 use serde_json::Value;
 
 use crate::NotMine;
-use crate::draw::{Keys, fresh_id, only_reads};
+use crate::draw::{Keys, MIX, Readers, SKEW, fresh_id};
 use crate::objects::{convergence, register, set};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
@@ -100,6 +100,7 @@ pub struct Patients;
 
 impl Workload for Patients {
     named_by_constants!();
+    configured_by!(; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         PatientOp::try_from(op).is_ok()
@@ -108,8 +109,8 @@ impl Workload for Patients {
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         RETRIES.around(Load {
             rng: Rng::fork(plan.seed, "operations"),
-            patients: Keys::new(plan.keys),
-            nodes: plan.nodes,
+            patients: Keys::new(plan, plan.keys),
+            readers: Readers::new(plan, plan.nodes),
             written: 0,
         })
     }
@@ -156,7 +157,7 @@ impl Workload for Patients {
 struct Load {
     rng: Rng,
     patients: Keys,
-    nodes: usize,
+    readers: Readers,
     /// The number of entries and summaries written; each is unique in a run.
     written: u64,
 }
@@ -165,7 +166,7 @@ impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let patient = format!("p{}", self.patients.next(&mut self.rng));
         let reads = ENTRY_READS + SUMMARY_READS;
-        let writes = if only_reads(ask, self.nodes) { 0 } else { APPENDS + SUMMARY_WRITES };
+        let writes = if self.readers.must_read(ask) { 0 } else { APPENDS + SUMMARY_WRITES };
         let draw = self.rng.below(reads + writes);
         let op = if draw < ENTRY_READS {
             PatientOp::ReadEntries { patient }

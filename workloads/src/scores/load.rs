@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Plan, Rng};
 
 use super::{Score, ScoreOp, goal, match_name};
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, Readers};
 
 /// How often a goal is drawn, in percent, by clients that also write.
 const GOALS: u64 = 40;
@@ -30,7 +30,7 @@ struct Known {
 pub(super) struct Load {
     rng: Rng,
     keys: Keys,
-    nodes: usize,
+    readers: Readers,
     /// The number of goals so far; each is unique in a run.
     goals: u64,
     matches: HashMap<Key, Known>,
@@ -42,8 +42,8 @@ impl Load {
     pub(super) fn new(plan: &Plan) -> Self {
         Load {
             rng: Rng::fork(plan.seed, "operations"),
-            keys: Keys::new(plan.keys),
-            nodes: plan.nodes,
+            keys: Keys::new(plan, plan.keys),
+            readers: Readers::new(plan, plan.nodes),
             goals: 0,
             matches: HashMap::new(),
             scored: None,
@@ -65,7 +65,7 @@ impl Load {
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let of = match_name(self.keys.next(&mut self.rng));
-        if only_reads(ask, self.nodes) {
+        if self.readers.must_read(ask) {
             let scored = self.scored.as_ref().filter(|_| self.rng.chance(READ_BACK));
             return Next::Op(ScoreOp::Read.on(scored.cloned().unwrap_or(of)));
         }

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::NotMine;
-use crate::draw::fresh_id;
+use crate::draw::{MIX, SKEW, fresh_id};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{Feeds, Hits, Viewers, answered};
@@ -104,6 +104,7 @@ pub struct Scores;
 
 impl Workload for Scores {
     named_by_constants!();
+    configured_by!(; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         ScoreOp::read(op).is_ok()

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Plan, Rng};
 
 use super::{StockOp, coordinators, two_numbers};
-use crate::draw::{Keys, only_reads};
+use crate::draw::{Keys, Readers};
 
 /// How often a client of a coordinator runs an operation instead of pausing. This is rare, because most of the load is
 /// for the price nodes.
@@ -28,7 +28,7 @@ struct Known {
 pub(super) struct Load {
     rng: Rng,
     symbols: Keys,
-    nodes: usize,
+    readers: Readers,
     coordinators: usize,
     /// The number of prices so far; each is unique in a run.
     prices: u64,
@@ -41,8 +41,8 @@ impl Load {
     pub(super) fn new(plan: &Plan) -> Self {
         Load {
             rng: Rng::fork(plan.seed, "operations"),
-            symbols: Keys::new(plan.keys),
-            nodes: plan.nodes,
+            symbols: Keys::new(plan, plan.keys),
+            readers: Readers::new(plan, plan.nodes),
             coordinators: coordinators(plan),
             prices: 0,
             known: BTreeMap::new(),
@@ -98,7 +98,7 @@ impl Generator for Load {
         if coordinator && !self.rng.chance(COORDINATORS_ASKED) {
             return Next::Pending;
         }
-        let writes = !coordinator && !only_reads(ask, self.nodes);
+        let writes = !coordinator && !self.readers.must_read(ask);
         let symbol = self.symbol(ask.node, writes);
         let asked = if coordinator {
             StockOp::Lookup

@@ -7,6 +7,7 @@ mod mutations;
 mod operations;
 mod recording;
 mod retries;
+mod settings;
 pub(crate) mod tape;
 
 use ordeal_core::{Ask, Event, EventKind, Next, Op, Plan, Process, Workload};
@@ -44,8 +45,13 @@ fn ask(thread: usize) -> Ask {
 
 /// Draws operations from the load of a workload. Each completes at once: `complete` takes its number and the operation,
 /// and returns the completion event.
-fn run(workload: &str, seed: u64, mut complete: impl FnMut(usize, &Op) -> Event) {
-    let mut load = build(workload).generator(&plan(workload, seed));
+fn run(workload: &str, seed: u64, complete: impl FnMut(usize, &Op) -> Event) {
+    run_plan(&plan(workload, seed), complete);
+}
+
+fn run_plan(plan: &Plan, mut complete: impl FnMut(usize, &Op) -> Event) {
+    let workload = &plan.workload;
+    let mut load = build(workload).generator(plan);
     for n in 0..DRAWS {
         let op = (0..PENDING_MAX).find_map(|_| match load.next(ask(n % CLIENTS)) {
             Next::Op(op) => Some(op),
@@ -74,8 +80,12 @@ fn ok(n: usize, op: &Op, value: Value) -> Event {
 
 /// Draws operations from the load of a workload. Every write and compare-and-set succeeds.
 fn draw(workload: &str, seed: u64) -> Vec<Op> {
+    draw_plan(&plan(workload, seed))
+}
+
+fn draw_plan(plan: &Plan) -> Vec<Op> {
     let mut drawn = Vec::with_capacity(DRAWS);
-    run(workload, seed, |n, op| {
+    run_plan(plan, |n, op| {
         drawn.push(op.clone());
         let written = op.value.get(1).unwrap_or(&op.value);
         ok(n, op, if op.f == "acquire" { json!(n) } else { json!([1, written]) })
