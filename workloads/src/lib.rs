@@ -60,7 +60,7 @@ use std::net::SocketAddr;
 use ordeal_core::{Client, Op, Workload};
 
 pub use objects::register;
-use objects::{Call, append, bank, counter, echo, ids, lock, log, queue, set, wr};
+use objects::{Call, append, bank, counter, echo, ids, jobs, lease, lock, log, queue, set, watch, wr};
 
 /// A workload in the registry.
 pub struct Entry {
@@ -115,6 +115,9 @@ pub const WORKLOADS: &[Entry] = &[
     object!(wr, WriteRead),
     object!(ids, Ids),
     object!(echo, Echo),
+    object!(watch, Watches),
+    object!(lease, Leases),
+    object!(jobs, Jobs),
     use_case!(patients, Patients),
     use_case!(claims, Claims),
     use_case!(iot, Iot),

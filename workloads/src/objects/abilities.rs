@@ -5,12 +5,12 @@ use ordeal_core::{Plan, Promise};
 use super::one_of;
 
 /// The operations without which their objects can still be checked.
-const OPTIONAL: [&str; 5] = ["cas", "poll", "dequeue", "drain", "open"];
+const OPTIONAL: [&str; 6] = ["cas", "poll", "dequeue", "drain", "open", "delete"];
 
 /// The operations that the system lacks.
 pub(super) const WITHOUT: Promise = Promise {
     name: "without",
-    about: "the operations that the system lacks, separated by commas: cas, poll, dequeue or drain, open",
+    about: "the operations that the system lacks, separated by commas: cas, poll, dequeue or drain, open, delete",
     default: "none",
     check: |text| {
         names(text).try_for_each(|f| one_of(f, &OPTIONAL))?;

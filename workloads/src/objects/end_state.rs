@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::{EndState, Event, EventKind, Generator, Key, Op, Plan, Workload};
+use ordeal_core::{EndState, Event, EventKind, Generator, History, Key, Op, Plan, RunEvent, Workload};
 use serde_json::Value;
 
 /// What the result of a `read` must contain.
@@ -23,6 +23,14 @@ pub(super) fn replicas(
     contents: Contents,
 ) -> Box<dyn EndState> {
     Box::new(Replicas { workload, plan: plan.clone(), contents, healed: false, objects: HashMap::new() })
+}
+
+/// After how many rounds of final reads the runner stopped waiting for the end state; `None` if it did not get so far.
+pub(super) fn rounds(history: &History) -> Option<u64> {
+    history.events.iter().rev().find_map(|event| match RunEvent::of(event)? {
+        RunEvent::Settled { rounds, .. } => Some(rounds),
+        _ => None,
+    })
 }
 
 struct Replicas {

@@ -29,6 +29,8 @@ pub mod echo;
 mod end_state;
 mod http;
 pub mod ids;
+pub mod jobs;
+pub mod lease;
 pub mod lock;
 pub mod log;
 pub mod queue;
@@ -37,6 +39,7 @@ pub mod set;
 #[cfg(test)]
 mod tests;
 mod transactions;
+pub mod watch;
 pub mod wire;
 pub mod wr;
 
@@ -96,6 +99,10 @@ pub enum Missing {
 
 /// The output of an operation that only reports success.
 const DONE: Answer = Answer { what: "nothing", example: "null", missing: Missing::Repeated, fits: |_| true };
+
+/// The output of an operation that says whether it found its object.
+const YES_OR_NO: Answer =
+    Answer { what: "true or false", example: "true", missing: Missing::Refused, fits: Value::is_boolean };
 
 /// Whether this function can change anything. Unknown functions can.
 fn mutates(calls: &[Call], f: &str) -> bool {

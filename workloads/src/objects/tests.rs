@@ -1,5 +1,6 @@
 mod end_state;
 mod mutation;
+pub(super) mod script;
 
 use std::collections::HashMap;
 use std::task::{Context, Poll, Waker};
@@ -7,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 use ordeal_core::memory::{self, MemoryTarget};
 use ordeal_core::{
     Ask, Client, EndState, Event, EventKind, Finding, Generator, History, Key, Next, NodeSpec, Op, Outcome,
-    Phase, Plan, Process, Target, Verdict,
+    Phase, Plan, Process, RunEvent, Target, Verdict,
 };
 use serde_json::{Value, json};
 
@@ -108,10 +109,16 @@ fn record(plan: &Plan, bug: Option<&str>, operations: usize) -> History {
     workload.opening(plan).iter().for_each(|op| drop(run.ask(0, op)));
     let mut load = workload.generator(plan);
     (0..operations).for_each(|n| _ = run.ask_all(n % CLIENTS, &mut *load));
-    if let Some(end_state) = &mut run.end_state {
-        let mut last = end_state.next_round();
-        enter(&mut run, Phase::FinalReads);
-        (0..3).for_each(|thread| while run.ask_all(thread, &mut *last) {});
+    for phase in [Phase::Settle, Phase::FinalReads] {
+        let Some(end_state) = &mut run.end_state else { break };
+        let (outstanding, mut reads) = (end_state.outstanding(), end_state.next_round());
+        if phase == Phase::FinalReads {
+            let index = run.events.len() as u64;
+            let settled = RunEvent::Settled { after_ms: 1, rounds: 1, outstanding }.at(index * 1_000_000);
+            run.events.push(Event { index, ..settled });
+        }
+        enter(&mut run, phase);
+        (0..3).for_each(|thread| while run.ask_all(thread, &mut *reads) {});
     }
     enter(&mut run, Phase::Stop);
     History { events: run.events, truncated: None }

@@ -93,11 +93,31 @@ pub const BUGS: &[Bug] = &[
         anomalies: &["wrong-echo"],
         faults: "none",
     },
+    Bug {
+        name: "skipped-change",
+        about: "every 13th change is delivered to no subscription",
+        anomalies: &["missed-change", "undelivered-change"],
+        faults: "none",
+    },
+    Bug {
+        name: "dropped-lease",
+        about: "every 13th renewal is acknowledged but ends its lease",
+        anomalies: &["expired-early"],
+        faults: "none",
+    },
+    Bug {
+        name: "no-redelivery",
+        about: "a job that was taken is never delivered again",
+        anomalies: &["job-not-redelivered"],
+        faults: "none",
+    },
 ];
 
 /// The supported workloads.
-const WORKLOADS: &[&str] =
-    &["register", "set", "counter", "queue", "log", "lock", "bank", "append", "wr", "ids", "echo"];
+const WORKLOADS: &[&str] = &[
+    "register", "set", "counter", "queue", "log", "lock", "bank", "append", "wr", "ids", "echo", "watch",
+    "lease", "jobs",
+];
 
 /// The workload that reveals a bug of [`BUGS`].
 pub fn workload_of(bug: &str) -> &'static str {
@@ -112,6 +132,9 @@ pub fn workload_of(bug: &str) -> &'static str {
         "stale-snapshot" => "wr",
         "repeated-id" => "ids",
         "old-echo" => "echo",
+        "skipped-change" => "watch",
+        "dropped-lease" => "lease",
+        "no-redelivery" => "jobs",
         _ => "register",
     }
 }

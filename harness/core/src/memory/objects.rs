@@ -1,6 +1,10 @@
 //! All standard objects except registers, each behind one lock.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+mod jobs;
+mod lease;
+mod watch;
+
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -38,6 +42,9 @@ struct State {
     cells: HashMap<String, [Value; 2]>,
     ids: u64,
     echo: Value,
+    entries: watch::Entries,
+    leases: HashSet<Option<Key>>,
+    job_queues: HashMap<Option<Key>, jobs::JobQueue>,
 }
 
 #[derive(Debug, Default)]
@@ -72,6 +79,9 @@ impl ObjectClient {
             "append" | "wr" => State::transaction,
             "ids" => State::generate,
             "echo" => State::echo,
+            "watch" => State::watch,
+            "lease" => State::lease,
+            "jobs" => State::jobs,
             _ => return None,
         };
         let id = objects.clients.fetch_add(1, Ordering::Relaxed);

@@ -33,6 +33,37 @@ fn replicas_are_behind_until_they_agree_and_hold_what_was_acknowledged() {
 }
 
 #[test]
+fn a_node_is_behind_until_it_has_delivered_or_compacted_the_last_change() {
+    for last in [json!([[5, 1]]), json!({"compacted": 6})] {
+        let mut state = (find("watch").unwrap().build)().end_state(&plan("watch")).unwrap();
+        complete(&mut *state, "put", json!(1), "ok", &json!(5));
+        complete(&mut *state, "watch", json!(5), "ok", &last);
+        let outstanding = [json!([]), json!({"compacted": 5}), last, json!([])].map(|answer| {
+            state.next_round();
+            complete(&mut *state, "watch", json!(1), "ok", &answer);
+            state.outstanding()
+        });
+        assert_eq!(outstanding, [1, 1, 0, 0]);
+    }
+}
+
+#[test]
+fn a_job_is_outstanding_until_an_acknowledgement_may_have_finished_it() {
+    let mut state = (find("jobs").unwrap().build)().end_state(&plan("jobs")).unwrap();
+    for (f, input, kind, output, outstanding) in [
+        ("put", json!(1), "ok", json!(1), 1),
+        ("put", json!(2), "info", json!(2), 1),
+        ("take", Value::Null, "ok", json!(2), 2),
+        ("ack", json!(2), "ok", json!(false), 2),
+        ("ack", json!(2), "ok", json!(true), 1),
+        ("ack", json!(1), "info", json!(1), 0),
+    ] {
+        complete(&mut *state, f, input, kind, &output);
+        assert_eq!(state.outstanding(), outstanding, "{f} {kind} {output}");
+    }
+}
+
+#[test]
 fn final_transactions_read_exactly_the_keys_of_the_load() {
     let mut state = (find("wr").unwrap().build)().end_state(&plan("wr")).unwrap();
     complete(&mut *state, "txn", json!([["w", 70, 1]]), "info", &Value::Null);
@@ -45,7 +76,9 @@ fn final_transactions_read_exactly_the_keys_of_the_load() {
 
 #[test]
 fn a_system_without_an_optional_operation_passes() {
-    for (name, lacking) in [("register", "cas"), ("log", "poll"), ("queue", "dequeue"), ("queue", "drain")] {
+    for (name, lacking) in
+        [("register", "cas"), ("log", "poll"), ("queue", "dequeue"), ("queue", "drain"), ("watch", "delete")]
+    {
         let plan = Plan { promise: [("without".to_owned(), lacking.to_owned())].into(), ..plan(name) };
         let history = record(&plan, None, 300);
         assert!(history.events.iter().all(|event| event.f != lacking));
@@ -70,8 +103,6 @@ fn transactions_that_are_forgotten_in_the_end_are_lost_unless_durability_is_not_
         let plan =
             Plan { promise: promise.map(|(name, value)| (name.into(), value.into())).into(), ..plan(name) };
         let mut history = record(&plan, None, 100);
-        let settled = ordeal_core::RunEvent::Settled { after_ms: 1, rounds: 1, outstanding: 0 };
-        history.events.insert(0, settled.at(0));
         assert!(check(&plan, &history).iter().all(|finding| finding.verdict == Verdict::Valid));
         let last = history.events.iter_mut().rfind(|event| event.kind == EventKind::Ok).unwrap();
         last.value.as_array_mut().unwrap().iter_mut().for_each(|step| step[2] = Value::Null);

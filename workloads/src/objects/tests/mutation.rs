@@ -30,6 +30,9 @@ const DOUBLED: Mutation = |answer, _| {
 };
 const SWAPPED: Mutation =
     |answer, _| answer.as_array_mut().filter(|all| all.len() > 1).map(|all| all.swap(0, 1));
+const SECOND_DROPPED: Mutation =
+    |answer, _| answer.as_array_mut().filter(|all| all.len() > 2).map(|all| drop(all.remove(1)));
+const DENIED: Mutation = |answer, _| replace(answer, "", json!(false));
 const READ_FORGOTTEN: Mutation = |answer, first| FORGOTTEN(first_read(answer)?, first);
 
 const MUTATIONS: &[(&str, &str, &[Mutation])] = &[
@@ -64,7 +67,7 @@ const MUTATIONS: &[(&str, &str, &[Mutation])] = &[
             DOUBLED,
             |answer, _| replace(answer, "/0/1", json!(WRONG)),
             |answer, _| replace(answer.as_array_mut()?.last_mut()?, "/0", json!(WRONG)),
-            |answer, _| answer.as_array_mut().filter(|all| all.len() > 2).map(|all| drop(all.remove(1))),
+            SECOND_DROPPED,
         ],
     ),
     ("lock", "acquire", &[OLD]),
@@ -83,6 +86,24 @@ const MUTATIONS: &[(&str, &str, &[Mutation])] = &[
     ("wr", "txn", &[READ_FORGOTTEN, |answer, first| INVENTED(first_read(answer)?, first)]),
     ("ids", "generate", &[OLD]),
     ("echo", "echo", &[INVENTED, OLD]),
+    ("watch", "put", &[INVENTED, OLD]),
+    ("watch", "delete", &[INVENTED, FORGOTTEN]),
+    (
+        "watch",
+        "watch",
+        &[
+            SWAPPED,
+            DOUBLED,
+            SECOND_DROPPED,
+            |answer, _| replace(answer, "/0/0", json!(WRONG)),
+            |answer, _| replace(answer, "/0/1", json!(WRONG)),
+            |answer, _| replace(answer, "/0/1", Value::Null),
+        ],
+    ),
+    ("lease", "renew", &[DENIED]),
+    ("lease", "observe", &[DENIED]),
+    ("jobs", "take", &[INVENTED, |answer, _| replace(answer, "", json!(1))]),
+    ("jobs", "ack", &[DENIED]),
 ];
 
 fn verdict(plan: &Plan, history: &History) -> Verdict {

@@ -47,9 +47,10 @@ pub(super) fn output(
         // Rounding would make different identifiers equal.
         "generate" if value.is_f64() => return Ok(text.into()),
         "echo" => raw.is_some(),
+        "watch" => true,
         "poll" => items(&value).iter().all(|entry| is_integer(&entry[1])),
         "txn" => are_same_steps(call, items(input), items(&value)),
-        // The only objects are balances, by the numbers of the accounts.
+        // The only other objects are balances, by the numbers of the accounts.
         _ => value.as_object().is_none_or(|accounts| accounts.keys().all(|name| name.parse::<u64>().is_ok())),
     };
     if fits { Ok(value) } else { Err(expected.what) }

@@ -1,0 +1,93 @@
+//! `jobs`: numbered queues of unique jobs, which stay until they are acknowledged.
+//!
+//! Promise: a job that was put is delivered again and again, until a client acknowledges it. Unlike in `queue`, a `take`
+//! of unknown outcome therefore excuses no loss.
+
+mod completion;
+mod drain;
+mod load;
+#[cfg(test)]
+mod tests;
+
+use ordeal_checkers::Stats;
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
+
+use self::completion::Completion;
+use self::drain::Unfinished;
+use self::load::Load;
+use super::{Answer, Call, DONE, Missing, YES_OR_NO, is_integer_or_null, one_of};
+use crate::draw::SKEW;
+
+/// The workload's name.
+pub const NAME: &str = "jobs";
+
+/// A one-line description.
+pub const ABOUT: &str = "numbered job queues: put, take, acknowledge; other jobs are delivered again";
+
+/// Its operations.
+pub const CALLS: &[Call] = &[
+    Call { f: "put", about: "add a job to the queue `key`", value: "42", mutates: true, answer: DONE },
+    Call {
+        f: "take",
+        about: "take a job from the queue `key`, to which it returns after a timeout; null if there is none",
+        value: "null",
+        mutates: true,
+        answer: Answer {
+            what: "a number or null",
+            example: "42",
+            missing: Missing::Refused,
+            fits: is_integer_or_null,
+        },
+    },
+    Call {
+        f: "ack",
+        about: "finish the job `value`, which this client took last from the queue `key`; false if that had no \
+                effect, because the client no longer holds it",
+        value: "42",
+        mutates: true,
+        answer: YES_OR_NO,
+    },
+];
+
+const ACKS: Promise = Promise {
+    name: "acks",
+    about: "`final`: a job is not delivered after a successful `ack`; `advisory`: it may be",
+    default: "final",
+    check: |text| one_of(text, &["final", "advisory"]),
+};
+
+/// The most queues, so that clients compete for jobs.
+const QUEUES_MAX: u64 = 4;
+
+fn queues(plan: &Plan) -> u64 {
+    plan.keys.clamp(1, QUEUES_MAX)
+}
+
+/// The workload.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Jobs;
+
+impl Workload for Jobs {
+    described_by_constants!(ACKS; SKEW);
+
+    fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        Box::new(Load::new(plan))
+    }
+
+    fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        Unfinished::new(plan).next_round()
+    }
+
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(Box::new(Unfinished::new(plan)))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(super::final_write(plan, attempt, "put"))
+    }
+
+    fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
+        let acks_are_final = plan.promise.get(ACKS.name).is_none_or(|acks| acks == "final");
+        vec![Box::new(Completion { acks_are_final }), Box::new(Stats)]
+    }
+}

@@ -1,0 +1,81 @@
+//! `lease`: numbered leases, which last for some time after each renewal.
+//!
+//! Promise: a lease exists for `lease-ms` after an acknowledged grant or renewal was requested, and one that has ended
+//! never exists again. How soon a lease ends after that time is not promised.
+
+mod lifetimes;
+mod load;
+#[cfg(test)]
+mod tests;
+
+use ordeal_checkers::Stats;
+use ordeal_core::{Checker, Generator, Key, Op, Plan, Promise, Workload};
+use serde_json::Value;
+
+use self::lifetimes::Lifetimes;
+use self::load::Load;
+use super::{Call, DONE, UNUSED, YES_OR_NO, number, positive, read_all};
+use crate::draw::MIX;
+
+/// The workload's name.
+pub const NAME: &str = "lease";
+
+/// A one-line description.
+pub const ABOUT: &str = "numbered leases: grant, renew, observe whether one exists";
+
+/// Its operations.
+pub const CALLS: &[Call] = &[
+    Call {
+        f: "grant",
+        about: "create the lease `key`, which lasts at least `value` milliseconds; no `key` is granted twice",
+        value: "2000",
+        mutates: true,
+        answer: DONE,
+    },
+    Call {
+        f: "renew",
+        about: "let the lease `key` last `value` milliseconds from now, as in its grant; false if it does not exist",
+        value: "2000",
+        mutates: true,
+        answer: YES_OR_NO,
+    },
+    Call {
+        f: "observe",
+        about: "return whether the lease `key` exists, by a linearizable read",
+        value: "null",
+        mutates: false,
+        answer: YES_OR_NO,
+    },
+];
+
+const LEASE_MS: Promise = Promise {
+    name: "lease-ms",
+    about: "how long a lease lasts if it is not renewed, in milliseconds",
+    default: "2000",
+    check: positive,
+};
+
+/// The workload.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Leases;
+
+impl Workload for Leases {
+    described_by_constants!(LEASE_MS; MIX);
+
+    fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        Box::new(Load::new(plan, number(plan, &LEASE_MS)))
+    }
+
+    /// The first leases have ended long ago, and must not be back on any node.
+    fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        read_all(plan, "observe")
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(Op::new("grant", Key::Int((UNUSED + attempt) as i64), Value::from(number(plan, &LEASE_MS))))
+    }
+
+    fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
+        vec![Box::new(Lifetimes), Box::new(Stats)]
+    }
+}

@@ -1,0 +1,117 @@
+//! `watch`: numbered entries that are put and deleted, and subscriptions to their changes.
+//!
+//! Promise: every change gets a revision above those acknowledged before it began. A subscription delivers each change
+//! from its starting revision on, once and in order, unless the system says that it has compacted it.
+//!
+//! Every call says from which revision it expects changes. So a call can be checked without knowing whether it continued
+//! a subscription or opened one, and can be repeated after a failure.
+
+mod deliveries;
+mod delivery;
+mod load;
+mod revisions;
+mod tails;
+#[cfg(test)]
+mod tests;
+
+use ordeal_checkers::Stats;
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
+
+use self::deliveries::Deliveries;
+use self::delivery::Delivery;
+use self::load::Load;
+use self::revisions::Revisions;
+use self::tails::Tails;
+use super::abilities::omit;
+use super::{Answer, Call, Missing, one_of};
+use crate::draw::{MIX, SKEW};
+
+/// The workload's name.
+pub const NAME: &str = "watch";
+
+/// A one-line description.
+pub const ABOUT: &str = "numbered entries: put, delete, watch their changes from a revision";
+
+/// Its operations.
+pub const CALLS: &[Call] = &[
+    Call {
+        f: "put",
+        about: "set the entry `key`, and return the revision of this change",
+        value: "42",
+        mutates: true,
+        answer: Answer {
+            what: "the revision, a whole number above 0",
+            example: "17",
+            missing: Missing::Refused,
+            fits: |revision| revision.as_u64().is_some_and(|revision| revision > 0),
+        },
+    },
+    Call {
+        f: "delete",
+        about: "delete the entry `key`, and return the revision of this change; null if there was no entry",
+        value: "null",
+        mutates: true,
+        answer: Answer {
+            what: "the revision, or null",
+            example: "19",
+            missing: Missing::Refused,
+            fits: |revision| revision.is_null() || revision.is_u64(),
+        },
+    },
+    Call {
+        f: "watch",
+        about: "return the changes of the entry `key` that its subscription has delivered since the last call, \
+                expecting the revision `value` next; null stands for a deletion",
+        value: "17",
+        mutates: false,
+        answer: Answer {
+            what: r#"an array of [revision, value or null], or {"compacted": revision}"#,
+            example: "[[17,42],[19,null]]",
+            missing: Missing::Refused,
+            fits: |answer| Delivery::parse(answer).is_some(),
+        },
+    },
+];
+
+const REVISIONS: Promise = Promise {
+    name: "revisions",
+    about: "`shared`: one sequence numbers the changes of all entries; `per-key`: each entry has its own",
+    default: "shared",
+    check: |text| one_of(text, &["shared", "per-key"]),
+};
+
+/// The most entries, so that each changes often.
+const ENTRIES_MAX: u64 = 4;
+
+fn entries(plan: &Plan) -> u64 {
+    plan.keys.clamp(1, ENTRIES_MAX)
+}
+
+/// The workload.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Watches;
+
+impl Workload for Watches {
+    described_by_constants!(REVISIONS; MIX, SKEW, omit!("delete"));
+
+    fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        Box::new(Load::new(plan))
+    }
+
+    fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        Tails::new(plan).next_round()
+    }
+
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        Some(Box::new(Tails::new(plan)))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Some(super::final_write(plan, attempt, "put"))
+    }
+
+    fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
+        let per_key = plan.promise.get(REVISIONS.name).is_some_and(|revisions| revisions == "per-key");
+        vec![Box::new(Revisions { per_key }), Box::new(Deliveries), Box::new(Stats)]
+    }
+}

@@ -1,0 +1,55 @@
+//! The final reads: every node delivers each entry's changes from the beginning, and its last acknowledged one.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+
+use ordeal_core::{EachThread, EndState, Event, EventKind, Generator, Key, Op, Plan, Sequence};
+
+use super::delivery::Delivery;
+
+/// How far the nodes have delivered the changes since the healing.
+pub(super) struct Tails {
+    entries: u64,
+    healed: bool,
+    /// The highest acknowledged revision of each entry.
+    newest: HashMap<Key, u64>,
+    /// The highest [`Delivery::end`] of each entry and node.
+    ends: HashMap<(Key, Option<Cow<'static, str>>), u64>,
+}
+
+impl Tails {
+    pub(super) fn new(plan: &Plan) -> Self {
+        Tails { entries: super::entries(plan), healed: false, newest: HashMap::new(), ends: HashMap::new() }
+    }
+}
+
+impl EndState for Tails {
+    fn observe(&mut self, op: &Op, completion: &Event) {
+        let (EventKind::Ok, Some(key)) = (completion.kind, &op.key) else { return };
+        if let Some(revision) = completion.value.as_u64() {
+            let newest = self.newest.entry(key.clone()).or_default();
+            *newest = revision.max(*newest);
+        } else if self.healed
+            && let Some(delivery) = Delivery::parse(&completion.value)
+        {
+            let end = self.ends.entry((key.clone(), completion.node.clone())).or_default();
+            *end = delivery.end().max(*end);
+        }
+    }
+
+    fn next_round(&mut self) -> Box<dyn Generator> {
+        self.healed = true;
+        let mut watches = Vec::new();
+        for key in (0..self.entries as i64).map(Key::Int) {
+            // One call need not get from the beginning to the end.
+            let starts = std::iter::once(1).chain(self.newest.get(&key).copied());
+            watches.extend(starts.map(|from| Op::new("watch", key.clone(), from.into())));
+        }
+        Box::new(EachThread::new(move || Sequence::new(watches.clone())))
+    }
+
+    fn outstanding(&self) -> u64 {
+        let is_behind = |key: &Key, end: &u64| self.newest.get(key).is_some_and(|newest| end <= newest);
+        self.ends.iter().filter(|((key, _), end)| is_behind(key, end)).count() as u64
+    }
+}
