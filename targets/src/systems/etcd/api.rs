@@ -5,7 +5,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use ordeal_workloads::http::{Failure, HttpError, Reply, judge};
+use ordeal_workloads::http::{Failure, HttpClient, HttpError, Method, Reply, judge};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -133,6 +133,27 @@ impl TxnReply {
 /// Bytes in the gateway's encoding.
 pub(super) fn base64(bytes: impl AsRef<[u8]>) -> String {
     STANDARD.encode(bytes)
+}
+
+/// Decodes a field of bytes.
+pub(super) fn bytes(value: &Value) -> Vec<u8> {
+    STANDARD.decode(value.as_str().unwrap_or_default()).unwrap_or_default()
+}
+
+/// Decodes a field with a number; `None` unless it is above 0.
+pub(super) fn number(value: &Value) -> Option<u64> {
+    value.as_str()?.parse().ok().filter(|number| *number > 0)
+}
+
+/// The revision of the store after a request. A body without one is no answer.
+pub(super) fn revision(answer: &Value) -> Result<u64, Failure> {
+    number(&answer["header"]["revision"]).ok_or_else(|| Failure::Unknown(format!("no revision in {answer}")))
+}
+
+/// Sends a request, and returns the body of its answer.
+pub(super) async fn post(http: &mut HttpClient, path: &str, body: &Value) -> Result<Value, Failure> {
+    let reply = classify_reply(http.json(Method::POST, path, body).await)?;
+    serde_json::from_slice(&reply.body).map_err(|e| Failure::Unknown(format!("{e}: {}", reply.quote())))
 }
 
 /// Whether this answer to `GET /health` reports a healthy member.

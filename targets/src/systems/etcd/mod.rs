@@ -7,27 +7,34 @@
 //! apply an entry twice or never (etcd issue 13766). Slow compares in transactions make that more likely; the option
 //! `txn-guards` adds some.
 
+mod actions;
 mod api;
 mod client;
+mod lease;
 mod objects;
 mod program;
 #[cfg(test)]
 mod tests;
+mod watch;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use ordeal_core::{
-    BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Outcome, Primary, Target, TargetError, Versions,
+    Actions, BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Outcome, Primary, Target, TargetError,
+    Versions,
 };
 use ordeal_workloads::http::{HttpClient, Method};
-use ordeal_workloads::objects::{append, lock, set};
+use ordeal_workloads::objects::{self as standard, append, lock, set};
 use ordeal_workloads::register;
 
 use self::client::{EtcdClient, Settings};
+use self::lease::LeaseClient;
 use self::objects::{Object, ObjectClient};
 use self::program::{for_processor, supported_etcd};
+use self::watch::WatchClient;
 use crate::manifest::BINARY;
 use crate::primaries::PrimaryPoll;
 use crate::{Config, Entry, Kind, OptionSpec, probe};
@@ -41,10 +48,13 @@ const PEER_PORT: u16 = 2380;
 /// The most guards that a transaction can carry: etcd allows 128 compares (`--max-txn-ops`), and a compare-and-set
 /// needs one itself.
 const GUARDS_MAX: usize = 127;
+/// More entries than any run writes.
+const SNAPSHOT_COUNT_MAX: usize = 1_000_000_000;
 
 const READ_MODE: &str = "read-mode";
 const TXN_GUARDS: &str = "txn-guards";
 const FSYNC: &str = "fsync";
+const SNAPSHOT_COUNT: &str = "snapshot-count";
 
 /// The target's entry in the registry.
 pub(crate) const ENTRY: Entry = Entry {
@@ -76,6 +86,11 @@ pub(crate) const ENTRY: Entry = Entry {
             about: "on, or off: started with --unsafe-no-fsync, so that power loss reveals lost writes",
             default: "on",
         },
+        OptionSpec {
+            name: SNAPSHOT_COUNT,
+            about: "after how many entries a node takes a snapshot and shortens its log",
+            default: "etcd's own, 100000",
+        },
     ],
     kind: Kind::Own(|config| Ok(Box::new(Etcd::new(config)?))),
 };
@@ -89,6 +104,7 @@ struct Etcd {
     settings: Arc<Settings>,
     /// Whether it syncs its writes.
     fsync: bool,
+    snapshot_count: Option<usize>,
     leaders: PrimaryPoll,
 }
 
@@ -115,6 +131,7 @@ impl Etcd {
             leaders: PrimaryPoll::new(),
             settings: Arc::new(Settings::new(serializable, guards)),
             fsync: first_of(config, FSYNC, ["on", "off"])?,
+            snapshot_count: config.number(SNAPSHOT_COUNT, &(1..=SNAPSHOT_COUNT_MAX))?,
         })
     }
 
@@ -133,7 +150,16 @@ impl Target for Etcd {
     }
 
     fn workloads(&self) -> &[&'static str] {
-        &[register::NAME, set::NAME, append::NAME, lock::NAME]
+        &[register::NAME, set::NAME, append::NAME, lock::NAME, standard::watch::NAME, standard::lease::NAME]
+    }
+
+    fn survives(&self) -> Option<&str> {
+        Some("all, compact, defrag")
+    }
+
+    fn free_options(&self) -> BTreeMap<String, Vec<String>> {
+        let free = [(SNAPSHOT_COUNT, ["10", "1000"]), (TXN_GUARDS, ["10", "100"])];
+        free.map(|(name, values)| (name.to_owned(), values.map(str::to_owned).into())).into()
     }
 
     fn launch(&self, node: &NodeSpec, cluster: &ClusterSpec) -> Result<Option<Launch>, TargetError> {
@@ -157,6 +183,7 @@ impl Target for Etcd {
         let mut args: Vec<String> =
             flags.into_iter().flat_map(|(name, value)| [format!("--{name}"), value]).collect();
         args.extend((!self.fsync).then(|| "--unsafe-no-fsync".to_owned()));
+        args.extend(self.snapshot_count.map(|count| format!("--{SNAPSHOT_COUNT}={count}")));
         let mut env = vec![("HOME".to_owned(), text(&node.data_dir))];
         let processor = for_processor(std::env::consts::ARCH);
         env.extend(processor.map(|(name, value)| (name.to_owned(), value.to_owned())));
@@ -180,11 +207,17 @@ impl Target for Etcd {
             set::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Set))),
             append::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Lists))),
             lock::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Lock))),
+            standard::watch::NAME => Ok(Box::new(WatchClient::new(address(node)))),
+            standard::lease::NAME => Ok(Box::new(LeaseClient::new(address(node)))),
             other => Err(crate::not_served(NAME, other, self.workloads())),
         }
     }
 
     fn primary(&self) -> Option<&dyn Primary> {
+        Some(self)
+    }
+
+    fn actions(&self) -> Option<&dyn Actions> {
         Some(self)
     }
 
@@ -206,6 +239,7 @@ impl Versions for Etcd {
             leaders: PrimaryPoll::new(),
             settings: Arc::clone(&self.settings),
             fsync: self.fsync,
+            snapshot_count: self.snapshot_count,
         };
         other.program()?;
         Ok(Arc::new(other))

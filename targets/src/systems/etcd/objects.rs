@@ -8,14 +8,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use ordeal_core::{BoxFuture, Client, Key, Op, Outcome};
 use ordeal_workloads::http::{Effect, Failure, HttpClient, Method};
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
-use super::api::{base64, classify_reply};
+use super::api::{base64, bytes, post};
 
 /// How long a lock outlives a dead holder, in seconds.
 const LEASE_S: u64 = 2;
@@ -56,11 +54,6 @@ struct Held {
     changed: String,
 }
 
-/// Decodes a field of bytes.
-fn bytes(value: &Value) -> Vec<u8> {
-    STANDARD.decode(value.as_str().unwrap_or_default()).unwrap_or_default()
-}
-
 fn held(range: &Value) -> Vec<Held> {
     let one = |kv: &Value| Held {
         key: String::from_utf8_lossy(&bytes(&kv["key"])).into_owned(),
@@ -76,8 +69,7 @@ impl ObjectClient {
     }
 
     async fn post(&mut self, path: &str, body: Value) -> Result<Value, Failure> {
-        let reply = classify_reply(self.http.json(Method::POST, path, &body).await)?;
-        serde_json::from_slice(&reply.body).map_err(|e| Failure::Unknown(format!("{e}: {}", reply.quote())))
+        post(&mut self.http, path, &body).await
     }
 
     async fn set(&mut self, op: &Op, key: &Key) -> Result<Value, Failure> {

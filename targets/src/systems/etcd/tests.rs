@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use ordeal_core::Op;
+use ordeal_core::{ActionPart, Key, Op};
 use ordeal_workloads::http::{Failure, Reply};
 use ordeal_workloads::register::RegisterOp;
 use serde_json::{Value, json};
@@ -20,15 +20,15 @@ fn config(options: &[(&str, &str)]) -> Config {
     }
 }
 
-/// A cluster of one node in `dir`, on a loopback address that no other test process uses: etcd's ports
+/// A cluster of one node in `dir`, on a loopback address that no other test or test process uses: etcd's ports
 /// are fixed, but 127.0.0.0/8 has many addresses.
-fn cluster(dir: &Path) -> ClusterSpec {
+fn cluster(dir: &Path, test: u8) -> ClusterSpec {
     let [.., high, low] = std::process::id().to_be_bytes();
     ClusterSpec {
         nodes: vec![NodeSpec {
             index: 0,
             id: "n1".to_owned(),
-            ip: Ipv4Addr::new(127, 83, high, low),
+            ip: Ipv4Addr::new(127, 83 + test, high, low),
             data_dir: dir.to_owned(),
         }],
         founders: 1,
@@ -77,7 +77,7 @@ async fn registers_count_their_versions() {
     }
     let etcd = Etcd::new(&config(&[("txn-guards", "3")])).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let cluster = cluster(dir.path());
+    let cluster = cluster(dir.path(), 0);
     let node = &cluster.nodes[0];
     assert!(!etcd.ready(node).await, "nothing is running yet");
     assert!(etcd.primaries(&cluster).await.is_empty());
@@ -115,8 +115,59 @@ async fn registers_count_their_versions() {
     assert_eq!(ask(&mut client, RegisterOp::Write { key: 1, value: 12 }).await, done(3, json!(12)));
 }
 
+/// The first answer to a `watch` that is not empty.
+async fn delivered(client: &mut Box<dyn Client>, from: u64) -> Outcome {
+    let begun = Instant::now();
+    loop {
+        let answer = client.invoke(&Op::new("watch", Key::Int(1), from.into())).await;
+        if answer != Outcome::Ok(json!([])) || begun.elapsed() > Duration::from_secs(30) {
+            return answer;
+        }
+    }
+}
+
+#[tokio::test]
+async fn watches_and_leases_work_across_maintenance() {
+    if supported_etcd(None).is_err() {
+        println!("etcd is not installed: nothing tested here");
+        return;
+    }
+    let etcd = Etcd::new(&config(&[("snapshot-count", "2")])).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = cluster(dir.path(), 1);
+    let node = &cluster.nodes[0];
+    let _running = start(&etcd, &cluster);
+    wait_ready(&etcd, &cluster).await;
+    let ok = |answer: Value| Outcome::Ok(answer);
+
+    let mut client = etcd.client("watch", node).unwrap();
+    for (f, value, revision) in [("put", json!(7), 2), ("delete", Value::Null, 3), ("put", json!(8), 4)] {
+        assert_eq!(client.invoke(&Op::new(f, Key::Int(1), value.clone())).await, ok(json!(revision)));
+        assert_eq!(delivered(&mut client, revision).await, ok(json!([[revision, value]])));
+    }
+    assert_eq!(client.invoke(&Op::new("delete", Key::Int(2), Value::Null)).await, ok(Value::Null));
+    assert_eq!(delivered(&mut client, 3).await, ok(json!([[3, null], [4, 8]])));
+    for action in ["compact", "compact", "defrag"] {
+        assert_eq!(etcd.act(action, ActionPart::Run, node, &cluster).await, Ok(true), "{action}");
+    }
+    assert_eq!(delivered(&mut client, 1).await, ok(json!({"compacted": 4})));
+    assert_eq!(delivered(&mut client, 4).await, ok(json!([[4, 8]])));
+
+    let mut client = etcd.client("lease", node).unwrap();
+    let hour_ms = json!(3_600_000);
+    assert_eq!(client.invoke(&Op::new("grant", Key::Int(0), hour_ms.clone())).await, ok(hour_ms.clone()));
+    for (lease, exists) in [(0, true), (1, false)] {
+        for (f, value) in [("renew", hour_ms.clone()), ("observe", Value::Null)] {
+            assert_eq!(client.invoke(&Op::new(f, Key::Int(lease), value)).await, ok(json!(exists)), "{f}");
+        }
+    }
+}
+
 #[test]
 fn options_are_checked() {
+    for (name, values) in Etcd::new(&config(&[])).unwrap().free_options() {
+        assert!(values.iter().all(|value| Etcd::new(&config(&[(&name, value)])).is_ok()), "{name}");
+    }
     let refusal = |options| match Etcd::new(&config(options)) {
         Err(e) => e.to_string(),
         Ok(_) => panic!("{options:?} was accepted"),
@@ -124,6 +175,7 @@ fn options_are_checked() {
     let missing = supported_etcd(Some("/nonexistent/etcd")).unwrap_err().to_string();
     assert!(missing.contains("/nonexistent/etcd is not installed") && missing.contains("apt-get install"));
     assert!(refusal(&[("read-mode", "fast")]).contains("linearizable or serializable"));
+    assert!(refusal(&[("snapshot-count", "0")]).contains("from 1 to"));
     assert!(refusal(&[("txn-guards", "128")]).contains("0 to 127"));
     assert!(refusal(&[("txn-guards", "many")]).contains("0 to 127"));
 }
