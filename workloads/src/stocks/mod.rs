@@ -19,7 +19,7 @@ use ordeal_core::{Checker, Generator, Key, Op, Plan, Workload};
 use serde_json::{Value, json};
 
 use crate::NotMine;
-use crate::draw::{MIX, SKEW, fresh_id};
+use crate::draw::{MIX, SKEW, Setting, fresh_id};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{AuditFeeds, FencingTokens, Takeover, prices};
@@ -142,7 +142,8 @@ pub struct Stocks;
 
 impl Workload for Stocks {
     named_by_constants!();
-    configured_by!(; MIX, SKEW);
+    // With fewer writes, a run may have no `release` that succeeds.
+    configured_by!(; Setting { values: &["usual", "writes"], ..MIX }, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         StockOp::read(op).is_ok()
