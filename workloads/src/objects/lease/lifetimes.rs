@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::{Checker, Effect, EventKind, Finding, History, Key, Operation, Timeline, judge_operations};
+use ordeal_core::{
+    Checker, Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline, judge_operations,
+};
 
 use crate::report::{Report, acknowledged, anomaly, answered, place_at, which};
 
@@ -48,30 +50,45 @@ impl Checker for Lifetimes {
                     (_, None) => {}
                 }
             }
-            let mut wrong_clocks = Timeline::of(&history.events).injections;
-            wrong_clocks.retain(|injection| injection.effects.has(Effect::ClockWrong));
-            let (mut found, mut ended, mut excused) = (0, 0, 0);
+            let mut clocks = Clocks::of(history);
+            let (mut found, mut ended) = (0, 0);
             for lease in leases.values() {
                 lease.check_origin(&mut report);
-                let end = lease.end();
-                if let Some((grant, end)) = end {
-                    let overlaps = |from_ns, to_ns| from_ns <= ended_ns(end) && grant.invoke.time <= to_ns;
-                    if wrong_clocks.iter().any(|fault| overlaps(fault.from_ns, fault.to_ns)) {
-                        excused += 1;
-                        continue;
-                    }
-                    lease.check_duration(grant, end, &mut report);
-                    lease.check_finality(end, &mut report);
-                }
                 found += usize::from(!lease.found.is_empty());
-                ended += usize::from(end.is_some());
+                if let Some((grant, end)) = lease.end() {
+                    ended += 1;
+                    lease.check_duration(grant, end, &mut clocks, &mut report);
+                    lease.check_finality(grant, end, &mut clocks, &mut report);
+                }
             }
             let mut checked = format!("{} renewed or observed, {ended} seen to end", count(found, "lease"));
-            if excused > 0 {
-                checked += &format!("; {excused} not checked, because a clock was wrong");
+            if clocks.excused > 0 {
+                checked += &format!("; {} excused by a wrong clock", count(clocks.excused, "violation"));
             }
             report.finding(NAME, checked, found == 0)
         })
+    }
+}
+
+/// When the clock of any node was wrong.
+struct Clocks {
+    wrong: Vec<Injection>,
+    excused: usize,
+}
+
+impl Clocks {
+    fn of(history: &History) -> Self {
+        let mut wrong = Timeline::of(&history.events).injections;
+        wrong.retain(|injection| injection.effects.has(Effect::ClockWrong));
+        Clocks { wrong, excused: 0 }
+    }
+
+    /// Whether a clock was wrong between this time and the end of the operation that shows a violation.
+    fn excuse(&mut self, from_ns: u64, op: &Operation<'_>) -> bool {
+        let was_wrong =
+            self.wrong.iter().any(|fault| fault.from_ns <= ended_ns(op) && from_ns <= fault.to_ns);
+        self.excused += usize::from(was_wrong);
+        was_wrong
     }
 }
 
@@ -96,14 +113,17 @@ impl<'a> Lease<'a> {
     }
 
     /// A renewal that overlaps the end counts too: it either came first, or found a lease that had ended.
-    fn check_duration(&self, grant: OpRef<'a>, end: OpRef<'a>, report: &mut Report) {
+    fn check_duration(&self, grant: OpRef<'a>, end: OpRef<'a>, clocks: &mut Clocks, report: &mut Report) {
         let renewals = self.found.iter().copied().filter(|op| op.f() == "renew" && op.call < end.ret);
         let last = renewals.max_by_key(|op| op.call).unwrap_or(grant);
         let Some(lease_ms) = last.input().as_u64() else {
             return report.undecided(format!("{} has no duration", which(last)));
         };
         let lasted_ns = ended_ns(end).saturating_sub(last.invoke.time);
-        if lasted_ns < lease_ms.saturating_mul(1_000_000 / 100 * PROMISED_PERCENT) {
+        let lease_ns = lease_ms.saturating_mul(1_000_000);
+        // An expiry that a wrong clock has caused may still be on its way when the renewal arrives.
+        let from_ns = last.invoke.time.saturating_sub(lease_ns);
+        if lasted_ns < lease_ns / 100 * PROMISED_PERCENT && !clocks.excuse(from_ns, end) {
             let message = format!(
                 "{} that the lease was gone, {} after it was requested for {lease_ms} ms; {}.",
                 answered(end),
@@ -114,8 +134,10 @@ impl<'a> Lease<'a> {
         }
     }
 
-    fn check_finality(&self, end: OpRef<'a>, report: &mut Report) {
-        if let Some(op) = self.found.iter().find(|op| end.ret < op.call) {
+    fn check_finality(&self, grant: OpRef<'a>, end: OpRef<'a>, clocks: &mut Clocks, report: &mut Report) {
+        if let Some(op) = self.found.iter().find(|op| end.ret < op.call)
+            && !clocks.excuse(grant.invoke.time, op)
+        {
             report.note("revived-lease", op.key(), &[end, op], || {
                 format!("{} that the lease exists, but {} had found it gone.", answered(op), place_at(end))
             });

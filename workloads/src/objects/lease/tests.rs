@@ -1,4 +1,4 @@
-use ordeal_core::{FaultReport, HarnessEvent, Verdict};
+use ordeal_core::{FaultReport, HarnessEvent};
 use serde_json::json;
 
 use super::*;
@@ -52,18 +52,35 @@ fn a_grant_of_unknown_outcome_may_take_effect_at_any_time() {
     assert_eq!(verdict("fail"), found("unexpected-lease"));
 }
 
+/// The events of a fault that lasts 100 ms.
+fn fault(name: &str, from_ms: u64) -> Vec<Value> {
+    let (fault, installed) = (name.to_owned(), json!({"nodes": [1]}));
+    let report = FaultReport { fault: fault.clone(), installed, proved: true, ..FaultReport::default() };
+    let events = [
+        (0, HarnessEvent::Inject { fault: fault.clone(), args: Value::Null }),
+        (1, HarnessEvent::Injected(report.clone())),
+        (99, HarnessEvent::Heal { fault }),
+        (100, HarnessEvent::Healed(report)),
+    ];
+    events.map(|(after_ms, event)| json!(event.at((from_ms + after_ms) * 1_000_000))).into()
+}
+
 #[test]
-fn only_a_wrong_clock_during_its_life_excuses_an_early_end() {
-    let verdict = |fault: &str, from_ms: u64| {
-        let installed = json!({"nodes": [1]});
-        let report =
-            FaultReport { fault: fault.to_owned(), installed, proved: true, ..FaultReport::default() };
-        let inject = HarnessEvent::Inject { fault: fault.to_owned(), args: Value::Null };
-        let events =
-            [inject, HarnessEvent::Injected(report)].map(|event| json!(event.at(from_ms * 1_000_000)));
-        after_renewal(&json!([[1200, 1201, "observe", null, false]]), events.into()).0
-    };
-    assert_eq!(verdict("clock-step", 1000), Verdict::Vacuous);
-    assert_eq!(verdict("clock-step", 1300), Verdict::Invalid);
-    assert_eq!(verdict("pause", 1000), Verdict::Invalid);
+fn only_a_clock_that_was_wrong_around_the_last_renewal_excuses_an_early_end() {
+    let early = json!([[5000, 5001, "renew", 1000, true], [5500, 5501, "observe", null, false]]);
+    for (name, from_ms, expected) in [
+        ("clock-step", 3000, found("expired-early")),
+        ("clock-step", 4500, VALID),
+        ("clock-step", 5200, VALID),
+        ("clock-step", 5600, found("expired-early")),
+        ("pause", 5200, found("expired-early")),
+    ] {
+        assert_eq!(after_renewal(&early, fault(name, from_ms)), expected, "{name} at {from_ms}");
+    }
+}
+
+#[test]
+fn a_wrong_clock_may_bring_a_lease_back() {
+    let back = json!([[1600, 1601, "observe", null, false], [3000, 3001, "observe", null, true]]);
+    assert_eq!(after_renewal(&back, fault("clock-step", 2000)), VALID);
 }

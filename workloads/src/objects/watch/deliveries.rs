@@ -10,7 +10,7 @@ use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, Phase, P
 use super::delivery::{Change, Delivery};
 use super::revisions::revision;
 use crate::objects::end_state::rounds;
-use crate::report::{Report, acknowledged, answered, place_at, which};
+use crate::report::{Report, acknowledged, anomaly, answered, place_at, which};
 
 const NAME: &str = "deliveries";
 
@@ -186,18 +186,18 @@ impl<'a> Entry<'a> {
             self.changes.range(watch.from..=last).find(|(revision, _)| !delivered.contains(revision));
         let Some((&revision, &(value, witness))) = missed else { return };
         let (op, from) = (watch.op, watch.from);
-        let anomaly = crate::report::anomaly(
+        let found = anomaly(
             "missed-change",
             op.key(),
             &[witness, op],
             format!(
-                "{} with the changes from revision {from} to {last}, but without {}. {} showed it.",
+                "{} with the changes from revision {from} to {last}, but without {}. The change is known from {}.",
                 answered(op),
                 in_words((revision, value)),
                 which(witness)
             ),
         );
-        report.add(anomaly.blaming(op.index()));
+        report.add(found.blaming(op.index()));
     }
 
     /// Reports the nodes that were asked for the last acknowledged change after the healing, and never delivered it.
