@@ -17,7 +17,10 @@ import time
 from typing import Any
 
 # RQ is installed by the user, in any release.
-redis, rq = map(importlib.import_module, ["redis", "rq"])
+try:
+    redis, rq = map(importlib.import_module, ["redis", "rq"])
+except ModuleNotFoundError:
+    sys.exit("RQ is not installed: run `pip install --target FOLDER rq==1.16.2`, and add `-o packages=$PWD/FOLDER`")
 Worker: Any = rq.Worker
 
 # How long a client may hold a job.
