@@ -18,6 +18,19 @@ macro_rules! named_by_constants {
     };
 }
 
+/// The methods of [`Workload`] that list its promises, and after the semicolon the [`draw::Setting`]s of its load.
+macro_rules! configured_by {
+    ($($promise:expr),*; $($setting:expr),*) => {
+        fn promises(&self) -> &'static [ordeal_core::Promise] {
+            const { &[$($promise,)* $($setting.promise,)*] }
+        }
+
+        fn load_settings(&self) -> &'static [(&'static str, &'static [&'static str])] {
+            const { &[$(($setting.promise.name, $setting.values),)*] }
+        }
+    };
+}
+
 pub mod accounts;
 mod adapter;
 mod attempts;
@@ -47,7 +60,7 @@ use std::net::SocketAddr;
 use ordeal_core::{Client, Op, Workload};
 
 pub use objects::register;
-use objects::{Call, append, bank, counter, echo, ids, lock, log, queue, set, wr};
+use objects::{Call, append, bank, counter, echo, ids, jobs, lease, lock, log, queue, set, watch, wr};
 
 /// A workload in the registry.
 pub struct Entry {
@@ -102,6 +115,9 @@ pub const WORKLOADS: &[Entry] = &[
     object!(wr, WriteRead),
     object!(ids, Ids),
     object!(echo, Echo),
+    object!(watch, Watches),
+    object!(lease, Leases),
+    object!(jobs, Jobs),
     use_case!(patients, Patients),
     use_case!(claims, Claims),
     use_case!(iot, Iot),

@@ -1,16 +1,16 @@
-//! Promises of every object, which say what a system can't do.
+//! Promises of every object, which say what a system can't do, and the setting that leaves an operation out.
 
 use ordeal_core::{Plan, Promise};
 
 use super::one_of;
 
 /// The operations without which their objects can still be checked.
-const OPTIONAL: [&str; 5] = ["cas", "poll", "dequeue", "drain", "open"];
+const OPTIONAL: [&str; 6] = ["cas", "poll", "dequeue", "drain", "open", "delete"];
 
 /// The operations that the system lacks.
 pub(super) const WITHOUT: Promise = Promise {
     name: "without",
-    about: "the operations that the system lacks, separated by commas: cas, poll, dequeue or drain, open",
+    about: "the operations that the system lacks, separated by commas: cas, poll, dequeue or drain, open, delete",
     default: "none",
     check: |text| {
         names(text).try_for_each(|f| one_of(f, &OPTIONAL))?;
@@ -28,6 +28,30 @@ pub(super) const ANSWERS: Promise = Promise {
     default: "all",
     check: |text| one_of(text, &["all", "primary"]),
 };
+
+/// The setting that leaves an operation out of the load, although the system has it.
+macro_rules! omit {
+    ($f:literal) => {
+        $crate::draw::Setting {
+            promise: ordeal_core::Promise {
+                name: $crate::objects::abilities::OMIT,
+                about: concat!("`", $f, "`: the load leaves this operation out"),
+                default: "none",
+                check: |text| $crate::objects::one_of(text, &["none", $f]),
+            },
+            values: &["none", $f],
+        }
+    };
+}
+pub(super) use omit;
+
+/// The name of that setting.
+pub(super) const OMIT: &str = "omit";
+
+/// Whether the load has this operation.
+pub(super) fn is_in_load(plan: &Plan, f: &str) -> bool {
+    supports(plan, f) && plan.promise.get(OMIT).is_none_or(|omitted| omitted != f)
+}
 
 /// Whether the system has this operation.
 pub(super) fn supports(plan: &Plan, f: &str) -> bool {

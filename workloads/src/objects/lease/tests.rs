@@ -1,0 +1,86 @@
+use ordeal_core::{FaultReport, HarnessEvent};
+use serde_json::json;
+
+use super::*;
+use crate::by_hand::{CheckResult, VALID, found, verdict_of};
+use crate::objects::tests::script::script;
+
+/// The verdict on a lease of 1 s that is granted at once and renewed at 0.5 s, and on these operations.
+fn after_renewal(operations: &Value, others: Vec<Value>) -> CheckResult {
+    let mut all = vec![json!([1, 2, "grant", 1000, 1000]), json!([500, 900, "renew", 1000, true])];
+    all.extend(operations.as_array().unwrap().iter().cloned());
+    verdict_of(&Lifetimes, &script(&all.into(), others))
+}
+
+#[test]
+fn a_lease_lasts_from_the_request_of_its_last_renewal() {
+    for (operations, expected) in [
+        (json!([[1500, 1501, "observe", null, false]]), VALID),
+        (json!([[9000, 9001, "observe", null, true]]), VALID),
+        // The answer may describe any moment until it arrived.
+        (json!([[1000, 1500, "observe", null, false]]), VALID),
+        (json!([[1200, 1300, "renew", 1000, "info"], [1500, 1501, "observe", null, false]]), VALID),
+        (json!([[1200, 1300, "observe", null, true], [1500, 1501, "observe", null, false]]), VALID),
+        (json!([[0, 3, "observe", null, false]]), VALID),
+        (json!([[1200, 1201, "observe", null, false]]), found("expired-early")),
+        (json!([[1200, 1201, "renew", 1000, false]]), found("expired-early")),
+        (
+            json!([[1600, 1900, "renew", 1000, true], [1700, 1701, "observe", null, false]]),
+            found("expired-early"),
+        ),
+        (
+            json!([[1600, 1601, "observe", null, false], [1700, 1701, "renew", 1000, true]]),
+            found("revived-lease"),
+        ),
+        (json!([[1600, 1601, "observe", null, true, "b"]]), found("unexpected-lease")),
+    ] {
+        assert_eq!(after_renewal(&operations, Vec::new()), expected, "{operations}");
+    }
+}
+
+#[test]
+fn a_grant_of_unknown_outcome_may_take_effect_at_any_time() {
+    let verdict = |grant: &str| {
+        let operations = json!([
+            [1, 2, "grant", 1000, grant],
+            [3, 4, "observe", null, false],
+            [5, 6, "observe", null, true]
+        ]);
+        verdict_of(&Lifetimes, &script(&operations, Vec::new()))
+    };
+    assert_eq!(verdict("info"), VALID);
+    assert_eq!(verdict("fail"), found("unexpected-lease"));
+}
+
+/// The events of a fault that lasts 100 ms.
+fn fault(name: &str, from_ms: u64) -> Vec<Value> {
+    let (fault, installed) = (name.to_owned(), json!({"nodes": [1]}));
+    let report = FaultReport { fault: fault.clone(), installed, proved: true, ..FaultReport::default() };
+    let events = [
+        (0, HarnessEvent::Inject { fault: fault.clone(), args: Value::Null }),
+        (1, HarnessEvent::Injected(report.clone())),
+        (99, HarnessEvent::Heal { fault }),
+        (100, HarnessEvent::Healed(report)),
+    ];
+    events.map(|(after_ms, event)| json!(event.at((from_ms + after_ms) * 1_000_000))).into()
+}
+
+#[test]
+fn only_a_clock_that_was_wrong_around_the_last_renewal_excuses_an_early_end() {
+    let early = json!([[5000, 5001, "renew", 1000, true], [5500, 5501, "observe", null, false]]);
+    for (name, from_ms, expected) in [
+        ("clock-step", 3000, found("expired-early")),
+        ("clock-step", 4500, VALID),
+        ("clock-step", 5200, VALID),
+        ("clock-step", 5600, found("expired-early")),
+        ("pause", 5200, found("expired-early")),
+    ] {
+        assert_eq!(after_renewal(&early, fault(name, from_ms)), expected, "{name} at {from_ms}");
+    }
+}
+
+#[test]
+fn a_wrong_clock_may_bring_a_lease_back() {
+    let back = json!([[1600, 1601, "observe", null, false], [3000, 3001, "observe", null, true]]);
+    assert_eq!(after_renewal(&back, fault("clock-step", 2000)), VALID);
+}
