@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use ordeal_core::{Effect, Effects, Plan, Regions, Target, Workload};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, RunFacts, Setting, When};
-use ordeal_targets::manifest::Manifest;
 
 use crate::error::{PlanError, invalid};
 use crate::plan_file::TIME_MS_MAX;
@@ -18,16 +17,16 @@ pub(crate) fn asked_faults(
     request: &RunRequest,
     workload: &dyn Workload,
     system: &System,
-    duration_ms: u64,
+    plan: &Plan,
 ) -> Result<Vec<Clause>, PlanError> {
     let of_system = system.defaults().faults;
     let usual = of_system.as_deref().or(workload.usual_faults()).unwrap_or(DEFAULT_FAULTS);
-    let actions = system.manifest().map(Manifest::action_names).unwrap_or_default();
+    let actions = system.action_names(plan);
     let asked = request.faults.as_deref().unwrap_or(usual);
     let mut clauses = ordeal_nemesis::parse_with(asked, &actions).map_err(in_faults(request))?;
     if request.faults.is_none() {
         // Defaults that do not fit into a short load are dropped silently.
-        clauses.retain(|clause| clause.when.times(duration_ms).is_ok());
+        clauses.retain(|clause| clause.when.times(plan.duration_ms).is_ok());
     }
     if let Some(kinds) = &request.only_kinds {
         clauses

@@ -224,7 +224,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         plan.joining = request.join.map_or(0, usize::from);
         return Ok((plan, system, Vec::new()));
     }
-    let mut asked = asked_faults(request, &*asks, &system, plan.duration_ms)?;
+    let mut asked = asked_faults(request, &*asks, &system, &plan)?;
     let is_drawn = asked.iter().all(|clause| clause.when == When::Drawn);
     if is_drawn && request.duration.is_none() && defaults.duration_ms.is_none() {
         plan.duration_ms = ordeal_nemesis::usual_duration_ms(&asked);
@@ -282,7 +282,7 @@ fn reread(
         return Ok((plan, system, None));
     }
     let workload = find_workload(&plan.workload)?;
-    let asked = asked_faults(request, &*workload, &system, plan.duration_ms)?;
+    let asked = asked_faults(request, &*workload, &system, &plan)?;
     plan.joining = joining(request, &asked, system.joining(), plan.duration_ms)?;
     Ok((plan, system, Some(asked)))
 }

@@ -9,6 +9,7 @@ use ordeal_targets::manifest::{Defaults, Manifest};
 
 use crate::Scratch;
 use crate::error::{PlanError, invalid};
+use crate::faults::action_names;
 
 /// A target of the registry, or one that a manifest describes.
 pub(crate) enum System {
@@ -38,6 +39,17 @@ impl System {
     /// The settings that it chooses for its runs.
     pub(crate) fn defaults(&self) -> Defaults {
         self.manifest().map(Manifest::defaults).unwrap_or_default()
+    }
+
+    /// The names of its operator actions. A target that cannot be built has none; [`build_target`] says why.
+    pub(crate) fn action_names(&self, plan: &Plan) -> Vec<String> {
+        match self {
+            System::Known(entry) => {
+                let target = config(plan).ok().and_then(|config| entry.configure(&config).ok());
+                target.map(|target| action_names(&*target)).unwrap_or_default()
+            }
+            System::Described(_, manifest, _) => manifest.action_names(),
+        }
     }
 
     /// The default number of nodes that join; `None` if none can.
@@ -99,18 +111,22 @@ pub fn version_option(target: &str) -> Result<Option<&'static str>, PlanError> {
     Ok(find_target(target)?.version_option())
 }
 
-/// The target of a plan, and the temporary folder that it needs, if any.
-pub(crate) fn build_target(
-    system: System,
-    plan: &Plan,
-) -> Result<(Arc<dyn Target>, Option<Scratch>), PlanError> {
-    let config = ordeal_targets::Config {
+fn config(plan: &Plan) -> Result<ordeal_targets::Config, PlanError> {
+    Ok(ordeal_targets::Config {
         bug: plan.bug.clone(),
         options: plan.options.clone(),
         nodes: plan.nodes,
         joining: plan.joining,
         ordeal: this_program()?,
-    };
+    })
+}
+
+/// The target of a plan, and the temporary folder that it needs, if any.
+pub(crate) fn build_target(
+    system: System,
+    plan: &Plan,
+) -> Result<(Arc<dyn Target>, Option<Scratch>), PlanError> {
+    let config = config(plan)?;
     let (target, files) = match system {
         System::Known(entry) => {
             entry.bug_shows_in(plan.bug.as_deref(), &plan.workload)?;

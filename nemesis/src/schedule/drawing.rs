@@ -13,7 +13,8 @@
 //! - A fault that stops most nodes would hide the others of its period, so it is brief and begins during one of them.
 //! - No variant (such as the number of killed nodes, the shape of a partition, or the order of magnitude of a delay) is
 //!   repeated while another one can be drawn.
-//! - In a paced schedule, the second period and every eighth after it is a failover: see [`super::pacing`].
+//! - In a paced schedule, the first period and every eighth after it is a failover: see [`super::pacing`]. It is first
+//!   because a system that still recovers from another fault may rightly refuse to fail over.
 //! - A fault begins within the first second; the last one ends before the load does.
 
 use std::collections::BTreeSet;
@@ -51,8 +52,8 @@ const PERIOD_MS: u64 = {
 };
 /// The last period in each group of this size has no fault.
 const GROUP: usize = 10;
-/// The first period that is a failover, and the distance to the next.
-const FAILOVERS: (usize, usize) = (1, 8);
+/// The first period in each group of this size is a failover, if the schedule is paced.
+const FAILOVER_GROUP: usize = 8;
 /// The usual duration of a load, and the longest that many kinds of fault make it.
 const USUAL_MS: (u64, u64) = (20_000, 60_000);
 /// The probability that a period gets a card of a deck even if that is not necessary.
@@ -139,14 +140,13 @@ pub(super) fn draw(
 
 /// Inserts the periods that are failovers.
 fn with_failovers(periods: Vec<Period>, failovers: &Failovers) -> Vec<Period> {
-    let (first, distance) = FAILOVERS;
     let mut all = Vec::new();
     for period in periods {
-        all.push(period);
-        if all.len() % distance == first {
-            let faults = vec![failovers.fault(all.len() / distance)];
+        if all.len() % FAILOVER_GROUP == 0 {
+            let faults = vec![failovers.fault(all.len() / FAILOVER_GROUP)];
             all.push(Period { faults, fault_ms: FAULT_MS[0].0, quiet_ms: QUIET_MS.0, is_failover: true });
         }
+        all.push(period);
     }
     all
 }

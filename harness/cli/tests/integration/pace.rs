@@ -120,3 +120,12 @@ fn a_blind_audit_does_not_know_the_faults_of_a_bug() {
         stderr(&printed)
     );
 }
+
+#[test]
+fn the_actions_of_a_built_in_target_are_faults_by_their_names() {
+    ordeal_testing::need_program("etcd", "etcd-server");
+    assert_eq!(
+        plan(&["--target", "etcd", "--faults", "defrag at 1s"])["faults"][0]["args"]["action"],
+        "defrag"
+    );
+}

@@ -79,7 +79,7 @@ fn a_new_target_is_valid_and_a_bug_added_to_it_is_found() {
     let tried = output(&["target", "check", &text(&target)]);
     assert_eq!(tried.status.code(), Some(0), "{}{}", stdout(&tried), stderr(&tried));
     assert_eq!(stdout(&tried).matches("  ok  ").count(), 3, "{}", stdout(&tried));
-    let (code, printed) = run(&target, &["--for", "3s", "--faults", "kill"]);
+    let (code, printed) = run(&target, &["--for", "4s", "--faults", "kill at 2s for 500ms"]);
     assert_eq!(code, Some(0), "{printed}");
     let again = output(&["new", "target", &text(&target)]);
     assert_eq!(again.status.code(), Some(2), "existing files are not overwritten");
