@@ -73,12 +73,14 @@ pub struct Order {
     pub is_last_chance: bool,
     /// What to wait for after its duration, before it is healed.
     pub until: Option<Wait>,
+    /// Whether it stays in force after its duration, until the load ends.
+    pub stays: bool,
 }
 
 impl Order {
     /// An order that is skipped if its target is not found in time.
     pub fn new(tag: usize, step: FaultStep) -> Self {
-        Order { tag, step, is_last_chance: false, until: None }
+        Order { tag, step, is_last_chance: false, until: None, stays: false }
     }
 }
 

@@ -133,7 +133,7 @@ impl Driver {
     async fn carry_out(
         self,
         fault: Arc<dyn Fault>,
-        Order { tag, step, is_last_chance, until, .. }: Order,
+        Order { tag, step, is_last_chance, until, stays, .. }: Order,
         start: Instant,
         mut stop: watch::Receiver<bool>,
     ) -> Result<Vec<Observation<'static>>, RecorderError> {
@@ -162,6 +162,9 @@ impl Driver {
         if fault.lasts() {
             let least = attempt.in_force_since.map_or(end, |since| since + planned / 2);
             wait_until(end.max(least), &mut stop).await;
+            if stays {
+                let _ = stop.wait_for(|stopped| *stopped).await;
+            }
             if let Some(wait) = until.filter(|_| attempt.report.proved) {
                 let met = self.wait_for(wait, &hit, start, &stop).await?;
                 observations.push(Observation::Waited { condition: wait.condition, met });

@@ -1,11 +1,14 @@
 //! The scheduler that follows a plan at the pace of the system.
 //!
-//! The plan's times are those of a clock that stands still while a condition is waited for, so a wait delays all later
-//! steps alike. Invariants:
+//! The plan's times are those of a clock that stands still while a condition is waited for, so a long wait delays all
+//! later steps alike. Invariants:
 //! - No wait is longer than [`WAIT_MS`]. A condition that was not met in that time is only waited for briefly, until it
 //!   is met again.
 //! - Waiting never takes the time that is needed to inject each kind of fault once, and every step that changes
 //!   members or versions, before the load reaches its limit.
+
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -16,6 +19,8 @@ use crate::{Condition, Effect, Effects, FaultStep, Plan};
 const WAIT_MS: u64 = 45_000;
 /// The same for a condition that was last not met.
 const BRIEF_WAIT_MS: u64 = 2_000;
+/// A shorter wait delays only the next faults, which are shortened, so that a fast system gets as many as were planned.
+const CATCH_UP_MS: u64 = 1_500;
 /// How long a system that recovered late works before the next fault.
 const REST_MS: u64 = 500;
 /// How often a kind of fault that has not taken effect is tried again.
@@ -124,9 +129,12 @@ impl PacedPlan {
         (until_ms > from_ms).then_some(Wait { condition, until_ms })
     }
 
-    /// Lets the clock go on from `at_ms` at this time of the load, or as much earlier as the limit demands.
-    fn resume(&mut self, at_ms: u64, from_ms: u64) {
-        self.delay_ms = self.delay_ms.max(from_ms.min(self.latest_ms(at_ms)).saturating_sub(at_ms));
+    /// Lets the clock go on from `at_ms` after a wait until now and this rest, or as much earlier as the limit demands.
+    fn resume(&mut self, at_ms: u64, now_ms: u64, rest_ms: u64) {
+        if now_ms >= at_ms + self.delay_ms + CATCH_UP_MS {
+            let from_ms = (now_ms + rest_ms).min(self.latest_ms(at_ms));
+            self.delay_ms = self.delay_ms.max(from_ms.saturating_sub(at_ms));
+        }
     }
 
     /// Takes a step of a kind that has had all its turns without effect, if there is time for it at this gate.
@@ -186,7 +194,7 @@ impl PacedPlan {
                 Some(Decision::Await(wait))
             }
             Some(None) => {
-                self.resume(at_ms, now_ms);
+                self.resume(at_ms, now_ms, 0);
                 self.gates.pop_front();
                 self.at_gate(now_ms)
             }
@@ -218,9 +226,7 @@ impl Scheduler for PacedPlan {
                 self.active.insert(order.tag, order.step.clone());
                 order.until =
                     order.step.until().and_then(|until| self.wait(until, end_ms(&order.step), now_ms));
-                if self.stays(&order.step) {
-                    order.step.for_ms += self.limit_ms - self.duration_ms;
-                }
+                order.stays = self.stays(&order.step);
                 order.step.at_ms += self.delay_ms;
                 // To search until the load ends would hold up the next gate, and a retry follows anyway.
                 order.is_last_chance = false;
@@ -245,7 +251,7 @@ impl Scheduler for PacedPlan {
                     self.unproved.remove(&kind(&step));
                 }
                 if tag == RETRY || step.trigger.is_none() && step.until().is_some() {
-                    self.resume(end_ms(&step), now_ms);
+                    self.resume(end_ms(&step), now_ms, 0);
                 }
             }
             Observation::Waited { condition, met, .. } => {
@@ -254,9 +260,8 @@ impl Scheduler for PacedPlan {
             Observation::Awaited { now_ms } => match std::mem::replace(&mut self.state, Gate::Closed) {
                 Gate::BeforeRetry(step) => self.state = Gate::RetryDue(step),
                 _ => {
-                    let passed = self.gates.pop_front().map(|(at_ms, _)| at_ms);
-                    if let Some(at_ms) = passed.filter(|at_ms| now_ms > at_ms + self.delay_ms) {
-                        self.resume(at_ms, now_ms + REST_MS);
+                    if let Some((at_ms, _)) = self.gates.pop_front() {
+                        self.resume(at_ms, now_ms, REST_MS);
                     }
                 }
             },
@@ -267,140 +272,5 @@ impl Scheduler for PacedPlan {
 
     fn delay_ms(&self) -> u64 {
         self.delay_ms
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, json};
-
-    use super::*;
-
-    /// A system that needs this long to meet any condition, and on which these kinds of fault fail so many times.
-    struct System {
-        reacts_ms: u64,
-        failures: Vec<(&'static str, usize)>,
-    }
-
-    /// The faults as name, start and end, and the end of the load.
-    fn follow(plan: &Plan, mut system: System) -> (Vec<(String, u64, u64)>, u64) {
-        let (mut scheduler, mut now_ms) = (PacedPlan::new(plan), 0);
-        let (mut pending, mut faults) = (Vec::<(u64, Observation<'_>)>::new(), Vec::new());
-        let reacts_ms = system.reacts_ms;
-        let waited = |Wait { condition, until_ms }, from_ms: u64| {
-            let met = from_ms + reacts_ms <= until_ms;
-            (until_ms.min(from_ms + reacts_ms).max(from_ms), Observation::Waited { condition, met })
-        };
-        while now_ms < plan.load_limit_ms() {
-            let wake_ms = match scheduler.next(now_ms) {
-                Decision::EndLoad => return (faults, now_ms),
-                Decision::Inject(Order { tag, step, until, .. }) => {
-                    pending.extend(until.map(|wait| waited(wait, now_ms + step.for_ms)));
-                    let end_ms =
-                        until.map_or(now_ms + step.for_ms, |wait| waited(wait, now_ms + step.for_ms).0);
-                    let fails =
-                        system.failures.iter_mut().find(|(kind, left)| *kind == step.fault && *left > 0);
-                    let proved = fails.map(|(_, left)| *left -= 1).is_none();
-                    pending.push((
-                        end_ms,
-                        Observation::Finished { tag, injected: true, proved, now_ms: end_ms },
-                    ));
-                    faults.push((step.fault, now_ms, end_ms));
-                    continue;
-                }
-                Decision::Await(wait) => {
-                    let (end_ms, waited) = waited(wait, now_ms);
-                    pending.extend([(end_ms, waited), (end_ms, Observation::Awaited { now_ms: end_ms })]);
-                    continue;
-                }
-                Decision::WaitUntil(ms) => ms,
-                Decision::Wait => plan.load_limit_ms(),
-            };
-            assert!(wake_ms > now_ms, "the scheduler spins at {now_ms}");
-            now_ms = pending.iter().map(|(at_ms, _)| *at_ms).fold(wake_ms, u64::min);
-            pending
-                .extract_if(.., |(at_ms, _)| *at_ms == now_ms)
-                .for_each(|(_, seen)| scheduler.observe(seen));
-        }
-        (faults, plan.load_limit_ms())
-    }
-
-    fn plan(extra_ms: u64) -> Plan {
-        let step = |fault: &str, at_ms, args: Value| FaultStep {
-            at_ms,
-            for_ms: 2_000,
-            fault: fault.to_owned(),
-            args,
-            trigger: None,
-        };
-        let mut plan = Plan {
-            faults: vec![
-                step("partition", 1_000, json!({ "until": "new-primary" })),
-                step("kill", 4_000, json!({ "after": "writes" })),
-                step("pause", 5_000, json!({})),
-                step("kill", 8_000, json!({ "after": "writes" })),
-            ],
-            duration_ms: 11_000,
-            ..Plan::nothing("register", "simulated")
-        };
-        plan.promise.insert(Plan::EXTRA_MS.to_owned(), extra_ms.to_string());
-        plan
-    }
-
-    fn starts(faults: &[(String, u64, u64)]) -> Vec<u64> {
-        faults.iter().map(|fault| fault.1).collect()
-    }
-
-    #[test]
-    fn a_fast_system_gets_the_planned_times() {
-        let (faults, end_ms) = follow(&plan(100_000), System { reacts_ms: 0, failures: Vec::new() });
-        assert_eq!((starts(&faults), end_ms), (vec![1_000, 4_000, 5_000, 8_000], 11_000));
-    }
-
-    #[test]
-    fn a_slow_system_delays_later_faults_and_keeps_their_overlap() {
-        let (faults, end_ms) = follow(&plan(100_000), System { reacts_ms: 10_000, failures: Vec::new() });
-        assert_eq!(faults[0], ("partition".to_owned(), 1_000, 13_000));
-        assert_eq!((starts(&faults), end_ms), (vec![1_000, 23_500, 24_500, 37_000], 40_000));
-    }
-
-    #[test]
-    fn a_dead_system_is_waited_for_once() {
-        let (faults, _) = follow(&plan(1_000_000), System { reacts_ms: 1 << 40, failures: Vec::new() });
-        assert_eq!(faults[0].2, 3_000 + WAIT_MS);
-        assert_eq!(faults[3].1 - faults[2].2, 1_000 + BRIEF_WAIT_MS + REST_MS);
-    }
-
-    #[test]
-    fn every_kind_gets_its_turn_within_the_limit() {
-        for extra_ms in [0, 3_000, 20_000] {
-            let (faults, end_ms) =
-                follow(&plan(extra_ms), System { reacts_ms: 30_000, failures: Vec::new() });
-            let pause = faults.iter().find(|fault| fault.0 == "pause").unwrap();
-            assert!(pause.2 <= end_ms && end_ms == 11_000 + extra_ms, "{extra_ms}: {faults:?}");
-        }
-    }
-
-    #[test]
-    fn a_kind_without_effect_is_tried_again_a_few_times() {
-        for (failures, injections) in [(1, 2), (2, 3), (100, 1 + RETRIES)] {
-            let system = System { reacts_ms: 0, failures: vec![("pause", failures)] };
-            let (faults, _) = follow(&plan(100_000), system);
-            let pauses: Vec<_> = faults.iter().filter(|fault| fault.0 == "pause").collect();
-            assert_eq!((pauses.len(), &*faults[faults.len() - 1].0), (injections, "kill"), "{faults:?}");
-            let is_alone = |retry: &&(String, u64, u64)| {
-                faults.iter().all(|other| other == *retry || other.2 <= retry.1 || retry.2 <= other.1)
-            };
-            assert!(pauses[1..].iter().all(is_alone), "{faults:?}");
-        }
-    }
-
-    #[test]
-    fn a_fault_that_lasts_to_the_end_does_not_hold_up_the_others() {
-        let mut plan = plan(100_000);
-        plan.faults[2].for_ms = 6_000;
-        let (faults, end_ms) = follow(&plan, System { reacts_ms: 0, failures: Vec::new() });
-        assert_eq!((starts(&faults), end_ms), (vec![1_000, 4_000, 5_000, 8_000], 11_000));
-        assert!(faults[2].2 >= plan.load_limit_ms(), "it would last through any delay");
     }
 }

@@ -1,0 +1,132 @@
+use serde_json::{Value, json};
+
+use super::*;
+
+/// A system that needs this long to meet any condition, and on which these kinds of fault fail so many times.
+struct System {
+    reacts_ms: u64,
+    failures: Vec<(&'static str, usize)>,
+}
+
+/// The faults as name, start and end, and the end of the load.
+fn follow(plan: &Plan, mut system: System) -> (Vec<(String, u64, u64)>, u64) {
+    let (mut scheduler, mut now_ms) = (PacedPlan::new(plan), 0);
+    let (mut pending, mut faults) = (Vec::<(u64, Observation<'_>)>::new(), Vec::new());
+    let reacts_ms = system.reacts_ms;
+    let waited = |Wait { condition, until_ms }, from_ms: u64| {
+        let met = from_ms + reacts_ms <= until_ms;
+        (until_ms.min(from_ms + reacts_ms).max(from_ms), Observation::Waited { condition, met })
+    };
+    while now_ms < plan.load_limit_ms() {
+        let wake_ms = match scheduler.next(now_ms) {
+            Decision::EndLoad => return (faults, now_ms),
+            Decision::Inject(Order { tag, mut step, until, stays, .. }) => {
+                step.for_ms += if stays { plan.load_limit_ms() } else { 0 };
+                pending.extend(until.map(|wait| waited(wait, now_ms + step.for_ms)));
+                let end_ms = until.map_or(now_ms + step.for_ms, |wait| waited(wait, now_ms + step.for_ms).0);
+                let fails = system.failures.iter_mut().find(|(kind, left)| *kind == step.fault && *left > 0);
+                let proved = fails.map(|(_, left)| *left -= 1).is_none();
+                pending.push((end_ms, Observation::Finished { tag, injected: true, proved, now_ms: end_ms }));
+                faults.push((step.fault, now_ms, end_ms));
+                continue;
+            }
+            Decision::Await(wait) => {
+                let (end_ms, waited) = waited(wait, now_ms);
+                pending.extend([(end_ms, waited), (end_ms, Observation::Awaited { now_ms: end_ms })]);
+                continue;
+            }
+            Decision::WaitUntil(ms) => ms,
+            Decision::Wait => plan.load_limit_ms(),
+        };
+        assert!(wake_ms > now_ms, "the scheduler spins at {now_ms}");
+        now_ms = pending.iter().map(|(at_ms, _)| *at_ms).fold(wake_ms, u64::min);
+        pending.extract_if(.., |(at_ms, _)| *at_ms == now_ms).for_each(|(_, seen)| scheduler.observe(seen));
+    }
+    (faults, plan.load_limit_ms())
+}
+
+fn plan(extra_ms: u64) -> Plan {
+    let step = |fault: &str, at_ms, args: Value| FaultStep {
+        at_ms,
+        for_ms: 2_000,
+        fault: fault.to_owned(),
+        args,
+        trigger: None,
+    };
+    let mut plan = Plan {
+        faults: vec![
+            step("partition", 1_000, json!({ "until": "new-primary" })),
+            step("kill", 4_000, json!({ "after": "writes" })),
+            step("pause", 5_000, json!({})),
+            step("kill", 8_000, json!({ "after": "writes" })),
+        ],
+        duration_ms: 11_000,
+        ..Plan::nothing("register", "simulated")
+    };
+    plan.promise.insert(Plan::EXTRA_MS.to_owned(), extra_ms.to_string());
+    plan
+}
+
+fn starts(faults: &[(String, u64, u64)]) -> Vec<u64> {
+    faults.iter().map(|fault| fault.1).collect()
+}
+
+#[test]
+fn a_fast_system_gets_the_planned_times() {
+    let (faults, end_ms) = follow(&plan(100_000), System { reacts_ms: 0, failures: Vec::new() });
+    assert_eq!((starts(&faults), end_ms), (vec![1_000, 4_000, 5_000, 8_000], 11_000));
+}
+
+#[test]
+fn a_slow_system_delays_later_faults_and_keeps_their_overlap() {
+    let (faults, end_ms) = follow(&plan(100_000), System { reacts_ms: 10_000, failures: Vec::new() });
+    assert_eq!(faults[0], ("partition".to_owned(), 1_000, 13_000));
+    assert_eq!((starts(&faults), end_ms), (vec![1_000, 23_500, 24_500, 37_000], 40_000));
+}
+
+#[test]
+fn a_dead_system_is_waited_for_once() {
+    let (faults, _) = follow(&plan(1_000_000), System { reacts_ms: 1 << 40, failures: Vec::new() });
+    assert_eq!(faults[0].2, 3_000 + WAIT_MS);
+    assert_eq!(faults[3].1 - faults[2].2, 1_000 + BRIEF_WAIT_MS + REST_MS);
+}
+
+#[test]
+fn every_kind_gets_its_turn_within_the_limit() {
+    for extra_ms in [0, 3_000, 20_000] {
+        let (faults, end_ms) = follow(&plan(extra_ms), System { reacts_ms: 30_000, failures: Vec::new() });
+        let pause = faults.iter().find(|fault| fault.0 == "pause").unwrap();
+        assert!(pause.2 <= end_ms && end_ms == 11_000 + extra_ms, "{extra_ms}: {faults:?}");
+    }
+}
+
+#[test]
+fn a_kind_without_effect_is_tried_again_a_few_times() {
+    for (failures, injections) in [(1, 2), (2, 3), (100, 1 + RETRIES)] {
+        let system = System { reacts_ms: 0, failures: vec![("pause", failures)] };
+        let (faults, _) = follow(&plan(100_000), system);
+        let pauses: Vec<_> = faults.iter().filter(|fault| fault.0 == "pause").collect();
+        assert_eq!((pauses.len(), &*faults[faults.len() - 1].0), (injections, "kill"), "{faults:?}");
+        let is_alone = |retry: &&(String, u64, u64)| {
+            faults.iter().all(|other| other == *retry || other.2 <= retry.1 || retry.2 <= other.1)
+        };
+        assert!(pauses[1..].iter().all(is_alone), "{faults:?}");
+    }
+}
+
+#[test]
+fn a_fault_that_lasts_to_the_end_does_not_hold_up_the_others() {
+    let mut plan = plan(100_000);
+    plan.faults[2].for_ms = 6_000;
+    let (faults, end_ms) = follow(&plan, System { reacts_ms: 0, failures: Vec::new() });
+    assert_eq!((starts(&faults), end_ms), (vec![1_000, 4_000, 5_000, 8_000], 11_000));
+    assert!(faults[2].2 >= plan.load_limit_ms(), "it would last through any delay");
+}
+
+#[test]
+fn the_schedule_catches_up_after_a_short_wait() {
+    let mut plan = plan(100_000);
+    plan.faults[0].args = json!({});
+    let (faults, end_ms) = follow(&plan, System { reacts_ms: 1_200, failures: Vec::new() });
+    assert_eq!((starts(&faults), end_ms), (vec![1_000, 4_200, 5_000, 8_200], 11_000));
+}
