@@ -153,7 +153,7 @@ impl Served {
             }
             // Its delay has ended early. If it completed, a slow sync could never be lost with the power.
             None if call == Call::Fsync && !strike.waits.is_empty() && is_doomed(pid) => {
-                reply.refuse(Errno::EIO)
+                reply.refuse(Errno::EIO);
             }
             None => act(core, strike, reply),
         };
