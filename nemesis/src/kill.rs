@@ -28,6 +28,13 @@ pub(crate) fn build(_: &Arc<FaultContext>) -> Box<dyn Fault> {
     on_nodes((NAME, ABOUT), Setup::Nothing, Kill::default())
 }
 
+/// These words, with the defaults for the restart and the signal if they name none.
+pub(crate) fn with_defaults(words: &Words) -> Words {
+    let restart = words.are_all(|word| word != "at-once" && word != "on-heal").then_some("on-heal");
+    let signal = Fatal::read(&mut words.clone()).is_none().then_some("SIGKILL");
+    restart.into_iter().chain(signal).fold(words.clone(), |words, default| words.and(Words::parse(default)))
+}
+
 #[derive(Default)]
 struct Kill {
     killed_nodes: KilledNodes,

@@ -109,7 +109,7 @@ impl FaultParser {
         let clauses = parse(text)
             .or_else(|why| parse(&format!("{text} at 1s")).map_err(|_| PlanError::Invalid(why)))?;
         let clause = match &clauses[..] {
-            [clause] if clause.by_name && clause.when == When::Drawn => clause,
+            [clause] if clause.by_name && clause.when == When::Drawn => &clause.on_request(),
             [clause] if clause.by_name => {
                 return invalid(
                     "leave out the time, duration or trigger: the fault is injected at once, and lasts until it is healed",

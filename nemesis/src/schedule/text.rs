@@ -20,7 +20,7 @@ use ordeal_core::{Trigger, Words};
 use super::meaning::{is_action, named, unknown};
 use super::times::{PartialTiming, TIMES, When};
 use super::triggers;
-use crate::{Kind, action, find};
+use crate::{Kind, action, find, kill};
 
 /// One requested fault.
 #[derive(Clone, Debug)]
@@ -35,6 +35,17 @@ pub struct Clause {
     pub trigger: Option<Trigger>,
     /// Whether it was requested by name rather than by a group or `all`: then it is an error if it is unsupported.
     pub by_name: bool,
+}
+
+impl Clause {
+    /// The fault as a person or a test expects it on request: unless the arguments say otherwise, a killed node dies at
+    /// once, and stays down until it is healed. A schedule draws both.
+    #[must_use]
+    pub fn on_request(&self) -> Clause {
+        let words =
+            if self.kind.name == kill::NAME { kill::with_defaults(&self.words) } else { self.words.clone() };
+        Clause { words, ..self.clone() }
+    }
 }
 
 /// Reads a schedule.
@@ -228,6 +239,18 @@ mod tests {
         assert_eq!(names("all, kill"), names("all"));
         let clause = &parse("all, kill(majority)").unwrap()[0];
         assert!(clause.by_name && clause.words == Words::parse("majority"), "arguments override `all`");
+    }
+
+    #[test]
+    fn a_kill_on_request_leaves_nothing_but_its_nodes_to_chance() {
+        for (text, words) in [
+            ("kill(n1)", "n1, on-heal, SIGKILL"),
+            ("kill(at-once)", "at-once, SIGKILL"),
+            ("kill(SIGTERM)", "SIGTERM, on-heal"),
+            ("pause(n1)", "n1"),
+        ] {
+            assert_eq!(parse(text).unwrap()[0].on_request().words, Words::parse(words));
+        }
     }
 
     #[test]
