@@ -77,9 +77,12 @@ impl Unproved {
     }
 }
 
-/// Each action of an operator counts as a kind of its own.
+/// Each action of an operator counts as a kind of its own, and so does a failover.
 fn kind(step: &FaultStep) -> String {
-    format!("{} {}", step.fault, step.args["action"])
+    match step.until() {
+        Some(reaction) => reaction.to_string(),
+        None => format!("{} {}", step.fault, step.args["action"]),
+    }
 }
 
 fn end_ms(step: &FaultStep) -> u64 {
@@ -98,7 +101,7 @@ impl PacedPlan {
         let gates = plan.faults.iter().filter_map(|step| Some((step.at_ms, Some(step.after()?))));
         let mut unproved = BTreeMap::<String, Unproved>::new();
         for step in plan.faults.iter().filter(|step| step.trigger.is_none() && !is_lasting(step)) {
-            unproved.entry(kind(step)).or_default().steps.push(step.clone().without_conditions());
+            unproved.entry(kind(step)).or_default().steps.push(step.clone());
         }
         PacedPlan {
             steps: FixedPlan::new(&plan.faults),
@@ -162,7 +165,8 @@ impl PacedPlan {
             Gate::RetryDue(step) => {
                 let step = FaultStep { at_ms: now_ms, ..step };
                 self.active.insert(RETRY, FaultStep { at_ms, for_ms: 0, ..step.clone() });
-                return Some(Decision::Inject(Order::new(RETRY, step)));
+                let until = step.until().and_then(|until| self.wait(until, at_ms, now_ms + step.for_ms));
+                return Some(Decision::Inject(Order { until, ..Order::new(RETRY, step) }));
             }
             waiting => {
                 self.state = waiting;

@@ -130,3 +130,11 @@ fn the_schedule_catches_up_after_a_short_wait() {
     let (faults, end_ms) = follow(&plan, System { reacts_ms: 1_200, failures: Vec::new() });
     assert_eq!((starts(&faults), end_ms), (vec![1_000, 4_200, 5_000, 8_200], 11_000));
 }
+
+#[test]
+fn a_failover_is_tried_again_although_its_fault_has_other_turns() {
+    let mut plan = plan(100_000);
+    plan.faults[3].fault = "partition".to_owned();
+    let (faults, _) = follow(&plan, System { reacts_ms: 5_000, failures: vec![("partition", 1)] });
+    assert_eq!((&*faults[1].0, faults[1].2 - faults[1].1), ("partition", RETRY_MS + 5_000), "{faults:?}");
+}
