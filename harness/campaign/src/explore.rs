@@ -19,15 +19,13 @@ pub use self::events::{Cause, Event, Sighting, log_template};
 use self::events::{Cell, KnownEvents};
 pub use self::kinds::FaultKind;
 use self::kinds::{draw, pick};
-use crate::{Shard, Variation};
+use crate::{Shard, Variation, variation};
 
 /// The tactics of twelve consecutive seeds, in some order.
 const TACTICS: [Tactic; 12] = {
     use Tactic::*;
     [Random, Random, Random, Strike, Strike, Strike, Storm, Storm, Storm, SameNode, Absence, Calm]
 };
-/// The number of kinds of fault in a run with the tactic [`Tactic::Random`].
-const KINDS: [usize; 4] = [2, 3, 3, 4];
 /// The probability that a fault lasts throughout a run, beneath the others.
 const BACKGROUND: f64 = 0.35;
 /// The probability that a free setting differs from its default.
@@ -184,7 +182,7 @@ impl Explorer {
                 if self.space.is_fixed {
                     all.clone()
                 } else {
-                    draw(&such(|_| true), *rng.pick(&KINDS), rng, |_| 0)
+                    draw(&such(|_| true), *rng.pick(&variation::KINDS), rng, |_| 0)
                 }
             }
             Tactic::Storm => draw(&such(FaultKind::can_repeat), rng.between(1, 2) as usize, rng, tries),

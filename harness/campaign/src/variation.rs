@@ -3,7 +3,7 @@
 //! Bugs tend to show when something changes. So in most runs several faults follow one another quickly, many faults hit
 //! the node that has just acknowledged a write, and in many runs clients contend for few keys.
 
-use ordeal_core::{Effect, Effects, Plan, Rng};
+use ordeal_core::{Effect, Effects, FaultStep, Plan, Rng};
 use serde_json::json;
 
 use crate::shrink::{can_aim_at_a_write, close_gaps, end_load_at};
@@ -23,7 +23,7 @@ const QUIET_MS: u64 = 800;
 /// The factor by which the schedule is longer before time without faults is cut from it.
 const WITH_QUIET: f64 = 1.6;
 /// The most kinds of fault in a run.
-const KINDS: [usize; 4] = [2, 3, 3, 4];
+pub(crate) const KINDS: [usize; 4] = [2, 3, 3, 4];
 /// The probability that a fault that can hit the node that has just acknowledged a write does so.
 const AIM: f64 = 0.4;
 /// Shorter faults end before they take effect.
@@ -67,7 +67,7 @@ impl Variation {
         plan.duration_ms = self.load_ms;
         close_gaps(&mut plan, QUIET_MS);
         // Faults moved to earlier times leave quiet time at the end: cut it.
-        let last_ms = plan.faults.iter().map(|fault| fault.at_ms + fault.for_ms).max();
+        let last_ms = plan.faults.iter().map(FaultStep::end_ms).max();
         let load_ms = last_ms.map_or(self.load_ms, |last_ms| (last_ms + QUIET_MS).min(self.load_ms));
         end_load_at(&mut plan, load_ms);
         plan.faults.retain(|fault| fault.for_ms >= FAULT_MS_MIN);
@@ -96,8 +96,6 @@ impl Variation {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
-
-    use ordeal_core::FaultStep;
 
     use super::*;
 

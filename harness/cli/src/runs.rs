@@ -101,20 +101,20 @@ async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: Option<u16>) -> anyh
     })?;
     let mut processes = JoinSet::new();
     let mut running: Vec<Running<C::Id>> = Vec::new();
-    let (mut governor, mut meter) = (Governor::new(cores()), Meter::start());
+    let (mut governor, mut meter) = (Governor::new(cores()), jobs.is_none().then(Meter::start));
     loop {
         let interrupted = *interrupt.borrow();
-        if let Some(usage) = jobs.is_none().then(|| meter.read(running.len())).flatten() {
+        if let Some(usage) = meter.as_mut().and_then(|meter| meter.read(running.len())) {
             governor.observe(usage);
         }
-        let jobs = jobs.map_or(governor.limit(), usize::from);
+        let limit = jobs.map_or(governor.limit(), usize::from);
         for run in &mut running {
             if run.wanted && !interrupted && !campaign.is_wanted(&run.id) {
                 run.wanted = false;
                 run.order.send_replace(Order::Kill);
             }
         }
-        while !interrupted && running.iter().filter(|run| run.wanted).count() < jobs {
+        while !interrupted && running.iter().filter(|run| run.wanted).count() < limit {
             let Next::Run(Job { id, arguments, out }) = campaign.next()? else { break };
             let (order, ordered) = watch::channel(Order::GoOn);
             processes.spawn(run(arguments, out.clone(), ordered));
@@ -129,7 +129,7 @@ async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: Option<u16>) -> anyh
                 let out = ended.context("a task panicked")??;
                 let Some(place) = running.iter().position(|run| run.out == out) else { continue };
                 let run = running.swap_remove(place);
-                if ran::has_stalled(&out) {
+                if jobs.is_none() && ran::has_stalled(&out) {
                     governor.stalled();
                 }
                 if run.wanted {

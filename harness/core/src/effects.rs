@@ -125,6 +125,16 @@ impl Effects {
         self.places.contains_key(&effect)
     }
 
+    /// Whether it has one of these effects anywhere.
+    pub fn has_any(&self, effects: &[Effect]) -> bool {
+        effects.iter().any(|&effect| self.has(effect))
+    }
+
+    /// Whether it is one step of a lasting change, which can be neither left out nor repeated.
+    pub fn is_lasting(&self) -> bool {
+        self.has_any(&[Effect::Joins, Effect::Leaves, Effect::VersionChanged])
+    }
+
     /// Whether it has this effect on the node or one of its links, or in an unknown place.
     pub fn may_affect(&self, effect: Effect, node: &str) -> bool {
         let is_there = |place: &Place| match place {

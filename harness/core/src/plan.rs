@@ -212,6 +212,13 @@ pub struct FaultStep {
     pub trigger: Option<Trigger>,
 }
 
+impl FaultStep {
+    /// When it ends, if it is injected at `at_ms`.
+    pub fn end_ms(&self) -> u64 {
+        self.at_ms.saturating_add(self.for_ms)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -138,8 +138,7 @@ impl FixedPlan {
         let mut lanes: Vec<Lane> = Vec::new();
         for step in steps {
             let precedes = |last: &FaultStep| {
-                (&last.fault, &last.trigger) == (&step.fault, &step.trigger)
-                    && last.at_ms.saturating_add(last.for_ms) <= step.at_ms
+                (&last.fault, &last.trigger) == (&step.fault, &step.trigger) && last.end_ms() <= step.at_ms
             };
             match lanes.iter_mut().find(|lane| lane.steps.back().is_some_and(precedes)) {
                 Some(lane) => lane.steps.push_back(step.clone()),

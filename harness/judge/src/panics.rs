@@ -19,7 +19,7 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
     let times = LazyCell::new(|| LogTimes::read(dir));
     for i in 1..=plan.all_nodes() {
         let id = format!("n{i}");
-        for name in ["stdout.log", "stderr.log"] {
+        for name in RunDir::NODE_LOGS {
             let path = dir.node(&id).join(name);
             let Ok(file) = File::open(&path) else { continue };
             let mut undecided = |why: String| {

@@ -145,7 +145,7 @@ impl FaultParser {
 /// # Errors
 /// If the current directory is gone.
 pub fn plan_of_session(plan: &Plan, faults: Vec<FaultStep>) -> Result<Plan, PlanError> {
-    let end_ms = faults.iter().map(|step| step.at_ms + step.for_ms + RECOVERY_MS).max();
+    let end_ms = faults.iter().map(|step| step.end_ms() + RECOVERY_MS).max();
     let mut plan = Plan { faults, duration_ms: end_ms.unwrap_or(plan.duration_ms), ..plan.clone() };
     plan.faults.sort_by_key(|step| step.at_ms);
     plan.fault_kinds = plan.all_fault_kinds();

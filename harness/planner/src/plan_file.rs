@@ -63,7 +63,7 @@ pub(crate) fn check_ranges(plan: &Plan) -> Result<(), String> {
     let times = [plan.warmup_ms, plan.duration_ms, plan.op_timeout_ms, plan.ready_timeout_ms];
     let steps = plan.faults.iter().flat_map(|step| [step.at_ms, step.for_ms]);
     let load_ms = plan.duration_ms;
-    if let Some(late) = plan.faults.iter().find(|step| step.at_ms.saturating_add(step.for_ms) > load_ms) {
+    if let Some(late) = plan.faults.iter().find(|step| step.end_ms() > load_ms) {
         return Err(format!(
             "{} at {} ms for {} ms lasts longer than the load, which ends at {load_ms} ms",
             late.fault, late.at_ms, late.for_ms

@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 
+use crate::RunDir;
+
 /// The number of last lines that the history keeps when a node exits unexpectedly.
 const LAST_LINES: usize = 20;
 /// The part at the end of the log in which to find them, in bytes.
@@ -14,7 +16,7 @@ const ROOM_BYTES: u64 = 1024 * 1024;
 /// The end of a node's standard output and of its standard error, each after its name if there are both. `home`
 /// contains the logs.
 pub(crate) fn last_output(home: &Path) -> Vec<String> {
-    let [stdout, stderr] = ["stdout.log", "stderr.log"].map(|log| last_lines(&home.join(log)));
+    let [stdout, stderr] = RunDir::NODE_LOGS.map(|log| last_lines(&home.join(log)));
     if stdout.is_empty() || stderr.is_empty() {
         return [stdout, stderr].concat();
     }

@@ -14,8 +14,6 @@ use crate::{Journal, Progress, RunDir};
 
 /// Interval at which the lengths are read.
 const PAUSE: Duration = Duration::from_millis(50);
-/// The logs of a node.
-const LOGS: [&str; 2] = ["stdout.log", "stderr.log"];
 /// The most that is read of a log, in bytes.
 const READ_BYTES: u64 = 64 * 1024 * 1024;
 
@@ -28,7 +26,7 @@ pub(crate) async fn watch(journal: Journal, dir: RunDir, nodes: Vec<String>, pro
         let time = journal.now();
         let mut lines = String::new();
         for (place, node) in nodes.iter().enumerate() {
-            for log in LOGS {
+            for log in RunDir::NODE_LOGS {
                 let Ok(found) = dir.node(node).join(log).metadata() else { continue };
                 let bytes = found.len();
                 let before = known.insert((place, log), bytes).unwrap_or(0);
@@ -98,7 +96,7 @@ fn lengths(dir: &RunDir) -> Lengths {
     let Ok(file) = File::open(dir.log_times()) else { return lengths };
     for line in BufReader::new(file).lines().map_while(Result::ok) {
         let Ok(noted) = serde_json::from_str::<Value>(&line) else { continue };
-        let log = LOGS.into_iter().find(|log| noted["log"] == *log);
+        let log = RunDir::NODE_LOGS.into_iter().find(|log| noted["log"] == *log);
         let (Some(node), Some(log), Some(time), Some(bytes)) =
             (noted["node"].as_str(), log, noted["time"].as_u64(), noted["bytes"].as_u64())
         else {

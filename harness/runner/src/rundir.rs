@@ -17,6 +17,9 @@ pub struct RunDir {
 }
 
 impl RunDir {
+    /// The files in a node's directory that hold its standard output and its standard error.
+    pub const NODE_LOGS: [&str; 2] = ["stdout.log", "stderr.log"];
+
     /// Creates a new directory for a run.
     ///
     /// # Errors

@@ -18,13 +18,9 @@ fn class(step: &FaultStep) -> &str {
         .unwrap_or(&step.fault)
 }
 
-fn end_ms(step: &FaultStep) -> u64 {
-    step.at_ms.saturating_add(step.for_ms)
-}
-
 /// Unknown, so false, for steps with a trigger.
 fn overlap(a: &FaultStep, b: &FaultStep) -> bool {
-    a.trigger.is_none() && b.trigger.is_none() && a.at_ms < end_ms(b) && b.at_ms < end_ms(a)
+    a.trigger.is_none() && b.trigger.is_none() && a.at_ms < b.end_ms() && b.at_ms < a.end_ms()
 }
 
 /// Whether a drawn step overlaps with another one of its kind or exclusion group, on whatever nodes. It need not make
@@ -49,7 +45,7 @@ pub(super) fn conflict(a: &FaultStep, b: &FaultStep) -> bool {
 pub fn once_at_a_time(steps: &[FaultStep]) -> Result<(), String> {
     let mut active: Vec<&FaultStep> = Vec::new();
     for step in steps.iter().filter(|step| step.trigger.is_none()) {
-        active.retain(|before| end_ms(before) > step.at_ms);
+        active.retain(|before| before.end_ms() > step.at_ms);
         if let Some(before) = active.iter().find(|before| conflict(before, step)) {
             return Err(format!(
                 "{} would begin at {} ms, but it excludes {}, which lasts until {} ms and uses the same \
@@ -57,7 +53,7 @@ pub fn once_at_a_time(steps: &[FaultStep]) -> Result<(), String> {
                 step.fault,
                 step.at_ms,
                 before.fault,
-                end_ms(before)
+                before.end_ms()
             ));
         }
         active.push(step);
@@ -76,7 +72,7 @@ pub(super) fn find_alive(steps: &mut [FaultStep], kind: &str) {
         step.trigger.is_none() && class(step) == Excludes::LIFECYCLE.class().unwrap_or_default()
     };
     let lives: Vec<(u64, u64)> =
-        steps.iter().filter(|s| ends_lives(s)).map(|s| (s.at_ms, s.at_ms.saturating_add(s.for_ms))).collect();
+        steps.iter().filter(|s| ends_lives(s)).map(|s| (s.at_ms, s.end_ms())).collect();
     let down = |at_ms: u64| lives.iter().find(|(from, to)| (*from..*to).contains(&at_ms));
     let of_kind = |step: &&FaultStep| step.fault == kind;
     if steps.iter().filter(of_kind).any(|step| down(step.at_ms).is_none()) {
@@ -87,7 +83,7 @@ pub(super) fn find_alive(steps: &mut [FaultStep], kind: &str) {
             continue;
         };
         let others = steps.iter().filter(|other| ends_lives(other) || class(other) == class(&steps[at]));
-        let others = others.map(|other| other.at_ms.saturating_add(other.for_ms));
+        let others = others.map(FaultStep::end_ms);
         let quiet_from_ms = others.filter(|end_ms| *end_ms <= fall_ms).max().unwrap_or(0);
         let lead_ms = (fall_ms - quiet_from_ms).div_ceil(2).min(LEAD_MS);
         let mut earlier = steps[at].clone();

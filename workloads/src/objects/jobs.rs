@@ -15,7 +15,7 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 use self::completion::Completion;
 use self::drain::Unfinished;
 use self::load::Load;
-use super::{Answer, Call, DONE, Missing, YES_OR_NO, is_integer_or_null, one_of};
+use super::{Call, DONE, TAKEN, YES_OR_NO, one_of};
 use crate::draw::SKEW;
 
 /// The workload's name.
@@ -32,12 +32,7 @@ pub const CALLS: &[Call] = &[
         about: "take a job from the queue `key`, to which it returns after a timeout; null if there is none",
         value: "null",
         mutates: true,
-        answer: Answer {
-            what: "a number or null",
-            example: "42",
-            missing: Missing::Refused,
-            fits: is_integer_or_null,
-        },
+        answer: TAKEN,
     },
     Call {
         f: "ack",

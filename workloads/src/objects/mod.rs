@@ -104,6 +104,10 @@ const DONE: Answer = Answer { what: "nothing", example: "null", missing: Missing
 const YES_OR_NO: Answer =
     Answer { what: "true or false", example: "true", missing: Missing::Refused, fits: Value::is_boolean };
 
+/// The output of an operation that takes a value from a queue, which may be empty.
+const TAKEN: Answer =
+    Answer { what: "a number or null", example: "42", missing: Missing::Refused, fits: is_integer_or_null };
+
 /// Whether this function can change anything. Unknown functions can.
 fn mutates(calls: &[Call], f: &str) -> bool {
     calls.iter().find(|call| call.f == f).is_none_or(|call| call.mutates)

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use self::backlog::Backlog;
 use super::abilities::{is_in_load, omit};
-use super::{Answer, Call, DONE, Missing, are_integers, is_integer_or_null, one_of};
+use super::{Answer, Call, DONE, Missing, TAKEN, are_integers, one_of};
 use crate::draw::{Keys, SKEW};
 
 /// The workload's name.
@@ -28,12 +28,7 @@ pub const CALLS: &[Call] = &[
         about: "remove a value from the queue `key`; null if it is empty",
         value: "null",
         mutates: true,
-        answer: Answer {
-            what: "a number or null",
-            example: "42",
-            missing: Missing::Refused,
-            fits: is_integer_or_null,
-        },
+        answer: TAKEN,
     },
     Call {
         f: "drain",

@@ -57,13 +57,9 @@ impl FaultKind {
         self.effects.has(effect)
     }
 
-    fn has_any(&self, effects: &[Effect]) -> bool {
-        effects.iter().any(|&effect| self.has(effect))
-    }
-
     /// Whether its injections can come in any number and order.
     pub(super) fn can_repeat(&self) -> bool {
-        !self.has_any(&[Effect::Joins, Effect::Leaves, Effect::VersionChanged])
+        !self.effects.is_lasting()
     }
 
     /// Whether it stops or suspends a node at once, for as long as it lasts.
@@ -72,7 +68,7 @@ impl FaultKind {
             && self.can_repeat()
             && !self.traps_calls
             && !self.has(Effect::Restarted)
-            && self.has_any(&[Effect::Stopped, Effect::Suspended])
+            && self.effects.has_any(&[Effect::Stopped, Effect::Suspended])
     }
 
     pub(super) fn takes_a_node_away(&self) -> bool {
@@ -81,7 +77,7 @@ impl FaultKind {
 
     /// Whether a system can work under it for a whole run.
     pub(super) fn can_be_background(&self) -> bool {
-        self.can_overlap && self.has_any(&[Effect::Slowed, Effect::LinkDegraded, Effect::ClockWrong])
+        self.can_overlap && self.effects.has_any(&[Effect::Slowed, Effect::LinkDegraded, Effect::ClockWrong])
     }
 
     /// Whether one of the two would keep the other from its nodes.

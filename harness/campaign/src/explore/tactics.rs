@@ -88,13 +88,9 @@ fn brief(rng: &mut Rng) -> u64 {
     log_between(rng, BRIEF_MS.0, BRIEF_MS.1)
 }
 
-fn end_ms(step: &FaultStep) -> u64 {
-    step.at_ms + step.for_ms
-}
-
 /// Replaces the faults, and ends the load soon after them.
 fn fill(plan: &mut Plan, steps: Vec<FaultStep>) {
-    plan.duration_ms = steps.iter().map(end_ms).max().unwrap_or(0) + MARGIN_MS;
+    plan.duration_ms = steps.iter().map(FaultStep::end_ms).max().unwrap_or(0) + MARGIN_MS;
     plan.faults = steps;
 }
 
@@ -123,7 +119,7 @@ fn storm(drawn: &Drawn<'_>, rng: &mut Rng) -> Vec<FaultStep> {
         if kind.halts_a_node() {
             step.trigger = writes.map(|count| Trigger::Acknowledged { count, f: None, node: None });
         }
-        at_ms = end_ms(&step) + brief(rng);
+        at_ms = step.end_ms() + brief(rng);
         steps.push(step);
     }
     steps
@@ -142,9 +138,9 @@ fn same_node(drawn: &Drawn<'_>, rng: &mut Rng) -> Vec<FaultStep> {
         first.set_after(Condition::Ready);
         second.at_ms = match (kind.can_overlap || next_kind.can_overlap) && !kind.clashes_with(next_kind) {
             true => at_ms + log_between(rng, 1, first.for_ms),
-            false => end_ms(&first) + log_between(rng, 10, 3_000),
+            false => first.end_ms() + log_between(rng, 10, 3_000),
         };
-        at_ms = end_ms(&first).max(end_ms(&second)) + brief(rng);
+        at_ms = first.end_ms().max(second.end_ms()) + brief(rng);
         steps.extend([first, second]);
     }
     steps
@@ -158,7 +154,7 @@ fn absence(plan: &mut Plan, drawn: &Drawn<'_>, rng: &mut Rng) {
     step.args.as_object_mut().and_then(|args| args.remove("restart"));
     step.set_after(Condition::Ready);
     step.for_ms = rng.between(ABSENCE_MS.0, ABSENCE_MS.1);
-    plan.duration_ms = end_ms(&step) + if rng.chance(1.0 / 3.0) { 0 } else { RETURN_MS };
+    plan.duration_ms = step.end_ms() + if rng.chance(1.0 / 3.0) { 0 } else { RETURN_MS };
     (plan.faults, plan.rate) = (vec![step], Some(RATE_MAX));
 }
 

@@ -113,7 +113,7 @@ fn alone(step: &Step, place: usize, when: &str, change: impl FnOnce(&mut Plan)) 
 fn alone_as(step: &Step, place: usize, words: String, change: impl FnOnce(&mut Plan)) -> Proposal {
     let fault = step.candidate.plan.faults[place].clone();
     with(step, words, |plan| {
-        let end_ms = fault.at_ms + fault.for_ms;
+        let end_ms = fault.end_ms();
         let seen_later_ms = step.seen.ms.saturating_sub(end_ms) + MARGIN_MS;
         let load_ms = plan.duration_ms.min(end_ms + seen_later_ms.clamp(TAIL_MS, TAIL_MS_MAX));
         plan.faults = vec![fault];
@@ -290,7 +290,7 @@ fn fewer_writes_first(step: &Step) -> Vec<Proposal> {
 /// Less load after the last fault, or, without faults, less of it at all.
 fn shorter_load(step: &Step) -> Vec<Proposal> {
     let plan = &step.candidate.plan;
-    let least_ms = plan.faults.iter().map(|fault| fault.at_ms + fault.for_ms).max().unwrap_or(0);
+    let least_ms = plan.faults.iter().map(FaultStep::end_ms).max().unwrap_or(0);
     let tail_ms = plan.duration_ms.saturating_sub(least_ms);
     let possible =
         least_ms.max(WORTH_MS)..=plan.duration_ms.saturating_sub(WORTH_MS.max(plan.duration_ms / 6));

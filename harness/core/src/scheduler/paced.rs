@@ -13,7 +13,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{Decision, FixedPlan, Observation, Order, Scheduler, Wait};
-use crate::{Condition, Effect, Effects, FaultStep, Plan};
+use crate::{Condition, Effects, FaultStep, Plan};
 
 /// The longest wait for a condition. Few systems take longer to fail over with their default settings.
 const WAIT_MS: u64 = 45_000;
@@ -85,22 +85,14 @@ fn kind(step: &FaultStep) -> String {
     }
 }
 
-fn end_ms(step: &FaultStep) -> u64 {
-    step.at_ms.saturating_add(step.for_ms)
-}
-
-/// Whether it is one step of a lasting change, which can be neither left out nor repeated.
-fn is_lasting(step: &FaultStep) -> bool {
-    let effects = Effects::of_step(step);
-    [Effect::Joins, Effect::Leaves, Effect::VersionChanged].into_iter().any(|effect| effects.has(effect))
-}
-
 impl PacedPlan {
     /// Follows the faults of this plan, which are sorted by time.
     pub fn new(plan: &Plan) -> Self {
         let gates = plan.faults.iter().filter_map(|step| Some((step.at_ms, Some(step.after()?))));
         let mut unproved = BTreeMap::<String, Unproved>::new();
-        for step in plan.faults.iter().filter(|step| step.trigger.is_none() && !is_lasting(step)) {
+        for step in
+            plan.faults.iter().filter(|step| step.trigger.is_none() && !Effects::of_step(step).is_lasting())
+        {
             unproved.entry(kind(step)).or_default().steps.push(step.clone());
         }
         PacedPlan {
@@ -113,14 +105,21 @@ impl PacedPlan {
             delay_ms: 0,
             duration_ms: plan.duration_ms,
             limit_ms: plan.load_limit_ms(),
-            lasting_ms: plan.faults.iter().filter(|step| is_lasting(step)).map(end_ms).max().unwrap_or(0),
+            lasting_ms: plan
+                .faults
+                .iter()
+                .filter(|step| Effects::of_step(step).is_lasting())
+                .map(FaultStep::end_ms)
+                .max()
+                .unwrap_or(0),
             has_ended: false,
         }
     }
 
     /// The latest time of the load at which the clock must go on from `at_ms`.
     fn latest_ms(&self, at_ms: u64) -> u64 {
-        let first_turns = self.unproved.values().filter_map(|kind| kind.next_turn(at_ms)).map(end_ms);
+        let first_turns =
+            self.unproved.values().filter_map(|kind| kind.next_turn(at_ms)).map(FaultStep::end_ms);
         self.limit_ms.saturating_sub(first_turns.fold(at_ms.max(self.lasting_ms), u64::max) - at_ms)
     }
 
@@ -175,7 +174,7 @@ impl PacedPlan {
         }
         // A fault with a trigger may wait for ever.
         let is_before =
-            |step: &FaultStep| step.trigger.is_none() && end_ms(step) <= at_ms && !self.stays(step);
+            |step: &FaultStep| step.trigger.is_none() && step.end_ms() <= at_ms && !self.stays(step);
         let is_busy = self.active.contains_key(&RETRY)
             || self.steps.upcoming().chain(self.active.values()).any(is_before);
         if is_busy && now_ms < self.latest_ms(at_ms) {
@@ -208,13 +207,16 @@ impl PacedPlan {
 
     /// Whether it lasts to the end of the load, however late that is.
     fn stays(&self, step: &FaultStep) -> bool {
-        end_ms(step) >= self.duration_ms && step.until().is_none()
+        step.end_ms() >= self.duration_ms && step.until().is_none()
     }
 
     /// The time at which the clock stands still next.
     fn barrier_ms(&self) -> u64 {
         let held = self.active.values().filter(|step| step.trigger.is_none() && step.until().is_some());
-        held.map(end_ms).chain(self.gates.front().map(|(at_ms, _)| *at_ms)).min().unwrap_or(u64::MAX)
+        held.map(FaultStep::end_ms)
+            .chain(self.gates.front().map(|(at_ms, _)| *at_ms))
+            .min()
+            .unwrap_or(u64::MAX)
     }
 }
 
@@ -229,7 +231,7 @@ impl Scheduler for PacedPlan {
             Decision::Inject(mut order) => {
                 self.active.insert(order.tag, order.step.clone());
                 order.until =
-                    order.step.until().and_then(|until| self.wait(until, end_ms(&order.step), now_ms));
+                    order.step.until().and_then(|until| self.wait(until, order.step.end_ms(), now_ms));
                 order.stays = self.stays(&order.step);
                 order.step.at_ms += self.delay_ms;
                 // To search until the load ends would hold up the next gate, and a retry follows anyway.
@@ -255,7 +257,7 @@ impl Scheduler for PacedPlan {
                     self.unproved.remove(&kind(&step));
                 }
                 if tag == RETRY || step.trigger.is_none() && step.until().is_some() {
-                    self.resume(end_ms(&step), now_ms, 0);
+                    self.resume(step.end_ms(), now_ms, 0);
                 }
             }
             Observation::Waited { condition, met, .. } => {

@@ -6,10 +6,6 @@ use serde_json::{Value, json};
 /// Arguments that are lists of nodes, or of links, and can be shortened.
 const LISTS: [&str; 5] = ["nodes", "left", "from", "to", "pairs"];
 
-fn end_ms(fault: &FaultStep) -> u64 {
-    fault.at_ms.saturating_add(fault.for_ms)
-}
-
 /// A fault in a few words, such as `kill at 1.2 s`.
 pub(super) fn in_words(fault: &FaultStep) -> String {
     match &fault.trigger {
@@ -22,10 +18,9 @@ pub(super) fn in_words(fault: &FaultStep) -> String {
 /// selected nodes, and has no lasting effect on them.
 pub(crate) fn can_aim_at_a_write(fault: &FaultStep) -> bool {
     let effects = Effects::of_step(fault);
-    let has_any = |these: &[Effect]| these.iter().any(|&effect| effects.has(effect));
     !fault.args["nodes"].is_null()
-        && has_any(&[Effect::Stopped, Effect::Suspended])
-        && !has_any(&[Effect::DataDamaged, Effect::Leaves, Effect::VersionChanged])
+        && effects.has_any(&[Effect::Stopped, Effect::Suspended])
+        && !effects.has_any(&[Effect::DataDamaged, Effect::Leaves, Effect::VersionChanged])
 }
 
 /// Removes kinds of fault, and joining nodes, that the schedule no longer uses.
@@ -63,7 +58,7 @@ pub(crate) fn close_gaps(plan: &mut Plan, gap_ms: u64) {
     let (mut quiet_since_ms, mut earlier_by_ms) = (0, 0);
     for fault in &mut plan.faults {
         let gap_before_ms = fault.at_ms.saturating_sub(quiet_since_ms);
-        quiet_since_ms = quiet_since_ms.max(end_ms(fault));
+        quiet_since_ms = quiet_since_ms.max(fault.end_ms());
         earlier_by_ms += gap_before_ms.saturating_sub(gap_ms);
         fault.at_ms -= earlier_by_ms;
     }
@@ -72,7 +67,7 @@ pub(crate) fn close_gaps(plan: &mut Plan, gap_ms: u64) {
 
 /// Limits every fault to this duration. The time after the last fault stays.
 pub(super) fn shorten(plan: &mut Plan, most_ms: u64) {
-    let last_ms = |plan: &Plan| plan.faults.iter().map(end_ms).max().unwrap_or(0);
+    let last_ms = |plan: &Plan| plan.faults.iter().map(FaultStep::end_ms).max().unwrap_or(0);
     let before_ms = last_ms(plan);
     plan.faults.iter_mut().for_each(|fault| fault.for_ms = fault.for_ms.min(most_ms));
     plan.duration_ms = plan.duration_ms.saturating_sub(before_ms - last_ms(plan));
@@ -85,7 +80,7 @@ pub(super) fn by_relevance(plan: &Plan, seen_ms: u64) -> Vec<usize> {
     places.sort_by_key(|place| {
         let fault = &plan.faults[*place];
         let later = fault.at_ms > seen_ms;
-        (later, seen_ms.saturating_sub(end_ms(fault)), seen_ms.abs_diff(fault.at_ms))
+        (later, seen_ms.saturating_sub(fault.end_ms()), seen_ms.abs_diff(fault.at_ms))
     });
     places
 }

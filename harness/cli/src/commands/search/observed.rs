@@ -70,7 +70,7 @@ impl Observed {
             |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
         for path in entries(&run.path().join("nodes")).flat_map(|node| entries(&node)) {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            let is_ours = ["stdout.log", "stderr.log"].contains(&&*name) || name.starts_with("client");
+            let is_ours = RunDir::NODE_LOGS.contains(&&*name) || name.starts_with("client");
             let Some(file) = (!is_ours && path.is_file()).then(|| File::open(&path).ok()).flatten() else {
                 continue;
             };

@@ -28,7 +28,7 @@ pub(super) fn faults(plan: &Plan, seen: &[FaultWindow]) -> String {
                 (_, false) => "then ",
             }
         );
-        end_ms = end_ms.max(step.at_ms + step.for_ms);
+        end_ms = end_ms.max(step.end_ms());
     }
     let first = phrase.chars().next().map(|c| c.to_uppercase().to_string());
     first.map_or_else(|| "Without any fault".to_owned(), |first| first + &phrase[1..])
