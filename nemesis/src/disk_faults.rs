@@ -152,6 +152,11 @@ mod tests {
             ),
             ("bit-flip", "n2, 1%, seed=5", json!({"nodes": [1], "path": null, "chance": 0.01, "seed": 5})),
             ("bit-rot", "n2, path=*.db, seed=5", json!({"nodes": [1], "path": "*.db", "seed": 5})),
+            (
+                "bit-rot",
+                "n2, by-file, SIGTERM, seed=5",
+                json!({"nodes": [1], "path": null, "by_file": true, "signal": "SIGTERM", "seed": 5}),
+            ),
             ("truncate", "n2, path=*.log, bytes=100", json!({"nodes": [1], "path": "*.log", "bytes": 100})),
             ("rollback", "n2, n1", json!({"nodes": [0, 1]})),
             (
@@ -169,6 +174,18 @@ mod tests {
         }
         let crash = fault("crash-point").read(Words::parse("no-power"), &mut Rng::new(1), 3, true).unwrap();
         assert_eq!(crash["power"], json!(false));
+    }
+
+    #[test]
+    fn the_manner_of_damage_is_only_drawn_if_no_argument_is_given() {
+        let fields = |text: &str| -> BTreeSet<String> {
+            let read =
+                |seed| fault("bit-rot").read(Words::parse(text), &mut Rng::new(seed), 3, true).unwrap();
+            (0..30)
+                .flat_map(|seed| read(seed).as_object().unwrap().keys().cloned().collect::<Vec<_>>())
+                .collect()
+        };
+        assert_eq!(Vec::from_iter(&fields("") - &fields("n2")), ["by_file", "signal"]);
     }
 
     #[test]

@@ -61,6 +61,11 @@ pub trait Cluster: Send + Sync {
         self.stop_signal()
     }
 
+    /// The files that the harness has written for the node, such as its configuration.
+    fn given_files(&self, _node: usize) -> Vec<PathBuf> {
+        Vec::new()
+    }
+
     /// Records an observation in the history, as an `info` event of the nemesis.
     fn note(&self, f: &'static str, value: Value);
 

@@ -1,7 +1,8 @@
 //! Damage to files at rest: what [`bit_rot`] and [`truncate`] share.
 //!
-//! Mechanism: the node is killed, one of its files is damaged, and the node is restarted; it may rightly refuse to
-//! start. Nothing is repaired on heal: the system has to do that from its other nodes.
+//! Mechanism: the node is killed or shut down, one of its files is damaged, and the node is restarted; it may rightly
+//! refuse to start. After a shutdown, many systems trust their files and skip the recovery that would notice the damage.
+//! Nothing is repaired on heal: the system has to do that from its other nodes.
 //! Proof: the damage is read back, and no process of the node's previous incarnation is left.
 
 pub(crate) mod bit_rot;
@@ -14,10 +15,12 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::{NodeChoice, disks_of};
+use crate::args::{FATAL_WORDS, Fatal};
 use crate::disk::matches;
 use crate::lifecycle::{KilledNodes, Termination};
 use crate::node_fault::{NodeFault, Setup, on_nodes};
@@ -27,6 +30,10 @@ use crate::{FaultContext, selection};
 
 /// How long a node with damaged data is watched after its start.
 pub(super) const WATCH: Duration = Duration::from_millis(500);
+/// How long a node may take to shut down before it is killed.
+const SHUTDOWN: Duration = Duration::from_secs(5);
+/// The argument that all kinds share.
+const SIGNAL: &str = "signal";
 /// The maximum number of files considered.
 const FILES_MAX: usize = 100_000;
 
@@ -40,8 +47,8 @@ pub(crate) struct DamageKind {
     draw: fn(&mut Rng) -> Value,
     read: fn(&mut Words, &mut Value) -> Result<(), String>,
     check: fn(&Value) -> Result<(), String>,
-    /// Damages one of the node's files below the root, reads the damage back, and returns what it did.
-    damage: fn(&Value, usize, &Path) -> Result<Value, String>,
+    /// Damages one of these files of the node, reads the damage back, and returns what it did.
+    damage: fn(&Value, usize, Vec<DamageableFile>) -> Result<Value, String>,
 }
 
 struct Damaging {
@@ -70,19 +77,30 @@ pub(crate) fn build(kind: &'static DamageKind, context: &Arc<FaultContext>) -> B
 
 impl NodeFault for Damaging {
     fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        NodeChoice::SameFew.add_to((self.kind.draw)(rng), rng, nodes, has_primary)
+        let mut args = NodeChoice::SameFew.add_to((self.kind.draw)(rng), rng, nodes, has_primary);
+        if rng.chance(0.5) {
+            args[SIGNAL] = json!("SIGTERM");
+        }
+        args
     }
 
     fn words(&self) -> String {
-        self.kind.words.to_owned()
+        format!("{}, a signal ({FATAL_WORDS})", self.kind.words)
     }
 
     fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        (self.kind.read)(words, args)
+        if !words.is_empty() {
+            *args = split(args)?.1;
+        }
+        (self.kind.read)(words, args)?;
+        if let Some(signal) = Fatal::read(words) {
+            args[SIGNAL] = json!(signal);
+        }
+        Ok(())
     }
 
     fn check(&self, args: &Value) -> Result<(), String> {
-        (self.kind.check)(args)
+        (self.kind.check)(&split(args)?.1)
     }
 
     fn effects(&self, _: &Value) -> Vec<Effect> {
@@ -94,14 +112,21 @@ impl NodeFault for Damaging {
         let nodes = selection::resolve(&step.args, cluster).await?;
         let disks = disks_of(&self.context.disks, &nodes)?;
         let (alive, _) = running(cluster, &nodes).await?;
-        let killed = self.killed_nodes.kill(cluster, &nodes, Termination::KILL).await?;
+        let (Fatal(signal), args) = split(&step.args)?;
+        let killed =
+            self.killed_nodes.kill(cluster, &nodes, Termination { signal, timeout: SHUTDOWN }).await?;
         let mut done = self.done.lock().await;
         done.clear();
         for life in alive {
             let Some((_, disk)) = disks.iter().find(|(node, _)| *node == life.node) else { continue };
-            let (disk, damage, args, node) =
-                (Arc::clone(disk), self.kind.damage, step.args.clone(), life.node);
-            let what = blocking(move || disk.offline(|root| damage(&args, node, root))).await?;
+            let (disk, damage, args, node) = (Arc::clone(disk), self.kind.damage, args.clone(), life.node);
+            let (data_dir, given) = (&cluster.spec().nodes[node].data_dir, cluster.given_files(node));
+            let given: Vec<PathBuf> =
+                given.iter().filter_map(|file| Some(file.strip_prefix(data_dir).ok()?.into())).collect();
+            let damage = move |root: &Path| {
+                damage(&args, node, damageable_files(root, args["path"].as_str(), &given)?)
+            };
+            let what = blocking(move || disk.offline(damage)).await?;
             done.push(Done { what: what.map_err(|e| format!("{}: {e}", names::node(node)))?, life });
         }
         let started = self.killed_nodes.try_revive(cluster, WATCH).await?;
@@ -140,6 +165,16 @@ impl NodeFault for Damaging {
     }
 }
 
+/// The signal that stops the nodes, and the arguments of the kind of damage.
+fn split(args: &Value) -> Result<(Fatal, Value), String> {
+    let mut rest = args.clone();
+    let signal = rest.as_object_mut().and_then(|args| args.remove(SIGNAL));
+    Ok((
+        Option::deserialize(signal.unwrap_or_default()).map_err(|e| e.to_string())?.unwrap_or_default(),
+        rest,
+    ))
+}
+
 /// Starts those of the nodes that are down, and all that `killed_nodes` still has to start. They need not stay up: a
 /// node may refuse to start with damaged data.
 pub(super) async fn start_those_down(
@@ -173,8 +208,13 @@ struct DamageableFile {
     modified: SystemTime,
 }
 
-/// The files below the root that match the pattern, sorted by name.
-fn damageable_files(root: &Path, pattern: Option<&str>) -> Result<Vec<DamageableFile>, String> {
+/// The files below the root that match the pattern, sorted by name; at least one. Without a pattern, the `given` ones are
+/// spared: a node with another configuration has other promises.
+fn damageable_files(
+    root: &Path,
+    pattern: Option<&str>,
+    given: &[PathBuf],
+) -> Result<Vec<DamageableFile>, String> {
     let mut found = Vec::new();
     let mut folders = vec![root.to_owned()];
     while let Some(folder) = folders.pop() {
@@ -191,7 +231,10 @@ fn damageable_files(root: &Path, pattern: Option<&str>) -> Result<Vec<Damageable
             }
         }
     }
-    found.retain(|file| pattern.is_none_or(|pattern| matches(pattern.as_bytes(), file.name.as_bytes())));
+    found.retain(|file| match pattern {
+        Some(pattern) => matches(pattern.as_bytes(), file.name.as_bytes()),
+        None => !given.iter().any(|given| given == Path::new(&file.name)),
+    });
     found.sort_by(|a, b| a.name.cmp(&b.name));
     match found.is_empty() {
         true => Err(format!("expected a file that is not empty and matches {pattern:?}, found none")),
@@ -211,10 +254,10 @@ mod tests {
             fs::write(home.path().join(name), text).unwrap();
         }
         let names = |pattern: Option<&str>| {
-            let found = damageable_files(home.path(), pattern)?;
+            let found = damageable_files(home.path(), pattern, &["log".into()])?;
             Ok::<_, String>(found.into_iter().map(|file| file.name).collect::<Vec<_>>())
         };
-        assert_eq!(names(None), Ok(vec!["a.db".to_owned(), "log".to_owned(), "wal/1.log".to_owned()]));
+        assert_eq!(names(None), Ok(vec!["a.db".to_owned(), "wal/1.log".to_owned()]));
         assert_eq!(names(Some("*.log")), Ok(vec!["wal/1.log".to_owned()]));
         assert_eq!(names(Some("?.db")), Ok(vec!["a.db".to_owned()]));
         assert_eq!(names(Some("l*g*")), Ok(vec!["log".to_owned()]));

@@ -57,6 +57,11 @@ impl Cluster for Handle {
         self.0.target.stop_signal_of(&self.0.spec.nodes[node])
     }
 
+    fn given_files(&self, node: usize) -> Vec<PathBuf> {
+        let home = self.0.versions.target(node).home(&self.0.spec.nodes[node], &self.0.spec);
+        home.into_iter().flat_map(|home| home.files).map(|(path, _)| path).collect()
+    }
+
     fn change_launch(&self, node: usize, owner: &'static str, change: LaunchChange) {
         let mut changes = self.0.changes.lock().unwrap_or_else(PoisonError::into_inner);
         changes.insert((node, owner), change);

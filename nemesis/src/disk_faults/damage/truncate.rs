@@ -3,14 +3,13 @@
 //! Of the matching files, that is the one written last, which is usually the log; of several, the largest.
 
 use std::fs::OpenOptions;
-use std::path::Path;
 
 use ordeal_core::arguments::log_between;
 use ordeal_core::{Rng, Words, names};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{DamageKind, damageable_files};
+use super::{DamageKind, DamageableFile};
 use crate::args::parse;
 use crate::disk_faults::read_path;
 
@@ -24,7 +23,8 @@ pub(crate) static KIND: DamageKind = DamageKind {
     damage,
 };
 
-const EXPECTED: &str = r#"{"nodes": …, "path": "*.wal" or null, "bytes": 1 or more}"#;
+const EXPECTED: &str =
+    r#"{"nodes": …, "path": "*.wal" or null, "bytes": 1 or more}, optionally with "signal": "SIGTERM""#;
 /// The most that is drawn.
 const BYTES_MAX: u64 = 64 * 1024;
 
@@ -34,7 +34,9 @@ struct Args {
     /// Read by [`crate::selection`].
     #[serde(rename = "nodes")]
     _nodes: Value,
-    path: Option<String>,
+    /// Read by [`super::Damaging`].
+    #[serde(rename = "path")]
+    _path: Option<String>,
     /// How much is cut off; at most the whole file.
     bytes: u64,
 }
@@ -53,9 +55,8 @@ fn check(args: &Value) -> Result<(), String> {
     }
 }
 
-fn damage(args: &Value, _: usize, root: &Path) -> Result<Value, String> {
+fn damage(args: &Value, _: usize, files: Vec<DamageableFile>) -> Result<Value, String> {
     let args: Args = parse(args, EXPECTED)?;
-    let files = damageable_files(root, args.path.as_deref())?;
     let hit = files.into_iter().max_by_key(|file| (file.modified, file.length));
     let hit = hit.ok_or("no file was truncated")?;
     let length = hit.length.saturating_sub(args.bytes);
