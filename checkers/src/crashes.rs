@@ -148,6 +148,16 @@ fn is_rust_panic(line: &str) -> bool {
     line.find("thread '").is_some_and(|at| line[at..].contains(" panicked at"))
 }
 
+/// Whether a panic of [`panics_in_log`] comes from a check of the language or the processor, such as an index out of
+/// range. A program that refuses to go on gives a reason of its own instead.
+pub fn is_runtime_error(panic: &Anomaly) -> bool {
+    const WORDS: [&str; 5] =
+        ["runtime error: ", "SIGSEGV", "index out of bounds", "out of range for slice", " with overflow"];
+    // Rust prints the reason on the second line.
+    let lines = panic.details["log"].as_array().into_iter().flatten().take(2);
+    lines.filter_map(|line| line.as_str()).any(|line| WORDS.iter().any(|words| line.contains(words)))
+}
+
 /// The panics in one node's log, as anomalies named `panic`. Lines that follow a panic closely (its message, a
 /// backtrace) belong to it.
 pub fn panics_in_log(node: &str, text: &str) -> Vec<Anomaly> {
@@ -216,6 +226,21 @@ mod tests {
     use ordeal_core::FaultReport;
 
     use super::*;
+
+    #[test]
+    fn a_runtime_error_differs_from_a_refusal() {
+        for (log, expected) in [
+            ("panic: runtime error: slice bounds out of range [:9] with capacity 4", true),
+            (
+                "thread 'main' panicked at a.rs:1:1:\nindex out of bounds: the len is 0 but the index is 1",
+                true,
+            ),
+            ("panic: wal: crc mismatch", false),
+            ("thread 'main' panicked at a.rs:1:1:\nthe log is damaged", false),
+        ] {
+            assert_eq!(is_runtime_error(&panics_in_log("n1", log)[0]), expected, "{log}");
+        }
+    }
 
     #[test]
     fn a_restart_policy_excuses_exits_but_not_crashes() {

@@ -51,7 +51,7 @@ pub mod wording;
 pub use compat::{Strangers, words};
 pub use convergence::Convergence;
 pub use counter_bounds::CounterBounds;
-pub use crashes::{Crashes, is_allowed_panic, panics_in_log};
+pub use crashes::{Crashes, is_allowed_panic, is_runtime_error, panics_in_log};
 pub use eventual_counter::EventualCounter;
 pub use faults::Faults;
 pub use kafka::Kafka;

@@ -24,5 +24,6 @@ pub use coverage::note_untried;
 pub use early::{Found, SkipFinalReads, stop_at_violation, violations_so_far};
 pub use history::{HistoryJudged, add_cited, judge_history};
 pub use maelstrom::has_misaddressed_messages;
+pub use panics::{DAMAGE, DAMAGE_HANDLED};
 pub use run::{COMPLETE, OPTIONS, RunJudged, STOPPED_AT, anomalies_so_far, judge_run};
 pub use stalls::STALLS;

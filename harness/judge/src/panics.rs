@@ -4,13 +4,26 @@ use std::cell::LazyCell;
 use std::fs::File;
 use std::io::Read;
 
-use ordeal_core::{Finding, History, Plan, Verdict};
+use ordeal_core::{Effect, Finding, History, Plan, Promise, Timeline, Verdict};
 use ordeal_runner::{LogTimes, RunDir};
 
 /// How much of each node log is searched.
 const LOG_BYTES: u64 = 256 * 1024 * 1024;
 /// The finding about the nodes' logs.
 pub(crate) const LOGS: &str = "logs";
+
+/// The promise about damaged files, which every workload accepts.
+pub const DAMAGE: Promise = Promise {
+    name: "damage",
+    about: "what a node does with damaged files: `any`, or `handled`: it may refuse them, but has no runtime error",
+    default: "any",
+    check: |text| match text {
+        "any" | DAMAGE_HANDLED => Ok(()),
+        _ => Err(format!("expected `any` or `{DAMAGE_HANDLED}`, not `{text}`")),
+    },
+};
+/// Its value for a system that claims to survive them.
+pub const DAMAGE_HANDLED: &str = "handled";
 
 /// Searches the nodes' logs for panics, except those with which a fault may end a node.
 pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
@@ -39,7 +52,11 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
                 let begins =
                     bytes.split_inclusive(|byte| *byte == b'\n').take(before).map(<[u8]>::len).sum::<usize>();
                 let at_ns = times.at(&id, name, begins as u64 + 1);
-                !at_ns.is_some_and(|at_ns| ordeal_checkers::is_allowed_panic(&history.events, &id, at_ns))
+                !at_ns.is_some_and(|at_ns| {
+                    ordeal_checkers::is_allowed_panic(&history.events, &id, at_ns)
+                        && !(ordeal_checkers::is_runtime_error(panic)
+                            && must_handle(plan, history, &id, at_ns))
+                })
             }));
         }
     }
@@ -49,4 +66,12 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
         finding.summary = format!("{count} panic{} in the nodes' logs", if count == 1 { "" } else { "s" });
     }
     finding
+}
+
+/// Whether the node's files were damaged before this time, and the system promises to handle that.
+fn must_handle(plan: &Plan, history: &History, node: &str, at_ns: u64) -> bool {
+    let mut earlier =
+        Timeline::of(&history.events).injections.into_iter().filter(|fault| fault.from_ns <= at_ns);
+    plan.promise.get(DAMAGE.name).is_some_and(|damage| damage == DAMAGE_HANDLED)
+        && earlier.any(|fault| fault.effects.may_affect(Effect::DataDamaged, node))
 }

@@ -46,6 +46,17 @@ pub(crate) fn action_names(target: &dyn Target) -> Vec<String> {
     target.actions().map(|actions| actions.names()).unwrap_or_default()
 }
 
+/// Whether the plan damages files, and only with faults that the system is meant to survive.
+pub(crate) fn survives_its_damage(Resolved { plan, target, .. }: &Resolved) -> bool {
+    let survived =
+        target.survives().map(|faults| ordeal_nemesis::parse_with(faults, &action_names(&**target)));
+    let survived = survived.and_then(Result::ok).unwrap_or_default();
+    let mut damaging =
+        plan.faults.iter().filter(|step| Effects::of_step(step).has(Effect::DataDamaged)).peekable();
+    damaging.peek().is_some()
+        && damaging.all(|step| survived.iter().any(|clause| clause.kind.name == step.fault))
+}
+
 /// What the faults need to know about a run.
 pub(crate) fn setting(plan: &Plan, target: &dyn Target) -> Setting {
     Setting {

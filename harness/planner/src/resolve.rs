@@ -13,7 +13,7 @@ use ordeal_targets::program_or_name;
 use tokio::sync::watch;
 
 use crate::error::{PlanError, invalid};
-use crate::faults::{action_names, asked_faults, choose_faults, fault_context, joining};
+use crate::faults::{action_names, asked_faults, choose_faults, fault_context, joining, survives_its_damage};
 use crate::plan_file::{TIME_MS_MAX, check_ranges};
 use crate::systems::{System, build_target, find_target};
 use crate::{
@@ -154,7 +154,12 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
         _files: files,
     };
     let context = fault_context(&resolved, request)?;
+    let is_new = asked.is_some();
     choose_faults(&mut resolved, request, asked, &context)?;
+    if is_new && survives_its_damage(&resolved) {
+        let damage = resolved.plan.promise.entry(ordeal_judge::DAMAGE.name.to_owned());
+        damage.or_insert_with(|| ordeal_judge::DAMAGE_HANDLED.to_owned());
+    }
     if processes && (request.is_session || is_command) {
         resolved.on_request = Some(on_request::prepare(&mut resolved, request, &context)?);
     }
@@ -293,7 +298,8 @@ fn reread(
 /// The promise that is wrong.
 pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>) -> Result<(), PlanError> {
     for (name, value) in promise {
-        let mut known = workload.promises().iter().chain([&ordeal_judge::AVAILABILITY, &EXTRA]);
+        let mut known =
+            workload.promises().iter().chain([&ordeal_judge::AVAILABILITY, &ordeal_judge::DAMAGE, &EXTRA]);
         let Some(known) = known.find(|promise| promise.name == name) else {
             let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();
             let all = if all.is_empty() { "none".to_owned() } else { all.join(", ") };

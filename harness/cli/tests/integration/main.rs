@@ -10,6 +10,7 @@ mod campaigns;
 mod commands;
 mod common;
 mod corpora;
+mod damage;
 mod end_state;
 mod faults;
 mod foreign;
