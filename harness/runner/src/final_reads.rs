@@ -21,6 +21,8 @@ pub(crate) struct Round {
     pub(crate) deadline: Instant,
     /// Whether one worker looks for the node that answers. Otherwise, each node has a worker.
     pub(crate) only_primary: bool,
+    /// The nodes that did not become ready in all that time. Their reads are not repeated.
+    pub(crate) unready: Vec<usize>,
     pub(crate) stop: watch::Receiver<bool>,
 }
 
@@ -30,7 +32,11 @@ impl Round {
         let (reads, mut tasks) = (Arc::new(reads), JoinSet::new());
         let workers = if self.only_primary { 1 } else { clients.serving.len() };
         for thread in 0..workers {
-            let (round, clients, reads) = (self.clone(), Arc::clone(clients), Arc::clone(&reads));
+            let (mut round, clients, reads) = (self.clone(), Arc::clone(clients), Arc::clone(&reads));
+            let node = clients.bound_node(clients.stand_in(thread)).filter(|_| !self.only_primary);
+            if node.is_some_and(|node| self.unready.contains(&node)) {
+                round.deadline = Instant::now();
+            }
             tasks.spawn(async move { round.read_all(Worker::new(&clients, &reads, thread)).await });
         }
         join_workers(&mut tasks).await

@@ -181,12 +181,13 @@ impl LiveCluster {
             self.heal_everything().await?;
             if !*interrupt.borrow() {
                 self.enter(Phase::Settle).await?;
+                let mut unready = Vec::new();
                 if let Some(driver) = &self.driver {
-                    lifecycle::settle(&driver.cluster.0, &self.config, &self.journal).await?;
+                    unready = lifecycle::settle(&driver.cluster.0, &self.config, &self.journal).await?;
                     // The history gets the last change of primary.
                     driver.cluster.primaries().await;
                 }
-                end_state::observe(self).await?;
+                end_state::observe(self, &unready).await?;
             }
             if *interrupt.borrow() {
                 return Ok(self.journal.note(&HarnessEvent::Interrupted).await?);

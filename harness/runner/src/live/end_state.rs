@@ -21,8 +21,8 @@ const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 /// The time for retries in the last round, if earlier ones have used all of it.
 const LAST_ROUND: Duration = Duration::from_secs(5);
 
-/// Waits for the replicas, and runs the final reads.
-pub(super) async fn observe(cluster: &LiveCluster) -> Result<(), RunError> {
+/// Waits for the replicas, and runs the final reads. `unready`: the nodes for which the run has already waited in vain.
+pub(super) async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunError> {
     let (config, plan, has_processes) = (&cluster.config, &cluster.workload_plan, cluster.driver.is_some());
     let asker = Ask { process: 0, thread: 0, node: 0 };
     let has_final_reads =
@@ -38,21 +38,24 @@ pub(super) async fn observe(cluster: &LiveCluster) -> Result<(), RunError> {
     }
     let deadline = Instant::now() + Duration::from_millis(plan.ready_timeout_ms);
     let patience = if has_processes { PATIENCE } else { Duration::ZERO };
-    read_until_settled(cluster, patience, deadline).await?;
+    let (only_primary, stop) = (plan.only_primary_answers(), config.interrupt.clone());
+    let round = Round { deadline, only_primary, unready: unready.to_vec(), stop };
+    read_until_settled(cluster, patience, &round).await?;
     cluster.enter(Phase::FinalReads).await?;
-    read(cluster, deadline.max(Instant::now() + LAST_ROUND)).await
+    read(cluster, &Round { deadline: deadline.max(Instant::now() + LAST_ROUND), ..round }).await
 }
 
 /// Reads at least once, because a write that timed out may remain half-finished until a read completes it.
 async fn read_until_settled(
     cluster: &LiveCluster,
     patience: Duration,
-    deadline: Instant,
+    round: &Round,
 ) -> Result<(), RunError> {
+    let deadline = round.deadline;
     let (config, clients, begun) = (&cluster.config, &cluster.clients, Instant::now());
     let (mut rounds, mut fewest, mut limit) = (0, u64::MAX, deadline);
     let outstanding = loop {
-        read(cluster, deadline).await?;
+        read(cluster, round).await?;
         rounds += 1;
         let outstanding = clients.end_state().map_or(0, |state| state.outstanding());
         if outstanding < fewest {
@@ -76,12 +79,11 @@ async fn read_until_settled(
 }
 
 /// Runs one round of final reads.
-async fn read(cluster: &LiveCluster, deadline: Instant) -> Result<(), RunError> {
+async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), RunError> {
     let (config, plan, clients) = (&cluster.config, &cluster.workload_plan, &cluster.clients);
     let reads = clients
         .end_state()
         .map_or_else(|| config.workload.final_generator(plan), |mut state| state.next_round());
-    let round = Round { deadline, only_primary: plan.only_primary_answers(), stop: config.interrupt.clone() };
     Ok(round.run(clients, Source::new(reads, None, plan.seed)).await?)
 }
 

@@ -99,24 +99,24 @@ fn wiring(config: &RunConfig) -> Wiring {
     }
 }
 
-/// Restarts nodes that exited, and waits until all nodes are ready again.
+/// Restarts nodes that exited, and waits until all nodes are ready again. Returns those that are not.
 pub(super) async fn settle(
     cluster: &Arc<LocalCluster>,
     config: &RunConfig,
     journal: &Journal,
-) -> Result<(), RunError> {
+) -> Result<Vec<usize>, RunError> {
     cluster.start_nodes(&cluster.started()).await.map_err(RunError::Start)?;
     let timeout = Duration::from_millis(config.plan.ready_timeout_ms);
     let begun = Instant::now();
     let members = cluster.members();
-    for id in
-        cluster.wait_ready(members, timeout, Dead::WaitForOthers, &config.interrupt, &config.progress).await
-    {
+    let unready =
+        cluster.wait_ready(members, timeout, Dead::WaitForOthers, &config.interrupt, &config.progress).await;
+    for id in &unready {
         let after_ms = begun.elapsed().as_millis() as u64;
-        let late = HarnessEvent::NodeNotReady { node: id, after_ms: Some(after_ms) };
+        let late = HarnessEvent::NodeNotReady { node: id.clone(), after_ms: Some(after_ms) };
         journal.note(&late).await?;
     }
-    Ok(())
+    Ok(unready.iter().filter_map(|id| ordeal_core::names::index(id)).collect())
 }
 
 /// Stops all nodes and reverts the preparations for faults. Returns the errors.
