@@ -15,11 +15,12 @@ nats = None
 
 
 def connected(end):
-    """A connection to the server. Like applications, it first creates the stream, which may exist already."""
+    """A connection to the server. Like applications, it first creates the stream if that does not exist."""
     global nats
     if nats is None:
         connection = Connection(IP, end)
-        connection.make_stream(COPIES)
+        if not connection.has_stream():
+            connection.make_stream(COPIES)
         nats = connection
     nats.end = end
     return nats

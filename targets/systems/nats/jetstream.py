@@ -7,6 +7,7 @@ import uuid
 STREAM = {"name": "ordeal", "subjects": ["log.*", "set.*"], "allow_direct": True}
 # The server refuses more.
 COPIES_MAX = 5
+STREAM_NOT_FOUND = 10059
 
 
 class Refused(Exception):
@@ -72,6 +73,11 @@ class Connection:
         if "error" in answer:
             raise Unsure(answer["error"]["description"])
         return answer
+
+    def has_stream(self):
+        """Whether the stream exists. Unlike creating it, this adds nothing to the log of the cluster's metadata."""
+        answer = json.loads(next(self.ask(f"$JS.API.STREAM.INFO.{STREAM['name']}", ""))[2])
+        return answer.get("error", {}).get("err_code") != STREAM_NOT_FOUND
 
     def make_stream(self, copies):
         """Creates the stream, unless it exists."""
