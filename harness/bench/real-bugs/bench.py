@@ -49,8 +49,10 @@ class Search:
         path, runs = self.folder / "runs.jsonl", []
         # What follows the last line break is still being written.
         for line in path.read_bytes().split(b"\n")[:-1] if path.exists() else []:
-            runs.append(json.loads(line))
-            if self.bug.symptom.shown_by(runs[-1]):
+            # A crash may have cut a line off.
+            with suppress(ValueError):
+                runs.append(json.loads(line))
+            if runs and self.bug.symptom.shown_by(runs[-1]):
                 break
         return runs
 

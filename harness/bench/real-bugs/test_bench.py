@@ -130,6 +130,9 @@ class Benchmark(unittest.TestCase):
         self.assertEqual(first, second)
         self.assertEqual(self.lines("installations"), ["db==1.0"])
 
+    def test_a_line_that_a_crash_has_cut_off_is_ignored(self) -> None:
+        self.assertIn("after 50 s (seed 7) | 1 |", self.bench("A", run(20)[:30] + "\n", run(50, "panic")))
+
     def test_rows_of_one_deployment_share_a_search(self) -> None:
         self.assertIn("Found 2 of 2", self.bench("", run(20, "lost"), run(41, "panic")))
         self.assertEqual(len(self.lines("calls")), 1)
