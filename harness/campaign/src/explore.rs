@@ -18,18 +18,16 @@ use serde::{Deserialize, Serialize};
 pub use self::events::{Cause, Event, Sighting, log_template};
 use self::events::{Cell, KnownEvents};
 pub use self::kinds::FaultKind;
-use self::kinds::{draw, pick};
+use self::kinds::{draw, draw_evenly, pick};
 use crate::{Shard, Variation, variation};
 
-/// The tactics of twelve consecutive seeds, in some order.
-const TACTICS: [Tactic; 12] = {
+/// The tactics of sixteen consecutive seeds, in some order.
+const TACTICS: [(Tactic, usize); 7] = {
     use Tactic::*;
-    [Random, Random, Random, Strike, Strike, Strike, Storm, Storm, Storm, SameNode, Absence, Calm]
+    [(Random, 3), (Strike, 3), (Storm, 3), (Absence, 2), (Rejoin, 2), (Calm, 2), (SameNode, 1)]
 };
 /// The probability that a fault lasts throughout a run, beneath the others.
 const BACKGROUND: f64 = 0.35;
-/// The probability that a free setting differs from its default.
-const VARIED: f64 = 0.5;
 /// The duration for which faults are drawn, unless the tactic is [`Tactic::Random`].
 const DRAWN_MS: u64 = 25_000;
 /// By how much waiting for the system may prolong a run.
@@ -48,13 +46,15 @@ pub enum Tactic {
     Storm,
     /// Pairs of faults on one node.
     SameNode,
-    /// One node is away for very many writes.
+    /// One node is away for very many writes, and the others must carry on.
     Absence,
+    /// A node misses some writes, and the primary is taken away when it returns.
+    Rejoin,
     /// No faults, and the highest rate.
     Calm,
 }
 
-/// The values that settings may take, by name.
+/// The values that settings may take besides their defaults, by name.
 pub type Choices = BTreeMap<String, Vec<String>>;
 
 /// What a search may vary.
@@ -67,6 +67,10 @@ pub struct Space {
     pub is_fixed: bool,
     /// The number of initial nodes.
     pub nodes: usize,
+    /// Whether faults can select the primary.
+    pub has_primary: bool,
+    /// The time within which the others must serve clients again when a node is lost.
+    pub failover_ms: Option<u64>,
     /// Options of the target.
     pub options: Choices,
     /// Settings of the load.
@@ -90,13 +94,20 @@ pub struct Proposal {
     kinds: Vec<FaultKind>,
     background: Option<FaultKind>,
     strikes: Vec<Cell>,
+    is_fixed: bool,
+    has_primary: bool,
+    failover_ms: Option<u64>,
+    /// The value of each free setting, as [`choice`] writes it.
+    settings: Vec<String>,
 }
 
-/// What an explorer learns from a run. A new explorer that observes the same lessons continues the search.
+/// What an explorer learns from a run. A new explorer that recalls the same lessons continues the search.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Lesson {
     tactic: Tactic,
     kinds: Vec<String>,
+    #[serde(default)]
+    settings: Vec<String>,
     strikes: Vec<Cell>,
     events: BTreeSet<Sighting>,
 }
@@ -107,15 +118,26 @@ impl Proposal {
         self.kinds.iter().chain(&self.background).map(|kind| kind.name.clone()).collect()
     }
 
-    /// Arranges the faults and the load of a plan.
+    /// Arranges the faults and the load of a plan. They stay as drawn if the result is not possible.
     #[must_use]
-    pub fn apply(&self, plan: Plan) -> Plan {
-        tactics::apply(self, plan)
+    pub fn apply(&self, drawn: Plan, is_possible: impl Fn(&Plan) -> bool) -> Plan {
+        let mut plans = [tactics::apply(self, drawn.clone()), drawn];
+        if !self.is_fixed {
+            plans.iter_mut().for_each(|plan| tactics::damage_the_same_nodes(&mut plan.faults));
+        }
+        let [arranged, drawn] = plans;
+        if is_possible(&arranged) { arranged } else { drawn }
     }
 
     /// The lesson of its run, which showed these events.
     pub fn lesson(self, events: BTreeSet<Sighting>) -> Lesson {
-        Lesson { tactic: self.tactic, kinds: self.kinds(), strikes: self.strikes, events }
+        Lesson {
+            tactic: self.tactic,
+            kinds: self.kinds(),
+            settings: self.settings,
+            strikes: self.strikes,
+            events,
+        }
     }
 }
 
@@ -124,34 +146,33 @@ impl Proposal {
 pub struct Explorer {
     space: Space,
     events: KnownEvents,
-    /// How many runs have had each kind with each tactic.
+    /// How many runs have had each kind of fault, and each value of a setting, with each tactic.
     tried: BTreeMap<(Tactic, String), u32>,
-    /// The runs that were proposed, by tactic and kinds, and have taught no lesson yet.
-    open: Vec<(Tactic, Vec<String>)>,
 }
 
 impl Explorer {
     /// Starts without knowledge. Parts of a search strike at different events.
     pub fn new(space: Space, shard: Option<Shard>) -> Self {
-        Explorer { space, events: KnownEvents::new(shard), tried: BTreeMap::new(), open: Vec::new() }
+        Explorer { space, events: KnownEvents::new(shard), tried: BTreeMap::new() }
     }
 
     /// The run with this seed.
     pub fn propose(&mut self, seed: u64) -> Proposal {
-        let (rng, deck) = (&mut Rng::fork(seed, "explorer"), TACTICS.len() as u64);
-        let mut tactics = TACTICS;
-        Rng::fork(seed / deck, "tactics").shuffle(&mut tactics);
+        let rng = &mut Rng::fork(seed, "explorer");
         let mut proposal = Proposal {
             seed,
-            tactic: if self.space.is_fixed { Tactic::Random } else { tactics[(seed % deck) as usize] },
+            tactic: self.tactic(seed),
             drawn_ms: DRAWN_MS,
-            options: vary(&self.space.options, rng),
-            promise: vary(&self.space.load, rng),
+            options: BTreeMap::new(),
+            promise: BTreeMap::new(),
             kinds: Vec::new(),
             background: None,
             strikes: Vec::new(),
+            is_fixed: self.space.is_fixed,
+            has_primary: self.space.has_primary,
+            failover_ms: self.space.failover_ms,
+            settings: Vec::new(),
         };
-        proposal.promise.insert(Plan::EXTRA_MS.to_owned(), EXTRA_MS.to_string());
         // Not every system allows every tactic.
         for tactic in [proposal.tactic, Tactic::Storm, Tactic::Random] {
             proposal.tactic = tactic;
@@ -159,20 +180,63 @@ impl Explorer {
                 break;
             }
         }
-        if !self.space.is_fixed && proposal.tactic != Tactic::Calm && rng.chance(BACKGROUND) {
+        let Proposal { tactic, ref mut settings, .. } = proposal;
+        proposal.options = self.vary(&self.space.options, tactic, settings, rng);
+        proposal.promise = self.vary(&self.space.load, tactic, settings, rng);
+        proposal.promise.insert(Plan::EXTRA_MS.to_owned(), EXTRA_MS.to_string());
+        let is_healthy = matches!(tactic, Tactic::Calm | Tactic::Absence);
+        if !self.space.is_fixed && !is_healthy && rng.chance(BACKGROUND) {
             let is_free = |kind: &&FaultKind| proposal.kinds.iter().all(|other| !other.clashes_with(kind));
             let kinds = self.space.kinds.iter().filter(|kind| kind.can_be_background()).filter(is_free);
             proposal.background = draw(&kinds.collect::<Vec<_>>(), 1, rng, |_| 0).pop();
         }
-        self.count(proposal.tactic, &proposal.kinds(), &proposal.strikes);
-        self.open.push((proposal.tactic, proposal.kinds()));
+        self.count(&proposal.clone().lesson(BTreeSet::new()));
         proposal
+    }
+
+    fn tactic(&self, seed: u64) -> Tactic {
+        let mut deck: Vec<Tactic> =
+            TACTICS.into_iter().flat_map(|(tactic, runs)| vec![tactic; runs]).collect();
+        let cards = deck.len() as u64;
+        Rng::fork(seed / cards, "tactics").shuffle(&mut deck);
+        match deck[(seed % cards) as usize] {
+            _ if self.space.is_fixed => Tactic::Random,
+            // The high rate is all that a single node can have of it.
+            Tactic::Absence if self.space.nodes == 1 => Tactic::Calm,
+            tactic => tactic,
+        }
+    }
+
+    /// How many runs have had this with this tactic. Independent runs must not depend on it.
+    fn tries(&self, tactic: Tactic, what: &str) -> u32 {
+        let tries = self.tried.get(&(tactic, what.to_owned())).filter(|_| tactic != Tactic::Random);
+        tries.copied().unwrap_or(0)
+    }
+
+    /// Draws values for these settings, mostly those that were tried least, and adds them to `drawn`. Returns those that
+    /// are not defaults.
+    fn vary(
+        &self,
+        choices: &Choices,
+        tactic: Tactic,
+        drawn: &mut Vec<String>,
+        rng: &mut Rng,
+    ) -> BTreeMap<String, String> {
+        let varied = choices.iter().filter_map(|(name, values)| {
+            let values: Vec<Option<&String>> = values.iter().map(Some).chain([None]).collect();
+            let tries = |value: &Option<&String>| self.tries(tactic, &choice(name, *value));
+            let least = values.iter().map(tries).min()?;
+            let value = *pick(&values, rng, |value| 1.0 / f64::from(1 + tries(value) - least).powi(2))?;
+            drawn.push(choice(name, value));
+            Some((name.clone(), value?.clone()))
+        });
+        varied.collect()
     }
 
     /// Sets the kinds of fault for the proposal's tactic; `false` if the system has none that fit.
     fn choose_faults(&self, proposal: &mut Proposal, rng: &mut Rng) -> bool {
         let (all, tactic) = (&self.space.kinds, proposal.tactic);
-        let tries = |kind: &FaultKind| self.tried.get(&(tactic, kind.name.clone())).copied().unwrap_or(0);
+        let tries = |kind: &FaultKind| self.tries(tactic, &kind.name);
         let such =
             |is_such: fn(&FaultKind) -> bool| all.iter().filter(|kind| is_such(kind)).collect::<Vec<_>>();
         let mut kinds = match tactic {
@@ -187,10 +251,13 @@ impl Explorer {
             }
             Tactic::Storm => draw(&such(FaultKind::can_repeat), rng.between(1, 2) as usize, rng, tries),
             Tactic::SameNode => draw(&such(FaultKind::can_repeat), rng.between(2, 3) as usize, rng, tries),
-            Tactic::Absence if self.space.nodes > 1 => {
-                draw(&such(FaultKind::takes_a_node_away), 1, rng, tries)
+            Tactic::Absence => draw_evenly(&such(FaultKind::takes_a_node_away), rng, tries),
+            Tactic::Rejoin if self.space.nodes > 1 => {
+                let mut kinds = draw_evenly(&such(FaultKind::takes_a_node_away), rng, tries);
+                kinds.extend(draw(&such(FaultKind::halts_a_node), 1, rng, |_| 0));
+                kinds
             }
-            Tactic::Absence => Vec::new(),
+            Tactic::Rejoin => Vec::new(),
             Tactic::Strike => {
                 let (cause, strikes) = self.events.choose(all, rng);
                 let mut kinds: Vec<FaultKind> = cause.into_iter().collect();
@@ -207,19 +274,22 @@ impl Explorer {
         !proposal.kinds.is_empty()
     }
 
-    fn count(&mut self, tactic: Tactic, kinds: &[String], strikes: &[Cell]) {
-        kinds.iter().for_each(|kind| *self.tried.entry((tactic, kind.clone())).or_default() += 1);
+    fn count(&mut self, Lesson { tactic, kinds, settings, strikes, .. }: &Lesson) {
+        for what in BTreeSet::from_iter(kinds.iter().chain(settings)) {
+            *self.tried.entry((*tactic, what.clone())).or_default() += 1;
+        }
         self.events.count(strikes);
     }
 
-    /// Learns from a run, which may be one of an earlier explorer.
+    /// Learns from a run that it has proposed.
     pub fn observe(&mut self, lesson: &Lesson) {
-        let Lesson { tactic, kinds, strikes, events } = lesson;
-        match self.open.iter().position(|open| (&open.0, &open.1) == (tactic, kinds)) {
-            Some(place) => _ = self.open.swap_remove(place),
-            None => self.count(*tactic, kinds, strikes),
-        }
-        self.events.observe(events, strikes);
+        self.events.observe(&lesson.events, &lesson.strikes);
+    }
+
+    /// Learns from a run of an earlier explorer.
+    pub fn recall(&mut self, lesson: &Lesson) {
+        self.count(lesson);
+        self.observe(lesson);
     }
 
     /// The number of events that runs have shown, and of those at which a fault was aimed.
@@ -240,8 +310,7 @@ fn make_consistent(kinds: &mut Vec<FaultKind>, all: &[FaultKind]) {
     }
 }
 
-/// Draws values for some of these settings.
-fn vary(choices: &Choices, rng: &mut Rng) -> BTreeMap<String, String> {
-    let mut value = |values: &[String]| pick(values, rng, |_| 1.0).filter(|_| rng.chance(VARIED)).cloned();
-    choices.iter().filter_map(|(name, values)| Some((name.clone(), value(values)?))).collect()
+/// The name under which a value of a setting is counted; `None` is the default.
+fn choice(name: &str, value: Option<&String>) -> String {
+    format!("{name}={}", value.map_or("", String::as_str))
 }

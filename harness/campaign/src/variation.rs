@@ -60,7 +60,7 @@ impl Variation {
         for fault in &mut plan.faults {
             let [at_ms, for_ms] = [fault.at_ms, fault.for_ms].map(|ms| (ms as f64 * pace) as u64);
             (fault.at_ms, fault.for_ms) = (at_ms, for_ms.max(1));
-            if can_aim_at_a_write(fault) && self.rng.chance(AIM) {
+            if can_aim_at_a_write(fault) && fault.until().is_none() && self.rng.chance(AIM) {
                 fault.args["nodes"] = json!("last-acknowledged");
             }
         }

@@ -300,6 +300,9 @@ pub(crate) struct BenchSearchArgs {
     /// Do not tell either side which kinds of fault reveal the bug
     #[arg(long)]
     pub(crate) blind: bool,
+    /// Leave out the runs with the default schedule
+    #[arg(long)]
+    pub(crate) only_search: bool,
     /// The most runs per bug with each kind of plan
     #[arg(long, default_value = "10", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub(crate) runs: u32,

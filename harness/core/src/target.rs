@@ -63,6 +63,12 @@ pub trait Target: Send + Sync {
         None
     }
 
+    /// The time within which the others serve clients again when a node is lost, in milliseconds; `None` if the system
+    /// does not promise that.
+    fn failover_ms(&self) -> Option<u64> {
+        None
+    }
+
     /// The options that a search may vary, each with values under which the system keeps its promises.
     fn free_options(&self) -> BTreeMap<String, Vec<String>> {
         BTreeMap::new()

@@ -29,7 +29,7 @@ pub struct Defaults {
 
 /// A duration with a unit, in milliseconds.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Millis(u64);
+pub(super) struct Millis(pub(super) u64);
 
 impl<'de> Deserialize<'de> for Millis {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {

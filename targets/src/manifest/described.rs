@@ -371,6 +371,10 @@ impl Target for Described {
         self.manifest.survives.as_deref().or(self.manifest.usual_faults())
     }
 
+    fn failover_ms(&self) -> Option<u64> {
+        self.manifest.failover.map(|time| time.0)
+    }
+
     fn free_options(&self) -> BTreeMap<String, Vec<String>> {
         let free = self.manifest.options.iter().filter(|(_, option)| !option.vary.is_empty());
         free.map(|(name, option)| (name.clone(), option.vary.clone())).collect()

@@ -151,6 +151,8 @@ pub struct Manifest {
     faults: Option<String>,
     /// The faults that the system is meant to survive, from which a search draws.
     survives: Option<String>,
+    /// The time within which the others serve clients again when a node is lost.
+    failover: Option<Millis>,
     duration: Option<Millis>,
     warmup: Option<Millis>,
     rate: Option<Rate>,

@@ -4,9 +4,10 @@ use ordeal_core::{Effect, Effects, FaultStep, Rng};
 use serde_json::Value;
 
 /// How often the kinds with each effect are drawn, all together. A kind belongs to the first effect that it has. Crashes
-/// and partitions find most bugs.
+/// and partitions find most bugs. So does damage to files, which is only drawn if a system claims to survive it (Ganesan
+/// et al., Redundancy Does Not Imply Fault Tolerance, FAST 2017).
 const WEIGHTS: [(Effect, f64); 12] = [
-    (Effect::DataDamaged, 2.0),
+    (Effect::DataDamaged, 4.0),
     (Effect::VersionChanged, 1.5),
     (Effect::Leaves, 1.0),
     (Effect::Joins, 1.0),
@@ -21,6 +22,8 @@ const WEIGHTS: [(Effect, f64); 12] = [
 ];
 /// Among the kinds with its effect, one of the default faults is drawn this much more often.
 const USUAL: f64 = 3.0;
+/// A kind that matters little is drawn this much less often.
+const MINOR: f64 = 5.0;
 
 /// A kind of fault that a search may inject.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,7 +37,13 @@ pub struct FaultKind {
     pub can_overlap: bool,
     /// Whether it is among the default faults of a run.
     pub is_usual: bool,
+    /// Whether it matters little in this system.
+    pub is_minor: bool,
     effects: Effects,
+    /// Whether it can cut all links of a node.
+    isolates: bool,
+    /// Whether it delays calls on files.
+    pub(super) delays_calls: bool,
     /// Whether it strikes at a call on a file.
     pub(super) traps_calls: bool,
 }
@@ -47,6 +56,9 @@ impl FaultKind {
             is_free: false,
             can_overlap: false,
             is_usual: false,
+            is_minor: false,
+            isolates: step.args["shape"].is_string(),
+            delays_calls: step.args["calls"].is_array() && step.args["delay_us"].is_number(),
             effects: Effects::of_step(&FaultStep { args: Value::Null, ..step.clone() }),
             traps_calls: step.args["nth"].is_number(),
         }
@@ -71,8 +83,9 @@ impl FaultKind {
             && self.effects.has_any(&[Effect::Stopped, Effect::Suspended])
     }
 
+    /// Whether it can keep a node from working with the others, for as long as it lasts.
     pub(super) fn takes_a_node_away(&self) -> bool {
-        self.halts_a_node() || self.is_free && self.has(Effect::LinkCut)
+        self.halts_a_node() || self.is_free && (self.isolates || self.delays_calls)
     }
 
     /// Whether a system can work under it for a whole run.
@@ -94,7 +107,8 @@ impl FaultKind {
         let share = |kind: &FaultKind| if kind.is_usual { USUAL } else { 1.0 };
         let class: f64 =
             among.iter().filter(|kind| kind.class() == self.class()).map(|kind| share(kind)).sum();
-        self.class().map_or(1.0, |(_, weight)| weight) * share(self) / class
+        let weight = self.class().map_or(1.0, |(_, weight)| weight) * share(self) / class;
+        if self.is_minor { weight / MINOR } else { weight }
     }
 }
 
@@ -112,6 +126,20 @@ pub(super) fn draw(
         drawn.extend(pick(&left, rng, weight).map(|kind| (*kind).clone()));
     }
     drawn
+}
+
+/// Draws one kind, so that their effects take turns.
+pub(super) fn draw_evenly(
+    kinds: &[&FaultKind],
+    rng: &mut Rng,
+    tries: impl Fn(&FaultKind) -> u32,
+) -> Vec<FaultKind> {
+    let of_class = |kind: &FaultKind| -> u32 {
+        kinds.iter().filter(|other| other.class() == kind.class()).map(|other| tries(other)).sum()
+    };
+    let least = kinds.iter().map(|kind| of_class(kind)).min();
+    let due: Vec<&FaultKind> = kinds.iter().copied().filter(|kind| Some(of_class(kind)) == least).collect();
+    draw(&due, 1, rng, tries)
 }
 
 /// Draws one of the items, in proportion to its weight.

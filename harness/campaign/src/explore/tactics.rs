@@ -1,5 +1,7 @@
 //! Rearranges a plan that was drawn as usual, according to a tactic. The drawn steps supply the arguments.
 
+mod away;
+
 use ordeal_core::arguments::log_between;
 use ordeal_core::{Condition, Effect, Effects, FaultStep, Plan, Rng, Trigger};
 use serde_json::{Value, json};
@@ -11,13 +13,8 @@ use crate::Variation;
 
 /// The duration of a load whose faults are arranged here.
 const LOAD_MS: u64 = 20_000;
-const CALM_MS: u64 = 12_000;
 /// The load before the first fault and after the last.
 const MARGIN_MS: u64 = 1_000;
-/// How long a node stays away.
-const ABSENCE_MS: (u64, u64) = (12_000, 30_000);
-/// The load after its return, if it returns.
-const RETURN_MS: u64 = 6_000;
 /// The duration of a brief fault, and of the pause after it.
 const BRIEF_MS: (u64, u64) = (100, 1_000);
 /// Operations per second that few systems reach on one machine. A limit keeps the history small enough to check.
@@ -40,15 +37,16 @@ pub(super) fn apply(proposal: &Proposal, mut plan: Plan) -> Plan {
     match proposal.tactic {
         Tactic::Random => plan = Variation::new(proposal.seed).of(plan),
         Tactic::Calm => {
-            (plan.duration_ms, plan.rate) = (CALM_MS, Some(RATE_MAX));
-            plan.concurrency *= rng.between(1, 3) as usize;
+            plan.duration_ms = LOAD_MS;
+            saturate(&mut plan, rng);
         }
         // The faults may not be usable after all.
         _ if drawn.steps.is_empty() => {}
         Tactic::Strike => strike(&mut plan, &proposal.strikes, &drawn, rng),
         Tactic::Storm => fill(&mut plan, storm(&drawn, rng)),
         Tactic::SameNode => fill(&mut plan, same_node(&drawn, rng)),
-        Tactic::Absence => absence(&mut plan, &drawn, rng),
+        Tactic::Absence => away::absence(&mut plan, proposal, &drawn, rng),
+        Tactic::Rejoin => fill(&mut plan, away::rejoin(proposal, &drawn, rng)),
     }
     plan.faults.extend(background.map(|step| FaultStep {
         at_ms: 0,
@@ -56,7 +54,6 @@ pub(super) fn apply(proposal: &Proposal, mut plan: Plan) -> Plan {
         ..step.without_conditions()
     }));
     plan.faults.sort_by_key(|step| (step.at_ms, step.trigger.is_none()));
-    damage_the_same_nodes(&mut plan.faults);
     plan.fault_kinds.clear();
     plan.fault_kinds = plan.all_fault_kinds();
     plan
@@ -86,6 +83,12 @@ impl<'a> Drawn<'a> {
 
 fn brief(rng: &mut Rng) -> u64 {
     log_between(rng, BRIEF_MS.0, BRIEF_MS.1)
+}
+
+/// Lets more clients work as fast as they can.
+fn saturate(plan: &mut Plan, rng: &mut Rng) {
+    plan.rate = Some(RATE_MAX);
+    plan.concurrency *= rng.between(1, 3) as usize;
 }
 
 /// Replaces the faults, and ends the load soon after them.
@@ -146,18 +149,6 @@ fn same_node(drawn: &Drawn<'_>, rng: &mut Rng) -> Vec<FaultStep> {
     steps
 }
 
-/// One node misses so many writes that it needs a snapshot. In a third of the runs it stays away, and the others must
-/// carry on.
-fn absence(plan: &mut Plan, drawn: &Drawn<'_>, rng: &mut Rng) {
-    let (kind, mut step) = drawn.any(MARGIN_MS, rng);
-    aim_at(kind, &mut step, rng.below(drawn.nodes as u64) as usize);
-    step.args.as_object_mut().and_then(|args| args.remove("restart"));
-    step.set_after(Condition::Ready);
-    step.for_ms = rng.between(ABSENCE_MS.0, ABSENCE_MS.1);
-    plan.duration_ms = step.end_ms() + if rng.chance(1.0 / 3.0) { 0 } else { RETURN_MS };
-    (plan.faults, plan.rate) = (vec![step], Some(RATE_MAX));
-}
-
 /// Arms the strikes where their causes begin, in turn.
 fn strike(plan: &mut Plan, cells: &[Cell], drawn: &Drawn<'_>, rng: &mut Rng) {
     let (mut armed, mut turn) = (Vec::new(), 0);
@@ -193,7 +184,7 @@ fn strike(plan: &mut Plan, cells: &[Cell], drawn: &Drawn<'_>, rng: &mut Rng) {
 }
 
 /// Damage persists, so faults that each hit a minority must all hit the same one.
-fn damage_the_same_nodes(steps: &mut [FaultStep]) {
+pub(super) fn damage_the_same_nodes(steps: &mut [FaultStep]) {
     let mut first: Option<Value> = None;
     for step in steps.iter_mut().filter(|step| Effects::of_step(step).has(Effect::DataDamaged)) {
         step.args["nodes"] = first.get_or_insert_with(|| step.args["nodes"].clone()).clone();

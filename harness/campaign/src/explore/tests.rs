@@ -1,4 +1,4 @@
-use ordeal_core::{Effects, FaultStep, Trigger};
+use ordeal_core::{Condition, Effects, FaultStep, Trigger};
 use serde_json::json;
 
 use super::*;
@@ -20,6 +20,7 @@ fn step(fault: &str, at_ms: u64) -> FaultStep {
     let args = match fault {
         "partition" => json!({ "shape": "primary" }),
         "action" => json!({ "nodes": [0], "action": "backup" }),
+        "slow-disk" => json!({ "nodes": [0], "calls": ["write"], "delay_us": 1_000 }),
         "crash-point" => json!({ "nodes": [0], "call": "fsync", "nth": 3 }),
         _ => json!({ "nodes": [at_ms / 1_000 % 3] }),
     };
@@ -34,7 +35,11 @@ fn explorer(is_free: bool) -> Explorer {
         kind
     };
     let options = [("snapshots".to_owned(), vec!["early".to_owned()])].into();
-    Explorer::new(Space { kinds: KINDS.map(kind).into(), nodes: 3, options, ..Space::default() }, None)
+    let (kinds, failover_ms) = (KINDS.map(kind).into(), Some(40_000));
+    Explorer::new(
+        Space { kinds, nodes: 3, options, has_primary: true, failover_ms, ..Space::default() },
+        None,
+    )
 }
 
 /// The plan of a proposal, from drawn faults that follow one another.
@@ -43,7 +48,7 @@ fn plan(proposal: &Proposal) -> Plan {
     let faults = kinds.iter().cycle().zip(times).map(|(kind, at_ms)| step(kind, at_ms)).collect();
     let drawn =
         Plan { faults, duration_ms: proposal.drawn_ms, nodes: 3, ..Plan::nothing("register", "simulated") };
-    proposal.apply(Plan { fault_kinds: kinds, ..drawn })
+    proposal.apply(Plan { fault_kinds: kinds, ..drawn }, |_| true)
 }
 
 /// What a system shows whose compaction logs one line, and whose restarts log many.
@@ -78,7 +83,7 @@ fn a_search_tries_every_tactic_kind_and_setting_in_plans_that_are_possible() {
     let tactics: BTreeSet<Tactic> = runs.iter().map(|run| run.0.tactic).collect();
     let kinds: BTreeSet<&String> = runs.iter().flat_map(|run| &run.1.fault_kinds).collect();
     let options: BTreeSet<usize> = runs.iter().map(|run| run.0.options.len()).collect();
-    assert_eq!((tactics.len(), kinds.len(), options.len()), (6, KINDS.len(), 2));
+    assert_eq!((tactics.len(), kinds.len(), options.len()), (7, KINDS.len(), 2));
     for (_, plan, _) in &runs {
         let has = |kind: &str| plan.faults.iter().any(|step| step.fault == kind);
         assert!(plan.faults.iter().all(|step| step.at_ms + step.for_ms <= plan.duration_ms), "{plan:?}");
@@ -91,6 +96,36 @@ fn a_search_tries_every_tactic_kind_and_setting_in_plans_that_are_possible() {
             damaged.map(|step| step.args["nodes"].to_string()).collect::<BTreeSet<_>>().len() <= 1,
             "{plan:?}"
         );
+    }
+}
+
+#[test]
+fn an_absence_outlasts_the_promised_failover_and_its_kinds_take_turns() {
+    let runs = search(&mut explorer(true), 64);
+    let absences: Vec<&Plan> =
+        runs.iter().filter(|run| run.0.tactic == Tactic::Absence).map(|run| &run.1).collect();
+    let kinds: BTreeSet<&str> = absences[..4].iter().map(|plan| &*plan.faults[0].fault).collect();
+    assert_eq!(kinds, ["kill", "partition", "pause", "slow-disk"].into());
+    for plan in absences {
+        let [step] = &plan.faults[..] else { panic!("the others are not healthy: {plan:?}") };
+        let limit_ms = (step.fault != "slow-disk").then_some(40_000);
+        assert!(plan.max_outage_ms == limit_ms && step.for_ms > limit_ms.unwrap_or(0), "{plan:?}");
+    }
+    assert!(runs.iter().all(|run| run.0.tactic == Tactic::Absence || run.1.max_outage_ms.is_none()));
+}
+
+#[test]
+fn the_primary_is_taken_away_when_a_node_rejoins() {
+    let runs = search(&mut explorer(true), 64);
+    let plans: Vec<&Plan> =
+        runs.iter().filter(|run| run.0.tactic == Tactic::Rejoin).map(|run| &run.1).collect();
+    assert_eq!(plans.len(), 8);
+    for plan in plans {
+        let until = |condition| plan.faults.iter().filter(move |step| step.until() == Some(condition));
+        let returns: Vec<u64> = until(Condition::Writes).map(FaultStep::end_ms).collect();
+        let failovers: Vec<u64> = until(Condition::NewPrimary).map(|step| step.at_ms).collect();
+        assert!(returns.len() > 1 && returns == failovers, "{plan:?}");
+        assert!(until(Condition::NewPrimary).all(|step| step.args.to_string().contains(r#":"primary""#)));
     }
 }
 
@@ -121,7 +156,7 @@ fn faults_with_arguments_of_the_user_get_no_triggers() {
 fn the_lessons_continue_a_search_but_do_not_change_its_independent_runs() {
     let (mut first, mut resumed, mut fresh) = (explorer(true), explorer(true), explorer(true));
     for (.., lesson) in search(&mut first, 50) {
-        resumed.observe(&serde_json::from_value(json!(lesson)).unwrap());
+        resumed.recall(&serde_json::from_value(json!(lesson)).unwrap());
     }
     for seed in 51..75 {
         let (proposal, unaware) = (first.propose(seed), fresh.propose(seed));

@@ -124,6 +124,9 @@ impl Side {
 
     fn text(&self) -> String {
         let Side { runs, seconds, .. } = self;
+        if *runs == 0 {
+            return "– | –".to_owned();
+        }
         let runs = if self.found { runs.to_string() } else { format!("> {runs}") };
         format!("{runs} | {seconds:.0}")
     }
@@ -165,9 +168,10 @@ impl Campaign for Comparison<'_> {
     type Id = usize;
 
     fn next(&mut self) -> anyhow::Result<Next<usize>> {
-        let most = self.args.runs;
+        let most =
+            |side: &Side| if self.args.only_search && side.plans.is_none() { 0 } else { self.args.runs };
         let is_free =
-            |side: &&mut Side| side.began.is_none() && !side.found && !side.failed && side.runs < most;
+            |side: &&mut Side| side.began.is_none() && !side.found && !side.failed && side.runs < most(side);
         // The side with the fewest runs first, so that both meet the machine in the same state.
         let next = self
             .sides

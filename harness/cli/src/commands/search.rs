@@ -1,7 +1,7 @@
 //! `ordeal search`: runs many different plans, collects the distinct violations, and shrinks them.
 //!
-//! [`ordeal_campaign::explore`] chooses the runs. Only the smallest run of each anomaly is kept. The results are saved
-//! after every run, so a search can continue after a crash of the machine.
+//! [`ordeal_campaign::explore`] chooses the runs. Only the smallest run of each anomaly is kept, and the first of each
+//! reason for no verdict. The results are saved after every run, so a search can continue after a crash of the machine.
 
 pub(super) mod found;
 mod journal;
@@ -18,7 +18,7 @@ use ordeal_campaign::{Example, Violations};
 use ordeal_core::{Finding, Judgement, Plan, Verdict};
 use ordeal_report::plain;
 
-use self::found::{Explored, Found, Shrunk};
+use self::found::{Explored, Found, Shrunk, Undecided};
 use self::journal::Entry;
 use self::observed::Observed;
 use self::plans::Plans;
@@ -27,6 +27,7 @@ use crate::args::{SearchArgs, ShrinkArgs, run_arguments};
 use crate::exit::{Exit, UsageError, eprint, print, usage};
 use crate::resolve::read_plan;
 use crate::runs::{self, Campaign, Job, Next, Ran, carry_out, why_not_run};
+use crate::terminal::argument;
 use crate::{index, stamp};
 
 /// The search ends after this many consecutive runs that cannot be carried out.
@@ -53,7 +54,9 @@ pub(crate) fn main(args: &SearchArgs) -> anyhow::Result<Exit> {
     let mut search = Search::open(args, dir.clone(), Plans::new(run.request(), args.shard)?)?;
     let (Plan { workload, target, .. }, left_s) = (&search.plans.sample, search.time_left().as_secs());
     eprint(&format!("ordeal: searching {workload} on {target} for {left_s} s, in {}", dir.display()));
-    let interrupted = carry_out(&mut search, args.jobs)? || search.shrink()?;
+    let interrupted = carry_out(&mut search, args.jobs)?;
+    search.running.keys().for_each(|seed| _ = std::fs::remove_file(plan_file(&dir, *seed)));
+    let interrupted = interrupted || search.shrink()?;
     search.save()?;
     match args.out {
         None => index::update_above(&dir),
@@ -61,7 +64,7 @@ pub(crate) fn main(args: &SearchArgs) -> anyhow::Result<Exit> {
     }
     print(&plain(&search.found.text(&dir)));
     if interrupted {
-        eprint(&format!("ordeal: interrupted; the same command with --out {} continues", dir.display()));
+        eprint(&format!("ordeal: interrupted; the same command with --out {} continues", argument(&dir)));
     }
     Ok(search.found.exit())
 }
@@ -74,6 +77,11 @@ fn words(args: &SearchArgs) -> Vec<String> {
     }
     words.extend(args.run.iter().cloned());
     words
+}
+
+/// The file from which a run in progress has read its plan.
+fn plan_file(dir: &Path, seed: u64) -> PathBuf {
+    dir.join(format!("{seed}.json"))
 }
 
 struct Search<'a> {
@@ -118,7 +126,7 @@ impl<'a> Search<'a> {
         std::fs::create_dir_all(&dir).map_err(|e| UsageError(format!("{}: {e}", dir.display())))?;
         found.save(&dir)?;
         let runs = journal::read(&dir)?;
-        runs.iter().for_each(|run| plans.explorer.observe(&run.lesson));
+        runs.iter().for_each(|run| plans.explorer.recall(&run.lesson));
         Ok(Search {
             args,
             dir,
@@ -153,11 +161,17 @@ impl<'a> Search<'a> {
         left.map(|first| (first.anomaly.clone(), first.smallest.run.clone())).collect()
     }
 
+    /// The time that is kept for shrinking the violations so far.
+    fn reserved(&self) -> Duration {
+        let share = Some(self.args.budget.mul_f64(FOR_SHRINKING)).filter(|time| *time >= SHRINK_TIME.0);
+        share.unwrap_or_default().min(SHRINK_TIME.1 * self.to_shrink().len() as u32)
+    }
+
     /// Confirms and shrinks violations in the time that is left. Returns whether it was interrupted.
     fn shrink(&mut self) -> anyhow::Result<bool> {
         let (violations, (least, most)) = (self.to_shrink(), SHRINK_TIME);
         for (done, (anomaly, run)) in violations.iter().enumerate() {
-            if self.time_left() < least {
+            if self.time_left() < least / 2 {
                 break;
             }
             let out = format!("{run}-shrunk-{done}");
@@ -165,7 +179,9 @@ impl<'a> Search<'a> {
                 dir: self.dir.join(run),
                 anomaly: Some(anomaly.clone()),
                 failure_rate: SHRUNK_RATE,
-                budget: (self.time_left() / (violations.len() - done) as u32).clamp(least, most),
+                budget: (self.time_left() / (violations.len() - done) as u32)
+                    .clamp(least, most)
+                    .min(self.time_left()),
                 jobs: self.args.jobs,
                 out: Some(self.dir.join(&out)),
                 run: Vec::new(),
@@ -174,8 +190,9 @@ impl<'a> Search<'a> {
                 Ok((_, true)) => return Ok(true),
                 Ok((result, false)) => {
                     let faults = read_plan(&self.dir.join(&out).join("plan.json"))?.all_fault_kinds();
+                    let faults = faults.into_iter().collect();
                     let shrunk =
-                        Shrunk { run: out, summary: result.summary, faults: faults.into_iter().collect() };
+                        Shrunk { run: out, summary: result.summary, faults, is_confirmed: result.fails };
                     self.found.explored.shrunk.insert(anomaly.clone(), shrunk);
                     self.save()?;
                 }
@@ -196,7 +213,6 @@ impl<'a> Search<'a> {
         if !ran.anomalies.is_empty() {
             explored.failures.add(ran.anomalies.iter().cloned().collect(), entry.faults.clone());
         }
-        entry.faults.iter().for_each(|kind| *explored.kinds.entry(kind.clone()).or_default() += 1);
         let before: Vec<String> = violations.found.iter().map(|known| known.smallest.run.clone()).collect();
         for anomaly in violations.add(seen.collect(), after_s) {
             eprint(&format!("{after_s:>5} s  found `{anomaly}`, in {}", out.display()));
@@ -222,9 +238,7 @@ impl Campaign for Search<'_> {
     type Id = u64;
 
     fn next(&mut self) -> anyhow::Result<Next<u64>> {
-        let reserved = Some(self.args.budget.mul_f64(FOR_SHRINKING)).filter(|time| *time >= SHRINK_TIME.0);
-        let needed = SHRINK_TIME.1 * self.to_shrink().len() as u32;
-        if self.time_left() <= reserved.unwrap_or_default().min(needed) {
+        if self.time_left() <= self.reserved() {
             return Ok(Next::Done);
         }
         while self.args.shard.is_some_and(|shard| !shard.has(self.next_seed - self.args.seed)) {
@@ -236,7 +250,7 @@ impl Campaign for Search<'_> {
         let out = self.dir.join(seed.to_string());
         // It may be left from a search that was killed.
         runs::discard(&out);
-        let file = out.with_extension("json");
+        let file = plan_file(&self.dir, seed);
         std::fs::write(&file, plan.to_json()).with_context(|| file.display().to_string())?;
         self.running.insert(seed, (proposal, plan));
         let arguments = ["--plan".into(), file.into_os_string()];
@@ -250,7 +264,7 @@ impl Campaign for Search<'_> {
     }
 
     fn ended(&mut self, seed: u64, out: &Path, interrupted: bool) -> anyhow::Result<()> {
-        let _ = std::fs::remove_file(out.with_extension("json"));
+        let _ = std::fs::remove_file(plan_file(&self.dir, seed));
         let Some((proposal, plan)) = self.running.remove(&seed) else { return Ok(()) };
         let Some(ran) = Ran::read(out).filter(|ran| !interrupted || !ran.anomalies.is_empty()) else {
             let why = why_not_run(out);
@@ -285,13 +299,25 @@ impl Campaign for Search<'_> {
         };
         self.plans.explorer.observe(&entry.lesson);
         journal::append(&self.dir, &entry)?;
+        entry.faults.iter().for_each(|kind| *self.found.explored.kinds.entry(kind.clone()).or_default() += 1);
         if entry.verdict == Verdict::Valid || !ran.anomalies.is_empty() {
             self.found.explored.independent_runs += u32::from(is_independent);
             self.add(&entry, &ran, &plan, out);
         } else {
             self.found.violations.undecided += 1;
-            runs::discard(out);
+            let finding = ran.judgement.findings.iter().find(|finding| finding.verdict == entry.verdict);
+            let finding = finding.map(|finding| finding.checker.clone()).unwrap_or_default();
+            let undecided =
+                Undecided { runs: 1, run: seed.to_string(), headline: entry.headline.unwrap_or_default() };
+            if !self.found.explored.add_undecided(finding, undecided) {
+                runs::discard(out);
+            }
         }
         self.save()
+    }
+
+    /// The last runs must not use up the time for shrinking.
+    fn is_wanted(&self, _seed: &u64) -> bool {
+        self.time_left() > SHRINK_TIME.0 || self.reserved().is_zero()
     }
 }

@@ -226,6 +226,38 @@ fn parts_of_a_search_are_merged() {
 }
 
 #[test]
+fn a_search_ends_by_shrinking_and_confirming_what_it_found() {
+    let dir = tempfile::tempdir().unwrap();
+    let (out, file) = (dir.path().join("search"), dir.path().join("search/search.json"));
+    let search = |budget: &str| {
+        let args = ["search", "register", "--target", "memory", "--jobs", "2", "--budget", budget];
+        let printed = output(&[&args[..], &["--out", text(&out), "--", "--bug", "stale-read"]].concat());
+        assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
+        stdout(&printed)
+    };
+    assert!(search("1s").contains("ordeal shrink"));
+    // Continues as if only the time for shrinking were left.
+    let mut saved = json(&file);
+    saved["seconds"] = json!(3_000);
+    std::fs::write(&file, saved.to_string()).unwrap();
+    let printed = search("1h");
+    let shrunk = &json(&file)["explored"]["shrunk"]["nonlinearizable"];
+    assert!(
+        shrunk["is_confirmed"] == true && printed.contains("runs fail with `nonlinearizable`"),
+        "{printed}"
+    );
+    let plan = json(&out.join(shrunk["run"].as_str().unwrap()).join("plan.json"));
+    assert!(plan["duration_ms"].as_u64().unwrap() < 10_000, "{plan}");
+}
+
+#[test]
+fn a_blind_benchmark_counts_the_runs_to_a_planted_bug() {
+    let printed =
+        output(&["bench", "search", "--blind", "--only-search", "--bug", "lost-write", "--runs", "3"]);
+    assert!(stdout(&printed).contains("| `memory` | `lost-write` | – | – | 1 |"), "{}", stdout(&printed));
+}
+
+#[test]
 fn an_audit_says_how_often_a_bug_is_caught() {
     let dir = tempfile::tempdir().unwrap();
     let audit = |shard: &str| {

@@ -48,6 +48,8 @@ const PEER_PORT: u16 = 2380;
 /// The most guards that a transaction can carry: etcd allows 128 compares (`--max-txn-ops`), and a compare-and-set
 /// needs one itself.
 const GUARDS_MAX: usize = 127;
+/// An election takes a second or two, and a request that was sent to the old leader times out after 7 s.
+const FAILOVER_MS: u64 = 20_000;
 /// More entries than any run writes.
 const SNAPSHOT_COUNT_MAX: usize = 1_000_000_000;
 
@@ -155,6 +157,10 @@ impl Target for Etcd {
 
     fn survives(&self) -> Option<&str> {
         Some("all, compact, defrag")
+    }
+
+    fn failover_ms(&self) -> Option<u64> {
+        Some(FAILOVER_MS)
     }
 
     fn free_options(&self) -> BTreeMap<String, Vec<String>> {

@@ -40,6 +40,18 @@ pub(super) struct Explored {
     pub(super) failures: Failures,
     /// By anomaly.
     pub(super) shrunk: BTreeMap<String, Shrunk>,
+    /// By the finding that left them undecided.
+    #[serde(default)]
+    pub(super) undecided: BTreeMap<String, Undecided>,
+}
+
+/// Runs without a verdict. They may hide a bug, such as a node that hangs when it starts.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Undecided {
+    pub(super) runs: u32,
+    /// The directory of the first, and its reason.
+    pub(super) run: String,
+    pub(super) headline: String,
 }
 
 /// The result of `shrink` for a violation.
@@ -50,6 +62,9 @@ pub(super) struct Shrunk {
     /// Its faults, and how often they fail.
     pub(super) summary: String,
     pub(super) faults: BTreeSet<String>,
+    /// Whether further runs have shown that it fails often.
+    #[serde(default)]
+    pub(super) is_confirmed: bool,
 }
 
 impl Found {
@@ -79,7 +94,9 @@ impl Found {
     /// Makes the paths of its runs relative to the folder that has this directory of the search.
     pub(in crate::commands) fn locate(&mut self, dir: &Path) {
         let smallest = self.violations.found.iter_mut().map(|violation| &mut violation.smallest.run);
-        for run in smallest.chain(self.explored.shrunk.values_mut().map(|shrunk| &mut shrunk.run)) {
+        let shrunk = self.explored.shrunk.values_mut().map(|shrunk| &mut shrunk.run);
+        let undecided = self.explored.undecided.values_mut().map(|undecided| &mut undecided.run);
+        for run in smallest.chain(shrunk).chain(undecided) {
             *run = dir.join(&*run).display().to_string();
         }
     }
@@ -96,6 +113,9 @@ impl Found {
         ours.events = (known, ours.events.1.saturating_add(theirs.events.1).min(known));
         ours.failures.merge(theirs.failures);
         ours.shrunk.extend(theirs.shrunk);
+        for (finding, undecided) in theirs.undecided {
+            _ = ours.add_undecided(finding, undecided);
+        }
         self.violations.merge(other.violations);
     }
 
@@ -127,7 +147,14 @@ impl Found {
             }
         };
         let groups: String = groups.iter().map(|group| self.group_text(group, dir)).collect();
-        format!("{first}\n{groups}{}", self.explored.text())
+        let reasons = self.explored.undecided.values().map(|Undecided { runs, run, headline }| {
+            format!(
+                "\nUndecided in {}, such as {}\n   {headline}\n",
+                count((*runs).into(), "run"),
+                argument(dir.join(run))
+            )
+        });
+        format!("{first}\n{groups}{}{}", reasons.collect::<String>(), self.explored.text())
     }
 
     fn group_text(&self, group: &[&Violation], dir: &Path) -> String {
@@ -137,9 +164,9 @@ impl Found {
         let others: Vec<String> = group[1..].iter().map(|other| format!("`{}`", other.anomaly)).collect();
         lines.extend((!others.is_empty()).then(|| format!("occurs together with {}", others.join(", "))));
         let needed = match self.explored.shrunk.get(anomaly) {
-            Some(Shrunk { run, summary, faults }) => {
+            Some(Shrunk { run, summary, faults, is_confirmed }) => {
                 lines.push(format!("{summary} See {}", argument(dir.join(run))));
-                Some(("needs", faults.clone()))
+                Some((if *is_confirmed { "needs" } else { "not confirmed, but seen with" }, faults.clone()))
             }
             None => {
                 let (faults, load_s) = (count(smallest.faults, "fault"), smallest.load_ms as f64 / 1e3);
@@ -167,6 +194,17 @@ impl Found {
 }
 
 impl Explored {
+    /// Counts runs that this finding left undecided. Returns whether they are the first.
+    pub(super) fn add_undecided(&mut self, finding: String, more: Undecided) -> bool {
+        let is_first = !self.undecided.contains_key(&finding);
+        let known = self
+            .undecided
+            .entry(finding)
+            .and_modify(|known| known.runs = known.runs.saturating_add(more.runs));
+        known.or_insert(more);
+        is_first
+    }
+
     fn text(&self) -> String {
         if self.kinds.is_empty() {
             return String::new();
@@ -185,5 +223,30 @@ impl Explored {
         text + &format!(
             "Faults were aimed at {struck} of {known} events seen (log lines, calls on files, elections).\n"
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_reason_for_no_verdict_is_shown_with_its_first_run() {
+        let mut explored = Explored::default();
+        let runs = [("recovery", "3"), ("faults", "4"), ("recovery", "7")];
+        let are_kept = runs.map(|(finding, run)| {
+            let undecided = Undecided { runs: 1, run: run.to_owned(), headline: format!("{finding}: why") };
+            explored.add_undecided(finding.to_owned(), undecided)
+        });
+        assert_eq!(are_kept, [true, true, false]);
+        let found = Found {
+            what: String::new(),
+            shard: None,
+            seconds: 0,
+            violations: Violations::default(),
+            explored,
+        };
+        let text = found.text(Path::new("search"));
+        assert!(text.contains("Undecided in 2 runs, such as search/3\n   recovery: why\n"), "{text}");
     }
 }

@@ -11,7 +11,7 @@ use ordeal_planner::{PlanError, Resolved, RunRequest};
 
 use crate::resolve::resolve;
 
-/// With fewer nodes, damaged files are not on a minority.
+/// With fewer nodes, one of them is no minority.
 const REPLICAS_MIN: usize = 3;
 /// A load in which every kind of fault gets a step.
 const SAMPLE: Duration = Duration::from_secs(60);
@@ -48,8 +48,10 @@ impl Plans {
             || request.upgrade.is_some()
             || request.join.is_some();
         space.nodes = all.plan.nodes;
+        space.has_primary = all.target.primary().is_some();
+        space.failover_ms = all.target.failover_ms().filter(|_| all.plan.nodes >= REPLICAS_MIN);
         space.options = without(all.target.free_options(), &all.plan.options);
-        let values = |values: &[&str]| values.iter().map(|value| (*value).to_owned()).collect();
+        let values = |values: &[&str]| values.iter().skip(1).map(|value| (*value).to_owned()).collect();
         let load =
             all.workload.load_settings().iter().map(|(name, choices)| ((*name).to_owned(), values(choices)));
         space.load = without(load.collect(), &all.plan.promise);
@@ -74,10 +76,8 @@ impl Plans {
         request.options.splice(..0, pairs(&proposal.options));
         request.promise.splice(..0, pairs(&proposal.promise));
         let drawn = ordeal_planner::resolve(&request)?.plan;
-        let mut plan = proposal.apply(drawn.clone());
-        if ordeal_nemesis::once_at_a_time(&plan.faults).is_err() {
-            plan = drawn.clone();
-        }
+        let mut plan =
+            proposal.apply(drawn.clone(), |plan| ordeal_nemesis::once_at_a_time(&plan.faults).is_ok());
         plan.keys = given.keys.map_or(plan.keys, |_| drawn.keys);
         plan.rate = given.rate.unwrap_or(plan.rate);
         plan.warmup_ms = given.warmup.map_or(plan.warmup_ms, |_| drawn.warmup_ms);
@@ -97,6 +97,9 @@ fn kinds(all: &Resolved, usual: &Plan, schedule: &str) -> Vec<FaultKind> {
             requests.all(|clause| clause.words.are_all(|word| actions.iter().any(|action| action == word)));
         kind.can_overlap = ordeal_nemesis::class(name) != Excludes::LIFECYCLE.class();
         kind.is_usual = usual.fault_kinds.contains(name);
+        // A single node only has links to its clients.
+        kind.is_minor =
+            all.plan.all_nodes() == 1 && (kind.has(Effect::LinkCut) || kind.has(Effect::LinkDegraded));
         Some(kind)
     };
     all.plan.fault_kinds.iter().filter_map(kind).collect()

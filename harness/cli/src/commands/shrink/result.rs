@@ -24,7 +24,7 @@ pub(in crate::commands) struct Found {
     pub(in crate::commands) summary: String,
     pub(super) text: String,
     /// Whether the result fails as often as requested.
-    pub(super) fails: bool,
+    pub(in crate::commands) fails: bool,
 }
 
 /// Turns the directory of the search into a run directory of the smallest plan, and returns the summary.
