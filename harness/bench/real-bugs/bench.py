@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,8 +19,9 @@ HERE = Path(__file__).resolve().parent
 BUILD = HERE.parents[2] / "target"
 POLL_S = 0.2
 STOP_TIMEOUT_S = 60
-# How long a search may take beyond its budget, for its last runs.
-OVERTIME_S = 900
+# How long a search may take beyond its budget. The last runs of a control must end, since their symptoms count too.
+OVERTIME_S = 5
+CONTROL_OVERTIME_S = 900
 # Valid, invalid and undecided. Any other exit code means that the search did not work.
 VERDICT_CODES = (0, 1, 3)
 UNITS_S = {"s": 1, "m": 60, "h": 3600}
@@ -77,8 +79,9 @@ class Search:
         with log.open("a") as output:
             # In its own session, Ctrl-C reaches it only once, through `stop`.
             process = subprocess.Popen(command, stdout=output, stderr=output, start_new_session=True)
+        deadline = time.monotonic() + self.options.budget + (CONTROL_OVERTIME_S if self.is_control else OVERTIME_S)
         try:
-            for _ in range(int((self.options.budget + OVERTIME_S) / POLL_S)):
+            while time.monotonic() < deadline:
                 with suppress(subprocess.TimeoutExpired):
                     process.wait(POLL_S)
                 if self.detection():
