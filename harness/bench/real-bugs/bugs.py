@@ -80,9 +80,13 @@ class Symptom:
     message: str = ""
     # Faults under which another known bug of the release causes the same anomalies.
     ambiguous_with: list[str] = field(default_factory=list)
+    # Faults of which the bug needs one. Without them, the anomalies have another cause.
+    needs_one_of: list[str] = field(default_factory=list)
 
     def shown_by(self, run: Run) -> bool:
         if run["verdict"] != "invalid" or any(fault in self.ambiguous_with for fault in run["faults"]):
+            return False
+        if self.needs_one_of and not any(fault in self.needs_one_of for fault in run["faults"]):
             return False
         return any(
             anomaly["name"] in self.anomalies and re.search(self.message, anomaly["message"])

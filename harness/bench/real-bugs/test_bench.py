@@ -24,7 +24,7 @@ workload = "register"
 affected = "db-1.0"
 control = "db-1.1"
 settings = ["--nodes", "1"]
-symptom = { anomalies = ["panic"], message = "out of range", ambiguous_with = ["power-loss"] }
+symptom = { anomalies = ["panic"], message = "out of range", ambiguous_with = ["power-loss"], needs_one_of = ["kill"] }
 
 [bug.B]
 report = "report-b"
@@ -68,7 +68,7 @@ def run(after_s: int, name: str = "", message: str = "out of range", fault: str 
     anomalies = [{"name": name, "checker": "logs", "message": message}] if name else []
     verdict = verdict or ("invalid" if name else "valid")
     return (
-        json.dumps({"seed": 7, "after_s": after_s, "verdict": verdict, "anomalies": anomalies, "faults": [fault]})
+        json.dumps({"seed": 7, "after_s": after_s, "verdict": verdict, "anomalies": anomalies, "faults": fault.split()})
         + "\n"
     )
 
@@ -111,10 +111,11 @@ class Benchmark(unittest.TestCase):
         self.assertTrue((self.dir / "stopped").exists())
 
     def test_only_the_symptom_counts(self) -> None:
-        others = [run(1, "lost"), run(2, "panic", message="nil"), run(3, "panic", fault="power-loss")]
+        others = [run(1, "lost"), run(2, "panic", message="nil"), run(3, "panic", fault="kill power-loss")]
+        others += [run(3, "panic", fault="pause")]
         unfinished = run(5, "panic").rstrip()
         output = self.bench("A", *others, run(4, "panic", verdict="unknown"), unfinished, end=1)
-        self.assertIn("| not found | 4 | lost, panic |", output)
+        self.assertIn("| not found | 5 | lost, panic |", output)
 
     def test_a_detection_after_the_budget_does_not_count(self) -> None:
         output = self.bench("A --budget 30s", run(31, "panic"))
