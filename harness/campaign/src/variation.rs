@@ -73,7 +73,8 @@ impl Variation {
         plan.faults.retain(|fault| fault.for_ms >= FAULT_MS_MIN);
         let left = plan.faults.iter().map(|fault| fault.fault.clone()).collect::<Vec<_>>();
         plan.fault_kinds.retain(|kind| left.contains(kind));
-        plan.keys = *self.rng.pick(&KEYS);
+        // A manifest may limit them.
+        plan.keys = plan.keys.min(*self.rng.pick(&KEYS));
         plan.rate = plan.rate.map(|rate| rate * *self.rng.pick(&RATES));
         plan.warmup_ms = *self.rng.pick(&WARM_UPS_MS);
         plan
@@ -115,6 +116,7 @@ mod tests {
             fault_kinds: kinds.map(str::to_owned).to_vec(),
             duration_ms: variation.drawn_ms(),
             rate: Some(200.0),
+            keys: 10,
             ..Plan::nothing("patients", "simulated")
         }
     }
@@ -126,7 +128,7 @@ mod tests {
         for seed in 0..500 {
             let variation = Variation::new(seed);
             let plan = variation.clone().of(drawn(&variation));
-            assert!(plan.faults.is_sorted_by_key(|fault| fault.at_ms), "{plan:?}");
+            assert!(plan.faults.is_sorted_by_key(|fault| fault.at_ms) && plan.keys <= 10, "{plan:?}");
             let apart = |pair: &[FaultStep]| pair[0].at_ms + pair[0].for_ms <= pair[1].at_ms;
             assert!(plan.faults.windows(2).all(apart), "{plan:?}");
             assert!(plan.faults.iter().all(|f| f.at_ms + f.for_ms <= plan.duration_ms), "{plan:?}");

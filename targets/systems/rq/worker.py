@@ -56,7 +56,7 @@ def job(key: int, number: int) -> None:
 class QuickWorker(Worker):  # type: ignore[misc]
     maintained = 0.0
 
-    def get_heartbeat_ttl(self, job: Any) -> int:
+    def get_heartbeat_ttl(self, job: Any, **_: Any) -> int:
         return ABANDONED_S
 
     @property
