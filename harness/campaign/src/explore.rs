@@ -26,6 +26,8 @@ const TACTICS: [(Tactic, usize); 7] = {
     use Tactic::*;
     [(Random, 3), (Strike, 3), (Storm, 3), (Absence, 2), (Rejoin, 2), (Calm, 2), (SameNode, 1)]
 };
+/// So many more runs change members or versions, if the system can.
+const CHANGES: usize = 4;
 /// The probability that a fault lasts throughout a run, beneath the others.
 const BACKGROUND: f64 = 0.35;
 /// The duration for which faults are drawn, unless the tactic is [`Tactic::Random`].
@@ -50,6 +52,8 @@ pub enum Tactic {
     Absence,
     /// A node misses some writes, and the primary is taken away when it returns.
     Rejoin,
+    /// Members or versions change, under one other kind of fault.
+    Change,
     /// No faults, and the highest rate.
     Calm,
 }
@@ -197,6 +201,9 @@ impl Explorer {
     fn tactic(&self, seed: u64) -> Tactic {
         let mut deck: Vec<Tactic> =
             TACTICS.into_iter().flat_map(|(tactic, runs)| vec![tactic; runs]).collect();
+        if !self.space.kinds.iter().all(FaultKind::can_repeat) {
+            deck.extend([Tactic::Change; CHANGES]);
+        }
         let cards = deck.len() as u64;
         Rng::fork(seed / cards, "tactics").shuffle(&mut deck);
         match deck[(seed % cards) as usize] {
@@ -258,6 +265,15 @@ impl Explorer {
                 kinds
             }
             Tactic::Rejoin => Vec::new(),
+            Tactic::Change => {
+                let mut changes = such(|kind| !kind.can_repeat());
+                let least = changes.iter().map(|kind| tries(kind)).min();
+                changes.retain(|kind| Some(tries(kind)) == least);
+                [changes, such(FaultKind::can_repeat)]
+                    .iter()
+                    .flat_map(|kinds| draw(kinds, 1, rng, tries))
+                    .collect()
+            }
             Tactic::Strike => {
                 let (cause, strikes) = self.events.choose(all, rng);
                 let mut kinds: Vec<FaultKind> = cause.into_iter().collect();

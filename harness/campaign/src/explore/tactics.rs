@@ -40,6 +40,7 @@ pub(super) fn apply(proposal: &Proposal, mut plan: Plan) -> Plan {
             plan.duration_ms = LOAD_MS;
             saturate(&mut plan, rng);
         }
+        Tactic::Change => {}
         // The faults may not be usable after all.
         _ if drawn.steps.is_empty() => {}
         Tactic::Strike => strike(&mut plan, &proposal.strikes, &drawn, rng),

@@ -83,7 +83,7 @@ fn a_search_tries_every_tactic_kind_and_setting_in_plans_that_are_possible() {
     let tactics: BTreeSet<Tactic> = runs.iter().map(|run| run.0.tactic).collect();
     let kinds: BTreeSet<&String> = runs.iter().flat_map(|run| &run.1.fault_kinds).collect();
     let options: BTreeSet<usize> = runs.iter().map(|run| run.0.options.len()).collect();
-    assert_eq!((tactics.len(), kinds.len(), options.len()), (7, KINDS.len(), 2));
+    assert_eq!((tactics.len(), kinds.len(), options.len()), (8, KINDS.len(), 2));
     for (_, plan, _) in &runs {
         let has = |kind: &str| plan.faults.iter().any(|step| step.fault == kind);
         assert!(plan.faults.iter().all(|step| step.at_ms + step.for_ms <= plan.duration_ms), "{plan:?}");
@@ -101,7 +101,7 @@ fn a_search_tries_every_tactic_kind_and_setting_in_plans_that_are_possible() {
 
 #[test]
 fn an_absence_outlasts_the_promised_failover_and_its_kinds_take_turns() {
-    let runs = search(&mut explorer(true), 64);
+    let runs = search(&mut explorer(true), 79);
     let absences: Vec<&Plan> =
         runs.iter().filter(|run| run.0.tactic == Tactic::Absence).map(|run| &run.1).collect();
     let kinds: BTreeSet<&str> = absences[..4].iter().map(|plan| &*plan.faults[0].fault).collect();
@@ -116,10 +116,10 @@ fn an_absence_outlasts_the_promised_failover_and_its_kinds_take_turns() {
 
 #[test]
 fn the_primary_is_taken_away_when_a_node_rejoins() {
-    let runs = search(&mut explorer(true), 64);
+    let runs = search(&mut explorer(true), 79);
     let plans: Vec<&Plan> =
         runs.iter().filter(|run| run.0.tactic == Tactic::Rejoin).map(|run| &run.1).collect();
-    assert_eq!(plans.len(), 8);
+    assert!(plans.len() >= 7);
     for plan in plans {
         let until = |condition| plan.faults.iter().filter(move |step| step.until() == Some(condition));
         let returns: Vec<u64> = until(Condition::Writes).map(FaultStep::end_ms).collect();
@@ -127,6 +127,14 @@ fn the_primary_is_taken_away_when_a_node_rejoins() {
         assert!(returns.len() > 1 && returns == failovers, "{plan:?}");
         assert!(until(Condition::NewPrimary).all(|step| step.args.to_string().contains(r#":"primary""#)));
     }
+}
+
+#[test]
+fn changes_of_members_get_their_turn_early() {
+    let runs = search(&mut explorer(true), 20);
+    assert!(
+        runs.iter().any(|run| run.0.tactic == Tactic::Change && run.0.kinds().contains(&"leave".to_owned()))
+    );
 }
 
 #[test]
