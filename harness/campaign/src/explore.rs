@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 pub use self::events::{Cause, Event, Sighting, log_template};
 use self::events::{Cell, KnownEvents};
 pub use self::kinds::FaultKind;
-use self::kinds::{draw, draw_evenly, pick};
+use self::kinds::{draw, draw_evenly, least_tried, pick};
 use crate::{Shard, Variation, variation};
 
 /// The tactics of sixteen consecutive seeds, in some order.
@@ -266,9 +266,7 @@ impl Explorer {
             }
             Tactic::Rejoin => Vec::new(),
             Tactic::Change => {
-                let mut changes = such(|kind| !kind.can_repeat());
-                let least = changes.iter().map(|kind| tries(kind)).min();
-                changes.retain(|kind| Some(tries(kind)) == least);
+                let changes = least_tried(&such(|kind| !kind.can_repeat()), tries);
                 [changes, such(FaultKind::can_repeat)]
                     .iter()
                     .flat_map(|kinds| draw(kinds, 1, rng, tries))

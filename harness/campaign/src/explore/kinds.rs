@@ -137,9 +137,16 @@ pub(super) fn draw_evenly(
     let of_class = |kind: &FaultKind| -> u32 {
         kinds.iter().filter(|other| other.class() == kind.class()).map(|other| tries(other)).sum()
     };
-    let least = kinds.iter().map(|kind| of_class(kind)).min();
-    let due: Vec<&FaultKind> = kinds.iter().copied().filter(|kind| Some(of_class(kind)) == least).collect();
-    draw(&due, 1, rng, tries)
+    draw(&least_tried(kinds, of_class), 1, rng, tries)
+}
+
+/// The kinds with the fewest `tries`.
+pub(super) fn least_tried<'a>(
+    kinds: &[&'a FaultKind],
+    tries: impl Fn(&FaultKind) -> u32,
+) -> Vec<&'a FaultKind> {
+    let least = kinds.iter().map(|kind| tries(kind)).min();
+    kinds.iter().copied().filter(|kind| Some(tries(kind)) == least).collect()
 }
 
 /// Draws one of the items, in proportion to its weight.

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::{DamageKind, DamageableFile};
 use crate::args::parse;
-use crate::disk_faults::{draw_seed, read_path_and_seed};
+use crate::disk_faults::{PathAndSeed, read_path_and_seed};
 
 pub(crate) static KIND: DamageKind = DamageKind {
     name: "bit-rot",
@@ -42,7 +42,7 @@ struct Args {
 }
 
 fn draw(rng: &mut Rng) -> Value {
-    let mut args = json!({ "path": null, "seed": draw_seed(rng) });
+    let mut args = PathAndSeed::draw(rng);
     if rng.chance(1.0 / 3.0) {
         args["by_file"] = json!(true);
     }
