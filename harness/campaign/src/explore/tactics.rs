@@ -98,18 +98,19 @@ fn fill(plan: &mut Plan, steps: Vec<FaultStep>) {
     plan.faults = steps;
 }
 
-/// Aims a step at one node, if the search may.
-fn aim_at(kind: &FaultKind, step: &mut FaultStep, node: usize) {
+/// Aims a step at one node, if the search may. `None`: at the primary, which faults of links cannot select.
+fn aim_at(kind: &FaultKind, step: &mut FaultStep, node: Option<usize>) {
     let args = &mut step.args;
     if !kind.is_free || kind.has(Effect::DataDamaged) {
         return;
     }
     if !args["nodes"].is_null() {
-        args["nodes"] = json!([node]);
+        args["nodes"] = node.map_or_else(|| json!("primary"), |node| json!([node]));
     } else if !args["links"].is_null() {
-        args["links"] = json!({ "nodes": [node], "direction": "both" });
+        args["links"] = json!({ "nodes": [node.unwrap_or(0)], "direction": "both" });
     } else if !args["shape"].is_null() {
-        *args = json!({ "shape": "one", "node": node });
+        *args = node
+            .map_or_else(|| json!({ "shape": "primary" }), |node| json!({ "shape": "one", "node": node }));
     }
 }
 
@@ -137,8 +138,8 @@ fn same_node(drawn: &Drawn<'_>, rng: &mut Rng) -> Vec<FaultStep> {
         let (next_kind, mut second) = drawn.any(at_ms, rng);
         let named = second.args["nodes"][0].as_u64().or(first.args["nodes"][0].as_u64());
         let node = named.unwrap_or_else(|| rng.below(drawn.nodes as u64)) as usize;
-        aim_at(kind, &mut first, node);
-        aim_at(next_kind, &mut second, node);
+        aim_at(kind, &mut first, Some(node));
+        aim_at(next_kind, &mut second, Some(node));
         first.set_after(Condition::Ready);
         second.at_ms = match (kind.can_overlap || next_kind.can_overlap) && !kind.clashes_with(next_kind) {
             true => at_ms + log_between(rng, 1, first.for_ms),

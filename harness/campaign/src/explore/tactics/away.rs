@@ -22,13 +22,8 @@ fn away(kind: &FaultKind, drawn: &Drawn<'_>, node: Option<usize>, rng: &mut Rng)
     let steps: Vec<&FaultStep> =
         drawn.steps.iter().filter(|(of, _)| *of == kind).map(|(_, step)| step).collect();
     let mut step = (*steps.get(rng.below(steps.len().max(1) as u64) as usize)?).clone();
-    aim_at(kind, &mut step, node.unwrap_or(0));
+    aim_at(kind, &mut step, node);
     let args = &mut step.args;
-    if node.is_none() && !args["nodes"].is_null() {
-        args["nodes"] = json!("primary");
-    } else if node.is_none() && !args["shape"].is_null() {
-        *args = json!({ "shape": "primary" });
-    }
     args.as_object_mut()?.remove("restart");
     if kind.delays_calls {
         args["delay_us"] = json!(rng.between(STUCK_MS.0, STUCK_MS.1) * 1_000);
