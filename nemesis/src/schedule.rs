@@ -10,6 +10,7 @@ mod drawing;
 mod exclusion;
 mod meaning;
 mod pacing;
+mod spared;
 #[cfg(test)]
 mod tests;
 mod text;

@@ -15,6 +15,7 @@
 //!   repeated while another one can be drawn.
 //! - In a paced schedule, the first period and every eighth after it is a failover: see [`super::pacing`]. It is first
 //!   because a system that still recovers from another fault may rightly refuse to fail over.
+//! - If `kill` is drawn, a node of every role crashes.
 //! - A fault begins within the first second; the last one ends before the load does.
 
 use std::collections::BTreeSet;
@@ -24,6 +25,7 @@ use ordeal_core::{FaultStep, Rng, Topology};
 use serde_json::Value;
 
 use super::pacing::{Failovers, wait_for_writes};
+use super::spared::crash_every_role;
 use super::{Asked, Clause, Setting, arguments};
 use crate::disk_faults::power_loss;
 use crate::{Excludes, Kind, clock, kill, partition, pause, selection};
@@ -109,7 +111,8 @@ pub(super) fn draw(
     // The nodes of a kind do not depend on which other kinds are requested.
     let mut whom: Vec<Rng> = asked.iter().map(|a| Rng::fork(seed, a.fault.name())).collect();
     let mut had: Vec<BTreeSet<String>> = vec![BTreeSet::new(); asked.len()];
-    let mut steps = Vec::new();
+    // The positions of the kills whose nodes were drawn.
+    let (mut steps, mut kills) = (Vec::new(), Vec::new());
     let mut elapsed_ms = 0;
     for period in &periods {
         let begin_ms = lead_ms + fit(elapsed_ms);
@@ -127,6 +130,8 @@ pub(super) fn draw(
             let mut step = FaultStep { at_ms: begin_ms + delay_ms, for_ms, fault, args, trigger: None };
             if let Some(failovers) = failovers.as_ref().filter(|_| period.is_failover) {
                 failovers.aim(&mut step, &asked[index], pace, setting.nodes)?;
+            } else if step.fault == kill::NAME && asked[index].clause.words.is_empty() {
+                kills.push(steps.len());
             }
             if is_paced && position == 0 {
                 wait_for_writes(&mut step, steps.is_empty(), pace);
@@ -135,6 +140,8 @@ pub(super) fn draw(
         }
         elapsed_ms += period.fault_ms + period.quiet_ms;
     }
+    let kills = steps.iter_mut().enumerate().filter(|(at, _)| kills.contains(at)).map(|(_, step)| step);
+    crash_every_role(kills.collect(), topology, setting.nodes);
     Ok(steps)
 }
 

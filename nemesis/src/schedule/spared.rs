@@ -1,0 +1,65 @@
+//! Makes sure that drawn kills spare no role. Roles run different programs, and each must recover from a crash.
+
+use std::collections::BTreeSet;
+
+use ordeal_core::{FaultStep, Role, Topology};
+use serde_json::{Value, json};
+
+/// If no kill crashes a node of some roles, the last one also crashes the first node of each.
+pub(super) fn crash_every_role(mut kills: Vec<&mut FaultStep>, topology: &Topology, nodes: usize) {
+    let roles = topology.roles();
+    let Some(last) = kills.pop().filter(|_| roles.len() > 1) else { return };
+    let crashes = kills.iter().filter(|kill| kill.args["signal"].is_null());
+    let crashed: BTreeSet<usize> = crashes.flat_map(|kill| named(&kill.args, nodes)).collect();
+    let mut hit = named(&last.args, nodes);
+    let is_spared = |role: &&Role| !role.nodes.iter().any(|node| crashed.contains(node));
+    let spared: Vec<&Role> =
+        roles.iter().filter(is_spared).filter(|role| role.nodes.iter().any(|n| *n < nodes)).collect();
+    if spared.is_empty() {
+        return;
+    }
+    for role in spared {
+        if !role.nodes.iter().any(|node| hit.contains(node)) {
+            hit.extend(role.nodes.first());
+            last.args["nodes"] = json!(hit);
+        }
+    }
+    last.args.as_object_mut().map(|args| args.remove("signal"));
+}
+
+/// The nodes that these arguments are known to select.
+fn named(args: &Value, nodes: usize) -> BTreeSet<usize> {
+    match &args["nodes"] {
+        all if all == "all" => (0..nodes).collect(),
+        these => serde_json::from_value(these.clone()).unwrap_or_default(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn last_of(kills: &[Value]) -> Value {
+        let step = |args: &Value| FaultStep {
+            at_ms: 0,
+            for_ms: 1,
+            fault: "kill".to_owned(),
+            args: args.clone(),
+            trigger: None,
+        };
+        let mut steps: Vec<FaultStep> = kills.iter().map(step).collect();
+        let topology = Topology::new(vec![Role::new("api", [0, 1]), Role::new("db", [2, 3])]);
+        crash_every_role(steps.iter_mut().collect(), &topology, 4);
+        steps.pop().unwrap().args
+    }
+
+    #[test]
+    fn the_last_kill_crashes_the_roles_that_the_others_spare() {
+        let (graceful, api) = (json!({ "nodes": "all", "signal": "SIGTERM" }), json!({ "nodes": [1] }));
+        assert_eq!(last_of(&[graceful.clone(), api.clone()]), json!({ "nodes": [1, 2] }));
+        assert_eq!(last_of(&[api.clone(), graceful.clone()]), json!({ "nodes": "all" }));
+        assert_eq!(last_of(&[json!({ "nodes": "primary" })]), json!({ "nodes": [0, 2] }));
+        assert_eq!(last_of(&[json!({ "nodes": [3] }), api.clone()]), api);
+        assert_eq!(last_of(&[json!({ "nodes": "all" }), graceful.clone()]), graceful);
+    }
+}
