@@ -98,7 +98,7 @@ impl NodeFault for Clock {
         self.context.clocks.pages(cluster)?;
         let (up, down) = some_running(cluster, &nodes, step.for_ms / 2).await?;
         // Some systems rightly exit when they find that their clock is wrong.
-        up.iter().for_each(|node| cluster.expect_death(node.node));
+        up.iter().for_each(|node| cluster.tolerate_exit(node.node));
         let (owner, context) = (self.owner, Arc::clone(&self.context));
         let mut installed = blocking(move || context.clocks.begin(owner, &nodes, order)).await??;
         if !down.is_empty() {

@@ -159,7 +159,7 @@ impl Limits {
     ) -> Result<Value, String> {
         let (up, down) = some_running(cluster, nodes, timeout_ms).await?;
         for node in &up {
-            cluster.expect_death(node.node);
+            cluster.tolerate_exit(node.node);
         }
         let resource = self.resource;
         let lower = move || {

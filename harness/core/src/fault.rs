@@ -84,6 +84,12 @@ pub trait Cluster: Send + Sync {
     /// Marks the node's exit as intended, until it is started again.
     fn expect_death(&self, node: usize);
 
+    /// Like [`expect_death`](Cluster::expect_death), for a node that may exit by itself. Its restart policy still
+    /// applies.
+    fn tolerate_exit(&self, node: usize) {
+        self.expect_death(node);
+    }
+
     /// Marks every exit of the node as intended, from now on and across restarts, because its data or environment is
     /// damaged.
     fn expect_deaths(&self, node: usize);

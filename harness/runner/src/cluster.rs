@@ -76,6 +76,8 @@ struct Node {
 #[derive(Default)]
 struct State {
     death_expected: bool,
+    /// Its next exit is no violation, but its restart policy applies.
+    exit_tolerated: bool,
     /// Every later exit is expected, too.
     exits_expected: bool,
     /// How its process ended the last time.
@@ -194,7 +196,7 @@ impl LocalCluster {
         let init = reported.map_err(|why| format!("{}: {why}", node.id))?;
         {
             let mut state = self.state(index);
-            state.death_expected = state.exits_expected;
+            (state.death_expected, state.exit_tolerated) = (state.exits_expected, false);
         }
         self.nodes[index].init.send_replace(Some(init));
         // A failure of the journal ends the run elsewhere.
@@ -219,7 +221,8 @@ impl LocalCluster {
             let mut state = self.state(index);
             state.last_status = Some(status.clone());
             state.restart_due = !state.death_expected && self.is_supervised(index, &status);
-            (state.death_expected, state.restart_due)
+            state.death_expected |= state.exit_tolerated && !state.restart_due;
+            (state.death_expected || state.exit_tolerated, state.restart_due)
         };
         tracing::info!(node = node.id, status, expected, "ended");
         let (node, status) = (node.id.clone(), Some(status));
@@ -253,7 +256,7 @@ impl LocalCluster {
             let exits_expected = self.init_pid(index).is_none() && self.state(index).death_expected;
             self.spawn(index).await?;
             if exits_expected {
-                self.expect_death(index);
+                self.tolerate_exit(index);
             }
         }
         Ok(())
@@ -332,6 +335,13 @@ impl LocalCluster {
 
     fn expect_death(&self, node: usize) {
         self.state(node).death_expected = true;
+    }
+
+    fn tolerate_exit(&self, node: usize) {
+        let mut state = self.state(node);
+        state.exit_tolerated = true;
+        // It may just have exited.
+        state.death_expected |= self.init_pid(node).is_none() && !state.restart_due;
     }
 
     async fn gone(&self, node: usize) {

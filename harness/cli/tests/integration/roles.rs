@@ -64,6 +64,19 @@ fn a_restart_policy_counts_exits_but_does_not_excuse_a_panic() {
 }
 
 #[test]
+fn a_restart_policy_applies_during_a_fault_that_excuses_exits() {
+    let worker = "end=$(($(date +%s) + 1000)); echo working; while [ $(date +%s) -lt $end ]; do sleep 0.1; done; \
+                  exit 1\"]\nrestart = 'always'";
+    let stack = Stack::new(&[("target.toml", WORKER, worker)]);
+    let (_, printed) =
+        stack.ordeal("run", &["--faults", "clock-step(3600s, worker) at 200ms for 3s", "--for", "4s"]);
+    let history = stack.history();
+    let load = history.iter().take_while(|event| event["value"] != "settle");
+    let starts = load.filter(|event| event["f"] == "node-started" && event["value"]["node"] == "n4");
+    assert_eq!(starts.count(), 2, "{printed}");
+}
+
+#[test]
 fn only_a_routing_client_says_which_node_answered() {
     let routes = ("target.toml", r#""{ip}", "8000"]"#, "\"api-2\", \"8000\"]\nclient-routes = true");
     let tells = ("client.py", "json.dumps(answer)", "json.dumps({**answer, 'node': '10.78.0.2:8000'})");

@@ -109,6 +109,10 @@ impl Cluster for Handle {
         self.0.expect_death(node);
     }
 
+    fn tolerate_exit(&self, node: usize) {
+        self.0.tolerate_exit(node);
+    }
+
     fn expect_deaths(&self, node: usize) {
         self.0.state(node).exits_expected = true;
         self.0.expect_death(node);
