@@ -92,7 +92,8 @@ fn nothing_is_left_of_a_dropped_network() {
         assert!(!net.reaches(A, B));
         assert_eq!(net.counters(A, B), LinkCounters { packets: 2, delayed: 1, ..LinkCounters::default() });
         drop(net);
-        assert_eq!(ours(threads()), 0, "{:?}", threads());
+        // The kernel lists a thread for a moment after it was joined.
+        until("both threads are gone", || ours(threads()) == 0);
         assert_eq!(descriptors(), before);
         // The kernel removes interfaces asynchronously.
         until("the clients' interface is gone", || interfaces() == interfaces_before);
