@@ -1,4 +1,4 @@
-//! Embeds the systems in `systems/`, and the template for new ones, in the binary.
+//! Embeds the systems in `systems/` and `examples/`, and the template for new ones, in the binary.
 
 use std::fmt::Write;
 use std::os::unix::fs::PermissionsExt;
@@ -7,11 +7,18 @@ use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=systems");
+    println!("cargo::rerun-if-changed=examples");
     println!("cargo::rerun-if-changed=template");
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
     let mut out =
         String::from("/// The systems that ship with Ordeal.\npub const SYSTEMS: &[Shipped] = &[\n");
     for folder in entries(&root.join("systems"))? {
+        write_system(&mut out, &folder)?;
+    }
+    out.push_str(
+        "];\n\n/// Further starting points for a new system.\npub const EXAMPLES: &[Shipped] = &[\n",
+    );
+    for folder in entries(&root.join("examples"))? {
         write_system(&mut out, &folder)?;
     }
     out.push_str(

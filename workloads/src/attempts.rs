@@ -13,8 +13,24 @@ use crate::mismatch::wrapped_result;
 /// A checker that sees one operation for all attempts of a request.
 pub(crate) struct Merged {
     pub(crate) checker: Box<dyn Checker>,
-    /// The functions whose attempts are merged.
-    pub(crate) functions: &'static [&'static str],
+    pub(crate) requests: Requests,
+}
+
+/// The field of an input that identifies a request of the user's own operations.
+pub(crate) const REQUEST_ID: &str = "request_id";
+
+/// Whether an operation of the user's own names its request.
+pub(crate) fn has_request_id(op: &Operation<'_>) -> bool {
+    !op.input()[REQUEST_ID].is_null()
+}
+
+/// The operations whose attempts are merged.
+#[derive(Clone, Copy)]
+pub(crate) enum Requests {
+    /// Those of these functions.
+    Of(&'static [&'static str]),
+    /// Those whose input has a [`REQUEST_ID`].
+    WithId,
 }
 
 /// The first attempt of a request whose outcome is still unknown.
@@ -25,18 +41,24 @@ struct Unresolved {
 }
 
 struct Attempts {
-    functions: &'static [&'static str],
+    merged: Requests,
     /// `None` once the request is acknowledged.
     requests: HashMap<String, Option<Box<Unresolved>>>,
 }
 
 impl Attempts {
     fn take(&mut self, op: &Operation<'_>, emit: &mut dyn FnMut(&Operation<'_>)) {
+        // The user's own results have no mismatches, whatever their fields are called.
         let unwrapped = op
             .complete
+            .filter(|_| matches!(self.merged, Requests::Of(_)))
             .and_then(|end| Some(Event { value: wrapped_result(&end.value)?.clone(), ..end.clone() }));
         let op = Operation { complete: unwrapped.as_ref().or(op.complete), ..*op };
-        if !self.functions.contains(&op.f()) {
+        let is_request = match self.merged {
+            Requests::Of(functions) => functions.contains(&op.f()),
+            Requests::WithId => has_request_id(&op),
+        };
+        if !is_request {
             return emit(&op);
         }
         let request = format!("{} {:?} {}", op.f(), op.key(), op.input());
@@ -80,7 +102,7 @@ impl Attempts {
 
 impl Merged {
     fn attempts(&self) -> Attempts {
-        Attempts { functions: self.functions, requests: HashMap::new() }
+        Attempts { merged: self.requests, requests: HashMap::new() }
     }
 }
 
@@ -93,7 +115,7 @@ impl Checker for Merged {
         if let Some(intake) = self.intake() {
             return ordeal_core::check_operations(self.name(), intake, history);
         }
-        if self.functions.is_empty()
+        if matches!(self.requests, Requests::Of([]))
             && history.events.iter().all(|event| wrapped_result(&event.value).is_none())
         {
             return self.checker.check(history);

@@ -42,7 +42,8 @@ pub(crate) fn or_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>
     Option::deserialize(from).map(Option::unwrap_or_default)
 }
 
-fn restore_integers(value: &mut Value) {
+/// Replaces `45.0` with `45`, at any depth.
+pub(crate) fn restore_integers(value: &mut Value) {
     match value {
         Value::Number(number) => {
             if let Some(whole) = number.as_f64().filter(|n| n.fract() == 0.0 && n.abs() < INEXACT_MIN) {

@@ -1,10 +1,11 @@
 //! Hand-written histories for the tests of checkers.
 
+use std::collections::BTreeSet;
 use std::panic::Location;
 use std::path::Path;
 
 use ordeal_checkers::wording::first_sentence;
-use ordeal_core::{Checker, Finding, History, Verdict};
+use ordeal_core::{Checker, Finding, History, Plan, Verdict, Workload};
 use serde_json::{Value, json};
 
 /// An operation in a hand-written history.
@@ -107,3 +108,35 @@ pub(crate) fn found(name: &str) -> CheckResult {
 }
 
 pub(crate) const VALID: CheckResult = (Verdict::Valid, vec![]);
+
+/// An operation of 5 ms: its start, node, function, key, input, outcome and output.
+pub(crate) type Line = (u64, &'static str, &'static str, Option<&'static str>, Value, &'static str, Value);
+
+/// The anomalies that the checkers of a workload find in these operations and events. The final reads begin at 900 ms.
+#[track_caller]
+pub(crate) fn anomalies(
+    workload: &dyn Workload,
+    plan: &Plan,
+    lines: &[Line],
+    mut others: Vec<Value>,
+) -> Vec<String> {
+    let written = lines.iter().map(|(from, node, f, key, input, kind, output)| Written {
+        process: *from,
+        node,
+        f,
+        key: *key,
+        input,
+        ms: (*from, from + 5),
+        kind,
+        output,
+    });
+    others.push(phase(900, "final-reads"));
+    let (history, mut names) = (history(written, others), BTreeSet::new());
+    for checker in workload.checkers(plan) {
+        let finding = checker.check(&history);
+        says_what_is_wrong(&finding);
+        assert_ne!(finding.verdict, Verdict::Unknown, "{}: {}", finding.checker, finding.summary);
+        names.extend(finding.anomalies.into_iter().map(|anomaly| anomaly.name));
+    }
+    names.into_iter().collect()
+}

@@ -47,6 +47,8 @@ pub(crate) const SKEW: Setting = Setting {
 /// The probability that the next operation uses the same key as the previous one. Bursts of concurrent operations on
 /// one key provoke races.
 const STAY: f64 = 0.75;
+/// In the loads of applications, the share of operations that begin together with the previous one.
+pub(crate) const SIMULTANEOUS: f64 = 0.5;
 /// With `mix=reads`, the share of its turns in which a client that writes only reads.
 const EXTRA_READS: f64 = 0.75;
 

@@ -29,6 +29,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use crate::body::parse;
+use crate::forward;
 
 /// The timeout for connecting. It is far below the kernel's first SYN retransmission (1 s): a SYN lost while a link
 /// comes up must not cost a second.
@@ -233,6 +234,10 @@ impl HttpClient {
     /// # Errors
     /// If no complete response arrived.
     pub async fn send(&mut self, method: Method, path: &str, body: Vec<u8>) -> Result<Reply, HttpError> {
+        if let Some(program) = forward::program() {
+            return Box::pin(async { program.lock().await.send(self.base, &method, path, &body).await })
+                .await;
+        }
         let response = self.transmit(method, path, body);
         #[cfg(test)]
         let response = crate::tests::tape::intercept(path, response);

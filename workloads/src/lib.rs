@@ -3,7 +3,7 @@
 //! [`objects`] holds the standard objects, which most systems can serve. Each use case has a folder; its module defines
 //! the operations and their conversion from and to [`ordeal_core::Op`], the generators, the client of the HTTP
 //! contract, and the list of checkers. [`WORKLOADS`] is the registry that the help texts, `ordeal list` and the tests
-//! use.
+//! use. A manifest can declare [`custom`] operations instead, with a [`model`] as a program.
 
 /// The methods of [`Workload`] that name and describe it, from the constants of its module.
 macro_rules! named_by_constants {
@@ -33,19 +33,27 @@ macro_rules! configured_by {
 
 pub mod accounts;
 mod adapter;
+mod amount;
 mod attempts;
 mod body;
+pub mod business;
 mod catching_up;
 pub mod claims;
 pub mod command;
+pub mod custom;
 mod draw;
+mod fixed;
+pub mod forward;
 pub mod http;
 pub mod inventory;
 pub mod iot;
 mod mismatch;
+pub mod model;
 pub mod objects;
 pub mod orders;
 pub mod patients;
+mod program;
+mod projected;
 mod real_time;
 mod report;
 mod responses;
@@ -61,6 +69,7 @@ use ordeal_core::{Client, Op, Workload};
 
 pub use objects::register;
 use objects::{Call, append, bank, counter, echo, ids, jobs, lease, lock, log, queue, set, watch, wr};
+pub use program::Program;
 
 /// A workload in the registry.
 pub struct Entry {

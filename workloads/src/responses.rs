@@ -12,7 +12,7 @@ use ordeal_checkers::format::{count, quoted};
 use ordeal_core::{Checker, Finding, Intake, Operation};
 use serde_json::Value;
 
-use crate::attempts::Merged;
+use crate::attempts::{Merged, Requests};
 use crate::mismatch::{Mismatch, wrapped_result};
 use crate::report::{Report, anomaly, answered, which};
 
@@ -31,7 +31,8 @@ pub(crate) fn with_shared_checkers(
     merged: &'static [&'static str],
     constants: Constants,
 ) -> Vec<Box<dyn Checker>> {
-    let own = own.into_iter().map(|checker| Box::new(Merged { checker, functions: merged }) as _);
+    let own =
+        own.into_iter().map(|checker| Box::new(Merged { checker, requests: Requests::Of(merged) }) as _);
     let shared: [Box<dyn Checker>; 2] = [Box::new(Responses(constants)), Box::new(Stats)];
     own.chain(shared).collect()
 }
@@ -41,7 +42,7 @@ pub(crate) fn response_to(request: &Value, output: &Value) -> Constant {
     (format!("the response to request {request}"), output.clone())
 }
 
-struct Responses(Constants);
+pub(crate) struct Responses(pub(crate) Constants);
 
 impl Checker for Responses {
     fn name(&self) -> String {

@@ -184,4 +184,12 @@ impl Generator for Retrying {
     fn may_go(&self, process: u64) -> bool {
         self.load.may_go(process)
     }
+
+    fn simultaneous(&self) -> f64 {
+        self.load.simultaneous()
+    }
+
+    fn failure(&self) -> Option<String> {
+        self.load.failure()
+    }
 }

@@ -199,7 +199,7 @@ impl Case<'_> {
         }
         let one = |&at: &u32| {
             let unknown = if self.cite(at).is_open() { " (outcome unknown)" } else { "" };
-            format!("{}{unknown}", self.asked(at).named(cut(&self.describe(at), SHORT / 2)))
+            format!("{}{unknown}", self.asked(at).named(cut(&self.describe(at), 2 * SHORT / core.len())))
         };
         if !core.is_empty() {
             let from_ns = core.iter().map(|&at| self.asked(at).from_ns).min().unwrap_or(0);

@@ -144,7 +144,8 @@ impl<M: Model> Object for Typed<'_, M> {
     }
 
     fn kept(&self, state: u32) -> String {
-        let text = format!("{:?}", self.kept.lock().unwrap_or_else(PoisonError::into_inner)[state as usize]);
+        let state = &self.kept.lock().unwrap_or_else(PoisonError::into_inner)[state as usize];
+        let text = self.model.describe_state(state).unwrap_or_else(|| format!("{state:?}"));
         // Shows `Some(x)` as `x`.
         let held = text.strip_prefix("Some(").and_then(|rest| rest.strip_suffix(')'));
         held.map(str::to_owned).unwrap_or(text)

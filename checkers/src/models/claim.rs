@@ -17,8 +17,8 @@ pub const ABOUT: About = About {
     about: "an insurance claim that two of three departments approve: submit, confirm, read",
 };
 
-/// The departments.
-const DEPARTMENTS: [&str; 3] = ["finance", "policyholder", "approval"];
+/// The departments, in the order of [`Verdicts`].
+pub const DEPARTMENTS: [&str; 3] = ["finance", "policyholder", "approval"];
 
 /// The model.
 #[derive(Clone, Copy, Debug, Default)]
@@ -150,6 +150,15 @@ impl Model for Claim {
             (None, ClaimAction::Read) => format!("{action}: no such claim"),
             (None, _) => action,
         }
+    }
+
+    fn describe_state(&self, state: &Verdicts) -> Option<String> {
+        let Some(verdicts) = state else { return Some("no claim".to_owned()) };
+        let given = DEPARTMENTS.iter().zip(verdicts).filter_map(|(name, agrees)| {
+            Some(format!("{name} {}", if (*agrees)? { "agreed" } else { "disagreed" }))
+        });
+        let given: Vec<String> = given.collect();
+        Some(if given.is_empty() { "no department has voted".to_owned() } else { given.join(", ") })
     }
 
     fn reads_only(&self, call: &ClaimCall) -> bool {

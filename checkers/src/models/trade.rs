@@ -70,6 +70,19 @@ fn seen(answer: &Value) -> Result<Option<TradeState>, String> {
     Ok(Some(TradeState { status, details: details(answer) }))
 }
 
+/// The details that are known, each after a comma.
+fn named(details: &[Atom; 3]) -> String {
+    let known = DETAILS.iter().zip(details).filter(|(_, value)| !value.is_null());
+    known.map(|(name, value)| format!(", {name} {value}")).collect()
+}
+
+fn in_words(trade: Option<&TradeState>) -> String {
+    match trade {
+        Some(trade) => format!("{:?}", trade.status).to_lowercase() + &named(&trade.details),
+        None => "no such trade".to_owned(),
+    }
+}
+
 impl Model for Trade {
     type State = Option<TradeState>;
     type Call = TradeCall;
@@ -118,18 +131,15 @@ impl Model for Trade {
     }
 
     fn describe(&self, call: &TradeCall) -> String {
-        let named = |details: &[Atom; 3]| {
-            let known = DETAILS.iter().zip(details).filter(|(_, value)| !value.is_null());
-            known.map(|(name, value)| format!(", {name} {value}")).collect::<String>()
-        };
         match call {
             TradeCall::Submit(details, _) => format!("submit{}", named(details)),
             TradeCall::Settle => "settle".to_owned(),
-            TradeCall::Read(None) => "read: no such trade".to_owned(),
-            TradeCall::Read(Some(seen)) => {
-                format!("read: {}{}", format!("{:?}", seen.status).to_lowercase(), named(&seen.details))
-            }
+            TradeCall::Read(seen) => format!("read: {}", in_words(seen.as_ref())),
         }
+    }
+
+    fn describe_state(&self, state: &Self::State) -> Option<String> {
+        Some(in_words(state.as_ref()))
     }
 
     /// A read that finds the trade confirmed may itself reveal the confirmation, and so changes the state.

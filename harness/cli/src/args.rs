@@ -156,7 +156,8 @@ pub(crate) enum NewCommand {
     Target {
         /// The folder, which must not exist; its last part becomes the system's name
         folder: PathBuf,
-        /// Start from a system that ships with Ordeal instead of the small service (see `ordeal list targets`)
+        /// Start from `shop` (an application with its own operations), `sqlite` (an embedded store), or a system that
+        /// ships with Ordeal (see `ordeal list targets`), instead of the small service
         #[arg(long, value_name = "SYSTEM")]
         from: Option<String>,
     },

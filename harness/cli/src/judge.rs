@@ -3,11 +3,12 @@
 use std::fs::File;
 use std::io::Write;
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::Context;
-use ordeal_core::{Limits, VERDICT_VERSION, VerdictFile};
+use ordeal_core::{Limits, Plan, VERDICT_VERSION, VerdictFile, Workload};
 use ordeal_judge::{OPTIONS, RunJudged};
-use ordeal_planner::find_workload;
+use ordeal_planner::workload_of_run;
 use ordeal_runner::RunDir;
 
 use crate::exit::UsageError;
@@ -16,12 +17,21 @@ use crate::progress::Watcher;
 use crate::resolve::read_plan;
 use crate::terminal::warn;
 
-/// Judges a run directory, and shows the progress.
+/// Judges a run directory, and shows the progress. It starts no program.
 pub(crate) fn judge_run(dir: &RunDir, limits: &Limits) -> anyhow::Result<RunJudged> {
+    judge_run_by(dir, limits, |plan| Ok(workload_of_run(dir, plan, None)?))
+}
+
+/// The same, with the workload that this function chooses.
+pub(crate) fn judge_run_by(
+    dir: &RunDir,
+    limits: &Limits,
+    workload: impl FnOnce(&Plan) -> anyhow::Result<Arc<dyn Workload>>,
+) -> anyhow::Result<RunJudged> {
     let path = dir.history();
     let (reader, reading) = file::open_watched(&path, &OPTIONS)?;
     let plan = read_plan(&dir.plan())?;
-    let workload = find_workload(&plan.workload)?;
+    let workload = workload(&plan)?;
     let watcher = Watcher::judging(reading);
     let judged = ordeal_judge::judge_run(dir, plan, &*workload, reader, limits);
     watcher.finish();

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use nix::sys::resource::{Resource, getrlimit};
-use ordeal_core::{Limits, Plan};
+use ordeal_core::{Limits, Plan, Workload};
 use ordeal_judge::RunJudged;
 use ordeal_planner::Resolved;
 use ordeal_runner::RunDir;
@@ -27,6 +28,7 @@ static JUDGING: AtomicBool = AtomicBool::new(false);
 pub(crate) struct Recording<'a> {
     pub(crate) dir: RunDir,
     args: &'a ClusterArgs,
+    workload: Arc<dyn Workload>,
 }
 
 impl<'a> Recording<'a> {
@@ -39,6 +41,7 @@ impl<'a> Recording<'a> {
             }
             _ => {}
         }
+        resolved.workload.try_programs(&resolved.plan).map_err(UsageError)?;
         let (dir, plan) = (create_dir(args.out.as_deref(), resolved)?, &resolved.plan);
         std::fs::write(dir.plan(), plan.to_json()).with_context(|| dir.plan().display().to_string())?;
         let (target, at) = (resolved.target.name(), dir.path().display());
@@ -50,7 +53,7 @@ impl<'a> Recording<'a> {
         for (why, faults) in without {
             eprint(&format!("ordeal: without {}: {why}", faults.join(", ")));
         }
-        Ok(Recording { dir, args })
+        Ok(Recording { dir, args, workload: Arc::clone(&resolved.workload) })
     }
 
     /// Enters the sandbox, if the target needs one. Outside, it returns the exit code of the inside once that has ended.
@@ -107,9 +110,9 @@ impl<'a> Recording<'a> {
     ) -> anyhow::Result<RunJudged> {
         // Checked on another thread, while the runtime listens for Ctrl-C.
         JUDGING.store(true, Ordering::Relaxed);
-        let dir = self.dir.clone();
-        let judged =
-            runtime.block_on(runtime.spawn_blocking(move || judge::judge_run(&dir, &Limits::default())));
+        let (dir, workload) = (self.dir.clone(), Arc::clone(&self.workload));
+        let judge = move || judge::judge_run_by(&dir, &Limits::default(), |_| Ok(workload));
+        let judged = runtime.block_on(runtime.spawn_blocking(judge));
         let judged = judged.context("the checkers panicked")??;
         judge::save(&self.dir, &judged);
         show(&judged)?;

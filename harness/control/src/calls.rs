@@ -195,6 +195,7 @@ impl Context {
     }
 
     async fn check(&self) -> Reply {
+        self.cluster.record_assertions().await;
         self.cluster.journal().flush().await.map_err(|e| CallError::from(RunError::from(e)))?;
         let cluster = Arc::clone(&self.cluster);
         let found =

@@ -12,6 +12,7 @@
 //! target without processes, correct or with a planted bug, for tests of the harness itself.
 
 pub mod arguments;
+pub mod assertions;
 mod checker;
 mod compat;
 mod effects;

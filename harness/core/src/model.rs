@@ -47,6 +47,12 @@ pub trait Model: Send + Sync {
     /// A short description for people, e.g. `write 3`.
     fn describe(&self, call: &Self::Call) -> String;
 
+    /// A state in words; `None`: its `Debug` form is clear enough.
+    fn describe_state(&self, state: &Self::State) -> Option<String> {
+        let _ = state;
+        None
+    }
+
     /// The independent part of the object that the call works on, e.g. one element of a set. Calls on different parts
     /// must never influence one another. Part 0 stands for the whole object: if any call returns it, the parts are not
     /// checked separately.

@@ -113,6 +113,21 @@ impl Plan {
     /// The name of the promise that says for which faults of a load command the cluster is prepared.
     pub const PREPARE: &'static str = "prepare";
 
+    /// The name of the promise that lists the checks that only have to hold eventually, as `NAME=MS,NAME=MS`.
+    pub const WITHIN_MS: &'static str = "within-ms";
+
+    /// How long after the healing this check may still fail, if it only has to hold eventually.
+    pub fn within_ms(&self, check: &Check) -> Option<u64> {
+        let times = self.promise.get(Plan::WITHIN_MS).filter(|_| check.when == CheckTime::Healed)?;
+        times.rsplit(',').find_map(|time| time.strip_prefix(&check.name)?.strip_prefix('=')?.parse().ok())
+    }
+
+    /// Lets the check of this name fail for this long after the healing.
+    pub fn set_within_ms(&mut self, check: &str, ms: u64) {
+        let times = self.promise.entry(Plan::WITHIN_MS.to_owned()).or_default();
+        *times += &format!("{}{check}={ms}", if times.is_empty() { "" } else { "," });
+    }
+
     /// Whether nodes other than the primary refuse clients.
     pub fn only_primary_answers(&self) -> bool {
         self.promise.get(Plan::ANSWERS).is_some_and(|nodes| nodes == "primary")

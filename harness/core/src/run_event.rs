@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
+use crate::assertions::Assertion;
 use crate::{Condition, Event, EventKind, Process, Topology};
 
 /// An observation of the runner. In a history, it belongs to the process `nemesis`.
@@ -15,6 +16,10 @@ use crate::{Condition, Event, EventKind, Process, Topology};
 pub enum RunEvent {
     /// The roles of the nodes. It directly follows the start of the run, if the target has roles or routing clients.
     Topology(Topology),
+    /// The [declaration](crate::Workload::declaration) of the workload, if it has one. It comes next.
+    Workload(Value),
+    /// An assertion in a program of the run was declared, or had this result for the first time.
+    Assertion(Assertion),
     /// A person or a test has driven the cluster instead of a plan, and is done.
     SessionEnded {
         /// The command that did so, if there was one.

@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use crate::{ActionPart, BoxFuture, ClusterSpec, Home, Launch, NodeSpec, Op, Outcome, Role, Topology};
+use crate::{
+    ActionPart, BoxFuture, ClusterSpec, Home, Launch, NodeSpec, Op, Outcome, Role, Topology, Workload,
+};
 
 /// Environment variables that programs in the sandbox must not inherit, because no proxy can be reached from there.
 pub const PROXY_VARIABLES: [&str; 7] =
@@ -156,6 +158,14 @@ pub trait Target: Send + Sync {
     /// # Errors
     /// If the target does not support the workload.
     fn client(&self, workload: &str, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError>;
+
+    /// The same, for targets that use a workload's [own client](Workload::http_client).
+    ///
+    /// # Errors
+    /// As [`Target::client`].
+    fn client_for(&self, workload: &dyn Workload, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
+        self.client(workload.name(), node)
+    }
 
     /// Support for naming the primary, for systems that have one.
     fn primary(&self) -> Option<&dyn Primary> {

@@ -1,8 +1,10 @@
 //! Workloads: which operations clients send to a system, and which checkers examine the history.
 
+use std::net::SocketAddr;
+
 use serde_json::Value;
 
-use crate::{Checker, Event, Generator, Op, Plan};
+use crate::{Checker, Client, Event, Generator, Op, Plan};
 
 /// A guarantee of the system that the user can configure, e.g. the isolation level.
 #[derive(Clone, Copy, Debug)]
@@ -109,6 +111,25 @@ pub trait Workload: Send + Sync {
 
     /// The default faults, in the syntax of `--faults`; `None` if the workload has no preference.
     fn usual_faults(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// For a workload that the user has declared: what a run must record, so that it can be checked without the
+    /// declaration.
+    fn declaration(&self) -> Option<Value> {
+        None
+    }
+
+    /// Starts the user's programs that it needs, and tries them, so that a mistake shows before the system starts.
+    ///
+    /// # Errors
+    /// Which program has failed, and how.
+    fn try_programs(&self, _plan: &Plan) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// For a variant of a use case: the HTTP client of the node at `base`, in place of the usual one for its name.
+    fn http_client(&self, _base: SocketAddr) -> Option<Box<dyn Client>> {
         None
     }
 }

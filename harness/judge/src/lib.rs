@@ -2,6 +2,7 @@
 //!
 //! The input is a history, or the directory of a run; nothing is written.
 
+mod assertions;
 mod availability;
 mod checking;
 mod client_exits;
@@ -18,6 +19,7 @@ mod session;
 mod stalls;
 mod surplus;
 
+pub use assertions::assertion_coverage;
 pub use availability::AVAILABILITY;
 pub use checking::check_all;
 pub use coverage::note_untried;

@@ -14,7 +14,7 @@ use crate::client_exits::ClientExits;
 use crate::coverage::Coverage;
 use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
-use crate::{end_state, logs, panics, session, stalls, surplus};
+use crate::{assertions, end_state, logs, panics, session, stalls, surplus};
 
 /// The finding about a run that did not reach its end.
 pub const COMPLETE: &str = "complete";
@@ -151,6 +151,7 @@ fn find(
         findings.insert(0, surplus);
     }
     findings.retain(|finding| !UnknownOperations::is_silent(finding) && !ClientExits::is_silent(finding));
+    findings.extend(assertions::finding(&file.history));
     findings.push(panics::in_logs(dir, plan, &file.history));
     // In a session, the plan's load command only serves to repeat the faults.
     let saved = ordeal_runner::checks::saved(plan, dir).into_iter();

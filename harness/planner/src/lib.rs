@@ -12,11 +12,13 @@ mod resolve;
 mod scratch;
 mod settings;
 mod systems;
+mod workloads;
 
 pub use error::PlanError;
 pub use on_request::{FaultParser, plan_of_session};
 pub use plan_file::{CLIENTS_MAX, KEYS_MAX, NODES_MAX, RATE_MAX, RATE_MIN, TIME_MS_MAX, read_plan};
 pub use request::{Concurrency, RunRequest, Upgrade};
-pub use resolve::{OP_TIMEOUT_MS, Resolved, check_promise, draw_seed, find_workload, resolve};
+pub use resolve::{OP_TIMEOUT_MS, Resolved, check_promise, draw_seed, resolve};
 pub use scratch::Scratch;
 pub use systems::{first_launch, this_program, version_option};
+pub use workloads::{find_workload, workload_of, workload_of_run};

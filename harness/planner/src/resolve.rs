@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ordeal_core::{Check, CheckTime, Fault, Plan, Promise, Target, Workload, names};
+use ordeal_core::{Check, CheckTime, Fault, Plan, Promise, Target, Workload};
 use ordeal_nemesis::{Clause, When};
 use ordeal_runner::{Progress, RunConfig, RunDir};
 use ordeal_targets::manifest::Manifest;
@@ -18,7 +18,7 @@ use crate::plan_file::{TIME_MS_MAX, check_ranges};
 use crate::systems::{System, build_target, find_target};
 use crate::{
     CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, RunRequest, Scratch, first_launch, moved, on_request,
-    read_plan, settings, this_program,
+    read_plan, settings, this_program, workload_of,
 };
 
 /// The default number of clients: enough for concurrent operations on one key. Every second client only reads.
@@ -33,6 +33,22 @@ const EXTRA: Promise = Promise {
     check: |text| match text.parse::<u64>() {
         Ok(0..=TIME_MS_MAX) => Ok(()),
         _ => Err(format!("expected a number of milliseconds, up to a week, not `{text}`")),
+    },
+};
+
+/// Another one.
+const WITHIN: Promise = Promise {
+    name: Plan::WITHIN_MS,
+    about: "for how long after the healing each of these checks may still fail",
+    default: "",
+    check: |text| {
+        let ms = |time: &str| time.split_once('=').and_then(|(_, ms)| ms.parse::<u64>().ok());
+        match text.split(',').all(|time| ms(time).is_some_and(|ms| ms <= TIME_MS_MAX)) {
+            true => Ok(()),
+            false => Err(format!(
+                "expected CHECK=MILLISECONDS, up to a week, with commas between them, not `{text}`"
+            )),
+        }
     },
 };
 
@@ -112,7 +128,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
             "--latency and --topology are for Maelstrom's nodes; for the latency of others, use --regions",
         );
     }
-    let workload = find_workload(&plan.workload)?;
+    let workload = workload_of(&plan, system.manifest())?;
     check_promise(&*workload, &plan.promise)?;
     let (target, files) = build_target(system, &plan)?;
     if let Some(clients) = request.concurrency.or((!has_clients).then_some(CLIENTS)) {
@@ -179,7 +195,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
             return invalid("name a system with --target, or a workload that has a reference target");
         }
     };
-    let asks = find_workload(&workload)?;
+    let asks = workload_of(&Plan::nothing(&workload, ""), system.as_ref().and_then(System::manifest))?;
     let system = match (system, ordeal_targets::default_target(&workload)) {
         (Some(system), _) => system,
         (None, Some(entry)) => System::Known(entry),
@@ -218,6 +234,9 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         checks,
         ..Plan::nothing(&workload, target)
     };
+    for (check, ms) in system.manifest().into_iter().flat_map(Manifest::eventual_checks) {
+        plan.set_within_ms(check, ms);
+    }
     if let Some(script) = &request.load {
         plan.checks.insert(0, load_command(script)?);
     }
@@ -286,7 +305,7 @@ fn reread(
         plan.joining = request.join.map_or(plan.joining, usize::from);
         return Ok((plan, system, None));
     }
-    let workload = find_workload(&plan.workload)?;
+    let workload = workload_of(&plan, system.manifest())?;
     let asked = asked_faults(request, &*workload, &system, &plan)?;
     plan.joining = joining(request, &asked, system.joining(), plan.duration_ms)?;
     Ok((plan, system, Some(asked)))
@@ -298,8 +317,12 @@ fn reread(
 /// The promise that is wrong.
 pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>) -> Result<(), PlanError> {
     for (name, value) in promise {
-        let mut known =
-            workload.promises().iter().chain([&ordeal_judge::AVAILABILITY, &ordeal_judge::DAMAGE, &EXTRA]);
+        let mut known = workload.promises().iter().chain([
+            &ordeal_judge::AVAILABILITY,
+            &ordeal_judge::DAMAGE,
+            &EXTRA,
+            &WITHIN,
+        ]);
         let Some(known) = known.find(|promise| promise.name == name) else {
             let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();
             let all = if all.is_empty() { "none".to_owned() } else { all.join(", ") };
@@ -321,22 +344,6 @@ pub(crate) fn load_command(script: &str) -> Result<Check, PlanError> {
     let run = "cd \"$1\" && exec >&2 && trap : TERM && eval \"$2\"";
     let command = ["/bin/sh", "-c", run, Plan::LOAD, &folder, script].map(str::to_owned).to_vec();
     Ok(Check { name: Plan::LOAD.to_owned(), command, when: CheckTime::Load })
-}
-
-/// The workload of this name.
-///
-/// # Errors
-/// If there is none.
-pub fn find_workload(name: &str) -> Result<Arc<dyn Workload>, PlanError> {
-    match ordeal_workloads::find(name) {
-        Some(entry) => Ok(Arc::from((entry.build)())),
-        None if name == Plan::COMMAND => Ok(Arc::new(ordeal_workloads::command::Command)),
-        None => {
-            let known: Vec<_> = ordeal_workloads::WORKLOADS.iter().map(|w| w.name).collect();
-            let meant = names::meant(name, known.iter().copied());
-            invalid(format!("there is no workload `{name}`{meant}; there are: {}", known.join(", ")))
-        }
-    }
 }
 
 /// A seed for a run that was given none.

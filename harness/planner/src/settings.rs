@@ -32,7 +32,9 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
     if request.duration.is_some() {
         plan.promise.remove(Plan::EXTRA_MS);
     }
-    plan.promise.extend(pairs("--promise", &request.promise)?);
+    let mut promises = pairs("--promise", &request.promise)?;
+    let times = promises.remove(Plan::WITHIN_MS);
+    plan.promise.extend(promises);
     if request.consistency_models.as_ref().is_some_and(|levels| levels.contains(',')) {
         return invalid(
             "--consistency-models: name only the strongest level, which includes the weaker ones",
@@ -54,10 +56,22 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
     plan.max_outage_ms = request.max_outage.map(|limit| limit.as_millis() as u64).or(plan.max_outage_ms);
     plan.seed = request.seed.unwrap_or(plan.seed);
     for text in &request.check {
+        let (text, within_ms) = within(text)?;
+        let text = &text;
         // It replaces a check of the same name whose program is not on this machine.
         let name = own_check(text, &[]).name;
         plan.checks.retain(|check| check.name != name || crate::moved::missing_path(check).is_none());
-        plan.checks.push(own_check(text, &plan.checks));
+        let check = own_check(text, &plan.checks);
+        within_ms.inspect(|ms| plan.set_within_ms(&check.name, *ms));
+        plan.checks.push(check);
+    }
+    for time in times.iter().flat_map(|times| times.split(',')) {
+        let (name, ms) = time.split_once('=').unwrap_or((time, ""));
+        match (plan.checks.iter().any(|it| it.name == name && it.when == CheckTime::Healed), ms.parse()) {
+            (true, Ok(ms)) => plan.set_within_ms(name, ms),
+            (true, _) => return invalid(format!("`within-ms` takes CHECK=MILLISECONDS, not `{time}`")),
+            _ => return invalid(format!("`within-ms`: there is no check `{name}` of the healed system")),
+        }
     }
     ordeal_campaign::end_load_at(plan, ms(request.duration, plan.duration_ms));
     Ok(())
@@ -70,6 +84,17 @@ fn pairs(flag: &str, texts: &[String]) -> Result<BTreeMap<String, String>, PlanE
         None => invalid(format!("{flag} takes NAME=VALUE, not `{text}`")),
     };
     texts.iter().map(pair).collect()
+}
+
+/// Splits `within TIME: COMMAND` into a check of the healed system and its time. Other checks stay as they are.
+fn within(text: &str) -> Result<(String, Option<u64>), PlanError> {
+    let Some((time, command)) = text.strip_prefix("within ").and_then(|rest| rest.split_once(':')) else {
+        return Ok((text.to_owned(), None));
+    };
+    match ordeal_core::arguments::time_us(time.trim()) {
+        Some(us) => Ok((format!("healed:{command}"), Some(us.div_ceil(1_000)))),
+        None => invalid(format!("--check: `within` needs a duration like 15s, not `{time}`")),
+    }
 }
 
 /// Reads `[WHEN:]COMMAND`, a shell command. Its finding is named after the program, which is looked up here, because

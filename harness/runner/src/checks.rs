@@ -10,8 +10,9 @@
 //! Its finding is saved in the run directory, so that the run can be checked again without the program.
 //!
 //! A command that is itself the [load](Plan::load_command) need not follow this convention: any exit code but 0 is a
-//! violation, unless the command evidently could not run.
+//! violation, unless the command evidently could not run. Its anomalies must have the field `anomaly`.
 
+mod eventually;
 mod finding;
 mod not_run;
 mod output;
@@ -23,7 +24,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use ordeal_core::{Check, CheckTime, Finding, PROXY_VARIABLES, Plan, Verdict};
+use ordeal_core::{Check, CheckTime, Finding, PROXY_VARIABLES, Plan, Verdict, assertions};
 use tokio::process::Command;
 use tokio::sync::watch;
 
@@ -89,6 +90,11 @@ async fn run_with(
         for name in PROXY_VARIABLES {
             command.env_remove(name);
         }
+        // After the run, nothing records them.
+        if check.when != CheckTime::Run {
+            crate::assertions::prepare(&dir.checks())?;
+            command.envs(assertions::environment(&dir.checks(), &check.name));
+        }
         command
             .args(args)
             .current_dir(dir.path())
@@ -111,7 +117,7 @@ async fn run_with(
         return undecided(format!("cannot read the output of {program}"));
     };
     let pid = child.id().map(|pid| Pid::from_raw(pid as i32));
-    let ends = Output::collect(stdout, stderr, log, child.wait());
+    let ends = Output::collect(role, stdout, stderr, log, child.wait());
     tokio::pin!(ends);
     let told = async {
         let stopped = stop.wait_for(|stopped| *stopped);
@@ -155,7 +161,11 @@ pub(crate) async fn run_and_save_with(
     env: &[(String, String)],
     stop: watch::Receiver<bool>,
 ) {
-    let finding = run_with(check, Role::of(check, plan), dir, plan.all_nodes(), env, stop).await;
+    let attempt = || run_with(check, Role::of(check, plan), dir, plan.all_nodes(), env, stop.clone());
+    let finding = match plan.within_ms(check) {
+        Some(ms) => eventually::repeat(Duration::from_millis(ms), stop.clone(), attempt).await,
+        None => attempt().await,
+    };
     let saved = serde_json::to_string_pretty(&finding)
         .map_err(std::io::Error::other)
         .and_then(|text| std::fs::write(dir.checks().join(format!("{}.json", check.name)), text + "\n"));

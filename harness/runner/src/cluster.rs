@@ -12,7 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use ordeal_core::{
-    ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, NodeExit, NodeSpec, Target, Topology, names,
+    ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, NodeExit, NodeSpec, Target, Topology, assertions,
+    names,
 };
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
@@ -161,11 +162,16 @@ impl LocalCluster {
         }
         let node = &self.spec.nodes[index];
         let (target, version) = (self.versions.target(index), self.versions.name(index));
-        let launch = self.launch(index)?;
-        let needed = target.home(node, &self.spec).map_err(|e| e.to_string())?;
+        let mut launch = self.launch(index)?;
+        let mut needed = target.home(node, &self.spec).map_err(|e| e.to_string())?;
         let home = self.dir.node(&node.id);
         let fail = |what: &str, e: std::io::Error| format!("{}: cannot {what}: {e}", node.id);
         std::fs::create_dir_all(&node.data_dir).map_err(|e| fail("create its data directory", e))?;
+        crate::assertions::prepare(&home).map_err(|e| fail("create the folder for its assertions", e))?;
+        for launch in needed.before.iter_mut().chain(&mut needed.beside).chain([&mut launch]) {
+            // First, so that the target's own variables win.
+            launch.env.splice(..0, assertions::environment(&home, "node"));
+        }
         let log = |name: &str| std::fs::OpenOptions::new().create(true).append(true).open(home.join(name));
         let (stdout, stderr) =
             (log("stdout.log").map_err(|e| fail("log", e))?, log("stderr.log").map_err(|e| fail("log", e))?);

@@ -26,7 +26,7 @@ pub enum RunError {
     /// Operations fail in a way that cannot be a state of the system, such as a wrong protocol.
     #[error(
         "{0}\n    The run was stopped before its load, because nothing can be tested like this. See the operation's form \
-         in `ordeal list workloads`, and the system's output in nodes/."
+         in workloads/README.md or in the contract of the use case, and the system's output in nodes/."
     )]
     NoContact(String),
     /// A fault could not be prepared.
@@ -161,6 +161,7 @@ impl From<LoadError> for RunError {
             LoadError::Target(e) => RunError::Target(e),
             LoadError::Panic(e) => RunError::Harness(e),
             LoadError::NoContact(e) => RunError::NoContact(e),
+            LoadError::Generator(e) => RunError::Plan(e),
         }
     }
 }

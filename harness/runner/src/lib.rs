@@ -13,6 +13,7 @@
 //! checks/          the findings of the user's own checks
 //! ```
 
+mod assertions;
 mod backoff;
 pub mod checks;
 mod cluster;

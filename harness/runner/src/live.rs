@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use ordeal_core::{
-    BoxFuture, CheckTime, Cluster, ClusterSpec, HarnessEvent, Phase, Plan, RunEvent, Topology,
+    BoxFuture, Check, CheckTime, Cluster, ClusterSpec, HarnessEvent, Phase, Plan, RunEvent, Topology,
 };
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 use tokio::task::JoinSet;
@@ -23,6 +23,7 @@ use tokio::time::Instant;
 pub use self::exec::CommandOutput;
 pub use self::faults::{Healed, Injected};
 pub use self::status::{NodeState, NodeStatus};
+use crate::assertions::Follower;
 use crate::cluster::{Standing, cluster_spec};
 use crate::drive::Driver;
 use crate::load::{Clients, Source};
@@ -41,6 +42,7 @@ pub struct LiveCluster {
     journal: Journal,
     /// The recorder, with the tasks that record stalls and the growth of logs.
     recording: Mutex<Option<(Recorder, JoinSet<()>)>>,
+    assertions: Arc<tokio::sync::Mutex<Follower>>,
     /// `None` for a target without processes.
     pub(crate) driver: Option<Driver>,
     clients: Arc<Clients>,
@@ -80,11 +82,16 @@ impl LiveCluster {
             if topology != Topology::default() {
                 journal.record(RunEvent::Topology(topology.clone()).at(journal.now())).await?;
             }
+            if let Some(declaration) = config.workload.declaration() {
+                journal.record(RunEvent::Workload(declaration).at(journal.now())).await?;
+            }
             let spec = cluster_spec(config.plan.nodes, config.plan.joining, &config.dir);
             let standing = Standing::of(&spec);
             let driver = lifecycle::build(&config, &spec, &journal, &standing)?;
             let (mut tasks, stalls) = (JoinSet::new(), journal.clone());
-            let nodes = spec.nodes.iter().map(|node| node.id.clone()).collect();
+            let nodes: Vec<String> = spec.nodes.iter().map(|node| node.id.clone()).collect();
+            let assertions = Follower::new(journal.clone(), &config.dir, &nodes);
+            tasks.spawn(Follower::watch(Arc::clone(&assertions)));
             tasks.spawn(logs::watch(
                 journal.clone(),
                 config.dir.clone(),
@@ -102,6 +109,7 @@ impl LiveCluster {
                 workload_plan,
                 journal,
                 recording: Mutex::new(Some((recorder, tasks))),
+                assertions,
                 driver,
                 load: load::LoadState::default(),
                 load_ended: watch::Sender::new(None),
@@ -187,7 +195,8 @@ impl LiveCluster {
                     // The history gets the last change of primary.
                     driver.cluster.primaries().await;
                 }
-                end_state::observe(self, &unready).await?;
+                let eventual = self.run_those(|check| self.config.plan.within_ms(check).is_some(), interrupt);
+                tokio::join!(end_state::observe(self, &unready), eventual).0?;
             }
             if *interrupt.borrow() {
                 return Ok(self.journal.note(&HarnessEvent::Interrupted).await?);
@@ -227,6 +236,7 @@ impl LiveCluster {
             // Tells checkers that this history is incomplete.
             let _ = self.journal.note(&HarnessEvent::Failed(error.to_string())).await;
         }
+        self.record_assertions().await;
         let _ = self.enter(Phase::Stop).await;
         let left = match &self.driver {
             Some(driver) => lifecycle::stop(&self.config, &driver.cluster).await,
@@ -235,17 +245,31 @@ impl LiveCluster {
         let recording = self.recording.lock().unwrap_or_else(PoisonError::into_inner).take();
         let (recorder, mut tasks) = recording.ok_or_else(|| RunError::Harness("stopped twice".to_owned()))?;
         tasks.shutdown().await;
+        self.assertions.lock().await.tidy();
         let closed = tokio::time::timeout(FINISH, recorder.close()).await;
         outcome?;
         let events = closed.map_err(|_| RunError::Harness("the recorder did not end".to_owned()))??;
         Ok((Summary { events, totals: self.config.progress.totals() }, left))
     }
 
-    /// Runs the user's checks for this stage, concurrently, until they exit or `stop` becomes true.
+    /// Records the assertions that programs have reported so far. Otherwise they reach the history a moment later.
+    pub async fn record_assertions(&self) {
+        self.assertions.lock().await.catch_up().await;
+    }
+
+    /// Runs the user's checks for this stage, concurrently, until they exit or `stop` becomes true. Those that only have
+    /// to hold eventually are not among them, because their time runs from the healing.
     pub async fn run_checks(&self, when: CheckTime, stop: &watch::Receiver<bool>) {
+        let plan = &self.config.plan;
+        let is_due = |check: &Check| {
+            check.when == when && Some(check) != plan.load_command() && plan.within_ms(check).is_none()
+        };
+        self.run_those(is_due, stop).await;
+    }
+
+    async fn run_those(&self, is_due: impl Fn(&Check) -> bool, stop: &watch::Receiver<bool>) {
         let RunConfig { plan, dir, .. } = &self.config;
-        let due =
-            plan.checks.iter().filter(|check| check.when == when && Some(*check) != plan.load_command());
+        let due = plan.checks.iter().filter(|check| is_due(check));
         let mut running = JoinSet::new();
         for check in due {
             let (check, plan, dir, stop) = (check.clone(), plan.clone(), dir.clone(), stop.clone());

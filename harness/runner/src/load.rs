@@ -64,6 +64,8 @@ pub(crate) enum LoadError {
     /// Operations fail in a way that cannot be a state of the system.
     #[error("{0}")]
     NoContact(String),
+    #[error("{0}")]
+    Generator(String),
 }
 
 impl Clients {
@@ -113,7 +115,7 @@ impl Clients {
         let mut events = self.journal.subscribe(false);
         loop {
             tokio::select! {
-                ended = join_workers(&mut tasks) => return ended,
+                ended = join_workers(&mut tasks) => return ended.and_then(|()| source.check()),
                 event = events.recv() => {
                     if let Ok(event) = event && let Some(HarnessEvent::NodeStarted { .. }) = HarnessEvent::of(&event) {
                         source.observe(&event);
@@ -140,7 +142,7 @@ impl Clients {
 
     /// A new client for the node at this place.
     pub(crate) fn connect(&self, place: usize) -> Result<Box<dyn Client>, TargetError> {
-        self.target.client(self.workload.name(), &self.spec.nodes[self.serving[place]])
+        self.target.client_for(&*self.workload, &self.spec.nodes[self.serving[place]])
     }
 
     /// The node to which clients at this place send their requests; `None` if they choose it themselves.

@@ -4,10 +4,11 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Event, Topology};
+use ordeal_core::{Event, RunEvent, Topology};
+use serde_json::Value;
 
-/// The topology is within this many lines and bytes at the start of a history.
-const HEAD_LINES: usize = 2;
+/// The topology and the workload's declaration are within this many lines and bytes at the start of a history.
+const HEAD_LINES: usize = 3;
 const HEAD_BYTES: u64 = 1 << 20;
 
 /// A run directory.
@@ -54,9 +55,21 @@ impl RunDir {
 
     /// The topology that the history records. A history that cannot be read has none; its reader reports why.
     pub fn topology(&self) -> Topology {
-        let Ok(file) = File::open(self.history()) else { return Topology::default() };
+        Topology::of(&self.head())
+    }
+
+    /// The [declaration](ordeal_core::Workload::declaration) that the history records.
+    pub fn declaration(&self) -> Option<Value> {
+        self.head().iter().find_map(|event| match RunEvent::of(event)? {
+            RunEvent::Workload(declaration) => Some(declaration),
+            _ => None,
+        })
+    }
+
+    fn head(&self) -> Vec<Event> {
+        let Ok(file) = File::open(self.history()) else { return Vec::new() };
         let head = BufReader::new(file.take(HEAD_BYTES)).lines().take(HEAD_LINES).map_while(Result::ok);
-        Topology::of(&head.filter_map(|line| serde_json::from_str(&line).ok()).collect::<Vec<Event>>())
+        head.filter_map(|line| serde_json::from_str(&line).ok()).collect()
     }
 
     /// The verdict.

@@ -197,7 +197,7 @@ impl Relay {
         let (mut stdout, mut traffic) = (BufReader::new(stdout), Traffic::open(&self.id));
         while let Some(line) = next_line(&mut stdout)? {
             let line = wire::trimmed(&line);
-            if line.is_empty() {
+            if line.is_empty() || ordeal_core::assertions::is_notice(line) {
                 continue;
             }
             let mut message: Message<'_> = serde_json::from_slice(line).map_err(|e| {

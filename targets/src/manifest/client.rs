@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, CLIENT_EXITED, Client, Op, Outcome, PROXY_VARIABLES};
+use ordeal_core::{BoxFuture, CLIENT_EXITED, Client, Op, Outcome, PROXY_VARIABLES, assertions};
 use ordeal_workloads::objects::{Call, wire};
 use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -111,7 +111,7 @@ impl Running {
             }
         }
         let (mut stdout, mut line) = ((&mut self.stdout).take(LINE_BYTES_MAX), Vec::new());
-        while wire::trimmed(&line).is_empty() {
+        while wire::trimmed(&line).is_empty() || assertions::is_notice(&line) {
             line.clear();
             stdout.read_until(b'\n', &mut line).await.map_err(closed)?;
             if line.last() != Some(&b'\n') {
@@ -151,6 +151,8 @@ impl CommandClient {
 
     async fn ask(&mut self, op: &Op) -> Outcome {
         self.answered_by = None;
+        // The answer to a request that was cancelled would be taken for that of the next.
+        self.running.take_if(|running| running.busy);
         let running = match &mut self.running {
             Some(running) => running,
             none => match self.program.start() {

@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use ordeal_core::{
     Actions, BoxFuture, Client, ClusterSpec, Home, Launch, Membership, NodeSpec, Primary, Role, Target,
-    TargetError, Topology, Versions,
+    TargetError, Topology, Versions, Workload, assertions,
 };
-use ordeal_workloads::Entry;
+use ordeal_workloads::forward::Contract;
+use ordeal_workloads::{Entry, objects};
 use tokio::task::JoinSet;
 
 use super::client::{CommandClient, PROTOCOL, Program};
@@ -217,6 +218,42 @@ impl Described {
         }
     }
 
+    /// A client of a node. `http`: the client of the use case's contract, if it is not the usual one.
+    fn connect(
+        &self,
+        workload: &str,
+        http: Option<Box<dyn Client>>,
+        node: &NodeSpec,
+    ) -> Result<Box<dyn Client>, TargetError> {
+        let Some(entry) = self.served.iter().find(|entry| entry.name == workload) else {
+            return Err(crate::not_served(&self.manifest.name, workload, self.workloads()));
+        };
+        if let Some(maelstrom) = self.manifest.maelstrom.iter().find(|w| w.object == workload) {
+            let node = NodeSpec { id: self.maelstrom_name(node), ..node.clone() };
+            return Ok(Box::new(MaelstromClient::new(maelstrom, entry.calls, &node)));
+        }
+        let address = self.address(node);
+        let http = || match (http, entry.client) {
+            (Some(http), _) => http,
+            (None, Some(client)) => client(address),
+            (None, None) => objects::client(address, entry.calls),
+        };
+        let Some(command) = &self.of(node).client else { return Ok(http()) };
+        let (mut program, home) =
+            (self.harness_command(command, node, &self.cluster(node))?, ready::home(node));
+        program.env.push(("ORDEAL_WORKLOAD".to_owned(), workload.to_owned()));
+        program.env.extend(assertions::environment(home, assertions::CLIENT));
+        program.complaints = Some(home.join("clients.log"));
+        let contract = Contract::of(workload);
+        let client = CommandClient::new(Arc::new(program), contract.map_or(entry.calls, Contract::calls));
+        let client =
+            Box::new(client.in_run(self.conduct.at(home.to_owned())).routing(self.manifest.client_routes));
+        Ok(match contract {
+            Some(contract) => contract.forward(http(), address, client),
+            None => client,
+        })
+    }
+
     async fn is_ready(&self, node: &NodeSpec) -> Result<(), String> {
         let address = self.address(node);
         if !self.manifest.maelstrom.is_empty() {
@@ -326,25 +363,11 @@ impl Target for Described {
     }
 
     fn client(&self, workload: &str, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
-        let Some(entry) = self.served.iter().find(|entry| entry.name == workload) else {
-            return Err(crate::not_served(&self.manifest.name, workload, self.workloads()));
-        };
-        if let Some(maelstrom) = self.manifest.maelstrom.iter().find(|w| w.object == workload) {
-            let node = NodeSpec { id: self.maelstrom_name(node), ..node.clone() };
-            return Ok(Box::new(MaelstromClient::new(maelstrom, entry.calls, &node)));
-        }
-        if let Some(command) = &self.of(node).client {
-            let mut program = self.harness_command(command, node, &self.cluster(node))?;
-            program.env.push(("ORDEAL_WORKLOAD".to_owned(), workload.to_owned()));
-            program.complaints = Some(ready::home(node).join("clients.log"));
-            let conduct = self.conduct.at(ready::home(node).to_owned());
-            let client = CommandClient::new(Arc::new(program), entry.calls);
-            return Ok(Box::new(client.in_run(conduct).routing(self.manifest.client_routes)));
-        }
-        match entry.client {
-            Some(client) => Ok(client(self.address(node))),
-            None => Err(crate::not_served(&self.manifest.name, workload, self.workloads())),
-        }
+        self.connect(workload, None, node)
+    }
+
+    fn client_for(&self, workload: &dyn Workload, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
+        self.connect(workload.name(), workload.http_client(self.address(node)), node)
     }
 
     fn primary(&self) -> Option<&dyn Primary> {

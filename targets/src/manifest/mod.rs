@@ -16,9 +16,11 @@
 //! checks) start in the manifest's folder, those that a node runs in the node's.
 
 mod actions;
+mod checks;
 pub mod client;
 mod commands;
 mod conduct;
+mod custom;
 mod defaults;
 mod described;
 mod promises;
@@ -34,12 +36,14 @@ mod versions;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Check, CheckTime, Plan, Restart, Target, TargetError};
+use ordeal_core::{Plan, Restart, Target, TargetError};
 use ordeal_workloads::Entry;
+use ordeal_workloads::custom::{Custom, Operations};
 use serde::Deserialize;
 use serde_json::Value;
 
 use self::actions::ActionConfig;
+use self::checks::CheckConfig;
 pub use self::defaults::Defaults;
 use self::defaults::{Millis, Rate};
 use self::described::Described;
@@ -74,6 +78,11 @@ pub struct Manifest {
     /// Other workloads that it serves.
     #[serde(default)]
     workloads: Vec<String>,
+    /// The user's own operations, the programs that check and choose them, and how long they use a key.
+    operations: Option<Operations>,
+    model: Option<Vec<String>>,
+    generator: Option<Vec<String>>,
+    operations_per_key: Option<u64>,
     /// The default number of nodes.
     #[serde(default = "usual_nodes")]
     pub nodes: usize,
@@ -185,16 +194,6 @@ struct Process {
     env: BTreeMap<String, String>,
 }
 
-/// A check of the user's own.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct CheckConfig {
-    name: String,
-    command: Vec<String>,
-    #[serde(default)]
-    when: CheckTime,
-}
-
 /// A setting that users can choose. `{its-name}` stands for it in commands and files.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -277,17 +276,15 @@ impl Manifest {
         names.extend(self.workloads.iter().filter(|name| **name != self.workload));
         // Such a system is only tested by the user's own command.
         names.retain(|name| *name != Plan::COMMAND);
-        let serves = |entry: &Entry| match self.has_client_program() {
-            true => !entry.calls.is_empty(),
-            false => entry.client.is_some(),
-        };
+        let own = self.operations.as_ref().map(|operations| Custom::new(operations).entry());
         let found = names.into_iter().map(|name| {
-            ordeal_workloads::find(name).filter(|entry| serves(entry)).ok_or_else(|| {
-                let all =
-                    ordeal_workloads::WORKLOADS.iter().filter(|entry| serves(entry)).map(|entry| entry.name);
-                let how = if self.has_client_program() { "client programs" } else { "built-in HTTP clients" };
-                let all = all.collect::<Vec<_>>().join(", ");
-                self.refuse(&format!("`{name}` is not a workload for {how}; there are: {all}"))
+            ordeal_workloads::find(name).or(own.filter(|own| own.name == name)).ok_or_else(|| {
+                let all = ordeal_workloads::WORKLOADS.iter().map(|entry| entry.name);
+                let meant = ordeal_core::names::meant(name, all.clone());
+                self.refuse(&format!(
+                    "`{name}` is not a workload{meant}; there are: {}. For others, declare [operations]",
+                    crate::listed(all)
+                ))
             })
         });
         found.collect()
@@ -313,24 +310,14 @@ impl Manifest {
         Ok(Box::new(Described::new(self, config, options, served)?))
     }
 
-    /// The user's own checks, for the plan.
-    ///
-    /// # Errors
-    /// If a program is missing.
-    pub fn checks(&self) -> Result<Vec<Check>, TargetError> {
-        let check = |check: &CheckConfig| {
-            let dir = self.folder.to_string_lossy();
-            let mut command: Vec<String> =
-                check.command.iter().map(|word| word.replace("{dir}", &dir)).collect();
-            let Some(program) = command.first_mut() else {
-                return Err(
-                    self.refuse(&format!("the check `{}` needs a command of at least one word", check.name))
-                );
-            };
+    /// A command that belongs to no node, with `{dir}` filled in and the absolute path of its program.
+    fn in_folder(&self, command: &[String]) -> Result<Vec<String>, TargetError> {
+        let dir = self.folder.to_string_lossy();
+        let mut command: Vec<String> = command.iter().map(|word| word.replace("{dir}", &dir)).collect();
+        if let Some(program) = command.first_mut() {
             *program = self.find(program)?.to_string_lossy().into_owned();
-            Ok(Check { name: check.name.clone(), command, when: check.when })
-        };
-        self.check.iter().map(check).collect()
+        }
+        Ok(command)
     }
 
     /// All options with their values, and the settings of the version.

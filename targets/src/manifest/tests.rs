@@ -115,7 +115,6 @@ fn errors_in_a_manifest_name_their_remedy() {
     for (from, to, expected) in [
         ("workload = \"set\"", "", "`workload` is missing"),
         ("\"set\"", "\"sets\"", "there are: register, set, counter"),
-        ("\"set\"", "\"patients\"", "not a workload for client programs"),
         ("ready = { port = 7000 }", "", "when is a node ready"),
         ("{ port = 7000 }", "{ prot = 7000 }", "expected a path like"),
         ("[[process]]\n        command = [\"sh\", \"{data_dir}\"]", "", "`program` is missing"),

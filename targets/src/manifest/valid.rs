@@ -1,13 +1,11 @@
 //! Checks a manifest, as far as this does not depend on the machine.
 
-use std::collections::BTreeSet;
-
 use ordeal_core::Plan;
 
 use super::actions::ActionConfig;
 use super::commands::Values;
 use super::ready::{Ready, Sign};
-use super::{CheckConfig, Manifest, OptionConfig};
+use super::{Manifest, OptionConfig};
 use crate::maelstrom;
 
 /// The signals that can ask a program to exit.
@@ -29,6 +27,7 @@ impl Manifest {
         if self.name.is_empty() || !self.name.chars().all(is_plain) {
             return Err("`name` must consist of letters, digits, `-`, `_` and `.`".to_owned());
         }
+        self.check_custom()?;
         if self.workload.is_empty() {
             let first = self.workloads.first();
             self.workload =
@@ -47,7 +46,8 @@ impl Manifest {
         if self.client_routes && !self.has_client_program() {
             return Err("`client-routes` needs a `client`: built-in clients use one node each".to_owned());
         }
-        self.check_names()?;
+        self.check_checks()?;
+        self.check_options()?;
         self.check_actions()?;
         self.check_versions()?;
         if self.roles.is_empty() { self.check_node(true) } else { self.check_roles(has_nodes()) }
@@ -137,14 +137,7 @@ impl Manifest {
         Ok(())
     }
 
-    fn check_names(&self) -> Result<(), String> {
-        let named = |check: &CheckConfig| !check.name.is_empty() && check.name.chars().all(is_plain);
-        if let Some(check) = self.check.iter().find(|check| !named(check)) {
-            return Err(format!(
-                "the name of a check must consist of letters, digits, `-`, `_` and `.`, not `{}`",
-                check.name
-            ));
-        }
+    fn check_options(&self) -> Result<(), String> {
         if let Some(name) = self.options.keys().find(|name| self.is_placeholder(name)) {
             return Err(format!(
                 "an option cannot be called `{name}`: the placeholder {{{name}}} is reserved"
@@ -156,13 +149,6 @@ impl Manifest {
                     "[options.{name}]: `vary` has `{value}`, which is not among its `values`"
                 ));
             }
-        }
-        let mut names = BTreeSet::from([Plan::LOAD]);
-        if let Some(check) = self.check.iter().find(|check| !names.insert(&check.name)) {
-            return Err(format!(
-                "two checks cannot have the same name `{}` (`load` is reserved for --load)",
-                check.name
-            ));
         }
         Ok(())
     }

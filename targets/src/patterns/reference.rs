@@ -15,7 +15,7 @@ use anyhow::Context;
 use clap::{ArgMatches, Command};
 use ordeal_core::{
     BoxFuture, Bug, Client, ClusterSpec, Launch, Membership, NodeSpec, Primary, Role, Target, TargetError,
-    Topology, Versions,
+    Topology, Versions, Workload,
 };
 use ordeal_workloads::http::{HttpClient, Method};
 use serde::Deserialize;
@@ -218,6 +218,11 @@ impl Target for ReferenceTarget {
             true => Ok((self.reference.client)(&self.config, node)),
             false => Err(crate::not_served(self.name, workload, &self.workload)),
         }
+    }
+
+    fn client_for(&self, workload: &dyn Workload, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
+        let usual = self.client(workload.name(), node)?;
+        Ok(workload.http_client(address(node)).unwrap_or(usual))
     }
 
     fn survives(&self) -> Option<&str> {

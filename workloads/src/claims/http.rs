@@ -25,7 +25,7 @@ struct ClaimsClient {
 }
 
 /// The text of a document follows from its id, so that a changed text is detected.
-fn text_of(document: &str) -> String {
+pub(super) fn text_of(document: &str) -> String {
     document.chars().chain([' ']).cycle().take(DOCUMENT_BYTES).collect()
 }
 
@@ -55,6 +55,12 @@ struct Terms {
 #[derive(Serialize, Deserialize)]
 struct ClaimAt {
     version: u64,
+    #[serde(flatten)]
+    state: ClaimState,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct ClaimState {
     status: String,
     #[serde(skip_serializing)]
     claim: String,
@@ -67,8 +73,15 @@ struct ClaimAt {
 /// Parses the response about this claim.
 fn claim_at(claim: &str, body: &[u8]) -> Result<Value, serde_json::Error> {
     let mut at: ClaimAt = parse(body)?;
-    at.confirmations.retain(|_, verdict| verdict.is_some());
-    Ok(Fields::default().equal("claim", &*at.claim, claim).output(&at))
+    Ok(claim_state(claim, &mut at.state).output(&at))
+}
+
+/// Drops the departments without a verdict, and checks the name.
+pub(super) fn claim_state(claim: &str, state: &mut ClaimState) -> Fields {
+    state.confirmations.retain(|_, verdict| verdict.is_some());
+    let mut fields = Fields::default();
+    fields.equal("claim", &*state.claim, claim);
+    fields
 }
 
 /// Parses the response to a change of the holder.
@@ -121,7 +134,7 @@ struct Adjusted {
 }
 
 /// A document in the history. Its text is only included if it is not the one that was added.
-fn seen(document: String, version: u64, text: &str) -> Value {
+pub(super) fn seen(document: String, version: u64, text: &str) -> Value {
     match text == text_of(&document) {
         true => json!(Document { document, version }),
         false => json!({ "document": document, "version": version, "other_text": text }),
@@ -129,7 +142,7 @@ fn seen(document: String, version: u64, text: &str) -> Value {
 }
 
 /// The outcome of a read whose object may not exist: the output is then null.
-fn found(
+pub(super) fn found(
     answer: Result<Reply, HttpError>,
     read: impl FnOnce(&[u8]) -> Result<Value, serde_json::Error>,
 ) -> Outcome {

@@ -3,15 +3,18 @@
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
+use ordeal_checkers::models::claim::DEPARTMENTS;
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Adjustment, ClaimOp, Confirmation, Document, NewClaim, claim_name, policy_name};
-use crate::draw::{Keys, Readers};
+use crate::draw::{Keys, Readers, SIMULTANEOUS};
 
 /// The number of operations on a claim before its policy gets the next one.
 const CLAIM_OPS: u32 = 14;
+/// The same in the business core, where [`AT_ONCE`] adds confirmations.
+const CLAIM_OPS_OF_BUSINESS: u32 = 4;
 /// How often a read of a claim chooses an earlier one.
 const EARLIER: f64 = 0.25;
 /// How often an operation on a claim is a confirmation.
@@ -33,12 +36,15 @@ const AGAIN: f64 = 0.1;
 /// The largest adjustment, in cents. It is large, so that no two sums are equal by chance.
 const AMOUNT_MAX: u64 = 1_000_000_000;
 
-const DEPARTMENTS: [&str; 3] = ["finance", "policyholder", "approval"];
+/// In the business core, how often all departments answer a new claim at once. No version reveals a lost verdict there.
+const AT_ONCE: f64 = 0.5;
 
 /// An operation to draw. The weights are for clients that also write.
 #[derive(Clone, Copy)]
 enum Draw {
     Claim,
+    /// One of the confirmations that are sent at once.
+    Queued,
     Put,
     Adjust,
     AddDocument,
@@ -88,6 +94,9 @@ pub(super) struct Load {
     retries: VecDeque<Op>,
     /// The pending adjustment of each client.
     adjusting: HashMap<u64, Op>,
+    /// Whether it leaves out what belongs to the pattern.
+    is_business: bool,
+    confirmations: VecDeque<ClaimOp>,
 }
 
 impl Load {
@@ -105,7 +114,14 @@ impl Load {
             documents: VecDeque::new(),
             retries: VecDeque::new(),
             adjusting: HashMap::new(),
+            is_business: false,
+            confirmations: VecDeque::new(),
         }
+    }
+
+    /// The load of the business core.
+    pub(super) fn of_business(plan: &Plan) -> Self {
+        Load { is_business: true, ..Load::new(plan) }
     }
 
     fn request(&mut self, letter: char) -> String {
@@ -115,6 +131,9 @@ impl Load {
 
     fn draw(&mut self, ask: Ask) -> Draw {
         let writes = if self.readers.must_read(ask) { &[][..] } else { &WRITES };
+        if !writes.is_empty() && !self.confirmations.is_empty() {
+            return Draw::Queued;
+        }
         let adjustments = if ask.thread < self.nodes { &ADJUSTMENTS[..] } else { &[] };
         let all = || writes.iter().chain(adjustments).chain(&READS);
         let mut at = self.rng.below(all().map(|(weight, _)| weight).sum());
@@ -132,6 +151,7 @@ impl Load {
         let policy = policy_name(n);
         match draw {
             Draw::Claim | Draw::AddDocument if !self.open.contains(&policy) => self.put(policy),
+            Draw::Queued => self.confirmations.pop_front().unwrap_or(ClaimOp::ReadPolicy(policy)),
             Draw::Put => self.put(policy),
             Draw::Claim => self.on_claim(n, policy),
             Draw::Adjust => self.adjust(policy_name(n - n % ADJUSTED_ONE_IN)),
@@ -139,7 +159,7 @@ impl Load {
                 let document = Document { document: self.request('d'), version: self.version };
                 ClaimOp::AddDocument(policy, document)
             }
-            Draw::ReadCopy => {
+            Draw::ReadCopy if !self.is_business => {
                 let version = if self.rng.chance(NEWEST) { self.version } else { 0 };
                 ClaimOp::ReadCopy(policy, version)
             }
@@ -150,7 +170,7 @@ impl Load {
                 ClaimOp::ReadDocument(policy, document)
             }
             Draw::ReadDocuments => ClaimOp::ReadDocuments(policy),
-            Draw::ReadPolicy | Draw::ReadDocument => ClaimOp::ReadPolicy(policy),
+            Draw::ReadPolicy | Draw::ReadCopy | Draw::ReadDocument => ClaimOp::ReadPolicy(policy),
         }
     }
 
@@ -161,7 +181,7 @@ impl Load {
     /// The next operation on the policy's current claim.
     fn on_claim(&mut self, n: u64, policy: String) -> ClaimOp {
         let mut current = self.claims[n as usize];
-        if current.asked >= CLAIM_OPS {
+        if current.asked >= if self.is_business { CLAIM_OPS_OF_BUSINESS } else { CLAIM_OPS } {
             let mood = usize::from(self.rng.chance(0.4));
             current = Current { number: current.number + 1, asked: 0, mood };
         }
@@ -175,9 +195,15 @@ impl Load {
         if !self.rng.chance(CONFIRMS) {
             return ClaimOp::ReadClaim(claim);
         }
-        let department = (*self.rng.pick(&DEPARTMENTS)).to_owned();
-        let verdict = if self.rng.chance(AGREES[current.mood]) { "approve" } else { "reject" }.to_owned();
-        ClaimOp::Confirm(claim, Confirmation { request_id: self.request('r'), department, verdict })
+        let department = *self.rng.pick(&DEPARTMENTS);
+        self.confirm(claim, department, AGREES[current.mood])
+    }
+
+    /// A verdict, which is an approval with this probability.
+    fn confirm(&mut self, claim: String, department: &str, agrees: f64) -> ClaimOp {
+        let verdict = if self.rng.chance(agrees) { "approve" } else { "reject" }.to_owned();
+        let (request_id, department) = (self.request('r'), department.to_owned());
+        ClaimOp::Confirm(claim, Confirmation { request_id, department, verdict })
     }
 
     fn read_claim(&mut self, n: u64) -> ClaimOp {
@@ -217,10 +243,14 @@ impl Generator for Load {
         Next::Op(op)
     }
 
+    fn simultaneous(&self) -> f64 {
+        if self.is_business { SIMULTANEOUS } else { 0.0 }
+    }
+
     fn observe(&mut self, event: &Event) {
         if let Some(adjust) = event.process.client().and_then(|process| self.adjusting.remove(&process))
             && event.kind == EventKind::Ok
-            && event.value["version"].is_u64()
+            && (self.is_business || event.value["version"].is_u64())
             && self.rng.chance(AGAIN)
         {
             self.retries.push_back(adjust);
@@ -231,10 +261,15 @@ impl Generator for Load {
         if let Some(version) = event.value["version"].as_u64() {
             self.version = self.version.max(version);
         }
-        let Some(Key::Text(policy)) = &event.key else { return };
+        let Some(Key::Text(name)) = &event.key else { return };
         match &*event.f {
-            "put-policy" => drop(self.open.insert(policy.clone())),
-            "add-document" => self.remember(policy, &event.value),
+            "put-policy" => drop(self.open.insert(name.clone())),
+            "add-document" => self.remember(name, &event.value),
+            "submit" if self.is_business && self.rng.chance(AT_ONCE) => {
+                let agrees = *self.rng.pick(&AGREES);
+                self.confirmations =
+                    DEPARTMENTS.map(|department| self.confirm(name.clone(), department, agrees)).into();
+            }
             _ => {}
         }
     }

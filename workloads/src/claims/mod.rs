@@ -7,10 +7,12 @@
 //! Every response names a core version, and the versions are totally ordered, so the checkers mostly compare versions.
 //! The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
+mod business;
 mod checkers;
 mod http;
 mod load;
 
+pub(crate) use business::Business;
 pub use http::client;
 
 use ordeal_checkers::{Claim, Linearizable, SetDurability};
@@ -19,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::business::PATTERN;
 use crate::catching_up::{Progress, end_state};
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::responses::with_shared_checkers;
@@ -166,13 +169,30 @@ fn claim_name(policy: u64, n: u64) -> String {
 /// The requests that the load retries.
 const RETRIES: Retries = Retries::at_any_node(&["put-policy", "add-document", "submit", "confirm", "adjust"]);
 
+/// Those whose attempts the checkers see as one operation. `Premiums` compares the attempts of an adjustment itself.
+const MERGED: &[&str] = &["put-policy", "add-document", "submit", "confirm"];
+
+/// The final reads of one node.
+fn final_reads(plan: &Plan) -> impl Iterator<Item = ClaimOp> {
+    (0..plan.keys).flat_map(|n| {
+        let claims = (0..FINAL_CLAIMS).map(move |claim| ClaimOp::ReadClaim(claim_name(n, claim)));
+        let policy = policy_name(n);
+        let reads = [
+            ClaimOp::ReadPolicy(policy.clone()),
+            ClaimOp::ReadCopy(policy.clone(), 0),
+            ClaimOp::ReadDocuments(policy),
+        ];
+        reads.into_iter().chain(claims)
+    })
+}
+
 /// The `claims` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Claims;
 
 impl Workload for Claims {
     named_by_constants!();
-    configured_by!(; MIX, SKEW);
+    configured_by!(PATTERN; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         ClaimOp::try_from(op).is_ok()
@@ -183,20 +203,8 @@ impl Workload for Claims {
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let policies = plan.keys;
-        Box::new(EachThread::new(move || {
-            let of_policy = |n| {
-                let claims = (0..FINAL_CLAIMS).map(move |claim| ClaimOp::ReadClaim(claim_name(n, claim)));
-                let policy = policy_name(n);
-                let reads = [
-                    ClaimOp::ReadPolicy(policy.clone()),
-                    ClaimOp::ReadCopy(policy.clone(), 0),
-                    ClaimOp::ReadDocuments(policy),
-                ];
-                reads.into_iter().chain(claims).map(Op::from)
-            };
-            Sequence::new((0..policies).flat_map(of_policy).collect())
-        }))
+        let reads: Vec<Op> = final_reads(plan).map(Op::from).collect();
+        Box::new(EachThread::new(move || Sequence::new(reads.clone())))
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
@@ -217,8 +225,7 @@ impl Workload for Claims {
             Box::new(checkers::Documents),
             Box::new(SetDurability::new("add-document", "read-documents").in_field("documents")),
         ];
-        // `Premiums` compares the attempts of an adjustment itself.
-        with_shared_checkers(own, &["put-policy", "add-document", "submit", "confirm"], checkers::constants)
+        with_shared_checkers(own, MERGED, checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {

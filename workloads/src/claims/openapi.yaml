@@ -26,6 +26,12 @@ info:
     Every change carries a `request_id` chosen by the client, unique for the policy or claim that it concerns
     (adjustments: globally unique). A retry sends the same body, has no second effect, and is answered like the first
     attempt. `definite` refers to one attempt only.
+
+    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about versions,
+    the core and data nodes. With `--promise pattern=false`, none of it is sent, required or checked. What remains: every
+    claim, holder and premium is linearizable, an adjustment changes all its policies or none, documents are never lost
+    or changed, and retries are as above. Lists of documents may then have any order, and a policy that does not exist
+    may also be answered with 404.
 servers:
   - url: http://{node}:8080
     description: any node
@@ -70,11 +76,13 @@ paths:
       summary: The policy
       parameters:
         - name: from
+          x-pattern: true
           in: query
           description: |
             `core`: linearizable. `data`: the copy of a data node; the response names the node and its version.
           schema: {enum: [core, data], default: core}
         - name: version
+          x-pattern: true
           in: query
           description: With `from=data`, the lowest acceptable version of the copy.
           schema: {type: integer, minimum: 0, default: 0}
@@ -103,13 +111,15 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [request_id, version, text]
+              required: [request_id, text]
               properties:
                 request_id:
                   $ref: "#/components/schemas/Id"
                 version:
+                  x-pattern: true
                   type: integer
                   minimum: 0
+                  default: 0
                   description: >-
                     The core version that the document refers to. A node that has not reached this version rejects the
                     document.
@@ -125,8 +135,8 @@ paths:
                 required: [document, version, terms]
                 properties:
                   document: {$ref: "#/components/schemas/Id"}
-                  version: {$ref: "#/components/schemas/Version"}
-                  terms: {$ref: "#/components/schemas/Terms"}
+                  version: {$ref: "#/components/schemas/Version", x-pattern: true}
+                  terms: {$ref: "#/components/schemas/Terms", x-pattern: true}
         "400": {$ref: "#/components/responses/Malformed"}
         "404": {$ref: "#/components/responses/Absent"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -150,7 +160,7 @@ paths:
                   documents:
                     type: array
                     items: {$ref: "#/components/schemas/Document"}
-                  terms: {$ref: "#/components/schemas/Terms"}
+                  terms: {$ref: "#/components/schemas/Terms", x-pattern: true}
         "400": {$ref: "#/components/responses/Malformed"}
         "429": {$ref: "#/components/responses/Busy"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -175,7 +185,7 @@ paths:
                   - type: object
                     required: [terms]
                     properties:
-                      terms: {$ref: "#/components/schemas/Terms"}
+                      terms: {$ref: "#/components/schemas/Terms", x-pattern: true}
         "400": {$ref: "#/components/responses/Malformed"}
         "404": {$ref: "#/components/responses/Absent"}
         "429": {$ref: "#/components/responses/Busy"}
@@ -281,7 +291,7 @@ paths:
                 type: object
                 required: [version, premiums]
                 properties:
-                  version: {$ref: "#/components/schemas/Version"}
+                  version: {$ref: "#/components/schemas/Version", x-pattern: true}
                   premiums:
                     type: object
                     description: The new premium of each policy.
@@ -332,17 +342,18 @@ components:
       properties:
         holder: {type: string}
         premium: {type: integer, description: In cents.}
-        changed: {type: integer, description: The core version of the last change.}
+        changed: {type: integer, x-pattern: true, description: The core version of the last change.}
     PolicyAt:
       type: object
       required: [version, policy]
       properties:
-        version: {$ref: "#/components/schemas/Version"}
+        version: {$ref: "#/components/schemas/Version", x-pattern: true}
         policy:
           oneOf:
             - $ref: "#/components/schemas/Policy"
             - type: "null"
     Terms:
+      x-pattern: true
       description: The policy as known to a data node.
       allOf:
         - $ref: "#/components/schemas/PolicyAt"
@@ -355,13 +366,13 @@ components:
       required: [document, version, text]
       properties:
         document: {$ref: "#/components/schemas/Id"}
-        version: {$ref: "#/components/schemas/Version"}
+        version: {$ref: "#/components/schemas/Version", x-pattern: true}
         text: {type: string}
     ClaimAt:
       type: object
       required: [version, claim, policy, amount, status, confirmations]
       properties:
-        version: {$ref: "#/components/schemas/Version"}
+        version: {$ref: "#/components/schemas/Version", x-pattern: true}
         claim: {$ref: "#/components/schemas/Id"}
         policy: {$ref: "#/components/schemas/Id"}
         amount: {type: integer}

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::InventoryOp;
 use super::answers::{Done, Stock, number_of, request_id};
 use crate::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, Method, endless, judge, outcome, result};
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
 use crate::mismatch::Fields;
 
 /// The most pages of conflicts that are read.
@@ -62,28 +62,33 @@ fn done(body: &[u8]) -> Result<Value, serde_json::Error> {
     Ok(Fields::default().equal("number", done.number, number_of(&done.vector, &done.warehouse)).output(&done))
 }
 
+/// Sends the request of an operation on a SKU.
+pub(super) async fn send(http: &mut HttpClient, op: &InventoryOp) -> Result<Reply, HttpError> {
+    match *op {
+        InventoryOp::Move { ref sku, delta, request } => {
+            let body = Movement { request_id: request_id(request), delta };
+            http.json(Method::POST, &format!("/stock/{sku}/movements"), &body).await
+        }
+        InventoryOp::Count { ref sku, level, request } => {
+            let body = Count { request_id: request_id(request), level };
+            http.json(Method::PUT, &format!("/stock/{sku}/count"), &body).await
+        }
+        InventoryOp::Read { ref sku } => http.get(&format!("/stock/{sku}")).await,
+        InventoryOp::Conflicts => Err(HttpError::NotSent("`conflicts` belongs to the pattern".to_owned())),
+    }
+}
+
 impl InventoryClient {
     async fn ask(&mut self, op: InventoryOp) -> Outcome {
-        let http = &mut self.http;
         match op {
-            InventoryOp::Move { sku, delta, request } => {
-                let body = Movement { request_id: request_id(request), delta };
-                let answer = http.json(Method::POST, &format!("/stock/{sku}/movements"), &body).await;
-                outcome(Effect::Mutation, answer, done)
+            InventoryOp::Move { .. } | InventoryOp::Count { .. } => {
+                outcome(Effect::Mutation, send(&mut self.http, &op).await, done)
             }
-            InventoryOp::Count { sku, level, request } => {
-                let body = Count { request_id: request_id(request), level };
-                let answer = http.json(Method::PUT, &format!("/stock/{sku}/count"), &body).await;
-                outcome(Effect::Mutation, answer, done)
-            }
-            InventoryOp::Read { sku } => {
-                let answer = http.get(&format!("/stock/{sku}")).await;
-                outcome(Effect::Read, answer, |body| {
-                    let stock: Stock = parse(body)?;
-                    let warehouses = stock.siblings.iter().map(|sibling| &sibling.warehouse);
-                    Ok(Fields::default().sorted("siblings", warehouses).output(&stock))
-                })
-            }
+            InventoryOp::Read { .. } => outcome(Effect::Read, send(&mut self.http, &op).await, |body| {
+                let stock: Stock = parse(body)?;
+                let warehouses = stock.siblings.iter().map(|sibling| &sibling.warehouse);
+                Ok(Fields::default().sorted("siblings", warehouses).output(&stock))
+            }),
             InventoryOp::Conflicts => self.conflicts().await.map_or_else(|failed| failed, Outcome::Ok),
         }
     }

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
 
-use super::{InventoryOp, sku};
-use crate::draw::{Keys, Readers};
+use super::{InventoryOp, business, sku};
+use crate::draw::{Keys, Readers, SIMULTANEOUS};
 
 /// How often each operation is drawn, in percent, by clients that also write.
 const MOVEMENTS: u64 = 72;
@@ -13,6 +13,8 @@ const COUNTS: u64 = 10;
 /// The largest movement and the largest count.
 const MOVED_MAX: u64 = 50;
 const COUNTED_MAX: u64 = 500;
+/// In the business core, movements are larger, so that few sums of them are equal.
+const MOVED_MAX_OF_BUSINESS: u64 = 10_000;
 /// How often an update is sent again after it succeeded, as after a lost response.
 const AGAIN: f64 = 0.08;
 
@@ -27,6 +29,8 @@ pub(super) struct Load {
     open: HashMap<u64, (usize, Op)>,
     /// The next update to send again, for each node.
     again: HashMap<usize, Op>,
+    /// Whether it uses the SKUs of the business core.
+    is_business: bool,
 }
 
 impl Load {
@@ -38,21 +42,34 @@ impl Load {
             requests: 0,
             open: HashMap::new(),
             again: HashMap::new(),
+            is_business: false,
         }
     }
 
-    fn draw(&mut self, writes: bool) -> InventoryOp {
-        let sku = sku(self.skus.next(&mut self.rng));
+    /// The load of the business core.
+    pub(super) fn of_business(plan: &Plan) -> Self {
+        Load { is_business: true, ..Load::new(plan) }
+    }
+
+    fn draw(&mut self, writes: bool, node: usize) -> InventoryOp {
+        let n = self.skus.next(&mut self.rng);
+        let (sku, may_count, moved_max) = match self.is_business {
+            true => {
+                let is_own = self.rng.chance(0.5);
+                (business::sku(n, is_own.then_some(node)), is_own, MOVED_MAX_OF_BUSINESS)
+            }
+            false => (sku(n), true, MOVED_MAX),
+        };
         let draw = self.rng.below(100);
         if !writes || draw >= MOVEMENTS + COUNTS {
             return InventoryOp::Read { sku };
         }
         self.requests += 1;
         let request = self.requests;
-        if draw < COUNTS {
+        if draw < COUNTS && may_count {
             return InventoryOp::Count { sku, level: self.rng.below(COUNTED_MAX + 1) as i64, request };
         }
-        let moved = 1 + self.rng.below(MOVED_MAX) as i64;
+        let moved = 1 + self.rng.below(moved_max) as i64;
         let delta = if self.rng.chance(0.5) { moved } else { -moved };
         InventoryOp::Move { sku, delta, request }
     }
@@ -62,11 +79,15 @@ impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let writes = !self.readers.must_read(ask);
         let again = if writes { self.again.remove(&ask.node) } else { None };
-        let op = again.unwrap_or_else(|| self.draw(writes).into());
+        let op = again.unwrap_or_else(|| self.draw(writes, ask.node).into());
         if matches!(&*op.f, "move" | "count") {
             self.open.insert(ask.process, (ask.node, op.clone()));
         }
         Next::Op(op)
+    }
+
+    fn simultaneous(&self) -> f64 {
+        if self.is_business { SIMULTANEOUS } else { 0.0 }
     }
 
     fn observe(&mut self, event: &Event) {
@@ -74,7 +95,9 @@ impl Generator for Load {
             return;
         };
         let Some((node, op)) = self.open.remove(&process) else { return };
-        if event.kind == EventKind::Ok && event.value.get("vector").is_some() && self.rng.chance(AGAIN) {
+        let is_done =
+            event.kind == EventKind::Ok && (self.is_business || event.value.get("vector").is_some());
+        if is_done && self.rng.chance(AGAIN) {
             self.again.insert(node, op);
         }
     }

@@ -9,10 +9,12 @@
 //! number is unique in a run. The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
 mod answers;
+mod business;
 mod checkers;
 mod http;
 mod load;
 
+pub(crate) use business::Business;
 pub use http::client;
 
 use ordeal_checkers::Convergence;
@@ -20,6 +22,7 @@ use ordeal_core::{Checker, EachThread, EndState, Generator, Key, Op, Plan, Seque
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::business::PATTERN;
 use crate::catching_up::{Progress, end_state};
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::responses::with_shared_checkers;
@@ -135,7 +138,7 @@ pub struct Inventory;
 
 impl Workload for Inventory {
     named_by_constants!();
-    configured_by!(; MIX, SKEW);
+    configured_by!(PATTERN; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         InventoryOp::try_from(op).is_ok()

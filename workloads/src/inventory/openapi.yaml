@@ -34,6 +34,12 @@ info:
     A retry of an update has the same `request_id` and the same body, and goes to the same warehouse. It has no second
     effect and is answered like the first attempt. At another warehouse it is a separate update, because the two may be
     partitioned.
+
+    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about vectors,
+    conflicts and working without the other nodes. With `--promise pattern=false`, none of it is requested, required or
+    checked. What remains: a movement adds to the level and a stock-take replaces it; no acknowledged update is lost or
+    applied twice; a SKU that is updated at only one node is linearizable there; and in the end all nodes return the same
+    levels. The load then makes stock-takes only of such SKUs.
 servers:
   - url: http://{node}:8080
     variables:
@@ -56,8 +62,9 @@ paths:
                 required: [level, vector, rule, siblings]
                 properties:
                   level: {type: integer}
-                  vector: {$ref: "#/components/schemas/Vector"}
+                  vector: {$ref: "#/components/schemas/Vector", x-pattern: true}
                   rule:
+                    x-pattern: true
                     oneOf:
                       - type: object
                         required: [kind]
@@ -66,6 +73,7 @@ paths:
                         required: [kind, warehouse]
                         properties: {kind: {const: priority}, warehouse: {type: string}}
                   siblings:
+                    x-pattern: true
                     type: array
                     description: Sorted by warehouse.
                     items: {$ref: "#/components/schemas/StockTake"}
@@ -125,6 +133,7 @@ paths:
   /conflicts:
     get:
       operationId: conflicts
+      x-pattern: true
       summary: All conflicts known to this warehouse, in the order in which it found them
       parameters:
         - name: from
@@ -225,9 +234,10 @@ components:
             type: object
             required: [warehouse, number, vector, level]
             properties:
-              warehouse: {type: string}
-              number: {type: integer, minimum: 1, description: The number of this update at the warehouse.}
+              warehouse: {type: string, x-pattern: true}
+              number: {type: integer, minimum: 1, x-pattern: true, description: The number of this update at the warehouse.}
               vector:
+                x-pattern: true
                 description: The vector right after the update, which it includes.
                 $ref: "#/components/schemas/Vector"
               level: {type: integer, description: The level right after the update.}

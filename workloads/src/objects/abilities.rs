@@ -22,7 +22,7 @@ pub(super) const WITHOUT: Promise = Promise {
 };
 
 /// The nodes that serve clients.
-pub(super) const ANSWERS: Promise = Promise {
+pub(crate) const ANSWERS: Promise = Promise {
     name: Plan::ANSWERS,
     about: "`all`: every node answers clients; `primary`: only one does at a time",
     default: "all",

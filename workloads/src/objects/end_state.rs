@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// What the result of a `read` must contain.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Contents {
+pub(crate) enum Contents {
     /// Nothing in particular.
     Any,
     /// The input of each write, in any order.
@@ -17,7 +17,7 @@ pub(super) enum Contents {
 }
 
 /// The end state of a workload whose final reads are `read`s.
-pub(super) fn replicas(
+pub(crate) fn replicas(
     workload: &'static dyn Workload,
     plan: &Plan,
     contents: Contents,

@@ -26,7 +26,7 @@ pub mod append;
 pub mod bank;
 pub mod counter;
 pub mod echo;
-mod end_state;
+pub(crate) mod end_state;
 mod http;
 pub mod ids;
 pub mod jobs;
@@ -49,6 +49,7 @@ use serde_json::Value;
 
 use crate::draw::{Keys, Readers};
 
+pub(crate) use abilities::ANSWERS;
 pub use http::client;
 
 /// An operation of an object, as specified for clients in any language.
@@ -67,6 +68,11 @@ pub struct Call {
 }
 
 impl Call {
+    /// An operation that belongs to no standard object, so that every output is accepted.
+    pub(crate) fn any(f: &'static str, mutates: bool) -> Call {
+        Call { f, about: "", value: "null", mutates, answer: ANYTHING }
+    }
+
     /// Whether it works on one of several objects, which its `key` numbers.
     pub fn has_key(&self) -> bool {
         self.about.contains("`key`")
@@ -100,6 +106,10 @@ pub enum Missing {
 /// The output of an operation that only reports success.
 const DONE: Answer = Answer { what: "nothing", example: "null", missing: Missing::Repeated, fits: |_| true };
 
+/// The output of an operation whose form only its checkers know.
+const ANYTHING: Answer =
+    Answer { what: "any JSON", example: "null", missing: Missing::Refused, fits: |_| true };
+
 /// The output of an operation that says whether it found its object.
 const YES_OR_NO: Answer =
     Answer { what: "true or false", example: "true", missing: Missing::Refused, fits: Value::is_boolean };
@@ -122,11 +132,11 @@ fn read_all(plan: &Plan, f: &'static str) -> Box<dyn Generator> {
 }
 
 /// Above every key and value of a load, and within 32 bits.
-const UNUSED: u64 = 2_000_000_000;
+pub(crate) const UNUSED: u64 = 2_000_000_000;
 
 /// The key for an attempt at the final write. Every second pass over the nodes takes a key of the load instead of a
 /// fresh one, because some systems have only the keys that their set-up created.
-fn final_key(plan: &Plan, attempt: u64) -> Key {
+pub(crate) fn final_key(plan: &Plan, attempt: u64) -> Key {
     let fresh = (attempt / plan.all_nodes().max(1) as u64).is_multiple_of(2);
     Key::Int(if fresh { (plan.keys + attempt) as i64 } else { 0 })
 }

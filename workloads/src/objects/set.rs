@@ -1,7 +1,9 @@
 //! `set`: numbered sets, to which unique elements are added.
 //!
 //! Promise: every acknowledged element stays, and in the end all nodes return the same set. Before that, reads may be
-//! stale, unless `reads=linearizable` is promised.
+//! stale, unless `reads=linearizable` is promised. With `loss=latest`, a crash may lose the latest elements.
+
+mod latest;
 
 use ordeal_checkers::{Convergence, GrowSet, Linearizable, SetDurability, SetFull, Stats};
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
@@ -43,6 +45,18 @@ const PROMISE: Promise = Promise {
     check: |text| one_of(text, &["linearizable", "stale"]),
 };
 
+/// Which acknowledged elements a crash may lose.
+const LOSS: Promise = Promise {
+    name: "loss",
+    about: "`none`: acknowledged elements stay; `latest`: a crash may lose some, but then all later ones too",
+    default: "none",
+    check: |text| one_of(text, &["none", "latest"]),
+};
+
+fn may_lose(plan: &Plan) -> bool {
+    plan.promise.get(LOSS.name).is_some_and(|loss| loss == "latest")
+}
+
 /// One in this many operations is a read, for clients that also write.
 const READS_ONE_IN: u64 = 5;
 
@@ -56,7 +70,7 @@ pub(crate) fn linearizable(add: &'static str, read: &'static str) -> Box<dyn Che
 pub struct Set;
 
 impl Workload for Set {
-    described_by_constants!(PROMISE; MIX, SKEW);
+    described_by_constants!(PROMISE, LOSS; MIX, SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         // Every element is unique in a run.
@@ -72,7 +86,7 @@ impl Workload for Set {
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(replicas(&Set, plan, Contents::Elements))
+        Some(replicas(&Set, plan, if may_lose(plan) { Contents::Any } else { Contents::Elements }))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -84,8 +98,11 @@ impl Workload for Set {
             Some("linearizable") => linearizable("add", "read"),
             _ => Box::new(SetFull::default()),
         };
-        let durable = SetDurability::new("add", "read");
-        let mut checkers = vec![reads, Box::new(durable), Box::new(Stats)];
+        let mut checkers: Vec<Box<dyn Checker>> = match may_lose(plan) {
+            true => vec![Box::new(latest::OnlyLatestLost)],
+            false => vec![reads, Box::new(SetDurability::new("add", "read"))],
+        };
+        checkers.push(Box::new(Stats));
         checkers.extend(convergence(plan, Convergence::new(["read"]).as_sets()));
         checkers
     }

@@ -35,6 +35,17 @@ pub(super) enum Status {
     Settled,
 }
 
+impl Status {
+    /// The least status that a trade must reach once a request with this function was accepted; `None` for a read.
+    pub(super) fn due_after(f: &str) -> Option<Status> {
+        match f {
+            "submit" => Some(Status::Rejected),
+            "settle" => Some(Status::Settled),
+            _ => None,
+        }
+    }
+}
+
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -97,6 +108,12 @@ pub(super) struct Booking {
 pub(super) struct Ledger {
     pub(super) node: String,
     #[serde(deserialize_with = "or_empty")]
+    pub(super) bookings: Vec<Booking>,
+}
+
+/// The ledger of the business core, which need not belong to a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Bookings {
     pub(super) bookings: Vec<Booking>,
 }
 

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::TradeOp;
-use super::answers::{Answer, Booking, Copies, Copy, Details, Ledger, OwnCopy, Status, WaitingList};
+use super::answers::{
+    Answer, Booking, Bookings, Copies, Copy, Details, Ledger, OwnCopy, Status, WaitingList,
+};
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
 use crate::mismatch::Fields;
@@ -20,11 +22,17 @@ const AGE_SLACK_MS: u64 = 200;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(TradesClient { http: HttpClient::new(base) })
+    Box::new(TradesClient { http: HttpClient::new(base), is_business: false })
+}
+
+/// A client of the business core.
+pub(super) fn business_client(base: SocketAddr) -> Box<dyn Client> {
+    Box::new(TradesClient { http: HttpClient::new(base), is_business: true })
 }
 
 struct TradesClient {
     http: HttpClient,
+    is_business: bool,
 }
 
 #[derive(Serialize)]
@@ -51,12 +59,22 @@ struct CopyOf<T> {
 }
 
 #[derive(Deserialize)]
-struct LedgerPage {
-    node: String,
+struct LedgerPage<O> {
+    #[serde(flatten)]
+    owner: O,
     #[serde(deserialize_with = "or_empty")]
     bookings: Vec<Booking>,
     next: Option<u64>,
 }
+
+/// The owner of a ledger: a node, or nobody in the business core.
+#[derive(Deserialize)]
+struct Node {
+    node: String,
+}
+
+#[derive(Deserialize)]
+struct Nobody {}
 
 /// The outcome of a change, which is pending if the HTTP status is 202, and otherwise has at least the status `done`.
 fn changed(response: Result<Reply, HttpError>, done: Status) -> Outcome {
@@ -140,7 +158,15 @@ impl TradesClient {
                 Ok(fields.output(list))
             }),
             TradeOp::Copies => self.copies().await.map_or_else(|failed| failed, Outcome::Ok),
-            TradeOp::Ledger => self.ledger().await.map_or_else(|failed| failed, Outcome::Ok),
+            TradeOp::Ledger => {
+                let ledger = match self.is_business {
+                    true => self.ledger().await.map(|(Nobody {}, bookings)| json!(Bookings { bookings })),
+                    false => {
+                        self.ledger().await.map(|(Node { node }, bookings)| json!(Ledger { node, bookings }))
+                    }
+                };
+                ledger.map_or_else(|failed| failed, Outcome::Ok)
+            }
         }
     }
 
@@ -169,15 +195,15 @@ impl TradesClient {
     }
 
     /// Reads the whole ledger, page by page.
-    async fn ledger(&mut self) -> Result<Value, Outcome> {
+    async fn ledger<O: for<'d> Deserialize<'d>>(&mut self) -> Result<(O, Vec<Booking>), Outcome> {
         let mut from = 0;
         let mut bookings = Vec::new();
         for _ in 0..PAGES_MAX {
-            let page: LedgerPage = self.page(&format!("/ledger?from={from}")).await?;
+            let page: LedgerPage<O> = self.page(&format!("/ledger?from={from}")).await?;
             bookings.extend(page.bookings);
             match page.next {
                 Some(next) => from = next,
-                None => return Ok(json!(Ledger { node: page.node, bookings })),
+                None => return Ok((page.owner, bookings)),
             }
         }
         Err(endless(PAGES_MAX))

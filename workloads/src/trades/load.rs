@@ -5,6 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
 use super::{Details, TradeOp, trade_name};
+use crate::draw::SIMULTANEOUS;
 
 /// How often each operation is drawn, in percent; the rest are reads.
 const NEW: u64 = 34;
@@ -47,6 +48,8 @@ pub(super) struct Load {
     looks: Vec<VecDeque<String>>,
     /// The pending operation of each client.
     open: HashMap<u64, Op>,
+    /// Whether it leaves out copies and waiting lists.
+    is_business: bool,
 }
 
 impl Load {
@@ -60,7 +63,13 @@ impl Load {
             confirmed: VecDeque::new(),
             looks: vec![VecDeque::new(); plan.nodes],
             open: HashMap::new(),
+            is_business: false,
         }
+    }
+
+    /// The load of the business core.
+    pub(super) fn of_business(plan: &Plan) -> Self {
+        Load { is_business: true, ..Load::new(plan) }
     }
 
     fn draw(&mut self) -> TradeOp {
@@ -69,7 +78,7 @@ impl Load {
             self.new_trade()
         } else if draw < NEW + SETTLEMENTS {
             self.settlement()
-        } else if draw < NEW + SETTLEMENTS + WAITING_LISTS {
+        } else if draw < NEW + SETTLEMENTS + WAITING_LISTS && !self.is_business {
             TradeOp::WaitingList
         } else {
             TradeOp::Read(self.recent())
@@ -108,7 +117,7 @@ impl Load {
         if self.rng.chance(READ_BACK) {
             self.next_up.push_front(TradeOp::Read(trade.to_owned()));
         }
-        if self.rng.chance(LOOKED_AT) {
+        if !self.is_business && self.rng.chance(LOOKED_AT) {
             for looks in self.looks.iter_mut().filter(|looks| looks.len() < LOOKS_MAX) {
                 looks.push_back(trade.to_owned());
             }
@@ -128,6 +137,10 @@ impl Generator for Load {
         let op: Op = look.or_else(|| self.next_up.pop_front()).unwrap_or_else(|| self.draw()).into();
         self.open.insert(ask.process, op.clone());
         Next::Op(op)
+    }
+
+    fn simultaneous(&self) -> f64 {
+        if self.is_business { SIMULTANEOUS } else { 0.0 }
     }
 
     fn observe(&mut self, event: &Event) {

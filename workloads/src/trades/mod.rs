@@ -13,11 +13,13 @@
 //! client.
 
 mod answers;
+mod business;
 mod checkers;
 mod http;
 mod load;
 
 pub use answers::Details;
+pub(crate) use business::Business;
 pub use http::client;
 
 use ordeal_core::{Checker, EndState, Generator, Key, Op, Plan, Workload};
@@ -25,6 +27,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::NotMine;
+use crate::business::PATTERN;
 use crate::catching_up::{Progress, end_state};
 use crate::draw::fresh_id;
 use crate::responses::with_shared_checkers;
@@ -110,6 +113,7 @@ pub struct Trades;
 
 impl Workload for Trades {
     named_by_constants!();
+    configured_by!(PATTERN;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         TradeOp::try_from(op).is_ok()

@@ -33,6 +33,12 @@ info:
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
 
     A retry, at any node, has the same correlation id and the same details. Any number of attempts have one effect.
+
+    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about roles,
+    majorities and waiting lists. With `--promise pattern=false`, none of it is requested, required or checked. What
+    remains: a trade is confirmed with the details of one submission or rejected, and only a confirmed trade is settled;
+    none of this is revoked; every request that was answered with 202 is decided in the end; and every node then returns
+    a ledger, its own or a shared one, that has each confirmed trade once. A system need never answer with 202.
 servers:
   - url: http://{node}:8080
     description: any node
@@ -83,6 +89,7 @@ paths:
         read returns an earlier status. `pending` and `none` mean that the trade was undecided when the read began.
       parameters:
         - name: from
+          x-pattern: true
           in: query
           description: |
             `majority`: as described above. `local`: this node's own copy, with its role and with what the node itself has
@@ -134,6 +141,7 @@ paths:
   /waiting-list:
     get:
       operationId: waiting-list
+      x-pattern: true
       summary: The requests that are waiting for other nodes, oldest first
       responses:
         "200":
@@ -161,6 +169,7 @@ paths:
   /copies:
     get:
       operationId: copies
+      x-pattern: true
       summary: This node's own copies of all trades, sorted by id
       parameters:
         - name: after
@@ -204,7 +213,7 @@ paths:
                 type: object
                 required: [node, bookings, next]
                 properties:
-                  node: {type: string}
+                  node: {type: string, x-pattern: true}
                   bookings:
                     type: array
                     items:
@@ -236,7 +245,7 @@ paths:
                 properties:
                   id: {type: string}
                   ready: {type: boolean}
-                  role: {enum: [trading, clearing, settlement]}
+                  role: {enum: [trading, clearing, settlement], x-pattern: true}
 components:
   parameters:
     trade:
@@ -268,6 +277,7 @@ components:
       example: {correlation_id: t17, status: confirmed, details: {price: 10250, volume: 300, counterparty: p4}}
     Role: {enum: [trading, clearing, settlement]}
     Copy:
+      x-pattern: true
       allOf:
         - $ref: "#/components/schemas/Trade"
         - type: object

@@ -19,7 +19,7 @@ Formats and details: harness/formats/README.md; models: `ordeal list checkers`";
 pub(crate) struct CheckArgs {
     /// A run directory or a history file; - is standard input
     pub(crate) path: PathBuf,
-    /// The model or checker for a file, e.g. register
+    /// The model or checker: register, ./model.py, …
     #[arg(long, conflicts_with = "workload")]
     pub(crate) model: Option<String>,
     /// Use the checkers of this workload, or of Maelstrom's

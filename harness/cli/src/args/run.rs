@@ -55,7 +55,8 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency_models: Option<String>,
     /// Also check the run with this command; its exit code is a verdict, as for `ordeal`. It runs after the run, with
-    /// the prefix `load:` during the load, with `healed:` on the healed system; may be repeated
+    /// the prefix `load:` during the load, with `healed:` on the healed system, with `within 15s:` there until
+    /// it passes or the time is up; may be repeated
     #[arg(long, value_name = "COMMAND")]
     pub(crate) check: Vec<String>,
     /// Run this plan.json; other options override it. Its faults stay unless `--faults` is given. For a plan from

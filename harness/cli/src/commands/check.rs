@@ -1,6 +1,7 @@
 //! `ordeal check` and `ordeal report`: check a recorded run again, or a history file in any known format.
 
 mod nil_reads;
+mod program;
 mod selection;
 
 use std::fs::File;
@@ -12,8 +13,10 @@ use ordeal_checkers::UnknownOperations;
 use ordeal_core::{Checker, Finding, Judgement, Totals, Verdict};
 use ordeal_formats::{Profile, Reader};
 use ordeal_judge::{HistoryJudged, add_cited, judge_history};
+use ordeal_planner::workload_of_run;
 use ordeal_report::{Judged, Operations, plain, plain_json};
 use ordeal_runner::RunDir;
+use ordeal_workloads::custom;
 use serde_json::{Value, json};
 
 use self::selection::{limits, refuse_unused_options};
@@ -59,7 +62,9 @@ fn judge_and_write(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Res
 }
 
 fn check_run(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Result<Judgement> {
-    let named = args.model.is_some() || args.workload.is_some() || !args.renamed.is_empty();
+    let model = program::of(args)?;
+    let named =
+        (args.model.is_some() && model.is_none()) || args.workload.is_some() || !args.renamed.is_empty();
     if named || args.format.is_some() || args.independent {
         return usage(
             "--model, --workload, --as, --format and --independent are for history files; a run directory has its own \
@@ -69,7 +74,22 @@ fn check_run(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Result<Ju
     refuse_unused_options(args, "a run directory", &[])?;
     let dir = RunDir::open(&args.path);
     signals::end_with(format!("ordeal: interrupted; {} is unchanged", args.path.display()))?;
-    let run = judge::judge_run(&dir, &limits(args))?;
+    let run = judge::judge_run_by(&dir, &limits(args), |plan| {
+        match (plan.workload == custom::NAME, &model) {
+            (false, Some(_)) => {
+                return usage(format!(
+                    "--model: this run has the checkers of `{}`; to use a model, check its {}",
+                    plan.workload,
+                    dir.history().display()
+                ));
+            }
+            (true, None) => {
+                eprint("ordeal: a model's finding is the saved one; `--model PROGRAM` checks the run again");
+            }
+            _ => {}
+        }
+        Ok(workload_of_run(&dir, plan, model)?)
+    })?;
     let before = std::fs::read(dir.verdict()).ok();
     let saved = judge::save(&dir, &run);
     show(args, &run.judged(&dir), &timing(&run.file))?;
@@ -96,7 +116,12 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
     let input = Rereadable::new(path, options);
     let (reader, reading) = input.open()?;
     let profile = reader.profile();
-    let mut checkers = selection::checkers(args, &Profile { null_is_unknown: false, ..profile })?;
+    let program = program::of(args)?;
+    let is_built_in = program.is_none();
+    let mut checkers = match program {
+        Some(program) => selection::of_program(args, program)?,
+        None => selection::checkers(args, &Profile { null_is_unknown: false, ..profile })?,
+    };
     let nil_reads = selection::nil_reads(args, &profile)?;
     let counts_nil = nil_reads.is_some();
     checkers.extend(nil_reads.map(|counter| Box::new(counter) as _));
@@ -112,7 +137,7 @@ fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> any
     }
     let mut file = judged?;
     let nil_counts = file.findings.pop_if(|_| counts_nil);
-    if let Some(finding) = file.findings.first_mut() {
+    if let Some(finding) = file.findings.first_mut().filter(|_| is_built_in) {
         recheck(args, (input, path), profile, finding, nil_counts.as_ref())?;
     }
     if args.workload.is_some() && profile.null_is_unknown {

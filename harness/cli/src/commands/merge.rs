@@ -22,7 +22,7 @@ const NAMED_MAX: usize = 20;
 
 /// The contents of a part's file.
 enum Contents {
-    Search(Found),
+    Search(Box<Found>),
     /// The settings of an audit.
     Audit(Value),
 }
@@ -67,12 +67,12 @@ fn combine(parts: Vec<Part>) -> anyhow::Result<Exit> {
         let dirs: Vec<&Path> = parts.iter().map(|part| &*part.dir).collect();
         return parts::merge(&dirs, settings);
     }
-    let mut all: Option<Found> = None;
+    let mut all: Option<Box<Found>> = None;
     for Part { dir, contents, .. } in parts {
         let Contents::Search(mut found) = contents else { continue };
         found.locate(&dir);
         match &mut all {
-            Some(all) => all.merge(found),
+            Some(all) => all.merge(*found),
             None => all = Some(found),
         }
     }
@@ -92,7 +92,7 @@ fn read(dir: &Path) -> anyhow::Result<Part> {
     if file.ends_with(found::FILE) {
         let found = Found::read(&text).ok_or_else(unknown)?;
         let (shard, what) = (found.shard.unwrap_or(WHOLE), found.what.clone());
-        return Ok(Part { dir, shard, what, contents: Contents::Search(found) });
+        return Ok(Part { dir, shard, what, contents: Contents::Search(Box::new(found)) });
     }
     let settings: Value = serde_json::from_str(&text).map_err(|_| unknown())?;
     let what = parts::what(&settings).ok_or_else(unknown)?;

@@ -4,17 +4,17 @@ use std::path::Path;
 use std::{fs, io};
 
 use ordeal_targets::manifest::plain_name;
-use ordeal_targets::shipped::{self, SYSTEMS, TEMPLATE};
+use ordeal_targets::shipped::{EXAMPLES, SYSTEMS, TEMPLATE};
 
 use crate::exit::{Exit, UsageError, print, usage};
 
 pub(crate) fn target(folder: &Path, from: Option<&str>) -> anyhow::Result<Exit> {
     let system = match from {
         None => &TEMPLATE,
-        Some(name) => match shipped::find(name) {
+        Some(name) => match EXAMPLES.iter().chain(SYSTEMS).find(|system| system.name == name) {
             Some(system) => system,
             None => {
-                let known: Vec<&str> = SYSTEMS.iter().map(|system| system.name).collect();
+                let known: Vec<&str> = EXAMPLES.iter().chain(SYSTEMS).map(|system| system.name).collect();
                 return usage(format!(
                     "there is no system `{name}` to start from; there are: {}",
                     known.join(", ")

@@ -299,6 +299,7 @@ impl Campaign for Search<'_> {
         };
         self.plans.explorer.observe(&entry.lesson);
         journal::append(&self.dir, &entry)?;
+        self.found.explored.add_assertions(ordeal_judge::assertion_coverage(&ran.judgement));
         entry.faults.iter().for_each(|kind| *self.found.explored.kinds.entry(kind.clone()).or_default() += 1);
         if entry.verdict == Verdict::Valid || !ran.anomalies.is_empty() {
             self.found.explored.independent_runs += u32::from(is_independent);

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use ordeal_core::{ClusterSpec, Plan, Primary, Target, names};
-use ordeal_planner::{Resolved, RunRequest, Scratch, find_workload};
+use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
+use ordeal_planner::{Resolved, RunRequest, Scratch, workload_of};
 use ordeal_runner::sandbox::{self, Entered};
 use ordeal_runner::{LiveCluster, Progress, RunDir};
 use ordeal_targets::manifest::Manifest;
@@ -25,6 +25,7 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
     let manifest = Manifest::read(&args.target).map_err(|e| UsageError(e.to_string()))?;
     let workload = args.workload.as_deref();
     let resolved = resolved(args, workload.unwrap_or(&manifest.workload))?;
+    resolved.workload.try_programs(&resolved.plan).map_err(UsageError)?;
     // Created outside the sandbox, so that it is deleted whatever happens inside.
     let temporary = Scratch::new().context("cannot create a directory")?;
     let dir = RunDir::create(&temporary.path().join("try"))?;
@@ -80,11 +81,12 @@ async fn try_all(cluster: &LiveCluster, manifest: &Manifest, only: Option<&str>)
     for (name, nth) in served.zip(0..) {
         let plan = topology.workload_plan(&Plan {
             workload: (*name).to_owned(),
-            promise: manifest.promised_for(&*find_workload(name)?),
+            promise: manifest.promised_for(&*workload_of(&Plan::nothing(name, ""), Some(manifest))?),
             keys: target.objects_max(name).unwrap_or(KEYS).min(KEYS),
             ..cluster.config().plan.clone()
         });
-        exit = exit.max(try_workload(&plan, nth * KEY_RANGE, target, cluster.spec()).await?);
+        let workload = workload_of(&plan, Some(manifest))?;
+        exit = exit.max(try_workload(&*workload, &plan, nth * KEY_RANGE, target, cluster.spec()).await?);
     }
     Ok(exit)
 }
@@ -111,17 +113,17 @@ async fn try_primary(primary: &dyn Primary, cluster: &ClusterSpec) -> Exit {
 }
 
 async fn try_workload(
+    workload: &dyn Workload,
     plan: &Plan,
     first_key: i64,
     target: &dyn Target,
     cluster: &ClusterSpec,
 ) -> anyhow::Result<Exit> {
-    let workload = find_workload(&plan.workload)?;
     eprint(&format!("ordeal: {} on {}, {} nodes", plan.workload, target.name(), cluster.founders));
     let serving = target.topology().serving(cluster.founders);
-    let connect = |place: usize| Ok(target.client(&plan.workload, &cluster.nodes[serving[place]])?);
+    let connect = |place: usize| Ok(target.client_for(workload, &cluster.nodes[serving[place]])?);
     let settle = Duration::from_millis(target.settle_ms());
-    let tried = Tryout { workload: &*workload, plan, first_key, settle, connect: &connect }.run().await?;
+    let tried = Tryout { workload, plan, first_key, settle, connect: &connect }.run().await?;
     print(&tried.text());
     Ok(tried.exit())
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use ordeal_campaign::Moment;
 use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Verdict};
 use ordeal_formats::ReadOptions;
-use ordeal_planner::find_workload;
+use ordeal_planner::workload_of_run;
 use ordeal_runner::RunDir;
 
 use crate::resolve::read_plan;
@@ -110,7 +110,7 @@ impl Starts {
     fn read(run: &Path, times: &mut BTreeMap<u64, Option<u64>>) -> Option<Starts> {
         let (mut first_ns, mut load_ns, mut writes_ns) = (None, None, Vec::new());
         let (run, mut delays_ns) = (RunDir::open(run), Vec::new());
-        let workload = read_plan(&run.plan()).ok().and_then(|plan| find_workload(&plan.workload).ok());
+        let workload = read_plan(&run.plan()).ok().and_then(|plan| workload_of_run(&run, &plan, None).ok());
         let is_write =
             |op: &ordeal_core::Event| workload.as_ref().is_some_and(|w| w.is_write(&op.f, &op.value));
         let history = run.history();

@@ -5,11 +5,14 @@
 #[macro_use]
 extern crate ordeal_testing;
 
+mod applications;
+mod assertions;
 mod browser;
 mod campaigns;
 mod commands;
 mod common;
 mod corpora;
+mod custom;
 mod damage;
 mod end_state;
 mod faults;
@@ -26,5 +29,8 @@ mod systems;
 mod tidy;
 
 fn main() -> std::process::ExitCode {
+    if let Ok(stock) = std::env::var(assertions::STOCK) {
+        assertions::node(stock.parse().unwrap());
+    }
     ordeal_testing::main()
 }

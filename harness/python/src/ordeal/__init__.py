@@ -5,7 +5,8 @@
         with cluster.fault("partition(api | db)"):
             ...
 
-With pytest, use the fixture `cluster` instead.
+With pytest, use the fixture `cluster` instead. `serve_client`, `serve_model` and `serve_generator` turn plain
+functions into the programs of a manifest.
 """
 
 from ._cluster import Cluster
@@ -25,6 +26,7 @@ from ._errors import (
     Unavailable,
     Violation,
 )
+from ._programs import ANY, NoEffect, serve_client, serve_generator, serve_model
 from ._replies import (
     Address,
     Anomaly,
@@ -40,6 +42,7 @@ from ._replies import (
 )
 
 __all__ = [
+    "ANY",
     "Address",
     "Anomaly",
     "Cluster",
@@ -54,6 +57,7 @@ __all__ = [
     "InvalidRequest",
     "LogFile",
     "NoCluster",
+    "NoEffect",
     "Node",
     "NotProved",
     "Operations",
@@ -66,4 +70,7 @@ __all__ = [
     "Status",
     "Unavailable",
     "Violation",
+    "serve_client",
+    "serve_generator",
+    "serve_model",
 ]

@@ -17,11 +17,15 @@ const FAILED_TEST: &[&str] = &["FAIL: ", "--- FAIL: ", "FAILED "];
 /// `stopped`: the command got `SIGTERM` from the runner.
 pub(super) fn of(name: &str, role: Role, status: ExitStatus, stopped: bool, output: Output) -> Finding {
     let (verdict, summary) = match role {
+        _ if output.anomaly_count > 0 => {
+            let found = format!("{} found", output.anomaly_count);
+            (Verdict::Invalid, if role == Role::Load { found } else { headline(&output, &found) })
+        }
         Role::Load => of_load(status, stopped, &output),
         Role::Check => of_check(status, stopped, &output),
     };
     let mut finding = Finding { anomalies: output.anomalies, ..Finding::new(name, verdict, summary) };
-    if verdict == Verdict::Invalid && (role == Role::Load || finding.anomalies.is_empty()) {
+    if verdict == Verdict::Invalid && finding.anomalies.is_empty() {
         let (name, message) = (name.to_owned(), finding.summary.clone());
         finding.anomalies.push(Anomaly {
             name,
@@ -51,9 +55,6 @@ fn of_load(status: ExitStatus, stopped: bool, output: &Output) -> (Verdict, Stri
 }
 
 fn of_check(status: ExitStatus, stopped: bool, output: &Output) -> (Verdict, String) {
-    if output.anomaly_count > 0 {
-        return (Verdict::Invalid, headline(output, &format!("{} found", output.anomaly_count)));
-    }
     let broken = |why: &str| (Verdict::Unknown, format!("the check itself failed ({status}): {why}"));
     if let Some(why) = why_not_run(status, output) {
         return broken(why);

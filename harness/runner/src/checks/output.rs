@@ -6,11 +6,12 @@ use std::io::Write;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use ordeal_core::{Anomaly, Key};
+use ordeal_core::{Anomaly, Key, assertions};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 use tokio::process::{ChildStderr, ChildStdout};
 
+use super::Role;
 use super::not_run::reports_passes;
 
 const ANOMALIES_MAX: usize = 100;
@@ -36,28 +37,39 @@ pub(super) struct Output {
     pub(super) has_passed_tests: bool,
 }
 
+/// What is kept of one stream.
+#[derive(Default)]
+struct Stream {
+    anomalies: Vec<Anomaly>,
+    anomaly_count: usize,
+    last: VecDeque<String>,
+    has_passed_tests: bool,
+}
+
+impl Stream {
+    fn take(&mut self, line: &str, anomaly: Option<Anomaly>) {
+        if let Some(anomaly) = anomaly {
+            self.anomaly_count += 1;
+            self.anomalies.extend((self.anomaly_count <= ANOMALIES_MAX).then_some(anomaly));
+        } else if !assertions::is_notice(line.as_bytes()) {
+            self.has_passed_tests = self.has_passed_tests || reports_passes(line);
+            keep_last(&mut self.last, line);
+        }
+    }
+}
+
 impl Output {
     /// Reads until the program has exited, and copies its standard error to `log`.
     pub(super) async fn collect(
+        role: Role,
         stdout: ChildStdout,
         stderr: ChildStderr,
         mut log: File,
         exit: impl Future<Output = std::io::Result<ExitStatus>>,
     ) -> std::io::Result<(ExitStatus, Output)> {
-        let (mut output, mut stderr_bytes) = (Output::default(), 0);
-        let (mut passed_stdout, mut passed_stderr) = (false, false);
+        let (mut out, mut err, mut stderr_bytes) = (Stream::default(), Stream::default(), 0);
         let results = async {
-            each_line(stdout, |line| match anomaly(line) {
-                Some(anomaly) => {
-                    output.anomaly_count += 1;
-                    output.anomalies.extend((output.anomaly_count <= ANOMALIES_MAX).then_some(anomaly));
-                }
-                None => {
-                    passed_stdout = passed_stdout || reports_passes(line);
-                    keep_last(&mut output.stdout, line);
-                }
-            })
-            .await;
+            each_line(stdout, |line| out.take(line, anomaly(line, role))).await;
             exit.await
         };
         // The finding does not depend on the log, so errors in writing it are ignored.
@@ -66,8 +78,8 @@ impl Output {
             if stderr_bytes <= LOG_BYTES_MAX {
                 let _ = writeln!(log, "{line}");
             }
-            passed_stderr = passed_stderr || reports_passes(line);
-            keep_last(&mut output.stderr, line);
+            // All output of a load arrives here.
+            err.take(line, if role == Role::Load { anomaly(line, role) } else { None });
         });
         let status = {
             tokio::pin!(results, errors);
@@ -80,10 +92,15 @@ impl Output {
             }
         };
         if stderr_bytes > LOG_BYTES_MAX {
-            let _ =
-                writeln!(log, "[cut; the last lines follow]\n{}", output.stderr.make_contiguous().join("\n"));
+            let _ = writeln!(log, "[cut; the last lines follow]\n{}", err.last.make_contiguous().join("\n"));
         }
-        output.has_passed_tests = passed_stdout || passed_stderr;
+        let output = Output {
+            anomalies: out.anomalies.into_iter().chain(err.anomalies).collect(),
+            anomaly_count: out.anomaly_count + err.anomaly_count,
+            stdout: out.last,
+            stderr: err.last,
+            has_passed_tests: out.has_passed_tests || err.has_passed_tests,
+        };
         Ok((status?, output))
     }
 
@@ -116,8 +133,8 @@ fn keep_last(lines: &mut VecDeque<String>, line: &str) {
     }
 }
 
-/// Parses a line that describes an anomaly.
-fn anomaly(line: &str) -> Option<Anomaly> {
+/// Parses a line that describes an anomaly. A load may print other JSON, such as logs, so it must name the anomaly.
+fn anomaly(line: &str, role: Role) -> Option<Anomaly> {
     let mut fields = match serde_json::from_str(line) {
         Ok(Value::Object(fields)) => fields,
         // An object that was too long to be read whole.
@@ -126,6 +143,9 @@ fn anomaly(line: &str) -> Option<Anomaly> {
         }
         _ => return None,
     };
+    if role == Role::Load && !fields.get("anomaly").is_some_and(Value::is_string) {
+        return None;
+    }
     let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let name = fields.remove("anomaly").map_or_else(|| "anomaly".to_owned(), text);
     let message = fields.remove("message").map(text);

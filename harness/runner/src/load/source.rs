@@ -6,6 +6,8 @@ use std::time::Duration;
 use ordeal_core::{Ask, Event, Generator, Next, Rng, Sequence};
 use tokio::time::Instant;
 
+use super::LoadError;
+
 /// A generator that many workers share, with a common rate.
 pub(crate) struct Source {
     state: Mutex<(Box<dyn Generator>, Pace)>,
@@ -15,6 +17,8 @@ pub(crate) struct Source {
 /// its own due time.
 struct Pace {
     rate: Option<f64>,
+    /// The share of operations that are due together with the previous one. The gaps between the others are longer.
+    simultaneous: f64,
     next: Instant,
     rng: Rng,
 }
@@ -24,9 +28,12 @@ impl Pace {
     fn due(&mut self) -> Option<Instant> {
         let rate = self.rate?;
         let due = self.next.max(Instant::now());
+        if self.simultaneous > 0.0 && self.rng.chance(self.simultaneous) {
+            return Some(due);
+        }
         // In (0, 1], so that its logarithm is finite.
         let uniform = ((self.rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64;
-        self.next = due + Duration::from_secs_f64(-uniform.ln() / rate);
+        self.next = due + Duration::from_secs_f64(-uniform.ln() / (rate * (1.0 - self.simultaneous)));
         Some(due)
     }
 }
@@ -34,7 +41,8 @@ impl Pace {
 impl Source {
     /// `rate`: operations per second on average; `None`: as fast as possible.
     pub(crate) fn new(generator: Box<dyn Generator>, rate: Option<f64>, seed: u64) -> Self {
-        let pace = Pace { rate, next: Instant::now(), rng: Rng::fork(seed, "pace") };
+        let simultaneous = generator.simultaneous();
+        let pace = Pace { rate, simultaneous, next: Instant::now(), rng: Rng::fork(seed, "pace") };
         Source { state: Mutex::new((generator, pace)) }
     }
 
@@ -64,7 +72,29 @@ impl Source {
         self.lock().0.observe(event);
     }
 
+    /// Fails if the generator has.
+    pub(super) fn check(&self) -> Result<(), LoadError> {
+        self.lock().0.failure().map_or(Ok(()), |why| Err(LoadError::Generator(why)))
+    }
+
     pub(super) fn may_go(&self, process: u64) -> bool {
         self.lock().0.may_go(process)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn simultaneous_operations_keep_the_rate() {
+        for simultaneous in [0.0, 0.5] {
+            let start = Instant::now() + Duration::from_secs(3_600);
+            let mut pace = Pace { rate: Some(100.0), simultaneous, next: start, rng: Rng::new(1) };
+            let due: Vec<Instant> = (0..10_000).filter_map(|_| pace.due()).collect();
+            let together = due.windows(2).filter(|pair| pair[0] == pair[1]).count() as f64 / 1e4;
+            assert!((together - simultaneous).abs() < 0.03, "{together}");
+            assert!((94..106).contains(&(pace.next - start).as_secs()), "{:?}", pace.next - start);
+        }
     }
 }

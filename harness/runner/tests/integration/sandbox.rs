@@ -75,7 +75,8 @@ fn five_nodes_run_and_leave_nothing() {
     for i in 1..=5 {
         let printed = std::fs::read_to_string(run_dir.join(format!("nodes/n{i}/stdout.log"))).unwrap();
         // It has its own PID namespace with an init process, host name and /proc, and inherits no variables.
-        assert_eq!(printed, format!("pid 2 init true host n{i} env 1\n"));
+        // The target's variable, and two for assertions.
+        assert_eq!(printed, format!("pid 2 init true host n{i} env 3\n"));
     }
 }
 

@@ -125,6 +125,7 @@ async fn policy(
 #[serde(deny_unknown_fields)]
 struct NewDocument {
     request_id: Id,
+    #[serde(default)]
     version: u64,
     text: String,
 }

@@ -107,8 +107,9 @@ fn compare(added: &Added<'_>, seen: Option<&Value>, op: &Operation<'_>) -> Optio
         }
         Some(_) => return None,
     };
+    let of_version = if *version > 0 { format!(" of version {version}") } else { String::new() };
     let message = format!(
-        "{} for document {document} of version {version}, but {} {what}.",
+        "{} for document {document}{of_version}, but {} {what}.",
         acknowledged(added.op),
         answered(op)
     );

@@ -20,17 +20,19 @@ pub(super) use versions::CoreVersions;
 
 use crate::report::{Report, which};
 
-/// A policy in a response.
+/// A policy in a response. The business core has no versions, so there all are 0.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 struct Policy {
     holder: String,
     premium: i64,
+    #[serde(default)]
     changed: u64,
 }
 
 /// A policy at a version, with the data node that returned it.
 #[derive(Clone, Debug, Deserialize)]
 struct PolicyAt {
+    #[serde(default)]
     version: u64,
     policy: Option<Policy>,
     node: Option<String>,
@@ -39,6 +41,7 @@ struct PolicyAt {
 /// The response to an adjustment.
 #[derive(Clone, Debug, Deserialize)]
 struct Adjusted {
+    #[serde(default)]
     version: u64,
     premiums: BTreeMap<String, i64>,
 }

@@ -54,19 +54,26 @@ fn check_operations(operations: &[Operation<'_>], final_reads_ns: Option<u64>) -
     let began = final_reads_ns.unwrap_or(u64::MAX);
     let mut adjustments: BTreeMap<String, Attempts<'_>> = BTreeMap::new();
     let mut seen: BTreeMap<String, Vec<FinalRead<'_>>> = BTreeMap::new();
-    let mut unread = Vec::new();
+    let (mut unread, mut before) = (Vec::new(), BTreeMap::new());
     for op in operations {
         let taken = match op.f() {
             "adjust" => take_attempt(&mut adjustments, op),
             "read-policy" if op.invoke.time >= began => take_seen(&mut seen, op),
+            "read-policy" => {
+                before.extend(op.output().map(|output| (op.key(), output["policy"]["premium"].as_i64())));
+                Ok(())
+            }
             _ => Ok(()),
         };
         unread.extend(taken.err());
     }
     let done = adjustments.values().filter(|a| !a.done.is_empty()).count();
     let mut anomalies: Vec<Anomaly> = adjustments.values().flat_map(answers).collect();
-    let Some(cut) = cut(&seen) else {
-        let why = "no final reads of all policies at one core version";
+    // Premiums only grow. So without versions, those that were read twice all held when the final reads began.
+    let is_stable =
+        |reads: &Vec<FinalRead<'_>>| before.get(&reads[0].op.key()) == Some(&Some(reads[0].policy.premium));
+    let Some(cut) = cut(&seen).filter(|cut| *cut > 0 || seen.values().all(is_stable)) else {
+        let why = "no final reads of all policies at one moment";
         let nothing = Finding::new(NAME, Verdict::Vacuous, why);
         return match anomalies.is_empty() {
             true => nothing,
@@ -201,9 +208,10 @@ fn sums(
         let shown_by = rest.values().next().map_or_else(String::new, |(_, op)| which(op));
         let message = format!(
             "some adjustment changed only a part of its policies, as {shown_by} and the reads of the other \
-             policies show. No choice of the {} adjustments whose outcome is unknown explains all premiums \
-             at core version {cut}, though one does for each policy alone.",
-            open.len()
+             policies show. No choice of the {} adjustments whose outcome is unknown explains all premiums\
+             {}, though one does for each policy alone.",
+            open.len(),
+            if cut > 0 { format!(" at core version {cut}") } else { String::new() }
         );
         let ops: Vec<&Operation<'_>> = open.iter().map(|a| a.first).collect();
         anomalies.push(anomaly_of("partial-adjustment", None, message, &ops));

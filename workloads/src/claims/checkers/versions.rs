@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation, judge_operations};
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::{Adjusted, Policy, PolicyAt, argument, conclude, final_reads_begin, name_of};
 use crate::claims::{Adjustment, Document};
@@ -90,6 +91,23 @@ fn check_operations(operations: &[Operation<'_>], final_reads_ns: Option<u64>) -
         .with("copy_answers", copies)
 }
 
+/// The parsers of responses are shared with the business core, so they read a missing version as 0.
+fn require_versions(op: &Operation<'_>) -> Result<(), String> {
+    let Some(output) = op.output() else { return Ok(()) };
+    let at = match op.f() {
+        "put-policy" | "read-policy" | "read-copy" | "adjust" => output,
+        _ => &output["terms"],
+    };
+    let lacks = |object: &Value, field: &str| object.is_object() && object.get(field).is_none();
+    match lacks(at, "version") || lacks(&at["policy"], "changed") {
+        true => Err(format!(
+            "the output of {} lacks a core version; a run with `pattern=false` must be checked as a directory",
+            which(op)
+        )),
+        false => Ok(()),
+    }
+}
+
 impl<'a> Facts<'a> {
     fn take(&mut self, op: &'a Operation<'a>) -> Result<(), String> {
         #[derive(Deserialize)]
@@ -101,6 +119,7 @@ impl<'a> Facts<'a> {
             version: u64,
             terms: PolicyAt,
         }
+        require_versions(op)?;
         match op.f() {
             "put-policy" => {
                 if let Some(at) = result::<PolicyAt>(op)? {

@@ -6,10 +6,8 @@
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::objects::{Call, Missing, append, are_integers, is_integer, is_integer_or_null};
-
-/// From here on, a float may be a rounded integer.
-const EXACT_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+use crate::body::restore_integers;
+use crate::objects::{ANYTHING, Call, Missing, append, are_integers, is_integer, is_integer_or_null};
 
 /// The output of an operation with this input. `may_echo`: a value that equals the input may only repeat the request.
 ///
@@ -28,8 +26,8 @@ pub(super) fn output(
     }
     let text = raw.map_or("null", RawValue::get);
     let mut value: Value = serde_json::from_str(text).map_err(|_| expected.what)?;
-    whole_numbers(&mut value);
-    if value.is_null() && expected.missing == Missing::Null {
+    restore_integers(&mut value);
+    if expected.what == ANYTHING.what || (value.is_null() && expected.missing == Missing::Null) {
         return Ok(value);
     }
     if value.is_null() && !(expected.fits)(&value) {
@@ -54,20 +52,6 @@ pub(super) fn output(
         _ => value.as_object().is_none_or(|accounts| accounts.keys().all(|name| name.parse::<u64>().is_ok())),
     };
     if fits { Ok(value) } else { Err(expected.what) }
-}
-
-/// Replaces `45.0` with `45`, at any depth.
-fn whole_numbers(value: &mut Value) {
-    match value {
-        Value::Array(items) => items.iter_mut().for_each(whole_numbers),
-        Value::Object(fields) => fields.values_mut().for_each(whole_numbers),
-        Value::Number(number) if number.is_f64() => {
-            if let Some(whole) = number.as_f64().filter(|n| n.fract() == 0.0 && n.abs() < EXACT_MAX) {
-                *value = (whole as i64).into();
-            }
-        }
-        _ => {}
-    }
 }
 
 fn items(value: &Value) -> &[Value] {

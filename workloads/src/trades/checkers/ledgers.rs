@@ -11,7 +11,7 @@ use ordeal_checkers::format::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, Verdict, judge_operations};
 
 use super::super::Details;
-use super::super::answers::{Copies, Ledger, Status};
+use super::super::answers::{Booking, Copies, Ledger, Status};
 use super::{conclude, finals, trade_of};
 use crate::report::{anomaly_of, answered};
 
@@ -44,7 +44,7 @@ impl Ledgers {
             operations.iter().filter(|op| op.kind() == EventKind::Info).filter_map(trade_of).collect();
         for (node, (ledger, op)) in &ledgers {
             lines += ledger.bookings.len();
-            anomalies.extend(repeated(ledger, op));
+            anomalies.extend(repeated(&ledger.bookings, op));
             if let Some((copies, _)) = copies.get(node) {
                 anomalies.extend(compared(ledger, copies, &open, op));
             }
@@ -61,10 +61,10 @@ impl Ledgers {
 }
 
 /// Checks that no trade appears twice and that positions add up.
-fn repeated(ledger: &Ledger, op: &Operation<'_>) -> Vec<Anomaly> {
+pub(super) fn repeated(bookings: &[Booking], op: &Operation<'_>) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
     let (mut seen, mut positions) = (BTreeSet::new(), BTreeMap::<&str, u64>::new());
-    for (line, booking) in ledger.bookings.iter().enumerate() {
+    for (line, booking) in bookings.iter().enumerate() {
         let trade = &*booking.correlation_id;
         let position = positions.entry(&booking.counterparty).or_default();
         *position = position.saturating_add(booking.volume);

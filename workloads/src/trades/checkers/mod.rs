@@ -4,6 +4,7 @@ mod answers;
 mod constants;
 mod copies;
 mod decisions;
+mod executions;
 mod ledgers;
 mod waiting_lists;
 
@@ -13,6 +14,7 @@ pub(super) use answers::Answers;
 pub(super) use constants::constants;
 pub(super) use copies::Copies;
 pub(super) use decisions::Decisions;
+pub(super) use executions::Executions;
 pub(super) use ledgers::Ledgers;
 use ordeal_checkers::Phases;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Verdict};

@@ -7,6 +7,7 @@ use ordeal_checkers::{
 };
 use ordeal_core::{Checker, Finding, Limits, Plan, names};
 use ordeal_formats::{Format, Profile, ReadOptions, whole_numbers};
+use ordeal_workloads::Program;
 use serde_json::Value;
 
 use super::nil_reads::NilReads;
@@ -127,9 +128,20 @@ fn of_model(args: &CheckArgs, profile: &Profile, name: &str) -> anyhow::Result<V
 
 fn of_workload(args: &CheckArgs, name: &str) -> anyhow::Result<Vec<Box<dyn Checker>>> {
     refuse_unused_options(args, &format!("the checkers of `{name}`"), &[])?;
-    let (workload, renamed) = (ordeal_planner::find_workload(name)?, renamed(args)?);
+    let workload = ordeal_planner::find_workload(name)?;
     let mut checkers = workload.checkers(&Plan::nothing(name, ""));
     checkers.push(Box::new(UnknownOperations::new(workload.functions())));
+    with_renamed(checkers, args)
+}
+
+/// The checker for a model that is a program.
+pub(super) fn of_program(args: &CheckArgs, program: Program) -> anyhow::Result<Vec<Box<dyn Checker>>> {
+    refuse_unused_options(args, "a model that is a program", &[Choice::Order])?;
+    with_renamed(ordeal_workloads::model::checkers(program, &search_options(args)), args)
+}
+
+fn with_renamed(checkers: Vec<Box<dyn Checker>>, args: &CheckArgs) -> anyhow::Result<Vec<Box<dyn Checker>>> {
+    let renamed = renamed(args)?;
     let rename = |checker| -> Box<dyn Checker> {
         Box::new(Understood::new(("workload", checker), Functions::All, renamed.clone(), true))
     };
@@ -143,7 +155,10 @@ fn find(name: &str) -> Result<&'static JudgeEntry, UsageError> {
             true => format!(" (did you mean `--workload {name}`?)"),
             false => names::meant(name, known.iter().copied()),
         };
-        UsageError(format!("there is no model `{name}`{meant}; there are: {}", known.join(", ")))
+        UsageError(format!(
+            "there is no model `{name}`{meant}; there are: {}, and programs of your own, like ./model.py",
+            known.join(", ")
+        ))
     })
 }
 
@@ -194,22 +209,25 @@ pub(super) fn refuse_unused_options(args: &CheckArgs, whom: &str, takes: &[Choic
     Ok(())
 }
 
-fn judge_options(args: &CheckArgs, profile: &Profile, entry: &JudgeEntry) -> Options {
+/// The options of every search.
+fn search_options(args: &CheckArgs) -> Options {
     let Limits { time_ms, memory_bytes, all } = limits(args);
-    let budget = Budget::default();
+    let usual = Budget::default();
+    let budget = Budget {
+        time_ms: time_ms.unwrap_or(usual.time_ms),
+        memory_bytes: memory_bytes.unwrap_or(usual.memory_bytes),
+        shrink_ms: args.shrink_limit.map_or(usual.shrink_ms, |limit| limit.as_millis() as u64),
+    };
+    Options { budget, all, order: args.order.is_some(), ..Options::default() }
+}
+
+fn judge_options(args: &CheckArgs, profile: &Profile, entry: &JudgeEntry) -> Options {
     let implied = if is_lin_kv(args) { Some(Value::Null) } else { profile.initial(entry.about.name) };
     let mut initial = args.initial.clone().or(implied);
     if !keeps_floats(args, profile) {
         initial.iter_mut().for_each(whole_numbers);
     }
     Options {
-        budget: Budget {
-            time_ms: time_ms.unwrap_or(budget.time_ms),
-            memory_bytes: memory_bytes.unwrap_or(budget.memory_bytes),
-            shrink_ms: args.shrink_limit.map_or(budget.shrink_ms, |limit| limit.as_millis() as u64),
-        },
-        all,
-        order: args.order.is_some(),
         level: args.level.unwrap_or_default().level,
         strict: args.strict,
         overdraft: args.overdraft,
@@ -219,5 +237,6 @@ fn judge_options(args: &CheckArgs, profile: &Profile, entry: &JudgeEntry) -> Opt
         initial,
         null_is_unknown: profile.null_is_unknown,
         failed_cas_proves: profile.failed_cas_proves,
+        ..search_options(args)
     }
 }

@@ -43,6 +43,9 @@ pub(super) struct Explored {
     /// By the finding that left them undecided.
     #[serde(default)]
     pub(super) undecided: BTreeMap<String, Undecided>,
+    /// The system's assertions that need a result in some run, each with whether it had it.
+    #[serde(default)]
+    pub(super) assertions: BTreeMap<String, bool>,
 }
 
 /// Runs without a verdict. They may hide a bug, such as a node that hangs when it starts.
@@ -113,6 +116,7 @@ impl Found {
         ours.events = (known, ours.events.1.saturating_add(theirs.events.1).min(known));
         ours.failures.merge(theirs.failures);
         ours.shrunk.extend(theirs.shrunk);
+        ours.add_assertions(theirs.assertions);
         for (finding, undecided) in theirs.undecided {
             _ = ours.add_undecided(finding, undecided);
         }
@@ -154,7 +158,8 @@ impl Found {
                 argument(dir.join(run))
             )
         });
-        format!("{first}\n{groups}{}{}", reasons.collect::<String>(), self.explored.text())
+        let explored = self.explored.text() + &self.explored.assertions_text();
+        format!("{first}\n{groups}{}{explored}", reasons.collect::<String>())
     }
 
     fn group_text(&self, group: &[&Violation], dir: &Path) -> String {
@@ -203,6 +208,22 @@ impl Explored {
             .and_modify(|known| known.runs = known.runs.saturating_add(more.runs));
         known.or_insert(more);
         is_first
+    }
+
+    pub(super) fn add_assertions(&mut self, assertions: impl IntoIterator<Item = (String, bool)>) {
+        for (name, is_covered) in assertions {
+            *self.assertions.entry(name).or_default() |= is_covered;
+        }
+    }
+
+    fn assertions_text(&self) -> String {
+        let uncovered = self.assertions.iter().filter(|(_, is_covered)| !**is_covered);
+        let lines: String = uncovered.map(|(name, _)| format!("   {name}\n")).collect();
+        if lines.is_empty() {
+            lines
+        } else {
+            format!("\nAssertions that no run has reached, or made true:\n{lines}")
+        }
     }
 
     fn text(&self) -> String {

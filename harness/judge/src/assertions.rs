@@ -1,0 +1,85 @@
+//! The finding about the assertions inside the system, its clients and its load.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ordeal_checkers::format::{count, cut, listed, quoted, seconds};
+use ordeal_core::assertions::{Assertion, Demand};
+use ordeal_core::{Anomaly, Event, Finding, History, Judgement, RunEvent, Verdict};
+
+const NAME: &str = "assertions";
+/// The measurements that list the assertions which need a result in some run: those that had it, and the others.
+const COVERED: &str = "covered";
+const UNCOVERED: &str = "uncovered";
+/// The most anomalies, the longest name of one, and the most characters of the details in its message.
+const ANOMALIES_MAX: usize = 100;
+const NAME_CHARS: usize = 60;
+const DETAILS_CHARS: usize = 100;
+
+/// `None` if no program has reported an assertion.
+pub(crate) fn finding(history: &History) -> Option<Finding> {
+    let (mut all, mut coverage, mut anomalies) = (BTreeSet::new(), BTreeMap::new(), Vec::new());
+    for event in history.events.iter().filter(|event| event.f == "assertion") {
+        let Some(RunEvent::Assertion(assertion)) = RunEvent::of(event) else { continue };
+        let name = format!("{} `{}`", assertion.demand.as_str(), assertion.message);
+        if let Some(is_covered) = assertion.is_covered() {
+            *coverage.entry(name.clone()).or_insert(false) |= is_covered;
+        }
+        if assertion.is_violated() && anomalies.len() < ANOMALIES_MAX {
+            anomalies.push(anomaly(&assertion, event));
+        }
+        all.insert(name);
+    }
+    let with = |wanted: bool| -> Vec<String> {
+        coverage
+            .iter()
+            .filter(|(_, is_covered)| **is_covered == wanted)
+            .map(|(name, _)| name.clone())
+            .collect()
+    };
+    let failed = anomalies.iter().map(|anomaly| &anomaly.name).collect::<BTreeSet<_>>().len();
+    let mut summary = format!("{failed} of {} failed", count(all.len(), "assertion"));
+    if !with(false).is_empty() {
+        summary += &format!("; never reached or never true: {}", listed(&with(false), 3, ", "));
+    }
+    let verdict = if failed > 0 { Verdict::Invalid } else { Verdict::Valid };
+    let finding = Finding::new(NAME, verdict, summary).with(COVERED, with(true)).with(UNCOVERED, with(false));
+    (!all.is_empty()).then_some(Finding { anomalies, ..finding })
+}
+
+/// Each assertion has its own anomaly, so that a search tells them apart.
+fn anomaly(Assertion { demand, message, by, place, details, .. }: &Assertion, event: &Event) -> Anomaly {
+    let words: Vec<&str> =
+        message.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
+    let name: String = words.join("-").to_lowercase().chars().take(NAME_CHARS).collect();
+    let what = if *demand == Demand::Unreachable { "reached" } else { "violated" };
+    let place = if place.is_empty() {
+        String::new()
+    } else {
+        format!(" in {}", quoted(place.rsplit('/').next().unwrap_or(place)))
+    };
+    let is_empty = details.is_null() || details.as_object().is_some_and(|fields| fields.is_empty());
+    let with = if is_empty {
+        String::new()
+    } else {
+        format!(", with `{}`", cut(&details.to_string().replace('`', "'"), DETAILS_CHARS))
+    };
+    Anomaly {
+        name: format!("failed-assertion-{name}"),
+        message: format!("{by} {what} `{}`{place} at {}{with}.", demand.as_str(), seconds(event.time)),
+        key: None,
+        events: vec![event.index],
+        details: event.value.clone(),
+    }
+}
+
+/// The assertions of a run that need a result in some run, such as `sometimes`, each with whether it had it here.
+pub fn assertion_coverage(judgement: &Judgement) -> impl Iterator<Item = (String, bool)> {
+    let findings = judgement.findings.iter().filter(|finding| finding.checker == NAME);
+    findings.flat_map(|finding| {
+        [(COVERED, true), (UNCOVERED, false)].into_iter().flat_map(move |(list, is_covered)| {
+            let names =
+                finding.measurements.get(list).and_then(|names| names.as_array()).into_iter().flatten();
+            names.filter_map(move |name| Some((name.as_str()?.to_owned(), is_covered)))
+        })
+    })
+}

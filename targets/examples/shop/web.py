@@ -1,0 +1,1 @@
+../../systems/postgresql-app/web.py

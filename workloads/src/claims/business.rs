@@ -1,0 +1,71 @@
+//! The business core of `claims`, without versions and data nodes.
+//!
+//! Promise: claims, holders and premiums are linearizable, an adjustment changes all its policies or none, documents
+//! stay as they were added, and a retry is answered like the first attempt.
+
+mod http;
+mod models;
+#[cfg(test)]
+mod tests;
+
+use std::net::SocketAddr;
+
+use ordeal_checkers::SetDurability;
+use ordeal_core::{Checker, Client, EachThread, Generator, Op, Plan, Sequence, Workload};
+
+use super::load::Load;
+use super::{ABOUT, ClaimOp, Claims, MERGED, NAME, RETRIES, checkers, final_reads};
+use crate::business::{PATTERN, scope};
+use crate::draw::{MIX, SKEW};
+use crate::responses::with_shared_checkers;
+
+/// The workload.
+pub(crate) struct Business;
+
+impl Workload for Business {
+    named_by_constants!();
+    configured_by!(PATTERN; MIX, SKEW);
+
+    fn is_well_formed(&self, op: &Op) -> bool {
+        Claims.is_well_formed(op)
+    }
+
+    fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        RETRIES.around(Load::of_business(plan))
+    }
+
+    fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        let reads = final_reads(plan).filter(|op| !matches!(op, ClaimOp::ReadCopy(..)));
+        let reads: Vec<Op> = reads.map(Op::from).collect();
+        Box::new(EachThread::new(move || Sequence::new(reads.clone())))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        Claims.final_write(plan, attempt)
+    }
+
+    fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
+        let own: Vec<Box<dyn Checker>> = vec![
+            Box::new(checkers::Decisions),
+            Box::new(checkers::Premiums),
+            Box::new(checkers::Documents),
+            Box::new(SetDurability::new("add-document", "read-documents").in_field("documents")),
+        ];
+        let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);
+        checkers.splice(..0, models::checkers(RETRIES.functions));
+        checkers.push(scope("core versions and the copies on data nodes"));
+        checkers
+    }
+
+    fn functions(&self) -> Vec<&'static str> {
+        Claims.functions().into_iter().filter(|f| *f != "read-copy").collect()
+    }
+
+    fn mutates(&self, f: &str) -> bool {
+        Claims.mutates(f)
+    }
+
+    fn http_client(&self, base: SocketAddr) -> Option<Box<dyn Client>> {
+        Some(http::client(base))
+    }
+}

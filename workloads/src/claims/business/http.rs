@@ -1,0 +1,141 @@
+//! The client of the business core of the contract (`openapi.yaml`, without what is marked `x-pattern`).
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::body::{or_empty, parse, parse_nullable};
+use crate::claims::http::{ClaimState, claim_state, found, seen, text_of};
+use crate::claims::{Adjustment, ClaimOp, Document, FIRST_PREMIUM, NewClaim};
+use crate::http::{Effect, HttpClient, Method, kept, outcome};
+use crate::mismatch::Fields;
+
+pub(super) fn client(base: SocketAddr) -> Box<dyn Client> {
+    Box::new(BusinessClient { http: HttpClient::new(base) })
+}
+
+struct BusinessClient {
+    http: HttpClient,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Policy {
+    holder: String,
+    premium: i64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct WithPolicy<P> {
+    policy: P,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Added {
+    document: String,
+}
+
+#[derive(Deserialize)]
+struct Text {
+    document: String,
+    text: String,
+}
+
+#[derive(Deserialize)]
+struct List {
+    #[serde(deserialize_with = "or_empty")]
+    documents: Vec<Text>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Adjusted {
+    #[serde(deserialize_with = "or_empty")]
+    premiums: BTreeMap<String, i64>,
+}
+
+fn claim(name: &str, body: &[u8]) -> Result<Value, serde_json::Error> {
+    let mut state: ClaimState = parse(body)?;
+    Ok(claim_state(name, &mut state).output(state))
+}
+
+impl BusinessClient {
+    async fn ask(&mut self, op: &ClaimOp) -> Outcome {
+        let http = &mut self.http;
+        match op {
+            ClaimOp::PutPolicy(policy, holder) => {
+                let body = json!({ "request_id": holder, "holder": holder, "premium": FIRST_PREMIUM });
+                let answer = http.json(Method::PUT, &format!("/policies/{policy}"), &body).await;
+                outcome(Effect::Mutation, answer, |body| {
+                    let changed: WithPolicy<Policy> = parse(body)?;
+                    Ok(Fields::default().equal("holder", &changed.policy.holder, holder).output(&changed))
+                })
+            }
+            ClaimOp::ReadPolicy(policy) => match http.get(&format!("/policies/{policy}")).await {
+                Ok(reply) if reply.status == 404 => Outcome::Ok(json!({ "policy": null })),
+                answer => outcome(Effect::Read, answer, |body| {
+                    Ok(json!(parse_nullable::<WithPolicy<Option<Policy>>>(body, "policy")?))
+                }),
+            },
+            ClaimOp::ReadCopy(..) => Outcome::Fail("`read-copy` belongs to the pattern".to_owned()),
+            ClaimOp::AddDocument(policy, Document { document, .. }) => {
+                let body = json!({ "request_id": document, "text": text_of(document) });
+                let answer = http.json(Method::POST, &format!("/policies/{policy}/documents"), &body).await;
+                outcome(Effect::Mutation, answer, |body| {
+                    let added: Added = parse(body)?;
+                    Ok(Fields::default().equal("document", &added.document, document).output(&added))
+                })
+            }
+            ClaimOp::ReadDocuments(policy) => {
+                outcome(Effect::Read, http.get(&format!("/policies/{policy}/documents")).await, |body| {
+                    let List { documents } = parse(body)?;
+                    let documents =
+                        documents.into_iter().map(|Text { document, text }| seen(document, 0, &text));
+                    Ok(json!({ "documents": Vec::from_iter(documents) }))
+                })
+            }
+            ClaimOp::ReadDocument(policy, document) => {
+                found(http.get(&format!("/policies/{policy}/documents/{document}")).await, |body| {
+                    let Text { document: name, text } = parse(body)?;
+                    Ok(Fields::default().equal("document", &name, document).output(seen(
+                        document.clone(),
+                        0,
+                        &text,
+                    )))
+                })
+            }
+            ClaimOp::Submit(name, NewClaim { request_id, policy, amount }) => {
+                let body =
+                    json!({ "request_id": request_id, "claim": name, "policy": policy, "amount": amount });
+                outcome(Effect::Mutation, http.json(Method::POST, "/claims", &body).await, |body| {
+                    claim(name, body)
+                })
+            }
+            ClaimOp::Confirm(name, confirmation) => {
+                let answer =
+                    http.json(Method::POST, &format!("/claims/{name}/confirmations"), confirmation).await;
+                outcome(Effect::Mutation, answer, |body| claim(name, body))
+            }
+            ClaimOp::ReadClaim(name) => {
+                found(http.get(&format!("/claims/{name}")).await, |body| claim(name, body))
+            }
+            ClaimOp::Adjust(Adjustment { id, amount, policies }) => {
+                let body = json!({ "request_id": id, "amount": amount, "policies": policies });
+                let answer = http.json(Method::POST, "/premium-adjustments", &body).await;
+                outcome(Effect::Mutation, answer, kept::<Adjusted>)
+            }
+        }
+    }
+}
+
+impl Client for BusinessClient {
+    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            match ClaimOp::try_from(op) {
+                Ok(op) => self.ask(&op).await,
+                Err(e) => Outcome::Fail(e.to_string()),
+            }
+        })
+    }
+}

@@ -1,0 +1,128 @@
+//! The load: operations are drawn by their weights, or chosen by the user's generator.
+
+use std::collections::HashMap;
+
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+
+use super::declared::{Fields, Values};
+use super::generator::{Choice, GeneratorProgram};
+use super::{Custom, Functions};
+use crate::attempts::REQUEST_ID;
+use crate::draw::{Keys, Readers, SIMULTANEOUS};
+
+/// How often a request with an id is sent again after it succeeded, as after a lost response.
+const AGAIN: f64 = 0.05;
+
+/// The keys in use. Each is replaced by a new one after a number of operations.
+struct Rotation {
+    slots: Keys,
+    keys: Vec<i64>,
+    uses: Vec<u64>,
+    uses_max: u64,
+    next: i64,
+}
+
+impl Rotation {
+    fn next(&mut self, rng: &mut Rng) -> i64 {
+        let slot = self.slots.next(rng) as usize;
+        if self.uses[slot] == self.uses_max {
+            (self.keys[slot], self.uses[slot]) = (self.next, 0);
+            self.next += 1;
+        }
+        self.uses[slot] += 1;
+        self.keys[slot]
+    }
+}
+
+pub(super) struct Load {
+    functions: Functions,
+    values: Values,
+    rotation: Rotation,
+    readers: Readers,
+    program: Option<GeneratorProgram>,
+    /// The pending request with an id of each client, and the next one to send again.
+    open: HashMap<u64, Op>,
+    again: Option<Op>,
+}
+
+impl Load {
+    pub(super) fn new(custom: &Custom, plan: &Plan) -> Self {
+        let count = plan.keys.max(1);
+        Load {
+            functions: custom.functions.clone(),
+            values: Values { rng: Rng::fork(plan.seed, "operations"), unique: 0 },
+            rotation: Rotation {
+                slots: Keys::new(plan, count),
+                keys: (0..count as i64).collect(),
+                uses: vec![0; count as usize],
+                uses_max: custom.operations_per_key.unwrap_or(u64::MAX),
+                next: count as i64,
+            },
+            readers: Readers::new(plan, plan.nodes),
+            program: custom.generator.clone().map(|program| GeneratorProgram::new(program, plan.seed)),
+            open: HashMap::new(),
+            again: None,
+        }
+    }
+
+    /// Draws a function by weight; only a read for a client that must read, if there is one.
+    fn draw(&mut self, must_read: bool) -> Option<Choice> {
+        let has_reads = self.functions.iter().any(|(_, fields)| fields.read && fields.weight > 0);
+        let weight =
+            |fields: &Fields| u64::from(fields.weight) * u64::from(fields.read || !must_read || !has_reads);
+        let total = self.functions.iter().map(|(_, fields)| weight(fields)).sum::<u64>();
+        let mut left = self.values.rng.below(total.max(1));
+        let function = self.functions.iter().position(|(_, fields)| {
+            let is_drawn = left < weight(fields);
+            left = left.saturating_sub(weight(fields));
+            is_drawn
+        });
+        Some(Choice { function: function?, key: None, value: None })
+    }
+}
+
+impl Generator for Load {
+    fn next(&mut self, ask: Ask) -> Next {
+        let must_read = self.readers.must_read(ask);
+        if let Some(op) = self.again.take_if(|_| !must_read) {
+            return Next::Op(op);
+        }
+        let usual_key = self.rotation.next(&mut self.values.rng);
+        let choice = match &mut self.program {
+            Some(program) => program.next(ask, usual_key, &self.functions),
+            None => self.draw(must_read),
+        };
+        let Some(Choice { function, key, value }) = choice else {
+            return if self.failure().is_some() { Next::Exhausted } else { Next::Pending };
+        };
+        let (f, fields) = &self.functions[function];
+        let value = value.unwrap_or_else(|| self.values.of(fields, &self.rotation.keys));
+        let key = fields.key.then(|| key.unwrap_or(Key::Int(usual_key)));
+        let op = Op { f: (*f).into(), key, value: self.values.with_request_id(fields, value) };
+        if op.value.get(REQUEST_ID).is_some() {
+            self.open.insert(ask.process, op.clone());
+        }
+        Next::Op(op)
+    }
+
+    fn observe(&mut self, event: &Event) {
+        let Some(process) = event.process.client() else { return };
+        if let Some(op) = self.open.remove(&process)
+            && event.kind == EventKind::Ok
+            && self.values.rng.chance(AGAIN)
+        {
+            self.again = Some(op);
+        }
+        if let Some(program) = &mut self.program {
+            program.observe(process, event);
+        }
+    }
+
+    fn simultaneous(&self) -> f64 {
+        SIMULTANEOUS
+    }
+
+    fn failure(&self) -> Option<String> {
+        self.program.as_ref()?.failure()
+    }
+}

@@ -1,0 +1,128 @@
+use std::collections::{HashMap, HashSet};
+
+use ordeal_core::{Event, EventKind, Key, Next, Process};
+
+use super::*;
+use crate::attempts::REQUEST_ID;
+
+fn custom(operations: Value) -> Custom {
+    Custom::new(&serde_json::from_value(operations).unwrap())
+}
+
+fn plan() -> Plan {
+    Plan { keys: 3, seed: 5, ..Plan::nothing(NAME, "shop") }
+}
+
+fn completion(op: &Op, kind: EventKind) -> Event {
+    let Op { f, key, .. } = op.clone();
+    Event {
+        index: 0,
+        time: 0,
+        process: Process::Client(0),
+        kind,
+        f,
+        value: json!("done"),
+        key,
+        node: None,
+        error: None,
+    }
+}
+
+/// The first operations of one client, which all end like this.
+fn draw(load: &mut dyn Generator, count: usize, kind: EventKind) -> Vec<Op> {
+    let next = |_| {
+        let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { return None };
+        load.observe(&completion(&op, kind));
+        Some(op)
+    };
+    (0..count).map_while(next).collect()
+}
+
+#[test]
+fn operations_follow_their_weights_values_and_keys() {
+    let value =
+        json!({ "size": "-1..1", "colour": ["red", "blue"], "id": "unique", "other": "key", "gift": true });
+    let custom = custom(json!({
+        "place": { "weight": 3, "value": value },
+        "list": { "read": true, "key": false },
+        "never": { "weight": 0 },
+    }));
+    let custom = custom.with_operations_per_key(Some(10));
+    let ops = draw(&mut *custom.generator(&plan()), 2_000, EventKind::Ok);
+    assert_eq!(ops, draw(&mut *custom.generator(&plan()), 2_000, EventKind::Ok));
+    let (placed, others): (Vec<Op>, Vec<Op>) = ops.into_iter().partition(|op| op.f == "place");
+    assert!((1_400..1_600).contains(&placed.len()));
+    assert!(others.iter().all(|op| op.f == "list" && op.key.is_none() && op.value.is_null()));
+    let distinct =
+        |field: &str| placed.iter().map(|op| op.value[field].to_string()).collect::<HashSet<_>>().len();
+    assert_eq!(["size", "colour", "id", "gift"].map(distinct), [3, 2, placed.len(), 1]);
+    let mut uses: HashMap<_, usize> = HashMap::new();
+    placed.iter().for_each(|op| *uses.entry(op.key.clone()).or_default() += 1);
+    assert!(uses.len() >= 199 && uses.values().all(|uses| *uses <= 10));
+}
+
+#[test]
+fn a_request_of_unknown_outcome_is_sent_again_with_its_id() {
+    let ops = draw(&mut *custom(json!({ "pay": { "retry": true } })).generator(&plan()), 3, EventKind::Info);
+    assert!(ops[0].value[REQUEST_ID].is_string() && ops[0] == ops[1] && ops[2].value != ops[0].value);
+    let ops = draw(&mut *custom(json!({ "pay": {} })).generator(&plan()), 3, EventKind::Info);
+    assert!(ops.iter().all(|op| op.value.is_null()));
+}
+
+#[test]
+fn the_final_reads_cover_every_key_that_may_have_been_written() {
+    let custom =
+        custom(json!({ "put": {}, "get": { "read": true, "final": true }, "peek": { "read": true } }));
+    let mut finals = custom.end_state(&plan()).unwrap();
+    for (f, key, kind) in [
+        ("put", 7, EventKind::Ok),
+        ("put", 8, EventKind::Info),
+        ("put", 9, EventKind::Fail),
+        ("get", 6, EventKind::Ok),
+    ] {
+        let op = Op::new(f, Key::Int(key), Value::Null);
+        finals.observe(&op, &completion(&op, kind));
+    }
+    let expected = [7, 8].map(|key| Op::new("get", Key::Int(key), Value::Null));
+    assert_eq!(draw(&mut *finals.next_round(), 9, EventKind::Ok), expected);
+}
+
+#[test]
+fn a_final_read_that_names_a_key_names_each() {
+    let read = |value| json!({ "read": true, "final": true, "key": false, "value": value });
+    let mut finals =
+        custom(json!({ "balance": read("key"), "total": read("1..1") })).end_state(&plan()).unwrap();
+    let values: Vec<Value> =
+        draw(&mut *finals.next_round(), 9, EventKind::Ok).into_iter().map(|op| op.value).collect();
+    assert_eq!(values, [0, 1, 2, 1]);
+}
+
+fn with_generator(script: &str) -> Custom {
+    let script = format!("while read -r request; do case $request in {script} esac; done");
+    let program = Program::new("/bin/sh".into(), vec!["-c".to_owned(), script], "/".into());
+    custom(json!({ "open": { "value": [5] }, "close": { "weight": 0 } })).with_generator(Some(program))
+}
+
+#[test]
+fn a_generator_sees_the_last_result() {
+    let script =
+        r#"*'"f":"open"'*done*) echo '{"f":"close","key":"mine","value":1}' ;; *) echo '{"f":"open"}' ;;"#;
+    let ops = draw(&mut *with_generator(script).generator(&plan()), 3, EventKind::Ok);
+    assert_eq!((&*ops[0].f, &ops[0].value, &*ops[2].f), ("open", &json!(5), "open"));
+    assert_eq!(ops[1], Op::new("close", Key::Text("mine".to_owned()), json!(1)));
+}
+
+#[test]
+fn a_broken_generator_ends_the_load_with_its_error() {
+    for (script, expected) in [
+        (r#"*) echo '{"f":"opne"}' ;;"#, "did you mean `open`"),
+        (r#"*) echo '"open"' ;;"#, "expected {\"f\""),
+        ("*) echo oops >&2; exit 3 ;;", "the generator sh ended (exit status: 3): oops"),
+    ] {
+        let custom = with_generator(script);
+        let mut load = custom.generator(&plan());
+        assert_eq!(draw(&mut *load, 1, EventKind::Ok), []);
+        assert!(load.failure().unwrap().contains(expected), "{:?}", load.failure());
+        assert_eq!(custom.try_programs(&plan()).err(), load.failure());
+    }
+}

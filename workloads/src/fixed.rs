@@ -1,0 +1,25 @@
+//! A finding that is known before the history is read, such as a note on what was not checked.
+
+use ordeal_core::{Checker, Finding, Intake, Operation};
+
+/// A checker that returns this finding.
+#[derive(Clone)]
+pub(crate) struct Fixed(pub(crate) Finding);
+
+impl Checker for Fixed {
+    fn name(&self) -> String {
+        self.0.checker.clone()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::new(self.clone()))
+    }
+}
+
+impl Intake for Fixed {
+    fn take(&mut self, _op: &Operation<'_>) {}
+
+    fn finish(self: Box<Self>) -> Finding {
+        self.0
+    }
+}

@@ -1,0 +1,138 @@
+//! Models as shell scripts, which answer by the text of a request.
+
+use std::time::Duration;
+
+use ordeal_core::History;
+use serde_json::{Value, json};
+
+use super::*;
+use crate::by_hand::{Written, checked, history};
+
+/// `toss` leaves heads or tails, and `look` shows which. The scripts of other tests answer some requests first.
+const COIN: &str = r#"
+    *init*) echo '{"state":"none","reads":["look"]}' ;;
+    *toss*) echo '[{"state":"heads"},{"state":"tails"}]' ;;
+    *heads*) echo '{"state":"heads","result":"heads"}' ;;
+    *tails*) echo '{"state":"tails","result":"tails"}' ;;
+    *) echo '{"state":"none","result":null}' ;;"#;
+
+fn coin(cases: &str) -> Program {
+    let script = format!("while read -r request; do case $request in {cases} {COIN} esac; done");
+    Program::new("/bin/sh".into(), vec!["-c".to_owned(), script], "/".into())
+}
+
+/// Operations one after another: the function, the input, the outcome and the output.
+fn in_sequence(ops: &[(&str, Value, &str, Value)]) -> History {
+    let written = (0..).zip(ops).map(|(n, (f, input, kind, output))| Written {
+        process: n,
+        node: "n1",
+        f,
+        key: Some("c"),
+        input,
+        ms: (10 * n, 10 * n + 5),
+        kind,
+        output,
+    });
+    history(written, Vec::new())
+}
+
+fn toss(kind: &str, input: Value) -> (&str, Value, &str, Value) {
+    ("toss", input, kind, Value::Null)
+}
+
+fn look(side: &str) -> (&str, Value, &str, Value) {
+    ("look", Value::Null, "ok", json!(side))
+}
+
+fn check(program: Program, ops: &[(&str, Value, &str, Value)]) -> Finding {
+    checked(&*with_reads(program, &Options::default(), Vec::new()), &in_sequence(ops))
+}
+
+#[test]
+fn any_outcome_may_be_taken_but_only_one() {
+    for side in ["heads", "tails"] {
+        assert_eq!(
+            check(coin(""), &[toss("ok", Value::Null), look(side), look(side)]).verdict,
+            Verdict::Valid
+        );
+    }
+    let finding = check(coin(""), &[toss("ok", Value::Null), look("heads"), look("tails")]);
+    assert_eq!(finding.verdict, Verdict::Invalid);
+    let message = &finding.anomalies[0].message;
+    assert!(
+        message.contains(r#"`look: "tails"`"#) && message.contains(r#"states were "heads""#),
+        "{message}"
+    );
+    assert_eq!(check(coin(""), &[toss("info", Value::Null), look("heads")]).verdict, Verdict::Valid);
+    assert_eq!(check(coin(""), &[toss("fail", Value::Null), look("heads")]).verdict, Verdict::Invalid);
+}
+
+#[test]
+fn the_attempts_of_a_request_have_one_effect() {
+    let attempts = |first: Value, second: Value| {
+        let id = |id: Value| json!({ "request_id": id });
+        check(coin(""), &[toss("info", id(first)), look("heads"), toss("ok", id(second)), look("tails")])
+            .verdict
+    };
+    assert_eq!(attempts(json!("r1"), json!("r1")), Verdict::Invalid);
+    assert_eq!(attempts(json!("r1"), json!("r2")), Verdict::Valid);
+    assert_eq!(attempts(Value::Null, Value::Null), Verdict::Valid);
+}
+
+#[test]
+fn the_attempts_of_a_request_have_one_result() {
+    let results = |first: Value, second: Value| {
+        let attempt = |result| ("toss", json!({ "request_id": "r1" }), "ok", result);
+        checked(&*one_result(), &in_sequence(&[attempt(first), attempt(second)])).verdict
+    };
+    assert_eq!(results(json!(1), json!(1)), Verdict::Valid);
+    assert_eq!([results(json!(1), json!(2)), results(Value::Null, json!(2))], [Verdict::Invalid; 2]);
+}
+
+#[test]
+fn a_result_may_have_any_fields() {
+    let answer = r#"*look*) echo '{"state":"none","result":{"mismatch":false,"result":1}}' ;;"#;
+    let look = ("look", Value::Null, "ok", json!({ "mismatch": false, "result": 1 }));
+    assert_eq!(check(coin(answer), &[look]).verdict, Verdict::Valid);
+}
+
+#[test]
+fn the_time_limit_ends_a_slow_model() {
+    let mut checker =
+        with_reads(coin("*toss*) sleep 0.05; echo '{\"state\":1}' ;;"), &Options::default(), Vec::new());
+    checker.limit(&Limits { time_ms: Some(50), ..Limits::default() });
+    let tosses: Vec<_> = (0..20).map(|n| toss("ok", json!(n))).collect();
+    let finding = checked(&*checker, &in_sequence(&tosses));
+    assert!(finding.verdict == Verdict::Unknown && finding.summary.contains("--time-limit"), "{finding:?}");
+}
+
+#[test]
+fn a_broken_model_leaves_a_violation_undecided() {
+    let second_time = r#"*tails*) echo "{\"state\":\"tails\",\"result\":$((n = ${n:-0} + 1))}" ;;"#;
+    let depends_on_state = r#"*init*) echo '{"state":"none","overwrites":["toss"]}' ;;
+        *heads*toss*) echo '{"state":"tails"}' ;;"#;
+    for (cases, expected) in [
+        ("*toss*) echo 'KeyError: 7' >&2; exit 1 ;;", "the model sh ended (exit status: 1): KeyError: 7"),
+        ("*toss*) echo tossing ;;", "printed `tossing` instead of one line of JSON"),
+        (r#"*toss*) echo '{"stat":1}' ;;"#, "not with {\"state\""),
+        (r#"*init*) echo '{"state":1,"read":[]}' ;;"#, "unknown field `read`"),
+        (r#"*look*) echo '{"state":1}' ;;"#, "declared as a read"),
+        (second_time, "contradicts itself"),
+        (depends_on_state, "contradicts itself"),
+    ] {
+        let finding = check(coin(cases), &[toss("ok", Value::Null), look("heads"), look("tails")]);
+        assert!(
+            finding.verdict == Verdict::Unknown && finding.summary.contains(expected),
+            "{cases}: {finding:?}"
+        );
+        assert!(finding.anomalies.is_empty());
+    }
+}
+
+#[test]
+fn a_model_that_hangs_is_ended() {
+    let mut program = coin("*toss*) ;;");
+    program.timeout = Duration::from_millis(300);
+    let finding = check(program, &[toss("ok", Value::Null)]);
+    assert!(finding.verdict == Verdict::Unknown && finding.summary.contains("gave no answer"), "{finding:?}");
+}

@@ -1,0 +1,182 @@
+//! A program of the user that answers each line of JSON with another: a model or a generator.
+//!
+//! Checkers and generators are synchronous, so an exchange blocks, but never for longer than [`TIMEOUT`].
+
+use std::io::{ErrorKind, Read, Write};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::path::PathBuf;
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use serde_json::Value;
+
+use crate::body::parse_untyped;
+use crate::objects::wire::{quote, trimmed};
+
+/// The time for one answer, including the start of the program.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The longest answer.
+const LINE_BYTES_MAX: usize = 64 << 20;
+/// How long a program may take to exit once its output has ended.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How much of the end of the standard error is kept.
+const TAIL_BYTES: usize = 4096;
+
+/// How a model or a generator is started.
+#[derive(Clone, Debug)]
+pub struct Program {
+    path: PathBuf,
+    args: Vec<String>,
+    folder: PathBuf,
+    pub(crate) timeout: Duration,
+}
+
+impl Program {
+    /// The program at this absolute path, with its arguments and its working directory.
+    pub fn new(path: PathBuf, args: Vec<String>, folder: PathBuf) -> Self {
+        Program { path, args, folder, timeout: TIMEOUT }
+    }
+
+    /// Its file name, for messages.
+    pub(crate) fn name(&self) -> String {
+        self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+    }
+
+    /// Starts it with these further environment variables.
+    pub(crate) fn start(&self, env: &[(&str, String)]) -> Result<Running, String> {
+        let cannot = |e: std::io::Error| match e.kind() {
+            ErrorKind::NotFound if self.path.is_file() => {
+                "cannot be started: the interpreter in its first line does not exist".to_owned()
+            }
+            _ => format!("cannot be started: {e}"),
+        };
+        let mut command = Command::new(&self.path);
+        command.args(&self.args).envs(env.iter().cloned()).current_dir(&self.folder);
+        let pipes = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = pipes.spawn().map_err(cannot)?;
+        let (Some(stdin), Some(stdout), Some(stderr)) =
+            (child.stdin.take(), child.stdout.take(), child.stderr.take())
+        else {
+            return Err("has no input or output".to_owned());
+        };
+        let (send, errors) = channel();
+        let running = Running { child, stdin, stdout, errors, timeout: self.timeout, line: Vec::new() };
+        fcntl(&running.stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(|e| cannot(e.into()))?;
+        std::thread::Builder::new().spawn(move || send.send(tail(stderr))).map_err(cannot)?;
+        Ok(running)
+    }
+}
+
+/// Reads a stream, and returns its end.
+fn tail(mut stream: impl Read) -> Vec<u8> {
+    let (mut tail, mut part) = (Vec::new(), [0; TAIL_BYTES]);
+    while let Ok(read @ 1..) = stream.read(&mut part) {
+        tail.extend(&part[..read]);
+        tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
+    }
+    tail
+}
+
+/// A running program. It is killed when this is dropped.
+pub(crate) struct Running {
+    child: Child,
+    stdin: ChildStdin,
+    stdout: ChildStdout,
+    /// Gets the end of the standard error when that is closed.
+    errors: Receiver<Vec<u8>>,
+    timeout: Duration,
+    line: Vec<u8>,
+}
+
+enum NoAnswer {
+    Late,
+    Closed,
+    TooLong,
+}
+
+impl Running {
+    /// Sends a request, and parses the answer. An error continues a sentence that begins with the program.
+    pub(crate) fn ask(&mut self, request: &str) -> Result<Value, String> {
+        let deadline = Instant::now() + self.timeout;
+        let sent = self.send(format!("{request}\n").as_bytes(), deadline);
+        let why = match sent.and_then(|()| self.receive(deadline)) {
+            Ok(()) => match parse_untyped(trimmed(&self.line)) {
+                Ok(answer) => return Ok(answer),
+                Err(_) => format!("printed `{}` instead of one line of JSON", quote(&self.line)),
+            },
+            Err(NoAnswer::Late) => {
+                format!(
+                    "gave no answer within {:?} (does it flush its output after every line?)",
+                    self.timeout
+                )
+            }
+            Err(NoAnswer::TooLong) => format!("printed a line of over {} MiB", LINE_BYTES_MAX >> 20),
+            Err(NoAnswer::Closed) => self.why_it_ended(),
+        };
+        Err(format!("{why}; the request was {}", quote(request.as_bytes())))
+    }
+
+    fn send(&mut self, mut bytes: &[u8], deadline: Instant) -> Result<(), NoAnswer> {
+        while !bytes.is_empty() {
+            match self.stdin.write(bytes) {
+                Ok(written) => bytes = &bytes[written..],
+                Err(e) if matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {
+                    wait(self.stdin.as_fd(), PollFlags::POLLOUT, deadline)?;
+                }
+                Err(_) => return Err(NoAnswer::Closed),
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads until a line that is not blank is complete.
+    fn receive(&mut self, deadline: Instant) -> Result<(), NoAnswer> {
+        let mut part = [0; 4096];
+        self.line.clear();
+        while !self.line.ends_with(b"\n") || trimmed(&self.line).is_empty() {
+            wait(self.stdout.as_fd(), PollFlags::POLLIN, deadline)?;
+            match self.stdout.read(&mut part) {
+                Ok(read @ 1..) => self.line.extend(&part[..read]),
+                _ => return Err(NoAnswer::Closed),
+            }
+            if self.line.len() > LINE_BYTES_MAX {
+                return Err(NoAnswer::TooLong);
+            }
+        }
+        Ok(())
+    }
+
+    fn why_it_ended(&mut self) -> String {
+        let errors = self.errors.recv_timeout(EXIT_TIMEOUT).unwrap_or_default();
+        // A process that is already exiting keeps its own status.
+        let _ = self.child.kill();
+        let status = self.child.wait().map_or_else(|e| e.to_string(), |status| status.to_string());
+        let errors = String::from_utf8_lossy(&errors);
+        let mut lines = errors.lines().rev().map(str::trim).filter(|line| !line.is_empty());
+        let Some(last) = lines.next() else { return format!("ended ({status})") };
+        // The innermost frame of a Python traceback.
+        let place = lines.find(|line| line.starts_with("File \"")).map(|place| format!(" ({place})"));
+        format!("ended ({status}): {}{}", quote(last.as_bytes()), place.unwrap_or_default())
+    }
+}
+
+fn wait(pipe: BorrowedFd<'_>, event: PollFlags, deadline: Instant) -> Result<(), NoAnswer> {
+    loop {
+        let left = deadline.checked_duration_since(Instant::now()).ok_or(NoAnswer::Late)?;
+        let left = PollTimeout::try_from(left).unwrap_or(PollTimeout::MAX);
+        if poll(&mut [PollFd::new(pipe, event)], left).is_ok_and(|ready| ready > 0) {
+            return Ok(());
+        }
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // Errors mean that it has ended already.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
