@@ -201,12 +201,12 @@ fn every_bug_says_how_it_is_caught() {
     }
 }
 
-/// The last audit had as many planted bugs as each target has now.
+/// The last audit has caught as many planted bugs as each target has now.
 #[test]
 fn every_bug_is_in_the_track_record() {
     let record = fs::read_to_string(root().join("results/README.md")).unwrap();
     for target in ordeal_targets::TARGETS.iter().filter(|target| !target.bugs.is_empty()) {
-        let row = format!("\n| `{}` | {} |", target.name, target.bugs.len());
+        let row = format!("\n| `{}` | {1} of {1} |", target.name, target.bugs.len());
         assert!(
             record.contains(&row),
             "results/README.md lacks a row that begins with {row}: `ordeal audit`"
