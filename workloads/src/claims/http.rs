@@ -7,7 +7,7 @@ use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Adjustment, ClaimOp, Confirmation, Document, FIRST_PREMIUM, NewClaim};
+use super::{ClaimOp, Document, requests};
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, HttpClient, HttpError, Method, Reply, kept, outcome};
 use crate::mismatch::Fields;
@@ -157,8 +157,7 @@ impl ClaimsClient {
         let http = &mut self.http;
         match op {
             ClaimOp::PutPolicy(policy, holder) => {
-                let body = json!({ "request_id": holder, "holder": holder, "premium": FIRST_PREMIUM });
-                let answer = http.json(Method::PUT, &format!("/policies/{policy}"), &body).await;
+                let answer = requests::put_policy(http, policy, holder).await;
                 outcome(Effect::Mutation, answer, |body| changed_policy(holder, body))
             }
             ClaimOp::ReadPolicy(policy) => {
@@ -204,25 +203,20 @@ impl ClaimsClient {
                     Ok(Fields::default().equal("document", &name, document).output(value))
                 })
             }
-            ClaimOp::Submit(claim, NewClaim { request_id, policy, amount }) => {
-                let body =
-                    json!({ "request_id": request_id, "claim": claim, "policy": policy, "amount": amount });
-                let answer = http.json(Method::POST, "/claims", &body).await;
-                outcome(Effect::Mutation, answer, |body| claim_at(claim, body))
+            ClaimOp::Submit(claim, new) => {
+                outcome(Effect::Mutation, requests::submit(http, claim, new).await, |body| {
+                    claim_at(claim, body)
+                })
             }
             ClaimOp::Confirm(claim, confirmation) => {
-                let Confirmation { request_id, department, verdict } = confirmation;
-                let body = json!({ "request_id": request_id, "department": department, "verdict": verdict });
-                let answer = http.json(Method::POST, &format!("/claims/{claim}/confirmations"), &body).await;
+                let answer = requests::confirm(http, claim, confirmation).await;
                 outcome(Effect::Mutation, answer, |body| claim_at(claim, body))
             }
             ClaimOp::ReadClaim(claim) => {
                 found(http.get(&format!("/claims/{claim}")).await, |body| claim_at(claim, body))
             }
-            ClaimOp::Adjust(Adjustment { id, amount, policies }) => {
-                let body = json!({ "request_id": id, "amount": amount, "policies": policies });
-                let answer = http.json(Method::POST, "/premium-adjustments", &body).await;
-                outcome(Effect::Mutation, answer, kept::<Adjusted>)
+            ClaimOp::Adjust(adjustment) => {
+                outcome(Effect::Mutation, requests::adjust(http, adjustment).await, kept::<Adjusted>)
             }
         }
     }

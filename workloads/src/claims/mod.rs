@@ -11,6 +11,7 @@ mod business;
 mod checkers;
 mod http;
 mod load;
+mod requests;
 
 pub(crate) use business::Business;
 pub use http::client;

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::body::{or_empty, parse, parse_nullable};
 use crate::claims::http::{ClaimState, claim_state, found, seen, text_of};
-use crate::claims::{Adjustment, ClaimOp, Document, FIRST_PREMIUM, NewClaim};
+use crate::claims::{ClaimOp, Document, requests};
 use crate::http::{Effect, HttpClient, Method, kept, outcome};
 use crate::mismatch::Fields;
 
@@ -65,8 +65,7 @@ impl BusinessClient {
         let http = &mut self.http;
         match op {
             ClaimOp::PutPolicy(policy, holder) => {
-                let body = json!({ "request_id": holder, "holder": holder, "premium": FIRST_PREMIUM });
-                let answer = http.json(Method::PUT, &format!("/policies/{policy}"), &body).await;
+                let answer = requests::put_policy(http, policy, holder).await;
                 outcome(Effect::Mutation, answer, |body| {
                     let changed: WithPolicy<Policy> = parse(body)?;
                     Ok(Fields::default().equal("holder", &changed.policy.holder, holder).output(&changed))
@@ -105,25 +104,18 @@ impl BusinessClient {
                     )))
                 })
             }
-            ClaimOp::Submit(name, NewClaim { request_id, policy, amount }) => {
-                let body =
-                    json!({ "request_id": request_id, "claim": name, "policy": policy, "amount": amount });
-                outcome(Effect::Mutation, http.json(Method::POST, "/claims", &body).await, |body| {
-                    claim(name, body)
-                })
+            ClaimOp::Submit(name, new) => {
+                outcome(Effect::Mutation, requests::submit(http, name, new).await, |body| claim(name, body))
             }
             ClaimOp::Confirm(name, confirmation) => {
-                let answer =
-                    http.json(Method::POST, &format!("/claims/{name}/confirmations"), confirmation).await;
+                let answer = requests::confirm(http, name, confirmation).await;
                 outcome(Effect::Mutation, answer, |body| claim(name, body))
             }
             ClaimOp::ReadClaim(name) => {
                 found(http.get(&format!("/claims/{name}")).await, |body| claim(name, body))
             }
-            ClaimOp::Adjust(Adjustment { id, amount, policies }) => {
-                let body = json!({ "request_id": id, "amount": amount, "policies": policies });
-                let answer = http.json(Method::POST, "/premium-adjustments", &body).await;
-                outcome(Effect::Mutation, answer, kept::<Adjusted>)
+            ClaimOp::Adjust(adjustment) => {
+                outcome(Effect::Mutation, requests::adjust(http, adjustment).await, kept::<Adjusted>)
             }
         }
     }

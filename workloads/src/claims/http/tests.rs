@@ -8,6 +8,7 @@ use ordeal_core::Key;
 use tokio::net::TcpListener;
 
 use super::*;
+use crate::claims::{Adjustment, Confirmation, FIRST_PREMIUM, NewClaim};
 
 type Answer = (StatusCode, Json<Value>);
 
