@@ -1,5 +1,5 @@
 //! The business cores of `claims`, `inventory` and `trades`: what a customer would notice, without what belongs to the
-//! pattern. Any architecture can implement a core, and every implementation of the whole contract does.
+//! pattern. Any architecture can implement a core.
 
 use std::sync::Arc;
 
