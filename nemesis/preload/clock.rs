@@ -2,7 +2,8 @@
 //! (src/clock/launch.rs).
 //!
 //! 1. Before `main`, it patches the vDSO of the process, with the code and the table that the harness has written after
-//!    the control page (src/clock/tracee/vdso.rs). If that fails, the harness patches it later.
+//!    the control page (src/clock/tracee/vdso.rs). If that fails, the harness patches it later. In a faster run, the
+//!    process has the patch already, and only lacks the control page.
 //! 2. When a thread waits until an absolute time, it has computed that time from the skewed clock, but the kernel uses
 //!    the true one. So the functions that take such times are replaced by wrappers that convert them.
 //!
@@ -198,9 +199,9 @@ unsafe fn patch(file: usize, fd: isize) {
         let mut functions = Table(table.0.add(distances));
         let (count, first) = (functions.next(), functions.0);
         for _ in 0..count {
-            let (at, _, first) = (functions.next(), functions.next(), functions.next());
-            if ((vdso + at) as *const u64).read_unaligned() != first as u64 {
-                return;
+            let (at, entry, first) = (vdso + functions.next(), functions.next(), functions.next());
+            if (at as *const u64).read_unaligned() != first as u64 {
+                return map_control(at, entry, file, fd);
             }
         }
         let Some(page) = room_near(vdso) else { return };
@@ -227,6 +228,20 @@ unsafe fn patch(file: usize, fd: isize) {
             ((at + 1) as *mut u32).write_unaligned(distance);
         }
         protect(vdso, bytes, READ | EXECUTE);
+    }
+}
+
+/// Maps the control page after our code page, if the function at `at` jumps to the offset `entry` of one.
+unsafe fn map_control(at: usize, entry: usize, file: usize, fd: isize) {
+    // SAFETY: the target of a jump is mapped, and is only followed by our pages if it ends with our mark.
+    unsafe {
+        let distance = ((at + 1) as *const i32).read_unaligned() as isize;
+        let page = (at + 5).wrapping_add_signed(distance).wrapping_sub(entry);
+        let mark = |code: usize| ((code + PAGE - 16) as *const u128).read_unaligned();
+        if *(at as *const u8) == 0xe9 && page.is_multiple_of(PAGE) && mark(page) == mark(file + PAGE) {
+            protect(page + 2 * PAGE, PAGE, READ | WRITE);
+            map(page + PAGE, PAGE, READ, SHARED | FIXED, fd);
+        }
     }
 }
 

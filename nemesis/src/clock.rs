@@ -7,6 +7,7 @@
 //! Proof: every process of every node is made to read its clocks, and the kernel's clock before and after by a system
 //! call (check.rs). The same after healing.
 //! Not skewed: system calls that bypass the vDSO, file times, packet timestamps, and kernel timers (but see launch.rs).
+//! The same patch makes time run faster (speed.rs).
 //! Source: vdso(7), ptrace(2); patching the vDSO of single processes is how chaos-mesh's `TimeChaos` works;
 //! step and strobe are Jepsen's `bump-time` and `strobe-time`.
 
@@ -17,6 +18,7 @@ mod nodes;
 mod page;
 mod reading;
 mod skew;
+mod speed;
 #[cfg(target_arch = "x86_64")]
 mod tracee;
 #[cfg(not(target_arch = "x86_64"))]
@@ -32,6 +34,8 @@ use serde_json::{Value, json};
 use self::args::ClockFault;
 pub use self::skew::Clocks;
 pub(crate) use self::skew::supported;
+pub use self::speed::{SpedUp, SpeedError, speed_up};
+pub(crate) use self::tracee::stopped_by_signal;
 use crate::node_fault::{NodeFault, Setup, on_nodes};
 use crate::nodes::some_running;
 use crate::processes::blocking;

@@ -53,7 +53,7 @@ mod upgrade;
 
 use ordeal_core::Machine;
 
-pub use clock::Clocks;
+pub use clock::{Clocks, SpedUp, SpeedError, speed_up};
 pub use disk::Disks;
 pub use in_force::InForce;
 pub use join::NAME as JOIN;

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{Cluster, Probe, names};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -266,7 +267,7 @@ async fn gone(cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
             cluster.gone(node).await;
         }
     };
-    tokio::time::timeout(GONE_TIMEOUT, all_gone)
+    tokio::time::timeout(in_real_time(GONE_TIMEOUT), all_gone)
         .await
         .map_err(|_| format!("a killed node was still running after {GONE_TIMEOUT:?}"))
 }
@@ -305,7 +306,7 @@ async fn bring_up(cluster: &dyn Cluster, died: BTreeMap<usize, NodeDeaths>) -> R
         return Err(errors.join("; "));
     }
     let died = Arc::new(died);
-    let deadline = Instant::now() + START_TIMEOUT;
+    let deadline = Instant::now() + in_real_time(START_TIMEOUT);
     loop {
         let inits: Vec<Option<i32>> = died.keys().map(|&node| cluster.init_pid(node)).collect();
         let of = Arc::clone(&died);

@@ -91,11 +91,13 @@ impl Process {
     fn read(pid: i32) -> Option<Self> {
         let Stat { parent, started, ticks, .. } = Stat::parse(&read(&format!("/proc/{pid}/stat"))?)?;
         let tasks = format!("/proc/{pid}/task");
-        let states: String = numbers::<i32>(&tasks)
+        let mut threads: Vec<(i32, char)> = numbers::<i32>(&tasks)
             .ok()?
             .into_iter()
-            .filter_map(|tid| Some(Stat::parse(&read(&format!("{tasks}/{tid}/stat"))?)?.state))
+            .filter_map(|tid| Some((tid, Stat::parse(&read(&format!("{tasks}/{tid}/stat"))?)?.state)))
             .collect();
+        as_if_untraced(&mut threads);
+        let states: String = threads.into_iter().map(|(_, state)| state).collect();
         // Irrelevant once a thread has stopped.
         let stop_pending = !states.contains('T')
             && shared_pending(&read(&format!("/proc/{pid}/status"))?) & SIGSTOP_BIT != 0;
@@ -128,6 +130,16 @@ impl Process {
     /// Whether any of its threads is stopped.
     pub(crate) fn is_stopped(&self) -> bool {
         self.states.contains('T')
+    }
+}
+
+/// In a faster run, a thread is in the state `t` both if a signal has stopped it and if it waits for the tracer.
+fn as_if_untraced(threads: &mut [(i32, char)]) {
+    let traced: Vec<i32> = threads.iter().filter(|(_, state)| *state == 't').map(|(tid, _)| *tid).collect();
+    if let Some(stopped) = (!traced.is_empty()).then(|| crate::clock::stopped_by_signal(traced)).flatten() {
+        for (tid, state) in threads.iter_mut().filter(|(_, state)| *state == 't') {
+            *state = if stopped.contains(tid) { 'T' } else { 'R' };
+        }
     }
 }
 

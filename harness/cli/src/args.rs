@@ -127,6 +127,9 @@ pub(crate) enum Command {
     /// Enter a sandbox and leave it (`doctor` does this)
     #[command(hide = true, name = "__sandbox-probe")]
     SandboxProbe,
+    /// Makes time run faster and exits
+    #[command(name = "__speed-probe", hide = true)]
+    SpeedProbe,
     /// Answer every operation at once (`bench clients` does this)
     #[command(hide = true, name = "__echo-client")]
     EchoClient,
@@ -220,6 +223,9 @@ pub(crate) struct FaultTestArgs {
     /// The seed of all random choices
     #[arg(long, default_value = "1")]
     pub(crate) seed: u64,
+    /// Test them with time running this many times as fast, as for `ordeal run`
+    #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
+    pub(crate) speed: Option<u32>,
     /// Keep logs and data in this directory, which must not exist
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,

@@ -16,6 +16,7 @@ mod recording;
 mod resolve;
 mod runs;
 mod signals;
+mod speed;
 mod stamp;
 mod store;
 mod summaries;
@@ -63,10 +64,10 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         terminal::be_quiet();
     }
     let exit = match args.command {
-        // These may end with the code of the user's command.
+        // These may end with other codes, such as that of the user's command.
+        Command::Run(args) => return commands::run::main(&args).map(ExitCode::from),
         Command::Up(args) => return commands::up::main(&args).map(ExitCode::from),
         Command::Session(command) => return commands::session::main(&command).map(ExitCode::from),
-        Command::Run(args) => commands::run::main(&args),
         Command::Audit(args) => commands::audit::main(&args),
         Command::Repeat(args) => commands::repeat::main(&args),
         Command::Shrink(args) => commands::shrink::main(&args),
@@ -99,6 +100,7 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         Command::Completions { shell } => commands::manual::completions(shell),
         Command::Man { dir } => commands::manual::pages(&dir),
         Command::SandboxProbe => commands::doctor::probe_sandbox(),
+        Command::SpeedProbe => commands::doctor::probe_speed(),
     };
     exit.map(ExitCode::from)
 }

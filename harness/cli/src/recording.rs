@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use nix::sys::resource::{Resource, getrlimit};
-use ordeal_core::{Limits, Plan, Workload};
+use ordeal_core::{Plan, Workload};
 use ordeal_judge::RunJudged;
 use ordeal_planner::Resolved;
 use ordeal_runner::RunDir;
@@ -62,11 +62,35 @@ impl<'a> Recording<'a> {
             return Ok(None);
         }
         warn_of_few_files(&resolved.plan);
-        let entered = sandbox::enter().inspect_err(|_| {
-            // Nothing was started yet: remove the directory.
+        self.code_of(sandbox::enter().inspect_err(|_| self.remove_if_unused())?)
+    }
+
+    /// Removes the run directory, if nothing was started yet.
+    pub(crate) fn remove_if_unused(&self) {
+        if !self.dir.history().exists() {
             let _ = std::fs::remove_file(self.dir.plan()).and_then(|()| std::fs::remove_dir(self.dir.path()));
-        });
-        match entered? {
+        }
+    }
+
+    /// Deletes what was recorded, and stores the plan of the next attempt.
+    pub(crate) fn begin_again(&self, plan: &Plan) -> anyhow::Result<()> {
+        let emptied = || -> std::io::Result<()> {
+            for entry in std::fs::read_dir(self.dir.path())? {
+                let entry = entry?;
+                let remove =
+                    if entry.file_type()?.is_dir() { std::fs::remove_dir_all } else { std::fs::remove_file };
+                remove(entry.path())?;
+            }
+            // It is gone already if it was in the directory.
+            let _ = self.args.pcap.as_ref().map(std::fs::remove_file);
+            std::fs::write(self.dir.plan(), plan.to_json())
+        };
+        emptied().with_context(|| format!("cannot empty {}", self.dir.path().display()))
+    }
+
+    /// The exit code of the process that has carried out the run; `None` in that process.
+    pub(crate) fn code_of(&self, entered: Entered) -> anyhow::Result<Option<i32>> {
+        match entered {
             Entered::Inside => Ok(None),
             Entered::Outside(Ok(code)) => Ok(Some(code)),
             Entered::Outside(Err(signal)) => {
@@ -111,7 +135,7 @@ impl<'a> Recording<'a> {
         // Checked on another thread, while the runtime listens for Ctrl-C.
         JUDGING.store(true, Ordering::Relaxed);
         let (dir, workload) = (self.dir.clone(), Arc::clone(&self.workload));
-        let judge = move || judge::judge_run_by(&dir, &Limits::default(), |_| Ok(workload));
+        let judge = move || judge::judge_run_by(&dir, &ordeal_judge::usual_limits(), |_| Ok(workload));
         let judged = runtime.block_on(runtime.spawn_blocking(judge));
         let judged = judged.context("the checkers panicked")??;
         judge::save(&self.dir, &judged);

@@ -1,5 +1,7 @@
 //! Starts many runs, each as its own process, for `audit`, `compare`, `repeat`, `shrink`, `search` and `bench search`.
 
+mod confirm;
+mod pace;
 mod ran;
 mod source;
 mod usage;
@@ -21,6 +23,8 @@ use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+pub(crate) use self::confirm::{Confirmed, confirm};
+use self::pace::Pace;
 pub(crate) use self::ran::{Ran, why_not_run};
 pub(crate) use self::source::Source;
 use self::usage::Meter;
@@ -56,6 +60,11 @@ pub(crate) trait Campaign {
     /// What to run next.
     fn next(&mut self) -> anyhow::Result<Next<Self::Id>>;
 
+    /// The speed that a run should have; `None`: its arguments decide.
+    fn speed(&self, _id: &Self::Id) -> Option<u32> {
+        None
+    }
+
     /// A run has ended, with the directory `out`. `interrupted`: it may have been cut short.
     fn ended(&mut self, id: Self::Id, out: &Path, interrupted: bool) -> anyhow::Result<()>;
 
@@ -69,6 +78,7 @@ pub(crate) trait Campaign {
 struct Running<Id> {
     id: Id,
     out: PathBuf,
+    speed: Option<u32>,
     order: watch::Sender<Order>,
     wanted: bool,
 }
@@ -102,6 +112,7 @@ async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: Option<u16>) -> anyh
     let mut processes = JoinSet::new();
     let mut running: Vec<Running<C::Id>> = Vec::new();
     let (mut governor, mut meter) = (Governor::new(cores()), jobs.is_none().then(Meter::start));
+    let mut pace = Pace::default();
     loop {
         let interrupted = *interrupt.borrow();
         if let Some(usage) = meter.as_mut().and_then(|meter| meter.read(running.len())) {
@@ -115,10 +126,12 @@ async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: Option<u16>) -> anyh
             }
         }
         while !interrupted && running.iter().filter(|run| run.wanted).count() < limit {
-            let Next::Run(Job { id, arguments, out }) = campaign.next()? else { break };
+            let Next::Run(Job { id, mut arguments, out }) = campaign.next()? else { break };
+            let speed = campaign.speed(&id).map(|wanted| pace.limit(wanted));
+            arguments.extend(speed.map(|speed| format!("--speed={speed}").into()));
             let (order, ordered) = watch::channel(Order::GoOn);
             processes.spawn(run(arguments, out.clone(), ordered));
-            running.push(Running { id, out, order, wanted: true });
+            running.push(Running { id, out, speed, order, wanted: true });
         }
         if running.is_empty() {
             return Ok(interrupted);
@@ -129,7 +142,8 @@ async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: Option<u16>) -> anyh
                 let out = ended.context("a task panicked")??;
                 let Some(place) = running.iter().position(|run| run.out == out) else { continue };
                 let run = running.swap_remove(place);
-                if jobs.is_none() && ran::has_stalled(&out) {
+                let was_lowered = run.speed.is_some_and(|speed| pace.observe(speed, &out));
+                if jobs.is_none() && (was_lowered || ran::has_stalled(&out)) {
                     governor.stalled();
                 }
                 if run.wanted {

@@ -39,6 +39,7 @@ mod scheduler;
 #[cfg(feature = "schema")]
 pub mod schema;
 pub mod sorting;
+pub mod speed;
 mod target;
 mod timeline;
 mod topology;

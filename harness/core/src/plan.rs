@@ -119,7 +119,20 @@ impl Plan {
     /// How long after the healing this check may still fail, if it only has to hold eventually.
     pub fn within_ms(&self, check: &Check) -> Option<u64> {
         let times = self.promise.get(Plan::WITHIN_MS).filter(|_| check.when == CheckTime::Healed)?;
-        times.rsplit(',').find_map(|time| time.strip_prefix(&check.name)?.strip_prefix('=')?.parse().ok())
+        let times = Plan::read_within_ms(times).ok()?;
+        times.into_iter().rfind(|(name, _)| *name == check.name).map(|(_, ms)| ms)
+    }
+
+    /// Reads the value of [`Plan::WITHIN_MS`].
+    ///
+    /// # Errors
+    /// What was expected instead.
+    pub fn read_within_ms(text: &str) -> Result<Vec<(&str, u64)>, String> {
+        let times = text
+            .split(',')
+            .map(|time| time.split_once('=').and_then(|(name, ms)| Some((name, ms.parse().ok()?))));
+        let times: Option<Vec<_>> = times.collect();
+        times.ok_or_else(|| format!("expected CHECK=MILLISECONDS, with commas between them, not `{text}`"))
     }
 
     /// Lets the check of this name fail for this long after the healing.

@@ -1,6 +1,7 @@
 //! Judges a run directory: the workload's checkers, those for every run, the nodes' logs and whether the run reached
 //! its end.
 
+use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, Recovery, UnknownOperations};
 use ordeal_core::{
     Anomaly, Checker, Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, Verdict, Workload,
@@ -14,7 +15,7 @@ use crate::client_exits::ClientExits;
 use crate::coverage::Coverage;
 use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
-use crate::{assertions, end_state, logs, panics, session, stalls, surplus};
+use crate::{assertions, end_state, logs, panics, session, speed, stalls, surplus};
 
 /// The finding about a run that did not reach its end.
 pub const COMPLETE: &str = "complete";
@@ -71,10 +72,17 @@ pub fn judge_run(
     }
     let mut judgement = Judgement::of(findings);
     add_cited(&dir.history(), &OPTIONS, &judgement, &mut file.history, true);
+    speed::note(&mut judgement, &plan);
     stalls::excuse(&mut judgement, &file.history);
     ordeal_report::note_faults(&mut judgement, &file.history);
     let logs = logs::shown(dir, &judgement, &file.history);
     Ok(RunJudged { plan, file, judgement, logs })
+}
+
+/// The default limits of checkers. If the clocks of this process are faster, they have as much real time as ever.
+pub fn usual_limits() -> Limits {
+    let factor = u64::from(ordeal_core::speed::factor());
+    Limits { time_ms: (factor > 1).then(|| Budget::default().time_ms * factor), ..Limits::default() }
 }
 
 /// The names of the anomalies so far in a run that is still going on.
@@ -97,7 +105,7 @@ pub(crate) fn violations_in(
     workload: &dyn Workload,
     reader: Reader,
 ) -> Result<Vec<Anomaly>, ReadError> {
-    let (_, findings) = find(dir, plan, workload, reader, &Limits::default())?;
+    let (_, findings) = find(dir, plan, workload, reader, &usual_limits())?;
     let violations = findings.into_iter().filter(|finding| finding.verdict == Verdict::Invalid);
     Ok(violations.flat_map(|finding| finding.anomalies).collect())
 }

@@ -3,22 +3,10 @@
 use ordeal_checkers::format::{count, seconds};
 use ordeal_core::{Anomaly, Finding, History, Judgement, RunEvent, Verdict};
 
+use crate::timing::{is_time_bound, set_aside};
+
 /// The finding about the stalls of a run that had any.
 pub const STALLS: &str = "stalls";
-
-/// The anomalies that mean that something did not happen in time. A lock is among them, because its lease ends if the
-/// client does not renew it.
-const TIME_BOUND: &[&str] = &[
-    "outage-too-long",
-    "unavailable",
-    "two-holders",
-    "no-takeover",
-    "stopped-accepting",
-    "entry-too-old",
-    "customer-unreachable",
-    "uneven-load",
-    "stale-too-long",
-];
 
 /// A period in which the harness did not run.
 struct Stall {
@@ -39,16 +27,9 @@ pub(crate) fn excuse(judgement: &mut Judgement, history: &History) {
     let stalls: Vec<Stall> = stalls.collect();
     let Some(longest) = stalls.iter().max_by_key(|stall| stall.to_ns - stall.from_ns) else { return };
     let mut findings = std::mem::take(&mut judgement.findings);
-    for finding in findings.iter_mut().filter(|finding| finding.verdict == Verdict::Invalid) {
-        let excused: Vec<Anomaly> =
-            finding.anomalies.extract_if(.., |anomaly| is_excused(anomaly, &stalls, history)).collect();
-        if let (Some(first), []) = (excused.first(), &finding.anomalies[..]) {
-            finding.verdict = Verdict::Unknown;
-            finding.summary = format!(
-                "{}, but Ordeal itself was stalled then; run again on a less busy machine",
-                first.sentence()
-            );
-        }
+    for finding in &mut findings {
+        let why = "Ordeal itself was stalled then; run again on a less busy machine";
+        set_aside(finding, |anomaly| is_excused(anomaly, &stalls, history), why);
     }
     let summary = format!(
         "{} of Ordeal itself, the longest from {} to {}",
@@ -63,7 +44,7 @@ pub(crate) fn excuse(judgement: &mut Judgement, history: &History) {
 /// Whether the anomaly is time-bound and a stall overlaps its events, or the period in its details. One without
 /// either concerns the whole run.
 fn is_excused(anomaly: &Anomaly, stalls: &[Stall], history: &History) -> bool {
-    if !TIME_BOUND.contains(&&*anomaly.name) {
+    if !is_time_bound(&anomaly.name) {
         return false;
     }
     let times = anomaly.events.iter().filter_map(|index| Some(history.event(*index)?.time));

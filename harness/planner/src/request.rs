@@ -45,6 +45,7 @@ pub struct RunRequest {
     pub options: Vec<String>,
     pub promise: Vec<String>,
     pub check: Vec<String>,
+    pub speed: Option<u32>,
 }
 
 /// A number of clients.

@@ -41,15 +41,18 @@ const WITHIN: Promise = Promise {
     name: Plan::WITHIN_MS,
     about: "for how long after the healing each of these checks may still fail",
     default: "",
-    check: |text| {
-        let ms = |time: &str| time.split_once('=').and_then(|(_, ms)| ms.parse::<u64>().ok());
-        match text.split(',').all(|time| ms(time).is_some_and(|ms| ms <= TIME_MS_MAX)) {
-            true => Ok(()),
-            false => Err(format!(
-                "expected CHECK=MILLISECONDS, up to a week, with commas between them, not `{text}`"
-            )),
-        }
+    check: |text| match Plan::read_within_ms(text)?.iter().all(|(_, ms)| *ms <= TIME_MS_MAX) {
+        true => Ok(()),
+        false => Err(format!("expected at most a week, not `{text}`")),
     },
+};
+
+/// A third.
+const SPEED: Promise = Promise {
+    name: Plan::SPEED,
+    about: "how much faster than real time the run is",
+    default: "1",
+    check: |text| ordeal_core::speed::parse(text).map(drop),
 };
 
 /// A plan and what carries it out.
@@ -130,6 +133,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     }
     let workload = workload_of(&plan, system.manifest())?;
     check_promise(&*workload, &plan.promise)?;
+    check_speed(&plan, request)?;
     let (target, files) = build_target(system, &plan)?;
     if let Some(clients) = request.concurrency.or((!has_clients).then_some(CLIENTS)) {
         plan.concurrency = clients.for_nodes(target.topology().serving(plan.all_nodes()).len());
@@ -311,6 +315,20 @@ fn reread(
     Ok((plan, system, Some(asked)))
 }
 
+/// Checks that a faster run is not asked for what it cannot give.
+fn check_speed(plan: &Plan, request: &RunRequest) -> Result<(), PlanError> {
+    let limit = match () {
+        () if plan.speed() == 1 => return Ok(()),
+        () if request.is_session => return invalid("a cluster that you drive yourself runs at normal speed"),
+        () if plan.max_outage_ms.is_some() => "--max-outage",
+        () if plan.promise.contains_key(ordeal_judge::AVAILABILITY.name) => "--availability",
+        () => return Ok(()),
+    };
+    invalid(format!(
+        "--speed: a faster run gives no verdict about time, which {limit} asks for; leave out one of them"
+    ))
+}
+
 /// Checks that the workload has these promises, and knows their values.
 ///
 /// # Errors
@@ -322,6 +340,7 @@ pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>
             &ordeal_judge::DAMAGE,
             &EXTRA,
             &WITHIN,
+            &SPEED,
         ]);
         let Some(known) = known.find(|promise| promise.name == name) else {
             let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();

@@ -65,14 +65,14 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
         within_ms.inspect(|ms| plan.set_within_ms(&check.name, *ms));
         plan.checks.push(check);
     }
-    for time in times.iter().flat_map(|times| times.split(',')) {
-        let (name, ms) = time.split_once('=').unwrap_or((time, ""));
-        match (plan.checks.iter().any(|it| it.name == name && it.when == CheckTime::Healed), ms.parse()) {
-            (true, Ok(ms)) => plan.set_within_ms(name, ms),
-            (true, _) => return invalid(format!("`within-ms` takes CHECK=MILLISECONDS, not `{time}`")),
-            _ => return invalid(format!("`within-ms`: there is no check `{name}` of the healed system")),
+    let times = times.as_deref().map(Plan::read_within_ms).transpose();
+    for (name, ms) in times.or_else(|why| invalid(format!("`within-ms`: {why}")))?.unwrap_or_default() {
+        if !plan.checks.iter().any(|check| check.name == name && check.when == CheckTime::Healed) {
+            return invalid(format!("`within-ms`: there is no check `{name}` of the healed system"));
         }
+        plan.set_within_ms(name, ms);
     }
+    request.speed.inspect(|factor| plan.set_speed(*factor));
     ordeal_campaign::end_load_at(plan, ms(request.duration, plan.duration_ms));
     Ok(())
 }

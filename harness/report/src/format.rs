@@ -120,6 +120,9 @@ pub(crate) fn command(plan: &Plan) -> String {
     for (name, value) in &plan.options {
         let _ = write!(text, " -o {name}={value}");
     }
+    if plan.speed() > 1 {
+        let _ = write!(text, " --speed {}", plan.speed());
+    }
     text
 }
 

@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{Check, CheckTime, Finding, PROXY_VARIABLES, Plan, Verdict, assertions};
 use tokio::process::Command;
 use tokio::sync::watch;
@@ -124,7 +125,9 @@ async fn run_with(
         match check.when {
             // The load has its own end.
             CheckTime::Load => drop(stopped.await),
-            CheckTime::Healed | CheckTime::Run => drop(tokio::time::timeout(LONGEST, stopped).await),
+            CheckTime::Healed | CheckTime::Run => {
+                drop(tokio::time::timeout(in_real_time(LONGEST), stopped).await)
+            }
         }
     };
     let (ended, told) = tokio::select! {

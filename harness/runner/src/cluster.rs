@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, NodeExit, NodeSpec, Target, Topology, assertions,
     names,
@@ -197,7 +198,8 @@ impl LocalCluster {
         let mut child = command.spawn().map_err(|e| fail("start its process", e))?;
         drop(child_end);
         let report = pipe::Receiver::from_owned_fd(report.into()).map_err(|e| fail("read a pipe", e))?;
-        let reported = tokio::time::timeout(REPORT_TIMEOUT, read_report(BufReader::new(report))).await;
+        let reported =
+            tokio::time::timeout(in_real_time(REPORT_TIMEOUT), read_report(BufReader::new(report))).await;
         let reported = reported.map_err(|_| format!("{}: its init process did not report", node.id))?;
         let init = reported.map_err(|why| format!("{}: {why}", node.id))?;
         {
@@ -299,7 +301,8 @@ impl LocalCluster {
     pub(crate) async fn stop(&self) {
         for index in 0..self.nodes.len() {
             // A restart may be in progress.
-            let _starting = tokio::time::timeout(STOP_TIMEOUT, self.nodes[index].starting.lock()).await;
+            let _starting =
+                tokio::time::timeout(in_real_time(STOP_TIMEOUT), self.nodes[index].starting.lock()).await;
             self.expect_death(index);
             if let Some(pid) = self.init_pid(index) {
                 let _ = nix::sys::signal::kill(
@@ -314,7 +317,7 @@ impl LocalCluster {
                 self.gone(index).await;
             }
         };
-        let _ = tokio::time::timeout(STOP_TIMEOUT, all_gone).await;
+        let _ = tokio::time::timeout(in_real_time(STOP_TIMEOUT), all_gone).await;
     }
 
     pub(crate) fn spec(&self) -> &ClusterSpec {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{CLIENT_ERROR, EventKind, Op};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -100,7 +101,7 @@ impl Clients {
                 return Err(LoadError::NoContact(misfit.last.clone()));
             }
             let succeeded = tried.values().any(|of| of.succeeded > 0);
-            let over = Instant::now() >= deadline || begun.elapsed() >= GIVE_UP_AFTER;
+            let over = Instant::now() >= deadline || begun.elapsed() >= in_real_time(GIVE_UP_AFTER);
             let enough = turn >= ASKED || (turn >= FEW && begun.elapsed() >= SHORT);
             // A slow machine may have shown a misfit only once by now.
             if succeeded && (over || (enough && !tried.values().any(Tried::is_misfit))) {

@@ -13,6 +13,7 @@ mod status;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     BoxFuture, Check, CheckTime, Cluster, ClusterSpec, HarnessEvent, Phase, Plan, RunEvent, Topology,
 };
@@ -246,7 +247,7 @@ impl LiveCluster {
         let (recorder, mut tasks) = recording.ok_or_else(|| RunError::Harness("stopped twice".to_owned()))?;
         tasks.shutdown().await;
         self.assertions.lock().await.tidy();
-        let closed = tokio::time::timeout(FINISH, recorder.close()).await;
+        let closed = tokio::time::timeout(in_real_time(FINISH), recorder.close()).await;
         outcome?;
         let events = closed.map_err(|_| RunError::Harness("the recorder did not end".to_owned()))??;
         Ok((Summary { events, totals: self.config.progress.totals() }, left))

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     Client, ClusterSpec, EndState, HarnessEvent, Op, Outcome, Target, TargetError, Topology, Workload,
 };
@@ -189,7 +190,7 @@ pub async fn answer(client: &mut dyn Client, op: &Op, timeout: Duration) -> Opti
             Ok(outcome) => return Some(outcome),
             Err(_) => {
                 let starting = starting.as_ref().is_some_and(|starting| starting.load(Ordering::Relaxed));
-                if !starting || begun.elapsed() >= START {
+                if !starting || begun.elapsed() >= in_real_time(START) {
                     return None;
                 }
             }

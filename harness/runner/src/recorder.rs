@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{Event, EventKind, HISTORY_VERSION, HarnessEvent};
 use tokio::sync::{broadcast, mpsc, watch};
 
@@ -72,7 +73,7 @@ impl Journal {
             Err(mpsc::error::TrySendError::Full(event)) => event,
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(self.why()),
         };
-        match tokio::time::timeout(WRITE_TIMEOUT, self.events.send(event)).await {
+        match tokio::time::timeout(in_real_time(WRITE_TIMEOUT), self.events.send(event)).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(self.why()),
             Err(_) => {

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use ordeal_core::speed::in_real_time;
 use serde_json::{Value, json};
 
 use super::args::{Order, Shape};
-use super::nodes::{Member, Node, members};
+use super::nodes::{Member, Node, members, name_of};
 use super::reading::{Off, Reading};
 use super::tracee::{self, Trouble};
 use super::watch::Log;
@@ -64,7 +65,7 @@ pub(super) fn check(
     log: Option<&Log>,
 ) -> Result<Checked, String> {
     let start = Instant::now();
-    let mut deadline = start + TIMEOUT;
+    let mut deadline = start + in_real_time(TIMEOUT);
     let mut interval = INTERVAL;
     if let Some(Order { shape: Shape::Strobe { period_ms, .. }, .. }) = order {
         let period = Duration::from_millis(period_ms);
@@ -107,7 +108,7 @@ pub(super) fn check(
 impl Witness {
     fn new(expected: Expected, member: Member) -> Self {
         Witness {
-            name: member.name(),
+            name: name_of(member.pid),
             member,
             expected,
             reading: None,
@@ -128,7 +129,7 @@ impl Witness {
             Err(Trouble::Gone | Trouble::NoVdso) => (self.void, self.verdict) = (true, Some(true)),
             // Its vDSO is the original one, so its clocks are right.
             Err(Trouble::Unpatched) if matches!(self.expected, Expected::Truth) => self.verdict = Some(true),
-            Err(Trouble::Unpatched) if waited < UNPATCHED_MAX => {}
+            Err(Trouble::Unpatched) if waited < in_real_time(UNPATCHED_MAX) => {}
             Err(Trouble::Unpatched) => {
                 let why = log.and_then(|log| log.why_not(self.member.pid));
                 self.fail(why.unwrap_or_else(|| "the process is not patched".to_owned()));

@@ -48,12 +48,10 @@ pub(super) struct Member {
     pub(super) pid: i32,
 }
 
-impl Member {
-    /// Its name; empty if it has exited.
-    pub(super) fn name(&self) -> String {
-        let name = std::fs::read(format!("/proc/{}/comm", self.pid)).unwrap_or_default();
-        String::from_utf8_lossy(&name).trim_end().to_owned()
-    }
+/// The name of a process; empty if it has exited.
+pub(super) fn name_of(pid: i32) -> String {
+    let name = std::fs::read(format!("/proc/{pid}/comm")).unwrap_or_default();
+    String::from_utf8_lossy(&name).trim_end().to_owned()
 }
 
 /// The processes of these nodes, in ascending order.

@@ -1,6 +1,6 @@
 //! The control page of a node's clocks: a file that is mapped by the harness and by every process of the node.
 //!
-//! It has eight 64-bit words: a sequence number, which is odd while the other words are being written; flags (1: the
+//! It has eight 64-bit words: a sequence number, which is never 0, and odd while the other words are being written; flags (1: the
 //! real time is skewed, 2: the monotonic time is); then anchor, offset and rate of each clock. A skewed clock shows
 //! `t + offset + ((t - anchor) * rate >> 32)`. So a few stores skew all clocks of a node.
 //!
@@ -58,6 +58,13 @@ impl Setting {
         }
     }
 
+    /// The words of a control page after its sequence number.
+    pub(super) fn words(&self) -> [i64; WORDS - 1] {
+        let flags = i64::from(self.realtime.is_some()) | i64::from(self.monotonic.is_some()) << 1;
+        let [real, mono] = [self.realtime, self.monotonic].map(Option::unwrap_or_default);
+        [flags, real.anchor_ns, real.offset_ns, real.rate, mono.anchor_ns, mono.offset_ns, mono.rate]
+    }
+
     /// The current offsets of the real time and the monotonic time.
     pub(super) fn offsets_now(&self) -> (i64, i64) {
         let off = |skew: Option<Skew>, clock| skew.map_or(0, |skew| skew.offset_at(now_ns(clock)));
@@ -108,19 +115,11 @@ impl Page {
     /// Applies the setting to the node's clocks.
     pub(super) fn set(&self, setting: Setting) {
         let mut current = self.lock();
-        let [sequence, flags, rest @ ..] = self.words();
+        let [sequence, rest @ ..] = self.words();
         let before = sequence.load(Ordering::Relaxed) & !1;
         sequence.store(before + 1, Ordering::Relaxed);
         fence(Ordering::Release);
-        let bit = |skew: Option<Skew>, bit| if skew.is_some() { bit } else { 0 };
-        flags.store(bit(setting.realtime, 1) | bit(setting.monotonic, 2), Ordering::Relaxed);
-        for (words, skew) in rest.chunks(3).zip([setting.realtime, setting.monotonic]) {
-            let Skew { anchor_ns, offset_ns, rate } = skew.unwrap_or_default();
-            words
-                .iter()
-                .zip([anchor_ns, offset_ns, rate])
-                .for_each(|(word, value)| word.store(value, Ordering::Relaxed));
-        }
+        rest.iter().zip(setting.words()).for_each(|(word, value)| word.store(value, Ordering::Relaxed));
         sequence.store(before + 2, Ordering::Release);
         *current = setting;
     }

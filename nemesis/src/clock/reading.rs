@@ -1,6 +1,7 @@
 //! Readings of clocks: the harness's own, and those of a process, read inside it.
 
 pub(super) use nix::time::ClockId;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 /// The time on the harness's own clock, in nanoseconds.
@@ -10,7 +11,7 @@ pub(super) fn now_ns(clock: ClockId) -> i64 {
 }
 
 /// The measured offset of a process's clock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Off {
     /// The true time of the measurement.
     pub(super) at_ns: i64,
@@ -38,7 +39,7 @@ impl Off {
 const TOLERANCE_NS: i64 = 1_000;
 
 /// Both clocks of a process, read at the same time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Reading {
     pub(super) realtime: Off,
     pub(super) monotonic: Off,

@@ -7,10 +7,15 @@
 //!
 //! The patch is never removed: a thread could be executing it at any time, it only costs some nanoseconds per call, and
 //! the next skew then needs no stop.
+//!
+//! In a faster run, every process has the patch from its start, with an empty control page, and is traced already. The
+//! tracer (tracee/tracer.rs) then maps the node's control page, and reads the clocks.
 
+mod maps;
 mod session;
 mod stub;
 mod sys;
+mod tracer;
 mod vdso;
 
 use std::fs::File;
@@ -23,10 +28,14 @@ use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::libc;
+use serde::{Deserialize, Serialize};
 
+use self::maps::Maps;
 use self::session::Session;
+pub(super) use self::tracer::start as start_tracer;
+use self::tracer::{Request, ask, is_traced};
 use self::vdso::Plan;
-use super::page::PAGE_BYTES;
+use super::page::{PAGE_BYTES, Setting, Skew};
 use super::reading::{Off, Reading};
 
 const PAGE: u64 = PAGE_BYTES as u64;
@@ -34,11 +43,9 @@ const PAGE: u64 = PAGE_BYTES as u64;
 const PAGES: u64 = 3;
 /// A jump reaches 2 GiB.
 const REACH: u64 = 1 << 30;
-/// The stack hardly ever grows to the far end of a gap of this size; the kernel leaves it twice as much.
-const STACK_ROOM: u64 = 64 << 20;
 
 /// Why an operation on a process failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Trouble {
     /// It has exited.
     Gone,
@@ -109,11 +116,12 @@ fn own_plan() -> Result<&'static Plan, &'static String> {
     PLAN.get_or_init(make).as_ref()
 }
 
-/// The addresses of the process's vDSO and of our pages. Does not stop the process.
+/// The addresses of the process's vDSO and of our pages, and whether it has a node's control page. Does not stop the
+/// process.
 ///
 /// # Errors
-/// [`Trouble::Unpatched`] if it is not.
-fn find_patch(pid: i32) -> Result<(u64, u64), Trouble> {
+/// [`Trouble::Unpatched`] if it does not have our pages.
+fn find_pages(pid: i32) -> Result<(u64, u64, bool), Trouble> {
     let vdso = vdso_of(pid)?;
     let memory = File::open(format!("/proc/{pid}/mem")).map_err(Trouble::from)?;
     // In a process with another vDSO, this address has other code; `patch` compares the whole vDSO.
@@ -121,9 +129,17 @@ fn find_patch(pid: i32) -> Result<(u64, u64), Trouble> {
     let mut first = [0; 5];
     memory.read_exact_at(&mut first, at)?;
     let page = vdso::jump_target(at, first).ok_or(Trouble::Unpatched)? & !(PAGE - 1);
-    let mut mark = [0; stub::MARK.len()];
-    let read = memory.read_exact_at(&mut mark, page + stub::MARK_AT as u64);
-    if read.is_ok() && mark == *stub::MARK { Ok((vdso, page)) } else { Err(Trouble::Unpatched) }
+    // The sequence number of the control page directly follows the mark.
+    let mut bytes = [0; stub::MARK.len() + 8];
+    let read = memory.read_exact_at(&mut bytes, page + stub::MARK_AT as u64);
+    let sequence = bytes.strip_prefix(stub::MARK).filter(|_| read.is_ok()).ok_or(Trouble::Unpatched)?;
+    Ok((vdso, page, sequence != [0; 8]))
+}
+
+/// The same addresses, if the process has a node's control page.
+fn find_patch(pid: i32) -> Result<(u64, u64), Trouble> {
+    let (vdso, page, is_attached) = find_pages(pid)?;
+    is_attached.then_some((vdso, page)).ok_or(Trouble::Unpatched)
 }
 
 /// Whether the process is patched. Does not stop it.
@@ -153,6 +169,11 @@ fn vdso_of(pid: i32) -> Result<u64, Trouble> {
 /// # Errors
 /// Why that failed; then the process is unchanged.
 pub(super) fn patch(pid: i32, file: &Path) -> Result<Patched, Trouble> {
+    if is_traced() {
+        let start = Instant::now();
+        ask::<()>(&Request::Attach { pid, file: file.to_owned() })?;
+        return Ok(Patched { stopped: start.elapsed() });
+    }
     let mut session = Session::all(pid)?;
     let start = Instant::now();
     // Since the last scan, it may have executed another program, or patched itself.
@@ -161,6 +182,24 @@ pub(super) fn patch(pid: i32, file: &Path) -> Result<Patched, Trouble> {
         Err(Trouble::Unpatched) => {}
         Err(e) => return Err(e),
     }
+    let placed = place_code(&mut session, pid, Setting::default())?;
+    let patched = map_control(&mut session, placed.page, file).and_then(|()| placed.redirect(&mut session));
+    if patched.is_err() {
+        placed.unmap(&mut session);
+    }
+    drop(session);
+    patched.map(|()| Patched { stopped: start.elapsed() })
+}
+
+/// Our three pages in a process.
+struct Placed {
+    plan: &'static Plan,
+    page: u64,
+    vdso: u64,
+}
+
+/// Maps our pages and writes the code, with the setting of a faster run.
+fn place_code(session: &mut Session, pid: i32, speed: Setting) -> Result<Placed, Trouble> {
     let maps = Maps::of(pid)?;
     let (vdso, end) = maps.vdso;
     let mut image = vec![0; usize::try_from(end - vdso).unwrap_or_default()];
@@ -168,57 +207,59 @@ pub(super) fn patch(pid: i32, file: &Path) -> Result<Patched, Trouble> {
     let plan = own_plan().ok().filter(|plan| plan.fits(&image)).ok_or_else(|| {
         Trouble::Failed("cannot patch its vDSO; 32-bit programs are not supported".to_owned())
     })?;
-    let place = maps.hole().ok_or_else(|| Trouble::Failed("there is no room near its vDSO".to_owned()))?;
-    let worker = session.worker()?;
-    let syscall = vdso + plan.syscall();
+    let no_room = || Trouble::Failed("there is no room near its vDSO".to_owned());
     let private = (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE) as u64;
     let executable = (libc::PROT_READ | libc::PROT_EXEC) as u64;
-    let pages = [place, PAGES * PAGE, executable, private, u64::MAX, 0];
-    let page = session.call(worker, syscall, libc::SYS_mmap, pages)?;
-    let redirected = redirect(&mut session, worker, page, vdso, plan, file);
-    if redirected.is_err() {
-        unmap(&mut session, worker, syscall, page);
-    }
-    drop(session);
-    redirected.map(|()| Patched { stopped: start.elapsed() })
+    let pages = [maps.hole().ok_or_else(no_room)?, PAGES * PAGE, executable, private, u64::MAX, 0];
+    let page = session.call(session.worker()?, vdso + plan.syscall(), libc::SYS_mmap, pages)?;
+    let (placed, mut code) = (Placed { plan, page, vdso }, plan.code(page, vdso));
+    let words = speed.words().map(i64::to_ne_bytes);
+    code[stub::SPEED_AT + 8..][..size_of_val(&words)].copy_from_slice(words.as_flattened());
+    // Old kernels treat the requested address as a hint.
+    let written = if page.abs_diff(vdso) < REACH { session.write(page, &code) } else { Err(no_room()) };
+    written.inspect_err(|_| placed.unmap(session)).map(|()| placed)
 }
 
-/// Fills our three pages, and writes the jumps to them into the vDSO.
-fn redirect(
-    session: &mut Session,
-    worker: i32,
-    page: u64,
-    vdso: u64,
-    plan: &Plan,
-    file: &Path,
-) -> Result<(), Trouble> {
-    // Old kernels treat the requested address as a hint.
-    if page.abs_diff(vdso) >= REACH {
-        return Err(Trouble::Failed("there is no room near its vDSO".to_owned()));
+impl Placed {
+    /// The address of a system call instruction.
+    fn syscall(&self) -> u64 {
+        self.vdso + self.plan.syscall()
     }
-    session.write(page, &plan.code(page, vdso))?;
+
+    /// Writes the jumps to our code into the vDSO.
+    fn redirect(&self, session: &mut Session) -> Result<(), Trouble> {
+        for tid in session.threads().to_vec() {
+            session.step_out(tid, |address| self.plan.is_inside(address, self.vdso))?;
+        }
+        self.plan.jumps(self.page, self.vdso).try_for_each(|(at, jump)| session.write(at, &jump))
+    }
+
+    /// Removes our pages. If that fails, they stay, unused.
+    fn unmap(&self, session: &mut Session) {
+        let pages = [self.page, PAGES * PAGE, 0, 0, 0, 0];
+        _ = session.worker().and_then(|worker| session.call(worker, self.syscall(), libc::SYS_munmap, pages));
+    }
+}
+
+/// Maps the control page `file` as the second of our pages.
+fn map_control(session: &mut Session, page: u64, file: &Path) -> Result<(), Trouble> {
     session.write(page + 2 * PAGE, &[file.as_os_str().as_bytes(), b"\0"].concat())?;
     let stack = page + PAGES * PAGE;
-    let after = session.execute(worker, page + stub::set_up() as u64, stack, 0, page)?;
+    let after = session.execute(session.worker()?, page + stub::set_up() as u64, stack, 0, page)?;
     let action = match after.rbx {
-        0 => None,
-        1 => Some("open"),
-        2 => Some("map"),
-        _ => Some("unprotect the scratch page next to"),
+        0 => return Ok(()),
+        1 => "open",
+        2 => "map",
+        _ => "unprotect the scratch page next to",
     };
-    if let Some(action) = action {
-        let error = Errno::from_raw((after.rax as i64).wrapping_neg() as i32);
-        return Err(Trouble::Failed(format!("it cannot {action} {}: {error}", file.display())));
-    }
-    for tid in session.threads().to_vec() {
-        session.step_out(tid, |address| plan.is_inside(address, vdso))?;
-    }
-    plan.jumps(page, vdso).try_for_each(|(at, jump)| session.write(at, &jump))
+    let error = Errno::from_raw((after.rax as i64).wrapping_neg() as i32);
+    Err(Trouble::Failed(format!("it cannot {action} {}: {error}", file.display())))
 }
 
-/// Removes our pages. If that fails, they stay, unused.
-fn unmap(session: &mut Session, worker: i32, syscall: u64, page: u64) {
-    _ = session.call(worker, syscall, libc::SYS_munmap, [page, PAGES * PAGE, 0, 0, 0, 0]);
+/// Maps the control page `file` in a process that has our pages.
+fn attach_in(session: &mut Session, pid: i32, file: &Path) -> Result<(), Trouble> {
+    let (_, page, _) = find_pages(pid)?;
+    map_control(session, page, file)
 }
 
 /// Reads the clocks of a patched process.
@@ -227,7 +268,15 @@ fn unmap(session: &mut Session, worker: i32, syscall: u64, page: u64) {
 /// [`Trouble::Unpatched`] if it is not patched.
 pub(super) fn read(pid: i32) -> Result<Reading, Trouble> {
     find_patch(pid)?;
-    let mut session = Session::one(pid)?;
+    if is_traced() {
+        ask(&Request::Read { pid })
+    } else {
+        read_in(Session::one(pid)?, pid, Setting::default())
+    }
+}
+
+/// Reads the clocks with a stopped thread. `speed`: how the true time of the run differs from the kernel's.
+fn read_in(mut session: Session, pid: i32, speed: Setting) -> Result<Reading, Trouble> {
     // It may have executed another program in the meantime.
     let (vdso, page) = find_patch(pid)?;
     let worker = session.worker()?;
@@ -250,74 +299,17 @@ pub(super) fn read(pid: i32) -> Result<Reading, Trouble> {
         let seen = format!("it read {real_1} and {real_2} between {before_ns} and {after_ns}");
         return Err(Trouble::Failed(format!("it does not see the harness's clock: {seen}")));
     }
+    let off = |skew: Option<Skew>, before: i64, shown: i64, after: i64| {
+        let of_run = |ns: i64| ns + skew.map_or(0, |skew| skew.offset_at(ns));
+        Off::between(of_run(before), shown, of_run(after))
+    };
     Ok(Reading {
-        realtime: Off::between(real_1, real, real_2),
-        monotonic: Off::between(mono_1, mono, mono_2),
+        realtime: off(speed.realtime, real_1, real, real_2),
+        monotonic: off(speed.monotonic, mono_1, mono, mono_2),
     })
 }
 
-/// The memory map of a process.
-struct Maps {
-    ranges: Vec<(u64, u64)>,
-    /// The start of the main thread's stack. It grows into the gap below it.
-    stack: Option<u64>,
-    vdso: (u64, u64),
-}
-
-impl Maps {
-    fn of(pid: i32) -> Result<Self, Trouble> {
-        let text = std::fs::read(format!("/proc/{pid}/maps")).map_err(Trouble::from)?;
-        let (mut ranges, mut vdso, mut stack) = (Vec::new(), None, None);
-        for line in String::from_utf8_lossy(&text).lines() {
-            let range = line.split(' ').next().and_then(|range| {
-                let (from, to) = range.split_once('-')?;
-                Some((u64::from_str_radix(from, 16).ok()?, u64::from_str_radix(to, 16).ok()?))
-            });
-            let range =
-                range.ok_or_else(|| Trouble::Failed(format!("cannot parse its memory map: {line}")))?;
-            if line.ends_with(" [vdso]") {
-                vdso = Some(range);
-            }
-            if line.ends_with(" [stack]") {
-                stack = Some(range.0);
-            }
-            ranges.push(range);
-        }
-        Ok(Maps { ranges, stack, vdso: vdso.ok_or(Trouble::NoVdso)? })
-    }
-
-    /// A free address near the vDSO with room for our pages and some spare ones, preferably below it.
-    fn hole(&self) -> Option<u64> {
-        const SPARE: u64 = 4 * PAGE;
-        let bytes = PAGES * PAGE + 2 * SPARE;
-        let gaps = || {
-            self.ranges.windows(2).map(|pair| (pair[0].1, pair[1].0)).filter(|(from, to)| to - from >= bytes)
-        };
-        let is_stack = |to: u64| Some(to) == self.stack;
-        let below = gaps().rev().find(|(_, to)| *to <= self.vdso.0 && !is_stack(*to));
-        let below = below.map(|(_, to)| to - SPARE - PAGES * PAGE);
-        // Go reserves over a gigabyte directly below the vDSO, and on newer kernels only the stack is above it.
-        let is_free = |from: u64, to: u64| !is_stack(to) || to - from >= STACK_ROOM;
-        let above = || {
-            gaps().find(|&(from, to)| from >= self.vdso.1 && is_free(from, to)).map(|(from, _)| from + SPARE)
-        };
-        let near = |address: &u64| address.abs_diff(self.vdso.0) < REACH;
-        below.filter(near).or_else(|| above().filter(near))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn there_is_room_above_the_vdso_if_all_below_it_is_reserved() {
-        let (vdso, end) = (0x7f00_0000_0000, 0x7f00_0000_2000);
-        let hole = |stack: u64| {
-            let ranges =
-                vec![(0x40_0000, 0x50_0000), (vdso - 2 * REACH, vdso), (vdso, end), (stack, stack + PAGE)];
-            Maps { ranges, stack: Some(stack), vdso: (vdso, end) }.hole()
-        };
-        assert_eq!((hole(end + (128 << 20)), hole(end + (8 << 20))), (Some(end + 4 * PAGE), None));
-    }
+/// Those of these traced threads that a signal has stopped; the others only wait for their tracer.
+pub(crate) fn stopped_by_signal(tids: Vec<i32>) -> Option<Vec<i32>> {
+    is_traced().then(|| ask(&Request::Stopped { tids }).ok()).flatten()
 }

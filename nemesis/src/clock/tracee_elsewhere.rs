@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::reading::Reading;
+use super::speed::{SpedUp, Speed};
 
 const WHY: &str = "clock faults need an x86_64 machine: run there, or without clock faults";
 
@@ -44,4 +45,12 @@ pub(super) fn patch(_: i32, _: &Path) -> Result<Patched, Trouble> {
 
 pub(super) fn read(_: i32) -> Result<Reading, Trouble> {
     Err(Trouble::Failed(WHY.to_owned()))
+}
+
+pub(super) fn start_tracer(_: Speed, _: &dyn Fn(&str)) -> Result<SpedUp, String> {
+    Err("that needs an x86_64 machine".to_owned())
+}
+
+pub(crate) fn stopped_by_signal(_: Vec<i32>) -> Option<Vec<i32>> {
+    None
 }

@@ -15,6 +15,7 @@ use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::unistd::{getegid, geteuid};
 use ordeal_core::DISK_KIND;
+use ordeal_core::speed::in_real_time;
 
 use super::core::Core;
 use super::fs::{Hazards, Served};
@@ -81,7 +82,7 @@ impl Mounted {
     /// Unmounts the file system, even if it is in use, and waits until its threads have ended.
     pub(super) fn unmount(self) -> Result<(), String> {
         detach(&self.point).map_err(|e| format!("{}: cannot unmount: {e}", self.point.display()))?;
-        let deadline = Instant::now() + END_TIMEOUT;
+        let deadline = Instant::now() + in_real_time(END_TIMEOUT);
         while !self.session.guard.is_finished() {
             if Instant::now() >= deadline {
                 return Err(format!(

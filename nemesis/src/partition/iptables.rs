@@ -16,6 +16,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{Cluster, End};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
@@ -123,7 +124,7 @@ async fn restore(program: &Path, cluster: &dyn Cluster, scripts: Vec<String>) ->
         }
         if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
     };
-    tokio::time::timeout(TIMEOUT, all)
+    tokio::time::timeout(in_real_time(TIMEOUT), all)
         .await
         .unwrap_or_else(|_| Err(format!("not finished after {TIMEOUT:?}")))
         .map_err(|why| format!("{}: {why}", program.display()))

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     Actions, BoxFuture, Client, ClusterSpec, Home, Launch, Membership, NodeSpec, Primary, Role, Target,
     TargetError, Topology, Versions, Workload, assertions,
@@ -136,7 +137,7 @@ impl Described {
     ) -> Result<(), String> {
         let (Some(setup), Some(node)) = (setup, cluster.nodes.get(node)) else { return Ok(()) };
         let program = self.harness_command(setup, node, cluster).map_err(|e| e.to_string())?;
-        program.run(SETUP_TIMEOUT).await.map_err(|why| format!("`setup` of {owner}: {why}"))
+        program.run(in_real_time(SETUP_TIMEOUT)).await.map_err(|why| format!("`setup` of {owner}: {why}"))
     }
 
     /// A command that a node runs.

@@ -67,6 +67,9 @@ pub(crate) struct AuditArgs {
     /// time
     #[arg(long)]
     pub(crate) all_runs: bool,
+    /// Let time run this many times as fast, as for `ordeal run`; bugs that are about time keep the normal speed
+    #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
+    pub(crate) speed: Option<u32>,
     /// Run one part of an audit split over several machines, e.g. 3/20; `ordeal merge` combines the tables
     #[arg(long, value_name = "PART/PARTS", value_parser = shard)]
     pub(crate) shard: Option<Shard>,
@@ -98,6 +101,9 @@ pub(crate) struct RepeatArgs {
     /// Number of runs
     #[arg(long, default_value = "10", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub(crate) runs: u32,
+    /// Let time run this many times as fast, as for `ordeal run` [default: the plan's]
+    #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
+    pub(crate) speed: Option<u32>,
     /// Count the runs that fail with this anomaly [default: the anomalies of the recorded run]
     #[arg(long, value_name = "ANOMALY")]
     pub(crate) anomaly: Option<String>,
@@ -122,6 +128,10 @@ pub(crate) struct ShrinkArgs {
     /// The share of runs in which a smaller plan must fail, at least
     #[arg(long, value_name = "PERCENT", default_value = "80%", value_parser = failure_rate)]
     pub(crate) failure_rate: f64,
+    /// Let time run this many times as fast, as for `ordeal run`; the result is repeated at normal speed [default: the
+    /// plan's]
+    #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
+    pub(crate) speed: Option<u32>,
     /// The time limit of the search
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub(crate) budget: Duration,
@@ -155,6 +165,10 @@ pub(crate) struct SearchArgs {
     /// The seed of the first run; further runs use the next ones
     #[arg(long, default_value = "1")]
     pub(crate) seed: u64,
+    /// Let time run this many times as fast, as for `ordeal run`; violations are repeated at normal speed. Unless
+    /// `--rate` is given, the rate is divided by it
+    #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
+    pub(crate) speed: Option<u32>,
     /// Run one part of a search split over several machines, e.g. 3/20; `ordeal merge` combines the results
     #[arg(long, value_name = "PART/PARTS", value_parser = shard)]
     pub(crate) shard: Option<Shard>,

@@ -38,6 +38,10 @@ pub(crate) struct RunArgs {
     /// Duration of the warm-up, a load without faults [default: the manifest's, else 2s]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) warmup: Option<Duration>,
+    /// Let all clocks and timeouts run this many times as fast, e.g. 5. Durations and rates are those that the system
+    /// sees. The factor is lowered if the machine does not keep up; limits of time are not judged [default: 1]
+    #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
+    pub(crate) speed: Option<u32>,
     /// Fail the run if an outage lasts longer than this. In an outage, no read or no write succeeds, or most operations
     /// at more than half of the nodes fail or are slow. Time in which faults leave no working majority does not count
     #[arg(long, value_name = "DURATION", value_parser = duration)]
@@ -170,6 +174,7 @@ impl RunArgs {
         request.topology = self.topology.clone();
         request.consistency_models = self.consistency_models.clone();
         request.check = self.check.clone();
+        request.speed = self.speed;
         request
     }
 }

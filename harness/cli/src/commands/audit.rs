@@ -41,7 +41,8 @@ fn audit(args: &AuditArgs) -> anyhow::Result<Exit> {
     let bar = Counted::start(candidates.len());
     let subjects = candidates.iter().map(|candidate| candidate.subject.clone()).collect();
     let audit = Audit::new(subjects, settings(args));
-    let mut running = Running { load_time: args.load_time(), dir: dir.clone(), candidates, audit, bar };
+    let (load_time, speed) = (args.load_time(), args.speed.unwrap_or(1));
+    let mut running = Running { load_time, speed, dir: dir.clone(), candidates, audit, bar };
     let interrupted = carry_out(&mut running, args.jobs);
     running.bar.finish();
     let interrupted = interrupted?;
@@ -74,7 +75,10 @@ fn settings(args: &AuditArgs) -> Settings {
 
 fn table(args: &AuditArgs, rows: &[Row]) -> String {
     let usual = Duration::from_millis(ordeal_nemesis::usual_duration_ms(&[]));
-    audit::markdown(args.load_time().unwrap_or(usual), settings(args), rows)
+    let speed = args.speed.filter(|factor| *factor > 1).map(|factor| {
+        format!("\nRuns had `--speed {factor}` or lower; those of bugs about time had the normal speed.\n")
+    });
+    audit::markdown(args.load_time().unwrap_or(usual), settings(args), rows) + &speed.unwrap_or_default()
 }
 
 /// A subject as a test case of JUnit.
@@ -99,7 +103,7 @@ fn directory(args: &AuditArgs) -> anyhow::Result<PathBuf> {
         Ok(before) => {
             let known: Value = serde_json::from_str(&before).unwrap_or_default();
             let dir = dir.display();
-            if ["for_ms", "faults", "blind"].iter().any(|name| known[name] != settings[name]) {
+            if ["for_ms", "faults", "blind", "speed"].iter().any(|name| known[name] != settings[name]) {
                 let before = before.trim();
                 return usage(format!("{dir} holds runs of other settings ({before}): use another --out"));
             }
@@ -133,6 +137,7 @@ fn build() -> anyhow::Result<String> {
 /// An audit in progress, with its directory and its progress bar.
 struct Running {
     load_time: Option<Duration>,
+    speed: u32,
     dir: PathBuf,
     /// In the order of the audit's subjects.
     candidates: Vec<Candidate>,
@@ -178,6 +183,15 @@ impl Campaign for Running {
             }
         }
         Ok(if self.audit.is_running() { Next::Wait } else { Next::Done })
+    }
+
+    fn speed(&self, (place, _): &(usize, u64)) -> Option<u32> {
+        let anomalies = self.candidates[*place].subject.bug.map_or(&[][..], |bug| bug.anomalies);
+        Some(if anomalies.iter().any(|anomaly| ordeal_judge::is_time_bound(anomaly)) {
+            1
+        } else {
+            self.speed
+        })
     }
 
     fn ended(&mut self, (place, seed): (usize, u64), out: &Path, _interrupted: bool) -> anyhow::Result<()> {

@@ -9,6 +9,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use ordeal_core::Plan;
 use ordeal_report::plain;
 
 use self::figures::Ran;
@@ -26,12 +27,22 @@ pub(crate) fn main(args: &CompareArgs) -> anyhow::Result<Exit> {
         },
     };
     let [a, b] = [read_all(&folders[0])?, read_all(&folders[1])?];
+    a.iter().chain(&b).try_for_each(|run| refuse_speed(&run.plan))?;
     if let Some(what) = settings::difference([&a, &b]) {
         return usage(format!("these runs have different settings, so they cannot be compared: {what}"));
     }
     let (table, exit) = table::table([&args.a, &args.b], [&a, &b]);
     print(&plain(&table));
     Ok(exit)
+}
+
+fn refuse_speed(plan: &Plan) -> anyhow::Result<()> {
+    match plan.speed() {
+        1 => Ok(()),
+        _ => usage(
+            "runs with --speed cannot be compared: their latencies and outages are not those of real time",
+        ),
+    }
 }
 
 /// The run in this folder, or all those directly in it.
@@ -63,7 +74,7 @@ fn run_both(args: &CompareArgs) -> anyhow::Result<Option<[PathBuf; 2]>> {
         let all: Vec<OsString> =
             args.run.iter().cloned().chain(["-o".to_owned(), version]).map(Into::into).collect();
         // An unknown version is refused before the first run.
-        resolve::resolve(&run_arguments(all.clone())?.request())?;
+        refuse_speed(&resolve::resolve(&run_arguments(all.clone())?.request())?.plan)?;
         arguments.push(all);
     }
     let dir = Path::new("results").join("compare").join(crate::stamp::now());

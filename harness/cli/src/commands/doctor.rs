@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 use std::process::Command;
+use std::time::Duration;
 
 use ordeal_planner::{first_launch, this_program};
 use ordeal_runner::sandbox::{self, Entered, Network, Wiring};
@@ -20,6 +21,7 @@ struct Check {
 pub(crate) fn main() -> anyhow::Result<Exit> {
     let mut checks = vec![check_sandbox()?];
     checks.extend(check_faults());
+    checks.push(check_speed()?);
     checks.extend(ordeal_targets::TARGETS.iter().filter_map(check_system));
     let mut out = String::new();
     for check in &checks {
@@ -46,13 +48,36 @@ pub(crate) fn probe_sandbox() -> anyhow::Result<Exit> {
     }
 }
 
-fn check_sandbox() -> anyhow::Result<Check> {
-    let probe = Command::new(this_program()?).arg("__sandbox-probe").output()?;
-    let found = match probe.status.success() {
-        true => Ok("user, mount, PID, IPC and network namespaces work".to_owned()),
-        false => Err(String::from_utf8_lossy(&probe.stderr).trim().to_owned()),
+/// Makes time faster in a sandbox, and sleeps. `doctor` runs this as its own process.
+pub(crate) fn probe_speed() -> anyhow::Result<Exit> {
+    let ended = match sandbox::enter()? {
+        Entered::Outside(ended) => Some(ended.unwrap_or(Exit::Harness as i32)),
+        Entered::Inside => crate::speed::enter(2)?,
     };
+    std::thread::sleep(Duration::from_millis(1));
+    Ok(ended.map_or(Exit::Valid, Exit::from_code))
+}
+
+fn check_sandbox() -> anyhow::Result<Check> {
+    let found = probe("__sandbox-probe", "user, mount, PID, IPC and network namespaces work")?;
     Ok(Check { name: "sandbox", found, vital: true })
+}
+
+fn check_speed() -> anyhow::Result<Check> {
+    Ok(Check {
+        name: "speed",
+        found: probe("__speed-probe", "time can run faster (`--speed`)")?,
+        vital: false,
+    })
+}
+
+/// Runs a hidden command of this program. Returns `success`, or its error.
+fn probe(command: &str, success: &str) -> anyhow::Result<Result<String, String>> {
+    let probe = Command::new(this_program()?).arg(command).output()?;
+    Ok(match probe.status.success() {
+        true => Ok(success.to_owned()),
+        false => Err(String::from_utf8_lossy(&probe.stderr).trim().to_owned()),
+    })
 }
 
 /// What the faults need of the machine.

@@ -36,7 +36,10 @@ pub(crate) fn test(args: &FaultTestArgs) -> anyhow::Result<Exit> {
     }
     // The process outside deletes it.
     let _ = temporary.map(tempfile::TempDir::keep);
-    inside(args, trials, dir)
+    match crate::speed::enter(args.speed.unwrap_or(1))? {
+        Some(code) => Ok(Exit::from_code(code)),
+        None => inside(args, trials, dir),
+    }
 }
 
 fn inside(args: &FaultTestArgs, mut trials: Vec<Trial>, dir: RunDir) -> anyhow::Result<Exit> {

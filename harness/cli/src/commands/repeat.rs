@@ -19,7 +19,12 @@ use crate::{index, stamp};
 pub(crate) fn main(args: &RepeatArgs) -> anyhow::Result<Exit> {
     let source = Source::read(&args.source)?;
     let anomalies = source.anomalies(args.anomaly.as_ref());
-    let (mut arguments, run, _) = source.repeated(&args.run)?;
+    let (mut arguments, run, plan) = source.repeated(&args.run, args.speed)?;
+    if let Some(anomaly) =
+        anomalies.iter().find(|anomaly| plan.speed() > 1 && ordeal_judge::is_time_bound(anomaly))
+    {
+        eprint(&format!("ordeal: `{anomaly}` is about time, so faster runs that show it are undecided"));
+    }
     if run.stop_at_violation.is_none() && !anomalies.is_empty() {
         arguments.push(format!("--stop-at-violation={}", anomalies.join(",")).into());
     }
@@ -31,6 +36,7 @@ pub(crate) fn main(args: &RepeatArgs) -> anyhow::Result<Exit> {
     let progress = Counted::start(args.runs as usize);
     let mut repeat = Repeat {
         arguments,
+        speed: plan.speed(),
         dir: dir.clone(),
         runs: args.runs,
         begun: 0,
@@ -51,6 +57,7 @@ pub(crate) fn main(args: &RepeatArgs) -> anyhow::Result<Exit> {
 
 struct Repeat {
     arguments: Vec<OsString>,
+    speed: u32,
     dir: PathBuf,
     runs: u32,
     begun: u32,
@@ -71,6 +78,10 @@ impl Campaign for Repeat {
         self.begun += 1;
         let out = self.dir.join(format!("{}", self.begun));
         Ok(Next::Run(Job { id: self.begun, arguments: self.arguments.clone(), out }))
+    }
+
+    fn speed(&self, _id: &u32) -> Option<u32> {
+        Some(self.speed)
     }
 
     fn ended(&mut self, id: u32, out: &Path, _interrupted: bool) -> anyhow::Result<()> {

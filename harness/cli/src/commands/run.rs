@@ -1,36 +1,52 @@
 //! `ordeal run`: a run from the plan to the verdict.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use anyhow::Context;
 use ordeal_control::{Endpoint, Server};
 use ordeal_core::{Verdict, scheduler_for};
 use ordeal_judge::{Found, SkipFinalReads};
 use ordeal_planner::{FaultParser, Resolved};
-use ordeal_runner::{LiveCluster, Progress, RunConfig, RunError};
+use ordeal_runner::{LiveCluster, Progress, RunConfig, RunError, sandbox};
 
 use crate::args::{self, Expect, RunArgs};
 use crate::exit::{Exit, eprint, print};
 use crate::progress::Watcher;
 use crate::recording::Recording;
-use crate::resolve::resolve;
-use crate::summaries;
+use crate::resolve::{read_plan, resolve};
+use crate::{speed, summaries};
 
-pub(crate) fn main(args: &RunArgs) -> anyhow::Result<Exit> {
+/// Returns the exit code.
+pub(crate) fn main(args: &RunArgs) -> anyhow::Result<u8> {
     run(args).inspect_err(|error| summaries::write_error(&args.summaries, error))
 }
 
-fn run(args: &RunArgs) -> anyhow::Result<Exit> {
-    let resolved = resolve(&args.request())?;
+fn run(args: &RunArgs) -> anyhow::Result<u8> {
+    let mut resolved = resolve(&args.request())?;
     if args.dry_run {
         print(&resolved.plan.to_json());
-        return Ok(Exit::Valid);
+        return Ok(Exit::Valid as u8);
     }
     let endpoint = resolved.plan.load_command().map(|_| Endpoint::new()).transpose()?;
     let recording = Recording::create(&args.cluster, &resolved)?;
-    match recording.enter_sandbox(&resolved)? {
-        Some(code) => Ok(Exit::from_code(code)),
-        None => Ok(Exit::of(inside(resolved, &recording, endpoint, args)?, args.expect == Expect::Invalid)),
+    let known = |code: i32| {
+        if code == i32::from(speed::TOO_SLOW) { speed::TOO_SLOW } else { Exit::from_code(code) as u8 }
+    };
+    // Each attempt at a higher speed is a process of its own.
+    while resolved.plan.speed() > 1 {
+        match recording.code_of(sandbox::fork_supervised()?)?.map(known) {
+            None => break,
+            Some(speed::TOO_SLOW) => resolved.plan = read_plan(&recording.dir.plan())?,
+            Some(code) => return Ok(code),
+        }
+    }
+    if let Some(code) = recording.enter_sandbox(&resolved)? {
+        return Ok(known(code));
+    }
+    match speed::enter(resolved.plan.speed()).inspect_err(|_| recording.remove_if_unused())? {
+        Some(code) => Ok(known(code)),
+        None => inside(resolved, &recording, endpoint, args),
     }
 }
 
@@ -39,14 +55,28 @@ fn inside(
     recording: &Recording<'_>,
     endpoint: Option<Endpoint>,
     args: &RunArgs,
-) -> anyhow::Result<Verdict> {
+) -> anyhow::Result<u8> {
     let (runtime, interrupt) = recording.begin()?;
     let progress = Arc::new(Progress::default());
     let config = resolved.config(recording.dir.clone(), Arc::clone(&progress), interrupt)?;
-    let config = RunConfig { capture: args.cluster.pcap.clone(), ..config };
+    let mut config = RunConfig { capture: args.cluster.pcap.clone(), ..config };
+    let is_late = Arc::default();
+    runtime.block_on(async { speed::interrupt_if_late(&mut config, &is_late) });
+    let begun = config.clone();
     let watcher = Watcher::start(progress);
     let ran = runtime.block_on(follow_plan(config, endpoint, resolved.on_request.take(), args));
     watcher.finish();
+    // A violation is never thrown away.
+    if is_late.load(Ordering::Relaxed) && !has_violation(&begun) {
+        let (factor, lower) = (resolved.plan.speed(), speed::lowered(resolved.plan.speed()));
+        eprint(&format!(
+            "ordeal: the machine does not keep up with --speed {factor}; starting again with --speed {lower}"
+        ));
+        resolved.plan.set_speed(lower);
+        recording.begin_again(&resolved.plan)?;
+        runtime.shutdown_background();
+        return Ok(speed::TOO_SLOW);
+    }
     ran.with_context(|| recording.ended_early())?;
     let judged = recording.judge(&runtime, |judged| {
         let shown = judged.judged(&recording.dir);
@@ -58,7 +88,12 @@ fn inside(
         recording.drop_data();
     }
     runtime.shutdown_background();
-    Ok(judged.judgement.verdict)
+    Ok(Exit::of(judged.judgement.verdict, args.expect == Expect::Invalid) as u8)
+}
+
+fn has_violation(config: &RunConfig) -> bool {
+    let found = ordeal_judge::violations_so_far(config).unwrap_or_default();
+    found.iter().any(|anomaly| !ordeal_judge::is_time_bound(&anomaly.name))
 }
 
 /// Carries out the plan. A load command gets the control socket.

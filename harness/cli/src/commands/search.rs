@@ -18,7 +18,7 @@ use ordeal_campaign::{Example, Violations};
 use ordeal_core::{Finding, Judgement, Plan, Verdict};
 use ordeal_report::plain;
 
-use self::found::{Explored, Found, Shrunk, Undecided};
+use self::found::{Explored, Found, Repeated, Shrunk, Undecided};
 use self::journal::Entry;
 use self::observed::Observed;
 use self::plans::Plans;
@@ -50,13 +50,18 @@ pub(crate) fn main(args: &SearchArgs) -> anyhow::Result<Exit> {
             "`search` sets these itself: leave out --plan, --out, --seed, --for, --dry-run and --stop-at-violation",
         );
     }
+    if run.speed.is_some() && args.speed.is_some() {
+        return usage("--speed is given twice");
+    }
+    let mut request = run.request();
+    request.speed = request.speed.or(args.speed);
     let dir = args.out.clone().unwrap_or_else(|| Path::new("results/search").join(stamp::now()));
-    let mut search = Search::open(args, dir.clone(), Plans::new(run.request(), args.shard)?)?;
+    let mut search = Search::open(args, dir.clone(), Plans::new(request, args.shard)?)?;
     let (Plan { workload, target, .. }, left_s) = (&search.plans.sample, search.time_left().as_secs());
     eprint(&format!("ordeal: searching {workload} on {target} for {left_s} s, in {}", dir.display()));
     let interrupted = carry_out(&mut search, args.jobs)?;
     search.running.keys().for_each(|seed| _ = std::fs::remove_file(plan_file(&dir, *seed)));
-    let interrupted = interrupted || search.shrink()?;
+    let interrupted = interrupted || search.shrink()? || search.confirm()?;
     search.save()?;
     match args.out {
         None => index::update_above(&dir),
@@ -97,6 +102,8 @@ struct Search<'a> {
     running: HashMap<u64, (Proposal, Plan)>,
     /// Consecutive runs that could not be carried out.
     failures: u32,
+    /// Runs to repeat at normal speed, because a faster one has suspected a violation about time.
+    suspects: Vec<(Proposal, Plan)>,
 }
 
 impl<'a> Search<'a> {
@@ -137,6 +144,7 @@ impl<'a> Search<'a> {
             found,
             running: HashMap::new(),
             failures: 0,
+            suspects: Vec::new(),
         })
     }
 
@@ -184,6 +192,7 @@ impl<'a> Search<'a> {
                     .min(self.time_left()),
                 jobs: self.args.jobs,
                 out: Some(self.dir.join(&out)),
+                speed: Some(self.plans.sample.speed()),
                 run: Vec::new(),
             };
             match shrink::shrink(&args) {
@@ -200,6 +209,44 @@ impl<'a> Search<'a> {
             }
         }
         Ok(false)
+    }
+
+    /// Repeats at normal speed the violations that only faster runs have shown. Returns whether it was interrupted.
+    fn confirm(&mut self) -> anyhow::Result<bool> {
+        let Explored { shrunk, at_normal_speed, .. } = &self.found.explored;
+        let firsts = self.found.groups().into_iter().map(|group| group[0]);
+        let left = firsts
+            .filter(|it| !shrunk.contains_key(&it.anomaly) && !at_normal_speed.contains_key(&it.anomaly));
+        let left: Vec<_> =
+            left.map(|first| (first.anomaly.clone(), self.dir.join(&first.smallest.run))).collect();
+        for (anomaly, run) in left {
+            let plan = run.join("plan.json");
+            if read_plan(&plan).map_or(true, |plan| plan.speed() == 1) {
+                continue;
+            }
+            eprint(&plain(&format!(
+                "{:>5} s  repeating `{anomaly}` at normal speed",
+                self.elapsed().as_secs()
+            )));
+            let prefix = format!("{}-{}", run.display(), self.found.explored.at_normal_speed.len());
+            let confirmed = runs::confirm(&plan, &anomaly, Path::new(&prefix), self.args.jobs)?;
+            if confirmed.interrupted {
+                return Ok(true);
+            }
+            let run = confirmed.run.as_ref().and_then(|run| Some(run.file_name()?.to_str()?.to_owned()));
+            self.found.explored.at_normal_speed.insert(anomaly, Repeated { summary: confirmed.words(), run });
+        }
+        Ok(false)
+    }
+
+    /// Whether a faster run has suspected a violation about time that is not known yet, and not being repeated.
+    fn has_new_suspect(&self, ran: &Ran) -> bool {
+        let is_known = |name: &String| self.found.violations.found.iter().any(|known| known.anomaly == *name);
+        let is_repeating =
+            !self.suspects.is_empty() || self.running.values().any(|(_, plan)| plan.speed() == 1);
+        ran.anomalies.is_empty()
+            && !is_repeating
+            && !ordeal_judge::suspected(&ran.judgement).iter().all(is_known)
     }
 
     /// Adds a decided run, and keeps its directory only if it is the smallest with some anomaly.
@@ -238,15 +285,18 @@ impl Campaign for Search<'_> {
     type Id = u64;
 
     fn next(&mut self) -> anyhow::Result<Next<u64>> {
-        if self.time_left() <= self.reserved() {
-            return Ok(Next::Done);
-        }
-        while self.args.shard.is_some_and(|shard| !shard.has(self.next_seed - self.args.seed)) {
-            self.next_seed += 1;
-        }
-        let seed = self.next_seed;
-        self.next_seed += 1;
-        let (proposal, plan) = self.plans.next(seed)?;
+        let (proposal, plan) = match self.suspects.pop() {
+            Some(suspect) => suspect,
+            None if self.time_left() <= self.reserved() => return Ok(Next::Done),
+            None => {
+                while self.args.shard.is_some_and(|shard| !shard.has(self.next_seed - self.args.seed)) {
+                    self.next_seed += 1;
+                }
+                self.next_seed += 1;
+                self.plans.next(self.next_seed - 1)?
+            }
+        };
+        let seed = plan.seed;
         let out = self.dir.join(seed.to_string());
         // It may be left from a search that was killed.
         runs::discard(&out);
@@ -261,6 +311,10 @@ impl Campaign for Search<'_> {
             .filter(|_| is_first)
             .map(Into::into);
         Ok(Next::Run(Job { id: seed, arguments: arguments.into_iter().chain(stop).collect(), out }))
+    }
+
+    fn speed(&self, seed: &u64) -> Option<u32> {
+        self.running.get(seed).map(|(_, plan)| plan.speed())
     }
 
     fn ended(&mut self, seed: u64, out: &Path, interrupted: bool) -> anyhow::Result<()> {
@@ -284,6 +338,15 @@ impl Campaign for Search<'_> {
             return Ok(());
         };
         self.failures = 0;
+        if !interrupted && self.has_new_suspect(&ran) {
+            let (mut plan, after_s) = (plan, self.elapsed().as_secs());
+            eprint(&format!(
+                "{after_s:>5} s  run {seed} may have a violation about time; repeating it at normal speed"
+            ));
+            plan.set_speed(1);
+            self.suspects.push((proposal, plan));
+            return Ok(());
+        }
         let _ = std::fs::remove_file(runs::log(out));
         let (Observed { faults, events }, is_independent) =
             (Observed::read(out), proposal.tactic == Tactic::Random);

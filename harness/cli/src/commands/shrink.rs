@@ -19,7 +19,7 @@ use ordeal_campaign::{Candidate, Decided, Moment, Next as Proposed, Outcome, Set
 use self::journal::{Begun, Journal};
 use crate::args::ShrinkArgs;
 use crate::exit::{Exit, eprint, print, usage};
-use crate::runs::{self, Campaign, Job, Next, Ran, Source, carry_out, why_not_run};
+use crate::runs::{self, Campaign, Confirmed, Job, Next, Ran, Source, carry_out, why_not_run};
 use crate::terminal::argument;
 use crate::{index, stamp};
 
@@ -50,6 +50,7 @@ pub(super) fn shrink(args: &ShrinkArgs) -> anyhow::Result<(result::Found, bool)>
         journal,
         dir: dir.clone(),
         anomaly: begun.anomaly.clone(),
+        speed: begun.plan.speed(),
         trials: HashMap::new(),
         again: Vec::new(),
         broken: 0,
@@ -70,7 +71,9 @@ pub(super) fn shrink(args: &ShrinkArgs) -> anyhow::Result<(result::Found, bool)>
     );
     let interrupted =
         carry_out(&mut search, args.jobs).with_context(|| format!("the search stopped, and {again}"))?;
-    let found = result::write(&search, &args.dir)?;
+    let confirmed = (search.speed > 1 && !interrupted).then(|| search.confirm(args.jobs)).transpose()?;
+    let interrupted = interrupted || confirmed.as_ref().is_some_and(|confirmed| confirmed.interrupted);
+    let found = result::write(&search, confirmed.as_ref(), &args.dir)?;
     match args.out {
         None => index::update_above(&dir),
         Some(_) => index::update_around(&dir),
@@ -104,7 +107,11 @@ fn begin(args: &ShrinkArgs, source: &Source) -> anyhow::Result<Begun> {
         return usage(format!("{at} has no `{anomaly}`; it has: {}", ran.anomalies.join(", ")));
     }
     let seen = complete(&anomaly);
-    let (.., plan) = source.repeated(&args.run)?;
+    let (.., mut plan) = source.repeated(&args.run, args.speed)?;
+    if plan.speed() > 1 && ordeal_judge::is_time_bound(&anomaly) {
+        eprint(&format!("ordeal: `{anomaly}` is about time, so all runs have the normal speed"));
+        plan.set_speed(1);
+    }
     Ok(Begun { plan, anomaly, seen })
 }
 
@@ -114,6 +121,7 @@ struct Search {
     journal: Journal,
     dir: PathBuf,
     anomaly: String,
+    speed: u32,
     /// The runs in progress, by number.
     trials: HashMap<u64, (Trial, Instant)>,
     /// Trials to repeat, because their runs were aborted.
@@ -134,6 +142,16 @@ struct Search {
 impl Search {
     fn is_over(&self) -> bool {
         self.began.elapsed() >= self.budget
+    }
+
+    /// Repeats the smallest plan at normal speed.
+    fn confirm(&mut self, jobs: Option<u16>) -> anyhow::Result<Confirmed> {
+        self.say("repeating the result at normal speed");
+        let prefix = self.journal.place(self.runs + 1);
+        let plan = prefix.with_extension("json");
+        std::fs::write(&plan, self.shrinker.best().candidate.plan.to_json())
+            .with_context(|| plan.display().to_string())?;
+        runs::confirm(&plan, &self.anomaly, &prefix, jobs)
     }
 
     /// Whether the remaining time is needed to measure the result.
@@ -233,6 +251,10 @@ impl Campaign for Search {
             self.trials.insert(id, (trial, Instant::now()));
             return Ok(Next::Run(Job { id, arguments, out }));
         }
+    }
+
+    fn speed(&self, _id: &u64) -> Option<u32> {
+        Some(self.speed)
     }
 
     fn ended(&mut self, id: u64, out: &Path, interrupted: bool) -> anyhow::Result<()> {

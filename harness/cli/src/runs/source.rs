@@ -44,16 +44,25 @@ impl Source {
         }
     }
 
-    /// The arguments of `ordeal run` that repeat the plan with these changes, and the changed plan. So an
-    /// impossible plan fails before anything is started.
-    pub(crate) fn repeated(&self, changes: &[String]) -> anyhow::Result<(Vec<OsString>, RunArgs, Plan)> {
+    /// The arguments of `ordeal run` that repeat the plan with these changes, and the changed plan, which has this speed.
+    /// So an impossible plan fails before anything is started.
+    pub(crate) fn repeated(
+        &self,
+        changes: &[String],
+        speed: Option<u32>,
+    ) -> anyhow::Result<(Vec<OsString>, RunArgs, Plan)> {
         let mut arguments = vec!["--plan".into(), self.file.clone().into_os_string()];
         arguments.extend(changes.iter().map(OsString::from));
         let run = run_arguments(arguments.clone())?;
         if run.cluster.out.is_some() || run.dry_run {
             return usage("arguments after `--` change the plan: leave out --out and --dry-run");
         }
-        let plan = resolve(&run.request())?.plan;
+        if run.speed.is_some() {
+            return usage("--speed belongs before `--`");
+        }
+        let mut request = run.request();
+        request.speed = speed;
+        let plan = resolve(&request)?.plan;
         Ok((arguments, run, plan))
     }
 }

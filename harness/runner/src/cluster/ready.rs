@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_core::speed::in_real_time;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -111,7 +112,7 @@ impl LocalCluster {
         progress: &Progress,
     ) -> Vec<String> {
         let begun = tokio::time::Instant::now();
-        let deadline = begun + timeout.max(FIRST_TIMEOUT);
+        let deadline = begun + timeout.max(in_real_time(FIRST_TIMEOUT));
         // Dropping these cancels the checks that are in progress.
         let (mut checks, mut explanation, mut explained) = (JoinSet::new(), JoinSet::new(), false);
         for &node in &waiting {
@@ -151,7 +152,7 @@ impl LocalCluster {
 
     /// Checks the node until it is ready, and returns it.
     async fn until_ready(self: Arc<Self>, node: usize) -> usize {
-        let (target, mut timeout) = (self.versions.target(node), FIRST_TIMEOUT);
+        let (target, mut timeout) = (self.versions.target(node), in_real_time(FIRST_TIMEOUT));
         loop {
             match tokio::time::timeout(timeout, target.ready(&self.spec.nodes[node])).await {
                 Ok(true) => return node,
@@ -164,7 +165,9 @@ impl LocalCluster {
     /// Whether the node can serve clients now.
     pub(super) async fn ready(&self, node: usize) -> bool {
         let target = self.versions.target(node);
-        tokio::time::timeout(READY_TIMEOUT, target.ready(&self.spec.nodes[node])).await.unwrap_or(false)
+        tokio::time::timeout(in_real_time(READY_TIMEOUT), target.ready(&self.spec.nodes[node]))
+            .await
+            .unwrap_or(false)
     }
 }
 

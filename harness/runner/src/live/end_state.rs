@@ -36,7 +36,7 @@ pub(super) async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<
     if !has_final_reads {
         return Ok(());
     }
-    let deadline = Instant::now() + Duration::from_millis(plan.ready_timeout_ms);
+    let deadline = Instant::now() + plan.ready_timeout();
     let patience = if has_processes { PATIENCE } else { Duration::ZERO };
     let (only_primary, stop) = (plan.only_primary_answers(), config.interrupt.clone());
     let round = Round { deadline, only_primary, unready: unready.to_vec(), stop };
@@ -103,7 +103,7 @@ pub(super) async fn write(cluster: &LiveCluster) -> Result<(), RunError> {
             None => Some(format!("{NO_ANSWER} {} ms", plan.op_timeout_ms)),
         };
         let after_ms = begun.elapsed().as_millis() as u64;
-        if error.is_none() || after_ms >= plan.ready_timeout_ms || *config.interrupt.borrow() {
+        if error.is_none() || begun.elapsed() >= plan.ready_timeout() || *config.interrupt.borrow() {
             config.progress.wait(None);
             return record(
                 clients,

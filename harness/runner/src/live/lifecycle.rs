@@ -1,7 +1,6 @@
 //! Builds the cluster, starts its nodes, restarts them after the faults, and stops them.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use ordeal_core::{Cluster, ClusterSpec, Fabric, HarnessEvent, LinkRule, Regions, Rng};
 use tokio::time::Instant;
@@ -80,7 +79,7 @@ async fn start_nodes(
     nodes: Vec<usize>,
 ) -> Result<(), RunError> {
     cluster.start_nodes(&nodes).await.map_err(RunError::Start)?;
-    let timeout = Duration::from_millis(config.plan.ready_timeout_ms);
+    let timeout = config.plan.ready_timeout();
     let unready = cluster.wait_ready(nodes, timeout, Dead::GiveUp, &config.interrupt, &config.progress).await;
     cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(RunError::Start(why)))
 }
@@ -106,7 +105,7 @@ pub(super) async fn settle(
     journal: &Journal,
 ) -> Result<Vec<usize>, RunError> {
     cluster.start_nodes(&cluster.started()).await.map_err(RunError::Start)?;
-    let timeout = Duration::from_millis(config.plan.ready_timeout_ms);
+    let timeout = config.plan.ready_timeout();
     let begun = Instant::now();
     let members = cluster.members();
     let unready =

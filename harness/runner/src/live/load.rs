@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use ordeal_core::{BoxFuture, EventKind, Op, Outcome, Plan, names};
 use tokio::sync::{OnceCell, watch};
@@ -160,6 +159,6 @@ impl LiveCluster {
     }
 
     fn contact_deadline(&self) -> Instant {
-        Instant::now() + Duration::from_millis(self.config.plan.ready_timeout_ms)
+        Instant::now() + self.config.plan.ready_timeout()
     }
 }

@@ -11,7 +11,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::resource::{Resource, getrlimit, rlim_t};
-use nix::sys::signal::{SigHandler, SigSet, SigmaskHow, Signal, kill, signal, sigprocmask};
+use nix::sys::signal::{SigHandler, SigSet, Signal, kill, signal};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, fork, getegid, geteuid, pipe, setpgid};
 
@@ -53,9 +53,6 @@ pub(super) fn file_limits() -> Option<(rlim_t, rlim_t)> {
 /// If the kernel refuses a namespace; the error names the remedy. Some refusals occur only inside, so handle errors on
 /// both sides.
 pub fn enter() -> Result<Entered, SandboxError> {
-    // If the parent ignored SIGCHLD, the end of the child would not be reported.
-    // SAFETY: the default action runs no code of this program.
-    let _ = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
     if let Ok(limits) = getrlimit(Resource::RLIMIT_NOFILE) {
         let _ = FILE_LIMITS.set(limits);
     }
@@ -75,8 +72,26 @@ pub fn enter() -> Result<Entered, SandboxError> {
         write_own("uid_map", &format!("{uid} {uid} 1"))?;
         write_own("gid_map", &format!("{gid} {gid} 1"))?;
     }
+    let entered = fork_supervised()?;
+    if matches!(entered, Entered::Inside) {
+        settle_in(own_user && !root)?;
+    }
+    Ok(entered)
+}
+
+/// Continues in a child process that ends with its parent. The parent passes on signals, and returns when the child has
+/// ended. A process can enter only one sandbox, so this is how it tries several.
+///
+/// Must be called while the process has one thread.
+///
+/// # Errors
+/// If the kernel refuses a process.
+pub fn fork_supervised() -> Result<Entered, SandboxError> {
+    // If the parent ignored SIGCHLD, the end of the child would not be reported.
+    // SAFETY: the default action runs no code of this program.
+    let _ = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
     let waited = waited_signals();
-    let unblocked = block(&waited);
+    let _ = waited.thread_block();
     let (alive_inside, alive_outside) = pipe().map_err(|e| SandboxError::new("create a pipe", e))?;
     // SAFETY: the process has one thread, so the child may do anything.
     match unsafe { fork() }.map_err(|e| SandboxError::new("fork", e))? {
@@ -88,8 +103,8 @@ pub fn enter() -> Result<Entered, SandboxError> {
         }
         ForkResult::Child => {
             drop(alive_outside);
-            restore(&unblocked);
-            settle_in(&alive_inside, own_user && !root)?;
+            let _ = waited.thread_unblock();
+            tie_to(&alive_inside)?;
             Ok(Entered::Inside)
         }
     }
@@ -106,9 +121,8 @@ fn write_own(file: &str, text: &str) -> Result<(), SandboxError> {
     })
 }
 
-/// Sets up the inside: exit with the parent, a separate process group (the parent forwards Ctrl-C), private mounts, a
-/// /proc for the new PID namespace, and capabilities that survive an exec.
-fn settle_in(parent: &OwnedFd, raise: bool) -> Result<(), SandboxError> {
+/// Makes this process exit with its parent, and gives it a separate process group, because the parent forwards Ctrl-C.
+fn tie_to(parent: &OwnedFd) -> Result<(), SandboxError> {
     set_pdeathsig(Signal::SIGKILL).map_err(|e| SandboxError::new("tie the sandbox to its parent", e))?;
     // The parent may have died before this took effect; then its end of the pipe is closed.
     let mut fds = [PollFd::new(parent.as_fd(), PollFlags::empty())];
@@ -116,6 +130,11 @@ fn settle_in(parent: &OwnedFd, raise: bool) -> Result<(), SandboxError> {
         std::process::exit(4);
     }
     let _ = setpgid(Pid::from_raw(0), Pid::from_raw(0));
+    Ok(())
+}
+
+/// Sets up the inside: private mounts, a /proc for the new PID namespace, and capabilities that survive an exec.
+fn settle_in(raise: bool) -> Result<(), SandboxError> {
     make_mounts_private()?;
     mount_proc()?;
     if raise {
@@ -143,16 +162,6 @@ pub(super) fn mount_proc() -> Result<(), SandboxError> {
 
 fn waited_signals() -> SigSet {
     [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT, Signal::SIGCHLD].into_iter().collect()
-}
-
-fn block(signals: &SigSet) -> SigSet {
-    let mut before = SigSet::empty();
-    let _ = sigprocmask(SigmaskHow::SIG_BLOCK, Some(signals), Some(&mut before));
-    before
-}
-
-fn restore(signals: &SigSet) {
-    let _ = sigprocmask(SigmaskHow::SIG_SETMASK, Some(signals), None);
 }
 
 /// Forwards signals to the child until it exits. The third signal, or SIGQUIT, kills it at once.

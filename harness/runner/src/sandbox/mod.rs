@@ -4,7 +4,8 @@
 //! `ordeal run` enters user, mount, IPC, network and PID namespaces before it starts anything (as root, it skips the
 //! user namespace). Inside, the harness is process 1: when it exits, for whatever reason, the kernel kills all other
 //! processes of the run, and its interfaces, rules and mounts disappear with the last one. Outside, a small parent
-//! process forwards signals and returns the exit code.
+//! process forwards signals and returns the exit code. In a faster run, process 1 is the tracer, which ends with the
+//! harness.
 
 mod enter;
 mod exec;
@@ -16,7 +17,7 @@ mod places;
 mod read_only;
 mod switch;
 
-pub use enter::{Entered, enter};
+pub use enter::{Entered, enter, fork_supervised};
 pub use exec::{EXEC_COMMAND, exec_in_node};
 pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};
 pub use net::{HARNESS_IP, Network, Wiring, node_ip};

@@ -32,6 +32,8 @@ pub const HARNESS_IP: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 254);
 /// The address of the harness's services for nodes; see [`ordeal_core::ClusterSpec::services`].
 const SERVICES_IP: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 253);
 const PREFIX_BITS: u8 = 24;
+/// The kernel's shortest timeout for a retransmission.
+const RTO_MIN_MS: u32 = 200;
 const LOOPBACK_INDEX: u32 = 1;
 /// The bridge, or the clients' end of their veth pair.
 const HARNESS_INTERFACE: &str = "ordeal0";
@@ -152,6 +154,7 @@ fn bridge(nodes: &[OwnedFd]) -> nix::Result<()> {
     let bridge = if_nametoindex(HARNESS_INTERFACE)?;
     netlink.add_address(bridge, HARNESS_IP, PREFIX_BITS)?;
     netlink.add_address(bridge, SERVICES_IP, PREFIX_BITS)?;
+    match_speed(&netlink, bridge, HARNESS_IP)?;
     for (i, node) in nodes.iter().enumerate() {
         netlink.add_veth(&node_veth(i, node.as_fd()), Some(bridge))?;
         inside(node.as_fd(), || configure_node(i, nodes.len()))?;
@@ -229,7 +232,16 @@ fn configure(interface: &str, ip: Ipv4Addr) -> nix::Result<()> {
     netlink.up(LOOPBACK_INDEX)?;
     let interface = if_nametoindex(interface)?;
     netlink.add_address(interface, ip, PREFIX_BITS)?;
-    netlink.up(interface)
+    netlink.up(interface)?;
+    match_speed(&netlink, interface, ip)
+}
+
+/// In a faster run, shortens the timers of TCP that can be changed.
+fn match_speed(netlink: &Netlink, interface: u32, ip: Ipv4Addr) -> nix::Result<()> {
+    match ordeal_core::speed::factor() {
+        1 => Ok(()),
+        factor => netlink.hasten_tcp(interface, ip, PREFIX_BITS, RTO_MIN_MS.div_ceil(factor)),
+    }
 }
 
 fn own_namespace() -> nix::Result<OwnedFd> {

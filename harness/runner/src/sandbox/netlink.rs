@@ -11,6 +11,7 @@ use nix::sys::socket::{
 
 const RTM_NEWLINK: u16 = 16;
 const RTM_NEWADDR: u16 = 20;
+const RTM_NEWROUTE: u16 = 24;
 const RTM_NEWNEIGH: u16 = 28;
 const NLMSG_ERROR: u16 = 2;
 
@@ -31,6 +32,17 @@ const IFLA_INFO_DATA: u16 = 2;
 const VETH_INFO_PEER: u16 = 1;
 const IFA_ADDRESS: u16 = 1;
 const IFA_LOCAL: u16 = 2;
+const RTA_DST: u16 = 1;
+const RTA_OIF: u16 = 4;
+const RTA_PREFSRC: u16 = 7;
+const RTA_METRICS: u16 = 8;
+const RTAX_LOCK: u16 = 1;
+const RTAX_RTO_MIN: u16 = 13;
+const RTAX_QUICKACK: u16 = 15;
+const RT_TABLE_MAIN: u8 = 254;
+const RTPROT_KERNEL: u8 = 2;
+const RT_SCOPE_LINK: u8 = 253;
+const RTN_UNICAST: u8 = 1;
 const NDA_DST: u16 = 1;
 const NDA_LLADDR: u16 = 2;
 const NUD_PERMANENT: u16 = 0x80;
@@ -165,6 +177,43 @@ impl Netlink {
         body[4..8].copy_from_slice(&index.to_ne_bytes());
         let message = Message::new(RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL).bytes(&body);
         self.ask(message.attribute(IFA_LOCAL, &ip.octets()).attribute(IFA_ADDRESS, &ip.octets()))
+    }
+
+    /// Replaces the route to the network of an address with one on which TCP retransmits after this time at the
+    /// earliest, and does not delay acknowledgements.
+    pub(super) fn hasten_tcp(
+        &self,
+        index: u32,
+        ip: Ipv4Addr,
+        prefix_bits: u8,
+        rto_min_ms: u32,
+    ) -> nix::Result<()> {
+        // struct rtmsg: family, prefix lengths, type of service, table, protocol, scope, type, flags
+        let body = [
+            AF_INET,
+            prefix_bits,
+            0,
+            0,
+            RT_TABLE_MAIN,
+            RTPROT_KERNEL,
+            RT_SCOPE_LINK,
+            RTN_UNICAST,
+            0,
+            0,
+            0,
+            0,
+        ];
+        let network = ip.to_bits() & (u32::MAX << (32 - prefix_bits));
+        let message = Message::new(RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE)
+            .bytes(&body)
+            .attribute(RTA_DST, &network.to_be_bytes())
+            .attribute(RTA_OIF, &index.to_ne_bytes())
+            .attribute(RTA_PREFSRC, &ip.octets());
+        self.ask(message.nested(RTA_METRICS, |m| {
+            m.attribute(RTAX_LOCK, &(1_u32 << RTAX_RTO_MIN).to_ne_bytes())
+                .attribute(RTAX_RTO_MIN, &rto_min_ms.to_ne_bytes())
+                .attribute(RTAX_QUICKACK, &1_u32.to_ne_bytes())
+        }))
     }
 
     /// Sets a permanent MAC address for a neighbour, in place of a learned one.

@@ -18,7 +18,7 @@ use super::sys::{self, Registers, Request, Stop, trace};
 
 /// The longest wait for a thread to stop. It can take long if the thread waits for a disk, or for a child between
 /// `vfork` and `exec`.
-const STOP_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest wait until a thread that still runs our code has stopped.
 const STAND_TIMEOUT: Duration = Duration::from_secs(60);
 /// The longest that our code may run.
@@ -33,6 +33,8 @@ pub(super) struct Session {
     memory: File,
     /// Threads that received `SIGSTOP` while they ran our code.
     to_be_stopped: BTreeSet<i32>,
+    /// Whether the threads stay traced after the session.
+    is_of_tracer: bool,
 }
 
 impl Session {
@@ -56,13 +58,10 @@ impl Session {
         if session.threads.is_empty() { Err(Trouble::Gone) } else { Ok(session) }
     }
 
-    /// Stops one thread of the process, preferably one that sleeps in a system call: it can't be in the middle of code
-    /// that must not be interrupted.
+    /// Stops one thread of the process.
     pub(super) fn one(pid: i32) -> Result<Self, Trouble> {
         let mut session = Session::new(pid)?;
-        let (sleeping, others): (Vec<i32>, Vec<i32>) =
-            threads(pid)?.into_iter().partition(|&tid| state(pid, tid) == Some('S'));
-        for tid in sleeping.into_iter().chain(others) {
+        for tid in sleeping_first(pid)? {
             if let Some(tid) = seize(tid)? {
                 session.settle(tid)?;
             }
@@ -73,12 +72,20 @@ impl Session {
         Err(Trouble::Gone)
     }
 
+    /// Uses a thread that has stopped for the tracer of a faster run. It continues afterwards, also after an error.
+    pub(super) fn of_tracer(tid: i32) -> Result<Self, Trouble> {
+        let mut session = Session::new(tid).inspect_err(|_| resume(tid, 0))?;
+        (session.threads, session.is_of_tracer) = (vec![tid], true);
+        Ok(session)
+    }
+
     fn new(pid: i32) -> Result<Self, Trouble> {
         let memory = OpenOptions::new().read(true).write(true).open(format!("/proc/{pid}/mem"));
         Ok(Session {
             threads: Vec::new(),
             memory: memory.map_err(Trouble::from)?,
             to_be_stopped: BTreeSet::new(),
+            is_of_tracer: false,
         })
     }
 
@@ -198,7 +205,9 @@ impl Session {
     }
 
     fn until_trap(&mut self, tid: i32, how: Request) -> Result<(), Trouble> {
-        let deadline = Instant::now() + RUN_TIMEOUT;
+        // A failure of the tracer ends the run, so it is more patient.
+        let timeout = if self.is_of_tracer { STAND_TIMEOUT } else { RUN_TIMEOUT };
+        let deadline = Instant::now() + timeout;
         trace(how, tid, 0)?;
         loop {
             match sys::wait(tid, deadline)? {
@@ -212,7 +221,7 @@ impl Session {
                 None => {
                     self.stop_for_sure(tid)?;
                     return Err(Trouble::Failed(format!(
-                        "the injected code did not finish within {RUN_TIMEOUT:?}"
+                        "the injected code did not finish within {timeout:?}"
                     )));
                 }
             }
@@ -238,10 +247,28 @@ impl Drop for Session {
     fn drop(&mut self) {
         for &tid in &self.threads {
             let signal = if self.to_be_stopped.contains(&tid) { libc::SIGSTOP } else { 0 };
-            // This fails if the thread has exited, which is fine.
-            _ = trace(Request::Detach, tid, signal as usize);
+            match self.is_of_tracer {
+                true => resume(tid, signal),
+                // This fails if the thread has exited, which is fine.
+                false => _ = trace(Request::Detach, tid, signal as usize),
+            }
         }
     }
+}
+
+/// Returns a thread to the tracer. It stops again at once, and so shows whether a signal had stopped its process.
+fn resume(tid: i32, signal: i32) {
+    // This fails if the thread has exited, which is fine.
+    _ = trace(Request::Interrupt, tid, 0).and_then(|()| trace(Request::Continue, tid, signal as usize));
+}
+
+/// The live threads of a process, first those that sleep in a system call: they can't be in the middle of code that must
+/// not be interrupted.
+pub(super) fn sleeping_first(pid: i32) -> Result<Vec<i32>, Trouble> {
+    let with_state = threads(pid)?.into_iter().filter_map(|tid| Some((tid, state(pid, tid)?)));
+    let (sleeping, others): (Vec<_>, Vec<_>) =
+        with_state.filter(|(_, state)| !matches!(state, 'Z' | 'X')).partition(|(_, state)| *state == 'S');
+    Ok(sleeping.into_iter().chain(others).map(|(tid, _)| tid).collect())
 }
 
 fn block_signals(tid: i32) -> Result<u64, Trouble> {

@@ -2,14 +2,14 @@
 //!
 //! ```text
 //! page 0, code     the functions below; RELOCATED: the overwritten beginnings of the vDSO's functions, each
-//!                  followed by a jump back; MARK: identifies the page
+//!                  followed by a jump back; SPEED: the setting of a faster run; MARK: identifies the page
 //! page 1, control  the node's control page (page.rs), shared with the harness
 //! page 2, scratch  a stack and a buffer, with which the harness reads the clocks
 //! ```
 //!
 //! A patched function of the vDSO jumps to its replacement here. That calls the original function and converts the time
-//! to `t + offset + ((t - anchor) * rate >> 32)`, under the seqlock of the control page. Without a skew, this only
-//! costs a load and a test.
+//! to `t + offset + ((t - anchor) * rate >> 32)`, first by the setting at SPEED, then under the seqlock by that of the
+//! control page. Without a skew, this only costs two loads and tests.
 
 /// The whole code, at offset 0 of page 0.
 pub(super) fn code() -> &'static [u8] {
@@ -49,6 +49,8 @@ fn offset(label: *const u8) -> usize {
 pub(super) const RELOCATED: [Option<usize>; 3] = [Some(0x800), Some(0x880), None];
 /// The space for each of them.
 pub(super) const RELOCATED_BYTES: usize = 0x80;
+/// The offset of the setting that makes the clocks faster. It has the format of a control page.
+pub(super) const SPEED_AT: usize = 0xf80;
 /// The offset of [`MARK`].
 pub(super) const MARK_AT: usize = 0xff0;
 /// Identifies a code page of ours.
@@ -84,9 +86,23 @@ std::arch::global_asm!(
 .globl ordeal_clock_set_up
 ordeal_clock_start:
 
-// rcx: a time in ns, r9: its skew in the control page, r10: its flag, r8: the control page.
-// Returns the skewed time in rax; the carry flag is clear if there is no skew.
+// rcx: a time in ns, rdi: the offset of its skew in a control page, r10: its flag.
+// Returns the time that the process sees in rax; the carry flag is clear if that is the same.
+.Lordeal_shown:
+    lea r8, [rip + ordeal_clock_start + 0xf80]
+    call .Lordeal_skewed
+    cmovc rcx, rax
+    setc sil
+    lea r8, [rip + ordeal_clock_start + 0x1000]
+    call .Lordeal_skewed
+    jc 2f
+    mov rax, rcx
+    shr sil, 1
+2:  ret
+
+// The same for one control page, at r8.
 .Lordeal_skewed:
+    lea r9, [r8 + rdi]
 5:  mov r11, [r8]
     test r11b, 1                // being written
     jnz 6f
@@ -120,7 +136,6 @@ ordeal_clock_gettime:
     call ordeal_clock_start + 0x800
     test eax, eax
     jnz 8f
-    lea r8, [rip + ordeal_clock_start + 0x1000]
     cmp ebx, 11
     ja 9f
     mov eax, 1
@@ -128,16 +143,16 @@ ordeal_clock_gettime:
     shl eax, cl
     test eax, 0x821             // REALTIME 0, REALTIME_COARSE 5, TAI 11
     jz 2f
-    lea r9, [r8 + 16]
+    mov edi, 16
     mov r10d, 1
     jmp 3f
 2:  test eax, 0xd2              // MONOTONIC 1, _RAW 4, _COARSE 6, BOOTTIME 7
     jz 9f
-    lea r9, [r8 + 40]
+    mov edi, 40
     mov r10d, 2
 3:  imul rcx, [r12], 1000000000
     add rcx, [r12 + 8]
-    call .Lordeal_skewed
+    call .Lordeal_shown
     jnc 9f
     xor edx, edx
     mov ecx, 1000000000
@@ -161,13 +176,12 @@ ordeal_gettimeofday:
     jnz 9f
     test r12, r12
     jz 9f
-    lea r8, [rip + ordeal_clock_start + 0x1000]
-    lea r9, [r8 + 16]
+    mov edi, 16
     mov r10d, 1
     imul rcx, [r12], 1000000000
     imul rax, [r12 + 8], 1000
     add rcx, rax
-    call .Lordeal_skewed
+    call .Lordeal_shown
     mov ecx, 1000000000
     jnc 8f
     xor edx, edx

@@ -14,8 +14,6 @@ const PTRACE_GETSIGMASK: i32 = 0x420a;
 const PTRACE_SETSIGMASK: i32 = 0x420b;
 /// The size of the kernel's signal mask, in bytes.
 const MASK_BYTES: usize = 8;
-/// The event when a thread stops because it was interrupted, or because its process is stopped.
-const EVENT_STOP: c_int = 128;
 /// How long to wait for a stop without sleeping: most come at once.
 const SPIN: Duration = Duration::from_millis(1);
 const POLL: Duration = Duration::from_micros(50);
@@ -26,6 +24,10 @@ pub(super) enum Request {
     Interrupt,
     Continue,
     Step,
+    /// Continue until the end of the system call.
+    Syscall,
+    /// Stay stopped, but report `SIGCONT`.
+    Listen,
     Detach,
 }
 
@@ -45,6 +47,8 @@ pub(super) fn trace(request: Request, tid: i32, data: usize) -> Result<(), Errno
         Request::Interrupt => libc::PTRACE_INTERRUPT,
         Request::Continue => libc::PTRACE_CONT,
         Request::Step => libc::PTRACE_SINGLESTEP,
+        Request::Syscall => libc::PTRACE_SYSCALL,
+        Request::Listen => libc::PTRACE_LISTEN,
         Request::Detach => libc::PTRACE_DETACH,
     };
     // SAFETY: none of these requests takes an address in this process.
@@ -99,6 +103,18 @@ pub(super) fn poke(tid: i32, address: u64, bytes: &[u8]) -> Result<(), Errno> {
     Ok(())
 }
 
+/// Waits until any traced thread or child has stopped or ended, and returns it with its status.
+pub(super) fn wait_for_any() -> Result<(i32, c_int), Errno> {
+    loop {
+        let mut status = 0;
+        // SAFETY: the kernel writes the status there.
+        match Errno::result(unsafe { libc::waitpid(-1, &raw mut status, libc::__WALL) }) {
+            Err(Errno::EINTR) => {}
+            waited => return waited.map(|tid| (tid, status)),
+        }
+    }
+}
+
 /// Waits until the thread has stopped. `None`: it had not by the deadline.
 ///
 /// # Errors
@@ -112,7 +128,7 @@ pub(super) fn wait(tid: i32, deadline: Instant) -> Result<Option<Stop>, Trouble>
         match Errno::result(waited) {
             Ok(0) => {}
             Ok(_) if !libc::WIFSTOPPED(status) => return Err(Trouble::Gone),
-            Ok(_) if status >> 16 == EVENT_STOP => return Ok(Some(Stop::Event)),
+            Ok(_) if status >> 16 == libc::PTRACE_EVENT_STOP => return Ok(Some(Stop::Event)),
             Ok(_) => return Ok(Some(Stop::Signal(libc::WSTOPSIG(status)))),
             Err(Errno::EINTR) => continue,
             // It is not, or no longer, our tracee.

@@ -19,6 +19,7 @@ pub(super) fn settings(args: &AuditArgs, build: &str) -> Value {
     json!({
         "for_ms": args.load_time().map(|time| time.as_millis() as u64),
         "blind": args.blind,
+        "speed": args.speed,
         "faults": args.faults,
         "build": build,
         "targets": args.targets,
@@ -47,6 +48,7 @@ fn arguments(settings: &Value) -> Option<AuditArgs> {
         seed: settings["seed"].as_u64()?,
         all_runs: settings["all_runs"].as_bool()?,
         shard: settings["shard"].as_str().map(shard).transpose().ok()?,
+        speed: settings["speed"].as_u64().and_then(|factor| u32::try_from(factor).ok()),
         jobs: None,
         out: None,
         table: None,
@@ -60,6 +62,8 @@ pub(in crate::commands) fn what(settings: &Value) -> Option<String> {
     arguments(&settings)?;
     // Each machine may have its own build.
     ["shard", "build"].iter().for_each(|name| settings[name] = Value::Null);
+    // Earlier versions had no speed.
+    settings["speed"] = settings["speed"].take();
     Some(settings.to_string())
 }
 

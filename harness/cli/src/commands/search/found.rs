@@ -40,6 +40,9 @@ pub(super) struct Explored {
     pub(super) failures: Failures,
     /// By anomaly.
     pub(super) shrunk: BTreeMap<String, Shrunk>,
+    /// By anomaly: the violations of faster runs that were not shrunk.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) at_normal_speed: BTreeMap<String, Repeated>,
     /// By the finding that left them undecided.
     #[serde(default)]
     pub(super) undecided: BTreeMap<String, Undecided>,
@@ -55,6 +58,14 @@ pub(super) struct Undecided {
     /// The directory of the first, and its reason.
     pub(super) run: String,
     pub(super) headline: String,
+}
+
+/// How the plan of a faster run did at normal speed.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Repeated {
+    pub(super) summary: String,
+    /// The directory of a failing run.
+    pub(super) run: Option<String>,
 }
 
 /// The result of `shrink` for a violation.
@@ -99,7 +110,8 @@ impl Found {
         let smallest = self.violations.found.iter_mut().map(|violation| &mut violation.smallest.run);
         let shrunk = self.explored.shrunk.values_mut().map(|shrunk| &mut shrunk.run);
         let undecided = self.explored.undecided.values_mut().map(|undecided| &mut undecided.run);
-        for run in smallest.chain(shrunk).chain(undecided) {
+        let repeated = self.explored.at_normal_speed.values_mut().flat_map(|repeated| &mut repeated.run);
+        for run in smallest.chain(shrunk).chain(undecided).chain(repeated) {
             *run = dir.join(&*run).display().to_string();
         }
     }
@@ -116,6 +128,7 @@ impl Found {
         ours.events = (known, ours.events.1.saturating_add(theirs.events.1).min(known));
         ours.failures.merge(theirs.failures);
         ours.shrunk.extend(theirs.shrunk);
+        ours.at_normal_speed.extend(theirs.at_normal_speed);
         ours.add_assertions(theirs.assertions);
         for (finding, undecided) in theirs.undecided {
             _ = ours.add_undecided(finding, undecided);
@@ -168,6 +181,10 @@ impl Found {
         let mut lines = vec![smallest.headline.clone()];
         let others: Vec<String> = group[1..].iter().map(|other| format!("`{}`", other.anomaly)).collect();
         lines.extend((!others.is_empty()).then(|| format!("occurs together with {}", others.join(", "))));
+        if let Some(Repeated { summary, run }) = self.explored.at_normal_speed.get(anomaly) {
+            let see = run.as_ref().map(|run| format!("; see {}", argument(dir.join(run))));
+            lines.push(format!("found with --speed; {summary}{}", see.unwrap_or_default()));
+        }
         let needed = match self.explored.shrunk.get(anomaly) {
             Some(Shrunk { run, summary, faults, is_confirmed }) => {
                 lines.push(format!("{summary} See {}", argument(dir.join(run))));

@@ -7,7 +7,7 @@ use ordeal_campaign::Shard;
 use ordeal_campaign::explore::{Choices, Explorer, FaultKind, Proposal, Space};
 use ordeal_core::{Effect, Plan};
 use ordeal_nemesis::Excludes;
-use ordeal_planner::{PlanError, Resolved, RunRequest};
+use ordeal_planner::{PlanError, RATE_MIN, Resolved, RunRequest};
 
 use crate::resolve::resolve;
 
@@ -79,7 +79,9 @@ impl Plans {
         let mut plan =
             proposal.apply(drawn.clone(), |plan| ordeal_nemesis::once_at_a_time(&plan.faults).is_ok());
         plan.keys = given.keys.map_or(plan.keys, |_| drawn.keys);
-        plan.rate = given.rate.unwrap_or(plan.rate);
+        // The machine is no faster, so it gets as many operations in a real second as ever.
+        plan.rate =
+            given.rate.unwrap_or(plan.rate.map(|rate| (rate / f64::from(plan.speed())).max(RATE_MIN)));
         plan.warmup_ms = given.warmup.map_or(plan.warmup_ms, |_| drawn.warmup_ms);
         plan.concurrency = given.concurrency.map_or(plan.concurrency, |_| drawn.concurrency);
         Ok((proposal, plan))

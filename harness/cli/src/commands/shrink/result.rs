@@ -11,6 +11,8 @@ use ordeal_runner::RunDir;
 
 use super::{MEASURED, Search, places, sentence};
 use crate::judge;
+use crate::resolve::read_plan;
+use crate::runs::Confirmed;
 use crate::summaries::code_block;
 use crate::terminal::argument;
 
@@ -27,13 +29,23 @@ pub(in crate::commands) struct Found {
     pub(in crate::commands) fails: bool,
 }
 
-/// Turns the directory of the search into a run directory of the smallest plan, and returns the summary.
-pub(super) fn write(search: &Search, original: &Path) -> anyhow::Result<Found> {
+/// Turns the directory of the search into a run directory of the smallest plan, and returns the summary. `confirmed`: how
+/// the result of faster runs did at normal speed.
+pub(super) fn write(
+    search: &Search,
+    confirmed: Option<&Confirmed>,
+    original: &Path,
+) -> anyhow::Result<Found> {
     let best = search.shrinker.best();
-    let plan = &best.candidate.plan;
     let dir = RunDir::open(&search.dir);
-    let json = plan.to_json();
-    match places(&best.candidate).iter().find_map(|key| search.failing.get(key)) {
+    let failing = confirmed.and_then(|confirmed| confirmed.run.as_ref());
+    let failing = failing.or_else(|| places(&best.candidate).iter().find_map(|key| search.failing.get(key)));
+    let mut plan = best.candidate.plan.clone();
+    if let Some(run) = failing {
+        plan.set_speed(read_plan(&RunDir::open(run).plan())?.speed());
+    }
+    let (plan, json) = (&plan, plan.to_json());
+    match failing {
         Some(run) => replace_with(&search.dir, run)?,
         // Delete the run of another plan that an earlier search left.
         None if fs::read_to_string(dir.plan()).is_ok_and(|before| before != json) => {
@@ -54,7 +66,12 @@ pub(super) fn write(search: &Search, original: &Path) -> anyhow::Result<Found> {
         report = ordeal_report::markdown(&judged.judged(&dir));
     }
     let (at, anomaly) = (search.dir.display(), &search.anomaly);
-    let first = format!("{}: {share} runs fail with `{anomaly}`.", sentence::faults(plan, &faults));
+    let speeds = match confirmed {
+        _ if search.speed == 1 => String::new(),
+        Some(confirmed) => format!(" at --speed {}; {}", search.speed, confirmed.words()),
+        None => format!(" at --speed {}; not yet repeated at normal speed", search.speed),
+    };
+    let first = format!("{}: {share} runs fail with `{anomaly}`{speeds}.", sentence::faults(plan, &faults));
     let mut text = format!("{first}\n{}; {}\n", share.in_words(), size(plan));
     let bound = search.shrinker.settings().bound;
     let shortfall = shortfall(best.measured.share(), bound);

@@ -1,0 +1,41 @@
+//! The speed of a campaign's runs. A run lowers its own if the machine does not keep up; if that happens again and
+//! again, the next runs begin with the lower one.
+
+use std::path::Path;
+
+use ordeal_runner::RunDir;
+
+use crate::exit::eprint;
+use crate::resolve::read_plan;
+
+/// Fewer runs in a row may have met a busy moment, or too many parallel runs.
+const LOWERED_IN_A_ROW: u32 = 3;
+
+/// The highest speed that the machine keeps up with, as far as is known.
+#[derive(Default)]
+pub(super) struct Pace {
+    limit: Option<u32>,
+    lowered: u32,
+}
+
+impl Pace {
+    /// The speed for a run that should have this one.
+    pub(super) fn limit(&self, wanted: u32) -> u32 {
+        self.limit.map_or(wanted, |limit| limit.min(wanted))
+    }
+
+    /// Learns from a run that has begun with this speed. Returns whether it had to lower it.
+    pub(super) fn observe(&mut self, begun: u32, run: &Path) -> bool {
+        let plan = (begun > 1).then(|| read_plan(&RunDir::open(run).plan()).ok()).flatten();
+        let Some(ended) = plan.map(|plan| plan.speed()) else { return false };
+        self.lowered = if ended < begun { self.lowered + 1 } else { 0 };
+        let lower = crate::speed::lowered(begun);
+        if self.lowered >= LOWERED_IN_A_ROW && lower < self.limit(begun) {
+            eprint(&format!(
+                "ordeal: the machine does not keep up with --speed {begun}; further runs have --speed {lower}"
+            ));
+            (self.limit, self.lowered) = (Some(lower), 0);
+        }
+        ended < begun
+    }
+}

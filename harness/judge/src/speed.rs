@@ -1,0 +1,74 @@
+//! States the speed of a faster run, and keeps it from giving verdicts about time: to the system, processors and disks
+//! were slower than they are.
+
+use std::collections::BTreeSet;
+
+use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
+
+use crate::timing::{is_time_bound, set_aside};
+
+/// The finding about the speed.
+const SPEED: &str = "speed";
+/// Its measurement that names the anomalies about time that were seen.
+const SUSPECTED: &str = "suspected";
+
+/// Removes the anomalies about time, and adds the finding about the speed.
+pub(crate) fn note(judgement: &mut Judgement, plan: &Plan) {
+    let factor = plan.speed();
+    if factor == 1 {
+        return;
+    }
+    let mut findings = std::mem::take(&mut judgement.findings);
+    let mut suspected = BTreeSet::new();
+    for finding in &mut findings {
+        let has_deadline =
+            plan.checks.iter().any(|check| check.name == finding.checker && plan.within_ms(check).is_some());
+        let is_about_time = |anomaly: &Anomaly| has_deadline || is_time_bound(&anomaly.name);
+        let why = "a faster run gives no verdict about time; run the plan again with --speed 1";
+        suspected.extend(set_aside(finding, is_about_time, why).into_iter().map(|anomaly| anomaly.name));
+    }
+    let summary = format!(
+        "time ran {factor} times as fast; all times are those that the system saw, and limits of time are not judged"
+    );
+    let speed = Finding::new(SPEED, Verdict::Valid, summary).with("factor", factor);
+    findings.push(speed.with(SUSPECTED, Vec::from_iter(suspected)));
+    *judgement = Judgement::of(findings);
+}
+
+/// The anomalies about time that a faster run has seen. Only a run at normal speed can confirm them.
+pub fn suspected(judgement: &Judgement) -> Vec<String> {
+    let finding = judgement.findings.iter().find(|finding| finding.checker == SPEED);
+    let names = finding.and_then(|finding| finding.measurements.get(SUSPECTED)?.as_array());
+    names.into_iter().flatten().filter_map(|name| Some(name.as_str()?.to_owned())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::{Check, CheckTime};
+
+    use super::*;
+
+    #[test]
+    fn a_faster_run_reports_safety_violations_and_only_suspects_those_about_time() {
+        let check = Check { name: "shipped".to_owned(), command: Vec::new(), when: CheckTime::Healed };
+        let mut plan = Plan { checks: vec![check], ..Plan::nothing("lock", "memory") };
+        plan.set_within_ms("shipped", 1_000);
+        for (speed, checker, anomalies, verdict, expected) in [
+            (1, "locks", &["two-holders"][..], Verdict::Invalid, &[][..]),
+            (5, "locks", &["two-holders"], Verdict::Unknown, &["two-holders"]),
+            (5, "locks", &["unavailable", "lost-write"], Verdict::Invalid, &["unavailable"]),
+            (5, "shipped", &["late"], Verdict::Unknown, &["late"]),
+        ] {
+            let mut finding = Finding::new(checker, Verdict::Invalid, "");
+            for name in anomalies {
+                let anomaly = serde_json::json!({ "name": name, "message": "", "events": [] });
+                finding.anomalies.push(serde_json::from_value(anomaly).unwrap());
+            }
+            let mut judgement = Judgement::of(vec![finding]);
+            plan.set_speed(speed);
+            note(&mut judgement, &plan);
+            assert_eq!(judgement.verdict, verdict, "{anomalies:?}");
+            assert_eq!(suspected(&judgement), expected);
+        }
+    }
+}

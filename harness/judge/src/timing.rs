@@ -1,0 +1,39 @@
+//! Anomalies that mean that something did not happen in time. They only count if the machine has kept time.
+
+use ordeal_core::{Anomaly, Finding, Verdict};
+
+/// A lock is among them, because its lease ends if the client does not renew it.
+const TIME_BOUND: &[&str] = &[
+    "outage-too-long",
+    "unavailable",
+    "two-holders",
+    "no-takeover",
+    "stopped-accepting",
+    "entry-too-old",
+    "customer-unreachable",
+    "uneven-load",
+    "stale-too-long",
+];
+
+/// Whether an anomaly of this name means that something did not happen in time.
+pub fn is_time_bound(anomaly: &str) -> bool {
+    TIME_BOUND.contains(&anomaly)
+}
+
+/// Removes the anomalies that are in doubt, and returns them. A finding that has no others becomes undecided, for the
+/// reason `why`.
+pub(crate) fn set_aside(
+    finding: &mut Finding,
+    is_in_doubt: impl Fn(&Anomaly) -> bool,
+    why: &str,
+) -> Vec<Anomaly> {
+    if finding.verdict != Verdict::Invalid {
+        return Vec::new();
+    }
+    let removed: Vec<Anomaly> = finding.anomalies.extract_if(.., |anomaly| is_in_doubt(anomaly)).collect();
+    if let (Some(first), []) = (removed.first(), &finding.anomalies[..]) {
+        finding.verdict = Verdict::Unknown;
+        finding.summary = format!("{}, but {why}", first.sentence());
+    }
+    removed
+}

@@ -1,0 +1,66 @@
+//! Faster time for a process and all its descendants.
+//!
+//! Mechanism: the patch of the clock faults, applied to every process when it starts, makes the clocks run faster. A
+//! seccomp filter stops each system call that has a timeout, and a tracer (tracee/tracer.rs) lets the process shorten it.
+//! A process can have only one tracer, so the clock faults ask this one to do their work.
+//!
+//! The factor never changes while processes run: a wait that has begun would then end too early.
+//! Not faster: system calls that read a clock without the vDSO, file times, and timers inside the kernel.
+
+use nix::sys::signal::Signal;
+
+use super::page::{Setting, Skew};
+use super::tracee;
+
+/// Where [`speed_up`] has returned.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum SpedUp {
+    /// In the child, whose clocks are faster.
+    Inside,
+    /// In the parent, after the child has ended with this code or signal.
+    Outside(Result<i32, Signal>),
+}
+
+/// Why time cannot be faster.
+#[derive(Debug)]
+pub struct SpeedError(pub(super) String);
+
+impl std::fmt::Display for SpeedError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "cannot make time run faster: {}; leave out --speed", self.0)
+    }
+}
+
+impl std::error::Error for SpeedError {}
+
+/// Continues in a child process with faster time. Like `fork`, it returns twice, so the process must have one thread.
+/// The parent passes on the signals that ask a program to end, and gives `warn` what the user should know.
+///
+/// # Errors
+/// If this machine cannot do it, or one of the programs that the child starts cannot be made faster.
+pub fn speed_up(factor: u32, warn: &dyn Fn(&str)) -> Result<SpedUp, SpeedError> {
+    tracee::start_tracer(Speed::from_now(factor), warn).map_err(SpeedError)
+}
+
+/// How the clocks of all traced processes differ from the kernel's.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "clocks are only patched on x86_64"))]
+pub(super) struct Speed {
+    pub(super) factor: u32,
+    pub(super) realtime: Skew,
+    pub(super) monotonic: Skew,
+}
+
+#[cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "clocks are only patched on x86_64"))]
+impl Speed {
+    fn from_now(factor: u32) -> Self {
+        let Setting { realtime, monotonic } = Setting::from_now(0, (i64::from(factor) - 1) * 1_000_000, true);
+        Speed { factor, realtime: realtime.unwrap_or_default(), monotonic: monotonic.unwrap_or_default() }
+    }
+
+    /// As a setting of a control page.
+    pub(super) fn setting(&self) -> Setting {
+        Setting { realtime: Some(self.realtime), monotonic: Some(self.monotonic) }
+    }
+}

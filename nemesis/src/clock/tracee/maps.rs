@@ -1,0 +1,72 @@
+//! Finds the vDSO of a process, and room for our pages near it.
+
+use super::{PAGE, PAGES, REACH, Trouble};
+
+/// The stack hardly ever grows to the far end of a gap of this size; the kernel leaves it twice as much.
+const STACK_ROOM: u64 = 64 << 20;
+
+/// The memory map of a process.
+pub(super) struct Maps {
+    ranges: Vec<(u64, u64)>,
+    /// The start of the main thread's stack. It grows into the gap below it.
+    stack: Option<u64>,
+    pub(super) vdso: (u64, u64),
+}
+
+impl Maps {
+    pub(super) fn of(pid: i32) -> Result<Self, Trouble> {
+        let text = std::fs::read(format!("/proc/{pid}/maps")).map_err(Trouble::from)?;
+        let (mut ranges, mut vdso, mut stack) = (Vec::new(), None, None);
+        for line in String::from_utf8_lossy(&text).lines() {
+            let range = line.split(' ').next().and_then(|range| {
+                let (from, to) = range.split_once('-')?;
+                Some((u64::from_str_radix(from, 16).ok()?, u64::from_str_radix(to, 16).ok()?))
+            });
+            let range =
+                range.ok_or_else(|| Trouble::Failed(format!("cannot parse its memory map: {line}")))?;
+            if line.ends_with(" [vdso]") {
+                vdso = Some(range);
+            }
+            if line.ends_with(" [stack]") {
+                stack = Some(range.0);
+            }
+            ranges.push(range);
+        }
+        Ok(Maps { ranges, stack, vdso: vdso.ok_or(Trouble::NoVdso)? })
+    }
+
+    /// A free address near the vDSO with room for our pages and some spare ones, preferably below it.
+    pub(super) fn hole(&self) -> Option<u64> {
+        const SPARE: u64 = 4 * PAGE;
+        let bytes = PAGES * PAGE + 2 * SPARE;
+        let gaps = || {
+            self.ranges.windows(2).map(|pair| (pair[0].1, pair[1].0)).filter(|(from, to)| to - from >= bytes)
+        };
+        let is_stack = |to: u64| Some(to) == self.stack;
+        let below = gaps().rev().find(|(_, to)| *to <= self.vdso.0 && !is_stack(*to));
+        let below = below.map(|(_, to)| to - SPARE - PAGES * PAGE);
+        // Go reserves over a gigabyte directly below the vDSO, and on newer kernels only the stack is above it.
+        let is_free = |from: u64, to: u64| !is_stack(to) || to - from >= STACK_ROOM;
+        let above = || {
+            gaps().find(|&(from, to)| from >= self.vdso.1 && is_free(from, to)).map(|(from, _)| from + SPARE)
+        };
+        let near = |address: &u64| address.abs_diff(self.vdso.0) < REACH;
+        below.filter(near).or_else(|| above().filter(near))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn there_is_room_above_the_vdso_if_all_below_it_is_reserved() {
+        let (vdso, end) = (0x7f00_0000_0000, 0x7f00_0000_2000);
+        let hole = |stack: u64| {
+            let ranges =
+                vec![(0x40_0000, 0x50_0000), (vdso - 2 * REACH, vdso), (vdso, end), (stack, stack + PAGE)];
+            Maps { ranges, stack: Some(stack), vdso: (vdso, end) }.hole()
+        };
+        assert_eq!((hole(end + (128 << 20)), hole(end + (8 << 20))), (Some(end + 4 * PAGE), None));
+    }
+}
