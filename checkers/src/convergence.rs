@@ -7,7 +7,9 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Phase, Phases, Verdict};
+use ordeal_core::{
+    Anomaly, Checker, EarlyAnomaly, EventKind, Finding, Intake, Key, Operation, Phase, Phases, Verdict,
+};
 use serde_json::{Map, Value, json};
 
 use crate::About;
@@ -114,6 +116,10 @@ impl Streaming for Convergence {
                 answers.insert(node.to_owned(), answer);
             }
         }
+    }
+
+    fn catch_up(&self, work: &mut CheckState<Gathered>, _: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        work.kept.answers.is_empty().then(Vec::new)
     }
 
     fn conclude(&self, work: CheckState<Gathered>) -> Finding {

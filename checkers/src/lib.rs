@@ -33,6 +33,7 @@ mod phases;
 mod recall;
 mod recovery;
 mod registry;
+pub mod series;
 mod set_durability;
 mod set_full;
 mod staleness;

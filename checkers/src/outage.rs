@@ -28,6 +28,7 @@ use forced::forced;
 use gaps::gaps;
 use slices::Slices;
 use spans::{Span, length, longest, merged, overlap, without};
+use thinning::Thinning;
 
 mod causes;
 mod figures;
@@ -39,6 +40,7 @@ mod spans;
 mod startup;
 #[cfg(test)]
 mod tests;
+mod thinning;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -121,6 +123,8 @@ struct OpTiming {
     /// The class of its error.
     error: u16,
     is_read: bool,
+    /// How many operations it stands for.
+    weight: u32,
 }
 
 impl OpTiming {
@@ -161,6 +165,7 @@ struct AvailabilityLog<'c> {
     op_timeout_ns: u64,
     events: Vec<Event>,
     operations: Vec<OpTiming>,
+    thinning: Thinning,
     is_read: &'c dyn Fn(&Operation<'_>) -> bool,
     functions: Vec<String>,
     nodes: Vec<String>,
@@ -177,7 +182,7 @@ fn place(names: &mut Vec<String>, name: &str) -> u16 {
 
 impl Intake for AvailabilityLog<'_> {
     fn take(&mut self, op: &Operation<'_>) {
-        self.operations.push(OpTiming {
+        let timing = OpTiming {
             from_ns: op.invoke.time,
             to_ns: op.complete.map_or(u64::MAX, |end| end.time),
             process: op.process() as u32,
@@ -189,7 +194,13 @@ impl Intake for AvailabilityLog<'_> {
             kind: op.kind(),
             error: op.complete.and_then(|end| end.error.as_deref()).map_or(0, error_class),
             is_read: (self.is_read)(op),
-        });
+            weight: 1,
+        };
+        // A verdict rests on all operations.
+        match self.limit_ms {
+            Some(_) => self.operations.push(timing),
+            None => self.thinning.add(&mut self.operations, timing),
+        }
     }
 
     fn mark(&mut self, event: &Event) {
@@ -208,6 +219,7 @@ impl<'c> AvailabilityLog<'c> {
             op_timeout_ns: outage.op_timeout_ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000_000)),
             events: Vec::new(),
             operations: Vec::new(),
+            thinning: Thinning::default(),
             is_read,
             functions: Vec::new(),
             nodes: Vec::new(),
@@ -282,6 +294,7 @@ impl<'c> AvailabilityLog<'c> {
                 usize::from(seen.node),
                 if bad { seen.span() } else { (seen.from_ns, seen.to_ns) },
                 bad,
+                seen.weight,
             );
         }
         slices

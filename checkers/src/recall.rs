@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::format::{Asked, ms};
 use crate::hashing::WordHasher;
 use crate::models::{Atom, items, whole_number};
-use crate::stats::percentile;
+use crate::series::Ranked;
 use ordeal_core::sorting::arrange;
 
 /// No time.
@@ -237,6 +237,11 @@ impl<T: Default> Keyed<T> {
         &mut self.parts[at].1
     }
 
+    /// The objects that have a value.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Option<Key>> {
+        self.parts.iter().map(|(key, _)| key)
+    }
+
     /// All values, sorted by key.
     pub(crate) fn sorted(mut self) -> Vec<(Option<Key>, T)> {
         let keys: Vec<Option<&Key>> = self.parts.iter().map(|part| part.0.as_ref()).collect();
@@ -339,9 +344,9 @@ pub(crate) fn ambiguous_null(read: &OpRecord) -> String {
 }
 
 /// Adds quantiles of durations, in milliseconds.
-pub(crate) fn with_quantiles(finding: Finding, name: &str, mut durations_ns: Vec<u64>) -> Finding {
-    durations_ns.sort_unstable();
-    let at = |percent| percentile(&[&durations_ns], percent).map(ms);
+pub(crate) fn with_quantiles(finding: Finding, name: &str, durations_ns: Vec<u64>) -> Finding {
+    let durations_ns = Ranked::of(durations_ns.into_iter().map(|ns| (ns, 1)));
+    let at = |percent| durations_ns.percentile(percent).map(ms);
     finding
         .with(&format!("{name}_ms_p50"), at(50))
         .with(&format!("{name}_ms_p95"), at(95))
@@ -350,15 +355,18 @@ pub(crate) fn with_quantiles(finding: Finding, name: &str, mut durations_ns: Vec
 }
 
 /// Adds quantiles of counts.
-pub(crate) fn with_counts(finding: Finding, name: &str, mut counts: Vec<u64>) -> Finding {
-    counts.sort_unstable();
-    let at = |percent| percentile(&[&counts], percent);
+pub(crate) fn with_counts(finding: Finding, name: &str, counts: Vec<u64>) -> Finding {
+    let counts = Ranked::of(counts.into_iter().map(|count| (count, 1)));
+    let at = |percent| counts.percentile(percent);
     finding
         .with(&format!("{name}_p50"), at(50))
         .with(&format!("{name}_p95"), at(95))
         .with(&format!("{name}_p99"), at(99))
         .with(&format!("{name}_max"), at(100))
 }
+
+/// A map keyed by numbers.
+pub(crate) type WordMap<V> = HashMap<u64, V, BuildHasherDefault<WordHasher>>;
 
 /// A map keyed by values.
 pub(crate) type AtomMap<V> = HashMap<Atom, V, BuildHasherDefault<WordHasher>>;

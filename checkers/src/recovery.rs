@@ -11,6 +11,7 @@ use serde_json::json;
 
 use crate::About;
 use crate::format::{count, listed, ms};
+use crate::series::Instants;
 use throughput::Throughput;
 
 mod throughput;
@@ -38,7 +39,7 @@ struct RecoveryLog {
     /// Events of the harness.
     events: Vec<Event>,
     /// When operations succeeded.
-    ok_ns: Vec<u64>,
+    ok_ns: Instants,
     /// Whether there was any operation.
     any: bool,
 }
@@ -46,16 +47,15 @@ struct RecoveryLog {
 impl Intake for RecoveryLog {
     fn take(&mut self, op: &Operation<'_>) {
         self.any = true;
-        self.ok_ns.extend(op.complete.filter(|end| end.kind == EventKind::Ok).map(|end| end.time));
+        op.complete.filter(|end| end.kind == EventKind::Ok).inspect(|end| self.ok_ns.add(end.time));
     }
 
     fn mark(&mut self, event: &Event) {
         self.events.push(event.clone());
     }
 
-    fn finish(mut self: Box<Self>) -> Finding {
-        self.ok_ns.sort_unstable();
-        let throughput = Throughput::of(&Timeline::of(&self.events), &self.ok_ns);
+    fn finish(self: Box<Self>) -> Finding {
+        let throughput = Throughput::of(&Timeline::of(&self.events), &self.ok_ns.ranked());
         let mut late: BTreeMap<String, Option<u64>> = BTreeMap::new();
         for event in &self.events {
             if let Some(HarnessEvent::NodeNotReady { node, after_ms }) = HarnessEvent::of(event) {
@@ -163,7 +163,10 @@ mod tests {
             let history = history(stops, &doings);
             let ok: Vec<u64> =
                 history.events.iter().filter(|e| e.kind == EventKind::Ok).map(|e| e.time).collect();
-            let of = Throughput::of(&Timeline::of(&history.events), &ok);
+            let of = Throughput::of(
+                &Timeline::of(&history.events),
+                &crate::series::Ranked::of(ok.iter().map(|ns| (*ns, 1))),
+            );
             (
                 of.back_ns.iter().map(|ns| ns / 1_000_000).collect::<Vec<_>>(),
                 of.not_back + of.not_back_in_time,

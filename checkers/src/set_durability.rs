@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, Finding, Intake, Key, Operation, Verdict};
+use ordeal_core::{Checker, EarlyAnomaly, Finding, Intake, Key, Operation, Phase, Verdict};
 use serde_json::Value;
 
 use crate::About;
@@ -143,6 +143,10 @@ impl Streaming for SetDurability {
                 set.malformed_call = set.malformed_call.max(op.call);
             }
         }
+    }
+
+    fn catch_up(&self, work: &mut CheckState<Keyed<Set>>, _: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        (!self.last_read && work.phases.began(Phase::FinalReads).is_none()).then(Vec::new)
     }
 
     fn conclude(&self, work: CheckState<Keyed<Set>>) -> Finding {

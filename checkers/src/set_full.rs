@@ -15,14 +15,15 @@
 //! attempt to add it began, *resurrected* if only failed attempts had begun by then. Lost, duplicated, unexpected and
 //! resurrected elements are violations; stale ones are if the set must be [linearizable](SetFull::linearizable).
 //!
-//! Time O(total size of reads), memory O(elements + runs of elements that reads show; see `fate`).
+//! Time O(total size of reads), memory O(elements + runs of elements that reads show; see `fate`). During a run,
+//! reads that can no longer decide a fate are forgotten.
 
 mod fate;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{Checker, Finding, Intake, Key, Operation, Phase, Phases, Verdict};
+use ordeal_core::{Checker, EarlyAnomaly, Finding, Intake, Key, Operation, Phase, Phases, Verdict};
 
 use crate::About;
 use crate::format::{count, listed, quoted};
@@ -80,13 +81,21 @@ pub(crate) struct Sets {
     by_key: Keyed<Set>,
     /// A reusable buffer for the elements of one read.
     numbers: Vec<u32>,
+    /// The sets that the next check during the run must look at.
+    changed: BTreeSet<Option<Key>>,
+    /// What these checks have found in each set that has flaws.
+    flaws: BTreeMap<Option<Key>, BTreeSet<Wrong>>,
+    is_followed: bool,
 }
 
 impl Streaming for SetFull {
     type Kept = Sets;
 
     fn take(&self, work: &mut CheckState<Sets>, op: &Operation<'_>) {
-        let Sets { by_key, numbers } = &mut work.kept;
+        let Sets { by_key, numbers, changed, is_followed, .. } = &mut work.kept;
+        if *is_followed && [&self.add, &self.read].iter().any(|f| *f == op.f()) {
+            changed.insert(op.key().cloned());
+        }
         if op.f() == self.add {
             let seen = work.who.remember(op);
             by_key.of(op.key()).take_add(Atom::from(op.input()), seen, op.kind());
@@ -104,6 +113,30 @@ impl Streaming for SetFull {
                 None => work.trouble.skip(op, || no_array(op, answer)),
             }
         }
+    }
+
+    fn catch_up(&self, work: &mut CheckState<Sets>, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        let Sets { by_key, changed, flaws, is_followed, .. } = &mut work.kept;
+        if !std::mem::replace(is_followed, true) {
+            changed.extend(by_key.keys().cloned());
+        }
+        for key in std::mem::take(changed) {
+            let adds = running.iter().filter(|op| op.f() == self.add && op.key() == key.as_ref());
+            let adds = adds.map(|op| (Atom::from(op.input()), work.who.remember(op)));
+            let mut found = by_key.of(key.as_ref()).catch_up(adds);
+            found.retain(|wrong| *wrong != Wrong::Stale || self.linearizable);
+            match found.is_empty() {
+                true => flaws.remove(&key),
+                false => flaws.insert(key, found),
+            };
+        }
+        let all: BTreeSet<Wrong> = flaws.values().flatten().copied().collect();
+        let early = |wrong: Wrong| match wrong {
+            // A later read may show the element, or miss it for good.
+            Wrong::Lost | Wrong::Stale => EarlyAnomaly::provisional(wrong.name_for("element")),
+            _ => EarlyAnomaly::certain(wrong.name_for("element")),
+        };
+        Some(all.into_iter().map(early).collect())
     }
 
     fn conclude(&self, work: CheckState<Sets>) -> Finding {
@@ -134,7 +167,7 @@ struct Total {
 
 impl Total {
     fn add(&mut self, checker: &SetFull, who: &Witnesses, phases: &Phases, key: Option<&Key>, set: &Set) {
-        self.reads += set.reads.len();
+        self.reads += set.reads.len() + set.forgotten;
         let sight = Sight::of(set);
         let mut found: BTreeMap<Wrong, Vec<u32>> = BTreeMap::new();
         let (mut acknowledged, mut seen) = (0, 0);

@@ -7,12 +7,13 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::{
-    CLIENT_ERROR, Checker, Event, EventKind, Finding, Intake, Operation, Phase, Phases, Verdict,
+    CLIENT_ERROR, Checker, EarlyAnomaly, Event, EventKind, Finding, Intake, Operation, Phase, Phases, Verdict,
 };
 use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, cut, ms};
+use crate::series::{Latencies, Ranked};
 use ordeal_core::sorting::sort_by_number;
 
 /// Registry entry.
@@ -50,7 +51,7 @@ struct Tally {
     ok: u64,
     fail: u64,
     info: u64,
-    latencies_ns: Vec<u64>,
+    latencies_ns: Latencies,
 }
 
 #[derive(Default)]
@@ -68,14 +69,21 @@ impl Intake for OutcomeTallies {
         let known = self.tallies.iter().position(|tally| tally.phase == phase && tally.f == op.f());
         let at = known.unwrap_or_else(|| {
             let f = op.f().to_owned();
-            self.tallies.push(Tally { f, phase, ok: 0, fail: 0, info: 0, latencies_ns: Vec::new() });
+            self.tallies.push(Tally {
+                f,
+                phase,
+                ok: 0,
+                fail: 0,
+                info: 0,
+                latencies_ns: Latencies::default(),
+            });
             self.tallies.len() - 1
         });
         let tally = &mut self.tallies[at];
         match (op.kind(), op.complete) {
             (EventKind::Ok, Some(end)) => {
                 tally.ok += 1;
-                tally.latencies_ns.push(end.time.saturating_sub(op.invoke.time));
+                tally.latencies_ns.add(end.time.saturating_sub(op.invoke.time));
                 return;
             }
             (EventKind::Fail, _) => tally.fail += 1,
@@ -96,8 +104,11 @@ impl Intake for OutcomeTallies {
         self.phases.take(event);
     }
 
-    fn finish(mut self: Box<Self>) -> Finding {
-        self.tallies.iter_mut().for_each(|tally| tally.latencies_ns.sort_unstable());
+    fn catch_up(&mut self, _running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        Some(Vec::new())
+    }
+
+    fn finish(self: Box<Self>) -> Finding {
         self.conclude()
     }
 }
@@ -129,8 +140,8 @@ impl Sum<'_> {
     }
 
     fn value(&self) -> Value {
-        let latencies: Vec<&[u64]> = self.0.iter().map(|tally| &tally.latencies_ns[..]).collect();
-        let latency = |percent| percentile(&latencies, percent).map(ms);
+        let latencies = Ranked::of(self.0.iter().flat_map(|tally| tally.latencies_ns.counted()));
+        let latency = |percent| latencies.percentile(percent).map(ms);
         json!({
             "invoked": self.invoked(),
             "ok": self.ok(),
@@ -143,23 +154,6 @@ impl Sum<'_> {
             "latency_ms_max": latency(100),
         })
     }
-}
-
-/// The nearest-rank percentile of several sorted lists combined: the smallest value that at least `percent` of all
-/// values do not exceed; `None` if there are none.
-pub(crate) fn percentile(sorted: &[&[u64]], percent: usize) -> Option<u64> {
-    let all: usize = sorted.iter().map(|list| list.len()).sum();
-    let rank = (all * percent).div_ceil(100).max(1);
-    let up_to = |value: u64| sorted.iter().map(|list| list.partition_point(|v| *v <= value)).sum::<usize>();
-    let (mut low, mut high) = (0, sorted.iter().filter_map(|list| list.last()).max().copied()?);
-    while low < high {
-        let middle = low + (high - low) / 2;
-        match up_to(middle) >= rank {
-            true => high = middle,
-            false => low = middle + 1,
-        }
-    }
-    Some(low)
 }
 
 impl OutcomeTallies {
@@ -272,25 +266,4 @@ fn top(errors: &BTreeMap<String, u64>) -> Value {
     let mut errors: Vec<_> = errors.iter().collect();
     sort_by_number(&mut errors, |e| !*e.1);
     errors.into_iter().take(ERRORS).map(|(error, count)| json!({"error": error, "count": count})).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn percentiles_are_nearest_ranks() {
-        let hundred: Vec<u64> = (1..=100).collect();
-        for (lists, percent, expected) in [
-            (&[&hundred[..]][..], 50, Some(50)),
-            (&[&hundred[..70], &hundred[70..]], 99, Some(99)),
-            (&[&hundred], 100, Some(100)),
-            (&[&[7]], 50, Some(7)),
-            (&[&[2], &[], &[1]], 95, Some(2)),
-            (&[&[]], 50, None),
-            (&[], 50, None),
-        ] {
-            assert_eq!(percentile(lists, percent), expected, "{lists:?}, {percent}");
-        }
-    }
 }

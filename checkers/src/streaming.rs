@@ -2,7 +2,7 @@
 //!
 //! Such a checker implements [`Streaming`], and [`start`] makes its [`Intake`], from which [`Checker::check`] follows.
 
-use ordeal_core::{Checker, Event, Finding, Intake, Operation, Phases, Verdict};
+use ordeal_core::{Checker, EarlyAnomaly, Event, Finding, Intake, Operation, Phases, Verdict};
 
 use crate::recall::{Trouble, Witnesses};
 
@@ -13,6 +13,15 @@ pub(crate) trait Streaming: Checker {
 
     /// Takes an operation, completed or open. Operations come in any order.
     fn take(&self, work: &mut CheckState<Self::Kept>, op: &Operation<'_>);
+
+    /// As [`Intake::catch_up`].
+    fn catch_up(
+        &self,
+        _: &mut CheckState<Self::Kept>,
+        _running: &[Operation<'_>],
+    ) -> Option<Vec<EarlyAnomaly>> {
+        None
+    }
 
     /// Ends the check. If an operation was malformed, the finding only counts if it is a violation.
     fn conclude(&self, work: CheckState<Self::Kept>) -> Finding;
@@ -44,6 +53,10 @@ impl<C: Streaming> Intake for Check<'_, C> {
 
     fn mark(&mut self, event: &Event) {
         self.work.phases.take(event);
+    }
+
+    fn catch_up(&mut self, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        self.checker.catch_up(&mut self.work, running).filter(|_| !self.work.trouble.may_explain)
     }
 
     fn finish(self: Box<Self>) -> Finding {

@@ -37,6 +37,11 @@ impl Wrong {
         }
     }
 
+    /// The name of the anomaly about values of this kind.
+    pub(crate) fn name_for(self, noun: &str) -> String {
+        format!("{}-{noun}", self.name())
+    }
+
     fn name(self) -> &'static str {
         match self {
             Wrong::Lost => "lost",

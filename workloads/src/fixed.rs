@@ -1,6 +1,6 @@
 //! A finding that is known before the history is read, such as a note on what was not checked.
 
-use ordeal_core::{Checker, Finding, Intake, Operation};
+use ordeal_core::{Checker, EarlyAnomaly, Finding, Intake, Operation};
 
 /// A checker that returns this finding.
 #[derive(Clone)]
@@ -18,6 +18,10 @@ impl Checker for Fixed {
 
 impl Intake for Fixed {
     fn take(&mut self, _op: &Operation<'_>) {}
+
+    fn catch_up(&mut self, _running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        self.0.anomalies.is_empty().then(Vec::new)
+    }
 
     fn finish(self: Box<Self>) -> Finding {
         self.0

@@ -168,6 +168,15 @@ impl<C> Calls<C> {
         self.cites.append(&mut others.cites);
     }
 
+    /// Removes the calls at these places.
+    pub(super) fn remove(&mut self, places: &[usize]) {
+        let mut stays = vec![true; self.timed.len()];
+        places.iter().for_each(|&at| stays[at] = false);
+        let (mut timed, mut cites) = (stays.iter(), stays.iter());
+        self.timed.retain(|_| timed.next() == Some(&true));
+        self.cites.retain(|_| cites.next() == Some(&true));
+    }
+
     /// Sorts them by begin time, in place.
     pub(super) fn sort(&mut self) {
         if self.timed.is_sorted_by_key(|call| call.start) {

@@ -54,7 +54,7 @@ impl Results<'_> {
     fn conclude(&self) -> Finding {
         let Results { settings, taken, subjects, found, .. } = *self;
         let verdicts = self.verdicts();
-        let operations: usize = subjects.iter().map(|s| s.object.len()).sum();
+        let operations = taken.forgotten + subjects.iter().map(|s| s.object.len()).sum::<usize>();
         let (verdict, mut summary) = self.verdict(&verdicts, operations);
         let strange: Vec<String> =
             taken.functions.iter().filter(|f| !f.1).map(|(f, _, n)| format!("{n} `{f}`")).collect();

@@ -2,26 +2,37 @@
 
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::{Duration, Instant};
 
-use ordeal_core::{EventKind, Finding, Intake, Key, Model, Operation, Timed};
+use ordeal_core::{
+    Checker, EarlyAnomaly, EventKind, FORGOTTEN, Finding, Intake, Key, Model, Operation, Timed, Verdict,
+};
 use serde_json::Value;
 
-use super::Linearizable;
 use super::cite::Calls;
 use super::finding::report;
 use super::hash::FastMap;
 use super::object::Typed;
 use super::taken::{Subject, Taken};
+use super::window::{self, Past, Running, Standing};
+use super::{Linearizable, explain};
 use crate::format::of_key;
 use ordeal_core::sorting::sort_by_numbers;
 
 /// The calls of one independent part of the history.
-struct Part<C> {
+struct Part<M: Model> {
     /// The number of its key.
     key: u32,
     part: u64,
-    calls: Calls<C>,
+    calls: Calls<M::Call>,
+    /// The calls that are forgotten.
+    past: Option<Box<Past<M>>>,
+    /// Whether it is among the changed ones.
+    is_changed: bool,
 }
+
+/// The time for which one check during a run may search.
+const WINDOW_TIME: Duration = Duration::from_secs(1);
 
 /// An index of keys and their parts.
 #[derive(Debug, Default)]
@@ -77,12 +88,63 @@ pub(super) struct Taking<'j, M: Model> {
     checker: &'j Linearizable<M>,
     keys: Keys,
     taken: Taken,
-    parts: Vec<Part<M::Call>>,
+    parts: Vec<Part<M>>,
+    /// The parts that the next check during the run must look at.
+    changed: Vec<u32>,
+    /// What these checks have found. After anything but legal, there are no more of them.
+    standing: Standing,
 }
 
 impl<'j, M: Model> Taking<'j, M> {
     pub(super) fn new(checker: &'j Linearizable<M>) -> Self {
-        Taking { checker, keys: Keys::default(), taken: Taken::default(), parts: Vec::new() }
+        let (keys, taken) = (Keys::default(), Taken::default());
+        Taking { checker, keys, taken, parts: Vec::new(), changed: Vec::new(), standing: Standing::Legal }
+    }
+
+    fn is_checked(&self, op: &Operation<'_>) -> bool {
+        self.checker.only.as_ref().is_none_or(|passes| passes(op.f()))
+    }
+
+    /// A part of a key, which is about to change.
+    fn part(&mut self, key: u32, part: u64) -> &mut Part<M> {
+        let next = self.parts.len() as u32;
+        let object = self.keys.object(key, part, next);
+        if object == next {
+            self.parts.push(Part { key, part, calls: Calls::default(), past: None, is_changed: false });
+        }
+        let part = &mut self.parts[object as usize];
+        if !std::mem::replace(&mut part.is_changed, true) {
+            self.changed.push(object);
+        }
+        part
+    }
+
+    /// Checks the parts that have changed.
+    fn check_changes(&mut self, operations: &[Operation<'_>]) -> Standing {
+        let mut running: FastMap<u32, Running<M::Call>> = FastMap::default();
+        for op in operations {
+            if self.is_checked(op) {
+                let key = self.keys.number(op.key(), &mut self.taken.keys);
+                let Ok(call) = self.read(op) else { return Standing::Unknown };
+                let running = running.entry(key).or_default();
+                running.calls.extend(call.map(|(call, _)| Timed { call, start: op.call, end: op.ret }));
+                running.since = running.since.min(op.call);
+            }
+        }
+        let Linearizable { model, settings, .. } = self.checker;
+        for object in std::mem::take(&mut self.changed) {
+            let Part { key, calls, past, is_changed, .. } = &mut self.parts[object as usize];
+            let running = running.remove(key).unwrap_or_default();
+            // A running call that explains a result may still fail.
+            *is_changed = !running.calls.is_empty();
+            self.changed.extend(is_changed.then_some(object));
+            let deadline = Instant::now() + ordeal_core::speed::in_real_time(WINDOW_TIME);
+            match window::check(model, past, calls, &running, (deadline, settings.budget.memory_bytes)) {
+                Standing::Legal => {}
+                other => return other,
+            }
+        }
+        Standing::Legal
     }
 
     fn read(&self, op: &Operation<'_>) -> Result<Option<(M::Call, u64)>, String> {
@@ -108,7 +170,7 @@ impl<'j, M: Model> Taking<'j, M> {
 
 impl<M: Model> Intake for Taking<'_, M> {
     fn take(&mut self, op: &Operation<'_>) {
-        if self.checker.only.as_ref().is_some_and(|passes| !passes(op.f())) {
+        if !self.is_checked(op) {
             return;
         }
         let key = self.keys.number(op.key(), &mut self.taken.keys);
@@ -125,13 +187,12 @@ impl<M: Model> Intake for Taking<'_, M> {
                 self.taken.function(op.f()).1 = true;
                 let cite = self.taken.citations.cite(op);
                 self.taken.ok += usize::from(op.kind() == EventKind::Ok);
-                let next = self.parts.len() as u32;
-                let object = self.keys.object(key, part, next);
-                if object == next {
-                    self.parts.push(Part { key, part, calls: Calls::default() });
+                let Part { calls, past, .. } = self.part(key, part);
+                calls.push(Timed { call, start: op.call, end: op.ret }, cite);
+                if past.as_ref().is_some_and(|past| op.ret < past.latest_start) {
+                    // Operations did not come in the order of their ends.
+                    self.standing = Standing::Unknown;
                 }
-                let call = Timed { call, start: op.call, end: op.ret };
-                self.parts[object as usize].calls.push(call, cite);
             }
             Err(why) => {
                 let why = || format!("{}event {}: {why}", of_key(op.key()), op.index());
@@ -146,8 +207,28 @@ impl<M: Model> Intake for Taking<'_, M> {
         }
     }
 
+    fn catch_up(&mut self, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        self.checker.model.resumable().filter(|_| self.taken.unread.is_empty())?;
+        if self.standing == Standing::Legal {
+            self.standing = self.check_changes(running);
+        }
+        match self.standing {
+            Standing::Legal => Some(Vec::new()),
+            Standing::Illegal => Some(vec![EarlyAnomaly::certain(explain::NAME)]),
+            Standing::Unknown => None,
+        }
+    }
+
     fn finish(self: Box<Self>) -> Finding {
-        let Taking { checker: by, taken, mut parts, .. } = *self;
+        let Taking { checker: by, mut taken, mut parts, standing, .. } = *self;
+        taken.forgotten = parts.iter().flat_map(|part| &part.past).map(|past| past.calls).sum();
+        let needs_all = || {
+            let why = "the beginning of the history is needed again";
+            Finding::new(by.name(), Verdict::Unknown, why).with(FORGOTTEN, taken.forgotten)
+        };
+        if taken.forgotten > 0 && standing != Standing::Legal {
+            return needs_all();
+        }
         // The order must not depend on which operation was taken first.
         let ranks = taken.ranks();
         sort_by_numbers(&mut parts, |part| (ranks[part.key as usize], part.part));
@@ -162,12 +243,15 @@ impl<M: Model> Intake for Taking<'_, M> {
         for part in &mut parts {
             part.calls.sort();
         }
-        let objects: Vec<Typed<'_, M>> =
-            parts.iter().map(|part| Typed::new(&by.model, &part.calls.timed)).collect();
+        let objects = parts.iter().map(|Part { calls, past, .. }| {
+            Typed::new(&by.model, &calls.timed).from(past.as_ref().map(|past| &past.state))
+        });
+        let objects: Vec<Typed<'_, M>> = objects.collect();
         let subjects = parts.iter().zip(&objects).map(|(part, object)| {
-            let &Part { key, part, calls: Calls { ref cites, .. } } = part;
+            let &Part { key, part, calls: Calls { ref cites, .. }, .. } = part;
             Subject { key, part, cites, object }
         });
-        report(by.model.name(), by.settings, &taken, &subjects.collect::<Vec<_>>())
+        let finding = report(by.model.name(), by.settings, &taken, &subjects.collect::<Vec<_>>());
+        if taken.forgotten > 0 && finding.verdict != Verdict::Valid { needs_all() } else { finding }
     }
 }

@@ -6,7 +6,8 @@
 //! distributes the objects to all cores, `decide` handles one object: by the model's monitor, whose answers `verify`
 //! checks, or by `search`, which races `frontier` (breadth-first) against `depth` (depth-first). Both follow the rules
 //! of `engine`. From `work` on nothing depends on the type of the model: `object` abstracts from it. `shrink`
-//! reduces a violation to a core, `finding` and `explain` describe it.
+//! reduces a violation to a core, `finding` and `explain` describe it. During a run, `window` checks the latest calls of
+//! an object and forgets the others.
 
 mod bits;
 mod board;
@@ -36,6 +37,7 @@ mod unexplained;
 mod uses;
 pub mod verify;
 mod visited;
+mod window;
 mod work;
 
 use ordeal_core::{Checker, Intake, Model};

@@ -72,12 +72,23 @@ pub(crate) trait States: Send {
 pub(crate) struct Typed<'a, M: Model> {
     model: &'a M,
     calls: &'a [Timed<M::Call>],
+    /// The state before the calls, if it is not the initial one.
+    first: Option<&'a M::State>,
     kept: Mutex<Vec<M::State>>,
 }
 
 impl<'a, M: Model> Typed<'a, M> {
     pub(crate) fn new(model: &'a M, calls: &'a [Timed<M::Call>]) -> Self {
-        Typed { model, calls, kept: Mutex::default() }
+        Typed { model, calls, first: None, kept: Mutex::default() }
+    }
+
+    /// Lets the object begin in this state.
+    pub(super) fn from(self, first: Option<&'a M::State>) -> Self {
+        Typed { first, ..self }
+    }
+
+    fn init(&self) -> M::State {
+        self.first.map_or_else(|| self.model.init(), M::State::clone)
     }
 
     fn call(&self, at: u32) -> &'a M::Call {
@@ -132,11 +143,14 @@ impl<M: Model> Object for Typed<'_, M> {
     }
 
     fn monitor(&self, enough: &dyn Fn() -> bool) -> Option<Answer> {
-        self.model.monitor_until(self.calls, enough)
+        match self.first {
+            None => self.model.monitor_until(self.calls, enough),
+            Some(state) => self.model.resumable()?.monitor_from(state, self.calls),
+        }
     }
 
     fn replay(&self, order: &[u32]) -> Result<(), String> {
-        replay(self.model, self.calls, order)
+        replay(self.model, self.init(), self.calls, order)
     }
 
     fn states(&self) -> Box<dyn States + '_> {
@@ -184,7 +198,7 @@ impl<M: Model> Numbered<'_, M> {
 
 impl<M: Model> States for Numbered<'_, M> {
     fn init(&mut self) -> u32 {
-        self.number(self.object.model.init())
+        self.number(self.object.init())
     }
 
     fn step(&mut self, state: u32, at: u32, next: &mut Vec<u32>) {

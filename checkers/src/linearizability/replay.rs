@@ -2,14 +2,19 @@
 
 use ordeal_core::{Model, Timed};
 
-/// Replays an order.
+/// Replays an order from the state `first`.
 ///
 /// # Errors
 ///
 /// Describes why it is not a valid linearization.
-pub(super) fn replay<M: Model>(model: &M, calls: &[Timed<M::Call>], order: &[u32]) -> Result<(), String> {
+pub(super) fn replay<M: Model>(
+    model: &M,
+    first: M::State,
+    calls: &[Timed<M::Call>],
+    order: &[u32],
+) -> Result<(), String> {
     let mut placed = vec![false; calls.len()];
-    let mut states = vec![model.init()];
+    let mut states = vec![first];
     let mut after: Vec<M::State> = Vec::with_capacity(1);
     let mut latest_start = 0;
     for &at in order {

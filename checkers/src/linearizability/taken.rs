@@ -17,6 +17,8 @@ pub(super) struct Taken {
     pub(super) skipped: Option<(u64, String)>,
     /// The number of operations that certainly took effect.
     pub(super) ok: usize,
+    /// The number of calls that are no longer kept, because they have an order.
+    pub(super) forgotten: usize,
     /// The number of successful reads that the model ignored because they returned null.
     pub(super) null_reads: usize,
     /// The functions of successful operations, each with whether the model ever accepted one, and how many it ignored.

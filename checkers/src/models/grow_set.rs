@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use ordeal_core::{Answer, Model, Open, Operation, Timed};
+use ordeal_core::{Answer, Model, Open, Operation, Resumable, Timed};
 use serde_json::Value;
 
 use super::members::{Members, braced};
@@ -162,6 +162,36 @@ impl Model for GrowSet {
             }
         }
         grow_set::monitor(calls, parts)
+    }
+
+    fn resumable(&self) -> Option<&dyn Resumable<Members, GrowSetCall>> {
+        Some(self)
+    }
+}
+
+impl Resumable<Members, GrowSetCall> for GrowSet {
+    /// Checks the elements that are not in the set yet.
+    fn monitor_from(&self, state: &Members, calls: &[Timed<GrowSetCall>]) -> Option<Answer> {
+        let mut calls = calls.to_vec();
+        for (at, timed) in (0..).zip(&mut calls) {
+            match &mut timed.call {
+                GrowSetCall::Add(element) if state.contains(*element) => return None,
+                GrowSetCall::Add(_) => {}
+                GrowSetCall::Read(seen) => {
+                    let new: Arc<[Atom]> =
+                        seen.iter().copied().filter(|element| !state.contains(*element)).collect();
+                    if new.len() + state.len() != seen.len() {
+                        return Some(Answer::Illegal(vec![at]));
+                    }
+                    *seen = new;
+                }
+            }
+        }
+        self.monitor(&calls)
+    }
+
+    fn reveals(&self, call: &GrowSetCall, _: &[Timed<GrowSetCall>]) -> bool {
+        matches!(call, GrowSetCall::Read(_))
     }
 }
 

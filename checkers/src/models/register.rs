@@ -1,6 +1,6 @@
 //! A register without versions: `read` returns the value, `write` sets it, `cas` compares and sets.
 
-use ordeal_core::{Answer, Blind, Model, Open, Operation, Timed};
+use ordeal_core::{Answer, Blind, Model, Open, Operation, Resumable, Timed};
 use serde_json::Value;
 
 use super::register_calls::{self, RegisterAction, RegisterNames};
@@ -97,6 +97,20 @@ impl Model for Register {
     }
 
     fn monitor(&self, calls: &[Timed<RegisterAction>]) -> Option<Answer> {
-        monitors::register::monitor(self.initial, calls)
+        self.monitor_from(&self.initial, calls)
+    }
+
+    fn resumable(&self) -> Option<&dyn Resumable<Atom, RegisterAction>> {
+        Some(self)
+    }
+}
+
+impl Resumable<Atom, RegisterAction> for Register {
+    fn monitor_from(&self, state: &Atom, calls: &[Timed<RegisterAction>]) -> Option<Answer> {
+        monitors::register::monitor(*state, calls)
+    }
+
+    fn reveals(&self, call: &RegisterAction, _: &[Timed<RegisterAction>]) -> bool {
+        call.after().is_some()
     }
 }

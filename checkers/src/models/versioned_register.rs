@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::fmt;
 
-use ordeal_core::{Answer, Model, Open, Operation, Timed};
+use ordeal_core::{Answer, Model, Open, Operation, Resumable, Timed};
 use serde_json::Value;
 
 use super::register_calls::{self, RegisterAction, RegisterCall, RegisterNames};
@@ -132,6 +132,43 @@ impl Model for VersionedRegister {
     }
 
     fn monitor(&self, calls: &[Timed<RegisterCall>]) -> Option<Answer> {
-        monitors::versioned_register::monitor(Atom::NULL, calls)
+        self.monitor_from(&self.init(), calls)
+    }
+
+    fn resumable(&self) -> Option<&dyn Resumable<Versioned, RegisterCall>> {
+        Some(self)
+    }
+}
+
+impl Resumable<Versioned, RegisterCall> for VersionedRegister {
+    fn monitor_from(&self, state: &Versioned, calls: &[Timed<RegisterCall>]) -> Option<Answer> {
+        let is_plain = |call: &RegisterCall| {
+            call.version.is_none() && call.echo.is_none_or(|echo| Some(echo) == call.action.after())
+        };
+        if calls.iter().all(|timed| is_plain(&timed.call)) {
+            let plain = calls.iter().map(|timed| Timed {
+                call: timed.call.action,
+                start: timed.start,
+                end: timed.end,
+            });
+            return monitors::register::monitor(state.value, &plain.collect::<Vec<_>>());
+        }
+        if state.version == 0 {
+            return monitors::versioned_register::monitor(state.value, calls);
+        }
+        // The monitor counts versions from 0.
+        let mut calls = calls.to_vec();
+        for (at, timed) in (0..).zip(&mut calls) {
+            match timed.call.version.map(|version| version.checked_sub(state.version)) {
+                Some(None) => return Some(Answer::Illegal(vec![at])),
+                version => timed.call.version = version.flatten(),
+            }
+        }
+        monitors::versioned_register::monitor(state.value, &calls)
+    }
+
+    fn reveals(&self, call: &RegisterCall, others: &[Timed<RegisterCall>]) -> bool {
+        call.action.after().is_some()
+            && (call.version.is_some() || others.iter().all(|other| other.call.version.is_none()))
     }
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::OpTiming;
 use crate::format::ms;
-use crate::stats::percentile;
+use crate::series::Ranked;
 
 /// An operation is slow if it takes this many times the baseline's p95, and at least `SLOW_NS_MIN`.
 const SLOW_FACTOR: u64 = 3;
@@ -41,21 +41,21 @@ impl Usual {
         // Faults have after-effects, so the time before the first one is the best baseline.
         let steady = |seen: &OpTiming| !seen.starts_client;
         let mut latencies = latencies(before, steady);
-        if latencies.len() < LATENCIES_MIN {
+        if latencies.count() < LATENCIES_MIN {
             latencies = self::latencies(calm, steady);
         }
-        if latencies.is_empty() {
+        if latencies.count() == 0 {
             latencies = self::latencies(calm, |_| true);
         }
-        let slow_ns = (percentile(&[&latencies], 95)? * SLOW_FACTOR).max(SLOW_NS_MIN);
+        let slow_ns = (latencies.percentile(95)? * SLOW_FACTOR).max(SLOW_NS_MIN);
         let succeeded = before.iter().any(|seen| seen.kind == EventKind::Ok);
         let mut counts = vec![(0_u64, 0_u64); functions];
         let mut expected = BTreeSet::new();
         for seen in if succeeded { before } else { calm } {
             let (all, failed) = &mut counts[usize::from(seen.f)];
-            *all += 1;
+            *all += u64::from(seen.weight);
             if seen.kind == EventKind::Fail && seen.latency_ns() <= slow_ns {
-                *failed += 1;
+                *failed += u64::from(seen.weight);
                 expected.insert((seen.f, seen.error));
             }
         }
@@ -73,21 +73,20 @@ impl Usual {
     }
 }
 
-/// The latencies of successful operations, in order.
-fn latencies(operations: &[&OpTiming], wanted: impl Fn(&OpTiming) -> bool) -> Vec<u64> {
+/// The latencies of successful operations.
+fn latencies(operations: &[&OpTiming], wanted: impl Fn(&OpTiming) -> bool) -> Ranked {
     let wanted = operations.iter().filter(|seen| seen.kind == EventKind::Ok && wanted(seen));
-    let mut latencies: Vec<u64> = wanted.map(|seen| seen.to_ns.saturating_sub(seen.from_ns)).collect();
-    latencies.sort_unstable();
-    latencies
+    Ranked::of(wanted.map(|seen| (seen.to_ns.saturating_sub(seen.from_ns), seen.weight as usize)))
 }
 
 /// Operation count, share of bad ones, and latencies of successful ones.
 pub(super) fn figures<'a>(operations: impl Iterator<Item = &'a OpTiming>, usual: &Usual) -> Value {
     let operations: Vec<&OpTiming> = operations.collect();
-    let all = operations.len();
-    let bad = operations.iter().filter(|seen| usual.is_bad(seen)).count();
+    let all: u64 = operations.iter().map(|seen| u64::from(seen.weight)).sum();
+    let bad: u64 =
+        operations.iter().filter(|seen| usual.is_bad(seen)).map(|seen| u64::from(seen.weight)).sum();
     let latencies = latencies(&operations, |_| true);
-    let latency = |percent| percentile(&[&latencies], percent).map(ms);
+    let latency = |percent| latencies.percentile(percent).map(ms);
     json!({
         "operations": all,
         "bad_share": (all > 0).then(|| bad as f64 / all as f64),

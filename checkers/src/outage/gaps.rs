@@ -6,6 +6,7 @@ use ordeal_core::EventKind;
 
 use super::figures::Usual;
 use super::{OpTiming, Span};
+use crate::series::Ranked;
 
 /// Shorter gaps also occur in a healthy system.
 const GAP_NS_MIN: u64 = 500_000_000;
@@ -24,15 +25,14 @@ struct Gap {
 /// The gaps between the successes of these operations, which are sorted by their start.
 pub(super) fn gaps(operations: &[&OpTiming], usual: &Usual, load: Span, first_fault_ns: u64) -> Vec<Span> {
     let succeeded = operations.iter().filter(|seen| seen.kind == EventKind::Ok);
-    let mut successes: Vec<u64> = succeeded.map(|seen| seen.to_ns).collect();
-    successes.sort_unstable();
+    let successes = Ranked::of(succeeded.map(|seen| (seen.to_ns, seen.weight as usize)));
     let interval_ns = |until_ns: u64| {
-        until_ns.saturating_sub(load.0).checked_div(successes.partition_point(|&at| at <= until_ns) as u64)
+        until_ns.saturating_sub(load.0).checked_div(successes.below(until_ns.saturating_add(1)) as u64)
     };
     let usual_ns = interval_ns(first_fault_ns.min(load.1)).or(interval_ns(load.1)).unwrap_or(0);
     // Two gaps never touch, so the success between them keeps them apart when outages are merged.
-    let begins = std::iter::once(load.0).chain(successes.iter().map(|at| at.saturating_add(1)));
-    let between = begins.zip(successes.iter().copied().chain([load.1]));
+    let begins = std::iter::once(load.0).chain(successes.from(0).map(|at| at.saturating_add(1)));
+    let between = begins.zip(successes.from(0).chain([load.1]));
     let between: Vec<Span> = between.filter(|(from, to)| to.saturating_sub(*from) >= GAP_NS_MIN).collect();
 
     let mut found: Vec<Vec<Gap>> = between.iter().map(|_| Vec::new()).collect();

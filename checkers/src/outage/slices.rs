@@ -49,16 +49,16 @@ impl Slices {
         self.width_ns
     }
 
-    /// Adds an operation that was in progress during this period, which lies within the whole.
-    pub(super) fn add(&mut self, node: usize, (from_ns, to_ns): Span, bad: bool) {
+    /// Adds `weight` operations that were in progress during this period, which lies within the whole.
+    pub(super) fn add(&mut self, node: usize, (from_ns, to_ns): Span, bad: bool, weight: u32) {
         let slice = |ns: u64| (ns.saturating_sub(self.from_ns) / self.width_ns) as usize;
         let Node { steps, there, operations } = &mut self.nodes[node];
-        *operations += 1;
+        *operations += weight as usize;
         let last = steps.len() - 1;
         let (first, after) = (slice(from_ns).min(last), (slice(to_ns) + 1).min(last));
         for (count, counts) in [true, bad].into_iter().enumerate() {
-            steps[first][count] += i64::from(counts);
-            steps[after][count] -= i64::from(counts);
+            steps[first][count] += i64::from(counts) * i64::from(weight);
+            steps[after][count] -= i64::from(counts) * i64::from(weight);
         }
         let (begins, ends) = there.unwrap_or((first, after));
         *there = Some((begins.min(first), ends.max(after)));

@@ -2,6 +2,8 @@
 
 use ordeal_core::{Phase, Phases, Timeline};
 
+use crate::series::Ranked;
+
 /// The window over which throughput is measured.
 const WINDOW_NS: u64 = 1_000_000_000;
 /// After this much load without a fault, throughput counts as not recovered.
@@ -21,8 +23,8 @@ pub(super) struct Throughput {
 
 impl Throughput {
     /// Measures a history; empty if nothing succeeded before the first fault. `ok`: the times at which operations
-    /// succeeded, in ascending order.
-    pub(super) fn of(timeline: &Timeline, ok: &[u64]) -> Self {
+    /// succeeded.
+    pub(super) fn of(timeline: &Timeline, ok: &Ranked) -> Self {
         let mut throughput = Throughput::default();
         let Some(needed) = half_of_warm_up(&timeline.phases, ok) else { return throughput };
         for (from, to) in calm(timeline) {
@@ -31,9 +33,12 @@ impl Throughput {
             if needed == 0 {
                 continue;
             }
-            let mut windows = during(ok, from, to).windows(needed);
-            match windows.find(|window| window[needed - 1] - window[0] <= WINDOW_NS) {
-                Some(window) if window[0] - from <= TIMEOUT_NS => throughput.back_ns.push(window[0] - from),
+            let is_back = |first: &u64| {
+                ok.at(ok.below(*first) + needed - 1)
+                    .is_some_and(|last| last <= to && last - first <= WINDOW_NS)
+            };
+            match ok.from(from).take_while(|first| *first <= to).find(is_back) {
+                Some(first) if first - from <= TIMEOUT_NS => throughput.back_ns.push(first - from),
                 None if to - from < TIMEOUT_NS + WINDOW_NS => throughput.not_back_in_time += 1,
                 _ => throughput.not_back += 1,
             }
@@ -43,18 +48,11 @@ impl Throughput {
 }
 
 /// Half the number of operations that succeed in one window during the warm-up.
-fn half_of_warm_up(phases: &Phases, ok: &[u64]) -> Option<usize> {
+fn half_of_warm_up(phases: &Phases, ok: &Ranked) -> Option<usize> {
     let ((from, _), (to, _)) = (phases.began(Phase::WarmUp)?, phases.began(Phase::Load)?);
-    let succeeded = during(ok, from, to.checked_sub(1)?).len() as u128;
+    let succeeded = ok.below(to).saturating_sub(ok.below(from)) as u128;
     let rate = succeeded * u128::from(WINDOW_NS) / u128::from(to.checked_sub(from).filter(|&ns| ns > 0)?);
     Some((rate as usize).div_ceil(2)).filter(|&n| n > 0)
-}
-
-/// The times from `from` to `to`, both included, of a sorted list.
-fn during(times: &[u64], from: u64, to: u64) -> &[u64] {
-    let end = times.partition_point(|&time| time <= to);
-    let begin = times.partition_point(|&time| time < from);
-    &times[begin.min(end)..end]
 }
 
 /// The periods of load without a fault after a fault: until the next is injected, or the load ends.

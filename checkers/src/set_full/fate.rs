@@ -4,7 +4,7 @@
 //! almost all elements. The last read to miss an element and the first and last to show it are found by three sweeps
 //! over all runs, in which every element is settled once; settled ones are skipped by union-find.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::EventKind;
 use serde_json::Value;
@@ -26,6 +26,8 @@ pub(crate) struct Set {
     /// The attempts to add each of them.
     pub(super) adds: Vec<Option<Attempts>>,
     pub(super) reads: Vec<Read>,
+    /// The number of reads that are no longer kept.
+    pub(super) forgotten: usize,
     /// Elements that one read showed several times: the greatest number, and the read.
     pub(super) duplicated: BTreeMap<u32, (usize, u32)>,
     /// A read that began before this proves no loss: replicas were catching up, or a later answer is malformed.
@@ -91,6 +93,35 @@ impl Set {
             }
         }
         self.reads.push(Read { op, is_final, runs: runs.into() });
+    }
+
+    /// Returns what is wrong so far, given the additions that have not ended, and forgets the reads that can no longer
+    /// decide a fate.
+    pub(super) fn catch_up(&mut self, running: impl Iterator<Item = (Atom, OpRecord)>) -> BTreeSet<Wrong> {
+        let mut before = Vec::new();
+        for (name, op) in running {
+            let number = self.number(name) as usize;
+            before.push((number, self.adds[number]));
+            self.take_add(name, op, EventKind::Info);
+        }
+        let sight = Sight::of(self);
+        let wrong = |at| match sight.fate(at) {
+            Fate::Lost { .. } => Some(Wrong::Lost),
+            Fate::Stale { .. } => Some(Wrong::Stale),
+            Fate::Invented(wrong, _) => Some(wrong),
+            Fate::Unknown | Fate::NeverRead | Fate::Stable => None,
+        };
+        let duplicate = (!self.duplicated.is_empty()).then_some(Wrong::Duplicate);
+        let (found, needed) =
+            ((0..self.names.len()).filter_map(wrong).chain(duplicate).collect(), sight.needed());
+        before.into_iter().rev().for_each(|(number, adds)| self.adds[number] = adds);
+        for (_, read) in self.duplicated.values_mut() {
+            *read = needed[..*read as usize].iter().filter(|is_needed| **is_needed).count() as u32;
+        }
+        self.forgotten += needed.iter().filter(|is_needed| !**is_needed).count();
+        let mut needed = needed.into_iter();
+        self.reads.retain(|_| needed.next() == Some(true));
+        found
     }
 }
 
@@ -164,6 +195,20 @@ impl<'s> Sight<'s> {
             reads[*last as usize].is_final || overlapping.all(|read| sight.misses_any(read))
         });
         Sight { decisive, ..sight }
+    }
+
+    /// For each read, whether a fate can depend on it, whatever reads end later.
+    fn needed(&self) -> Vec<bool> {
+        let reads = &self.set.reads;
+        let latest_call = reads.iter().map(|read| read.op.call).max().unwrap_or(0);
+        let mut needed: Vec<bool> = reads.iter().map(|read| read.op.ret >= latest_call).collect();
+        let cited = [&self.first_shown, &self.last_shown, &self.last_missed].into_iter().flatten();
+        for &read in
+            cited.chain(self.set.duplicated.values().map(|(_, read)| read)).filter(|read| **read != NONE)
+        {
+            needed[read as usize] = true;
+        }
+        needed
     }
 
     /// Whether a read lacks an element that was known before it began.

@@ -35,10 +35,14 @@ pub(crate) fn judge_run_by(
     let watcher = Watcher::judging(reading);
     let judged = ordeal_judge::judge_run(dir, plan, &*workload, reader, limits);
     watcher.finish();
-    let mut judged = file::or_usage(&path, judged)?;
+    file::or_usage(&path, judged).map(with_untried)
+}
+
+/// Adds the groups of faults that a run did not try to its verdict.
+pub(crate) fn with_untried(mut judged: RunJudged) -> RunJudged {
     let untried = ordeal_nemesis::groups_without(&judged.plan.all_fault_kinds());
     ordeal_judge::note_untried(&mut judged.judgement, &untried);
-    Ok(judged)
+    judged
 }
 
 /// Writes the verdict and the report into the run directory; only these files are ever replaced. A failure, such as a

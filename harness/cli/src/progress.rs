@@ -168,7 +168,7 @@ fn line(progress: &Progress) -> String {
     let phase = progress.phase().map_or("", ordeal_runner::Phase::as_str);
     let state = || {
         let faults: Vec<String> = progress.faults().into_iter().map(|(_, what)| what).collect();
-        format!("{}  {}", outcomes(&progress.totals(), thousands), faults.join(" · "))
+        format!("{}{}  {}", outcomes(&progress.totals(), thousands), checked(progress), faults.join(" · "))
     };
     format!("{phase:<11} {}", progress.waiting().unwrap_or_else(state)).trim_end().to_owned()
 }
@@ -186,12 +186,22 @@ fn live_line(progress: &Progress, rate: &mut Rate, room: usize) -> String {
         return format!("{phase}{left}  {waiting}");
     }
     let line = format!("{phase}{left}{per_s}  {}", outcomes(&totals, short));
-    let faults = progress.faults();
+    let (faults, checked) = (progress.faults(), checked(progress));
+    // The number of faults matters more.
+    let needed =
+        line.chars().count() + checked.len() + if faults.is_empty() { 0 } else { "  9 faults".len() };
+    let line = if needed <= room { line + &checked } else { line };
     if faults.is_empty() {
         return line;
     }
     let room = room.saturating_sub(line.chars().count() + 2);
     format!("{line}  {}", faults_in(&faults, room))
+}
+
+/// How far the history is checked, if the checkers follow the run.
+fn checked(progress: &Progress) -> String {
+    let checked = progress.checked().filter(|checked| checked.until_ns > 0);
+    checked.map_or_else(String::new, |checked| format!("; checked to {} s", checked.until_ns / 1_000_000_000))
 }
 
 fn outcomes(totals: &Totals, number: fn(u64) -> String) -> String {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::Context;
 use nix::sys::resource::{Resource, getrlimit};
 use ordeal_core::{Plan, Workload};
-use ordeal_judge::RunJudged;
+use ordeal_judge::{Following, RunJudged};
 use ordeal_planner::Resolved;
 use ordeal_runner::RunDir;
 use ordeal_runner::sandbox::{self, Entered};
@@ -28,7 +28,6 @@ static JUDGING: AtomicBool = AtomicBool::new(false);
 pub(crate) struct Recording<'a> {
     pub(crate) dir: RunDir,
     args: &'a ClusterArgs,
-    workload: Arc<dyn Workload>,
 }
 
 impl<'a> Recording<'a> {
@@ -53,7 +52,7 @@ impl<'a> Recording<'a> {
         for (why, faults) in without {
             eprint(&format!("ordeal: without {}: {why}", faults.join(", ")));
         }
-        Ok(Recording { dir, args, workload: Arc::clone(&resolved.workload) })
+        Ok(Recording { dir, args })
     }
 
     /// Enters the sandbox, if the target needs one. Outside, it returns the exit code of the inside once that has ended.
@@ -130,12 +129,17 @@ impl<'a> Recording<'a> {
     pub(crate) fn judge(
         &self,
         runtime: &Runtime,
+        workload: Arc<dyn Workload>,
+        following: Option<Following>,
         show: impl FnOnce(&RunJudged) -> anyhow::Result<()>,
     ) -> anyhow::Result<RunJudged> {
         // Checked on another thread, while the runtime listens for Ctrl-C.
         JUDGING.store(true, Ordering::Relaxed);
-        let (dir, workload) = (self.dir.clone(), Arc::clone(&self.workload));
-        let judge = move || judge::judge_run_by(&dir, &ordeal_judge::usual_limits(), |_| Ok(workload));
+        let dir = self.dir.clone();
+        let judge = move || match following.and_then(Following::finish) {
+            Some(judged) => Ok(judge::with_untried(judged)),
+            None => judge::judge_run_by(&dir, &ordeal_judge::usual_limits(), |_| Ok(workload)),
+        };
         let judged = runtime.block_on(runtime.spawn_blocking(judge));
         let judged = judged.context("the checkers panicked")??;
         judge::save(&self.dir, &judged);

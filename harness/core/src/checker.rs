@@ -50,8 +50,44 @@ pub trait Intake {
         let _ = event;
     }
 
+    /// Called from time to time in a run that is still going on, whose operations come in the order of their ends.
+    /// `running`: those that have begun, but not ended. Returns what [`finish`](Intake::finish) would report if the history
+    /// ended here, with these as open operations; `None` if it cannot tell.
+    ///
+    /// The check may now forget what is decided. If it would need that for its finding, the finding is `Unknown` and has
+    /// the measurement [`FORGOTTEN`].
+    fn catch_up(&mut self, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        let _ = running;
+        None
+    }
+
     /// Ends the check. If anything could not be read, the finding is `Unknown`.
     fn finish(self: Box<Self>) -> Finding;
+}
+
+/// The measurement of a finding for which the history must be checked again, from its beginning.
+pub const FORGOTTEN: &str = "operations_forgotten";
+
+/// An anomaly in the beginning of a history.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct EarlyAnomaly {
+    /// Its name.
+    pub name: String,
+    /// Whether it stays a violation, however the history continues.
+    pub is_final: bool,
+}
+
+impl EarlyAnomaly {
+    /// One that stays.
+    pub fn certain(name: impl Into<String>) -> Self {
+        EarlyAnomaly { name: name.into(), is_final: true }
+    }
+
+    /// One that later events may explain, such as a lost element that appears again.
+    pub fn provisional(name: impl Into<String>) -> Self {
+        EarlyAnomaly { name: name.into(), is_final: false }
+    }
 }
 
 /// Passes the operations of a history to `judge`. If its events do not pair up, the finding is `Unknown`.

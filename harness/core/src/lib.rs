@@ -48,7 +48,7 @@ mod verdict;
 mod workload;
 
 pub use arguments::Words;
-pub use checker::{Checker, Intake, Limits, check_operations, judge_operations};
+pub use checker::{Checker, EarlyAnomaly, FORGOTTEN, Intake, Limits, check_operations, judge_operations};
 #[allow(deprecated, reason = "exported for programs that still use it")]
 pub use compat::words;
 pub use effects::{Effect, Effects};
@@ -60,7 +60,7 @@ pub use history::{HISTORY_VERSION, History, HistoryError, Operation};
 pub use injection::{Aim, Injection, InjectionId, Lock};
 pub use lines::Lines;
 pub use link::{Distribution, End, Fabric, LinkCounters, LinkRule};
-pub use model::{Answer, Blind, Model, Open, Timed};
+pub use model::{Answer, Blind, Model, Open, Resumable, Timed};
 pub use nodes::{ActionPart, ClusterSpec, DISK_FILES, DISK_KIND, Home, Launch, LaunchChange, NodeSpec};
 pub use op::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, Key, NEMESIS, Op, Outcome, Process};
 pub use pace::Condition;

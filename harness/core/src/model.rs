@@ -127,6 +127,21 @@ pub trait Model: Send + Sync {
         let _ = enough;
         self.monitor(calls)
     }
+
+    /// Lets a check forget the beginning of a run that is still going on. The model must be deterministic, and have no
+    /// independent parts.
+    fn resumable(&self) -> Option<&dyn Resumable<Self::State, Self::Call>> {
+        None
+    }
+}
+
+/// What a model provides so that a check can continue from a state in the middle of a history.
+pub trait Resumable<State, Call> {
+    /// Like [`Model::monitor`], for an object that begins in this state.
+    fn monitor_from(&self, state: &State, calls: &[Timed<Call>]) -> Option<Answer>;
+
+    /// Whether this completed call alone determines the state after it, as far as any of the `others` can see.
+    fn reveals(&self, call: &Call, others: &[Timed<Call>]) -> bool;
 }
 
 /// A call with its real-time interval. It ended before another one started if and only if its `end` is less than the

@@ -14,7 +14,7 @@ use crate::lines::{Lines, excerpt};
 use crate::names::Names;
 use crate::pairs::Pairs;
 use crate::sink::Sink;
-use crate::source::{Block, Source};
+use crate::source::{Block, Source, unreadable};
 use crate::{ReadError, ours, quick};
 
 /// The most threads, and how many blocks each has at a time.
@@ -37,18 +37,29 @@ struct Parsed {
     text: String,
 }
 
-/// Reads a file.
-pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, ReadError> {
-    let mut pairs = Pairs::by_time(sink);
-    let lines = read_events(source, &mut pairs)?;
-    let notes = pairs.finish()?.into_iter().collect();
-    Ok(Lines { notes, ..lines })
+/// Passes on the events of a file, block by block, each with its line number. A last line without a newline that is not
+/// an event is set aside.
+#[derive(Default)]
+pub(crate) struct Events {
+    lines: Lines,
+    conventions: Conventions,
+    names: Names,
+    /// Memory to reuse.
+    spare: Vec<(Event, bool, u32)>,
 }
 
-/// Passes on all events, each with its line number. A last line without a newline that is not an event is set aside.
-fn read_events(source: &mut Source, pairs: &mut Pairs<'_, '_>) -> Result<Lines, ReadError> {
-    let (mut lines, mut conventions) = (Lines::default(), Conventions::default());
-    let mut handle = |mut parsed: Parsed| {
+impl Events {
+    /// Parses and passes on the next block, and returns it.
+    pub(crate) fn take_block(&mut self, block: Block, pairs: &mut Pairs<'_, '_>) -> Result<Block, ReadError> {
+        let unparsed = Parsed { block, events: std::mem::take(&mut self.spare), ..Parsed::default() };
+        let mut parsed = parse_block(unparsed, &mut self.names);
+        self.take(&mut parsed, pairs)?;
+        self.spare = parsed.events;
+        Ok(parsed.block)
+    }
+
+    fn take(&mut self, parsed: &mut Parsed, pairs: &mut Pairs<'_, '_>) -> Result<(), ReadError> {
+        let Events { lines, conventions, .. } = self;
         let first = lines.count + 1;
         for (event, is_final, line) in &mut parsed.events[..parsed.count] {
             let line = first + u64::from(*line);
@@ -57,15 +68,35 @@ fn read_events(source: &mut Source, pairs: &mut Pairs<'_, '_>) -> Result<Lines, 
             pairs.event(event, line)?;
         }
         lines.count += parsed.lines;
-        match parsed.bad {
+        match parsed.bad.take() {
             Some((why, true)) => return Err(ReadError::new(lines.count, why)),
             Some((_, false)) => lines.truncated = Some(std::mem::take(&mut parsed.text)),
             None => {}
         }
-        Ok(parsed)
-    };
+        Ok(())
+    }
+
+    /// The error about the next line.
+    pub(crate) fn unreadable(&self, error: &std::io::Error) -> ReadError {
+        unreadable(self.lines.count + 1, error)
+    }
+
+    /// Passes on the operations that are still open.
+    pub(crate) fn finish(self, pairs: Pairs<'_, '_>) -> Result<Lines, ReadError> {
+        Ok(Lines { notes: pairs.finish()?.into_iter().collect(), ..self.lines })
+    }
+}
+
+/// Reads a file.
+pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, ReadError> {
+    let (mut pairs, mut events) = (Pairs::by_time(sink), Events::default());
+    read_events(source, &mut events, &mut pairs)?;
+    events.finish(pairs)
+}
+
+fn read_events(source: &mut Source, events: &mut Events, pairs: &mut Pairs<'_, '_>) -> Result<(), ReadError> {
     let mut blocks = Blocks { source, unreadable: None };
-    let Some(first) = blocks.next(Parsed::default()) else { return blocks.end(lines) };
+    let Some(first) = blocks.next(Parsed::default()) else { return blocks.end(events) };
     let threads = match blocks.source.is_at_end() {
         true => 0,
         false => thread::available_parallelism().map_or(1, NonZero::get) - 1,
@@ -94,9 +125,9 @@ fn read_events(source: &mut Source, pairs: &mut Pairs<'_, '_>) -> Result<Lines, 
                 Some((by, None)) => workers[*by].parsed.try_recv().ok(),
                 None => None,
             };
-            if let Some(parsed) = parsed {
-                let used = handle(parsed)?;
-                spare[queue.pop_front().map_or(here, |block| block.0)].push(used);
+            if let Some(mut parsed) = parsed {
+                events.take(&mut parsed, pairs)?;
+                spare[queue.pop_front().map_or(here, |block| block.0)].push(parsed);
                 continue;
             }
             // Nothing is ready, so this thread parses a block instead of waiting.
@@ -111,7 +142,7 @@ fn read_events(source: &mut Source, pairs: &mut Pairs<'_, '_>) -> Result<Lines, 
             *ready = Some(parsed.map_err(|_| ReadError::new(0, "a thread of the reader panicked"))?);
         }
     })?;
-    blocks.end(lines)
+    blocks.end(events)
 }
 
 /// The blocks of a file.
@@ -135,11 +166,8 @@ impl Blocks<'_> {
     }
 
     /// The result for the file.
-    fn end(self, lines: Lines) -> Result<Lines, ReadError> {
-        match self.unreadable {
-            None => Ok(lines),
-            Some(e) => Err(ReadError { line: lines.count + 1, ..e }),
-        }
+    fn end(self, events: &Events) -> Result<(), ReadError> {
+        self.unreadable.map_or(Ok(()), |e| Err(ReadError { line: events.lines.count + 1, ..e }))
     }
 }
 

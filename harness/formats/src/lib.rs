@@ -21,6 +21,7 @@ mod edn;
 mod etcd_log;
 mod fastlin;
 mod fields;
+mod follow;
 mod interval;
 mod jepsen;
 mod jepsen_text;
@@ -43,6 +44,7 @@ mod txn;
 mod utf16;
 
 pub use cited::{event_at, events_between};
+pub use follow::{Follower, follow};
 pub use number::whole_numbers;
 pub use reader::{Profile, ReadOptions, Reader, Summary};
 pub use sink::Item;

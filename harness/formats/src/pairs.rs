@@ -64,11 +64,22 @@ impl Hasher for ByNumber {
     }
 }
 
+type Open = HashMap<u64, u32, BuildHasherDefault<ByNumber>>;
+
+fn running<'b>(open: &Open, begun: &'b [Begun]) -> Vec<Operation<'b>> {
+    let open = open.values().map(|&at| &begun[at as usize]);
+    let mut all: Vec<_> = open
+        .map(|Begun { invoke, call }| Operation { invoke, complete: None, call: *call, ret: Operation::OPEN })
+        .collect();
+    all.sort_by_key(|op| (op.call, op.invoke.index));
+    all
+}
+
 /// Pairs events, and remembers the open operations.
 pub(crate) struct Pairs<'s, 't> {
     sink: &'s mut Sink<'t>,
     /// The index in `begun` of each process's open operation.
-    open: HashMap<u64, u32, BuildHasherDefault<ByNumber>>,
+    open: Open,
     /// Operations that have begun. Those listed in `free` have ended.
     begun: Vec<Begun>,
     free: Vec<u32>,
@@ -232,14 +243,20 @@ impl<'s, 't> Pairs<'s, 't> {
         }
     }
 
+    /// The operations that have begun, but not ended, in this order.
+    pub(crate) fn running(&self) -> Vec<Operation<'_>> {
+        running(&self.open, &self.begun)
+    }
+
+    /// The latest time stamp so far.
+    pub(crate) fn time_ns_max(&self) -> u64 {
+        self.sink.counts.time_ns_max
+    }
+
     /// Passes on the operations that are still open. Returns a note on the clients' numbers, if they are not obvious.
     pub(crate) fn finish(mut self) -> Result<Option<String>, ReadError> {
         self.decide(Clock::File)?;
-        let mut open: Vec<&Begun> = self.open.values().map(|&at| &self.begun[at as usize]).collect();
-        open.sort_by_key(|begun| (begun.call, begun.invoke.index));
-        for Begun { invoke, call } in open {
-            self.sink.operation(&Operation { invoke, complete: None, call: *call, ret: Operation::OPEN });
-        }
+        running(&self.open, &self.begun).iter().for_each(|op| self.sink.operation(op));
         Ok(self.clients.note())
     }
 }

@@ -76,6 +76,22 @@ pub struct Summary {
     pub notes: Vec<String>,
 }
 
+impl Summary {
+    pub(crate) fn of(counts: Counts, Lines { truncated, notes, .. }: Lines) -> Self {
+        let Counts { events, ok, fail, info, time_ns_min, time_ns_max } = counts;
+        Summary {
+            events,
+            ok,
+            fail,
+            info,
+            time_ns_min: time_ns_min.unwrap_or_default(),
+            time_ns_max,
+            truncated,
+            notes,
+        }
+    }
+}
+
 /// A file whose format is known.
 pub struct Reader {
     source: Source,
@@ -160,9 +176,6 @@ impl Reader {
             Kind::Plume => awdit::read_plume(&mut source, &mut sink),
             Kind::Intervals(family) => interval::read(&mut source, &mut sink, family),
         }?;
-        let Counts { events, ok, fail, info, time_ns_min, time_ns_max } = sink.counts;
-        let time_ns_min = time_ns_min.unwrap_or_default();
-        let Lines { truncated, notes, .. } = lines;
-        Ok(Summary { events, ok, fail, info, time_ns_min, time_ns_max, truncated, notes })
+        Ok(Summary::of(sink.counts, lines))
     }
 }

@@ -37,6 +37,16 @@ pub(crate) struct Block {
 }
 
 impl Block {
+    pub(crate) fn of(buffer: Vec<u8>) -> Self {
+        Block { from: 0, to: buffer.len(), buffer }
+    }
+
+    /// Its memory, with only these bytes.
+    pub(crate) fn refilled(mut self, bytes: &[u8]) -> Vec<u8> {
+        bytes.clone_into(&mut self.buffer);
+        self.buffer
+    }
+
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.buffer[self.from..self.to]
     }
@@ -233,7 +243,7 @@ impl Source {
     }
 }
 
-fn unreadable(line: u64, error: &io::Error) -> ReadError {
+pub(crate) fn unreadable(line: u64, error: &io::Error) -> ReadError {
     ReadError::new(line, format!("cannot be read: {error}"))
 }
 

@@ -3,7 +3,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use ordeal_core::{Checker, Finding, History, Intake, Verdict};
+use ordeal_core::{Checker, EarlyAnomaly, Finding, History, Intake, Operation, Verdict};
 use ordeal_formats::Item;
 
 /// Runs every checker on a whole history.
@@ -43,6 +43,13 @@ impl<'c> Taker<'c> {
         if taken.is_err() {
             self.intake = None;
         }
+    }
+
+    pub(crate) fn catch_up(&mut self, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        let intake = self.intake.as_mut()?;
+        catch_unwind(AssertUnwindSafe(|| intake.catch_up(running)))
+            .inspect_err(|_| self.intake = None)
+            .ok()?
     }
 
     pub(crate) fn finish(self) -> Finding {

@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 
 use ordeal_checkers::format::{count, cut, seconds};
+use ordeal_checkers::series::Instants;
 use ordeal_core::{
     CLIENT_EXITED, Checker, Effect, Event, EventKind, Finding, HarnessEvent, Intake, Operation, Timeline,
     Verdict,
@@ -44,7 +45,7 @@ impl Checker for ClientExits {
 struct Observations {
     marks: Vec<Event>,
     /// When the successful operations of each node began. Clients that choose nodes themselves share the empty name.
-    successes_ns: Vec<(String, Vec<u64>)>,
+    successes_ns: Vec<(String, Instants)>,
     /// The running program of each client.
     programs: HashMap<u64, Program>,
     exits: Vec<Exit>,
@@ -81,7 +82,7 @@ impl Intake for Observations {
         let start = || Program { started_ns: from_ns, succeeded_ns: Vec::new() };
         let program = self.programs.entry(op.process()).or_insert_with(start);
         if end.kind == EventKind::Ok {
-            entry(&mut self.successes_ns, node).push(from_ns);
+            entry(&mut self.successes_ns, node).add(from_ns);
             // A client that chooses the node has a connection to each.
             if !node.is_empty() {
                 *entry(&mut program.succeeded_ns, op.f()) = from_ns;
@@ -108,14 +109,14 @@ impl Intake for Observations {
         if self.exits.is_empty() {
             return Finding::new(NAME, Verdict::Valid, "");
         }
-        self.successes_ns.iter_mut().for_each(|(_, times)| times.sort_unstable());
+        let successes_ns = std::mem::take(&mut self.successes_ns).into_iter();
+        let successes_ns: HashMap<_, _> = successes_ns.map(|(node, times)| (node, times.ranked())).collect();
         let (disturbances, nodes) = disturbances(&self.marks);
         let aftermath_ns = if nodes > 1 { AFTERMATH_NS } else { 0 };
         let is_explained = |exit: &&Exit| {
-            let successes = self.successes_ns.iter().find(|(node, _)| *node == exit.node);
-            let successes = successes.map_or(&[][..], |(_, times)| times);
+            let successes = successes_ns.get(&exit.node);
             disturbances.iter().any(|&(from_ns, to_ns)| {
-                let recovered_ns = successes.get(successes.partition_point(|time| *time <= to_ns));
+                let recovered_ns = successes.and_then(|times| times.from(to_ns.checked_add(1)?).next());
                 from_ns <= exit.at_ns && recovered_ns.is_none_or(|ns| exit.since_ns < ns + aftermath_ns)
             })
         };

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_checkers::format::count;
+use ordeal_checkers::series::Instants;
 use ordeal_core::{
     Checker, Condition, Event, EventKind, Finding, HarnessEvent, Intake, Judgement, Operation, Phase, Phases,
     Plan, RunEvent, Timeline, Verdict, Workload,
@@ -36,7 +37,12 @@ impl Checker for Coverage<'_> {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Observed { of: self, events: Vec::new(), writes_ns: Vec::new(), has_writes: false }))
+        Some(Box::new(Observed {
+            of: self,
+            events: Vec::new(),
+            writes_ns: Instants::default(),
+            has_writes: false,
+        }))
     }
 }
 
@@ -45,7 +51,7 @@ struct Observed<'a> {
     /// Those of the harness.
     events: Vec<Event>,
     /// When writes were acknowledged.
-    writes_ns: Vec<u64>,
+    writes_ns: Instants,
     has_writes: bool,
 }
 
@@ -53,7 +59,7 @@ impl Intake for Observed<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         if self.of.workload.is_write(op.f(), op.input()) {
             self.has_writes = true;
-            self.writes_ns.extend(op.complete.filter(|end| end.kind == EventKind::Ok).map(|end| end.time));
+            op.complete.filter(|end| end.kind == EventKind::Ok).inspect(|end| self.writes_ns.add(end.time));
         }
     }
 
@@ -70,7 +76,6 @@ impl Intake for Observed<'_> {
         }
         let restarts = restarts(&self.events);
         parts.push(count(restarts, "restart"));
-        self.writes_ns.sort_unstable();
         if let Some(Writes { during, after, in_service }) = self.writes() {
             let percent = (in_service * 100.0).round();
             parts.push(format!("{} acknowledged during faults, {after} after them", count(during, "write")));
@@ -98,10 +103,11 @@ struct Writes {
 
 impl Observed<'_> {
     /// `None` if the load has no writes, or has not ended.
-    fn writes(&self) -> Option<Writes> {
+    fn writes(&mut self) -> Option<Writes> {
         let Timeline { phases, faults, .. } = Timeline::of(&self.events);
         let (from_ns, to_ns) = load(&phases).filter(|_| self.has_writes)?;
-        let before = |time_ns: u64| self.writes_ns.partition_point(|&at_ns| at_ns < time_ns.min(to_ns));
+        let writes_ns = std::mem::take(&mut self.writes_ns).ranked();
+        let before = |time_ns: u64| writes_ns.below(time_ns.min(to_ns));
         let (mut during, mut counted_ns) = (0, 0);
         for fault in &faults {
             let begin_ns = fault.from_ns.max(counted_ns);
@@ -110,7 +116,7 @@ impl Observed<'_> {
         }
         let after = before(to_ns) - before(faults.first().map_or(to_ns, |first| first.from_ns)) - during;
         let (mut out_ns, mut last_ns) = (0, from_ns);
-        for &at_ns in self.writes_ns[before(from_ns)..before(to_ns)].iter().chain([&to_ns]) {
+        for at_ns in writes_ns.from(from_ns).take_while(|at_ns| *at_ns < to_ns).chain([to_ns]) {
             out_ns += Some(at_ns - last_ns).filter(|gap_ns| *gap_ns > self.of.gap_ns).unwrap_or(0);
             last_ns = at_ns;
         }

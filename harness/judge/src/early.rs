@@ -1,24 +1,28 @@
-//! Checks a run while it goes on, by reading its growing history. Any prefix of a history can be checked.
+//! Ends the load of a run at a violation. Any prefix of a history can be checked: by the checkers that follow the run
+//! (follow.rs) or, where they cannot tell, by reading all of it again from time to time.
 
+use std::collections::HashMap;
 use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{Anomaly, Phase};
 use ordeal_formats::{ReadError, Reader};
-use ordeal_runner::{Progress, RunConfig};
+use ordeal_runner::{Checked, Progress, RunConfig};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::run::{OPTIONS, violations_in};
 
-/// The least time between two checks. It is shorter for runs without final reads, because `shrink` has short loads.
+/// The least time between two readings of the history. It is shorter for runs without final reads, because `shrink` has short loads.
 const PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_SHORT: Duration = Duration::from_millis(400);
 /// Checking takes at most one part in this many of the time, because the system under test needs the machine.
 const SHARE: u32 = 4;
+/// An anomaly that later events may explain ends the load only if it stays for this long.
+const LASTING: Duration = Duration::from_millis(500);
 /// The interval at which the progress is read.
-const STEP: Duration = Duration::from_millis(10);
+const STEP: Duration = Duration::from_millis(20);
 
 /// The violations so far in a run that is still going on. It takes as long as checking the history does.
 ///
@@ -82,37 +86,58 @@ pub fn stop_at_violation(
     });
 }
 
-/// Checks the history at intervals of at least `least`, and returns whether it has ended the load.
+/// Watches the load, and returns whether it has ended it. `least`: the least time between two readings of the history.
 async fn watch_load(
     config: RunConfig,
     wanted: Vec<String>,
     least: Duration,
     report: impl Fn(Found<'_>),
 ) -> bool {
-    let (config, mut pause, mut has_reported) = (Arc::new(config), least, false);
+    let (config, mut has_reported) = (Arc::new(config), false);
+    let (mut next_reading, mut sightings) = (Instant::now() + least, Sightings::default());
     loop {
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(STEP).await;
         match config.progress.phase() {
             None | Some(Phase::Start) => continue,
             Some(Phase::WarmUp | Phase::Load) => {}
             Some(_) => return false,
         }
-        let (began, checked) = (Instant::now(), Arc::clone(&config));
-        // An error is reported when the whole history is checked at the end.
-        let found = tokio::task::spawn_blocking(move || violations_so_far(&checked).unwrap_or_default());
-        let found = found.await.unwrap_or_default();
-        if let Some(anomaly) =
-            found.iter().find(|anomaly| wanted.is_empty() || wanted.contains(&anomaly.name))
-        {
-            report(Found { anomaly: &anomaly.name, ends_load: true });
-            config.progress.end_load(&anomaly.name);
+        let found = match config.progress.checked() {
+            Some(checked) => sightings.lasting(checked),
+            None if Instant::now() < next_reading => continue,
+            None => {
+                let (began, checked) = (Instant::now(), Arc::clone(&config));
+                // An error is reported when the whole history is checked at the end.
+                let found =
+                    tokio::task::spawn_blocking(move || violations_so_far(&checked).unwrap_or_default());
+                let found = found.await.unwrap_or_default();
+                next_reading = Instant::now() + least.max(began.elapsed() * (SHARE - 1));
+                found.into_iter().map(|anomaly| anomaly.name).collect()
+            }
+        };
+        if let Some(anomaly) = found.iter().find(|name| wanted.is_empty() || wanted.contains(name)) {
+            report(Found { anomaly, ends_load: true });
+            config.progress.end_load(anomaly);
             return true;
         }
-        if let (Some(other), false) = (found.first(), has_reported) {
+        if let (Some(anomaly), false) = (found.first(), has_reported) {
             has_reported = true;
-            report(Found { anomaly: &other.name, ends_load: false });
+            report(Found { anomaly, ends_load: false });
         }
-        pause = least.max(began.elapsed() * (SHARE - 1));
+    }
+}
+
+/// Since when each anomaly has been there.
+#[derive(Default)]
+struct Sightings(HashMap<String, Instant>);
+
+impl Sightings {
+    /// The anomalies that are final, or have lasted.
+    fn lasting(&mut self, Checked { anomalies, .. }: Checked) -> Vec<String> {
+        self.0.retain(|name, _| anomalies.iter().any(|anomaly| anomaly.name == *name));
+        let mut has_lasted =
+            |name: &String| self.0.entry(name.clone()).or_insert_with(Instant::now).elapsed() >= LASTING;
+        anomalies.into_iter().filter(|it| it.is_final || has_lasted(&it.name)).map(|it| it.name).collect()
     }
 }
 

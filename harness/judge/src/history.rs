@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
+use std::ops::RangeTo;
 use std::path::Path;
 use std::time::Instant;
 
-use ordeal_core::{Checker, Event, Finding, History, Judgement, Totals};
+use ordeal_core::{Checker, EarlyAnomaly, Event, Finding, History, Judgement, Operation, Totals};
 use ordeal_formats::{Item, ReadError, ReadOptions, Reader, Summary, events_between};
 use ordeal_report::Operations;
 
@@ -50,9 +51,8 @@ pub(crate) fn judge_with(
     checkers: &[Box<dyn Checker + '_>],
     drawn: bool,
 ) -> Result<HistoryJudged, ReadError> {
-    let began = Instant::now();
-    let mut takers: Vec<Taker<'_>> = checkers.iter().filter_map(|checker| Taker::of(&**checker)).collect();
-    if takers.len() < checkers.len() {
+    let Some(mut streamed) = Streamed::start(checkers, drawn) else {
+        let began = Instant::now();
         let (history, summary) = reader.collect()?;
         let parse_ms = ms(began);
         let began = Instant::now();
@@ -60,21 +60,60 @@ pub(crate) fn judge_with(
         let judge_ms = ms(began);
         let operations = if drawn { Operations::of(&history) } else { Operations::default() };
         return Ok(judged(findings, summary, history, operations, [parse_ms, judge_ms]));
+    };
+    let summary = reader.read(&mut |item| streamed.take(item))?;
+    Ok(streamed.finish(summary))
+}
+
+/// Checks that get a history while it is read.
+pub(crate) struct Streamed<'c> {
+    takers: Vec<Taker<'c>>,
+    /// The events of the harness.
+    pub(crate) events: Vec<Event>,
+    /// `None` if there will be no report.
+    operations: Option<Operations>,
+    began: Instant,
+}
+
+impl<'c> Streamed<'c> {
+    /// `None` if a checker needs the whole history.
+    pub(crate) fn start(checkers: &'c [Box<dyn Checker + 'c>], drawn: bool) -> Option<Self> {
+        let takers = checkers.iter().map(|checker| Taker::of(&**checker)).collect::<Option<_>>()?;
+        Some(Streamed {
+            takers,
+            events: Vec::new(),
+            operations: drawn.then(Operations::default),
+            began: Instant::now(),
+        })
     }
-    let (mut events, mut operations) = (Vec::new(), Operations::default());
-    let summary = reader.read(&mut |item| {
-        takers.iter_mut().for_each(|taker| taker.take(item));
-        match item {
-            Item::Other(event) => events.push(event.clone()),
-            Item::Operation(op) if drawn => operations.take(op),
-            Item::Operation(_) => {}
+
+    #[inline]
+    pub(crate) fn take(&mut self, item: Item<'_>) {
+        self.takers.iter_mut().for_each(|taker| taker.take(item));
+        match (item, &mut self.operations) {
+            (Item::Other(event), _) => self.events.push(event.clone()),
+            (Item::Operation(op), Some(operations)) => operations.take(op),
+            (Item::Operation(_), None) => {}
         }
-    })?;
-    let parse_ms = ms(began);
-    let began = Instant::now();
-    let findings = takers.into_iter().map(Taker::finish).collect();
-    let history = History { events, truncated: summary.truncated.clone() };
-    Ok(judged(findings, summary, history, operations, [parse_ms, ms(began)]))
+    }
+
+    /// What these checkers have found so far; `None` if one cannot tell.
+    pub(crate) fn catch_up(
+        &mut self,
+        which: RangeTo<usize>,
+        running: &[Operation<'_>],
+    ) -> Option<Vec<EarlyAnomaly>> {
+        // All are asked, because that lets them forget.
+        let found: Vec<_> = self.takers[which].iter_mut().map(|taker| taker.catch_up(running)).collect();
+        Some(found.into_iter().collect::<Option<Vec<_>>>()?.concat())
+    }
+
+    pub(crate) fn finish(self, summary: Summary) -> HistoryJudged {
+        let (parse_ms, began) = (ms(self.began), Instant::now());
+        let findings = self.takers.into_iter().map(Taker::finish).collect();
+        let history = History { events: self.events, truncated: summary.truncated.clone() };
+        judged(findings, summary, history, self.operations.unwrap_or_default(), [parse_ms, ms(began)])
+    }
 }
 
 fn judged(

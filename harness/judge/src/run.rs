@@ -4,7 +4,8 @@
 use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, Recovery, UnknownOperations};
 use ordeal_core::{
-    Anomaly, Checker, Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, Verdict, Workload,
+    Anomaly, Checker, Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, Topology, Verdict,
+    Workload,
 };
 use ordeal_formats::{Format, ReadError, ReadOptions, Reader};
 use ordeal_report::{Judged, LogLine};
@@ -62,7 +63,19 @@ pub fn judge_run(
     reader: Reader,
     limits: &Limits,
 ) -> Result<RunJudged, ReadError> {
-    let (mut file, mut findings) = find(dir, &plan, workload, reader, limits)?;
+    let checkers = RunCheckers::of(dir, &plan, workload, &dir.topology(), limits);
+    let file = judge_with(reader, &checkers.all, true)?;
+    Ok(conclude(dir, plan, &checkers, file))
+}
+
+/// The verdict about a run whose history these checkers have read.
+pub(crate) fn conclude(
+    dir: &RunDir,
+    plan: Plan,
+    checkers: &RunCheckers<'_>,
+    mut file: HistoryJudged,
+) -> RunJudged {
+    let mut findings = findings(dir, &plan, checkers, &mut file);
     let end = judge_end(&file.history, &mut findings);
     findings.extend(end);
     findings.extend(end_state::finding(&file.history));
@@ -76,7 +89,7 @@ pub fn judge_run(
     stalls::excuse(&mut judgement, &file.history);
     ordeal_report::note_faults(&mut judgement, &file.history);
     let logs = logs::shown(dir, &judgement, &file.history);
-    Ok(RunJudged { plan, file, judgement, logs })
+    RunJudged { plan, file, judgement, logs }
 }
 
 /// The default limits of checkers. If the clocks of this process are faster, they have as much real time as ever.
@@ -105,47 +118,65 @@ pub(crate) fn violations_in(
     workload: &dyn Workload,
     reader: Reader,
 ) -> Result<Vec<Anomaly>, ReadError> {
-    let (_, findings) = find(dir, plan, workload, reader, &usual_limits())?;
+    let checkers = RunCheckers::of(dir, plan, workload, &dir.topology(), &usual_limits());
+    let findings = findings(dir, plan, &checkers, &mut judge_with(reader, &checkers.all, false)?);
     let violations = findings.into_iter().filter(|finding| finding.verdict == Verdict::Invalid);
     Ok(violations.flat_map(|finding| finding.anomalies).collect())
 }
 
-/// Runs the workload's checkers and the general ones (faults, outages, crashes, recovery, logs).
-fn find(
-    dir: &RunDir,
-    plan: &Plan,
-    workload: &dyn Workload,
-    reader: Reader,
-    limits: &Limits,
-) -> Result<(HistoryJudged, Vec<Finding>), ReadError> {
-    let mut checkers: Vec<Box<dyn Checker + '_>> = workload.checkers(&dir.topology().workload_plan(plan));
-    let of_answers = checkers.len();
-    checkers.extend(Availability::of(plan).map(|checker| Box::new(checker) as _));
-    checkers.extend(Messages::of(dir, plan, workload).map(|checker| Box::new(checker) as _));
-    let mut kinds = plan.all_fault_kinds();
-    if kinds.is_empty() {
-        // Faults were asked for but none could be used: this must not count as a run without faults.
-        kinds.extend(plan.faults_skipped.keys().cloned());
+/// The workload's checkers and the general ones (faults, outages, crashes, recovery).
+pub(crate) struct RunCheckers<'a> {
+    pub(crate) all: Vec<Box<dyn Checker + 'a>>,
+    /// How many at the beginning are the workload's, and how many need operations.
+    pub(crate) of_answers: usize,
+    of_operations: usize,
+    /// Whether a general one may find a violation in the operations.
+    pub(crate) judges_service: bool,
+}
+
+impl<'a> RunCheckers<'a> {
+    pub(crate) fn of(
+        dir: &RunDir,
+        plan: &Plan,
+        workload: &'a dyn Workload,
+        topology: &Topology,
+        limits: &Limits,
+    ) -> Self {
+        let mut checkers: Vec<Box<dyn Checker + 'a>> = workload.checkers(&topology.workload_plan(plan));
+        let of_answers = checkers.len();
+        checkers.extend(Availability::of(plan).map(|checker| Box::new(checker) as _));
+        checkers.extend(Messages::of(dir, plan, workload).map(|checker| Box::new(checker) as _));
+        let judges_service = checkers.len() > of_answers || plan.max_outage_ms.is_some();
+        let mut kinds = plan.all_fault_kinds();
+        if kinds.is_empty() {
+            // Faults were asked for but none could be used: this must not count as a run without faults.
+            kinds.extend(plan.faults_skipped.keys().cloned());
+        }
+        // A load that is a command records no client operations.
+        if plan.load_command().is_none() && (!kinds.is_empty() || plan.max_outage_ms.is_some()) {
+            let outage = Outage::new(plan.max_outage_ms).with_op_timeout_ms(plan.op_timeout_ms);
+            checkers.push(Box::new(outage.with_reads_where(|op| !workload.is_write(op.f(), op.input()))));
+        }
+        let of_operations = checkers.len();
+        if !kinds.is_empty() {
+            checkers.push(Box::new(Coverage::new(plan, workload)));
+        }
+        checkers.push(Box::new(Faults::new(kinds)));
+        checkers.push(Box::new(Crashes));
+        checkers.push(Box::new(Recovery));
+        checkers.push(Box::new(ClientExits));
+        checkers.iter_mut().for_each(|checker| checker.limit(limits));
+        let functions = workload.functions();
+        if !functions.is_empty() {
+            checkers.push(Box::new(UnknownOperations::new(functions)));
+        }
+        RunCheckers { all: checkers, of_answers, of_operations, judges_service }
     }
-    // A load that is a command records no client operations.
-    if plan.load_command().is_none() && (!kinds.is_empty() || plan.max_outage_ms.is_some()) {
-        let outage = Outage::new(plan.max_outage_ms).with_op_timeout_ms(plan.op_timeout_ms);
-        checkers.push(Box::new(outage.with_reads_where(|op| !workload.is_write(op.f(), op.input()))));
-    }
-    let of_operations = checkers.len();
-    if !kinds.is_empty() {
-        checkers.push(Box::new(Coverage::new(plan, workload)));
-    }
-    checkers.push(Box::new(Faults::new(kinds)));
-    checkers.push(Box::new(Crashes));
-    checkers.push(Box::new(Recovery));
-    checkers.push(Box::new(ClientExits));
-    checkers.iter_mut().for_each(|checker| checker.limit(limits));
-    let functions = workload.functions();
-    if !functions.is_empty() {
-        checkers.push(Box::new(UnknownOperations::new(functions)));
-    }
-    let mut file = judge_with(reader, &checkers, true)?;
+}
+
+/// Takes the findings of these checkers from a history, and adds those about the run's other files.
+fn findings(dir: &RunDir, plan: &Plan, checkers: &RunCheckers<'_>, file: &mut HistoryJudged) -> Vec<Finding> {
+    let &RunCheckers { of_answers, of_operations, .. } = checkers;
     let mut findings = std::mem::take(&mut file.findings);
     let has_operations = file.totals.ok + file.totals.fail + file.totals.info > 0;
     let session = session::finding(&file.history, has_operations);
@@ -165,7 +196,7 @@ fn find(
     let saved = ordeal_runner::checks::saved(plan, dir).into_iter();
     findings.extend(saved.filter(|finding| session.is_none() || finding.checker != Plan::LOAD));
     findings.extend(session);
-    Ok((file, findings))
+    findings
 }
 
 /// The finding about a run that did not reach its end; `None` if it did. `findings`: those of the checkers.

@@ -46,7 +46,7 @@ pub use error::{CallError, RunError};
 pub use live::{CommandOutput, Healed, Injected, LiveCluster, NodeState, NodeStatus, Summary};
 pub use load::answer;
 pub use logs::{LogTimes, log_lines};
-pub use progress::{Progress, Totals};
+pub use progress::{Checked, Progress, Totals};
 pub use recorder::{Journal, Recorder, RecorderError};
 pub use run::{run, run_on};
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{EventKind, InjectionId};
+use ordeal_core::{EarlyAnomaly, EventKind, InjectionId};
 use tokio::sync::watch;
 
 use crate::Phase;
@@ -22,6 +22,24 @@ pub struct Progress {
     waiting: Mutex<Option<String>>,
     /// The anomaly at which the load ends early.
     violation: watch::Sender<Option<String>>,
+    checked: Mutex<Option<Checked>>,
+}
+
+/// What the checkers know about a run in progress.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Checked {
+    /// The time in the history up to which they have checked it.
+    pub until_ns: u64,
+    /// What it shows so far.
+    pub anomalies: Vec<EarlyAnomaly>,
+}
+
+impl Checked {
+    /// From its fields.
+    pub fn new(until_ns: u64, anomalies: Vec<EarlyAnomaly>) -> Self {
+        Checked { until_ns, anomalies }
+    }
 }
 
 /// The phase that a run is in.
@@ -100,6 +118,16 @@ impl Progress {
 
     pub(crate) fn violation(&self) -> watch::Receiver<Option<String>> {
         self.violation.subscribe()
+    }
+
+    /// What the checkers know; `None` if they do not follow the run, or cannot tell.
+    pub fn checked(&self) -> Option<Checked> {
+        self.checked.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Changes [`Progress::checked`].
+    pub fn set_checked(&self, checked: Option<Checked>) {
+        *self.checked.lock().unwrap_or_else(PoisonError::into_inner) = checked;
     }
 
     /// The operations so far.

@@ -16,7 +16,7 @@ use ordeal_judge::{HistoryJudged, add_cited, judge_history};
 use ordeal_planner::workload_of_run;
 use ordeal_report::{Judged, Operations, plain, plain_json};
 use ordeal_runner::RunDir;
-use ordeal_workloads::custom;
+use ordeal_workloads::{Program, custom};
 use serde_json::{Value, json};
 
 use self::selection::{limits, refuse_unused_options};
@@ -46,23 +46,27 @@ fn judge_and_write(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Res
     if !is_input && let Err(e) = std::fs::metadata(&args.path) {
         return usage(format!("{}: {e}", args.path.display()));
     }
+    let program = program::of(args)?;
     let judgement = match !is_input && args.path.is_dir() {
-        true if RunDir::open(&args.path).plan().exists() => check_run(args, report)?,
+        true if RunDir::open(&args.path).plan().exists() => check_run(args, program, report)?,
         true => match store::history(&args.path)? {
             Some(history) => {
                 let history = selection::stored_file(args, history);
                 eprint(&format!("ordeal: checking {}", history.display()));
-                check_file(args, &history, report)?
+                check_file(args, &history, program, report)?
             }
-            None => check_run(args, report)?,
+            None => check_run(args, program, report)?,
         },
-        false => check_file(args, &args.path, report)?,
+        false => check_file(args, &args.path, program, report)?,
     };
     Ok(Exit::of(judgement.verdict, args.expect == Expect::Invalid))
 }
 
-fn check_run(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Result<Judgement> {
-    let model = program::of(args)?;
+fn check_run(
+    args: &CheckArgs,
+    model: Option<Program>,
+    report: Option<&ReportArgs>,
+) -> anyhow::Result<Judgement> {
     let named =
         (args.model.is_some() && model.is_none()) || args.workload.is_some() || !args.renamed.is_empty();
     if named || args.format.is_some() || args.independent {
@@ -110,13 +114,17 @@ fn check_run(args: &CheckArgs, report: Option<&ReportArgs>) -> anyhow::Result<Ju
     Ok(run.judgement)
 }
 
-fn check_file(args: &CheckArgs, path: &Path, report: Option<&ReportArgs>) -> anyhow::Result<Judgement> {
+fn check_file(
+    args: &CheckArgs,
+    path: &Path,
+    program: Option<Program>,
+    report: Option<&ReportArgs>,
+) -> anyhow::Result<Judgement> {
     let options = selection::read_options(args);
     signals::end_with("ordeal: interrupted before there was a verdict".to_owned())?;
     let input = Rereadable::new(path, options);
     let (reader, reading) = input.open()?;
     let profile = reader.profile();
-    let program = program::of(args)?;
     let is_built_in = program.is_none();
     let mut checkers = match program {
         Some(program) => selection::of_program(args, program)?,

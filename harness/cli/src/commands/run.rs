@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use anyhow::Context;
 use ordeal_control::{Endpoint, Server};
 use ordeal_core::{Verdict, scheduler_for};
-use ordeal_judge::{Found, SkipFinalReads};
+use ordeal_judge::{Following, Found, SkipFinalReads};
 use ordeal_planner::{FaultParser, Resolved};
 use ordeal_runner::{LiveCluster, Progress, RunConfig, RunError, sandbox};
 
@@ -77,8 +77,8 @@ fn inside(
         runtime.shutdown_background();
         return Ok(speed::TOO_SLOW);
     }
-    ran.with_context(|| recording.ended_early())?;
-    let judged = recording.judge(&runtime, |judged| {
+    let following = ran.with_context(|| recording.ended_early())?;
+    let judged = recording.judge(&runtime, resolved.workload, Some(following), |judged| {
         let shown = judged.judged(&recording.dir);
         print(&summaries::printed(&shown, args.json)?);
         summaries::write(&args.summaries, &shown, args.expect);
@@ -96,13 +96,13 @@ fn has_violation(config: &RunConfig) -> bool {
     found.iter().any(|anomaly| !ordeal_judge::is_time_bound(&anomaly.name))
 }
 
-/// Carries out the plan. A load command gets the control socket.
+/// Carries out the plan, and returns the check that has followed it. A load command gets the control socket.
 async fn follow_plan(
     mut config: RunConfig,
     endpoint: Option<Endpoint>,
     faults: Option<FaultParser>,
     args: &RunArgs,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Following> {
     if let Some(wanted) = &args.stop_at_violation {
         let skip = match args.skip_final_reads {
             None => SkipFinalReads::Never,
@@ -122,14 +122,17 @@ async fn follow_plan(
         );
     }
     let cluster = Arc::new(LiveCluster::create(config).await?);
+    let following = Following::start(cluster.config(), args.stop_at_violation.is_some());
     let _server =
         endpoint.map(|endpoint| Server::start(endpoint, Arc::clone(&cluster), faults, false)).transpose()?;
     let RunConfig { plan, dir, interrupt, .. } = cluster.config();
     match ordeal_runner::run_on(&cluster, &mut *scheduler_for(plan)).await {
         // The verdict names the cause and its remedy.
-        Err(RunError::NoContact(_)) if ordeal_judge::has_misaddressed_messages(dir, plan) => return Ok(()),
+        Err(RunError::NoContact(_)) if ordeal_judge::has_misaddressed_messages(dir, plan) => {
+            return Ok(following);
+        }
         ran => _ = ran?,
     }
     ordeal_runner::checks::run_finished(plan, dir, interrupt).await;
-    Ok(())
+    Ok(following)
 }

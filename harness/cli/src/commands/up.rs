@@ -72,7 +72,7 @@ fn inside(
         let end = ordeal_control::drive(&server, &owner, started).await;
         Ok((server, end))
     })?;
-    let judged = recording.judge(&runtime, |judged| {
+    let judged = recording.judge(&runtime, Arc::clone(&resolved.workload), None, |judged| {
         if !args.serve {
             print(&summaries::printed(&judged.judged(&recording.dir), false)?);
         }
