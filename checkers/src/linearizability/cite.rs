@@ -49,11 +49,11 @@ impl Citations {
     pub(super) fn cite(&mut self, op: &Operation<'_>) -> Cite {
         let node = op.node().map_or(0, |node| self.node(node));
         let process = op.process();
-        let next = self.clients.len() as u32;
-        let client = *self.numbers.entry((process, node)).or_insert(next);
-        if client == next {
+        let client = self.numbers.get(&(process, node)).copied().unwrap_or_else(|| {
+            self.numbers.insert((process, node), self.clients.len() as u32);
             self.clients.push((process, node));
-        }
+            self.clients.len() as u32 - 1
+        });
         let invoked = op.index();
         let completed = match op.complete.map(|e| e.index) {
             None => NEVER,
@@ -144,6 +144,9 @@ impl Cite {
     }
 }
 
+/// How far back a new call is moved at once.
+const NEARBY: usize = 512;
+
 /// The calls of one object, each with its citation.
 #[derive(Debug)]
 pub(super) struct Calls<C> {
@@ -158,9 +161,12 @@ impl<C> Default for Calls<C> {
 }
 
 impl<C> Calls<C> {
+    /// Adds a call. Most come almost in the order of their starts, and are sorted in while their neighbours are in the
+    /// cache.
     pub(super) fn push(&mut self, call: Timed<C>, cite: Cite) {
-        self.timed.push(call);
-        self.cites.push(cite);
+        let later = self.timed.iter().rev().take(NEARBY).take_while(|other| other.start > call.start).count();
+        self.cites.insert(self.timed.len() - later, cite);
+        self.timed.insert(self.timed.len() - later, call);
     }
 
     pub(super) fn append(&mut self, others: &mut Calls<C>) {

@@ -105,6 +105,7 @@ pub(crate) fn items(value: &Value) -> Option<&[Value]> {
 }
 
 impl From<&Value> for Atom {
+    #[inline]
     fn from(value: &Value) -> Self {
         match (value, value.as_i64()) {
             (Value::Null, _) => Atom::NULL,

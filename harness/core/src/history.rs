@@ -81,41 +81,49 @@ impl<'h> Operation<'h> {
     pub const OPEN: u64 = u64::MAX;
 
     /// The number of the client.
+    #[inline]
     pub fn process(&self) -> u64 {
         self.invoke.process.client().unwrap_or(u64::MAX)
     }
 
     /// The node that served it, if that is known. A client that routes its own requests tells it with the completion.
+    #[inline]
     pub fn node(&self) -> Option<&'h str> {
         self.invoke.node.as_deref().or_else(|| self.complete?.node.as_deref())
     }
 
     /// How it ended: `Ok`, `Fail`, or `Info` if the outcome is unknown or the history ends first.
+    #[inline]
     pub fn kind(&self) -> EventKind {
         self.complete.map_or(EventKind::Info, |e| e.kind)
     }
 
     /// The function.
+    #[inline]
     pub fn f(&self) -> &'h str {
         &self.invoke.f
     }
 
     /// The object that it works on.
+    #[inline]
     pub fn key(&self) -> Option<&'h Key> {
         self.invoke.key.as_ref()
     }
 
     /// The argument.
+    #[inline]
     pub fn input(&self) -> &'h Value {
         &self.invoke.value
     }
 
     /// The result of an operation that ended `ok`.
+    #[inline]
     pub fn output(&self) -> Option<&'h Value> {
         self.complete.filter(|e| e.kind == EventKind::Ok).map(|e| &e.value)
     }
 
     /// The index of its invocation, which identifies the operation in verdicts.
+    #[inline]
     pub fn index(&self) -> u64 {
         self.invoke.index
     }

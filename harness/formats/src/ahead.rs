@@ -12,25 +12,25 @@ use crate::conventions::Conventions;
 use crate::json::Why;
 use crate::lines::{Lines, excerpt};
 use crate::names::Names;
-use crate::pairs::Pairs;
+use crate::pairs::{Pairs, nothing};
+use crate::quick::{Packed, Unpacked};
 use crate::sink::Sink;
 use crate::source::{Block, Source, unreadable};
 use crate::{ReadError, ours, quick};
 
 /// The most threads, and how many blocks each has at a time.
 const THREADS_MAX: usize = 3;
-const BLOCKS_EACH: usize = 2;
+const BLOCKS_EACH: usize = 6;
 
 /// A block and its parsed events. The memory is reused.
 #[derive(Default)]
 struct Parsed {
     block: Block,
-    /// Events, each with whether it is marked as final, and its line number counted from 0. Only the first `count` are
-    /// of this block. The others are left from an earlier one, and are freed by the thread that made them, because that
-    /// is much faster.
-    events: Vec<(Event, bool, u32)>,
-    count: usize,
-    lines: u64,
+    /// One for each line; `None` if it is not as Ordeal writes it.
+    packed: Vec<Option<Packed>>,
+    unpacked: Vec<Unpacked>,
+    /// The events of those other lines, each with whether it is marked as final; `None` for a blank line.
+    others: Vec<Option<(Event, bool)>>,
     /// The error of the first line that is not an event, which ends the block, and whether the line has a newline.
     bad: Option<(Why, bool)>,
     /// The beginning of that line.
@@ -45,29 +45,36 @@ pub(crate) struct Events {
     conventions: Conventions,
     names: Names,
     /// Memory to reuse.
-    spare: Vec<(Event, bool, u32)>,
+    spare: Parsed,
 }
 
 impl Events {
     /// Parses and passes on the next block, and returns it.
     pub(crate) fn take_block(&mut self, block: Block, pairs: &mut Pairs<'_, '_>) -> Result<Block, ReadError> {
-        let unparsed = Parsed { block, events: std::mem::take(&mut self.spare), ..Parsed::default() };
-        let mut parsed = parse_block(unparsed, &mut self.names);
+        let mut parsed = parse_block(Parsed { block, ..std::mem::take(&mut self.spare) }, &mut self.names);
         self.take(&mut parsed, pairs)?;
-        self.spare = parsed.events;
-        Ok(parsed.block)
+        self.spare = parsed;
+        Ok(std::mem::take(&mut self.spare.block))
     }
 
     fn take(&mut self, parsed: &mut Parsed, pairs: &mut Pairs<'_, '_>) -> Result<(), ReadError> {
         let Events { lines, conventions, .. } = self;
-        let first = lines.count + 1;
-        for (event, is_final, line) in &mut parsed.events[..parsed.count] {
-            let line = first + u64::from(*line);
+        let (mut unpacked, mut others, event) =
+            (parsed.unpacked.iter_mut(), parsed.others.drain(..), &mut nothing());
+        for packed in &parsed.packed {
+            lines.count += 1;
+            let (line, mut is_final) = (lines.count, false);
+            if let Some(packed) = packed {
+                packed.unpack(event, &mut unpacked);
+            } else {
+                let Some(other) = others.next().flatten() else { continue };
+                (*event, is_final) = other;
+            }
             pairs.clients.number(&mut event.process, event.kind).map_err(|why| ReadError::new(line, why))?;
-            conventions.apply(event, *is_final, pairs).map_err(|why| ReadError::new(line, why))?;
+            conventions.apply(event, is_final, pairs).map_err(|why| ReadError::new(line, why))?;
             pairs.event(event, line)?;
         }
-        lines.count += parsed.lines;
+        lines.count += u64::from(parsed.bad.is_some());
         match parsed.bad.take() {
             Some((why, true)) => return Err(ReadError::new(lines.count, why)),
             Some((_, false)) => lines.truncated = Some(std::mem::take(&mut parsed.text)),
@@ -154,15 +161,15 @@ struct Blocks<'s> {
 
 impl Blocks<'_> {
     /// The next block, in the memory of an old one.
-    fn next(&mut self, used: Parsed) -> Option<Parsed> {
+    fn next(&mut self, mut used: Parsed) -> Option<Parsed> {
         if self.unreadable.is_some() {
             return None;
         }
-        let block = self.source.block(used.block).unwrap_or_else(|e| {
+        let block = self.source.block(std::mem::take(&mut used.block)).unwrap_or_else(|e| {
             self.unreadable = Some(e);
             None
         });
-        block.map(|block| Parsed { block, events: used.events, ..Parsed::default() })
+        block.map(|block| Parsed { block, ..used })
     }
 
     /// The result for the file.
@@ -195,36 +202,27 @@ impl Worker {
 }
 
 fn parse_block(mut parsed: Parsed, names: &mut Names) -> Parsed {
-    let Parsed { block, events, count, lines, bad, text } = &mut parsed;
-    let bytes = block.bytes();
-    let mut add = |(event, is_final), line: u64| {
-        let event = (event, is_final, line as u32 - 1);
-        match events.get_mut(*count) {
-            Some(place) => *place = event,
-            None => events.push(event),
+    let Parsed { block, packed, unpacked, others, bad, text } = &mut parsed;
+    packed.clear();
+    unpacked.clear();
+    let mut bytes = block.bytes();
+    while !bytes.is_empty() {
+        if let Some((event, length)) = quick::event(bytes, names, unpacked) {
+            packed.push(Some(event));
+            bytes = &bytes[length..];
+            continue;
         }
-        *count += 1;
-    };
-    let mut from = 0;
-    while from < bytes.len() {
-        let (to, whole) = match memchr::memchr(b'\n', &bytes[from..]) {
-            Some(length) => (from + length, true),
-            None => (bytes.len(), false),
-        };
-        let line = &bytes[from..to];
-        *lines += 1;
-        let event =
-            quick::event(line, names).map_or_else(|| parse_line(line), |event| Ok(Some((event, false))));
-        match event {
-            Ok(Some(event)) => add(event, *lines),
-            Ok(None) => {}
+        let end = memchr::memchr(b'\n', bytes);
+        let line = &bytes[..end.unwrap_or(bytes.len())];
+        match parse_line(line) {
+            Ok(event) => others.push(event),
             Err(why) => {
-                *bad = Some((why, whole));
-                *text = excerpt(&String::from_utf8_lossy(line));
+                (*bad, *text) = (Some((why, end.is_some())), excerpt(&String::from_utf8_lossy(line)));
                 break;
             }
         }
-        from = to + 1;
+        packed.push(None);
+        bytes = bytes.get(line.len() + 1..).unwrap_or_default();
     }
     parsed
 }

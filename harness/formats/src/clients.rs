@@ -26,13 +26,25 @@ impl Clients {
     ///
     /// # Errors
     /// If a named process completes an operation that it never invoked.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn number(&mut self, process: &mut Process, kind: EventKind) -> Result<(), String> {
+        match process {
+            Process::Client(number) if self.taken.is_empty() => self.note_numbered(*number),
+            _ => return self.number_among_names(process, kind),
+        }
+        Ok(())
+    }
+
+    fn note_numbered(&mut self, number: u64) {
+        self.numbered_end = self.numbered_end.max(number.saturating_add(1));
+    }
+
+    fn number_among_names(&mut self, process: &mut Process, kind: EventKind) -> Result<(), String> {
         match process {
             Process::Client(number) if self.taken.contains(number) => {
                 *number = self.number_of(&number.to_string());
             }
-            Process::Client(number) => self.numbered_end = self.numbered_end.max(number.saturating_add(1)),
+            Process::Client(number) => self.note_numbered(*number),
             Process::Named(name) if name == NEMESIS => {}
             Process::Named(name) if kind == EventKind::Invoke || self.numbers.contains_key(&**name) => {
                 *process = Process::Client(self.number_of(name));

@@ -21,13 +21,22 @@ pub(crate) struct Conventions {
 
 impl Conventions {
     /// Rewrites an event before it is paired. Its `f` is empty if the file has none.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn apply(
         &mut self,
         event: &mut Event,
         is_final: bool,
         pairs: &mut Pairs<'_, '_>,
     ) -> Result<(), Why> {
+        let is_usual = !(is_final
+            || self.is_final
+            || self.has_transactions
+            || event.f.is_empty()
+            || event.value.is_array());
+        if is_usual { Ok(()) } else { self.rewrite(event, is_final, pairs) }
+    }
+
+    fn rewrite(&mut self, event: &mut Event, is_final: bool, pairs: &mut Pairs<'_, '_>) -> Result<(), Why> {
         let Some(client) = event.process.client() else { return Ok(()) };
         if event.kind == EventKind::Invoke {
             if is_final != std::mem::replace(&mut self.is_final, is_final) {

@@ -113,7 +113,10 @@ mod tests {
                 }
             }
             let Ok(line) = std::str::from_utf8(&line) else { continue };
-            if let Some(quick) = quick::event(line.as_bytes(), &mut names) {
+            let mut others = Vec::new();
+            if let Some((packed, _)) = quick::event(format!("{line}\n").as_bytes(), &mut names, &mut others) {
+                let mut quick = crate::pairs::nothing();
+                packed.unpack(&mut quick, &mut others.iter_mut());
                 assert_eq!(Ok((quick, false)), parse(line), "{line}");
                 quickly += 1;
             }

@@ -24,7 +24,12 @@ enum Clock {
 
 /// Moves an event out, leaving an empty one.
 fn take(event: &mut Event) -> Event {
-    let nothing = Event {
+    std::mem::replace(event, nothing())
+}
+
+/// An empty event.
+pub(crate) fn nothing() -> Event {
+    Event {
         index: 0,
         time: 0,
         process: Process::Client(0),
@@ -34,8 +39,7 @@ fn take(event: &mut Event) -> Event {
         key: None,
         node: None,
         error: None,
-    };
-    std::mem::replace(event, nothing)
+    }
 }
 
 /// An operation that has begun.
@@ -64,10 +68,43 @@ impl Hasher for ByNumber {
     }
 }
 
-type Open = HashMap<u64, u32, BuildHasherDefault<ByNumber>>;
+/// A place in [`Pairs::begun`] for some processes. Most have small numbers.
+#[derive(Default)]
+struct Open {
+    small: Vec<Option<u32>>,
+    large: HashMap<u64, u32, BuildHasherDefault<ByNumber>>,
+}
+
+impl Open {
+    const SMALL: u64 = 1 << 12;
+
+    fn get(&self, process: u64) -> Option<u32> {
+        self.small.get(process as usize).map_or_else(|| self.large.get(&process).copied(), |place| *place)
+    }
+
+    /// Returns the place that the process had before.
+    #[inline(always)]
+    fn replace(&mut self, process: u64, place: Option<u32>) -> Option<u32> {
+        match self.small.get_mut(process as usize) {
+            Some(known) => std::mem::replace(known, place),
+            None => self.replace_unusual(process, place),
+        }
+    }
+
+    fn replace_unusual(&mut self, process: u64, place: Option<u32>) -> Option<u32> {
+        match place {
+            _ if process < Open::SMALL => {
+                self.small.resize(process as usize + 1, None);
+                self.replace(process, place)
+            }
+            Some(place) => self.large.insert(process, place),
+            None => self.large.remove(&process),
+        }
+    }
+}
 
 fn running<'b>(open: &Open, begun: &'b [Begun]) -> Vec<Operation<'b>> {
-    let open = open.values().map(|&at| &begun[at as usize]);
+    let open = open.small.iter().flatten().chain(open.large.values()).map(|&at| &begun[at as usize]);
     let mut all: Vec<_> = open
         .map(|Begun { invoke, call }| Operation { invoke, complete: None, call: *call, ret: Operation::OPEN })
         .collect();
@@ -96,7 +133,7 @@ impl<'s, 't> Pairs<'s, 't> {
     pub(crate) fn in_file_order(sink: &'s mut Sink<'t>) -> Self {
         Pairs {
             sink,
-            open: HashMap::default(),
+            open: Open::default(),
             begun: Vec::new(),
             free: Vec::new(),
             indices: Indices::default(),
@@ -121,7 +158,7 @@ impl<'s, 't> Pairs<'s, 't> {
             let (last, _) = waiting.iter().rfind(|(event, _)| event.process.client() == Some(process))?;
             return (last.kind == EventKind::Invoke).then_some(last);
         }
-        self.open.get(&process).map(|&at| &self.begun[at as usize].invoke)
+        self.open.get(process).map(|at| &self.begun[at as usize].invoke)
     }
 
     /// Passes on an event that is not in the file, but follows from it.
@@ -130,12 +167,14 @@ impl<'s, 't> Pairs<'s, 't> {
     }
 
     /// Takes the next event of the file, whose client has its number. The event is undefined afterwards.
+    #[inline(always)]
     pub(crate) fn event(&mut self, event: &mut Event, line: u64) -> Result<(), ReadError> {
         self.event_before(event, line, None)
     }
 
     /// Like [`Pairs::event`], for an event that happened before the one with the number `before`. That number only
     /// matters if the order of the file counts.
+    #[inline(always)]
     pub(crate) fn event_before(
         &mut self,
         event: &mut Event,
@@ -190,13 +229,14 @@ impl<'s, 't> Pairs<'s, 't> {
         if begins {
             return self.begin(process, event, position, line);
         }
-        let Some(at) = self.open.remove(&process) else {
+        let Some(at) = self.open.replace(process, None) else {
             let why = format!("{} completed an operation it never invoked", self.clients.name(process));
             return Err(ReadError::new(line, why));
         };
         self.free.push(at);
         let Begun { invoke, call } = &self.begun[at as usize];
-        if event.f != invoke.f {
+        // Stored names are the same in memory.
+        if !std::ptr::eq(&*event.f, &*invoke.f) && event.f != invoke.f {
             let who = self.clients.name(process);
             let why = format!("{who} invoked `{}` and completed `{}`", invoke.f, event.f);
             return Err(ReadError::new(line, why));
@@ -219,7 +259,7 @@ impl<'s, 't> Pairs<'s, 't> {
     fn begin(&mut self, process: u64, event: &mut Event, call: u64, line: u64) -> Result<(), ReadError> {
         let at = match self.free.pop() {
             Some(at) => {
-                // The old event is swapped into the caller's place, to be freed by the thread that allocated it.
+                // The caller may use the memory of the old event again.
                 let begun = &mut self.begun[at as usize];
                 std::mem::swap(&mut begun.invoke, event);
                 begun.call = call;
@@ -230,7 +270,7 @@ impl<'s, 't> Pairs<'s, 't> {
                 self.begun.len() as u32 - 1
             }
         };
-        match self.open.insert(process, at) {
+        match self.open.replace(process, Some(at)) {
             None => Ok(()),
             Some(still) => {
                 let still = self.begun[still as usize].invoke.index;

@@ -1,24 +1,86 @@
 //! A fast parser for lines exactly as Ordeal writes them: fields in order, without white space.
+//!
+//! One thread parses, and another uses the event. What passes between their caches decides the speed, so the result is
+//! a [`Packed`] event, a third of the size of an [`Event`].
+
+use std::borrow::Cow;
 
 use ordeal_core::{Event, EventKind, Key, Process};
 use serde_json::Value;
 
 use crate::json::Json;
-use crate::names::Names;
+use crate::names::{Name, Names};
 
 /// Numbers with more digits may not fit a machine word.
 const DIGITS_MAX: usize = 18;
+/// No number that this parser reads is so large.
+const NULL: u64 = u64::MAX;
 
-/// The event of a line. `None` says nothing about the line: the JSON parser decides.
-#[inline]
-pub(crate) fn event(line: &[u8], names: &mut Names) -> Option<Event> {
-    let rest = &mut Rest(line);
+/// An event without the parts that need memory of their own.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Packed {
+    index: u64,
+    time: u64,
+    /// The value, or both of a pair.
+    numbers: [u64; 2],
+    key: u64,
+    f: Name,
+    node: Option<Name>,
+    process: u32,
+    kind: EventKind,
+    is_pair: bool,
+    has_rest: bool,
+}
+
+/// The other parts of an event.
+#[derive(Debug, Default)]
+pub(crate) struct Unpacked {
+    value: Option<Value>,
+    key: Option<Key>,
+    error: Option<String>,
+}
+
+impl Packed {
+    /// Overwrites an event. `others`: what the parser has added for this line and the later ones.
+    #[inline(always)]
+    pub(crate) fn unpack<'o>(&self, event: &mut Event, others: &mut impl Iterator<Item = &'o mut Unpacked>) {
+        (event.index, event.time, event.kind) = (self.index, self.time, self.kind);
+        event.process = Process::Client(self.process.into());
+        (event.f, event.node) = (Cow::Borrowed(*self.f), self.node.map(|node| Cow::Borrowed(*node)));
+        (event.key, event.error) = ((self.key != NULL).then_some(Key::Int(self.key as i64)), None);
+        let value = |number: u64| if number == NULL { Value::Null } else { Value::from(number) };
+        match &mut event.value {
+            Value::Array(pair) if self.is_pair && pair.len() == 2 => {
+                (pair[0], pair[1]) = (value(self.numbers[0]), value(self.numbers[1]));
+            }
+            old if self.is_pair => *old = Value::Array(self.numbers.map(value).into()),
+            // This saves a call to drop it.
+            old @ (Value::Null | Value::Number(_)) => {
+                std::mem::forget(std::mem::replace(old, value(self.numbers[0])))
+            }
+            old => *old = value(self.numbers[0]),
+        }
+        if let Some(rest) = self.has_rest.then(|| others.next()).flatten() {
+            event.error = rest.error.take();
+            event.key = rest.key.take().or(event.key.take());
+            if let Some(value) = rest.value.take() {
+                event.value = value;
+            }
+        }
+    }
+}
+
+/// The event of the line at the start of `bytes`, and the length of that line with its newline. `None` says nothing about
+/// the line: the JSON parser decides.
+#[inline(always)]
+pub(crate) fn event(bytes: &[u8], names: &mut Names, others: &mut Vec<Unpacked>) -> Option<(Packed, usize)> {
+    let rest = &mut Rest(bytes);
     rest.skip(br#"{"index":"#)?;
     let index = rest.number()?;
     rest.skip(br#","time":"#)?;
     let time = rest.number()?;
     rest.skip(br#","process":"#)?;
-    let process = Process::Client(rest.number()?);
+    let process = rest.number()?.try_into().ok()?;
     let kind = if rest.skip(br#","type":"invoke","f":""#).is_some() {
         EventKind::Invoke
     } else if rest.skip(br#","type":"ok","f":""#).is_some() {
@@ -29,23 +91,17 @@ pub(crate) fn event(line: &[u8], names: &mut Names) -> Option<Event> {
         rest.skip(br#","type":"info","f":""#)?;
         EventKind::Info
     };
-    let f = names.get(rest.text()?)?;
+    let f = rest.name(names)?;
     rest.skip(br#","value":"#)?;
-    let value = rest.value()?;
-    let key = match rest.skip(br#","key":"#) {
-        None => None,
-        Some(()) if rest.skip(b"\"").is_some() => Some(Key::Text(owned(rest.text()?)?)),
-        Some(()) => Some(Key::Int(rest.number()? as i64)),
-    };
-    let node = match rest.skip(br#","node":""#) {
-        None => None,
-        Some(()) => Some(names.get(rest.text()?)?),
-    };
-    let error = match rest.skip(br#","error":""#) {
-        None => None,
-        Some(()) => Some(owned(rest.text()?)?),
-    };
-    (rest.0 == b"}").then_some(Event { index, time, process, kind, f, value, key, node, error })
+    let (numbers, key, node) = ([NULL; 2], NULL, None);
+    let mut packed =
+        Packed { index, time, numbers, key, f, node, process, kind, is_pair: false, has_rest: false };
+    let before = *rest;
+    if rest.numbers(&mut packed).is_none() || rest.end(&mut packed, names, None).is_none() {
+        *rest = before;
+        others.push(rest.unusual(&mut packed, names)?);
+    }
+    Some((packed, bytes.len() - rest.0.len()))
 }
 
 fn owned(text: &[u8]) -> Option<String> {
@@ -55,8 +111,10 @@ fn owned(text: &[u8]) -> Option<String> {
 /// Eight zeros as text, and masks for eight bytes at a time.
 const ZEROS: u64 = 0x3030_3030_3030_3030;
 const ABOVE_NINE: u64 = 0x7676_7676_7676_7676;
+const QUOTES: u64 = 0x2222_2222_2222_2222;
+const ONES: u64 = 0x0101_0101_0101_0101;
 const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
-const POWERS: [u64; 9] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
+const POWERS: [u64; 8] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000];
 
 /// The number made of eight digits, the first of which is in the lowest byte.
 #[inline(always)]
@@ -67,7 +125,22 @@ fn eight_digits(digits: u64) -> u64 {
     fours.wrapping_mul(10_000).wrapping_add(fours >> 32) & 0xffff_ffff
 }
 
-/// The unread rest of a line.
+/// How many of these bytes, less '0', are digits before the first that is not.
+#[inline(always)]
+fn digits_in(word: u64) -> usize {
+    // The high bit of each byte above 9, and of some bytes after the first such one.
+    ((word.wrapping_add(ABOVE_NINE) | word) & HIGH_BITS).trailing_zeros() as usize / 8
+}
+
+/// The number made of the first 1 to 7 digits.
+#[inline(always)]
+fn leading(word: u64, count: usize) -> u64 {
+    // Moves them to the end, after zeros.
+    eight_digits(word << (64 - 8 * count))
+}
+
+/// The unread rest of a line, and the lines after it.
+#[derive(Clone, Copy)]
 struct Rest<'l>(&'l [u8]);
 
 impl<'l> Rest<'l> {
@@ -81,32 +154,33 @@ impl<'l> Rest<'l> {
     #[inline(always)]
     fn number(&mut self) -> Option<u64> {
         let begin = self.0;
-        let (mut number, mut digits) = (0_u64, 0);
-        // Eight bytes at a time: count the digits, then convert them.
-        while let Some(eight) = self.0.first_chunk::<8>() {
-            let word = u64::from_le_bytes(*eight) ^ ZEROS;
-            // The high bit of each byte above 9, and of some bytes after the first such one.
-            let others = (word.wrapping_add(ABOVE_NINE) | word) & HIGH_BITS;
-            let count = others.trailing_zeros() as usize / 8;
-            if count > 0 {
-                // Moves the digits to the end, after zeros.
-                number =
-                    number.wrapping_mul(POWERS[count]).wrapping_add(eight_digits(word << (64 - 8 * count)));
-                digits += count;
-                self.0 = &self.0[count..];
-            }
-            if count < 8 || digits > DIGITS_MAX {
-                break;
-            }
+        // Most numbers have one or two words of digits.
+        if let Some(sixteen) = begin.first_chunk::<16>() {
+            let both = u128::from_le_bytes(*sixteen);
+            let (first, second) = (both as u64 ^ ZEROS, (both >> 64) as u64 ^ ZEROS);
+            let (number, count) = match (digits_in(first), digits_in(second)) {
+                (0, _) => return None,
+                (count @ 1..8, _) => (leading(first, count), count),
+                (_, 0) => (eight_digits(first), 8),
+                (_, count @ 1..8) => {
+                    (eight_digits(first) * POWERS[count] + leading(second, count), 8 + count)
+                }
+                _ => return self.any_number(),
+            };
+            self.0 = &begin[count..];
+            return (begin[0] != b'0' || count == 1).then_some(number);
         }
-        // At the end of the line there are fewer than eight.
-        while let [digit @ b'0'..=b'9', more @ ..] = self.0 {
-            number = number.wrapping_mul(10).wrapping_add(u64::from(digit - b'0'));
-            digits += 1;
-            self.0 = more;
-        }
-        let plain = (1..=DIGITS_MAX).contains(&digits) && (begin[0] != b'0' || digits == 1);
-        plain.then_some(number)
+        self.any_number()
+    }
+
+    /// The same, for long numbers and at the end of a block.
+    #[cold]
+    fn any_number(&mut self) -> Option<u64> {
+        let digits = self.0.iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let (number, rest) = self.0.split_at(digits);
+        let is_plain = (1..=DIGITS_MAX).contains(&digits) && (number[0] != b'0' || digits == 1);
+        self.0 = rest;
+        is_plain.then(|| number.iter().fold(0, |number, digit| 10 * number + u64::from(digit - b'0')))
     }
 
     /// Reads text up to its closing quotation mark, if it has no escapes.
@@ -122,42 +196,80 @@ impl<'l> Rest<'l> {
         (*end == b'"').then_some(text)
     }
 
+    /// Reads a name up to its closing quotation mark.
     #[inline(always)]
-    fn value(&mut self) -> Option<Value> {
-        match self.0.first()? {
-            b'n' => self.skip(b"null").map(|()| Value::Null),
-            b'0'..=b'9' => {
-                let number = self.number()?;
-                // If the number continues, it is not an integer.
-                (!matches!(self.0.first(), Some(b'.' | b'e' | b'E'))).then(|| (number as i64).into())
-            }
-            b'[' => self.pair().or_else(|| self.other_value()),
-            _ => self.other_value(),
+    fn name(&mut self, names: &mut Names) -> Option<Name> {
+        // Most names are short: one word holds such a name with its quotation mark.
+        let word = u64::from_le_bytes(*self.0.first_chunk::<8>().unwrap_or(&[0; 8]));
+        let quotes = word ^ QUOTES;
+        let length = (quotes.wrapping_sub(ONES) & !quotes & HIGH_BITS).trailing_zeros() as usize / 8;
+        if length == 8 {
+            return names.get(self.text()?);
         }
-    }
-
-    /// Reads an array of two integers or nulls, as many workloads have them. Reads nothing if there is anything else.
-    fn pair(&mut self) -> Option<Value> {
-        let mut rest = Rest(self.0);
-        let mut number = |before: &[u8; 1]| {
-            rest.skip(before)?;
-            match rest.0.first()? {
-                b'n' => rest.skip(b"null").map(|()| Value::Null),
-                _ => rest.number().map(|number| (number as i64).into()),
-            }
+        let word = word & (u64::MAX >> (56 - 8 * length));
+        let name = match names.short(word) {
+            Some(name) => name,
+            None => names.learn(word, { *self }.text()?)?,
         };
-        let pair = vec![number(b"[")?, number(b",")?];
-        rest.skip(b"]")?;
-        self.0 = rest.0;
-        Some(Value::Array(pair))
+        self.0 = &self.0[length + 1..];
+        Some(name)
     }
 
-    fn other_value(&mut self) -> Option<Value> {
-        let text = std::str::from_utf8(self.0).ok()?;
-        let mut json = Json::new(text);
-        let value = json.value(0).ok()?;
-        self.0 = &self.0[json.position()..];
-        Some(value)
+    #[inline(always)]
+    fn number_or_null(&mut self) -> Option<u64> {
+        if self.skip(b"null").is_some() { Some(NULL) } else { self.number() }
+    }
+
+    /// Reads a value that is an integer, null, or an array of two of these, as many workloads have them.
+    #[inline(always)]
+    fn numbers(&mut self, packed: &mut Packed) -> Option<()> {
+        packed.is_pair = self.skip(b"[").is_some();
+        packed.numbers[0] = self.number_or_null()?;
+        if packed.is_pair {
+            self.skip(b",")?;
+            packed.numbers[1] = self.number_or_null()?;
+            self.skip(b"]")?;
+        }
+        Some(())
+    }
+
+    /// Reads all after the value. Without `unpacked`, the key must be a number, and there must be no error.
+    #[inline(always)]
+    fn end(
+        &mut self,
+        packed: &mut Packed,
+        names: &mut Names,
+        mut unpacked: Option<&mut Unpacked>,
+    ) -> Option<()> {
+        match self.skip(br#","key":"#) {
+            None => {}
+            Some(()) if self.skip(b"\"").is_some() => {
+                unpacked.as_mut()?.key = Some(Key::Text(owned(self.text()?)?))
+            }
+            Some(()) => packed.key = self.number()?,
+        }
+        if self.skip(br#","node":""#).is_some() {
+            packed.node = Some(self.name(names)?);
+        }
+        if self.skip(br#","error":""#).is_some() {
+            unpacked?.error = Some(owned(self.text()?)?);
+        }
+        self.skip(b"}\n")
+    }
+
+    /// Reads a value of any kind, and all after it.
+    #[inline(never)]
+    fn unusual(&mut self, packed: &mut Packed, names: &mut Names) -> Option<Unpacked> {
+        let (mut unpacked, before) = (Unpacked::default(), *self);
+        // If a number continues, it is not an integer.
+        if self.numbers(packed).is_none() || !matches!(self.0.first(), Some(b',' | b'}')) {
+            let line = &before.0[..memchr::memchr(b'\n', before.0)?];
+            let mut json = Json::new(std::str::from_utf8(line).ok()?);
+            (unpacked.value, packed.is_pair) = (Some(json.value(0).ok()?), false);
+            self.0 = &before.0[json.position()..];
+        }
+        packed.has_rest = true;
+        self.end(packed, names, Some(&mut unpacked)).map(|()| unpacked)
     }
 }
 
@@ -169,7 +281,7 @@ mod tests {
     fn numbers_of_every_length_are_read() {
         let digits = "123456789012345678901";
         for length in 1..digits.len() {
-            for behind in [",\"key\":", "}       ", "e5,     ", "/       ", ":       "] {
+            for behind in [",\"key\":", "}       ", "e5,     ", "/                ", ":                "] {
                 let text = format!("{}{behind}", &digits[..length]);
                 let mut rest = Rest(text.as_bytes());
                 let expected = digits[..length].parse().ok().filter(|_| length <= DIGITS_MAX);
@@ -177,20 +289,36 @@ mod tests {
                 assert!(expected.is_none() || rest.0 == behind.as_bytes(), "{text}");
             }
         }
-        for no_number in ["01      ", "-1      ", "\"1\"     ", "\u{e9}1     ", ""] {
+        for no_number in [
+            "01      ",
+            "01                ",
+            "-1                ",
+            "-1      ",
+            "\"1\"     ",
+            "\u{e9}1     ",
+            "",
+        ] {
             assert_eq!(Rest(no_number.as_bytes()).number(), None, "{no_number}");
         }
-        for (text, left) in [("[1,2],", 1), ("[null,30],", 1), ("[1,2,3]", 7), ("[1]", 3), ("[1.5,2]", 7)] {
-            let mut rest = Rest(text.as_bytes());
-            let pair = rest.pair();
-            assert_eq!(pair.is_some(), left == 1, "{text}");
-            assert!(
-                pair.is_none_or(
-                    |pair| pair == serde_json::from_str::<Value>(&text[..text.len() - 1]).unwrap()
-                )
-            );
-            assert_eq!(rest.0.len(), left, "{text}");
-        }
         assert_eq!((Rest(b"0,\"key\":").number(), Rest(b"17").number()), (Some(0), Some(17)));
+    }
+
+    #[test]
+    fn every_part_of_an_earlier_event_is_overwritten() {
+        let values =
+            ["[1,2]", "[null,30]", "7", "[1,2,3]", "null", "[1]", "[1.5,2]", "\"a\"", "2.5", "[4,5]"];
+        let ends = ["", r#","key":3,"node":"n1""#, r#","key":"k","node":"a-long-name","error":"no""#];
+        let (mut names, mut read) = (Names::default(), crate::pairs::nothing());
+        for (value, end) in
+            ends.iter().flat_map(|end| values.map(|value| (value, end))).cycle().step_by(7).take(30)
+        {
+            let line =
+                format!(r#"{{"index":1,"time":2,"process":3,"type":"ok","f":"cas","value":{value}{end}}}"#);
+            let mut others = Vec::new();
+            let (packed, length) =
+                event(format!("{line}\nmore").as_bytes(), &mut names, &mut others).unwrap();
+            packed.unpack(&mut read, &mut others.iter_mut());
+            assert_eq!((&read, length), (&serde_json::from_str::<Event>(&line).unwrap(), line.len() + 1));
+        }
     }
 }

@@ -117,7 +117,7 @@ impl Follower for Run<'_> {
         let checked = found.map(|found| Checked::new(until_ns, [found, self.others()].concat()));
         self.config.progress.set_checked(checked);
         if is_at_end {
-            std::thread::park_timeout(PAUSE * ordeal_core::speed::factor().min(2));
+            std::thread::park_timeout(ordeal_core::speed::in_real_time(PAUSE));
         }
     }
 }

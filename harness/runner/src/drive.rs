@@ -7,6 +7,7 @@ mod locks;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     Aim, Cluster, Decision, Fault, FaultStep, HarnessEvent, Lock, Observation, Order, RunEvent, Scheduler,
     Trigger, names,
@@ -122,7 +123,7 @@ impl Driver {
             if !self.progress.faults().is_empty() {
                 tokio::time::sleep(AIM_INTERVAL).await;
             } else if self.cluster.primaries().await.is_some() {
-                tokio::time::sleep(WATCH_INTERVAL.max(begun.elapsed() * WATCH_SHARE)).await;
+                tokio::time::sleep(in_real_time(WATCH_INTERVAL).max(begun.elapsed() * WATCH_SHARE)).await;
             } else {
                 return;
             }

@@ -238,7 +238,7 @@ fn write_all(
             return Ok(index);
         }
         if !busy {
-            std::thread::sleep(LOOK);
+            std::thread::sleep(in_real_time(LOOK));
         }
     }
 }

@@ -156,7 +156,7 @@ impl LocalCluster {
         loop {
             match tokio::time::timeout(timeout, target.ready(&self.spec.nodes[node])).await {
                 Ok(true) => return node,
-                Ok(false) => tokio::time::sleep(READY_POLL).await,
+                Ok(false) => tokio::time::sleep(in_real_time(READY_POLL)).await,
                 Err(_) => timeout *= TIMEOUT_GROWTH,
             }
         }
