@@ -6,7 +6,8 @@
 //!   Only a read that began after that can certainly miss it;
 //! - is *lost* if a read certainly misses it and every read that shows it had ended before. It is also lost if the
 //!   read that began last certainly misses it, and either is a final read, or no read that overlaps it is complete: then
-//!   something is lost whichever of them came last. Replicas may still lag in the phase `settle`;
+//!   something is lost whichever of them came last. Replicas may still lag in the phase `settle`, and in a run
+//!   that has ended before its final reads;
 //! - is *stale* if a read certainly misses it, but one that shows it ended later: it became *stable* when the last such
 //!   miss began. Other elements are stable at once;
 //! - was *never read* if no read shows it and none began after it was known.
@@ -49,6 +50,11 @@ impl SetFull {
     /// Checks sets with these function names; `read` returns all elements.
     pub fn new(add: impl Into<Cow<'static, str>>, read: impl Into<Cow<'static, str>>) -> Self {
         SetFull { add: add.into(), read: read.into(), linearizable: false }
+    }
+
+    /// Whether an element that no later read shows is lost. In a run, replicas may lag until the final reads.
+    fn proves_loss(&self, phases: &Phases) -> bool {
+        self.linearizable || phases.began(Phase::Start).is_none() || phases.began(Phase::FinalReads).is_some()
     }
 
     /// Whether a read that certainly misses an element is a violation even if a later one shows it.
@@ -124,7 +130,11 @@ impl Streaming for SetFull {
             let adds = running.iter().filter(|op| op.f() == self.add && op.key() == key.as_ref());
             let adds = adds.map(|op| (Atom::from(op.input()), work.who.remember(op)));
             let mut found = by_key.of(key.as_ref()).catch_up(adds);
-            found.retain(|wrong| *wrong != Wrong::Stale || self.linearizable);
+            found.retain(|wrong| match wrong {
+                Wrong::Stale => self.linearizable,
+                Wrong::Lost => self.proves_loss(&work.phases),
+                _ => true,
+            });
             match found.is_empty() {
                 true => flaws.remove(&key),
                 false => flaws.insert(key, found),
@@ -156,6 +166,8 @@ struct Total {
     acknowledged: usize,
     stable: usize,
     never_read: usize,
+    /// Elements that are lost or late.
+    missing: usize,
     violations: Violations,
     unread: Vec<String>,
     /// Whether the history has time stamps.
@@ -189,6 +201,7 @@ impl Total {
                         .extend(is_measured.then(|| missed.began_ns.saturating_sub(known.ended_ns())));
                     found.entry(Wrong::Stale).or_default().push(at as u32);
                 }
+                Fate::Lost { .. } if !checker.proves_loss(phases) => self.missing += 1,
                 Fate::Lost { known, last, .. } => {
                     let last_ns = last.map_or(0, |last| last.began_ns);
                     self.lost_ns.push(last_ns.saturating_sub(known.ended_ns()));
@@ -224,6 +237,12 @@ impl Total {
             format!("{} acknowledged, {}", count(self.acknowledged, "element"), count(self.reads, "read"));
         let (verdict, summary) = if !self.violations.is_empty() {
             (Verdict::Invalid, format!("{} ({checked})", self.violations.summary()))
+        } else if self.missing > 0 {
+            let missing = count(self.missing, "element");
+            (
+                Verdict::Unknown,
+                format!("the last reads miss {missing}, and no final read tells lost from late ({checked})"),
+            )
         } else if self.reads == 0 {
             (Verdict::Vacuous, "no read succeeded".to_owned())
         } else if !self.unread.is_empty() {

@@ -101,9 +101,13 @@ fn forget<M: Model>(
     let early = &order[..order.len().saturating_sub(MARGIN)];
     // A running call may still fail.
     let early = &early[..early.iter().position(|&at| at >= ended.timed.len()).unwrap_or(early.len())];
+    // Only what overlaps the old anchor or follows it is still known.
+    let earliest = past.as_ref().map_or(0, |past| past.anchor.start);
     let is_anchor = |&at: &usize| {
         let call = &ended.timed[at];
-        call.end < since && model.resumable().is_some_and(|model| model.reveals(&call.call, &ended.timed))
+        call.start >= earliest
+            && call.end < since
+            && model.resumable().is_some_and(|model| model.reveals(&call.call, &ended.timed))
     };
     let Some(last) = early.iter().rposition(is_anchor).filter(|last| *last >= MARGIN) else { return };
     let forgotten = || early[..=last].iter().map(|&at| &ended.timed[at]);

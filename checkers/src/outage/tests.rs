@@ -237,3 +237,27 @@ fn injected_latency_excuses_what_it_forces_and_no_more() {
     assert_eq!([verdict(down(), 600), verdict(down(), 100)], [Verdict::Valid, Verdict::Invalid]);
     assert_eq!(verdict(out(3, 3_000, 9_000), 600), Verdict::Invalid, "it lasts long after the healing");
 }
+
+#[test]
+fn a_long_history_is_thinned_out_and_has_the_same_outages() {
+    // Each operation of a short history becomes 50 of different clients.
+    let mut events = Vec::new();
+    for event in out(2, 8_000, 9_500).events {
+        let Process::Client(node) = event.process else {
+            events.push(event);
+            continue;
+        };
+        events
+            .extend((0..50).map(|copy| Event { process: Process::Client(node + 3 * copy), ..event.clone() }));
+    }
+    (0..).zip(&mut events).for_each(|(index, event)| event.index = index);
+    let history = History { events, truncated: None };
+    let mut log = AvailabilityLog::new(Outage::new(None), &|_| false);
+    history.operations().unwrap().iter().for_each(|op| log.take(op));
+    assert!(log.operations.len() < 101_000, "of 150,000: {}", log.operations.len());
+    let [thinned, exact] =
+        [None, Some(60_000)].map(|limit_ms| Outage::new(limit_ms).check(&history).measurements);
+    let longest_ms = [&thinned, &exact].map(|of| of["longest_ms"].as_f64().unwrap());
+    assert!(longest_ms[1] == 1_500.0 && (longest_ms[0] - longest_ms[1]).abs() <= 100.0, "{longest_ms:?}");
+    assert_eq!(thinned["outside_faults"], exact["outside_faults"]);
+}

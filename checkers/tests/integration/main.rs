@@ -7,6 +7,7 @@ extern crate ordeal_testing;
 
 mod brute_force;
 mod faults;
+mod following;
 mod fuzz;
 mod golden;
 mod judges;

@@ -44,6 +44,7 @@ class Search:
     def folder(self) -> Path:
         """A blind search is the same for all bugs of a deployment, so they share one folder."""
         words = [self.release.name, self.bug.target, self.bug.workload, *self.bug.settings]
+        words += [f"speed {self.options.speed}"] if self.options.speed > 1 else []
         return Path(self.options.out, f"seed-{self.options.seed}", re.sub(r"[^\w.]+", "-", " ".join(words)))
 
     def runs(self) -> list[Run]:
@@ -72,6 +73,7 @@ class Search:
         arguments = self.release.install(self.options.packages)
         command = [self.options.ordeal, "search", self.bug.workload, "--target", self.bug.target]
         command += ["--budget", f"{self.options.budget}s", "--seed", str(self.options.seed)]
+        command += ["--speed", str(self.options.speed)] if self.options.speed > 1 else []
         command += ["--out", str(self.folder), "--no-shrink", "--", *arguments, *self.bug.settings]
         log = Path(f"{self.folder}.log")
         log.parent.mkdir(parents=True, exist_ok=True)
@@ -145,6 +147,7 @@ def parse(arguments: list[str]) -> list[Search]:
     add("--controls", action="store_true", help="search the fixed or unaffected releases instead")
     add("--seed", type=int, default=1, help="the seed of each search (default: 1)")
     add("--budget", type=seconds, default="10m", help="the duration of each search (default: 10m)")
+    add("--speed", type=int, default=1, help="how many times as fast time runs (default: 1)")
     add("--ordeal", default="ordeal", metavar="PATH", help="the program (default: the one in PATH)")
     add("--packages", type=absolute, default=BUILD / "real-bugs/packages", metavar="DIR", help="for the releases")
     add("--out", type=absolute, default=BUILD / "real-bugs", metavar="DIR", help="for the searches")

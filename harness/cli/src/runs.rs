@@ -142,8 +142,14 @@ async fn carry_out_all<C: Campaign>(campaign: &mut C, jobs: Option<u16>) -> anyh
                 let out = ended.context("a task panicked")??;
                 let Some(place) = running.iter().position(|run| run.out == out) else { continue };
                 let run = running.swap_remove(place);
-                let was_lowered = run.speed.is_some_and(|speed| pace.observe(speed, &out));
-                if jobs.is_none() && (was_lowered || ran::has_stalled(&out)) {
+                let was_lowered = run.speed.is_some_and(|speed| pace::was_lowered(speed, &out));
+                // Fewer runs at a time are tried first.
+                if let Some(speed) = run.speed.filter(|_| jobs.is_some() || limit <= cores()) {
+                    pace.observe(speed, was_lowered);
+                }
+                // In a faster run, a stall is a much shorter time, and harms no verdict.
+                let is_overloaded = if run.speed > Some(1) { was_lowered } else { ran::has_stalled(&out) };
+                if jobs.is_none() && is_overloaded {
                     governor.stalled();
                 }
                 if run.wanted {

@@ -65,3 +65,59 @@ pub fn follow(mut file: impl Read, follower: &mut impl Follower) -> Result<Summa
     let lines = events.finish(pairs)?;
     Ok(Summary::of(sink.counts, lines))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+
+    const HISTORY: &str = r#"{"index":0,"time":1,"process":0,"type":"invoke","f":"write","value":1}
+{"index":1,"time":2,"process":1,"type":"invoke","f":"read","value":null}
+{"index":2,"time":3,"process":0,"type":"ok","f":"write","value":1}
+{"index":3,"time":4,"process":1,"type":"ok","#;
+
+    /// Writes a few more bytes at each pause.
+    struct Writer {
+        file: std::fs::File,
+        left: &'static [u8],
+        seen: Vec<String>,
+    }
+
+    impl Follower for Writer {
+        fn take(&mut self, item: Item<'_>) {
+            let Item::Operation(op) = item else { return };
+            self.seen.push(format!("took {}", op.f()));
+        }
+
+        fn is_complete(&self) -> bool {
+            self.left.is_empty()
+        }
+
+        fn pause(&mut self, running: &[Operation<'_>], time_ns: u64, _is_at_end: bool) {
+            self.seen
+                .push(format!("{:?} at {time_ns}", running.iter().map(Operation::f).collect::<Vec<_>>()));
+            let (next, left) = self.left.split_at(self.left.len().min(7));
+            self.file.write_all(next).unwrap();
+            self.left = left;
+        }
+    }
+
+    #[test]
+    fn only_whole_lines_are_passed_on_while_a_file_grows() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut writer = Writer { file: file.reopen().unwrap(), left: HISTORY.as_bytes(), seen: Vec::new() };
+        let summary = follow(file.reopen().unwrap(), &mut writer).unwrap();
+        writer.seen.dedup();
+        let expected = [
+            "[] at 0",
+            "[] at 1",
+            r#"["write", "read"] at 2"#,
+            "took write",
+            r#"["read"] at 3"#,
+            "took read",
+        ];
+        assert_eq!(writer.seen, expected);
+        assert!((summary.ok, summary.info) == (1, 1) && summary.truncated.is_some());
+    }
+}

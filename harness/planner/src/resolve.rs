@@ -320,8 +320,8 @@ fn check_speed(plan: &Plan, request: &RunRequest) -> Result<(), PlanError> {
     let limit = match () {
         () if plan.speed() == 1 => return Ok(()),
         () if request.is_session => return invalid("a cluster that you drive yourself runs at normal speed"),
-        () if plan.max_outage_ms.is_some() => "--max-outage",
-        () if plan.promise.contains_key(ordeal_judge::AVAILABILITY.name) => "--availability",
+        () if request.max_outage.is_some() => "--max-outage",
+        () if request.availability.is_some() => "--availability",
         () => return Ok(()),
     };
     invalid(format!(

@@ -92,7 +92,9 @@ pub(crate) async fn aim(
 /// The selected nodes if one of them writes files; otherwise, as many others that do.
 fn choose(selected: Vec<usize>, last_writes: &[Option<SystemTime>]) -> Vec<usize> {
     let Some(&newest) = last_writes.iter().flatten().max() else { return selected };
-    let writes = |node: &usize| last_writes[*node].is_some_and(|last| last + IDLE >= newest);
+    // File times are not faster in a faster run.
+    let idle = IDLE / ordeal_core::speed::factor();
+    let writes = |node: &usize| last_writes[*node].is_some_and(|last| last + idle >= newest);
     let writing: Vec<usize> = (0..last_writes.len()).filter(writes).collect();
     match selected.iter().any(|node| writing.contains(node)) {
         true => selected,

@@ -8,7 +8,7 @@ use ordeal_runner::RunDir;
 use crate::exit::eprint;
 use crate::resolve::read_plan;
 
-/// Fewer runs in a row may have met a busy moment, or too many parallel runs.
+/// Fewer runs in a row may have met a busy moment.
 const LOWERED_IN_A_ROW: u32 = 3;
 
 /// The highest speed that the machine keeps up with, as far as is known.
@@ -24,11 +24,9 @@ impl Pace {
         self.limit.map_or(wanted, |limit| limit.min(wanted))
     }
 
-    /// Learns from a run that has begun with this speed. Returns whether it had to lower it.
-    pub(super) fn observe(&mut self, begun: u32, run: &Path) -> bool {
-        let plan = (begun > 1).then(|| read_plan(&RunDir::open(run).plan()).ok()).flatten();
-        let Some(ended) = plan.map(|plan| plan.speed()) else { return false };
-        self.lowered = if ended < begun { self.lowered + 1 } else { 0 };
+    /// Learns from a run that has begun with this speed.
+    pub(super) fn observe(&mut self, begun: u32, was_lowered: bool) {
+        self.lowered = if was_lowered { self.lowered + 1 } else { 0 };
         let lower = crate::speed::lowered(begun);
         if self.lowered >= LOWERED_IN_A_ROW && lower < self.limit(begun) {
             eprint(&format!(
@@ -36,6 +34,10 @@ impl Pace {
             ));
             (self.limit, self.lowered) = (Some(lower), 0);
         }
-        ended < begun
     }
+}
+
+/// Whether a run that has begun with this speed has ended with a lower one.
+pub(super) fn was_lowered(begun: u32, run: &Path) -> bool {
+    begun > 1 && read_plan(&RunDir::open(run).plan()).is_ok_and(|plan| plan.speed() < begun)
 }

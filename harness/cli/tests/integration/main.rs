@@ -24,6 +24,7 @@ mod record;
 mod roles;
 mod sentences;
 mod sessions;
+mod speed;
 mod stack;
 mod systems;
 mod tidy;

@@ -103,7 +103,6 @@ impl Session {
                     Err(Errno::ESRCH) => return Ok(()),
                     Err(e) => return Err(e.into()),
                 },
-                Ok(None) if matches!(state_of(tid), None | Some('Z' | 'X')) => return Ok(()),
                 Ok(None) => {
                     return Err(Trouble::Failed(format!(
                         "its thread {tid} did not stop within {STOP_TIMEOUT:?}"

@@ -137,6 +137,51 @@ pub(super) fn wait(tid: i32, deadline: Instant) -> Result<Option<Stop>, Trouble>
         if Instant::now() >= deadline {
             return Ok(None);
         }
-        if start.elapsed() < SPIN { std::thread::yield_now() } else { std::thread::sleep(POLL) }
+        match start.elapsed() < SPIN {
+            true => std::thread::yield_now(),
+            false if is_exiting(tid) => return Err(Trouble::Gone),
+            false => std::thread::sleep(POLL),
+        }
+    }
+}
+
+/// Whether a thread has begun to exit. The end of a process, or of the first one of a PID namespace, is only reported
+/// after the tracer has waited for all its other threads and processes.
+fn is_exiting(tid: i32) -> bool {
+    const PF_EXITING: u64 = 4;
+    let stat = std::fs::read(format!("/proc/{tid}/stat")).unwrap_or_default();
+    let stat = String::from_utf8_lossy(&stat);
+    let flags =
+        stat.rsplit_once(')').and_then(|(_, fields)| fields.split_whitespace().nth(6)?.parse::<u64>().ok());
+    flags.is_some_and(|flags| flags & PF_EXITING != 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    #[test]
+    fn a_killed_process_is_gone_before_its_other_threads_are_waited_for() {
+        ordeal_testing::need_program("python3", "python3");
+        let script = "import threading, time; threading.Thread(target=time.sleep, args=[600]).start(); print(flush=True)";
+        let mut child = Command::new("python3").args(["-c", script]).stdout(Stdio::piped()).spawn().unwrap();
+        child.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+        let pid = child.id() as i32;
+        let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap();
+        let tids: Vec<i32> =
+            tasks.map(|task| task.unwrap().file_name().to_str().unwrap().parse().unwrap()).collect();
+        let is_traced = tids.iter().all(|&tid| trace(Request::Seize, tid, 0).is_ok());
+        child.kill().unwrap();
+        let ends =
+            tids.iter().map(|&tid| wait(tid, Instant::now() + Duration::from_secs(30))).collect::<Vec<_>>();
+        if !is_traced {
+            ordeal_testing::skip("this machine does not permit ptrace");
+        }
+        assert_eq!(ends, [Err(Trouble::Gone), Err(Trouble::Gone)]);
+        // A thread that was still exiting is waited for when this one ends.
+        _ = child.try_wait();
     }
 }
