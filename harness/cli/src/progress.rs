@@ -200,7 +200,7 @@ fn live_line(progress: &Progress, rate: &mut Rate, room: usize) -> String {
 
 /// How far the history is checked, if the checkers follow the run.
 fn checked(progress: &Progress) -> String {
-    let checked = progress.checked().filter(|checked| checked.until_ns > 0);
+    let checked = progress.checked().filter(|checked| checked.until_ns >= 1_000_000_000);
     checked.map_or_else(String::new, |checked| format!("; checked to {} s", checked.until_ns / 1_000_000_000))
 }
 

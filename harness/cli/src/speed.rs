@@ -20,9 +20,9 @@ pub(crate) const TOO_SLOW: u8 = 75;
 const BEAT: Duration = Duration::from_millis(50);
 /// The machine does not keep up if, over at least this much of the load, the timer is on average this late.
 const OBSERVED: Duration = Duration::from_secs(8);
-const LATE: Duration = Duration::from_millis(20);
-/// A single stall counts for no more than this.
-const LATE_MAX: Duration = Duration::from_millis(250);
+const LATE: Duration = Duration::from_millis(30);
+/// A single delay counts for no more than this: a burst of work, such as the start of a node, happens at any speed.
+const LATE_MAX: Duration = Duration::from_millis(100);
 
 /// Makes time faster for this process and all that it starts. The tracer returns the exit code once they have ended.
 pub(crate) fn enter(factor: u32) -> anyhow::Result<Option<i32>> {
@@ -63,13 +63,22 @@ pub(crate) fn interrupt_if_late(config: &mut RunConfig, is_late: &Arc<AtomicBool
     });
 }
 
+/// Returns if timers are late in the first half of the load. After that, finishing is quicker than starting again.
 async fn until_late(progress: &Progress) {
     let mut lateness = Lateness::default();
-    while !lateness.is_too_high() {
+    loop {
         let began = Instant::now();
         tokio::time::sleep(BEAT).await;
-        if matches!(progress.phase(), Some(Phase::WarmUp | Phase::Load)) && !progress.is_load_over() {
-            lateness.add(began.elapsed().saturating_sub(BEAT));
+        let Some((so_far, planned)) = progress.elapsed().filter(|_| progress.phase() == Some(Phase::Load))
+        else {
+            continue;
+        };
+        lateness.add(began.elapsed().saturating_sub(BEAT));
+        if progress.is_load_over() || so_far > (planned / 2).max(2 * OBSERVED) {
+            return std::future::pending().await;
+        }
+        if so_far >= OBSERVED && lateness.is_too_high() {
+            return;
         }
     }
 }
@@ -86,7 +95,7 @@ impl Lateness {
     }
 
     fn is_too_high(&self) -> bool {
-        BEAT * self.beats + self.total >= OBSERVED && self.total >= LATE * self.beats
+        self.total >= LATE * self.beats
     }
 }
 
@@ -96,16 +105,14 @@ mod tests {
 
     #[test]
     fn lasting_lateness_is_too_high_but_one_stall_is_not() {
-        let is_ever_too_high = |late_ms: fn(u32) -> u64| {
+        let is_too_high = |late_ms: fn(u32) -> u64| {
             let mut lateness = Lateness::default();
-            (0..1_000).any(|beat| {
-                lateness.add(Duration::from_millis(late_ms(beat)));
-                lateness.is_too_high()
-            })
+            (0..100).for_each(|beat| lateness.add(Duration::from_millis(late_ms(beat))));
+            lateness.is_too_high()
         };
-        assert!(is_ever_too_high(|_| 25));
-        assert!(!is_ever_too_high(|_| 15));
-        assert!(!is_ever_too_high(|beat| if beat == 3 { 60_000 } else { 2 }));
+        assert!(is_too_high(|_| 35));
+        assert!(!is_too_high(|_| 25));
+        assert!(!is_too_high(|beat| if beat == 3 { 60_000 } else { 2 }));
     }
 
     #[test]

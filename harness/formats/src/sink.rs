@@ -89,7 +89,7 @@ impl Indices {
     ///
     /// # Errors
     /// If it appeared before.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn insert(&mut self, index: u64, line: u64) -> Result<(), ReadError> {
         match &mut self.newest {
             // No other range starts right after this one, or the two would be one.

@@ -13,6 +13,7 @@ use ordeal_formats::{Follower, Item};
 use ordeal_runner::{Checked, RunConfig};
 
 use crate::history::{HistoryJudged, Streamed};
+use crate::maelstrom::Messages;
 use crate::run::{RunCheckers, RunJudged, conclude, usual_limits};
 use crate::{assertions, panics};
 
@@ -70,6 +71,8 @@ fn follow(config: &RunConfig, is_complete: &AtomicBool, with_others: bool) -> Op
     let summary = ordeal_formats::follow(File::open(dir.history()).ok()?, &mut follower).ok()?;
     let file: HistoryJudged = follower.streamed.finish(summary);
     let is_whole = !file.findings.iter().any(|finding| finding.measurements.contains_key(FORGOTTEN));
+    // The messages of Maelstrom's nodes are only counted at their end.
+    let is_whole = is_whole && Messages::of(dir, plan, &**workload).is_none();
     is_whole.then(|| conclude(dir, plan.clone(), &checkers, file))
 }
 

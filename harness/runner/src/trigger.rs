@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{Cluster, Lines, Trigger, names};
 use tokio::sync::watch;
 
@@ -107,7 +108,7 @@ pub(crate) async fn other_primary(cluster: &Handle, nodes: &[usize]) -> bool {
 
 /// Waits after a query for the primary that began then.
 async fn pause_after(begun: Instant) {
-    tokio::time::sleep((begun.elapsed() * (ASK_SHARE - 1)).clamp(ASK, ASK_MAX)).await;
+    tokio::time::sleep((begun.elapsed() * (ASK_SHARE - 1)).clamp(ASK, in_real_time(ASK_MAX))).await;
 }
 
 /// Follows the logs until a new line contains the text, and returns the node that logged it.

@@ -60,8 +60,11 @@ while grep -q speed plan.json; do kill -STOP $1; sleep 0.3; kill -CONT $1; sleep
 fn a_run_starts_again_with_a_lower_speed_if_the_machine_does_not_keep_up() {
     let system = folder(&[("stall.sh", STALL)]);
     let check = format!("load: exec {}/stall.sh $PPID", system.0.path().display());
-    let run = [&words("run register --target memory --speed 2 --for 12s --out run --check")[..], &[&check]]
-        .concat();
+    let run = [
+        &words("run register --target memory --speed 2 --warmup 0s --for 14s --out run --check")[..],
+        &[&check],
+    ]
+    .concat();
     system.expect(&run, 0, &["does not keep up with --speed 2; starting again with --speed 1"]);
     assert!(
         !system.read("run/plan.json").contains("speed") && !system.read("run/verdict.json").contains("speed")
