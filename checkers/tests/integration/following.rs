@@ -102,10 +102,8 @@ fn conclude(
 fn follow_many(checker: &dyn Checker, seeds: u64, draw: impl Fn(u64) -> Vec<Event>) -> Tally {
     let mut tally = Tally::default();
     for seed in 0..seeds {
-        println!("{}, seed {seed}", checker.name());
         follow(checker, &draw(seed), [1, 7, 40][seed as usize % 3], &mut tally);
     }
-    println!("{tally:?}");
     assert!(tally.invalid > tally.histories / 4 && tally.invalid < tally.histories, "{tally:?}");
     tally
 }

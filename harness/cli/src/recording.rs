@@ -61,7 +61,7 @@ impl<'a> Recording<'a> {
             return Ok(None);
         }
         warn_of_few_files(&resolved.plan);
-        self.code_of(sandbox::enter().inspect_err(|_| self.remove_if_unused())?)
+        self.code_of(&sandbox::enter().inspect_err(|_| self.remove_if_unused())?)
     }
 
     /// Removes the run directory, if nothing was started yet.
@@ -88,8 +88,8 @@ impl<'a> Recording<'a> {
     }
 
     /// The exit code of the process that has carried out the run; `None` in that process.
-    pub(crate) fn code_of(&self, entered: Entered) -> anyhow::Result<Option<i32>> {
-        match entered {
+    pub(crate) fn code_of(&self, entered: &Entered) -> anyhow::Result<Option<i32>> {
+        match *entered {
             Entered::Inside => Ok(None),
             Entered::Outside(Ok(code)) => Ok(Some(code)),
             Entered::Outside(Err(signal)) => {

@@ -56,7 +56,7 @@ impl Packed {
             old if self.is_pair => *old = Value::Array(self.numbers.map(value).into()),
             // This saves a call to drop it.
             old @ (Value::Null | Value::Number(_)) => {
-                std::mem::forget(std::mem::replace(old, value(self.numbers[0])))
+                std::mem::forget(std::mem::replace(old, value(self.numbers[0])));
             }
             old => *old = value(self.numbers[0]),
         }
@@ -244,7 +244,7 @@ impl<'l> Rest<'l> {
         match self.skip(br#","key":"#) {
             None => {}
             Some(()) if self.skip(b"\"").is_some() => {
-                unpacked.as_mut()?.key = Some(Key::Text(owned(self.text()?)?))
+                unpacked.as_mut()?.key = Some(Key::Text(owned(self.text()?)?));
             }
             Some(()) => packed.key = self.number()?,
         }

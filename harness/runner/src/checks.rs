@@ -126,7 +126,7 @@ async fn run_with(
             // The load has its own end.
             CheckTime::Load => drop(stopped.await),
             CheckTime::Healed | CheckTime::Run => {
-                drop(tokio::time::timeout(in_real_time(LONGEST), stopped).await)
+                drop(tokio::time::timeout(in_real_time(LONGEST), stopped).await);
             }
         }
     };

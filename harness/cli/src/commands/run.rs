@@ -35,7 +35,7 @@ fn run(args: &RunArgs) -> anyhow::Result<u8> {
     };
     // Each attempt at a higher speed is a process of its own.
     while resolved.plan.speed() > 1 {
-        match recording.code_of(sandbox::fork_supervised()?)?.map(known) {
+        match recording.code_of(&sandbox::fork_supervised()?)?.map(known) {
             None => break,
             Some(speed::TOO_SLOW) => resolved.plan = read_plan(&recording.dir.plan())?,
             Some(code) => return Ok(code),

@@ -27,7 +27,7 @@ impl Jobs {
     pub(super) fn take(&mut self, asked: Asked, stopped: &HashSet<i32>) {
         match &asked.request {
             None => {
-                asked.answer::<()>(&Err(Trouble::Failed("the tracer cannot read the request".to_owned())))
+                asked.answer::<()>(&Err(Trouble::Failed("the tracer cannot read the request".to_owned())));
             }
             Some(Request::Stopped { tids }) => {
                 let tids: Vec<i32> = tids.iter().copied().filter(|tid| stopped.contains(tid)).collect();
