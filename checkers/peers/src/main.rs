@@ -30,7 +30,8 @@ fn main() {
     let rows = if named.is_empty() { ROWS.map(str::to_owned).to_vec() } else { named };
     println!("| row | verdict | Ordeal, ms | porcupine-rs, ms |\n|---|---|---|---|");
     for name in rows {
-        let parameters = Row::named(&name).unwrap_or_else(|| panic!("the suite has no row {name}")).parameters;
+        let parameters =
+            Row::named(&name).unwrap_or_else(|| panic!("the suite has no row {name}")).parameters;
         let (verdict, ours) = ordeal(&parameters);
         let theirs = match porcupine(&parameters) {
             (Verdict::Unknown, _) => format!("> {}", TIMEOUT.as_millis()),
@@ -61,12 +62,14 @@ fn ordeal(parameters: &Parameters) -> (Verdict, f64) {
     // porcupine-rs looks for no core either.
     let options = Options { budget: Budget { shrink_ms: 0, ..Budget::default() }, ..Options::default() };
     let options = Options { initial: parameters.object.initial(), ..options };
-    let checker = (judge_named(parameters.object.entry().name).expect("a model").judge)(&options).expect("a checker");
+    let checker =
+        (judge_named(parameters.object.entry().name).expect("a model").judge)(&options).expect("a checker");
     timed(|| checker.check(&history).verdict)
 }
 
 fn porcupine(parameters: &Parameters) -> (Verdict, f64) {
-    let history: Vec<_> = simulate(parameters).expect("a row of the suite").filter_map(|op| operation(&op)).collect();
+    let history: Vec<_> =
+        simulate(parameters).expect("a row of the suite").filter_map(|op| operation(&op)).collect();
     timed(|| match porcupine_rs::check_operations_timeout(&history, TIMEOUT) {
         CheckResult::Ok => Verdict::Valid,
         CheckResult::Illegal => Verdict::Invalid,
@@ -93,7 +96,13 @@ fn operation(op: &Simulated) -> Option<Operation<Register>> {
         other => panic!("{other:?} is no operation of a register"),
     };
     let return_time = op.ret.filter(|_| !is_open).map_or(i64::MAX, |ret| ret as i64);
-    Some(Operation { client_id: None, call_time: op.call as i64, return_time, op: (op.key, call), metadata: None })
+    Some(Operation {
+        client_id: None,
+        call_time: op.call as i64,
+        return_time,
+        op: (op.key, call),
+        metadata: None,
+    })
 }
 
 #[derive(Clone, Debug)]
