@@ -94,7 +94,7 @@ impl Process {
         let mut threads: Vec<(i32, char)> = numbers::<i32>(&tasks)
             .ok()?
             .into_iter()
-            .filter_map(|tid| Some((tid, Stat::parse(&read(&format!("{tasks}/{tid}/stat"))?)?.state)))
+            .filter_map(|tid| Some((tid, Stat::of(pid, tid)?.state)))
             .collect();
         as_if_untraced(&mut threads);
         let states: String = threads.into_iter().map(|(_, state)| state).collect();
@@ -155,21 +155,31 @@ fn read(file: &str) -> Option<String> {
 
 /// The relevant fields of `/proc/P/stat`.
 #[derive(Debug, PartialEq, Eq)]
-struct Stat {
-    state: char,
+pub(crate) struct Stat {
+    /// By the letters of proc_pid_stat(5).
+    pub(crate) state: char,
     parent: i32,
+    /// Whether it has begun to exit.
+    pub(crate) is_exiting: bool,
     ticks: u64,
     started: u64,
 }
 
 impl Stat {
+    /// That of a thread; `None` if it is gone.
+    pub(crate) fn of(pid: i32, tid: i32) -> Option<Self> {
+        Stat::parse(&read(&format!("/proc/{pid}/task/{tid}/stat"))?)
+    }
+
     /// The second field, the name, can contain spaces and brackets; it ends at the last bracket.
     fn parse(line: &str) -> Option<Self> {
+        const PF_EXITING: u64 = 4;
         let fields: Vec<&str> = line.rsplit_once(')')?.1.split_ascii_whitespace().collect();
         let number = |i: usize| fields.get(i)?.parse::<u64>().ok();
         Some(Stat {
             state: fields.first()?.chars().next()?,
             parent: fields.get(1)?.parse().ok()?,
+            is_exiting: number(6)? & PF_EXITING != 0,
             ticks: number(11)? + number(12)?,
             started: number(19)?,
         })
@@ -195,7 +205,10 @@ mod tests {
     #[test]
     fn stat_is_parsed_even_if_the_name_imitates_fields() {
         let line = "7 (a) R 1 (b) T 3 7 7 0 -1 4194560 99 0 0 0 31 11 0 0 20 0 1 0 5 0 0";
-        assert_eq!(Stat::parse(line), Some(Stat { state: 'T', parent: 3, ticks: 42, started: 5 }));
+        assert_eq!(
+            Stat::parse(line),
+            Some(Stat { state: 'T', parent: 3, is_exiting: false, ticks: 42, started: 5 })
+        );
         assert_eq!(Stat::parse("7 (cut short) R"), None);
         assert_eq!(
             shared_pending("Name:\tx\nSigPnd:\t0000000000000001\nShdPnd:\t0000000000040000\n"),

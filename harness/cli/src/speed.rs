@@ -7,6 +7,7 @@ use std::time::Duration;
 use ordeal_core::Phase;
 use ordeal_nemesis::SpedUp;
 use ordeal_report::plain;
+use ordeal_runner::sandbox::Entered;
 use ordeal_runner::{Progress, RunConfig};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -24,15 +25,14 @@ const LATE: Duration = Duration::from_millis(30);
 /// A single delay counts for no more than this: a burst of work, such as the start of a node, happens at any speed.
 const LATE_MAX: Duration = Duration::from_millis(100);
 
-/// Makes time faster for this process and all that it starts. The tracer returns the exit code once they have ended.
-pub(crate) fn enter(factor: u32) -> anyhow::Result<Option<i32>> {
+/// Makes time faster for this process and all that it starts. Returns twice, like the sandbox: outside is the tracer.
+pub(crate) fn enter(factor: u32) -> anyhow::Result<Entered> {
     if factor == 1 {
-        return Ok(None);
+        return Ok(Entered::Inside);
     }
     match ordeal_nemesis::speed_up(factor, &|warning| eprint(&plain(&format!("ordeal: {warning}"))))? {
-        SpedUp::Outside(Ok(code)) => Ok(Some(code)),
-        SpedUp::Outside(Err(signal)) => anyhow::bail!("the harness was killed by {signal}"),
-        _ => Ok(None),
+        SpedUp::Outside(ended) => Ok(Entered::Outside(ended)),
+        _ => Ok(Entered::Inside),
     }
 }
 

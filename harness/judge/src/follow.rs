@@ -8,14 +8,12 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use ordeal_checkers::Crashes;
-use ordeal_core::{Checker, EarlyAnomaly, FORGOTTEN, History, Operation, Verdict};
+use ordeal_core::{Checker, EarlyAnomaly, FORGOTTEN, Operation, Verdict};
 use ordeal_formats::{Follower, Item};
 use ordeal_runner::{Checked, RunConfig};
 
 use crate::history::{HistoryJudged, Streamed};
-use crate::maelstrom::Messages;
-use crate::run::{RunCheckers, RunJudged, conclude, usual_limits};
-use crate::{assertions, panics};
+use crate::run::{RunCheckers, RunJudged, conclude, of_files, usual_limits};
 
 /// The pause at the end of the file.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -71,9 +69,7 @@ fn follow(config: &RunConfig, is_complete: &AtomicBool, with_others: bool) -> Op
     let summary = ordeal_formats::follow(File::open(dir.history()).ok()?, &mut follower).ok()?;
     let file: HistoryJudged = follower.streamed.finish(summary);
     let is_whole = !file.findings.iter().any(|finding| finding.measurements.contains_key(FORGOTTEN));
-    // The messages of Maelstrom's nodes are only counted at their end.
-    let is_whole = is_whole && Messages::of(dir, plan, &**workload).is_none();
-    is_whole.then(|| conclude(dir, plan.clone(), &checkers, file))
+    (is_whole && !checkers.needs_end).then(|| conclude(dir, plan.clone(), &checkers, file))
 }
 
 struct Run<'a> {
@@ -92,10 +88,8 @@ impl Run<'_> {
         let began = Instant::now();
         if began >= *next {
             let RunConfig { dir, plan, .. } = self.config;
-            let history = History { events: self.streamed.events.clone(), truncated: None };
-            let findings = [Crashes.check(&history), panics::in_logs(dir, plan, &history)];
-            let findings = findings.into_iter().chain(assertions::finding(&history));
-            let findings = findings.chain(ordeal_runner::checks::saved(plan, dir));
+            let history = &self.streamed.of_harness;
+            let findings = of_files(dir, plan, history).chain([Crashes.check(history)]);
             let anomalies = findings.filter(|it| it.verdict == Verdict::Invalid).flat_map(|it| it.anomalies);
             // The event that excuses a panic may come a moment after it.
             *found = anomalies.map(|anomaly| EarlyAnomaly::provisional(anomaly.name)).collect();

@@ -69,7 +69,7 @@ pub(crate) fn judge_with(
 pub(crate) struct Streamed<'c> {
     takers: Vec<Taker<'c>>,
     /// The events of the harness.
-    pub(crate) events: Vec<Event>,
+    pub(crate) of_harness: History,
     /// `None` if there will be no report.
     operations: Option<Operations>,
     began: Instant,
@@ -81,7 +81,7 @@ impl<'c> Streamed<'c> {
         let takers = checkers.iter().map(|checker| Taker::of(&**checker)).collect::<Option<_>>()?;
         Some(Streamed {
             takers,
-            events: Vec::new(),
+            of_harness: History { events: Vec::new(), truncated: None },
             operations: drawn.then(Operations::default),
             began: Instant::now(),
         })
@@ -91,7 +91,7 @@ impl<'c> Streamed<'c> {
     pub(crate) fn take(&mut self, item: Item<'_>) {
         self.takers.iter_mut().for_each(|taker| taker.take(item));
         match (item, &mut self.operations) {
-            (Item::Other(event), _) => self.events.push(event.clone()),
+            (Item::Other(event), _) => self.of_harness.events.push(event.clone()),
             (Item::Operation(op), Some(operations)) => operations.take(op),
             (Item::Operation(_), None) => {}
         }
@@ -111,7 +111,7 @@ impl<'c> Streamed<'c> {
     pub(crate) fn finish(self, summary: Summary) -> HistoryJudged {
         let (parse_ms, began) = (ms(self.began), Instant::now());
         let findings = self.takers.into_iter().map(Taker::finish).collect();
-        let history = History { events: self.events, truncated: summary.truncated.clone() };
+        let history = History { truncated: summary.truncated.clone(), ..self.of_harness };
         judged(findings, summary, history, self.operations.unwrap_or_default(), [parse_ms, ms(began)])
     }
 }

@@ -132,6 +132,8 @@ pub(crate) struct RunCheckers<'a> {
     of_operations: usize,
     /// Whether a general one may find a violation in the operations.
     pub(crate) judges_service: bool,
+    /// Whether one reads files that are only complete after the run: the messages of Maelstrom's nodes.
+    pub(crate) needs_end: bool,
 }
 
 impl<'a> RunCheckers<'a> {
@@ -145,7 +147,9 @@ impl<'a> RunCheckers<'a> {
         let mut checkers: Vec<Box<dyn Checker + 'a>> = workload.checkers(&topology.workload_plan(plan));
         let of_answers = checkers.len();
         checkers.extend(Availability::of(plan).map(|checker| Box::new(checker) as _));
-        checkers.extend(Messages::of(dir, plan, workload).map(|checker| Box::new(checker) as _));
+        let messages = Messages::of(dir, plan, workload);
+        let needs_end = messages.is_some();
+        checkers.extend(messages.map(|checker| Box::new(checker) as _));
         let judges_service = checkers.len() > of_answers || plan.max_outage_ms.is_some();
         let mut kinds = plan.all_fault_kinds();
         if kinds.is_empty() {
@@ -170,7 +174,7 @@ impl<'a> RunCheckers<'a> {
         if !functions.is_empty() {
             checkers.push(Box::new(UnknownOperations::new(functions)));
         }
-        RunCheckers { all: checkers, of_answers, of_operations, judges_service }
+        RunCheckers { all: checkers, of_answers, of_operations, judges_service, needs_end }
     }
 }
 
@@ -190,13 +194,17 @@ fn findings(dir: &RunDir, plan: &Plan, checkers: &RunCheckers<'_>, file: &mut Hi
         findings.insert(0, surplus);
     }
     findings.retain(|finding| !UnknownOperations::is_silent(finding) && !ClientExits::is_silent(finding));
-    findings.extend(assertions::finding(&file.history));
-    findings.push(panics::in_logs(dir, plan, &file.history));
     // In a session, the plan's load command only serves to repeat the faults.
-    let saved = ordeal_runner::checks::saved(plan, dir).into_iter();
-    findings.extend(saved.filter(|finding| session.is_none() || finding.checker != Plan::LOAD));
+    let of_files = of_files(dir, plan, &file.history);
+    findings.extend(of_files.filter(|finding| session.is_none() || finding.checker != Plan::LOAD));
     findings.extend(session);
     findings
+}
+
+/// The findings about assertions, the nodes' logs and the user's own checks. They need only the harness's events.
+pub(crate) fn of_files(dir: &RunDir, plan: &Plan, history: &History) -> impl Iterator<Item = Finding> {
+    let own = assertions::finding(history).into_iter().chain([panics::in_logs(dir, plan, history)]);
+    own.chain(ordeal_runner::checks::saved(plan, dir))
 }
 
 /// The finding about a run that did not reach its end; `None` if it did. `findings`: those of the checkers.

@@ -24,10 +24,11 @@ pub(super) type Reduction = fn(&Step) -> Vec<Proposal>;
 
 /// The reductions that are tried first, because they shorten all later runs most.
 pub(super) const SHORTCUTS: &[Reduction] =
-    &[only_one_fault, only_until_seen, only_one_fault_at_its_time, one_fault_after_a_write];
+    &[without_faults, only_one_fault, only_until_seen, only_one_fault_at_its_time, one_fault_after_a_write];
 
 /// The reductions that follow, in order. They remove faults gradually.
 pub(super) const GRADUAL: &[Reduction] = &[
+    only_one_kind,
     half_of_the_faults,
     without_one_fault,
     simpler_load,
@@ -79,6 +80,16 @@ fn only_until_seen(step: &Step) -> Vec<Proposal> {
     brief.candidate.whole = false;
     let worth_it = end_ms < plan.duration_ms / 5 * 4;
     std::iter::once(brief).chain(worth_it.then(|| ended("no load after the violation"))).collect()
+}
+
+/// No fault at all: many bugs only need concurrent clients. The load is short, so that a miss costs little.
+fn without_faults(step: &Step) -> Vec<Proposal> {
+    let mut proposal = with(step, "no faults", |plan| {
+        plan.faults.clear();
+        plan.duration_ms = plan.duration_ms.min(step.seen.ms + MARGIN_MS).min(TAIL_MS_MAX);
+    });
+    proposal.candidate.whole &= step.seen.ms > step.candidate.plan.duration_ms;
+    if step.candidate.plan.faults.is_empty() { Vec::new() } else { vec![proposal] }
 }
 
 /// One fault alone, soon after the start.
@@ -164,6 +175,20 @@ fn after_a_write(step: &Step) -> Vec<Proposal> {
         there.into_iter().chain([injected(None)])
     };
     suspects.into_iter().take(SUSPECTS).flat_map(after_a_write).collect()
+}
+
+/// All faults of one kind, in quick succession. A bug that one fault rarely hits mostly needs several like it.
+fn only_one_kind(step: &Step) -> Vec<Proposal> {
+    let plan = &step.candidate.plan;
+    let count = |kind: &str| plan.faults.iter().filter(|fault| fault.fault == kind).count();
+    let only = |kind: &String| {
+        with(step, format!("only the faults of the kind {kind}"), |plan| {
+            plan.faults.retain(|fault| fault.fault == *kind);
+            close_gaps(plan, TAIL_MS);
+        })
+    };
+    let kinds = faults::by_relevance(plan, step.seen.ms).into_iter().map(|place| &plan.faults[place].fault);
+    kinds.filter(|kind| (2..plan.faults.len()).contains(&count(kind))).map(only).collect()
 }
 
 /// The earlier or the later half of many faults.

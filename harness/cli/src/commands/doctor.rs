@@ -50,12 +50,15 @@ pub(crate) fn probe_sandbox() -> anyhow::Result<Exit> {
 
 /// Makes time faster in a sandbox, and sleeps. `doctor` runs this as its own process.
 pub(crate) fn probe_speed() -> anyhow::Result<Exit> {
-    let ended = match sandbox::enter()? {
-        Entered::Outside(ended) => Some(ended.unwrap_or(Exit::Harness as i32)),
+    let entered = match sandbox::enter()? {
         Entered::Inside => crate::speed::enter(2)?,
+        outside => outside,
     };
     std::thread::sleep(Duration::from_millis(1));
-    Ok(ended.map_or(Exit::Valid, Exit::from_code))
+    Ok(match entered {
+        Entered::Inside => Exit::Valid,
+        Entered::Outside(ended) => ended.map_or(Exit::Harness, Exit::from_code),
+    })
 }
 
 fn check_sandbox() -> anyhow::Result<Check> {

@@ -26,19 +26,18 @@ pub(crate) fn test(args: &FaultTestArgs) -> anyhow::Result<Exit> {
     };
     let dir =
         RunDir::create(&dir).map_err(|e| UsageError(format!("cannot create {}: {e}", dir.display())))?;
-    match sandbox::enter()? {
-        Entered::Inside => {}
-        Entered::Outside(Ok(code)) => {
-            drop(temporary);
-            return Ok(Exit::from_code(code));
+    let entered = match sandbox::enter()? {
+        Entered::Inside => {
+            // The process outside deletes it.
+            let _ = temporary.map(tempfile::TempDir::keep);
+            crate::speed::enter(args.speed.unwrap_or(1))?
         }
+        outside => outside,
+    };
+    match entered {
+        Entered::Inside => inside(args, trials, dir),
+        Entered::Outside(Ok(code)) => Ok(Exit::from_code(code)),
         Entered::Outside(Err(signal)) => anyhow::bail!("the test was killed by {signal}"),
-    }
-    // The process outside deletes it.
-    let _ = temporary.map(tempfile::TempDir::keep);
-    match crate::speed::enter(args.speed.unwrap_or(1))? {
-        Some(code) => Ok(Exit::from_code(code)),
-        None => inside(args, trials, dir),
     }
 }
 

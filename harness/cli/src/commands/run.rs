@@ -44,7 +44,8 @@ fn run(args: &RunArgs) -> anyhow::Result<u8> {
     if let Some(code) = recording.enter_sandbox(&resolved)? {
         return Ok(known(code));
     }
-    match speed::enter(resolved.plan.speed()).inspect_err(|_| recording.remove_if_unused())? {
+    let entered = speed::enter(resolved.plan.speed()).inspect_err(|_| recording.remove_if_unused())?;
+    match recording.code_of(&entered)? {
         Some(code) => Ok(known(code)),
         None => inside(resolved, &recording, endpoint, args),
     }

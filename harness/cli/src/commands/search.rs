@@ -103,8 +103,8 @@ struct Search<'a> {
     running: HashMap<u64, (Proposal, Plan)>,
     /// Consecutive runs that could not be carried out.
     failures: u32,
-    /// Runs to repeat at normal speed, because a faster one has suspected a violation about time.
-    suspects: Vec<(Proposal, Plan)>,
+    /// A run to repeat at normal speed, because a faster one has suspected a violation about time.
+    suspect: Option<(Proposal, Plan)>,
 }
 
 impl<'a> Search<'a> {
@@ -145,7 +145,7 @@ impl<'a> Search<'a> {
             found,
             running: HashMap::new(),
             failures: 0,
-            suspects: Vec::new(),
+            suspect: None,
         })
     }
 
@@ -248,7 +248,7 @@ impl Campaign for Search<'_> {
     type Id = u64;
 
     fn next(&mut self) -> anyhow::Result<Next<u64>> {
-        let (proposal, plan) = match self.suspects.pop() {
+        let (proposal, plan) = match self.suspect.take() {
             Some(suspect) => suspect,
             None if self.time_left() <= self.reserved() => return Ok(Next::Done),
             None => {
@@ -307,7 +307,7 @@ impl Campaign for Search<'_> {
                 "{after_s:>5} s  run {seed} may have a violation about time; repeating it at normal speed"
             ));
             plan.set_speed(1);
-            self.suspects.push((proposal, plan));
+            self.suspect = Some((proposal, plan));
             return Ok(());
         }
         let _ = std::fs::remove_file(runs::log(out));

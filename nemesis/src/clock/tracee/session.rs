@@ -15,6 +15,7 @@ use nix::libc;
 
 use super::Trouble;
 use super::sys::{self, Registers, Request, Stop, trace};
+use crate::processes::Stat;
 
 /// The longest wait for a thread to stop. It can take long if the thread waits for a disk, or for a child between
 /// `vfork` and `exec`.
@@ -264,7 +265,7 @@ fn resume(tid: i32, signal: i32) {
 /// The live threads of a process, first those that sleep in a system call: they can't be in the middle of code that must
 /// not be interrupted.
 pub(super) fn sleeping_first(pid: i32) -> Result<Vec<i32>, Trouble> {
-    let with_state = threads(pid)?.into_iter().filter_map(|tid| Some((tid, state(pid, tid)?)));
+    let with_state = threads(pid)?.into_iter().filter_map(|tid| Some((tid, Stat::of(pid, tid)?.state)));
     let (sleeping, others): (Vec<_>, Vec<_>) =
         with_state.filter(|(_, state)| !matches!(state, 'Z' | 'X')).partition(|(_, state)| *state == 'S');
     Ok(sleeping.into_iter().chain(others).map(|(tid, _)| tid).collect())
@@ -293,13 +294,7 @@ fn threads(pid: i32) -> Result<Vec<i32>, Trouble> {
     Ok(tasks.filter_map(|task| task.ok()?.file_name().to_str()?.parse().ok()).collect())
 }
 
-/// The state of a thread, by the letters of proc_pid_stat(5).
-fn state(pid: i32, tid: i32) -> Option<char> {
-    let stat = std::fs::read(format!("/proc/{pid}/task/{tid}/stat")).ok()?;
-    String::from_utf8_lossy(&stat).rsplit_once(')')?.1.trim_start().chars().next()
-}
-
 fn state_of(tid: i32) -> Option<char> {
     // /proc has an entry for every thread ID.
-    state(tid, tid)
+    Stat::of(tid, tid).map(|stat| stat.state)
 }

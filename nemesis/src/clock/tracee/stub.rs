@@ -89,7 +89,7 @@ ordeal_clock_start:
 // rcx: a time in ns, rdi: the offset of its skew in a control page, r10: its flag.
 // Returns the time that the process sees in rax; the carry flag is clear if that is the same.
 .Lordeal_shown:
-    lea r8, [rip + ordeal_clock_start + 0xf80]
+    lea r8, [rip + ordeal_clock_start + {speed_at}]
     call .Lordeal_skewed
     cmovc rcx, rax
     setc sil
@@ -272,5 +272,6 @@ ordeal_clock_set_up:
 9:  int3
 ordeal_clock_end:
 .popsection
-"#
+"#,
+    speed_at = const SPEED_AT,
 );

@@ -6,6 +6,7 @@ use nix::errno::Errno;
 use nix::libc::{self, c_int};
 
 use super::Trouble;
+use crate::processes::Stat;
 
 pub(super) type Registers = libc::user_regs_struct;
 
@@ -148,12 +149,7 @@ pub(super) fn wait(tid: i32, deadline: Instant) -> Result<Option<Stop>, Trouble>
 /// Whether a thread has begun to exit. The end of a process, or of the first one of a PID namespace, is only reported
 /// after the tracer has waited for all its other threads and processes.
 fn is_exiting(tid: i32) -> bool {
-    const PF_EXITING: u64 = 4;
-    let stat = std::fs::read(format!("/proc/{tid}/stat")).unwrap_or_default();
-    let stat = String::from_utf8_lossy(&stat);
-    let flags =
-        stat.rsplit_once(')').and_then(|(_, fields)| fields.split_whitespace().nth(6)?.parse::<u64>().ok());
-    flags.is_some_and(|flags| flags & PF_EXITING != 0)
+    Stat::of(tid, tid).is_some_and(|stat| stat.is_exiting)
 }
 
 #[cfg(test)]

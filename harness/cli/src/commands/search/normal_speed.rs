@@ -42,8 +42,7 @@ impl Search<'_> {
     /// Whether a faster run has suspected a violation about time that is not known yet, and not being repeated.
     pub(super) fn has_new_suspect(&self, ran: &Ran) -> bool {
         let is_known = |name: &String| self.found.violations.found.iter().any(|known| known.anomaly == *name);
-        let is_repeating =
-            !self.suspects.is_empty() || self.running.values().any(|(_, plan)| plan.speed() == 1);
+        let is_repeating = self.suspect.is_some() || self.running.values().any(|(_, plan)| plan.speed() == 1);
         ran.anomalies.is_empty()
             && !is_repeating
             && !ordeal_judge::suspected(&ran.judgement).iter().all(is_known)

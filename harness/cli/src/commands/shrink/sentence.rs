@@ -60,6 +60,7 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
             let from = if rest { "the rest".to_owned() } else { listed(&larger) };
             format!("{name} {} from {from}", listed(&smaller))
         }
+        Some(_) => format!("{name} into {whom}"),
         _ if whom.is_empty() || whom.starts_with("on ") => words.clone(),
         _ => {
             let whom = listed(&whom.split(' ').collect::<Vec<_>>());
@@ -139,6 +140,14 @@ mod tests {
         assert_eq!(phrase(Vec::new(), Vec::new()), "Without any fault");
         let many = ["pause", "kill", "kill", "kill"].map(|fault| step(fault, 0, 100));
         assert_eq!(phrase(many.to_vec(), Vec::new()), "4 faults (kill 3, pause 1)");
+        let apart: Vec<Value> = [["n1", "n2"], ["n1", "n3"], ["n2", "n3"]]
+            .into_iter()
+            .flat_map(|[a, b]| [json!([a, b]), json!([b, a])])
+            .collect();
+        assert_eq!(
+            phrase(vec![step("partition", 0, 1_000)], vec![json!({ "cut": apart })]),
+            "Partition into n1 | n2 | n3 for 1.0 s"
+        );
         let one_way = json!({ "cut": [["n1", "n3"], ["n1", "n5"], ["n2", "n3"], ["n2", "n5"]] });
         assert_eq!(
             phrase(vec![step("partition", 0, 1_000)], vec![one_way]),
