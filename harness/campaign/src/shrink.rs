@@ -339,7 +339,8 @@ impl Shrinker {
     fn step_back(&mut self) {
         let rate = |step: &Step| step.measured.share().rate();
         self.poor.extend(self.steps.pop());
-        self.steps.truncate((self.steps.len() + 1).saturating_sub(self.poor.len()).max(1));
+        // The first step has saved most, so it is not given up without being measured.
+        self.steps.truncate((self.steps.len() + 1).saturating_sub(self.poor.len()).max(2));
         self.measuring = Some(Vec::new());
         if self.steps.len() == 1 && self.steps[0].candidate.plan.faults.len() > 1 && !self.restarted {
             // If one fault alone was accepted by luck, plans with a few faults were never tried.

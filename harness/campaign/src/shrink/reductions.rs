@@ -68,6 +68,17 @@ fn with(step: &Step, words: impl Into<String>, change: impl FnOnce(&mut Plan)) -
     Proposal { words: words.into(), candidate, number: None }
 }
 
+/// The same with fewer faults. The load ends soon after the last one that is left, so that further runs are shorter.
+fn with_fewer(step: &Step, words: impl Into<String>, remove: impl FnOnce(&mut Vec<FaultStep>)) -> Proposal {
+    with(step, words, |plan| {
+        remove(&mut plan.faults);
+        let end_ms = plan.faults.iter().map(|fault| fault.end_ms() + TAIL_MS_MAX).max();
+        if plan.faults.iter().all(|fault| fault.trigger.is_none()) {
+            plan.duration_ms = plan.duration_ms.min(end_ms.unwrap_or(u64::MAX));
+        }
+    })
+}
+
 /// Ends the run after the violation: without final reads, or with a shorter load.
 fn only_until_seen(step: &Step) -> Vec<Proposal> {
     let Candidate { plan, whole } = &step.candidate;
@@ -197,8 +208,10 @@ fn half_of_the_faults(step: &Step) -> Vec<Proposal> {
     if count < 4 {
         return Vec::new();
     }
-    let later = with(step, "only the later half of the faults", |plan| drop(plan.faults.drain(..count / 2)));
-    let earlier = with(step, "only the earlier half of the faults", |plan| plan.faults.truncate(count / 2));
+    let later =
+        with_fewer(step, "only the later half of the faults", |faults| drop(faults.drain(..count / 2)));
+    let earlier =
+        with_fewer(step, "only the earlier half of the faults", |faults| faults.truncate(count / 2));
     vec![later, earlier]
 }
 
@@ -207,7 +220,7 @@ fn without_one_fault(step: &Step) -> Vec<Proposal> {
     let least_relevant_first = faults::by_relevance(plan, step.seen.ms).into_iter().rev();
     let without = |place: usize| {
         let words = faults::in_words(&plan.faults[place]);
-        with(step, format!("without {words}"), |plan| drop(plan.faults.remove(place)))
+        with_fewer(step, format!("without {words}"), |faults| drop(faults.remove(place)))
     };
     least_relevant_first.map(without).collect()
 }
