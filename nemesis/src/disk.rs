@@ -36,6 +36,7 @@ mod writeback;
 use std::collections::BTreeMap;
 use std::fs as files;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -59,6 +60,7 @@ pub struct Disks {
     busy: tokio::sync::Mutex<()>,
     /// By node; empty while they are not mounted.
     mounted: Mutex<Vec<Arc<Disk>>>,
+    is_written_back: AtomicBool,
 }
 
 impl Disks {
@@ -80,6 +82,26 @@ impl Disks {
         }
         *self.mounted() = blocking(move || mount_each(&directories)).await??;
         Ok(())
+    }
+
+    /// Stores what the nodes in containers have written so far. Entrypoints write configuration without a sync, and rely
+    /// on the kernel to store it long before the first power loss. Does nothing the second time.
+    pub(crate) async fn write_back_containers(&self, cluster: &dyn Cluster) -> Result<(), String> {
+        if self.is_written_back.swap(true, Ordering::Relaxed) {
+            return Ok(());
+        }
+        let (mut disks, mut unreached) = (Vec::new(), Vec::new());
+        for node in &cluster.spec().nodes {
+            let Some(container) = cluster.container(node.index) else { continue };
+            disks.push(self.of(node.index)?);
+            if !container.mounts.iter().any(|mount| mount.source.starts_with(&node.data_dir)) {
+                unreached.push(node.id.clone());
+            }
+        }
+        if !unreached.is_empty() {
+            cluster.note("without-volume", RunEvent::WithoutVolume { nodes: unreached }.at(0).value);
+        }
+        blocking(move || disks.iter().try_for_each(|disk| disk.write_back())).await?
     }
 
     /// The disk of a node.
@@ -283,6 +305,16 @@ impl Disk {
         state.core = Arc::new(core);
         state.mounted = Some(Mounted::new(&state.core, &self.hazards, &self.point)?);
         Ok(())
+    }
+
+    /// Makes all data count as synced, while the node runs. Blocks.
+    fn write_back(&self) -> Result<(), String> {
+        let state = self.state();
+        state.mounted.as_ref().map_or(Ok(()), Mounted::flush)?;
+        state
+            .core
+            .sync_all()
+            .map_err(|e| format!("{}: cannot delete unlinked files: {e}", self.parked.display()))
     }
 
     /// Unmounts the disk. All data counts as synced.

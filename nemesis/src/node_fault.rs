@@ -121,6 +121,13 @@ impl<F: NodeFault> Fault for OnNodes<F> {
         }
     }
 
+    fn started<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<(), String>> {
+        match &self.setup {
+            Setup::Disks(context) => Box::pin(context.disks.write_back_containers(cluster)),
+            Setup::Nothing | Setup::Clocks(_) => Box::pin(ready(Ok(()))),
+        }
+    }
+
     fn dismantle<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<(), String>> {
         match &self.setup {
             Setup::Nothing => Box::pin(ready(Ok(()))),

@@ -93,8 +93,8 @@ impl Args {
         }
         let (program, args) = (self.program.clone(), self.args.clone());
         let env: Vec<_> = self.env.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
-        if let Some(program) = program.as_ref().filter(|p| !p.is_absolute() || !p.is_file()) {
-            return Err(format!("there is no program {}", program.display()));
+        if let Some(program) = program.as_ref().filter(|p| !p.is_absolute()) {
+            return Err(format!("the program {} needs an absolute path", program.display()));
         }
         Ok(LaunchChange { program, args, env })
     }
@@ -145,6 +145,12 @@ impl NodeFault for RestartWith {
     async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
         let (asked, change) = Args::read(&step.args)?;
         let order = selection::resolve(&step.args, cluster).await?;
+        // What an image has shows when its node starts.
+        let on_this_machine = order.iter().any(|&node| cluster.container(node).is_none());
+        if let Some(program) = change.program.as_ref().filter(|program| on_this_machine && !program.is_file())
+        {
+            return Err(format!("there is no program {}", program.display()));
+        }
         // Includes nodes that are down: the change applies when they are started.
         {
             let mut changed = self.changed.lock().await;

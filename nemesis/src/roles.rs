@@ -12,31 +12,12 @@ use ordeal_core::{Rng, Topology, Words, names};
 
 use crate::{Group, Kind, selection};
 
-/// Words that select nodes or links in another way, or shape a partition.
-const RESERVED: [&str; 15] = [
-    "all",
-    "one",
-    "minority",
-    "majority",
-    "primary",
-    "primaries",
-    "clients",
-    "from",
-    "to",
-    "halves",
-    "ring",
-    "bridge",
-    "reject",
-    "swizzle",
-    "flap",
-];
-
 /// Refuses roles whose names mean something else in the arguments of faults.
 ///
 /// # Errors
 /// Which role needs another name.
 pub fn check_role_names(roles: &[&str]) -> Result<(), String> {
-    match roles.iter().find(|role| RESERVED.contains(role)) {
+    match roles.iter().find(|role| names::RESERVED.contains(role)) {
         None => Ok(()),
         Some(role) => Err(format!(
             "[roles.{role}]: `{role}` already has a meaning in the arguments of faults, so call the role something else"

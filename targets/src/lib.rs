@@ -6,9 +6,11 @@
 //! - [`patterns`]: the reference nodes, which the harness's own binary runs as `ordeal node NAME …`;
 //! - [`systems`]: third-party systems with an adapter in Rust, run from their own binaries;
 //! - [`manifest`]: systems described in a TOML file;
+//! - [`compose`]: Compose files as such manifests;
 //! - [`shipped`]: third-party systems described like that, whose files are part of the binary;
 //! - `memory`: no processes at all, to test the harness itself.
 
+pub mod compose;
 pub mod maelstrom;
 pub mod manifest;
 mod membership;
@@ -31,7 +33,7 @@ use ordeal_core::{Bug, Target, TargetError, names};
 #[cfg(feature = "reference-systems")]
 use patterns::reference::{self, Reference};
 
-pub use self::programs::program_or_name;
+pub use self::programs::{program_or_name, stored_version};
 
 /// The longest answer of a client program, and the longest message of a Maelstrom node, in bytes.
 const LINE_BYTES_MAX: u64 = 64 << 20;

@@ -37,3 +37,14 @@ pub fn program_or_name(version: &str) -> std::io::Result<String> {
         false => Ok(version.to_owned()),
     }
 }
+
+/// The same for the value of this option, which may name an image.
+///
+/// # Errors
+/// As [`program_or_name`].
+pub fn stored_version(option: &str, version: &str) -> std::io::Result<String> {
+    match option == crate::manifest::IMAGE {
+        true => Ok(ordeal_images::absolute(version, &std::env::current_dir()?)),
+        false => program_or_name(version),
+    }
+}

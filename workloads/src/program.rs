@@ -42,7 +42,8 @@ impl Program {
 
     /// Its file name, for messages.
     pub(crate) fn name(&self) -> String {
-        self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+        let path = ordeal_core::program_in_image(&self.args).map_or(&*self.path, std::path::Path::new);
+        path.file_name().unwrap_or_default().to_string_lossy().into_owned()
     }
 
     /// Starts it with these further environment variables.

@@ -179,11 +179,26 @@ def check(keys: int) -> Callable[[Cell], str]:
     return measure
 
 
+def start(cell: Cell) -> str:
+    """Starts and stops one Redis from this machine and from a cached image, in turns."""
+    if cell.run("image", "--help").code != 0:
+        return "cannot run it"
+    subprocess.run([BUILD.parent / "targets/images/fixtures/build", cell.folder / "images", "redis"], check=True)
+    nodes = {"host": 'program = "redis-server"', "image": 'image = "./images:redis"'}
+    for name, line in nodes.items():
+        (cell.folder / f"{name}.toml").write_text(f'name = "redis"\nworkload = "command"\nnodes = 1\nport = 6379\n{line}')
+    rounds = [[cell.expect(0, "up", "--target", f"{name}.toml", "--", "true").seconds for name in nodes] for _ in range(22)]
+    # The first round unpacks the image.
+    host, image = (statistics.median(times) for times in zip(*rounds[1:]))
+    return f"{image * 1e3:.0f} ms from the image, {host * 1e3:.0f} ms from the host"
+
+
 # By name: what is measured, how, and whether --speed applies.
 ROWS: dict[str, tuple[str, Callable[[Cell], str], bool]] = {
     "failover": ("a failover of Redis at 40 operations a second", failover, True),
     **{f"search-{it}": (f"proved faults per minute of a search, {it}", search(it), True) for it in ["etcd", "redis", "mongodb"]},
     **{f"shrink-{bug}": (f"shrink `{bug}`", shrink(it, bug), True) for it, bugs in SHRUNK.items() for bug in bugs},
+    "start": ("`ordeal up` with one Redis, from its start to its end", start, False),
     "stop": ("from a violation to the end of the load", stop, False),
     "verdict": ("verdict and peak memory of a run on registers", verdict, False),
     **{f"check-{n}": (f"`ordeal check` of 1,000,000 operations on {n} keys, beside `wc -l`", check(n), False) for n in [1, 20]},
@@ -216,6 +231,7 @@ def main() -> None:
     add("--shrink-budget", default="2m", help="the time limit of each shrink (default: 2m)")
     add("--out", type=lambda path: Path(path).resolve(), default=BUILD / "speed", help="a measurement there continues")
     options = parser.parse_intermixed_args()
+    os.environ["ORDEAL_CACHE"] = str(options.out / "cache")
     print("| what | older build | this build | with `--speed 5` |\n|---|---|---|---|")
     for row in (row for row in ROWS if row.startswith(tuple(options.rows or [""]))):
         print(f"| {ROWS[row][0]} | {' | '.join(measured(row, column, options) for column in columns)} |", flush=True)

@@ -104,6 +104,9 @@ pub(crate) enum Command {
     /// Test a client program: does it follow the protocol?
     #[command(subcommand)]
     Client(ClientCommand),
+    /// Add, list and delete the container images in the cache
+    #[command(subcommand)]
+    Image(ImageCommand),
     /// Check what this machine supports, and how to get what is missing
     Doctor,
     /// Run one node of a reference target (the harness does this)
@@ -154,14 +157,31 @@ pub(crate) enum FaultCommand {
 }
 
 #[derive(Debug, Subcommand)]
+pub(crate) enum ImageCommand {
+    /// Unpack the images of a file, so that their names need no tool or network; or fetch an image again by its name
+    Add {
+        /// An archive of `docker save`, an OCI layout (`./FOLDER`, or `./FOLDER:TAG`), or a name such as `redis:7`
+        #[arg(required = true)]
+        images: Vec<String>,
+        /// A further name for the image
+        #[arg(long)]
+        name: Option<String>,
+    },
+    /// List the images with their digests, sizes and names
+    List,
+    /// Delete all images
+    Clear,
+}
+
+#[derive(Debug, Subcommand)]
 pub(crate) enum NewCommand {
     /// Create a folder with a manifest, a client and a small service: a working example to adapt to your system
     Target {
         /// The folder, which must not exist; its last part becomes the system's name
         folder: PathBuf,
-        /// Start from `shop` (an application with its own operations), `sqlite` (an embedded store), or a system that
-        /// ships with Ordeal (see `ordeal list targets`), instead of the small service
-        #[arg(long, value_name = "SYSTEM")]
+        /// Start from a Compose file, `shop` (an application with its own operations), `sqlite` (an embedded store), or
+        /// a system that ships with Ordeal (see `ordeal list targets`), instead of the small service
+        #[arg(long, value_name = "SYSTEM|FILE")]
         from: Option<String>,
     },
 }
@@ -174,7 +194,7 @@ pub(crate) enum TargetCommand {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TargetCheckArgs {
-    /// The manifest, or its folder
+    /// The manifest or Compose file, or its folder
     pub(crate) target: PathBuf,
     /// Try only this workload [default: all workloads that the system serves]
     #[arg(long)]

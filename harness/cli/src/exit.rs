@@ -8,6 +8,9 @@ use ordeal_planner::PlanError;
 pub(crate) use crate::terminal::eprint;
 use crate::terminal::warn;
 
+/// The exit code of a shell that cannot start a program.
+pub(crate) const CANNOT_START: u8 = 127;
+
 /// How `ordeal` ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Exit {

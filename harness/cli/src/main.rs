@@ -39,6 +39,9 @@ fn main() -> ExitCode {
     if argv.get(1).is_some_and(|first| first == ordeal_runner::sandbox::EXEC_COMMAND) {
         return ExitCode::from(commands::session::exec_for_cluster(&argv[2..]));
     }
+    if argv.get(1).is_some_and(|first| first == ordeal_core::IN_IMAGE_COMMAND) {
+        return ExitCode::from(commands::image::run_in(&argv[2..]));
+    }
     let args = match Args::try_parse_from(&argv) {
         Ok(args) => args,
         Err(error) => {
@@ -63,6 +66,7 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
     if args.quiet {
         terminal::be_quiet();
     }
+    ordeal_images::report_progress_to(|line| exit::eprint(&ordeal_report::plain(&format!("ordeal: {line}"))));
     let exit = match args.command {
         // These may end with other codes, such as that of the user's command.
         Command::Run(args) => return commands::run::main(&args).map(ExitCode::from),
@@ -93,6 +97,7 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         Command::List(args) => commands::list::main(&args),
         Command::Fault(FaultCommand::Test(args)) => commands::fault::test(&args),
         Command::TrivialNode(args) => commands::node::trivial(&args),
+        Command::Image(command) => commands::image::main(&command),
         Command::Doctor => commands::doctor::main(),
         Command::MaelstromNode { settings, command } => commands::node::maelstrom(&settings, &command),
         Command::Node(args) => commands::node::main(&args),

@@ -12,7 +12,7 @@ use crate::file::announce_pipe;
 pub(crate) fn resolve(request: &RunRequest) -> anyhow::Result<Resolved> {
     request.plan.as_deref().inspect(|file| announce_pipe(file));
     let resolved = ordeal_planner::resolve(request)?;
-    resolved.notes.iter().for_each(|note| eprint(&format!("ordeal: {note}")));
+    resolved.notes.iter().for_each(|note| eprint(&ordeal_report::plain(&format!("ordeal: {note}"))));
     Ok(resolved)
 }
 

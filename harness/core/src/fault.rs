@@ -61,6 +61,11 @@ pub trait Cluster: Send + Sync {
         self.stop_signal()
     }
 
+    /// The node's container, if it has one. The paths of its [launch](Cluster::launch) are then those of an image.
+    fn container(&self, _node: usize) -> Option<crate::Container> {
+        None
+    }
+
     /// The files that the harness has written for the node, such as its configuration.
     fn given_files(&self, _node: usize) -> Vec<PathBuf> {
         Vec::new()
@@ -285,6 +290,14 @@ pub trait Fault: Send + Sync {
     /// # Errors
     /// Why the fault can't be injected in this run, which then fails.
     fn prepare<'a>(&'a self, _cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Called once after [`Fault::prepare`], when the system has started and is set up.
+    ///
+    /// # Errors
+    /// As [`Fault::prepare`].
+    fn started<'a>(&'a self, _cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(std::future::ready(Ok(())))
     }
 

@@ -15,6 +15,7 @@ pub mod arguments;
 pub mod assertions;
 mod checker;
 mod compat;
+mod container;
 mod effects;
 mod fault;
 mod fault_words;
@@ -51,6 +52,7 @@ pub use arguments::Words;
 pub use checker::{Checker, EarlyAnomaly, FORGOTTEN, Intake, Limits, check_operations, judge_operations};
 #[allow(deprecated, reason = "exported for programs that still use it")]
 pub use compat::words;
+pub use container::{Container, IN_IMAGE_COMMAND, Mount, THIS_PROGRAM, in_image, program_in_image};
 pub use effects::{Effect, Effects};
 pub use fault::{Applies, Cluster, Fault, Machine, Probe};
 pub use fault_words::fault_in_words;

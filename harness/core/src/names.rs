@@ -37,6 +37,25 @@ const FIELDS: &[&str] = &[
 /// The only field in which a single number is a node. `"nodes": 5` is a count.
 const ONE: &str = "node";
 
+/// Words that no role may have as its name: in faults, they select nodes or links, or shape a partition.
+pub const RESERVED: &[&str] = &[
+    "all",
+    "one",
+    "minority",
+    "majority",
+    "primary",
+    "primaries",
+    "clients",
+    "from",
+    "to",
+    "halves",
+    "ring",
+    "bridge",
+    "reject",
+    "swizzle",
+    "flap",
+];
+
 /// A hint such as `` (did you mean `kill`?)`` for an unknown name, if a known one is similar; otherwise an empty
 /// string.
 pub fn meant<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {

@@ -116,6 +116,9 @@ impl Plan {
     /// The name of the promise that lists the checks that only have to hold eventually, as `NAME=MS,NAME=MS`.
     pub const WITHIN_MS: &'static str = "within-ms";
 
+    /// The name of the promise that records the container images of a run, as `NAME=DIGEST, NAME=DIGEST`.
+    pub const IMAGES: &'static str = "images";
+
     /// How long after the healing this check may still fail, if it only has to hold eventually.
     pub fn within_ms(&self, check: &Check) -> Option<u64> {
         let times = self.promise.get(Plan::WITHIN_MS).filter(|_| check.when == CheckTime::Healed)?;

@@ -54,6 +54,11 @@ pub enum RunEvent {
     /// How often nodes created, renamed, deleted or truncated files, by call and pattern of the path. Only runs with disk
     /// faults have it.
     FileCalls(BTreeMap<String, BTreeMap<String, u64>>),
+    /// These nodes run in images and have no volume on their disks, so disk faults reach none of their files.
+    WithoutVolume {
+        /// Their names.
+        nodes: Vec<String>,
+    },
     /// The runner stopped repeating the final reads.
     Settled {
         /// The time from the first round to the end of the last.

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use crate::{
-    ActionPart, BoxFuture, ClusterSpec, Home, Launch, NodeSpec, Op, Outcome, Role, Topology, Workload,
+    ActionPart, BoxFuture, ClusterSpec, Container, Home, Launch, NodeSpec, Op, Outcome, Role, Topology,
+    Workload,
 };
 
 /// Environment variables that programs in the sandbox must not inherit, because no proxy can be reached from there.
@@ -88,6 +89,19 @@ pub trait Target: Send + Sync {
     /// As [`Target::launch`].
     fn home(&self, _node: &NodeSpec, _cluster: &ClusterSpec) -> Result<Home, TargetError> {
         Ok(Home::default())
+    }
+
+    /// The container in which the node's programs run; `None`: they run on this machine's files.
+    ///
+    /// # Errors
+    /// As [`Target::launch`].
+    fn container(&self, _node: &NodeSpec, _cluster: &ClusterSpec) -> Result<Option<Container>, TargetError> {
+        Ok(None)
+    }
+
+    /// The digests of the container images that it and its other versions have needed so far, by their names.
+    fn images(&self) -> BTreeMap<String, String> {
+        BTreeMap::new()
     }
 
     /// Called directly before the node's program is started.

@@ -36,6 +36,9 @@ pub struct Role {
     /// What happens when one of its nodes exits by itself.
     #[serde(default)]
     pub restart: Restart,
+    /// Further names of its nodes, such as that of a service in a Compose file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<String>,
 }
 
 /// When a node that has exited by itself is started again, as a supervisor would.
@@ -73,6 +76,7 @@ impl Role {
             quorum: false,
             after: Vec::new(),
             restart: Restart::Never,
+            aliases: Vec::new(),
         }
     }
 
@@ -114,9 +118,10 @@ impl Topology {
         self.client_routes
     }
 
-    /// The role with this name.
+    /// The role with this name or alias.
     pub fn role(&self, name: &str) -> Option<&Role> {
-        self.roles.iter().find(|role| role.name == name)
+        let with_alias = || self.roles.iter().find(|role| role.aliases.iter().any(|alias| alias == name));
+        self.roles.iter().find(|role| role.name == name).or_else(with_alias)
     }
 
     /// The role of a node.
@@ -128,6 +133,14 @@ impl Topology {
     pub fn alias(&self, node: usize) -> Option<String> {
         let role = self.role_of(node)?;
         Some(format!("{}-{}", role.name, role.nodes.iter().position(|&other| other == node)? + 1))
+    }
+
+    /// The host names of a node besides its own; `with_shared`: also those that all nodes of its role have.
+    pub fn host_names(&self, node: usize, with_shared: bool) -> Vec<String> {
+        let Some(role) = self.role_of(node) else { return Vec::new() };
+        let shared = [&role.name].into_iter().chain(&role.aliases).filter(|_| with_shared).cloned();
+        // `db-1` may be an alias of another role.
+        self.alias(node).filter(|own| self.role(own).is_none()).into_iter().chain(shared).collect()
     }
 
     /// The node with this name: `n4` or `db-1`, or `db` if that role has only one node. A name of the first form may
@@ -229,6 +242,16 @@ mod tests {
             ["n3", "api-2", "db", "db-1", "api", "api-3", "api-0", "web-1"].map(|name| stack().node(name));
         assert_eq!(found, [Some(2), Some(2), Some(1), Some(1), None, None, None, None]);
         assert_eq!(stack().alias(2).as_deref(), Some("api-2"));
+    }
+
+    #[test]
+    fn an_alias_takes_the_place_of_a_node_of_the_same_name() {
+        let mut stack = stack();
+        stack.roles[1].aliases.push("api-1".to_owned());
+        assert_eq!(stack.node("api-1"), Some(1));
+        assert_eq!(stack.host_names(0, true), ["api"]);
+        assert_eq!(stack.host_names(1, true), ["db-1", "db", "api-1"]);
+        assert_eq!(stack.host_names(2, false), ["api-2"]);
     }
 
     #[test]

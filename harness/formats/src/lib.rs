@@ -15,6 +15,7 @@ mod ahead;
 mod awdit;
 mod cited;
 mod clients;
+mod compressed;
 mod conventions;
 mod detect;
 mod edn;
@@ -44,6 +45,7 @@ mod txn;
 mod utf16;
 
 pub use cited::{event_at, events_between};
+pub use compressed::decompressed;
 pub use follow::{Follower, follow};
 pub use number::whole_numbers;
 pub use reader::{Profile, ReadOptions, Reader, Summary};

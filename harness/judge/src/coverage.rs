@@ -87,6 +87,12 @@ impl Intake for Observed<'_> {
             finding = finding.with("in_service", in_service);
         }
         parts.extend(unmet(&self.events).iter().map(|condition| format!("waited in vain for {condition}")));
+        parts.extend(self.events.iter().find_map(|event| match RunEvent::of(event)? {
+            RunEvent::WithoutVolume { nodes } => {
+                Some(format!("no volume for disk faults to reach in {}", nodes.join(", ")))
+            }
+            _ => None,
+        }));
         finding.summary = parts.join("; ");
         finding.with("restarts", restarts).with(CAVEATS, caveats)
     }

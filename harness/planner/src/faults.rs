@@ -252,6 +252,10 @@ pub(crate) fn check_steps(
         if let (Some(actions), Some(action)) = (target.actions(), step.args["action"].as_str()) {
             actions.check(action)?;
         }
+        let program = step.args["program"].as_str().filter(|_| target.images().is_empty());
+        if let Some(program) = program.filter(|program| !Path::new(program).is_file()) {
+            return invalid(format!("{}: there is no program {program}", step.fault));
+        }
         let version =
             step.args["version"].as_str().filter(|_| Effects::of_step(step).has(Effect::VersionChanged));
         let Some(version) = version else { continue };

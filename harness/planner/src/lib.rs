@@ -4,6 +4,7 @@
 
 mod error;
 mod faults;
+mod images;
 mod moved;
 mod on_request;
 mod plan_file;

@@ -55,6 +55,10 @@ pub(crate) fn missing_paths(plan: &Plan) -> impl Iterator<Item = String> {
 
 /// A path in the command of a check that does not exist.
 pub(crate) fn missing_path(check: &Check) -> Option<&str> {
+    if ordeal_core::program_in_image(check.command.get(1..)?).is_some() {
+        // Of its paths, only the manifest's folder is sure to be one of this machine.
+        return check.command.get(3).map(String::as_str).filter(|folder| is_missing(folder));
+    }
     // A word may also be a script that begins with the path of a program.
     let is_script =
         |path: &str| path.split_once(' ').is_some_and(|(program, _)| Path::new(program).is_file());
@@ -73,7 +77,11 @@ fn path_in(word: &str) -> &str {
 /// The folder of a target, which may not exist.
 fn folder(target: &str) -> &Path {
     let path = Path::new(target);
-    path.parent().filter(|_| target.ends_with(".toml") || path.is_file()).unwrap_or(path)
+    path.parent()
+        .filter(|_| {
+            [".toml", ".yaml", ".yml"].iter().any(|ending| target.ends_with(ending)) || path.is_file()
+        })
+        .unwrap_or(path)
 }
 
 /// The file that is to the folder `to` what `path` was to `from`, if there is one. Files outside `from` stay if they

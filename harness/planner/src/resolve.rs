@@ -8,8 +8,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use ordeal_core::{Check, CheckTime, Fault, Plan, Promise, Target, Workload};
 use ordeal_nemesis::{Clause, When};
 use ordeal_runner::{Progress, RunConfig, RunDir};
-use ordeal_targets::manifest::Manifest;
-use ordeal_targets::program_or_name;
+use ordeal_targets::manifest::{IMAGE, Manifest};
+use ordeal_targets::stored_version;
 use tokio::sync::watch;
 
 use crate::error::{PlanError, invalid};
@@ -17,8 +17,8 @@ use crate::faults::{action_names, asked_faults, choose_faults, fault_context, jo
 use crate::plan_file::{TIME_MS_MAX, check_ranges};
 use crate::systems::{System, build_target, find_target};
 use crate::{
-    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, RunRequest, Scratch, first_launch, moved, on_request,
-    read_plan, settings, this_program, workload_of,
+    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, RunRequest, Scratch, first_launch, images, moved,
+    on_request, read_plan, settings, this_program, workload_of,
 };
 
 /// The default number of clients: enough for concurrent operations on one key. Every second client only reads.
@@ -117,6 +117,10 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
         Some(file) => reread(file, request, &mut notes)?,
         None => draft(request).map(|(plan, system, asked)| (plan, system, Some(asked)))?,
     };
+    notes.extend(system.manifest().into_iter().flat_map(Manifest::notes).cloned());
+    if let Some(image) = plan.options.get_mut(IMAGE).filter(|_| system.version_option() == Some(IMAGE)) {
+        *image = stored_version(IMAGE, image).map_err(PlanError::io("the current directory"))?;
+    }
     if let Some(manifest) = system.manifest().filter(|_| request.nodes.is_none()) {
         plan.nodes = manifest.fixed_nodes(&plan.options)?.unwrap_or(plan.nodes);
     }
@@ -183,6 +187,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     if processes && (request.is_session || is_command) {
         resolved.on_request = Some(on_request::prepare(&mut resolved, request, &context)?);
     }
+    resolved.notes.extend(images::record(&mut resolved.plan, &*resolved.target));
     Ok(resolved)
 }
 
@@ -271,7 +276,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
             return invalid("--upgrade: the old and the new version are the same");
         }
         let [from, to] = [&upgrade.from, &upgrade.to]
-            .map(|version| program_or_name(version).map_err(PlanError::io(version)));
+            .map(|version| stored_version(name, version).map_err(PlanError::io(version)));
         plan.options.insert(name.to_owned(), from?);
         let (to, back) = (to?, if request.roll_back { ", roll-back" } else { "" });
         let whole = ordeal_nemesis::parse(&format!("{}(to={to}{back})", ordeal_nemesis::UPGRADE));
@@ -341,6 +346,7 @@ pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>
             &EXTRA,
             &WITHIN,
             &SPEED,
+            &images::IMAGES,
         ]);
         let Some(known) = known.find(|promise| promise.name == name) else {
             let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();

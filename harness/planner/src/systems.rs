@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ordeal_core::{Launch, Plan, Target, TargetError, names};
-use ordeal_targets::BUILD_HINT;
 use ordeal_targets::manifest::{Defaults, Manifest};
+use ordeal_targets::{BUILD_HINT, compose};
 
 use crate::Scratch;
 use crate::error::{PlanError, invalid};
@@ -89,7 +89,11 @@ pub(crate) fn find_target(name: &str) -> Result<System, PlanError> {
         let manifest = read(files.path())?;
         return Ok(System::Described(name.to_owned(), Box::new(manifest), Some(files)));
     }
-    if name.ends_with(".toml") || name.contains('/') || Path::new(name).is_dir() {
+    if name.ends_with(".toml")
+        || compose::file_at(Path::new(name)).is_some()
+        || name.contains('/')
+        || Path::new(name).is_dir()
+    {
         let path = std::path::absolute(name).map_err(PlanError::io(name))?;
         return Ok(System::Described(path.display().to_string(), Box::new(read(&path)?), None));
     }
@@ -98,7 +102,7 @@ pub(crate) fn find_target(name: &str) -> Result<System, PlanError> {
         known.chain(ordeal_targets::shipped::SYSTEMS.iter().map(|system| system.name)).collect();
     let meant = names::meant(name, known.iter().copied());
     invalid(format!(
-        "there is no target `{name}`{meant}; there are: {}, manifests ending in .toml, and their folders{BUILD_HINT}",
+        "there is no target `{name}`{meant}; there are: {}, manifests ending in .toml, Compose files, and their folders{BUILD_HINT}",
         known.join(", ")
     ))
 }
@@ -149,9 +153,10 @@ pub fn first_launch(
     let spec = ordeal_runner::cluster_spec(nodes, joining, &ordeal_runner::RunDir::open(Path::new(".")));
     for node in target.topology().roles().iter().filter_map(|role| spec.nodes.get(*role.nodes.first()?)) {
         target.launch(node, &spec)?;
+        target.container(node, &spec)?;
     }
     match spec.nodes.first() {
-        Some(node) => target.launch(node, &spec),
+        Some(node) => target.container(node, &spec).and_then(|_| target.launch(node, &spec)),
         None => Err(TargetError::Unsupported("a plan needs at least one node".to_owned())),
     }
 }

@@ -1,5 +1,6 @@
 //! The cluster: the nodes' real processes, each in its own namespaces, which can be killed and restarted.
 
+mod container;
 mod handle;
 mod ready;
 mod standing;
@@ -13,8 +14,8 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, NodeExit, NodeSpec, Target, Topology, assertions,
-    names,
+    ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeSpec, Target, Topology,
+    assertions, names,
 };
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
@@ -25,7 +26,7 @@ pub(crate) use self::ready::Dead;
 pub(crate) use self::standing::Standing;
 use crate::log_tail::{disk_full, last_output, names_full_disk};
 use crate::operations::Operations;
-use crate::sandbox::{HARNESS_IP, HOME, Named, Network, WRITABLE, node_ip, wrap};
+use crate::sandbox::{CONTAINER, HARNESS_IP, HOME, Named, Network, WRITABLE, node_ip, wrap};
 use crate::versions::NodeVersions;
 use crate::{Journal, RunConfig, RunDir};
 
@@ -88,6 +89,7 @@ struct State {
     restart_due: bool,
     /// The pause before the last such restart.
     restart_pause: Duration,
+    container: Option<container::Started>,
 }
 
 impl LocalCluster {
@@ -191,6 +193,13 @@ impl LocalCluster {
         if let Some(paths) = target.writable(node) {
             command.env(WRITABLE, serde_json::to_string(&paths).map_err(|e| format!("{}: {e}", node.id))?);
         }
+        let mut container = target.container(node, &self.spec).map_err(|e| e.to_string())?;
+        if let Some(container) = &mut container {
+            // Faults and assertions use files there.
+            container.mounts.push(Mount::new(&home, &home));
+            command
+                .env(CONTAINER, serde_json::to_string(container).map_err(|e| format!("{}: {e}", node.id))?);
+        }
         command.stdin(std::process::Stdio::null()).stdout(stdout).stderr(stderr);
         target.starting(node);
         // Until a task waits for the process, an error below must not leave it running.
@@ -205,6 +214,7 @@ impl LocalCluster {
         {
             let mut state = self.state(index);
             (state.death_expected, state.exit_tolerated) = (state.exits_expected, false);
+            state.container = container.map(|container| (Arc::new(container), Instant::now()));
         }
         self.nodes[index].init.send_replace(Some(init));
         // A failure of the journal ends the run elsewhere.

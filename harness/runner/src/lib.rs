@@ -17,6 +17,7 @@ mod assertions;
 mod backoff;
 pub mod checks;
 mod cluster;
+mod command;
 mod compat;
 mod config;
 mod contact;
@@ -39,11 +40,12 @@ mod trigger;
 mod versions;
 
 pub use cluster::cluster_spec;
+pub use command::CommandOutput;
 #[allow(deprecated, reason = "exported for programs that still use them")]
 pub use compat::{Audit, rehearse};
 pub use config::RunConfig;
 pub use error::{CallError, RunError};
-pub use live::{CommandOutput, Healed, Injected, LiveCluster, NodeState, NodeStatus, Summary};
+pub use live::{Healed, Injected, LiveCluster, NodeState, NodeStatus, Summary};
 pub use load::answer;
 pub use logs::{LogTimes, log_lines};
 pub use progress::{Checked, Progress, Totals};

@@ -21,7 +21,6 @@ use tokio::sync::{RwLock, RwLockReadGuard, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-pub use self::exec::CommandOutput;
 pub use self::faults::{Healed, Injected};
 pub use self::status::{NodeState, NodeStatus};
 use crate::assertions::Follower;

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Event, RunEvent, Topology};
+use ordeal_core::{Container, Event, RunEvent, Topology};
 use serde_json::Value;
 
 /// The topology and the workload's declaration are within this many lines and bytes at the start of a history.
@@ -124,11 +124,13 @@ impl RunDir {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
             Err(e) => return Err(e),
         };
+        let mut all = vec![self.path.join(Container::SHARED)];
         for node in nodes {
             let node = node?.path();
-            for data in ["data", "tmp"].map(|name| node.join(name)).into_iter().filter(|data| data.exists()) {
-                std::fs::remove_dir_all(data)?;
-            }
+            all.extend(["data", "tmp", Container::LAYERS].map(|name| node.join(name)));
+        }
+        for data in all.into_iter().filter(|data| data.exists()) {
+            std::fs::remove_dir_all(data)?;
         }
         Ok(())
     }

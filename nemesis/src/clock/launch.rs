@@ -38,7 +38,13 @@ pub(super) fn prepare(cluster: &dyn Cluster, node: &Node) -> Result<Result<(), S
         return Ok(Err(format!("the preload library was not built: {MISSING}")));
     }
     let launch = cluster.launch(node.index).map_err(|why| format!("{}: {why}", node.id))?;
-    if let Err(why) = loads_preloads(&launch) {
+    let loads = match cluster.container(node.index) {
+        // Its entrypoint is mostly a script that starts other programs.
+        Some(container) if container.has_glibc => Ok(()),
+        Some(_) => Err("its image has no glibc".to_owned()),
+        None => loads_preloads(&launch),
+    };
+    if let Err(why) = loads {
         return Ok(Err(why));
     }
     let library = library(node);

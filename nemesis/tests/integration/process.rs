@@ -459,7 +459,7 @@ fn invalid_plans_are_refused_with_the_expected_arguments() {
             ("crash-loop", json!({"nodes": [0], "times": 1, "up_ms": 5})),
             ("crash-loop", json!({"nodes": [0], "times": 2, "up_ms": 1e9})),
             ("restart-with", json!({"nodes": [0]})),
-            ("restart-with", json!({"nodes": [0], "program": "/no/such/program"})),
+            ("restart-with", json!({"nodes": [0], "program": "no/absolute/path"})),
             ("restart-with", json!({"nodes": [0], "args": "--flag"})),
             ("slow-process", json!({"nodes": [0], "share": 1.5, "period_ms": 50})),
             ("slow-process", json!({"nodes": [0], "share": 0.5, "period_ms": 0})),
@@ -478,6 +478,9 @@ fn invalid_plans_are_refused_with_the_expected_arguments() {
             );
             assert!(heal(&*fault, &cluster).await.proved);
         }
+        let missing = json!({"nodes": [0], "program": "/no/such/program"});
+        let error = inject(&*make("restart-with"), &cluster, missing).await.unwrap_err();
+        assert_eq!(error, "there is no program /no/such/program");
         assert_eq!(inits(&cluster), before, "no node was restarted");
     });
 }

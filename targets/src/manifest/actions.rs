@@ -71,9 +71,7 @@ impl Actions for Described {
 
     fn check(&self, action: &str) -> Result<(), TargetError> {
         let commands = self.manifest.actions.get(action).into_iter().flat_map(ActionConfig::commands);
-        let mut programs =
-            commands.filter_map(|(_, command)| command.first()).filter(|name| !name.contains('{'));
-        programs.try_for_each(|program| self.manifest.find(program).map(drop))
+        commands.into_iter().try_for_each(|(_, command)| self.manifest.check_program(command, &self.options))
     }
 
     fn act<'a>(

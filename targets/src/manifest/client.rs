@@ -12,7 +12,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, CLIENT_EXITED, Client, Op, Outcome, PROXY_VARIABLES, assertions};
+use ordeal_core::{
+    BoxFuture, CLIENT_EXITED, Client, Op, Outcome, PROXY_VARIABLES, assertions, program_in_image,
+};
 use ordeal_workloads::objects::{Call, wire};
 use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -234,7 +236,7 @@ impl CommandClient {
 
     /// Why the program closed its output: how it ended, and its last error.
     async fn why_it_ended(&mut self, half: String) -> String {
-        let name = self.program.path.display();
+        let name = self.program.name();
         let status = match self.running.take() {
             Some(mut running) => tokio::time::timeout(EXIT_TIMEOUT, running.child.wait()).await,
             None => return format!("{name} is not running"),
@@ -252,6 +254,11 @@ impl CommandClient {
 }
 
 impl Program {
+    /// Its path, for messages.
+    pub(super) fn name(&self) -> String {
+        program_in_image(&self.args).map_or_else(|| self.path.display().to_string(), str::to_owned)
+    }
+
     pub(super) fn command(&self) -> Command {
         let mut command = Command::new(&self.path);
         for name in PROXY_VARIABLES {
@@ -262,7 +269,7 @@ impl Program {
     }
 
     fn start(&self) -> Result<Running, String> {
-        let cannot = |e: std::io::Error| format!("cannot start {}: {e}", self.path.display());
+        let cannot = |e: std::io::Error| format!("cannot start {}: {e}", self.name());
         let stderr = match &self.complaints {
             Some(file) => Stdio::from(File::options().create(true).append(true).open(file).map_err(cannot)?),
             None => Stdio::null(),
@@ -278,7 +285,7 @@ impl Program {
             (Some(stdin), Some(stdout)) => {
                 Ok(Running { child, stdin, stdout: BufReader::new(stdout), busy: false })
             }
-            _ => Err(format!("{} has no input or output", self.path.display())),
+            _ => Err(format!("{} has no input or output", self.name())),
         }
     }
 

@@ -71,6 +71,11 @@ impl Values {
         Ok(own)
     }
 
+    /// Only the options, and the settings of the version.
+    pub(super) fn of_options(options: &BTreeMap<String, String>) -> Self {
+        Values { values: options.clone(), has_roles: false }
+    }
+
     /// The placeholders that the manifest's commands can use, without values.
     pub(super) fn unknown(manifest: &Manifest) -> Self {
         let has_roles = !manifest.roles.is_empty();
@@ -167,6 +172,19 @@ impl Values {
     pub(super) fn fill_all(&self, words: &[String]) -> Result<Vec<String>, String> {
         words.iter().map(|word| self.fill(word)).collect()
     }
+}
+
+/// The text that becomes this one when placeholders are filled in, in a manifest with roles.
+pub(crate) fn literal(text: &str) -> String {
+    let values = Values { values: BTreeMap::new(), has_roles: true };
+    let mut pieces = text.split('{');
+    let first = pieces.next().unwrap_or_default().to_owned();
+    pieces.fold(first, |escaped, piece| {
+        match piece.split_once('}').filter(|(word, _)| values.is_name(word)) {
+            Some((word, rest)) => format!("{escaped}{{{{{word}}}}}{rest}"),
+            None => format!("{escaped}{{{piece}"),
+        }
+    })
 }
 
 fn is_word(text: &str) -> bool {

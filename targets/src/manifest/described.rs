@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    Actions, BoxFuture, Client, ClusterSpec, Home, Launch, Membership, NodeSpec, Primary, Role, Target,
-    TargetError, Topology, Versions, Workload, assertions,
+    Actions, BoxFuture, Client, ClusterSpec, Container, Home, Launch, Membership, NodeSpec, Primary, Role,
+    Target, TargetError, Topology, Versions, Workload, assertions,
 };
+use ordeal_images::Image;
 use ordeal_workloads::forward::Contract;
 use ordeal_workloads::{Entry, objects};
 use tokio::task::JoinSet;
@@ -18,10 +19,12 @@ use tokio::task::JoinSet;
 use super::client::{CommandClient, PROTOCOL, Program};
 use super::commands::Values;
 use super::conduct::Conduct;
+use super::contained::Contained;
+use super::images::names_image;
 use super::ready::{self, Ready, Sign};
 use super::roles::Layout;
 use super::run::NO_TIMEOUT;
-use super::{Manifest, Process, text};
+use super::{Manifest, text};
 use crate::Config;
 use crate::maelstrom::client::MaelstromClient;
 use crate::maelstrom::network::Network;
@@ -45,6 +48,8 @@ pub(super) struct Described {
     names: Vec<&'static str>,
     /// For each manifest of the layout, the templates of the node's files, by file name.
     templates: Vec<BTreeMap<String, String>>,
+    /// For each of them, the image of its nodes.
+    images: Vec<Option<Arc<Image>>>,
     /// The cluster, once one of its nodes was started. Clients need it.
     cluster: Mutex<Option<ClusterSpec>>,
     /// The lengths of each node's logs when it was last started.
@@ -80,6 +85,8 @@ impl Described {
         let templates = templates.collect::<Result<_, TargetError>>()?;
         let network = Network::of(|name| options.get(name).filter(|_| manifest.is_network_option(name)));
         let network = network.map_err(|why| manifest.refuse(&why))?;
+        let images =
+            layout.manifests.iter().map(|role| role.node_image(&options)).collect::<Result<_, _>>()?;
         let described = Described {
             names: served.iter().map(|entry| entry.name).collect(),
             manifest,
@@ -88,6 +95,7 @@ impl Described {
             options,
             served,
             templates,
+            images,
             cluster: Mutex::default(),
             logs: Mutex::default(),
             requests: Requests::default(),
@@ -102,16 +110,25 @@ impl Described {
 
     /// Checks that all programs exist. Those with placeholders in their names are checked when these are known.
     fn check_programs(&self) -> Result<(), TargetError> {
+        self.manifest.get_images_of_checks()?;
         self.layout.manifests.iter().try_for_each(|role| {
-            let Manifest { client, setup, finalise, primary, join, leave, before, .. } = role;
+            let Manifest { client, setup, finalise, primary, join, leave, before, ready, .. } = role;
             let processes = role.processes();
-            let commands = processes.iter().map(|process| &process.command).chain(before);
+            let of_node = processes.iter().map(|process| &process.command).chain(before);
+            let of_node = of_node.filter(|_| role.image().is_none());
             let own = [client, setup, &self.manifest.setup, finalise, primary, join, leave];
-            let programs = commands.chain(own.into_iter().flatten()).filter_map(|command| command.first());
-            programs
-                .filter(|program| !program.contains('{'))
-                .try_for_each(|program| role.find(program).map(drop))
+            let probe = ready.as_ref().and_then(Ready::command).filter(|probe| names_image(probe));
+            let mut commands = of_node.chain(own.into_iter().flatten()).chain(probe);
+            commands.try_for_each(|command| role.check_program(command, &self.options))
         })
+    }
+
+    fn image(&self, node: &NodeSpec) -> Option<&Image> {
+        self.images[self.layout.position(node.index)].as_deref()
+    }
+
+    fn contained<'a>(&'a self, node: &'a NodeSpec, values: &'a Values) -> Option<Contained<'a>> {
+        self.image(node).map(|image| Contained { role: self.of(node), image, node, values })
     }
 
     /// The manifest of this node's role.
@@ -140,26 +157,47 @@ impl Described {
         program.run(in_real_time(SETUP_TIMEOUT)).await.map_err(|why| format!("`setup` of {owner}: {why}"))
     }
 
-    /// A command that a node runs.
+    /// A command that a node runs; `None`: its main program.
     fn node_command(
         &self,
         node: &NodeSpec,
-        command: &[String],
+        command: Option<&[String]>,
         own: &BTreeMap<String, String>,
         values: &Values,
     ) -> Result<Launch, TargetError> {
-        let wrong = |why: String| self.manifest.refuse(&why);
-        let command = values.fill_all(command).map_err(wrong)?;
+        let (role, contained) = (self.of(node), self.contained(node, values));
+        let wrong = |why: String| self.refuse_for(node, &why);
+        let command = match (command, &contained) {
+            (Some(command), _) => values.fill_all(command),
+            (None, Some(contained)) => contained.main_command(),
+            (None, None) => values.fill_all(&role.processes()[0].command),
+        };
+        let (command, mut env) = (command.map_err(wrong)?, BTreeMap::new());
+        for (name, value) in role.env.iter().chain(own) {
+            env.insert(name.clone(), values.fill(value).map_err(wrong)?);
+        }
+        if let Some(contained) = contained {
+            return contained.launch(&command, env).map_err(wrong);
+        }
         let Some((program, args)) = command.split_first() else {
             return Err(self.manifest.refuse("a command needs at least one word"));
         };
-        let mut env: BTreeMap<String, String> = BTreeMap::new();
-        env.extend(std::env::var("PATH").ok().map(|path| ("PATH".to_owned(), path)));
-        for (name, value) in self.of(node).env.iter().chain(own) {
-            env.insert(name.clone(), values.fill(value).map_err(wrong)?);
+        if let Ok(path) = std::env::var("PATH") {
+            env.entry("PATH".to_owned()).or_insert(path);
         }
-        let program = self.manifest.find(program)?;
-        Ok(Launch { program, args: args.to_vec(), env: env.into_iter().collect() })
+        Ok(Launch {
+            program: self.manifest.find(program)?,
+            args: args.to_vec(),
+            env: env.into_iter().collect(),
+        })
+    }
+
+    /// An error about a node, which names its role if it has an image.
+    fn refuse_for(&self, node: &NodeSpec, why: &str) -> TargetError {
+        match self.layout.topology.role_of(node.index).filter(|_| self.image(node).is_some()) {
+            Some(role) => self.manifest.refuse(&format!("[roles.{}]: {why}", role.name)),
+            None => self.manifest.refuse(why),
+        }
     }
 
     /// A command that the harness runs for a node.
@@ -171,9 +209,7 @@ impl Described {
     ) -> Result<Program, TargetError> {
         let command =
             self.values(node, cluster)?.fill_all(command).map_err(|why| self.manifest.refuse(&why))?;
-        let Some((program, args)) = command.split_first() else {
-            return Err(self.manifest.refuse("a command needs at least one word"));
-        };
+        let mut command = self.manifest.locate(command)?;
         let nodes: Vec<String> = cluster.nodes.iter().map(|node| node.ip.to_string()).collect();
         let env = [
             ("ORDEAL_PROTOCOL", PROTOCOL.to_string()),
@@ -181,8 +217,8 @@ impl Described {
             ("ORDEAL_NODES", nodes.join(",")),
         ];
         Ok(Program {
-            path: self.manifest.find(program)?,
-            args: args.to_vec(),
+            path: command.remove(0).into(),
+            args: command,
             env: env.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
             folder: self.manifest.folder.clone(),
             complaints: None,
@@ -260,7 +296,11 @@ impl Described {
         if !self.manifest.maelstrom.is_empty() {
             return ready::port(SocketAddr::from((node.ip, maelstrom::CLIENTS_PORT))).await;
         }
-        match &self.of(node).ready {
+        let role = self.of(node);
+        match &role.ready {
+            // The runner looks into the container.
+            None if role.once || role.port.is_none() => Ok(()),
+            Some(Ready::Sign(Sign::Ports(ports))) => ready::any_port(node, ports).await,
             None => ready::port(address).await,
             Some(Ready::Path(path)) => ready::path(address, path).await,
             Some(Ready::Sign(Sign::Port(port))) => ready::port(SocketAddr::from((node.ip, *port))).await,
@@ -291,8 +331,8 @@ impl Target for Described {
 
     fn launch(&self, node: &NodeSpec, cluster: &ClusterSpec) -> Result<Option<Launch>, TargetError> {
         *self.cluster.lock().unwrap_or_else(PoisonError::into_inner) = Some(cluster.clone());
-        let Process { command, env } = &self.of(node).processes()[0];
-        let launch = self.node_command(node, command, env, &self.values(node, cluster)?)?;
+        let own = self.of(node).process.first().map(|main| main.env.clone()).unwrap_or_default();
+        let launch = self.node_command(node, None, &own, &self.values(node, cluster)?)?;
         Ok(Some(if self.manifest.maelstrom.is_empty() {
             launch
         } else {
@@ -309,12 +349,12 @@ impl Target for Described {
             Ok((node.data_dir.join(name), text))
         };
         let (role, none) = (self.of(node), BTreeMap::new());
-        let before = role.before.iter().map(|command| self.node_command(node, command, &none, &values));
+        let before = role.before.iter().map(|command| self.node_command(node, Some(command), &none, &values));
         let beside = role
             .process
             .iter()
             .skip(1)
-            .map(|other| self.node_command(node, &other.command, &other.env, &values));
+            .map(|other| self.node_command(node, Some(&other.command), &other.env, &values));
         Ok(Home {
             files: self.templates[self.layout.position(node.index)]
                 .iter()
@@ -322,8 +362,19 @@ impl Target for Described {
                 .collect::<Result<_, TargetError>>()?,
             before: before.collect::<Result<_, _>>()?,
             beside: beside.collect::<Result<_, _>>()?,
-            user: role.user.clone(),
+            user: role.user.clone().filter(|_| self.image(node).is_none()),
         })
+    }
+
+    fn container(&self, node: &NodeSpec, cluster: &ClusterSpec) -> Result<Option<Container>, TargetError> {
+        let values = self.values(node, cluster)?;
+        let Some(contained) = self.contained(node, &values) else { return Ok(None) };
+        let templates = self.templates[self.layout.position(node.index)].values();
+        contained.container(templates).map(Some).map_err(|why| self.refuse_for(node, &why))
+    }
+
+    fn images(&self) -> BTreeMap<String, String> {
+        self.manifest.images.digests()
     }
 
     fn starting(&self, node: &NodeSpec) {
@@ -423,7 +474,7 @@ impl Target for Described {
     }
 
     fn stop_signal_of(&self, node: &NodeSpec) -> Option<&str> {
-        self.of(node).stop_signal.as_deref()
+        self.of(node).stop_signal.as_deref().or_else(|| self.image(node)?.stop_signal())
     }
 
     fn logs(&self, node: &NodeSpec) -> Vec<PathBuf> {

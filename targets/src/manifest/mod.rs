@@ -20,18 +20,21 @@ mod checks;
 pub mod client;
 mod commands;
 mod conduct;
+mod contained;
 mod custom;
 mod defaults;
 mod described;
+mod images;
 mod promises;
 mod ready;
 mod roles;
 mod run;
 #[cfg(test)]
 mod tests;
-mod text;
+pub(crate) mod text;
 mod valid;
 mod versions;
+mod volumes;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -44,18 +47,22 @@ use serde_json::Value;
 
 use self::actions::ActionConfig;
 use self::checks::CheckConfig;
+pub(crate) use self::commands::literal;
 pub use self::defaults::Defaults;
 use self::defaults::{Millis, Rate};
 use self::described::Described;
+pub use self::images::IMAGE;
+use self::images::Images;
 use self::promises::Answers;
 use self::ready::Ready;
 use self::roles::RoleConfigs;
+pub(crate) use self::roles::is_role_name;
 pub use self::valid::plain_name;
 use self::versions::VersionConfig;
 pub use self::versions::{BINARY, VERSION};
-use crate::Config;
 use crate::maelstrom::{MaelstromWorkload, network};
 use crate::programs::{self, is_executable};
+use crate::{Config, compose};
 
 /// The default number of nodes.
 const NODES: usize = 3;
@@ -94,9 +101,23 @@ pub struct Manifest {
     /// What happens when a node exits by itself.
     #[serde(default)]
     restart: Restart,
-    program: Option<String>,
+    /// The container image in which nodes run, and the command that builds it.
+    image: Option<String>,
+    build: Option<String>,
+    /// What replaces or adds to the settings of the image.
+    workdir: Option<String>,
+    hostname: Option<String>,
     #[serde(default)]
-    args: Vec<String>,
+    volumes: Vec<String>,
+    health: Option<Vec<String>>,
+    /// Files in the image, by path, and their contents.
+    #[serde(default)]
+    texts: BTreeMap<String, String>,
+    /// Whether the program is a job. Only a role can say so.
+    #[serde(skip)]
+    once: bool,
+    program: Option<String>,
+    args: Option<Vec<String>>,
     /// Instead of `program` and `args`: all processes of a node, the main program first.
     #[serde(default)]
     process: Vec<Process>,
@@ -169,9 +190,13 @@ pub struct Manifest {
     keys: Option<u64>,
     op_timeout: Option<Millis>,
     ready_timeout: Option<Millis>,
-    /// The folder of the manifest.
-    #[serde(skip)]
+    /// The folder to which its paths are relative; by default its own.
+    #[serde(default)]
     folder: PathBuf,
+    #[serde(skip)]
+    images: Images,
+    #[serde(skip)]
+    notes: Vec<String>,
     /// For nodes that speak Maelstrom's protocol: their workloads.
     #[serde(skip)]
     maelstrom: Vec<&'static MaelstromWorkload>,
@@ -215,25 +240,44 @@ fn usual_nodes() -> usize {
 }
 
 impl Manifest {
-    /// Reads a manifest from its file, or from the folder that has it.
+    /// Reads a manifest from its file, from a Compose file, or from the folder that has one of them.
     ///
     /// # Errors
     /// If it cannot be read, or is invalid.
     pub fn read(path: &Path) -> Result<Manifest, TargetError> {
-        let path = if path.is_dir() { path.join(FILE) } else { path.to_path_buf() };
+        let own = if path.is_dir() { path.join(FILE) } else { path.to_path_buf() };
+        let compose = compose::file_at(path).filter(|_| !path.is_dir() || !own.exists());
+        let path = compose.as_ref().unwrap_or(&own);
         let wrong =
             |why: String| TargetError::Unsupported(format!("{}: {}", path.display(), text::shortened(&why)));
-        if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
-            return Err(wrong("it must be a regular file, because it is read again for each run".to_owned()));
+        let (text, notes) = match compose {
+            Some(_) => compose::import(path, None).map(|imported| (imported.manifest, imported.notes))?,
+            None => (text::read_regular(path).map_err(|e| wrong(e.to_string()))?, Vec::new()),
+        };
+        let absolute = std::path::absolute(path).map_err(|e| wrong(e.to_string()))?;
+        let manifest = Manifest::parse(&text, absolute.parent().unwrap_or(&absolute)).map_err(wrong)?;
+        if !manifest.folder.is_dir() {
+            return Err(wrong(format!("`folder`: there is no folder {}", manifest.folder.display())));
         }
-        let text = text::read(&path).map_err(|e| wrong(e.to_string()))?;
-        let mut manifest: Manifest = toml::from_str(&text).map_err(|e| wrong(e.to_string()))?;
-        let absolute = std::path::absolute(&path).map_err(|e| wrong(e.to_string()))?;
-        manifest.folder = absolute.parent().unwrap_or(&absolute).to_path_buf();
-        let has_nodes =
-            || toml::from_str::<toml::Table>(&text).is_ok_and(|table| table.contains_key("nodes"));
-        manifest.check(has_nodes).map_err(wrong)?;
+        Ok(Manifest { notes, ..manifest })
+    }
+
+    /// Reads the text of a manifest that is in this folder.
+    pub(crate) fn parse(text: &str, folder: &Path) -> Result<Manifest, String> {
+        let mut manifest: Manifest = toml::from_str(text).map_err(|e| e.to_string())?;
+        let other = folder.join(&manifest.folder);
+        manifest.folder = match manifest.folder.as_os_str().is_empty() {
+            true => folder.to_path_buf(),
+            false => other.canonicalize().unwrap_or(other),
+        };
+        manifest
+            .check(|| toml::from_str::<toml::Table>(text).is_ok_and(|table| table.contains_key("nodes")))?;
         Ok(manifest)
+    }
+
+    /// What the user should know about the Compose file that it was read from.
+    pub fn notes(&self) -> &[String] {
+        &self.notes
     }
 
     /// Translates Maelstrom's name of a workload, if it is one, to that of the standard object.
@@ -261,7 +305,7 @@ impl Manifest {
     /// The processes of a node, the main program first.
     fn processes(&self) -> Vec<Process> {
         let Some(program) = &self.program else { return self.process.clone() };
-        let command = std::iter::once(program).chain(&self.args).cloned().collect();
+        let command = std::iter::once(program).chain(self.args.iter().flatten()).cloned().collect();
         vec![Process { command, env: BTreeMap::new() }]
     }
 
@@ -313,11 +357,7 @@ impl Manifest {
     /// A command that belongs to no node, with `{dir}` filled in and the absolute path of its program.
     fn in_folder(&self, command: &[String]) -> Result<Vec<String>, TargetError> {
         let dir = self.folder.to_string_lossy();
-        let mut command: Vec<String> = command.iter().map(|word| word.replace("{dir}", &dir)).collect();
-        if let Some(program) = command.first_mut() {
-            *program = self.find(program)?.to_string_lossy().into_owned();
-        }
-        Ok(command)
+        self.locate(command.iter().map(|word| word.replace("{dir}", &dir)).collect())
     }
 
     /// All options with their values, and the settings of the version.

@@ -28,11 +28,19 @@ pub(super) enum Ready {
     Sign(Sign),
 }
 
+impl Ready {
+    pub(super) fn command(&self) -> Option<&Vec<String>> {
+        if let Ready::Sign(Sign::Command(command)) = self { Some(command) } else { None }
+    }
+}
+
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(super) enum Sign {
     /// This port accepts connections.
     Port(u16),
+    /// One of these does.
+    Ports(Vec<u16>),
     /// The node has printed this text since it was started.
     Log(String),
     /// This command succeeds.
@@ -46,6 +54,21 @@ pub(super) enum Sign {
 pub(super) async fn port(address: SocketAddr) -> Result<(), String> {
     let connected = TcpStream::connect(address).await;
     connected.map(drop).map_err(|e| format!("connecting to {address}: {e}"))
+}
+
+/// Whether one of the node's ports accepts connections.
+///
+/// # Errors
+/// As [`port`].
+pub(super) async fn any_port(node: &NodeSpec, ports: &[u16]) -> Result<(), String> {
+    let mut refusals = Vec::new();
+    for number in ports {
+        match port(SocketAddr::from((node.ip, *number))).await {
+            Ok(()) => return Ok(()),
+            Err(why) => refusals.push(why),
+        }
+    }
+    Err(refusals.join(", "))
 }
 
 /// Whether the path answers 2xx.

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::ready::Ready;
-use super::{Manifest, Process};
+use super::{Manifest, Process, plain_name};
 
 /// The name of the only role of a manifest that has a restart policy, but no roles.
 const ONLY_ROLE: &str = "node";
@@ -36,6 +36,18 @@ pub(super) struct RoleConfig {
     quorum: bool,
     restart: Option<Restart>,
     joining: Option<usize>,
+    #[serde(default)]
+    aliases: Vec<String>,
+    image: Option<String>,
+    build: Option<String>,
+    workdir: Option<String>,
+    hostname: Option<String>,
+    volumes: Option<Vec<String>>,
+    health: Option<Vec<String>>,
+    #[serde(default)]
+    texts: BTreeMap<String, String>,
+    #[serde(default)]
+    once: bool,
     program: Option<String>,
     args: Option<Vec<String>>,
     process: Option<Vec<Process>>,
@@ -165,6 +177,7 @@ impl Manifest {
             );
             (role.clients, role.quorum) = (self.serves(config), config.quorum);
             (role.after, role.restart) = (config.after.clone(), config.restart.unwrap_or(self.restart));
+            role.aliases.clone_from(&config.aliases);
             roles.push(role);
             first += count;
         }
@@ -185,14 +198,25 @@ impl Manifest {
     /// The manifest for the nodes of a role. Its `setup` is the role's own.
     fn for_role(&self, role: &RoleConfig) -> Manifest {
         let (mut all, role) = (self.clone(), role.clone());
-        if role.program.is_some() || role.process.is_some() {
-            (all.program, all.args, all.process) =
-                (role.program, Vec::new(), role.process.unwrap_or_default());
+        if role.program.is_some() || role.process.is_some() || role.image.is_some() {
+            (all.program, all.args, all.process) = (role.program, None, role.process.unwrap_or_default());
         }
+        if role.image.is_some() {
+            // These describe the other image.
+            (all.build, all.workdir, all.health, all.volumes) = (None, None, None, Vec::new());
+        }
+        all.texts.extend(role.texts);
         all.env.extend(role.env);
         all.files.extend(role.files);
         Manifest {
-            args: role.args.unwrap_or(all.args),
+            image: role.image.or(all.image),
+            build: role.build.or(all.build),
+            workdir: role.workdir.or(all.workdir),
+            hostname: role.hostname.or(all.hostname),
+            volumes: role.volumes.unwrap_or(all.volumes),
+            health: role.health.or(all.health),
+            once: role.once,
+            args: role.args.or(all.args),
             before: role.before.unwrap_or(all.before),
             user: role.user.or(all.user),
             read_only: role.read_only.unwrap_or(all.read_only),
@@ -213,6 +237,17 @@ impl Manifest {
             stop_signal: role.stop_signal.or(all.stop_signal),
             ..all
         }
+    }
+
+    /// The images that it and its roles name.
+    pub(super) fn node_images(&self) -> impl Iterator<Item = &str> {
+        self.roles.values().map(|role| &role.image).chain([&self.image]).filter_map(Option::as_deref)
+    }
+
+    /// The command with which a role builds this image.
+    pub(super) fn build_of(&self, image: &str) -> Option<&str> {
+        let mut roles = self.roles.values().filter(|role| role.image.as_deref() == Some(image));
+        roles.find_map(|role| role.build.as_deref())
     }
 
     /// Whether clients are programs.
@@ -250,6 +285,7 @@ impl Manifest {
                 return Err(format!("[roles.{name}]: `client` is missing; another role has one"));
             }
             let checked = check_name(name).and_then(|()| check_after(&role.after, &names));
+            let checked = checked.and_then(|()| check_aliases(&role.aliases));
             checked
                 .and_then(|()| manifest.check_node(self.serves(role)))
                 .map_err(|why| format!("[roles.{name}]: {why}"))?;
@@ -272,10 +308,26 @@ impl Manifest {
 }
 
 /// A name must work as a host name, and must not look like that of a node.
-fn check_name(name: &str) -> Result<(), String> {
+pub(crate) fn is_role_name(name: &str) -> bool {
     let is_plain = name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit());
     let is_node = name.strip_prefix('n').is_some_and(|number| number.parse::<u64>().is_ok());
-    match is_plain && name.starts_with(|c: char| c.is_ascii_lowercase()) && !is_node && name != "localhost" {
+    is_plain && name.starts_with(|c: char| c.is_ascii_lowercase()) && !is_node && name != "localhost"
+}
+
+fn check_aliases(aliases: &[String]) -> Result<(), String> {
+    match aliases
+        .iter()
+        .find(|alias| alias.is_empty() || plain_name(alias) != **alias || names::index(alias).is_some())
+    {
+        None => Ok(()),
+        Some(alias) => Err(format!(
+            "`{alias}` cannot be a host name: use letters, digits, `-`, `_` and `.`, and not the name of a node such as n1"
+        )),
+    }
+}
+
+fn check_name(name: &str) -> Result<(), String> {
+    match is_role_name(name) {
         true => Ok(()),
         false => Err("the name of a role must be a lowercase letter followed by lowercase letters and digits, other than \
                       `localhost` and the name of a node such as n1"

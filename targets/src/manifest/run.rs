@@ -35,7 +35,7 @@ impl Program {
     /// # Errors
     /// How it failed, with its last output.
     pub(super) async fn run(&self, timeout: Duration) -> Result<(), String> {
-        let name = self.path.display();
+        let name = self.name();
         let cannot = |e: std::io::Error| format!("cannot start {name}: {e}");
         let mut program = self
             .command()

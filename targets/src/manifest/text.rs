@@ -18,7 +18,15 @@ pub(super) fn read(path: &Path) -> io::Result<String> {
     String::from_utf8(bytes).map_err(io::Error::other)
 }
 
-pub(super) fn shortened(error: &str) -> String {
+/// The same for a file that is read again for each run.
+pub(crate) fn read_regular(path: &Path) -> io::Result<String> {
+    match path.metadata()?.is_file() {
+        true => read(path),
+        false => Err(io::Error::other("it must be a regular file, because it is read again for each run")),
+    }
+}
+
+pub(crate) fn shortened(error: &str) -> String {
     let cut = |line: &str| match line.char_indices().nth(ERROR_CHARS_MAX) {
         Some((at, _)) => format!("{}…", line[..at].trim_end()),
         None => line.to_owned(),

@@ -4,12 +4,13 @@ use ordeal_core::Plan;
 
 use super::actions::ActionConfig;
 use super::commands::Values;
-use super::ready::{Ready, Sign};
+use super::ready::Ready;
+use super::volumes::Volume;
 use super::{Manifest, OptionConfig};
 use crate::maelstrom;
 
 /// The signals that can ask a program to exit.
-const STOP_SIGNALS: [&str; 6] = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2"];
+const STOP_SIGNALS: [&str; 7] = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH"];
 
 /// Whether a name may contain this character.
 fn is_plain(c: char) -> bool {
@@ -46,6 +47,7 @@ impl Manifest {
         if self.client_routes && !self.has_client_program() {
             return Err("`client-routes` needs a `client`: built-in clients use one node each".to_owned());
         }
+        self.make_image_an_option();
         self.check_checks()?;
         self.check_options()?;
         self.check_actions()?;
@@ -60,6 +62,7 @@ impl Manifest {
                 "`writable` needs `read-only = true`; without it, nodes can write everywhere".to_owned()
             );
         }
+        self.check_image()?;
         self.check_commands()?;
         self.check_lifecycle(serves_clients)?;
         self.check_placeholders()
@@ -67,10 +70,6 @@ impl Manifest {
 
     /// The commands that the harness runs, with their keys.
     fn own_commands(&self) -> impl Iterator<Item = (String, &Vec<String>)> {
-        let ready = match &self.ready {
-            Some(Ready::Sign(Sign::Command(command))) => Some(command),
-            _ => None,
-        };
         let single = [
             ("client", self.client.as_ref()),
             ("setup", self.setup.as_ref()),
@@ -78,7 +77,7 @@ impl Manifest {
             ("join", self.join.as_ref()),
             ("leave", self.leave.as_ref()),
             ("finalise", self.finalise.as_ref()),
-            ("ready", ready),
+            ("ready", self.ready.as_ref().and_then(Ready::command)),
         ];
         let single = single.into_iter().filter_map(|(key, command)| Some((format!("`{key}`"), command?)));
         let action = |(name, action)| {
@@ -92,6 +91,12 @@ impl Manifest {
     fn check_placeholders(&self) -> Result<(), String> {
         let values = Values::unknown(self);
         values.fill_all(&self.writable).map_err(|why| format!("`writable`: {why}"))?;
+        for volume in &self.volumes {
+            values.fill(volume).map_err(|why| format!("`volumes`: {why}"))?;
+            if !volume.contains('{') {
+                Volume::parse(volume)?;
+            }
+        }
         self.own_commands().try_for_each(|(key, command)| {
             values.fill_all(command).map(drop).map_err(|why| format!("{key}: {why}"))
         })
@@ -99,7 +104,9 @@ impl Manifest {
 
     fn check_commands(&self) -> Result<(), String> {
         match (&self.program, &self.process[..]) {
-            (None, []) => return Err("`program` is missing: what does a node run?".to_owned()),
+            (None, []) if self.image().is_none() => {
+                return Err("`program` is missing: what does a node run? (An `image` needs none.)".to_owned());
+            }
             (Some(_), [_, ..]) => {
                 return Err(
                     "`program` and `[[process]]` exclude each other: the first process is the main program"
@@ -124,8 +131,9 @@ impl Manifest {
                 "`port` is missing: which port do clients use? (A `client` program needs none.)".to_owned()
             );
         }
-        if self.port.is_none() && self.protocol.is_none() && matches!(self.ready, None | Some(Ready::Path(_)))
-        {
+        let needs_port =
+            self.ready.as_ref().map_or(self.image().is_none(), |ready| matches!(ready, Ready::Path(_)));
+        if self.port.is_none() && self.protocol.is_none() && needs_port {
             let how = "set `port`, or `ready = { port = … }`, `{ log = \"…\" }` or `{ command = […] }`";
             return Err(format!("when is a node ready? {how}"));
         }

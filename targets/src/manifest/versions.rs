@@ -1,4 +1,4 @@
-//! The versions of a system: those that its manifest lists, or any program for its option `binary`.
+//! The versions of a system: those that its manifest lists, or any value of its option `binary` or `image`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,8 +8,8 @@ use ordeal_core::{BoxFuture, ClusterSpec, Target, TargetError, Versions};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-use super::Manifest;
 use super::described::Described;
+use super::{IMAGE, Manifest};
 
 /// The option for the initial version of the nodes, and the placeholder for a node's version.
 pub const VERSION: &str = "version";
@@ -67,7 +67,7 @@ impl Manifest {
     pub(super) fn check_versions(&self) -> Result<(), String> {
         let Some((first, of_first)) = self.versions.first_key_value() else {
             return match self.finalise {
-                Some(_) if !self.options.contains_key(BINARY) => {
+                Some(_) if self.version_option().is_none() => {
                     Err("`finalise` ends an upgrade, so it needs `[versions]`".to_owned())
                 }
                 _ => Ok(()),
@@ -102,6 +102,7 @@ impl Manifest {
     pub fn version_option(&self) -> Option<&'static str> {
         match self.versions.is_empty() {
             false => Some(VERSION),
+            true if self.has_image_option() => Some(IMAGE),
             true => self.options.contains_key(BINARY).then_some(BINARY),
         }
     }
@@ -126,10 +127,12 @@ impl Manifest {
 
     /// The settings that change in an upgrade.
     fn upgrade(&self, from: &str, to: &str) -> Result<BTreeMap<String, String>, TargetError> {
-        if self.versions.is_empty() {
-            let to = crate::program_or_name(to).map_err(|e| self.refuse(&format!("{to}: {e}")))?;
-            self.find(&to)?;
-            return Ok([(BINARY.to_owned(), to)].into());
+        if let Some(option) = self.version_option().filter(|option| *option != VERSION) {
+            let to = crate::stored_version(option, to).map_err(|e| self.refuse(&format!("{to}: {e}")))?;
+            if option == BINARY {
+                self.find(&to)?;
+            }
+            return Ok([(option.to_owned(), to)].into());
         }
         let values = self.version_values(Some(to))?;
         match &self.versions[to].from {

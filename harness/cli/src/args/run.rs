@@ -24,8 +24,8 @@ pub(crate) struct RunArgs {
     /// workload, else partition, kill, pause]
     #[arg(long, alias = "nemesis", value_name = "SCHEDULE")]
     pub(crate) faults: Option<String>,
-    /// Upgrade the nodes one by one during the load. Versions are names from the manifest's `[versions]`, or paths of
-    /// programs
+    /// Upgrade the nodes one by one during the load. Versions are names from the manifest's `[versions]`, paths of
+    /// programs, or images
     #[arg(long, value_name = "FROM..TO", value_parser = upgrade)]
     pub(crate) upgrade: Option<Upgrade>,
     /// Return some nodes to the old version before all are upgraded

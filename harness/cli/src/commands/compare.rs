@@ -70,7 +70,7 @@ fn run_both(args: &CompareArgs) -> anyhow::Result<Option<[PathBuf; 2]>> {
     let option = version_option(&run)?;
     let mut arguments = Vec::new();
     for version in [&args.a, &args.b] {
-        let version = format!("{option}={}", ordeal_targets::program_or_name(version)?);
+        let version = format!("{option}={}", ordeal_targets::stored_version(option, version)?);
         let all: Vec<OsString> =
             args.run.iter().cloned().chain(["-o".to_owned(), version]).map(Into::into).collect();
         // An unknown version is refused before the first run.

@@ -22,6 +22,7 @@ pub(crate) fn main() -> anyhow::Result<Exit> {
     let mut checks = vec![check_sandbox()?];
     checks.extend(check_faults());
     checks.push(check_speed()?);
+    checks.push(check_images());
     checks.extend(ordeal_targets::TARGETS.iter().filter_map(check_system));
     let mut out = String::new();
     for check in &checks {
@@ -72,6 +73,14 @@ fn check_speed() -> anyhow::Result<Check> {
         found: probe("__speed-probe", "time can run faster (`--speed`)")?,
         vital: false,
     })
+}
+
+fn check_images() -> Check {
+    let found =
+        ordeal_images::installed_tools().next().map(|tool| format!("{tool} gets container images by name"));
+    let remedy =
+        "no tool gets them by name: `apt-get install skopeo`; until then use archives of `docker save`";
+    Check { name: "images", found: found.ok_or_else(|| remedy.to_owned()), vital: false }
 }
 
 /// Runs a hidden command of this program. Returns `success`, or its error.

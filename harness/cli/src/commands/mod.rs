@@ -12,6 +12,7 @@ pub(crate) mod doctor;
 pub(crate) mod export;
 pub(crate) mod fault;
 pub(crate) mod generate;
+pub(crate) mod image;
 pub(crate) mod list;
 pub(crate) mod manual;
 pub(crate) mod merge;

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
+use ordeal_targets::compose;
 use ordeal_targets::manifest::plain_name;
 use ordeal_targets::shipped::{EXAMPLES, SYSTEMS, TEMPLATE};
 
@@ -14,28 +15,55 @@ pub(crate) fn target(folder: &Path, from: Option<&str>) -> anyhow::Result<Exit> 
         Some(name) => match EXAMPLES.iter().chain(SYSTEMS).find(|system| system.name == name) {
             Some(system) => system,
             None => {
+                if let Some(file) = compose::file_at(Path::new(name)) {
+                    return from_compose(folder, &file);
+                }
                 let known: Vec<&str> = EXAMPLES.iter().chain(SYSTEMS).map(|system| system.name).collect();
                 return usage(format!(
-                    "there is no system `{name}` to start from; there are: {}",
+                    "there is no system `{name}` to start from; there are: {}, and Compose files ending in .yaml or .yml",
                     known.join(", ")
                 ));
             }
         },
     };
-    let refused = |e: io::Error| UsageError(format!("cannot create {}: {e}", folder.display()));
-    if let Some(parent) = folder.parent() {
-        fs::create_dir_all(parent).map_err(refused)?;
-    }
-    // Fails if the folder exists: nothing is overwritten.
-    fs::create_dir(folder).map_err(refused)?;
-    system.write_to(folder).and_then(|()| adapt(folder)).map_err(refused)?;
-    let at = folder.display();
-    let at = if folder.is_absolute() { at.to_string() } else { format!("./{at}") };
+    let at = create(folder, || system.write_to(folder).and_then(|()| adapt(folder)))?;
     print(&format!(
         "{at}/target.toml describes the system; adapt it to yours.\n\n  ordeal target check {at}              start it, and try each \
          operation\n  ordeal run --target {at}              test it with faults\n"
     ));
     Ok(Exit::Valid)
+}
+
+fn from_compose(folder: &Path, file: &Path) -> anyhow::Result<Exit> {
+    let imported = compose::import(file, Some(folder)).map_err(|e| UsageError(e.to_string()))?;
+    let at = create(folder, || fs::write(folder.join("target.toml"), &imported.manifest))?;
+    let mut text = format!(
+        "{at}/target.toml has a role for each service, with the values that the variables have now.\n"
+    );
+    text.extend(imported.notes.iter().map(|note| format!("- {note}\n")));
+    if !imported.builds.is_empty() {
+        text += "\nOrdeal builds no images. Build these with docker or podman, unless you have:\n";
+        text.extend(imported.builds.iter().map(|build| format!("  {build}\n")));
+    }
+    let (load, what) =
+        if imported.has_workload { ("", "test it") } else { (" --load './my-tests'", "run your tests") };
+    let gap = " ".repeat(load.len());
+    text += &format!(
+        "\n  ordeal up --target {at}{gap}     start it, with a shell\n  ordeal run --target {at}{load}    {what} with faults\n"
+    );
+    print(&ordeal_report::plain(&text));
+    Ok(Exit::Valid)
+}
+
+/// Creates the folder and fills it. Returns how commands name it.
+fn create(folder: &Path, fill: impl FnOnce() -> io::Result<()>) -> Result<String, UsageError> {
+    // Fails if the folder exists: nothing is overwritten.
+    let created = folder.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::create_dir(folder));
+    created
+        .and_then(|()| fill())
+        .map_err(|e| UsageError(format!("cannot create {}: {e}", folder.display())))?;
+    let is_clear = folder.is_absolute() || folder.starts_with(".") || folder.starts_with("..");
+    Ok(format!("{}{}", if is_clear { "" } else { "./" }, folder.display()))
 }
 
 /// Names the system in this folder after the folder, and makes its nodes read-only.

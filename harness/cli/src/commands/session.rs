@@ -9,11 +9,8 @@ use ordeal_runner::sandbox;
 use serde_json::{Value, json};
 
 use crate::args::{LoadAction, SessionCommand};
-use crate::exit::{Exit, UsageError, eprint, print};
+use crate::exit::{CANNOT_START, Exit, UsageError, eprint, print};
 use crate::terminal::warn;
-
-/// The exit code of a shell that cannot start a program.
-const CANNOT_START: u8 = 127;
 
 /// Returns the exit code, which may be that of a command.
 pub(crate) fn main(command: &SessionCommand) -> anyhow::Result<u8> {
@@ -148,7 +145,7 @@ fn exec(control: &Control, name: &str, command: &[OsString]) -> Result<u8, Error
 pub(crate) fn exec_for_cluster(args: &[OsString]) -> u8 {
     let [pid, dir, program, args @ ..] = args else { return Exit::Usage as u8 };
     let Some(pid) = pid.to_str().and_then(|pid| pid.parse().ok()) else { return Exit::Usage as u8 };
-    exit_code(sandbox::exec_in_node(pid, dir.as_ref(), program, args))
+    exit_code(sandbox::exec_for_harness(pid, dir.as_ref(), program, args))
 }
 
 fn exit_code(ran: std::io::Result<i32>) -> u8 {

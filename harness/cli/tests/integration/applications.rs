@@ -6,7 +6,7 @@ use crate::custom::System;
 
 const SHORT: [&str; 4] = ["--faults", "none", "--for", "2s"];
 
-fn need_postgresql_and(modules: &str) {
+pub(crate) fn need_postgresql_and(modules: &str) {
     need_program("/usr/lib/postgresql/15/bin/postgres", "postgresql-15");
     let imported =
         std::process::Command::new("/usr/bin/python3").args(["-c", &format!("import {modules}")]).output();

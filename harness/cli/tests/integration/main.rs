@@ -11,12 +11,14 @@ mod browser;
 mod campaigns;
 mod commands;
 mod common;
+mod compose;
 mod corpora;
 mod custom;
 mod damage;
 mod end_state;
 mod faults;
 mod foreign;
+mod images;
 mod maelstrom;
 mod memory;
 mod pace;
@@ -28,6 +30,7 @@ mod speed;
 mod stack;
 mod systems;
 mod tidy;
+mod user;
 
 fn main() -> std::process::ExitCode {
     if let Ok(stock) = std::env::var(assertions::STOCK) {

@@ -100,6 +100,7 @@ fn crates_depend_only_on_lower_layers() {
         ("nemesis/trial", &["ordeal-core", "ordeal-nemesis", "ordeal-runner"]),
         ("checkers", &["ordeal-core"]),
         ("workloads", &["ordeal-core", "ordeal-checkers"]),
+        ("targets/images", &["ordeal-core", "ordeal-formats"]),
         ("targets/kit", &[]),
         ("targets/raft", &["ordeal-kit"]),
     ];
@@ -110,8 +111,10 @@ fn crates_depend_only_on_lower_layers() {
         .collect();
     let crates: Vec<String> = patterns.iter().map(|pattern| format!("ordeal-{pattern}")).collect();
     let folders: Vec<String> = patterns.iter().map(|pattern| format!("targets/patterns/{pattern}")).collect();
-    let targets: Vec<&str> =
-        ["ordeal-core", "ordeal-workloads"].into_iter().chain(crates.iter().map(String::as_str)).collect();
+    let targets: Vec<&str> = ["ordeal-core", "ordeal-images", "ordeal-workloads"]
+        .into_iter()
+        .chain(crates.iter().map(String::as_str))
+        .collect();
     let nodes = folders.iter().map(|folder| (folder.as_str(), ["ordeal-kit", "ordeal-raft"].as_slice()));
     for (folder, allowed) in allowed.iter().copied().chain(nodes).chain([("targets", targets.as_slice())]) {
         for dependency in dependencies(folder) {
@@ -166,6 +169,7 @@ fn only_the_cli_prints() {
         "checkers/src",
         "workloads/src",
         "targets/src",
+        "targets/images/src",
         "targets/kit/src",
         "targets/raft/src",
         "targets/patterns",

@@ -54,7 +54,14 @@ impl Cluster for Handle {
     }
 
     fn stop_signal_of(&self, node: usize) -> Option<&str> {
-        self.0.target.stop_signal_of(&self.0.spec.nodes[node])
+        // Versions may differ in it, and they do not live as long as the cluster.
+        let target = self.0.versions.target(node);
+        let signal = target.stop_signal_of(&self.0.spec.nodes[node])?.parse::<nix::sys::signal::Signal>();
+        signal.map_or_else(|_| self.0.target.stop_signal_of(&self.0.spec.nodes[node]), |it| Some(it.as_str()))
+    }
+
+    fn container(&self, node: usize) -> Option<ordeal_core::Container> {
+        self.0.versions.target(node).container(&self.0.spec.nodes[node], &self.0.spec).ok()?
     }
 
     fn given_files(&self, node: usize) -> Vec<PathBuf> {

@@ -43,7 +43,11 @@ impl LocalCluster {
         });
         let ended =
             ended.map_or_else(|| format!("{id} is running"), |status| format!("{id} exited ({status})"));
+        let in_image = ordeal_core::names::index(id).is_some_and(|node| self.state(node).container.is_some());
         let foreground = match ended.contains("exit status: 0") {
+            true if in_image => {
+                "; a node's program must run in the foreground, or as a job with `once = true`"
+            }
             true => "; a node's program must run in the foreground",
             false => "",
         };
@@ -74,7 +78,13 @@ impl LocalCluster {
             return String::new();
         };
         let target = self.versions.target(node.index);
-        let asked = tokio::time::timeout(EXPLAIN_TIMEOUT, target.why_unready(node)).await;
+        let why = async {
+            match target.why_unready(node).await {
+                None => self.container_is_ready(node.index).await.err(),
+                why => why,
+            }
+        };
+        let asked = tokio::time::timeout(EXPLAIN_TIMEOUT, why).await;
         let asked = asked.unwrap_or_else(|_| {
             Some(format!("its readiness check did not end within {} s", EXPLAIN_TIMEOUT.as_secs()))
         });
@@ -152,9 +162,9 @@ impl LocalCluster {
 
     /// Checks the node until it is ready, and returns it.
     async fn until_ready(self: Arc<Self>, node: usize) -> usize {
-        let (target, mut timeout) = (self.versions.target(node), in_real_time(FIRST_TIMEOUT));
+        let mut timeout = in_real_time(FIRST_TIMEOUT);
         loop {
-            match tokio::time::timeout(timeout, target.ready(&self.spec.nodes[node])).await {
+            match tokio::time::timeout(timeout, self.check(node)).await {
                 Ok(true) => return node,
                 Ok(false) => tokio::time::sleep(in_real_time(READY_POLL)).await,
                 Err(_) => timeout *= TIMEOUT_GROWTH,
@@ -164,10 +174,12 @@ impl LocalCluster {
 
     /// Whether the node can serve clients now.
     pub(super) async fn ready(&self, node: usize) -> bool {
+        tokio::time::timeout(in_real_time(READY_TIMEOUT), self.check(node)).await.unwrap_or(false)
+    }
+
+    async fn check(&self, node: usize) -> bool {
         let target = self.versions.target(node);
-        tokio::time::timeout(in_real_time(READY_TIMEOUT), target.ready(&self.spec.nodes[node]))
-            .await
-            .unwrap_or(false)
+        target.ready(&self.spec.nodes[node]).await && self.container_is_ready(node).await.is_ok()
     }
 }
 

@@ -66,6 +66,9 @@ pub(super) async fn start(config: &RunConfig, handle: &Handle) -> Result<(), Run
         }
     }
     config.target.set_up(spec).await.map_err(RunError::Start)?;
+    for fault in &config.faults {
+        fault.started(handle).await.map_err(|why| RunError::Prepare { fault: fault.name(), why })?;
+    }
     // A target learns from this query how long its probe takes on a healthy cluster.
     let primaries = handle.primaries().await;
     tracing::info!(nodes = spec.nodes.len(), ?primaries, "the cluster is ready");

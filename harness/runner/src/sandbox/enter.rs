@@ -57,7 +57,7 @@ pub fn enter() -> Result<Entered, SandboxError> {
         let _ = FILE_LIMITS.set(limits);
     }
     let root = geteuid().is_root();
-    let (uid, gid) = (geteuid(), getegid());
+    let ids = (geteuid().as_raw(), getegid().as_raw());
     let rest = CloneFlags::CLONE_NEWNS
         | CloneFlags::CLONE_NEWNET
         | CloneFlags::CLONE_NEWIPC
@@ -68,9 +68,7 @@ pub fn enter() -> Result<Entered, SandboxError> {
     if own_user {
         unshare(rest | CloneFlags::CLONE_NEWUSER).map_err(|e| SandboxError::new("create namespaces", e))?;
         // Users are mapped to themselves: some servers refuse to run as root.
-        write_own("setgroups", "deny")?;
-        write_own("uid_map", &format!("{uid} {uid} 1"))?;
-        write_own("gid_map", &format!("{gid} {gid} 1"))?;
+        map_user(ids, ids)?;
     }
     let entered = fork_supervised()?;
     if matches!(entered, Entered::Inside) {
@@ -112,6 +110,13 @@ pub fn fork_supervised() -> Result<Entered, SandboxError> {
 
 fn has(power: Capability) -> bool {
     caps::has_cap(None, CapSet::Effective, power).unwrap_or(true)
+}
+
+/// Gives a new user namespace its one user and group: those that the process had `outside`.
+pub(super) fn map_user(inside: (u32, u32), outside: (u32, u32)) -> Result<(), SandboxError> {
+    write_own("setgroups", "deny")?;
+    write_own("uid_map", &format!("{} {} 1", inside.0, outside.0))?;
+    write_own("gid_map", &format!("{} {} 1", inside.1, outside.1))
 }
 
 fn write_own(file: &str, text: &str) -> Result<(), SandboxError> {

@@ -1,31 +1,53 @@
 //! Runs a command in the namespaces of a node: it sees the node's network, processes, host name, files and clock.
 
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Child, Command};
 
 use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{SigSet, Signal};
+use nix::unistd::{Pid, getpgid, setpgid};
+use ordeal_core::Container;
 
-use super::init::{HOME, drop_capabilities};
-use super::read_only::WRITABLE;
+use super::container::{CONTAINER, ignore_changes_of_user};
+use super::init::{FOR_INIT, drop_capabilities};
 
 /// The hidden command under which the harness runs itself for this: `__exec INIT_PID DIR PROGRAM ARGS…`.
 pub const EXEC_COMMAND: &str = "__exec";
 
-/// The mount namespace comes last, because it has another `/proc`.
 const NAMESPACES: [&str; 5] = ["net", "uts", "ipc", "pid", "mnt"];
+/// That of a container comes last, because the capabilities to enter the others end there.
+const USER_NAMESPACE: &str = "user";
 
-/// Runs a program in the node with this init process, in the directory `dir`, and returns its exit code. The caller must
-/// be inside the sandbox and have one thread. It stays in the node's namespaces.
+/// Runs a program in the node with this init process, and returns its exit code. It starts in the directory `dir`, or in
+/// that of the node's image. The caller must be inside the sandbox and have one thread. It stays in the node's namespaces.
 ///
 /// # Errors
 /// If the node cannot be entered, or the program cannot be started.
 pub fn exec_in_node(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io::Result<i32> {
+    let child = start(init_pid, dir, program, args)?;
+    // The terminal sends these to the program too, which decides whether they end it.
+    SigSet::from_iter([Signal::SIGINT, Signal::SIGQUIT]).thread_block()?;
+    wait(child)
+}
+
+/// The same for a caller whose process group the harness may kill. The caller leaves that group, because a node cannot
+/// end until someone has reaped the program.
+///
+/// # Errors
+/// As [`exec_in_node`].
+pub fn exec_for_harness(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io::Result<i32> {
+    let child = start(init_pid, dir, program, args)?;
+    let _ = getpgid(Some(Pid::parent())).and_then(|group| setpgid(Pid::from_raw(0), group));
+    wait(child)
+}
+
+fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io::Result<Child> {
     let context = |what: String| move |e: io::Error| io::Error::new(e.kind(), format!("cannot {what}: {e}"));
     // The node's variables include those with which clock faults reach new processes.
     let environ =
@@ -34,17 +56,34 @@ pub fn exec_in_node(init_pid: i32, dir: &Path, program: &OsString, args: &[OsStr
         let (name, value) = entry.split_at(entry.iter().position(|byte| *byte == b'=')?);
         Some((OsStr::from_bytes(name), OsStr::from_bytes(&value[1..])))
     });
-    let variables = variables.filter(|(name, _)| !["PATH", HOME, WRITABLE].iter().any(|own| own == name));
-    for name in NAMESPACES {
-        let namespace = File::open(format!("/proc/{init_pid}/ns/{name}"));
-        let entered = namespace.and_then(|namespace| Ok(setns(namespace, CloneFlags::empty())?));
-        entered.map_err(context("enter the node".to_owned()))?;
+    let mut variables: BTreeMap<&OsStr, &OsStr> = variables.collect();
+    let container = variables.get(OsStr::new(CONTAINER)).map(|json| serde_json::from_slice(json.as_bytes()));
+    let container: Option<Container> = container.transpose()?;
+    variables.retain(|name, _| {
+        !FOR_INIT.iter().any(|own| own == name) && (*name != "PATH" || container.is_some())
+    });
+    enter(init_pid, container.is_some()).map_err(context("enter the node".to_owned()))?;
+
+    let mut command = Command::new(program);
+    if container.is_some() {
+        command.env_clear().envs(std::env::var_os("TERM").map(|terminal| ("TERM", terminal)));
     }
+    let dir = container.as_ref().map_or(dir, |container| &container.workdir);
+    let child = command.args(args).current_dir(dir).envs(variables).env("PWD", dir).spawn();
+    child.map_err(context(format!("start {}", program.display())))
+}
+
+fn enter(init_pid: i32, is_container: bool) -> io::Result<()> {
+    // All are opened first, because the node has another `/proc`.
+    let names = NAMESPACES.into_iter().chain(is_container.then_some(USER_NAMESPACE));
+    let namespaces: Vec<File> =
+        names.map(|name| File::open(format!("/proc/{init_pid}/ns/{name}"))).collect::<Result<_, _>>()?;
+    namespaces.into_iter().try_for_each(|namespace| setns(namespace, CloneFlags::empty()))?;
     drop_capabilities();
-    let child = Command::new(program).args(args).current_dir(dir).envs(variables).env("PWD", dir).spawn();
-    let mut child = child.map_err(context(format!("start {}", program.display())))?;
-    // The terminal sends these to the program too, which decides whether they end it.
-    SigSet::from_iter([Signal::SIGINT, Signal::SIGQUIT]).thread_block()?;
+    if is_container { ignore_changes_of_user() } else { Ok(()) }
+}
+
+fn wait(mut child: Child) -> io::Result<i32> {
     let status = child.wait()?;
     Ok(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)))
 }

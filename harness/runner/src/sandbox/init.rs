@@ -9,6 +9,8 @@
 //! [`DISK_KIND`]). Each node keeps only its own: it must not see the others' data, and a copy would keep a disk alive
 //! after the harness unmounted it. `/tmp` and `/dev/shm` are its own, too.
 //!
+//! A node with a [container](super::container) enters that instead, and the outer shim copies its output.
+//!
 //! ```text
 //! harness ─► outer shim (waits, reports) ─► inner shim = pid 1 of the node ─► the node's program
 //! ```
@@ -31,10 +33,11 @@ use nix::sys::prctl::set_pdeathsig;
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitStatus, waitpid};
-use nix::unistd::{ForkResult, Pid, User, chown, fork, geteuid, sethostname, setsid};
-use ordeal_core::{DISK_FILES, DISK_KIND, Home, Launch};
+use nix::unistd::{ForkResult, Pid, User, chown, fork, geteuid, pause, sethostname, setsid};
+use ordeal_core::{Container, DISK_FILES, DISK_KIND, Home, Launch};
 
 use super::SandboxError;
+use super::container::{CONTAINER, Pipes, enter_container, seed};
 use super::enter::{file_limits, make_mounts_private, mount_proc};
 use super::places::separate;
 use super::read_only::{WRITABLE, restrict};
@@ -44,6 +47,9 @@ pub const INIT_COMMAND: &str = "__init";
 
 /// The environment variable that passes a [`Home`] as JSON to the shim. It is removed before the node's programs start.
 pub const HOME: &str = "ORDEAL_NODE_HOME";
+
+/// The variables that only the shim gets.
+pub(super) const FOR_INIT: [&str; 3] = [HOME, WRITABLE, CONTAINER];
 
 /// A command that runs `program` in the network namespace `network` and in new PID, mount, IPC and UTS namespaces. It
 /// writes these lines to `report`: `init PID`, the node's init process as seen from the caller's PID namespace, and
@@ -108,13 +114,18 @@ pub fn init_main(args: &[OsString]) -> i32 {
 
 fn shim(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 {
     let _ = set_pdeathsig(Signal::SIGKILL);
+    let Ok(pipes) = std::env::var_os(CONTAINER).map(|_| Pipes::new()).transpose() else { return 4 };
     // SAFETY: the shim has one thread.
     match unsafe { fork() } {
         Ok(ForkResult::Parent { child }) => {
             say(report, &format!("init {child}"));
+            let _ = pipes.map(Pipes::copy);
             wait_for(child)
         }
-        Ok(ForkResult::Child) => init(report, id, program, args),
+        Ok(ForkResult::Child) => {
+            let _ = pipes.map(Pipes::write_to);
+            init(report, id, program, args)
+        }
         Err(_) => 4,
     }
 }
@@ -125,27 +136,59 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
     let _ = sethostname(id);
     // If the node inherited it, the harness would wait for the node's end.
     let _ = fcntl(&report, FcntlArg::F_SETFD(FdFlag::FD_CLOEXEC));
-    let mut texts: Vec<OsString> = std::env::vars_os().map(|(_, value)| value).collect();
-    texts.extend([program.to_owned()]);
-    texts.extend(args.iter().cloned());
-    let prepared = make_mounts_private()
-        .and_then(|()| mount_proc())
-        .and_then(|()| unmount_other_disks())
-        .and_then(|own| separate(&texts, own));
-    if let Err(e) = prepared.map_err(|e| e.to_string()).and_then(|()| restrict()) {
-        say(report, &format!("error {e}"));
-        return CANNOT_START;
-    }
-    drop_capabilities();
-    match start(program, args) {
-        Ok(processes) => {
+    let started = prepare(program, args).and_then(|done| {
+        drop_capabilities();
+        let is_done = done.as_ref().is_some_and(|done| done.exists());
+        Ok((if is_done { Vec::new() } else { start(program, args)? }, done))
+    });
+    match started {
+        Ok((processes, done)) => {
             say(report, "started ");
-            wait_for_one_of(&processes)
+            let code = if processes.is_empty() { 0 } else { wait_for_one_of(&processes) };
+            done.filter(|_| code == 0).map_or(code, |done| idle(&done))
         }
         Err(why) => {
             say(report, &format!("error {why}"));
             CANNOT_START
         }
+    }
+}
+
+/// Gives the node its view of the files. If its program runs once, returns the file that says that it has.
+fn prepare(program: &OsStr, args: &[OsString]) -> Result<Option<PathBuf>, String> {
+    let disks = make_mounts_private().and_then(|()| mount_proc()).and_then(|()| unmount_other_disks());
+    let disks = disks.map_err(|e| e.to_string())?;
+    if let Ok(container) = std::env::var(CONTAINER) {
+        return contain(&container, &disks).map_err(|e| e.to_string());
+    }
+    let mut texts: Vec<OsString> = std::env::vars_os().map(|(_, value)| value).collect();
+    texts.extend([program.to_owned()]);
+    texts.extend(args.iter().cloned());
+    separate(&texts, disks).map_err(|e| e.to_string())?;
+    restrict().map(|()| None)
+}
+
+fn contain(container: &str, disks: &[PathBuf]) -> std::io::Result<Option<PathBuf>> {
+    let (container, home): (Container, _) = (serde_json::from_str(container)?, std::env::current_dir()?);
+    container.mounts.iter().try_for_each(|mount| seed(mount, &home, disks))?;
+    container.hostname.iter().try_for_each(sethostname)?;
+    // The setting belongs to the node's network. Without it, only servers on ports below 1024 fail.
+    let _ = std::fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
+    enter_container(&container)?;
+    // A change of namespaces may have cleared it.
+    let _ = set_pdeathsig(Signal::SIGKILL);
+    Ok(container.done())
+}
+
+/// Notes that the node's job has succeeded, and keeps the node alive with a process that faults can signal.
+fn idle(done: &Path) -> i32 {
+    // SAFETY: the shim has one thread.
+    match unsafe { fork() } {
+        Ok(ForkResult::Parent { child }) if std::fs::write(done, "").is_ok() => wait_for(child),
+        Ok(ForkResult::Child) => loop {
+            pause();
+        },
+        _ => 4,
     }
 }
 
@@ -171,7 +214,9 @@ fn start(program: &OsStr, args: &[OsString]) -> Result<Vec<Pid>, String> {
         _ => None,
     };
     let prepared = |mut command: Command| {
-        command.env_remove(HOME).env_remove(WRITABLE);
+        for name in FOR_INIT {
+            command.env_remove(name);
+        }
         if let Some(user) = &user {
             command.uid(user.uid.as_raw()).gid(user.gid.as_raw());
         }
@@ -318,7 +363,7 @@ fn unescape(field: &[u8]) -> Vec<u8> {
 }
 
 /// The harness's own executable, even if its file has been replaced by another build.
-pub const THIS_PROGRAM: &str = "/proc/self/exe";
+pub const THIS_PROGRAM: &str = ordeal_core::THIS_PROGRAM;
 
 /// The exit code of a shell that cannot start a program.
 const CANNOT_START: i32 = 127;

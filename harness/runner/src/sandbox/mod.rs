@@ -7,6 +7,7 @@
 //! process forwards signals and returns the exit code. In a faster run, process 1 is the tracer, which ends with the
 //! harness.
 
+mod container;
 mod enter;
 mod exec;
 mod init;
@@ -17,8 +18,10 @@ mod places;
 mod read_only;
 mod switch;
 
+pub(crate) use container::CONTAINER;
+pub use container::enter_container;
 pub use enter::{Entered, enter, fork_supervised};
-pub use exec::{EXEC_COMMAND, exec_in_node};
+pub use exec::{EXEC_COMMAND, exec_for_harness, exec_in_node};
 pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};
 pub use net::{HARNESS_IP, Network, Wiring, node_ip};
 pub(crate) use places::{Named, OWN_TMP, name_nodes};

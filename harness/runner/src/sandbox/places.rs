@@ -19,7 +19,7 @@ use super::SandboxError;
 pub(crate) const OWN_TMP: &str = "tmp";
 pub(super) const TMP: &str = "/tmp";
 pub(super) const SHARED_MEMORY: &str = "/dev/shm";
-const HOSTS: &str = "/etc/hosts";
+pub(super) const HOSTS: &str = "/etc/hosts";
 /// Anyone may write, but only delete their own files.
 const OF_ALL: u32 = 0o1777;
 
@@ -69,7 +69,7 @@ pub(super) fn separate(texts: &[OsString], mut disks: Vec<PathBuf>) -> Result<()
 }
 
 /// A path to an open file, wherever it is.
-fn reached(held: &File) -> PathBuf {
+pub(super) fn reached(held: &File) -> PathBuf {
     PathBuf::from(format!("/proc/self/fd/{}", held.as_raw_fd()))
 }
 
@@ -124,13 +124,10 @@ pub(crate) fn name_nodes(
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(None),
         Err(e) => return Err(e),
     };
-    let line = |node: &NodeSpec| match topology.alias(node.index).zip(topology.role_of(node.index)) {
+    let line = |node: &NodeSpec| {
         // The name of a role must not lead clients to a node that has not joined.
-        Some((alias, role)) if node.index < spec.founders => {
-            format!("{} {} {alias} {}\n", node.ip, node.id, role.name)
-        }
-        Some((alias, _)) => format!("{} {} {alias}\n", node.ip, node.id),
-        None => format!("{} {}\n", node.ip, node.id),
+        let names = topology.host_names(node.index, node.index < spec.founders);
+        format!("{} {}\n", node.ip, [vec![node.id.clone()], names].concat().join(" "))
     };
     let names: String = spec.nodes.iter().map(line).collect();
     let file = folder.join(".hosts");

@@ -40,7 +40,7 @@ pub(super) fn restrict() -> Result<(), String> {
 }
 
 /// Calls mount_setattr(2), which nix does not wrap.
-fn set_read_only(mount: &Path, read_only: bool, flags: libc::c_int) -> nix::Result<()> {
+pub(super) fn set_read_only(mount: &Path, read_only: bool, flags: libc::c_int) -> nix::Result<()> {
     let (attr_set, attr_clr) =
         if read_only { (libc::MOUNT_ATTR_RDONLY, 0) } else { (0, libc::MOUNT_ATTR_RDONLY) };
     let change = libc::mount_attr { attr_set, attr_clr, propagation: 0, userns_fd: 0 };

@@ -86,6 +86,14 @@ impl Core {
         Ok(lost)
     }
 
+    /// Syncs every file and directory.
+    pub(in super::super) fn sync_all(&self) -> Result<(), Errno> {
+        let contents: Vec<_> = self.contents().values().cloned().collect();
+        // No thread of the node has the number 0.
+        contents.into_iter().for_each(|content| content.sync(0));
+        self.commit(&mut self.tree())
+    }
+
     /// Marks everything as synced, after [`Core::die`].
     pub(in super::super) fn settle_all(&self) -> Result<(), Errno> {
         self.contents().clear();

@@ -1,0 +1,98 @@
+//! An ordinary user with a home folder and container images, for tests that must not depend on root.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use ordeal_testing::need_program;
+
+use crate::common::{need_sandbox, stderr, stdout};
+
+/// The user that root becomes.
+const NOBODY: u32 = 65_534;
+/// In a mount namespace of its own, gives that user the program, and `/dev/fuse` with the mode that distributions set.
+const AS_NOBODY: &str = r#"
+set -e
+mount -t tmpfs bin bin
+touch bin/ordeal
+mount --bind "$0" bin/ordeal
+[ ! -e /dev/fuse ] || { cp -a /dev/fuse bin/fuse && chmod 666 bin/fuse && mount --bind bin/fuse /dev/fuse; }
+exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"
+"#;
+/// A load that does nothing until its end.
+pub(crate) const IDLE: &str = "trap 'exit 0' TERM; sleep 1000 & wait";
+
+pub(crate) struct User(tempfile::TempDir);
+
+impl User {
+    /// One who has built these images of `targets/images/fixtures` into `./images`, and has these files.
+    pub(crate) fn with(images: &[&str], files: &[(&str, &str)]) -> User {
+        need_sandbox();
+        need_program("umoci", "umoci");
+        need_program("busybox", "busybox-static");
+        let user = User(tempfile::tempdir().unwrap());
+        fs::create_dir(user.path("bin")).unwrap();
+        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_ordeal"), user.path("bin/ordeal")).unwrap();
+        let build = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../targets/images/fixtures/build");
+        let built = Command::new(build).arg(user.path("images")).args(images).output().unwrap();
+        assert!(built.status.success(), "{}", stderr(&built));
+        for (name, text) in files {
+            fs::create_dir_all(user.path(name).parent().unwrap()).unwrap();
+            fs::write(user.path(name), text).unwrap();
+            fs::set_permissions(user.path(name), fs::Permissions::from_mode(0o755)).unwrap();
+        }
+        if nix::unistd::geteuid().is_root() {
+            give_away(user.0.path());
+        }
+        user
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    pub(crate) fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
+
+    /// A shell that runs a script in the user's home folder. Podman and docker are stand-ins that have no image.
+    pub(crate) fn shell(&self, script: &str) -> Command {
+        let mut command = Command::new("env");
+        if nix::unistd::geteuid().is_root() {
+            command.args(["unshare", "--mount", "sh", "-c", AS_NOBODY, env!("CARGO_BIN_EXE_ordeal")]);
+        }
+        let engines = "mkdir -p tools; for it in podman docker; do [ -e tools/$it ] || ln -s /bin/false tools/$it; done";
+        command.args(["sh", "-ec", &format!("{engines}\n{script}")]).current_dir(self.0.path());
+        let path = format!("{0}/bin:{0}/tools:/usr/sbin:/usr/bin:/sbin:/bin", self.0.path().display());
+        command.env_clear().env("HOME", self.0.path()).env("PATH", path);
+        command
+    }
+
+    /// Runs a script, and checks its exit code and that its output has these parts.
+    #[track_caller]
+    pub(crate) fn expect(&self, script: &str, code: i32, parts: &[&str]) -> String {
+        let ran = self.shell(script).output().unwrap();
+        let said = stdout(&ran) + &stderr(&ran);
+        assert_eq!(ran.status.code(), Some(code), "{script}\n{said}");
+        for part in parts {
+            assert!(said.contains(part), "{script}\nlacks `{part}`:\n{said}");
+        }
+        said
+    }
+}
+
+fn give_away(path: &Path) {
+    if !path.is_symlink() {
+        chown(path, Some(NOBODY), Some(NOBODY)).unwrap();
+        fs::read_dir(path).into_iter().flatten().for_each(|child| give_away(&child.unwrap().path()));
+    }
+}
+
+/// Skips the test unless disks and clocks can be faulty.
+pub(crate) fn need_disk_and_clock_faults() {
+    let machine = ordeal_nemesis::machine();
+    if let Some(why) = machine.no_fuse.or(machine.no_skew) {
+        ordeal_testing::skip(why);
+    }
+}

@@ -1,0 +1,95 @@
+//! How programs run in a container image.
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+/// The hidden command under which the harness runs a program of its own in an image:
+/// `__in-image IMAGE FOLDER PROGRAM ARGS…`.
+pub const IN_IMAGE_COMMAND: &str = "__in-image";
+
+/// The harness's own executable, even if its file has been replaced by another build.
+pub const THIS_PROGRAM: &str = "/proc/self/exe";
+
+/// The command line that runs a command in an image of the cache, in which it sees this folder.
+pub fn in_image(image: &str, folder: &Path, command: &[String]) -> Vec<String> {
+    [&[THIS_PROGRAM, IN_IMAGE_COMMAND, image, &folder.to_string_lossy()].map(str::to_owned), command].concat()
+}
+
+/// The program in the image, if these are the arguments of such a command line.
+pub fn program_in_image(args: &[String]) -> Option<&str> {
+    match args {
+        [first, _image, _folder, program, ..] if first == IN_IMAGE_COMMAND => Some(program),
+        _ => None,
+    }
+}
+
+/// The files and the user that the programs in an image see, and when a node in it is ready.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Container {
+    /// The unpacked image, which is never written to.
+    pub image: PathBuf,
+    /// An empty folder, on which the container's root is put together.
+    pub mount_point: PathBuf,
+    /// The folder that keeps its changes to the image's files; `None`: they are in memory.
+    pub layer: Option<PathBuf>,
+    /// The user and the group that its programs appear to have.
+    pub user: (u32, u32),
+    /// Whether glibc loads its dynamic programs.
+    pub has_glibc: bool,
+    /// Their working directory.
+    pub workdir: PathBuf,
+    /// Its host name, if that is not the node's name.
+    pub hostname: Option<String>,
+    /// What it sees of this machine's files.
+    pub mounts: Vec<Mount>,
+    /// Files that are written into it at every start, with their contents.
+    pub files: Vec<(PathBuf, String)>,
+    /// A command in it that must succeed before it is ready; empty if there is none.
+    pub health: Vec<String>,
+    /// Whether it must listen on a TCP port before it is ready.
+    pub listens: bool,
+    /// How long it must have run before it is ready, in milliseconds.
+    pub uptime_ms: u64,
+    /// Whether its program is a job that runs once. The node is ready when that has succeeded, and then stays idle.
+    pub once: bool,
+}
+
+/// A file or folder of this machine in a container.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Mount {
+    /// Its path on this machine.
+    pub source: PathBuf,
+    /// Its path in the container.
+    pub at: PathBuf,
+    /// Whether the container cannot change it.
+    pub read_only: bool,
+    /// What is copied to `source` if that does not exist; `None`: it starts as an empty folder.
+    pub seed: Option<PathBuf>,
+}
+
+impl Container {
+    /// The folder with a node's layers, in its own directory.
+    pub const LAYERS: &'static str = "layers";
+    /// The folder with the volumes that nodes share, in the run directory.
+    pub const SHARED: &'static str = "shared";
+
+    /// A container of root that sees only the image.
+    pub fn new(image: PathBuf, mount_point: PathBuf) -> Self {
+        Container { image, mount_point, workdir: "/".into(), ..Container::default() }
+    }
+
+    /// The file that exists once its job has succeeded; `None` unless it runs [once](Container::once).
+    pub fn done(&self) -> Option<PathBuf> {
+        self.layer.as_ref().filter(|_| self.once).map(|layer| layer.join("done"))
+    }
+}
+
+impl Mount {
+    /// A mount that the container can change.
+    pub fn new(source: impl Into<PathBuf>, at: impl Into<PathBuf>) -> Self {
+        Mount { source: source.into(), at: at.into(), read_only: false, seed: None }
+    }
+}

@@ -1,0 +1,149 @@
+//! Moves a process into a container image, without root and without a daemon.
+//!
+//! The process gets a nested user namespace in which its one user has the number that the image expects, and a new root:
+//! an overlay of the unpacked image. Source: user_namespaces(7), pivot_root(2), and the kernel's overlayfs.rst.
+
+mod copy;
+mod one_user;
+mod output;
+mod root;
+
+use std::fs;
+use std::hash::{BuildHasher, RandomState};
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+use nix::libc::AT_RECURSIVE;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::sched::{CloneFlags, unshare};
+use nix::unistd::{getegid, geteuid, pivot_root};
+use ordeal_core::{Container, Mount};
+
+pub(super) use self::copy::seed;
+pub(super) use self::one_user::ignore_changes_of_user;
+pub(super) use self::output::Pipes;
+use super::enter::map_user;
+use super::places::{HOSTS, SHARED_MEMORY, bind};
+use super::read_only::set_read_only;
+
+/// The environment variable that passes a [`Container`] as JSON to a node's init process.
+pub(crate) const CONTAINER: &str = "ORDEAL_NODE_CONTAINER";
+
+const DEVICES: [&str; 6] = ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", "/dev/tty"];
+const DEVICE_LINKS: [(&str, &str); 5] = [
+    ("/dev/fd", "/proc/self/fd"),
+    ("/dev/stdin", "/proc/self/fd/0"),
+    ("/dev/stdout", "/proc/self/fd/1"),
+    ("/dev/stderr", "/proc/self/fd/2"),
+    ("/dev/ptmx", "pts/ptmx"),
+];
+
+/// Moves the calling process, which must have one thread, into a container.
+///
+/// # Errors
+/// What could not be done. The process is then in no usable state.
+pub fn enter_container(container: &Container) -> io::Result<()> {
+    let outside = (geteuid().as_raw(), getegid().as_raw());
+    unshare(CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWNS)
+        .map_err(|e| io::Error::other(super::SandboxError::new("create namespaces for the image", e)))?;
+    map_user(container.user, outside).map_err(io::Error::other)?;
+    super::enter::make_mounts_private().map_err(io::Error::other)?;
+    let mut mounts = container.mounts.clone();
+    for Mount { source, .. } in &mut mounts {
+        // An absolute link would lead into the image afterwards.
+        *source = source.canonicalize().map_err(cannot("mount", source))?;
+    }
+    mounts.sort_by(|a, b| a.at.cmp(&b.at));
+    let names = [
+        (HOSTS, fs::read_to_string(HOSTS).unwrap_or_default()),
+        ("/etc/hostname", format!("{}\n", nix::unistd::gethostname()?.display())),
+        ("/etc/resolv.conf", String::new()),
+    ];
+
+    let root = root::mount_root(container)?;
+    // No link of the image can know this name.
+    let host = PathBuf::from(format!(".host-{:x}", RandomState::new().hash_one(())));
+    fs::create_dir(root.join(&host)).map_err(cannot("write to", &root))?;
+    pivot_root(&root, &root.join(&host)).map_err(|e| cannot("change the root to", &root)(e.into()))?;
+    std::env::set_current_dir("/")?;
+
+    let names = names.iter().map(|(path, text)| (Path::new(path), text));
+    for (path, text) in names.chain(container.files.iter().map(|(path, text)| (&**path, text))) {
+        replace(path, text).map_err(cannot("write", path))?;
+    }
+    mount_system(&host)?;
+    mounts.iter().try_for_each(|mount| attach(&host, mount))?;
+    umount2(&host, MntFlags::MNT_DETACH)?;
+    fs::remove_dir(&host)?;
+    let workdir = &container.workdir;
+    fs::create_dir_all(workdir)
+        .and_then(|()| std::env::set_current_dir(workdir))
+        .map_err(cannot("enter", workdir))?;
+    ignore_changes_of_user()
+}
+
+/// Mounts `/proc`, `/sys` and `/dev`. Settings of the kernel are read-only, because they are the host's.
+fn mount_system(host: &Path) -> io::Result<()> {
+    let same = |path: &str, read_only| {
+        let mut mount = Mount::new(path, path);
+        mount.read_only = read_only;
+        attach(host, &mount)
+    };
+    let fresh = |kind: &str, at: &str, options: &str| {
+        let mounted = mount_point(Path::new(at), true)
+            .and_then(|()| Ok(mount(Some(kind), at, Some(kind), MsFlags::MS_NOSUID, Some(options))?));
+        mounted.map_err(cannot("mount", Path::new(at)))
+    };
+    same("/proc", false)?;
+    same("/proc/sys", true)?;
+    same("/sys", true)?;
+    fresh("tmpfs", "/dev", "mode=755")?;
+    fresh("tmpfs", SHARED_MEMORY, "mode=1777")?;
+    fresh("devpts", "/dev/pts", "newinstance,ptmxmode=666")?;
+    let mut devices = DEVICES.into_iter().filter(|device| below(host, Path::new(device)).exists());
+    devices.try_for_each(|device| same(device, false))?;
+    DEVICE_LINKS.into_iter().try_for_each(|(link, target)| symlink(target, link))
+}
+
+/// `host`: where this machine's root is.
+fn attach(host: &Path, Mount { source, at, read_only, .. }: &Mount) -> io::Result<()> {
+    let source = below(host, source);
+    mount_point(at, source.is_dir()).and_then(|()| bind(&source, at)).map_err(cannot("mount at", at))?;
+    match read_only.then(|| set_read_only(at, true, AT_RECURSIVE)) {
+        Some(Err(e)) => Err(io::Error::other(format!(
+            "cannot make {} read-only: {e}. Images need Linux 5.12",
+            at.display()
+        ))),
+        _ => Ok(()),
+    }
+}
+
+fn below(host: &Path, path: &Path) -> PathBuf {
+    host.join(path.strip_prefix("/").unwrap_or(path))
+}
+
+/// Creates a folder or an empty file, unless the path exists.
+fn mount_point(at: &Path, is_folder: bool) -> io::Result<()> {
+    match (at.exists(), is_folder) {
+        (true, _) => Ok(()),
+        (false, true) => {
+            // It may be a link to nothing.
+            let _ = fs::remove_file(at);
+            fs::create_dir_all(at)
+        }
+        (false, false) => replace(at, ""),
+    }
+}
+
+/// Writes a file in place of whatever has its name.
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    let _ = fs::remove_file(path);
+    fs::write(path, text)
+}
+
+fn cannot(action: &str, path: &Path) -> impl FnOnce(io::Error) -> io::Error + use<> {
+    let what = format!("cannot {action} {}", path.display());
+    move |error| io::Error::new(error.kind(), format!("{what}: {error}"))
+}

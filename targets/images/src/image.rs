@@ -1,0 +1,184 @@
+//! An unpacked image, and what its configuration says about running it.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use nix::sys::signal::Signal;
+use ordeal_core::Container;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
+
+use crate::digest::Digest;
+use crate::layer::Owners;
+use crate::listing::Platform;
+use crate::{at, root, user};
+
+/// What the folder of an image has.
+pub(crate) const ROOT: &str = "root";
+pub(crate) const MOUNT_POINT: &str = "mnt";
+pub(crate) const CONFIGURATION: &str = "config.json";
+pub(crate) const SUMMARY: &str = "summary.json";
+
+const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const GLIBC_LOADERS: [&str; 2] = ["/lib64/ld-linux-x86-64.so.2", "/lib/ld-linux-aarch64.so.1"];
+const MUSL_LOADERS: [&str; 2] = ["/lib/ld-musl-x86_64.so.1", "/lib/ld-musl-aarch64.so.1"];
+
+/// An image in the cache. The cache cannot be cleared while this exists.
+#[derive(Debug)]
+pub struct Image {
+    digest: Digest,
+    folder: PathBuf,
+    settings: Settings,
+    summary: Summary,
+    _in_use: Arc<File>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Configuration {
+    #[serde(flatten)]
+    pub(crate) platform: Platform,
+    pub(crate) rootfs: Layers,
+    config: Option<Settings>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Layers {
+    pub(crate) diff_ids: Option<Vec<Digest>>,
+}
+
+/// Docker writes `null` for what is not set.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Settings {
+    user: Option<String>,
+    env: Option<Vec<String>>,
+    entrypoint: Option<Vec<String>>,
+    cmd: Option<Vec<String>>,
+    volumes: Option<BTreeMap<String, IgnoredAny>>,
+    exposed_ports: Option<BTreeMap<String, IgnoredAny>>,
+    working_dir: Option<String>,
+    stop_signal: Option<String>,
+    healthcheck: Option<Health>,
+    shell: Option<Vec<String>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Health {
+    test: Option<Vec<String>>,
+}
+
+/// What was learned while unpacking.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct Summary {
+    pub(crate) bytes: u64,
+    pub(crate) owners: Owners,
+}
+
+impl Image {
+    pub(crate) fn open(digest: Digest, folder: PathBuf, in_use: Arc<File>) -> Result<Self, String> {
+        let settings = read::<Configuration>(&folder.join(CONFIGURATION))?.config.unwrap_or_default();
+        Ok(Image { digest, summary: read(&folder.join(SUMMARY))?, folder, settings, _in_use: in_use })
+    }
+
+    /// The digest of its configuration, as `sha256:…`.
+    pub fn digest(&self) -> String {
+        self.digest.to_string()
+    }
+
+    pub(crate) fn id(&self) -> &Digest {
+        &self.digest
+    }
+
+    /// The size of the files in its layers.
+    pub fn bytes(&self) -> u64 {
+        self.summary.bytes
+    }
+
+    /// Its command line. `program` replaces its entrypoint and its command, and `args` its command.
+    pub fn command(&self, program: Option<&str>, args: Option<&[String]>) -> Vec<String> {
+        let Settings { entrypoint, cmd, .. } = &self.settings;
+        match program {
+            Some(program) => [&[program.to_owned()], args.unwrap_or_default()].concat(),
+            None => [entrypoint.as_deref(), args.or(cmd.as_deref())].map(Option::unwrap_or_default).concat(),
+        }
+    }
+
+    /// Whether it exposes a TCP port, and these `args` still start the program that has it.
+    pub fn listens(&self, args: Option<&[String]>) -> bool {
+        let Settings { cmd, exposed_ports, .. } = &self.settings;
+        let is_tcp = |port: &String| port.split_once('/').is_none_or(|(_, protocol)| protocol == "tcp");
+        let own = cmd.iter().flatten().next();
+        let is_own = |first: &String| first.starts_with('-') || Some(first) == own;
+        exposed_ports.iter().flat_map(BTreeMap::keys).any(is_tcp)
+            && args.and_then(<[_]>::first).is_none_or(is_own)
+    }
+
+    /// The paths of its volumes.
+    pub fn volumes(&self) -> impl Iterator<Item = &Path> {
+        self.settings.volumes.iter().flat_map(BTreeMap::keys).map(Path::new)
+    }
+
+    /// The name of the signal that asks it to exit; `None` if it has none, or one without a name.
+    pub fn stop_signal(&self) -> Option<&'static str> {
+        let text = self.settings.stop_signal.as_ref()?.to_ascii_uppercase();
+        let by_number = text.parse::<i32>().ok().and_then(|number| Signal::try_from(number).ok());
+        by_number
+            .or_else(|| format!("SIG{}", text.trim_start_matches("SIG")).parse().ok())
+            .map(Signal::as_str)
+    }
+
+    /// Where one of its paths is on this machine; `None` if it does not exist.
+    pub fn find(&self, path: &Path) -> Option<PathBuf> {
+        root::resolve(&self.folder.join(ROOT), path).ok().filter(|found| found.exists())
+    }
+
+    /// A container of it without mounts, and the environment of its programs. `user` replaces its own; `volumes` are
+    /// those besides its own.
+    ///
+    /// # Errors
+    /// If the image does not have that user or group.
+    pub fn container(
+        &self,
+        user: Option<&str>,
+        volumes: &[&Path],
+    ) -> Result<(Container, BTreeMap<String, String>), String> {
+        let Settings { user: own, working_dir, env, .. } = &self.settings;
+        let workdir = Path::new("/").join(working_dir.as_deref().unwrap_or_default());
+        let folders = self.volumes().chain(volumes.iter().copied()).chain([&*workdir]);
+        let owner = folders.filter_map(|folder| self.owner(folder)).next();
+        let user = user::choose(self, user, own.as_deref().unwrap_or_default(), owner)?;
+        let mut container = Container::new(self.folder.join(ROOT), self.folder.join(MOUNT_POINT));
+        (container.user, container.workdir, container.health) = (user.ids, workdir, self.health());
+        container.files.extend(user.passwd);
+        let has = |loaders: [&str; 2]| loaders.iter().any(|loader| self.find(Path::new(loader)).is_some());
+        // Beside musl, a shim may have the name of glibc's loader.
+        container.has_glibc = has(GLIBC_LOADERS) && !has(MUSL_LOADERS);
+        let own = env.iter().flatten().filter_map(|variable| variable.split_once('='));
+        let all = [("PATH", DEFAULT_PATH), ("HOME", &user.home)].into_iter().chain(own);
+        Ok((container, all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()))
+    }
+
+    fn owner(&self, folder: &Path) -> Option<(u32, u32)> {
+        let found = self.find(folder)?;
+        self.summary.owners.get(found.strip_prefix(self.folder.join(ROOT)).ok()?.to_str()?).copied()
+    }
+
+    fn health(&self) -> Vec<String> {
+        let test = self.settings.healthcheck.as_ref().and_then(|health| health.test.as_deref());
+        let shell =
+            || self.settings.shell.clone().unwrap_or_else(|| vec!["/bin/sh".to_owned(), "-c".to_owned()]);
+        match test.and_then(<[_]>::split_first) {
+            Some((kind, command)) if kind == "CMD" => command.to_vec(),
+            Some((kind, script)) if kind == "CMD-SHELL" => [&shell(), script].concat(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+fn read<T: DeserializeOwned>(file: &Path) -> Result<T, String> {
+    let read = std::fs::read(file).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    read.map_err(|error| format!("{}; `ordeal image clear` empties the cache", at(file)(error)))
+}

@@ -1,0 +1,280 @@
+//! Imports a Compose file: each service becomes a role of a manifest.
+//!
+//! Every key is either translated, named as ignored, or refused with the reason. Source: the Compose specification.
+
+mod fields;
+mod mounts;
+mod notes;
+mod roles;
+mod service;
+#[cfg(test)]
+mod tests;
+mod variables;
+mod write;
+mod yaml;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::path::{Path, PathBuf};
+
+use ordeal_core::{Plan, TargetError, names};
+
+use self::fields::Fields;
+use self::notes::Notes;
+use self::roles::Roles;
+use self::service::Service;
+use self::variables::Variables;
+use self::write::Table;
+use self::yaml::Node;
+use crate::manifest::{Manifest, plain_name, text};
+
+/// The usual names of a Compose file, in the order in which they are looked for.
+const FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+/// The key under which a Compose file or a service has keys of the manifest.
+const EXTENSION: &str = "x-ordeal";
+/// A longer wait for health than this becomes the manifest's `ready-timeout`, up to the second.
+const PATIENCE_MS: (u64, u64) = (60_000, 600_000);
+
+/// A Compose file as a manifest.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Imported {
+    /// The text of the manifest.
+    pub manifest: String,
+    /// What is ignored, or works differently.
+    pub notes: Vec<String>,
+    /// The commands that build its images.
+    pub builds: Vec<String>,
+    /// Whether it names a workload, so that it can be run without `--load`.
+    pub has_workload: bool,
+}
+
+/// The Compose file that this path names: a YAML file, or the usual one in a folder.
+pub fn file_at(path: &Path) -> Option<PathBuf> {
+    if path.is_dir() {
+        return FILES.into_iter().map(|name| path.join(name)).find(|file| file.is_file());
+    }
+    path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml").then(|| path.to_owned())
+}
+
+/// Imports a Compose file, with the variables of this process and of its `.env`. `place`: the folder for which the
+/// manifest is written, if that is not the file's own; it gives the system its name.
+///
+/// # Errors
+/// If the file cannot be read, or has what cannot work.
+pub fn import(file: &Path, place: Option<&Path>) -> Result<Imported, TargetError> {
+    let variables =
+        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    import_with(file, place, variables.collect())
+        .map_err(|why| TargetError::Unsupported(format!("{}: {}", file.display(), text::shortened(&why))))
+}
+
+/// What the services of a file share.
+struct Project<'a> {
+    name: String,
+    /// The file's folder; absolute.
+    folder: &'a Path,
+    variables: Variables,
+    /// The `secrets` and `configs` at its top.
+    files: Node,
+    networks: BTreeSet<String>,
+    notes: Notes,
+}
+
+fn import_with(
+    file: &Path,
+    place: Option<&Path>,
+    values: BTreeMap<String, String>,
+) -> Result<Imported, String> {
+    let mut root = yaml::parse(&text::read_regular(file).map_err(|e| e.to_string())?)?;
+    let absolute = std::path::absolute(file).map_err(|e| e.to_string())?;
+    let mut project = Project::in_folder(absolute.parent().unwrap_or(&absolute), values)?;
+    root.visit(&mut |text| project.variables.fill(text).map(|filled| *text = filled))?;
+    let mut top = Fields::of(root, "")?;
+    let services = project.services(&mut top).map_err(|why| project.with_unset(why))?;
+    let extension = top.map(EXTENSION)?.entries();
+    project.finish(top, file)?;
+
+    let has_workload =
+        extension.iter().any(|(key, _)| ["workload", "workloads", "operations"].contains(&&**key));
+    let name = place.and_then(Path::file_name).map(|name| plain_name(&name.to_string_lossy()));
+    let patience_ms =
+        services.iter().map(|service| service.patience_ms).max().filter(|ms| *ms > PATIENCE_MS.0);
+    let mut table = Table::default();
+    table.set("name", Some(Node::Text(name.filter(|name| !name.is_empty()).unwrap_or(project.name))));
+    table.set("folder", place.map(|place| relative(project.folder, place).map(Node::Text)).transpose()?);
+    table.set("workload", (!has_workload).then(|| Node::Text(Plan::COMMAND.to_owned())));
+    table.set(
+        "ready-timeout",
+        patience_ms.map(|ms| Node::Text(format!("{}s", ms.min(PATIENCE_MS.1) / 1_000))),
+    );
+    table.extend(extension);
+    let roles = Roles::of(&services).tables(&mut project.notes);
+
+    let notes = project.notes.lines();
+    let mut manifest = header(file, &notes, has_workload) + &table.to_toml("");
+    for (name, role) in roles {
+        let _ = write!(manifest, "\n[roles.{name}]\n{}", role.to_toml(&format!("roles.{name}")));
+    }
+    Manifest::parse(&manifest, project.folder).map_err(|why| format!("as a manifest: {why}"))?;
+    let mut seen = BTreeSet::new();
+    let builds = services
+        .into_iter()
+        .filter_map(|service| service.build.filter(|_| seen.insert(service.image)))
+        .collect();
+    Ok(Imported { manifest, notes, builds, has_workload })
+}
+
+impl<'a> Project<'a> {
+    fn in_folder(folder: &'a Path, values: BTreeMap<String, String>) -> Result<Self, String> {
+        let mut project = Project {
+            name: folder
+                .canonicalize()
+                .unwrap_or_default()
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned(),
+            folder,
+            variables: Variables { values, ..Variables::default() },
+            files: Node::Null,
+            networks: BTreeSet::new(),
+            notes: Notes::default(),
+        };
+        // A virtual environment of Python may have this name.
+        if folder.join(".env").is_file() {
+            let of_file: BTreeMap<_, _> = project.read_variables(&folder.join(".env"))?.into_iter().collect();
+            project.variables.values = of_file.into_iter().chain(project.variables.values).collect();
+        }
+        Ok(project)
+    }
+
+    fn read_variables(&mut self, file: &Path) -> Result<Vec<(String, String)>, String> {
+        let read = text::read_regular(file)
+            .map_err(|e| e.to_string())
+            .and_then(|text| self.variables.read_file(&text));
+        read.map_err(|why| format!("{}: {why}", file.display()))
+    }
+
+    /// Reads the services, and what they need of the top of the file.
+    fn services(&mut self, top: &mut Fields) -> Result<Vec<Service>, String> {
+        if top.take("include") != Node::Null {
+            return Err("`include` cannot work: `docker compose config` writes a file without it".to_owned());
+        }
+        let name = self.variables.values.get("COMPOSE_PROJECT_NAME").cloned().or(top.text("name")?);
+        let name = name.unwrap_or_else(|| self.name.clone()).to_lowercase();
+        self.name = plain_name(&name).replace('.', "").trim_start_matches(['-', '_']).to_owned();
+        if self.name.is_empty() {
+            "compose".clone_into(&mut self.name);
+        }
+        self.files = Node::Map(["secrets", "configs"].map(|kind| (kind.to_owned(), top.take(kind))).into());
+        let entries = top.map("services")?.entries();
+        let mut all = Node::Map(entries.clone());
+        let known: Vec<String> = entries.iter().map(|(name, _)| name.clone()).collect();
+        let (mut services, mut refusals) = (Vec::new(), Vec::new());
+        for (name, node) in entries {
+            let service = self.service(&name, node);
+            match service
+                .and_then(|service| service.map(|it| check_references(it, &known, &mut all)).transpose())
+            {
+                Ok(service) => services.extend(service),
+                Err(why) => refusals.push(format!("the service {name}: {why}")),
+            }
+        }
+        match (refusals.is_empty(), services.is_empty()) {
+            (false, _) => Err(refusals.join("\n")),
+            (true, true) => Err("it has no `services` to start".to_owned()),
+            (true, false) => Ok(services),
+        }
+    }
+
+    /// The note about variables without a value.
+    fn unset(&self) -> Option<String> {
+        let unset: Vec<&str> = self.variables.unset.iter().map(String::as_str).collect();
+        (!unset.is_empty())
+            .then(|| format!("variables that are not set, and so are empty: {}", unset.join(", ")))
+    }
+
+    /// Adds that note to an error, which it may explain.
+    fn with_unset(&self, why: String) -> String {
+        self.unset().into_iter().fold(why, |why, unset| format!("{why}\n{unset}"))
+    }
+
+    /// Notes what is left of the top of the file.
+    fn finish(&mut self, mut top: Fields, file: &Path) -> Result<(), String> {
+        self.unset().inspect(|unset| self.notes.note("", unset));
+        for kind in ["volumes", "networks"] {
+            for (_, definition) in top.map(kind)?.entries() {
+                self.notes.ignore("", Fields::of(definition, kind)?.left());
+            }
+        }
+        self.notes.ignore(
+            "",
+            top.left().into_iter().chain((self.networks.len() > 1).then(|| "networks".to_owned())),
+        );
+        for other in ["override.yaml", "override.yml"].map(|ending| file.with_extension(ending)) {
+            if other.exists() {
+                let merged = "`docker compose config` writes one file with both";
+                self.notes.note("", &format!("{} is not read; {merged}", other.display()));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Checks that the services that one names exist, and that none of `all` needs its fixed address.
+fn check_references(service: Service, known: &[String], all: &mut Node) -> Result<Service, String> {
+    if let Some((name, _)) = service.depends_on.iter().find(|(name, _)| !known.contains(name)) {
+        let meant = names::meant(name, known.iter().map(String::as_str));
+        return Err(format!("it depends on `{name}`{meant}, which is not a service"));
+    }
+    for address in &service.addresses {
+        let mut uses = 0;
+        all.visit(&mut |text| {
+            uses +=
+                text.split(|c: char| !c.is_ascii_digit() && c != '.').filter(|word| word == address).count();
+            Ok(())
+        })?;
+        if uses > 1 {
+            return Err(format!(
+                "the fixed address {address} cannot work, because nodes get their own: use the service's name"
+            ));
+        }
+    }
+    Ok(service)
+}
+
+fn header(file: &Path, notes: &[String], has_workload: bool) -> String {
+    let name = file.file_name().unwrap_or_default().display();
+    let mut lines =
+        vec![format!("Imported from {name} in `folder`, to which the paths in this file are relative.")];
+    if !has_workload {
+        lines.push("Test it with your own command (`--load`), or set `workload` and `client`, and `clients = true` in a role.".to_owned());
+    }
+    lines.extend(notes.iter().map(|note| format!("- {note}")));
+    lines.iter().map(|line| format!("# {}\n", line.replace(char::is_control, " "))).collect()
+}
+
+/// The path of a folder as seen from another, which need not exist yet.
+fn relative(folder: &Path, from: &Path) -> Result<String, String> {
+    let real = |path: &Path| {
+        let path = std::path::absolute(path)?;
+        let (existing, real) = path
+            .ancestors()
+            .find_map(|it| Some((it, it.canonicalize().ok()?)))
+            .unwrap_or((&path, path.clone()));
+        Ok(real.join(path.strip_prefix(existing).unwrap_or(&path)))
+    };
+    let (folder, from) = real(folder)
+        .and_then(|folder| Ok((folder, real(from)?)))
+        .map_err(|e: std::io::Error| e.to_string())?;
+    let shared = folder.components().zip(from.components()).take_while(|(a, b)| a == b).count();
+    let up = from.components().skip(shared).map(|_| std::path::Component::ParentDir);
+    // Folders that only share the root do not move together.
+    let path: PathBuf = if shared <= 1 {
+        folder.components().collect()
+    } else {
+        up.chain(folder.components().skip(shared)).collect()
+    };
+    Ok(path.display().to_string())
+}

@@ -1,0 +1,148 @@
+//! Reads the volumes, secrets and configs of a service.
+
+use std::path::Path;
+
+use super::Project;
+use super::fields::Fields;
+use super::service::{Service, long};
+use super::yaml::Node;
+
+/// How the paths of the sockets of container engines end.
+const ENGINE_SOCKETS: [&str; 4] = ["docker.sock", "podman.sock", "containerd.sock", "docker_engine"];
+
+/// A volume of a service.
+pub(super) struct Mounted {
+    /// A path of this machine or a name; `None` for an anonymous volume.
+    pub(super) source: Option<String>,
+    pub(super) at: String,
+    pub(super) read_only: bool,
+}
+
+impl Mounted {
+    pub(super) fn is_of_host(&self) -> bool {
+        self.source.as_ref().is_some_and(|source| source.starts_with(['.', '/']))
+    }
+}
+
+impl Project<'_> {
+    pub(super) fn mounts(&mut self, fields: &mut Fields, service: &mut Service) -> Result<(), String> {
+        for volume in fields.list("volumes")? {
+            let mounted = match volume {
+                Node::Text(short) => Some(short_form(&short)?),
+                long => self.long_form(Fields::of(long, "volumes")?, &service.name)?,
+            };
+            service.mounts.extend(mounted.map(|mounted| self.checked(mounted, &service.name)).transpose()?);
+        }
+        for (kind, folder) in [("secrets", "/run/secrets"), ("configs", "/")] {
+            for entry in fields.list(kind)? {
+                let mut entry = long(entry, kind, "source")?;
+                let name =
+                    entry.text("source")?.ok_or_else(|| format!("an entry of `{kind}` needs a `source`"))?;
+                let at = Path::new(folder).join(entry.text("target")?.as_ref().unwrap_or(&name));
+                self.file(kind, &name, at.display().to_string(), service)?;
+                self.notes.ignore(&service.name, entry.left());
+            }
+        }
+        Ok(())
+    }
+
+    fn long_form(&mut self, mut volume: Fields, service: &str) -> Result<Option<Mounted>, String> {
+        let at = volume.text("target")?.ok_or("an entry of `volumes` needs a `target`")?;
+        let source = match (volume.text("type")?.as_deref(), volume.text("source")?) {
+            (Some("bind"), Some(path)) => Some(as_path(path)),
+            (None | Some("volume"), source) => source,
+            (Some("tmpfs"), _) => {
+                self.notes.ignore(service, ["tmpfs".to_owned()]);
+                return Ok(None);
+            }
+            (Some(kind), _) => {
+                return Err(format!(
+                    "the volume {at} of the type `{kind}` cannot work: use `bind` with a `source`, or `volume`"
+                ));
+            }
+        };
+        let read_only = volume.flag("read_only")?.unwrap_or(false);
+        self.notes.ignore(service, volume.left());
+        Ok(Some(Mounted { source, at, read_only }))
+    }
+
+    /// A secret or a config.
+    fn file(&mut self, kind: &str, name: &str, at: String, service: &mut Service) -> Result<(), String> {
+        let defined = self.files.get(kind).and_then(|all| all.get(name));
+        let defined =
+            defined.ok_or_else(|| format!("`{name}` is not among the `{kind}` at the top of the file"))?;
+        let value = |key: &str| defined.get(key).and_then(Node::text).map(str::to_owned);
+        if let Some(file) = value("file") {
+            let mounted = Mounted { source: Some(as_path(file)), at, read_only: true };
+            service.mounts.push(self.checked(mounted, &service.name)?);
+        } else if let Some(variable) = value("environment") {
+            let text = self.variables.values.get(&variable).cloned();
+            service
+                .texts
+                .push((at, text.ok_or_else(|| format!("`{name}` needs the variable {variable}: set it"))?));
+        } else {
+            let why = || {
+                format!(
+                    "`{name}` of the `{kind}` cannot work: only an engine has external ones; give it a `file`"
+                )
+            };
+            service.texts.push((at, value("content").ok_or_else(why)?));
+        }
+        Ok(())
+    }
+
+    /// Refuses what cannot be mounted, and gives the same source one spelling.
+    fn checked(&mut self, mut mounted: Mounted, service: &str) -> Result<Mounted, String> {
+        if let Some(below) = mounted.source.as_ref().and_then(|source| source.strip_prefix('~')) {
+            mounted.source =
+                Some(format!("{}{below}", self.variables.values.get("HOME").ok_or("`~` needs HOME")?));
+        }
+        let Some(source) = mounted.source.clone().filter(|_| mounted.is_of_host()) else {
+            return Ok(mounted);
+        };
+        let path = Path::new(&source);
+        if ENGINE_SOCKETS.iter().any(|socket| source.ends_with(socket)) {
+            return Err(format!("the volume {source} cannot work: there is no container engine in a run"));
+        }
+        let is_system =
+            path.parent().is_none() || ["/proc", "/sys", "/dev"].iter().any(|it| path.starts_with(it));
+        if is_system && !mounted.read_only {
+            return Err(format!(
+                "the volume {source} cannot work: a run does not change this machine; add `:ro`"
+            ));
+        }
+        if !self.folder.join(path).exists() {
+            let then = if mounted.read_only { "create it before a run" } else { "the volume starts empty" };
+            self.notes.note(service, &format!("{source} does not exist; {then}"));
+        } else if !mounted.read_only {
+            self.notes.note(
+                service,
+                "writable files and folders of this machine are copied for each run, and stay unchanged",
+            );
+        }
+        let own = path.strip_prefix(self.folder).map(|own| Path::new(".").join(own));
+        let path: std::path::PathBuf = own.as_deref().unwrap_or(path).components().collect();
+        Ok(Mounted { source: Some(path.display().to_string()), ..mounted })
+    }
+}
+
+fn short_form(text: &str) -> Result<Mounted, String> {
+    let (source, at, flags) = match text.split(':').collect::<Vec<_>>()[..] {
+        [at] => (None, at, ""),
+        [at, flags] if !flags.starts_with('/') && at.starts_with('/') => (None, at, flags),
+        [source, at] if !source.is_empty() => (Some(source), at, ""),
+        [source, at, flags] if !source.is_empty() => (Some(source), at, flags),
+        _ => {
+            return Err(format!(
+                "the volume `{text}` is not of the form SOURCE:/path; is a variable not set?"
+            ));
+        }
+    };
+    let read_only = flags.split(',').any(|flag| flag == "ro");
+    Ok(Mounted { source: source.map(str::to_owned), at: at.to_owned(), read_only })
+}
+
+/// A path that cannot be taken for the name of a volume.
+fn as_path(path: String) -> String {
+    if path.starts_with(['.', '/', '~']) { path } else { format!("./{path}") }
+}

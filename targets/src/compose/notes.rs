@@ -1,0 +1,94 @@
+//! What the user should know about an import: keys that are ignored, and what works differently.
+
+use std::collections::BTreeMap;
+
+use ordeal_core::names;
+
+/// The keys of services that are read, for suggestions.
+const KNOWN: &str = "build command configs container_name depends_on deploy entrypoint env_file environment expose \
+    healthcheck hostname image links networks ports profiles restart scale secrets stop_signal user volumes working_dir";
+
+/// Keys that are ignored, by how their paths begin, with the reason.
+const REASONS: &[(&str, &str)] = &[
+    (
+        "cap_add cap_drop privileged security_opt group_add userns_mode",
+        "programs run as one user, without privileges",
+    ),
+    ("sysctls ulimits shm_size", "nodes have this machine's settings"),
+    ("deploy mem_ memswap_limit cpu blkio_config oom_ pids_limit", "nodes have no limits or placement"),
+    ("healthcheck.", "the check runs whenever Ordeal waits for the node"),
+    ("networks", "all nodes are in one network, with addresses of their own; use faults to separate them"),
+    ("dns extra_hosts external_links domainname mac_address", "only the nodes' names resolve"),
+    ("tmpfs read_only", "files outside volumes are writable, and stay until the run ends"),
+    ("logging", "output goes to the run's directory"),
+    ("stdin_open tty attach", "nodes have no terminal"),
+    ("volumes.", "each run creates its volumes anew"),
+    ("secrets. configs.", "all files belong to the node's user"),
+    ("platform pull_policy", "an image for this machine is used, and only fetched if it is missing"),
+    ("build.", "the command to build the image lacks it"),
+    ("stop_grace_period", "faults have their own time limits"),
+    ("init", "every node has an init process"),
+    (
+        "version labels label_file annotations develop depends_on. ports. env_file.",
+        "it has no effect on a test",
+    ),
+];
+
+/// Each note with the services to which it applies.
+#[derive(Default)]
+pub(super) struct Notes {
+    ignored: BTreeMap<String, BTreeMap<String, Vec<String>>>,
+    others: Vec<(String, Vec<String>)>,
+}
+
+impl Notes {
+    /// `service`: empty for the top of the file.
+    pub(super) fn ignore(&mut self, service: &str, keys: impl IntoIterator<Item = String>) {
+        for key in keys {
+            let reason = REASONS.iter().find(|(keys, _)| keys.split(' ').any(|start| key.starts_with(start)));
+            let unknown =
+                || format!("Ordeal does not know it{}", names::meant(&key, KNOWN.split_whitespace()));
+            let reason = reason.map_or_else(unknown, |(_, reason)| (*reason).to_owned());
+            add(self.ignored.entry(reason).or_default().entry(key).or_default(), service);
+        }
+    }
+
+    pub(super) fn note(&mut self, service: &str, text: &str) {
+        if self.others.iter().all(|(other, _)| other != text) {
+            self.others.push((text.to_owned(), Vec::new()));
+        }
+        self.others
+            .iter_mut()
+            .filter(|(other, _)| other == text)
+            .for_each(|(_, services)| add(services, service));
+    }
+
+    pub(super) fn lines(self) -> Vec<String> {
+        let other = |(text, services): (String, Vec<String>)| match services.is_empty() {
+            true => text,
+            false => format!("{}: {text}", listed(&services)),
+        };
+        let key = |(key, services): (String, Vec<String>)| match services.is_empty() {
+            true => format!("`{key}`"),
+            false => format!("`{key}` of {}", listed(&services)),
+        };
+        let ignored = |(reason, keys): (String, BTreeMap<_, _>)| {
+            format!("ignored, because {reason}: {}", keys.into_iter().map(key).collect::<Vec<_>>().join("; "))
+        };
+        self.others.into_iter().map(other).chain(self.ignored.into_iter().map(ignored)).collect()
+    }
+}
+
+fn add(services: &mut Vec<String>, service: &str) {
+    if !service.is_empty() && services.iter().all(|other| other != service) {
+        services.push(service.to_owned());
+    }
+}
+
+fn listed(services: &[String]) -> String {
+    const SHOWN: usize = 4;
+    match services.len() {
+        0..=5 => services.join(", "),
+        all => format!("{} and {} more", services[..SHOWN].join(", "), all - SHOWN),
+    }
+}

@@ -1,0 +1,154 @@
+//! Turns services into the roles of a manifest.
+
+use std::collections::BTreeSet;
+
+use ordeal_core::names;
+
+use super::mounts::Mounted;
+use super::notes::Notes;
+use super::service::{Condition, Service};
+use super::write::Table;
+use super::yaml::Node;
+use crate::manifest::{is_role_name, literal};
+
+/// How words in the names of jobs begin.
+const JOB_WORDS: [&str; 6] = ["init", "setup", "migrat", "bootstrap", "seed", "create"];
+
+/// The services of a file, with the names of their roles.
+pub(super) struct Roles<'a> {
+    services: &'a [Service],
+    names: Vec<String>,
+}
+
+impl<'a> Roles<'a> {
+    pub(super) fn of(services: &'a [Service]) -> Self {
+        let is_allowed = |name: &str| is_role_name(name) && !names::RESERVED.contains(&name);
+        let mut taken: BTreeSet<String> = services
+            .iter()
+            .flat_map(|service| service.aliases.iter().chain([&service.name]))
+            .cloned()
+            .collect();
+        let name = |service: &Service| {
+            if is_allowed(&service.name) {
+                return service.name.clone();
+            }
+            let plain = service.name.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "");
+            let mut others = (1..).map(|number| format!("service{}{plain}", "x".repeat(number - 1)));
+            let is_free =
+                |name: &String| is_allowed(name) && (!taken.contains(name) || service.aliases.contains(name));
+            let name =
+                Some(plain.clone()).filter(is_free).or_else(|| others.find(is_free)).unwrap_or_default();
+            taken.insert(name.clone());
+            name
+        };
+        Roles { services, names: services.iter().map(name).collect() }
+    }
+
+    /// The table of each role, by its name.
+    pub(super) fn tables(&self, notes: &mut Notes) -> Vec<(String, Table)> {
+        let table = |(service, name): (&Service, &String)| (name.clone(), self.table(service, name, notes));
+        self.services.iter().zip(&self.names).map(table).collect()
+    }
+
+    fn table(&self, service: &Service, name: &str, notes: &mut Notes) -> Table {
+        let text = |text: &String| Node::Text(literal(text));
+        let words = |words: &[String]| Node::List(words.iter().map(text).collect());
+        let filled = |words: Vec<String>| (!words.is_empty()).then(|| Node::texts(words));
+        let map = |pairs: Vec<(String, Node)>| (!pairs.is_empty()).then_some(Node::Map(pairs));
+        let is_job = self.is_job(service, notes);
+        let (program, args) = command(service);
+        let ports = service.ports.iter().filter(|_| !is_job).map(|port| Node::Bare(port.to_string()));
+        let ports: Vec<Node> = ports.collect();
+
+        let mut table = Table::default();
+        table.set("image", Some(Node::Text(service.image.clone())));
+        table.set("build", service.build.clone().map(Node::Text));
+        table.set("count", (service.count > 1).then(|| Node::Bare(service.count.to_string())));
+        table.set("aliases", filled(self.aliases(service, name)));
+        table.set("after", filled(self.after(service)));
+        table.set("once", is_job.then(|| Node::Bare("true".to_owned())));
+        table.set("program", program.as_ref().map(text));
+        table.set("args", args.as_deref().map(words));
+        service.settings.iter().for_each(|(key, value)| table.set(key, Some(text(value))));
+        table.set("port", ports.first().cloned());
+        table.set(
+            "ready",
+            (ports.len() > 1).then(|| Node::Map(vec![("ports".to_owned(), Node::List(ports))])),
+        );
+        table.set("health", service.health.as_deref().map(words));
+        let volumes = service.mounts.iter().map(|mounted| literal(&self.volume(service, mounted, notes)));
+        table.set("volumes", filled(volumes.collect()));
+        table.set("env", map(service.env.iter().map(|(name, value)| (name.clone(), text(value))).collect()));
+        table.set(
+            "texts",
+            map(service.texts.iter().map(|(path, value)| (path.clone(), text(value))).collect()),
+        );
+        table.extend(service.extension.clone());
+        table
+    }
+
+    /// Whether the service is meant to run to its end.
+    fn is_job(&self, service: &Service, notes: &mut Notes) -> bool {
+        let is_awaited =
+            |other: &Service| other.depends_on.contains(&(service.name.clone(), Condition::Completed));
+        if self.services.iter().any(is_awaited) {
+            return true;
+        }
+        let name = service.name.to_lowercase();
+        let is_guessed =
+            name.split(['-', '_', '.']).any(|word| JOB_WORDS.iter().any(|start| word.starts_with(start)))
+                && service.ports.is_empty()
+                && service.health.is_none()
+                && !service.settings.contains(&("restart", "always".to_owned()))
+                && service.extension.iter().all(|(key, _)| key != "once");
+        if is_guessed {
+            notes.note(&service.name, "taken for a job that must finish before the run, because of its name; else set `once = false`");
+        }
+        is_guessed
+    }
+
+    fn aliases(&self, service: &Service, role: &str) -> Vec<String> {
+        let links = self.services.iter().flat_map(|other| &other.links).filter(|(to, _)| *to == service.name);
+        let all = [&service.name].into_iter().chain(&service.aliases).chain(links.map(|(_, alias)| alias));
+        let mut seen = BTreeSet::from([role]);
+        all.filter(|alias| seen.insert(alias)).cloned().collect()
+    }
+
+    /// The roles that must be ready before it starts.
+    fn after(&self, service: &Service) -> Vec<String> {
+        let is_awaited = |other: &Service| {
+            // Members of one cluster may only become healthy together.
+            let is_peer =
+                other.image == service.image && other.health.as_ref().is_some_and(|test| !test.is_empty());
+            let needs = service.depends_on.iter().filter(|(name, _)| *name == other.name);
+            needs.into_iter().any(|(_, condition)| *condition != Condition::Started || !is_peer)
+        };
+        let awaited = self.services.iter().zip(&self.names).filter(|(other, _)| is_awaited(other));
+        awaited.map(|(_, name)| name.clone()).collect()
+    }
+
+    fn volume(&self, service: &Service, mounted: &Mounted, notes: &mut Notes) -> String {
+        let Some(source) = &mounted.source else { return mounted.at.clone() };
+        let uses =
+            self.services.iter().flat_map(|other| other.mounts.iter().map(move |it| (it, other.count)));
+        let uses: Vec<_> = uses.filter(|(other, _)| other.source == mounted.source).collect();
+        let is_shared = uses.iter().map(|(_, nodes)| nodes).sum::<usize>() > 1
+            && uses.iter().any(|(other, _)| !other.read_only);
+        if is_shared {
+            notes.note(
+                &service.name,
+                &format!("the volume {source} is `shared` between nodes, so disk faults do not reach it"),
+            );
+        }
+        let flags = [mounted.read_only.then_some("ro"), is_shared.then_some("shared")];
+        let flags = flags.into_iter().flatten().collect::<Vec<_>>().join(",");
+        format!("{source}:{}{}{flags}", mounted.at, if flags.is_empty() { "" } else { ":" })
+    }
+}
+
+/// The `program` and the `args` for the service's entrypoint and command.
+fn command(service: &Service) -> (Option<String>, Option<Vec<String>>) {
+    let Some(entrypoint) = &service.entrypoint else { return (None, service.command.clone()) };
+    let mut all = entrypoint.iter().chain(service.command.iter().flatten()).cloned();
+    (all.next(), Some(all.collect::<Vec<_>>()).filter(|args| !args.is_empty()))
+}

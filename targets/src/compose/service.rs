@@ -1,0 +1,303 @@
+//! Reads a service of a Compose file.
+
+use std::collections::BTreeMap;
+
+use ordeal_core::arguments::time_us;
+
+use super::fields::Fields;
+use super::mounts::Mounted;
+use super::yaml::Node;
+use super::{EXTENSION, Project};
+
+/// Keys that cannot work, with the reason and the remedy.
+const REFUSED: &[(&str, &str)] = &[
+    ("network_mode", "each node needs its own network, so that faults can cut it off"),
+    ("runtime", "nodes are processes of this machine, not of another runtime"),
+    ("devices gpus device_cgroup_rules", "nodes get no devices"),
+    ("pid ipc uts", "a node shares no namespace with the host or with another node"),
+    ("use_api_socket provider models", "there is no container engine in a run"),
+    ("volumes_from", "name the volumes in both services instead"),
+    ("post_start pre_stop", "hooks are not run; use `setup` in the manifest, or the entrypoint"),
+    ("extends", "`docker compose config` writes a file without it"),
+];
+
+/// What a service needs of another one before it starts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Condition {
+    Started,
+    Healthy,
+    Completed,
+}
+
+#[derive(Default)]
+pub(super) struct Service {
+    pub(super) name: String,
+    pub(super) image: String,
+    /// The command that builds the image.
+    pub(super) build: Option<String>,
+    pub(super) count: usize,
+    pub(super) entrypoint: Option<Vec<String>>,
+    pub(super) command: Option<Vec<String>>,
+    pub(super) env: BTreeMap<String, String>,
+    /// Keys of the manifest that take one text.
+    pub(super) settings: Vec<(&'static str, String)>,
+    pub(super) aliases: Vec<String>,
+    /// Other names under which it knows other services: the service, and the name.
+    pub(super) links: Vec<(String, String)>,
+    pub(super) addresses: Vec<String>,
+    pub(super) depends_on: Vec<(String, Condition)>,
+    /// Its TCP ports.
+    pub(super) ports: Vec<u16>,
+    pub(super) health: Option<Vec<String>>,
+    /// How long Compose would wait for it to become healthy.
+    pub(super) patience_ms: u64,
+    pub(super) mounts: Vec<Mounted>,
+    pub(super) texts: Vec<(String, String)>,
+    /// Keys of the manifest that the user has given.
+    pub(super) extension: Vec<(String, Node)>,
+}
+
+impl Project<'_> {
+    /// `None` if the service is not started.
+    pub(super) fn service(&mut self, name: &str, node: Node) -> Result<Option<Service>, String> {
+        let mut fields = Fields::of(node, "")?;
+        let profiles = fields.texts("profiles")?;
+        let active = self.variables.values.get("COMPOSE_PROFILES").cloned().unwrap_or_default();
+        let is_active = |profile: &String| active.split(',').any(|active| active == profile || active == "*");
+        let mut deploy = fields.map("deploy")?;
+        let count = deploy.text("replicas")?.or(fields.text("scale")?).map_or(Ok(1), |count| count.parse());
+        let count = count.map_err(|_| "`replicas` must be a number")?;
+        if count == 0 || !(profiles.is_empty() || profiles.iter().any(is_active)) {
+            self.notes.note(
+                name,
+                "left out, because of `replicas: 0` or a profile that is not in COMPOSE_PROFILES",
+            );
+            return Ok(None);
+        }
+        refuse(&mut fields)?;
+        let mut service = Service { name: name.to_owned(), count, ..Service::default() };
+        self.image(&mut fields, &mut service)?;
+        (service.entrypoint, service.command) =
+            (words(&mut fields, "entrypoint")?, words(&mut fields, "command")?);
+        self.environment(&mut fields, &mut service)?;
+        self.settings(&mut fields, &mut deploy, &mut service)?;
+        self.network(&mut fields, &mut service)?;
+        self.dependencies(&mut fields, &mut service)?;
+        self.health(fields.map("healthcheck")?, &mut service)?;
+        self.mounts(&mut fields, &mut service)?;
+        service.extension = fields.map(EXTENSION)?.entries();
+        self.notes.ignore(name, [fields.left(), deploy.left()].concat());
+        Ok(Some(service))
+    }
+
+    fn image(&mut self, fields: &mut Fields, service: &mut Service) -> Result<(), String> {
+        let (image, build) = (fields.text("image")?, fields.take("build"));
+        let mut build = match build {
+            Node::Null => {
+                service.image = image.ok_or("it has neither an `image` nor a `build`")?;
+                return Ok(());
+            }
+            Node::Text(_) => Fields::of(Node::Map(vec![("context".to_owned(), build)]), "build")?,
+            _ => Fields::of(build, "build")?,
+        };
+        service.image = image.unwrap_or_else(|| format!("{}-{}", self.name, service.name.to_lowercase()));
+        let context = build.text("context")?.unwrap_or_else(|| ".".to_owned());
+        let is_remote = context.contains("://") || context.starts_with("git@");
+        let context = if is_remote {
+            context.into()
+        } else {
+            self.folder.join(context).components().collect::<std::path::PathBuf>()
+        };
+        let mut command = ["docker", "build", "-t", &service.image].map(str::to_owned).to_vec();
+        if let Some(file) = build.text("dockerfile")? {
+            command.extend([
+                "-f".to_owned(),
+                if is_remote { file } else { context.join(file).display().to_string() },
+            ]);
+        }
+        command.extend(build.text("target")?.into_iter().flat_map(|target| ["--target".to_owned(), target]));
+        for (name, value) in self.with_values(build.pairs("args")?)? {
+            command.extend(["--build-arg".to_owned(), format!("{name}={value}")]);
+        }
+        command.push(context.display().to_string());
+        let command =
+            shlex::try_join(command.iter().map(String::as_str)).map_err(|e| format!("`build`: {e}"))?;
+        self.notes.ignore(&service.name, build.left());
+        service.build = Some(command);
+        Ok(())
+    }
+
+    /// A name without a value gets that of the variable, or is left out.
+    fn with_values(&self, pairs: Vec<(String, Node)>) -> Result<Vec<(String, String)>, String> {
+        let with_value = |(name, value): (String, Node)| match value {
+            Node::Null => self.variables.values.get(&name).map(|value| Ok((name, value.clone()))),
+            Node::Text(value) | Node::Bare(value) => Some(Ok((name, value))),
+            _ => Some(Err(format!("the value of {name} must be a text; put it in quotes"))),
+        };
+        pairs.into_iter().filter_map(with_value).collect()
+    }
+
+    fn environment(&mut self, fields: &mut Fields, service: &mut Service) -> Result<(), String> {
+        for file in fields.list("env_file")? {
+            let mut file = long(file, "env_file", "path")?;
+            let path = self.folder.join(file.text("path")?.ok_or("`env_file` needs a `path`")?);
+            if file.flag("required")? != Some(false) || path.exists() {
+                service.env.extend(self.read_variables(&path)?);
+            }
+            self.notes.ignore(&service.name, file.left());
+        }
+        service.env.extend(self.with_values(fields.pairs("environment")?)?);
+        Ok(())
+    }
+
+    fn settings(
+        &mut self,
+        fields: &mut Fields,
+        deploy: &mut Fields,
+        service: &mut Service,
+    ) -> Result<(), String> {
+        let mut policy = deploy.map("restart_policy")?;
+        let restart = policy.text("condition")?.or(fields.text("restart")?).unwrap_or_default();
+        let restart = match restart.split(':').next().unwrap_or_default() {
+            "" | "no" | "none" | "false" => None,
+            "always" | "unless-stopped" | "any" => Some("always".to_owned()),
+            "on-failure" => Some("on-failure".to_owned()),
+            _ => {
+                return Err(format!(
+                    "`restart` must be no, always, on-failure or unless-stopped, not `{restart}`"
+                ));
+            }
+        };
+        self.notes.ignore(&service.name, policy.left());
+        let mut user = fields.text("user")?.filter(|user| !user.starts_with(':'));
+        if user.take_if(|user| matches!(user.split(':').next(), Some("root" | "0"))).is_some() {
+            self.notes.note(
+                &service.name,
+                "`user` is left out, because a node's user can write all of its files anyway",
+            );
+        }
+        let signal = fields.text("stop_signal")?;
+        let signal = signal.map(|name| format!("SIG{}", name.to_uppercase().trim_start_matches("SIG")));
+        let hostname = fields.text("hostname")?;
+        service.aliases.extend(fields.text("container_name")?.into_iter().chain(hostname.clone()));
+        let all = [
+            ("user", user),
+            ("workdir", fields.text("working_dir")?),
+            ("hostname", hostname),
+            ("stop-signal", signal),
+            ("restart", restart),
+        ];
+        service.settings = all.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
+        Ok(())
+    }
+
+    fn network(&mut self, fields: &mut Fields, service: &mut Service) -> Result<(), String> {
+        for (name, network) in fields.pairs("networks")? {
+            let mut network = Fields::of(network, "networks")?;
+            service.aliases.extend(network.texts("aliases")?);
+            if let Some(address) = network.text("ipv4_address")? {
+                service.addresses.push(address);
+                self.notes.ignore(&service.name, ["networks.ipv4_address".to_owned()]);
+            }
+            self.notes.ignore(&service.name, network.left());
+            self.networks.insert(name);
+        }
+        for port in [fields.list("ports")?, fields.list("expose")?].concat() {
+            let mut port = long(port, "ports", "target")?;
+            let text = port.text("target")?.unwrap_or_default();
+            let (inside, protocol) = text.split_once('/').unwrap_or((&text, "tcp"));
+            let first = inside.rsplit(':').next().and_then(|range| range.split('-').next()?.parse().ok());
+            let first = first.ok_or_else(|| format!("`{text}` is not a port like 80 or 8080:80"))?;
+            if port.text("protocol")?.as_deref().unwrap_or(protocol) == "tcp"
+                && !service.ports.contains(&first)
+            {
+                service.ports.push(first);
+            }
+            port.take("published");
+            self.notes.ignore(&service.name, port.left());
+        }
+        Ok(())
+    }
+
+    fn dependencies(&mut self, fields: &mut Fields, service: &mut Service) -> Result<(), String> {
+        for (other, needs) in fields.pairs("depends_on")? {
+            let mut needs = Fields::of(needs, "depends_on")?;
+            let condition = match needs.text("condition")?.as_deref() {
+                None | Some("service_started") => Condition::Started,
+                Some("service_healthy") => Condition::Healthy,
+                Some("service_completed_successfully") => Condition::Completed,
+                Some(other) => return Err(format!("`depends_on` has no condition `{other}`")),
+            };
+            service.depends_on.push((other, condition));
+            self.notes.ignore(&service.name, needs.left());
+        }
+        for link in fields.texts("links")? {
+            let (other, alias) = link.split_once(':').unwrap_or((&link, &link));
+            service.depends_on.push((other.to_owned(), Condition::Started));
+            service.links.push((other.to_owned(), alias.to_owned()));
+        }
+        Ok(())
+    }
+
+    fn health(&mut self, mut check: Fields, service: &mut Service) -> Result<(), String> {
+        let shell = |script: &[String]| [&["/bin/sh".to_owned(), "-c".to_owned()], script].concat();
+        let is_disabled = check.flag("disable")? == Some(true);
+        service.health = match check.texts("test")?.split_first() {
+            _ if is_disabled => Some(Vec::new()),
+            None => None,
+            Some((kind, _)) if kind == "NONE" => Some(Vec::new()),
+            Some((kind, command)) if kind == "CMD" => Some(command.to_vec()),
+            Some((kind, script)) if kind == "CMD-SHELL" => Some(shell(&[script.join(" ")])),
+            Some((script, [])) => Some(shell(std::slice::from_ref(script))),
+            Some(_) => return Err("`healthcheck.test` must begin with CMD, CMD-SHELL or NONE".to_owned()),
+        };
+        let mut ms = |key| check.text(key).map(|time| time.as_deref().and_then(duration_ms).unwrap_or(0));
+        let (start_ms, interval_ms) = (ms("start_period")?, ms("interval")?);
+        let retries = check.text("retries")?.and_then(|retries| retries.parse().ok()).unwrap_or(3);
+        service.patience_ms = start_ms.saturating_add(interval_ms.saturating_mul(retries));
+        self.notes.ignore(&service.name, check.left());
+        Ok(())
+    }
+}
+
+fn refuse(fields: &mut Fields) -> Result<(), String> {
+    let all = REFUSED.iter().flat_map(|(keys, why)| keys.split(' ').map(move |key| (key, why)));
+    for (key, why) in all {
+        let value = fields.take(key);
+        // These values ask for what every node has.
+        if value != Node::Null
+            && !matches!(value.text(), Some("" | "bridge" | "default" | "runc" | "private"))
+        {
+            return Err(format!("`{key}` cannot work: {why}"));
+        }
+    }
+    Ok(())
+}
+
+/// An entry of the list `name` in its long form. The short form is the value of `key`.
+pub(super) fn long(entry: Node, name: &str, key: &str) -> Result<Fields, String> {
+    Fields::of(if entry.text().is_some() { Node::Map(vec![(key.to_owned(), entry)]) } else { entry }, name)
+}
+
+/// A list of words, or a text that is split as by a shell.
+fn words(fields: &mut Fields, key: &str) -> Result<Option<Vec<String>>, String> {
+    match fields.take(key) {
+        Node::Null => Ok(None),
+        Node::Text(line) | Node::Bare(line) => {
+            shlex::split(&line).map(Some).ok_or_else(|| format!("`{key}` lacks a closing quote"))
+        }
+        list => Fields::of(Node::Map(vec![(key.to_owned(), list)]), "")?.texts(key).map(Some),
+    }
+}
+
+/// Reads a duration such as `1m30s`.
+fn duration_ms(mut text: &str) -> Option<u64> {
+    let mut total_us: u64 = 0;
+    while !text.is_empty() {
+        let unit = text.find(char::is_alphabetic)?;
+        let end = text[unit..].find(|c: char| !c.is_alphabetic()).map_or(text.len(), |length| unit + length);
+        total_us = total_us.saturating_add(time_us(&text[..end])?);
+        text = &text[end..];
+    }
+    Some(total_us / 1_000)
+}

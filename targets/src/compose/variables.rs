@@ -1,0 +1,196 @@
+//! Variables: `${NAME:-default}` and its relatives, and files such as `.env`.
+//!
+//! Source: the Compose specification, "Interpolation" and "Env_file format".
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How deep defaults may be nested, and the longest result.
+const DEPTH_MAX: usize = 32;
+const BYTES_MAX: usize = 1 << 20;
+
+/// A name and a value.
+type Variable = (String, String);
+
+#[derive(Default)]
+pub(super) struct Variables {
+    pub(super) values: BTreeMap<String, String>,
+    /// Those that were used without a value or a default.
+    pub(super) unset: BTreeSet<String>,
+}
+
+impl Variables {
+    /// Replaces the variables in a text.
+    pub(super) fn fill(&mut self, text: &str) -> Result<String, String> {
+        self.fill_nested(text, 0)
+    }
+
+    fn fill_nested(&mut self, text: &str, depth: usize) -> Result<String, String> {
+        let (mut filled, mut rest) = (String::new(), text);
+        while let Some((before, after)) = rest.split_once('$') {
+            if depth > DEPTH_MAX || filled.len() > BYTES_MAX {
+                return Err("its variables are nested too deeply, or too long".to_owned());
+            }
+            filled += before;
+            let (value, length) = match after.strip_prefix('{') {
+                Some(inner) => {
+                    let end =
+                        closing_brace(inner).ok_or_else(|| format!("`${{{inner:.40}` lacks its `}}`"))?;
+                    (self.expand(&inner[..end], depth)?, end + 2)
+                }
+                None => match name_length(after) {
+                    0 => ("$".to_owned(), usize::from(after.starts_with('$'))),
+                    length => (self.expand(&after[..length], depth)?, length),
+                },
+            };
+            filled += &value;
+            rest = &after[length..];
+        }
+        Ok(filled + rest)
+    }
+
+    /// The value of what stands between `${` and `}`.
+    fn expand(&mut self, expression: &str, depth: usize) -> Result<String, String> {
+        let (name, rest) = expression.split_at(name_length(expression));
+        let (needs_text, rest) = rest.strip_prefix(':').map_or((false, rest), |rest| (true, rest));
+        let value = self.values.get(name).filter(|value| !needs_text || !value.is_empty()).cloned();
+        match (rest.split_at_checked(1).filter(|_| !name.is_empty()), value) {
+            (Some(("-" | "?", _)), Some(value)) => Ok(value),
+            (Some(("-", other)), None) | (Some(("+", other)), Some(_)) => self.fill_nested(other, depth + 1),
+            (Some(("+", _)), None) => Ok(String::new()),
+            (Some(("?", why)), None) => {
+                let why = if why.is_empty() { String::new() } else { format!(" ({why})") };
+                Err(format!("the variable {name} is required{why}: set it, or add it to .env"))
+            }
+            (_, value) if !name.is_empty() && name == expression => {
+                self.unset.extend(value.is_none().then(|| name.to_owned()));
+                Ok(value.unwrap_or_default())
+            }
+            _ => Err(format!(
+                "`${{{expression:.40}}}` is not a variable; write `$$` for a `$` that a shell should see"
+            )),
+        }
+    }
+
+    /// The variables that a file sets. Its values may use these variables, and those of its earlier lines.
+    pub(super) fn read_file(&mut self, text: &str) -> Result<Vec<Variable>, String> {
+        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        let (mut rest, mut own, outer) = (text.trim_start(), Vec::new(), self.values.clone());
+        while !rest.is_empty() {
+            let line = 1 + text[..text.len() - rest.len()].matches('\n').count();
+            let (variable, after) = self.read_line(rest).map_err(|why| format!("line {line}: {why}"))?;
+            if let Some((name, value)) = variable {
+                self.values.insert(name.clone(), outer.get(&name).unwrap_or(&value).clone());
+                own.push((name, value));
+            }
+            rest = after.trim_start();
+        }
+        self.values = outer;
+        Ok(own)
+    }
+
+    /// The variable at the beginning of a text, if that is not a comment, and the text after it.
+    fn read_line<'t>(&mut self, text: &'t str) -> Result<(Option<Variable>, &'t str), String> {
+        let after_line = |text: &'t str| text.split_once('\n').unwrap_or((text, ""));
+        if text.starts_with('#') {
+            return Ok((None, after_line(text).1));
+        }
+        let text = text.strip_prefix("export ").unwrap_or(text);
+        let end = text.find(['=', ':', '\n']).unwrap_or(text.len());
+        let name = text[..end].trim().to_owned();
+        if name.is_empty() || name.contains(char::is_whitespace) {
+            return Err("expected NAME=VALUE".to_owned());
+        }
+        let Some(value) = text[end..].strip_prefix(['=', ':']) else {
+            return Ok((self.values.get(&name).cloned().map(|value| (name, value)), &text[end..]));
+        };
+        let quoted = value.trim_start_matches([' ', '\t']);
+        let (value, rest) = match quoted.chars().next() {
+            Some(quote @ ('"' | '\'')) => {
+                let (inner, rest) = unquote(&quoted[1..], quote)
+                    .ok_or_else(|| format!("{name} lacks its closing {quote}"))?;
+                (if quote == '"' { self.fill(&inner)? } else { inner }, after_line(rest).1)
+            }
+            _ => {
+                let (line, rest) = after_line(value);
+                (self.fill(line.split_once(" #").map_or(line, |(value, _comment)| value).trim())?, rest)
+            }
+        };
+        Ok((Some((name, value)), rest))
+    }
+}
+
+fn name_length(text: &str) -> usize {
+    let is_name = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
+    let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len());
+    if is_name { end } else { 0 }
+}
+
+fn closing_brace(text: &str) -> Option<usize> {
+    let mut open = 1;
+    text.bytes().position(|byte| {
+        open += i32::from(byte == b'{') - i32::from(byte == b'}');
+        open == 0
+    })
+}
+
+/// The text up to the closing quote, and the text after it.
+fn unquote(text: &str, quote: char) -> Option<(String, &str)> {
+    let (mut inner, mut chars) = (String::new(), text.chars());
+    loop {
+        match chars.next()? {
+            end if end == quote => return Some((inner, chars.as_str())),
+            '\\' => match (chars.next()?, quote) {
+                (escaped, _) if escaped == quote => inner.push(quote),
+                ('n', '"') => inner.push('\n'),
+                ('r', '"') => inner.push('\r'),
+                ('t', '"') => inner.push('\t'),
+                ('\\', '"') => inner.push('\\'),
+                ('$', '"') => inner.push_str("$$"),
+                (other, _) => inner.extend(['\\', other]),
+            },
+            other => inner.push(other),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn variables() -> Variables {
+        let values = [("SET", "x"), ("EMPTY", "")].map(|(name, value)| (name.to_owned(), value.to_owned()));
+        Variables { values: values.into(), ..Variables::default() }
+    }
+
+    #[test]
+    fn every_form_of_the_specification_is_replaced() {
+        let mut variables = variables();
+        for (text, filled) in [
+            ("$SET-${SET}y $NONE.", "x-xy ."),
+            ("${EMPTY:-a} ${EMPTY-b} ${NONE-c} ${SET:-d}", "a  c x"),
+            ("${EMPTY:+a} ${EMPTY+b} ${NONE+c} ${SET:+d}", " b  d"),
+            ("${NONE:-${OTHER:-$SET}}", "x"),
+            ("$$SET $${SET} $1 $ ${EMPTY?no} é$", "$SET ${SET} $1 $  é$"),
+        ] {
+            assert_eq!(variables.fill(text).as_deref(), Ok(filled), "{text}");
+        }
+        assert_eq!(Vec::from_iter(variables.unset.clone()), ["NONE"]);
+        for (text, why) in [
+            ("${EMPTY:?a key}", "required (a key)"),
+            ("${SET", "lacks"),
+            ("${}", "not a variable"),
+            ("${SET/é}", "$$"),
+        ] {
+            assert!(variables.fill(text).unwrap_err().contains(why), "{text}");
+        }
+    }
+
+    #[test]
+    fn files_are_read_as_people_save_them() {
+        let text = "\u{feff}# A comment\r\nA=1 # one\r\nexport B = \"$A\\n\\$A\" # two\nC='$A\nc'\n\nSET\nNONE\nD: a#b\nE=\nSET=y\nF=$SET";
+        let read = variables().read_file(text).unwrap();
+        let read: Vec<String> = read.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        assert_eq!(read, ["A=1", "B=1\n$A", "C=$A\nc", "SET=x", "D=a#b", "E=", "SET=y", "F=x"]);
+        assert_eq!(variables().read_file("A=1\nB='x").unwrap_err(), "line 2: B lacks its closing '");
+    }
+}

@@ -1,0 +1,182 @@
+//! Reads YAML into a tree, with anchors and merge keys resolved. Scalars keep their text, so `1.10` stays as it is.
+
+use std::collections::{HashMap, HashSet};
+
+use granit_parser::{Event, Parser, StrInput};
+
+/// The most values and bytes of text, counted with every use of an anchor, and the deepest nesting.
+const SIZE_MAX: usize = 4_000_000;
+const DEPTH_MAX: usize = 64;
+const MERGE: &str = "<<";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) enum Node {
+    #[default]
+    Null,
+    /// A number or a Boolean.
+    Bare(String),
+    Text(String),
+    List(Vec<Node>),
+    /// In the order of the file.
+    Map(Vec<(String, Node)>),
+}
+
+impl Node {
+    pub(super) fn text(&self) -> Option<&str> {
+        match self {
+            Node::Bare(text) | Node::Text(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    pub(super) fn texts(words: impl IntoIterator<Item = String>) -> Node {
+        Node::List(words.into_iter().map(Node::Text).collect())
+    }
+
+    pub(super) fn get(&self, key: &str) -> Option<&Node> {
+        let Node::Map(entries) = self else { return None };
+        entries.iter().find(|(name, _)| name == key).map(|(_, value)| value)
+    }
+
+    /// Calls `visit` with each text in it.
+    pub(super) fn visit(
+        &mut self,
+        visit: &mut dyn FnMut(&mut String) -> Result<(), String>,
+    ) -> Result<(), String> {
+        match self {
+            Node::Text(text) => visit(text),
+            Node::List(items) => items.iter_mut().try_for_each(|item| item.visit(visit)),
+            Node::Map(entries) => entries
+                .iter_mut()
+                .try_for_each(|(key, value)| value.visit(visit).map_err(|why| format!("{key}: {why}"))),
+            Node::Null | Node::Bare(_) => Ok(()),
+        }
+    }
+
+    fn depth(&self) -> usize {
+        let deepest = match self {
+            Node::List(items) => items.iter().map(Node::depth).max(),
+            Node::Map(entries) => entries.iter().map(|(_, value)| value.depth()).max(),
+            _ => None,
+        };
+        1 + deepest.unwrap_or(0)
+    }
+}
+
+/// The only document of a text.
+pub(super) fn parse(text: &str) -> Result<Node, String> {
+    let text = text.trim_start_matches('\u{feff}');
+    let mut reader = Reader { parser: Parser::new_from_str(text), anchors: HashMap::new(), size: 0, line: 1 };
+    let mut documents = Vec::new();
+    loop {
+        match reader.next()? {
+            Event::StreamEnd { .. } => break,
+            Event::StreamStart { .. } | Event::DocumentStart { .. } | Event::DocumentEnd { .. } => {}
+            event => documents.push(reader.node(event, 0)?),
+        }
+    }
+    documents.retain(|document| *document != Node::Null);
+    match documents.len() {
+        0 | 1 => Ok(documents.pop().unwrap_or_default()),
+        _ => Err("it has several documents; `docker compose config` merges them into one".to_owned()),
+    }
+}
+
+struct Reader<'t> {
+    parser: Parser<'t, StrInput<'t>>,
+    /// Each with its size.
+    anchors: HashMap<usize, (Node, usize)>,
+    size: usize,
+    line: usize,
+}
+
+impl<'t> Reader<'t> {
+    fn next(&mut self) -> Result<Event<'t>, String> {
+        let next = self.parser.next().ok_or("it ends too early")?;
+        let (event, span) =
+            next.map_err(|e| format!("line {}: this is not YAML: {}", e.marker().line(), e.info()))?;
+        self.line = span.start.line();
+        Ok(event)
+    }
+
+    /// The next event within a list or a mapping; `None` at its end.
+    fn next_inside(&mut self) -> Result<Option<Event<'t>>, String> {
+        Ok(Some(self.next()?)
+            .filter(|event| !matches!(event, Event::SequenceEnd { .. } | Event::MappingEnd { .. })))
+    }
+
+    fn wrong<T>(&self, why: &str) -> Result<T, String> {
+        Err(format!("line {}: {why}", self.line))
+    }
+
+    fn node(&mut self, event: Event<'t>, depth: usize) -> Result<Node, String> {
+        let before = self.size;
+        self.size += 1;
+        if self.size > SIZE_MAX || depth > DEPTH_MAX {
+            return self.wrong("with its anchors expanded, the file is too large or too deeply nested");
+        }
+        let (node, anchor) = match event {
+            Event::Scalar { value, style, anchor_id, tag, .. } => {
+                self.size += value.len();
+                let kind = if style.is_plain() && tag.is_none() { plain } else { Node::Text };
+                (kind(value.into_owned()), anchor_id)
+            }
+            Event::SequenceStart { anchor_id, .. } => {
+                let mut items = Vec::new();
+                while let Some(event) = self.next_inside()? {
+                    items.push(self.node(event, depth + 1)?);
+                }
+                (Node::List(items), anchor_id)
+            }
+            Event::MappingStart { anchor_id, .. } => (self.map(depth + 1)?, anchor_id),
+            Event::Alias { anchor_id, .. } => match self.anchors.get(&anchor_id) {
+                Some((node, size)) if depth + node.depth() <= DEPTH_MAX => {
+                    self.size += size;
+                    (node.clone(), 0)
+                }
+                _ => return self.wrong("an anchor contains itself, or is too deeply nested"),
+            },
+            _ => return self.wrong("a value is missing"),
+        };
+        if anchor != 0 {
+            self.anchors.insert(anchor, (node.clone(), self.size - before));
+        }
+        Ok(node)
+    }
+
+    fn map(&mut self, depth: usize) -> Result<Node, String> {
+        let (mut own, mut merged, mut keys) = (Vec::new(), Vec::new(), HashSet::new());
+        while let Some(event) = self.next_inside()? {
+            let (Node::Text(key) | Node::Bare(key)) = self.node(event, depth)? else {
+                return self.wrong("a key must be a text");
+            };
+            if key != MERGE && !keys.insert(key.clone()) {
+                return self.wrong(&format!("the key `{key}` appears twice"));
+            }
+            let event = self.next()?;
+            match self.node(event, depth)? {
+                Node::List(maps) if key == MERGE => merged.extend(maps),
+                map if key == MERGE => merged.push(map),
+                value => own.push((key, value)),
+            }
+        }
+        for map in merged {
+            let Node::Map(entries) = map else {
+                return self.wrong("`<<` needs a mapping, or a list of them");
+            };
+            own.extend(entries.into_iter().filter(|(key, _)| keys.insert(key.clone())));
+        }
+        Ok(Node::Map(own))
+    }
+}
+
+fn plain(text: String) -> Node {
+    let is_number = text.bytes().all(|byte| byte.is_ascii_digit() || b"-.".contains(&byte))
+        && text.parse::<f64>().is_ok();
+    match &*text {
+        "" | "~" | "null" | "Null" | "NULL" => Node::Null,
+        "true" | "True" | "TRUE" | "false" | "False" | "FALSE" => Node::Bare(text.to_lowercase()),
+        _ if is_number => Node::Bare(text),
+        _ => Node::Text(text),
+    }
+}

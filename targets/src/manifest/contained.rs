@@ -1,0 +1,114 @@
+//! A node in an image: its container and its commands, from the image's configuration and the manifest's keys.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use ordeal_core::{Container, Launch, Mount, NodeSpec};
+use ordeal_images::Image;
+
+use super::commands::Values;
+use super::volumes::{Places, Volume};
+use super::{Manifest, ready};
+
+/// How long a node must run before it is ready, if nothing else shows that. A program that fails at once then fails the
+/// start, not the run.
+const UPTIME_MS: u64 = 1_000;
+/// The variable with the image's digest. It proves an upgrade that changes nothing else.
+const DIGEST: &str = "ORDEAL_IMAGE";
+const FOLDER: &str = "{dir}";
+
+pub(super) struct Contained<'a> {
+    /// The manifest of the node's role.
+    pub(super) role: &'a Manifest,
+    pub(super) image: &'a Image,
+    pub(super) node: &'a NodeSpec,
+    pub(super) values: &'a Values,
+}
+
+impl Contained<'_> {
+    /// The command line of the main program.
+    pub(super) fn main_command(&self) -> Result<Vec<String>, String> {
+        let Contained { role, image, values, .. } = self;
+        if let Some(process) = role.process.first() {
+            return values.fill_all(&process.command);
+        }
+        let program = role.program.as_ref().map(|program| values.fill(program)).transpose()?;
+        let args = role.args.as_ref().map(|args| values.fill_all(args)).transpose()?;
+        Ok(image.command(program.as_deref(), args.as_deref()))
+    }
+
+    /// Starts a command whose placeholders are filled in. `env`: the manifest's variables for it.
+    pub(super) fn launch(&self, command: &[String], env: BTreeMap<String, String>) -> Result<Launch, String> {
+        let (program, args) = command
+            .split_first()
+            .ok_or("its image has neither an entrypoint nor a command: set `program`")?;
+        let (container, mut all) = self.base(&self.volumes()?)?;
+        all.insert("HOSTNAME".to_owned(), container.hostname.unwrap_or_else(|| self.node.id.clone()));
+        all.insert(DIGEST.to_owned(), self.image.digest());
+        all.extend(env);
+        Ok(Launch { program: program.into(), args: args.to_vec(), env: all.into_iter().collect() })
+    }
+
+    /// `templates`: those of the node's files.
+    pub(super) fn container<'t>(
+        &self,
+        mut templates: impl Iterator<Item = &'t String>,
+    ) -> Result<Container, String> {
+        let Contained { role, image, node, values } = self;
+        let mut volumes = self.volumes()?;
+        let (mut container, _) = self.base(&volumes)?;
+        // A new image gets a new container, as with Docker.
+        let layer = ready::home(node).join(Container::LAYERS).join(&image.digest()["sha256:".len()..][..12]);
+        for own in image.volumes().map(Volume::own) {
+            if volumes.iter().all(|volume| volume.at != own.at) {
+                volumes.push(own);
+            }
+        }
+        let places = Places { image, folder: &role.folder, data_dir: &node.data_dir, layer: &layer };
+        container.mounts = volumes.iter().map(|volume| volume.mount(&places)).collect::<Result<_, _>>()?;
+        // Only on demand, because it could hide a folder of the image.
+        if self.texts().any(|text| text.contains(FOLDER)) || templates.any(|text| text.contains(FOLDER)) {
+            let mut folder = Mount::new(&role.folder, &role.folder);
+            folder.read_only = true;
+            container.mounts.push(folder);
+        }
+        for (path, text) in &role.texts {
+            container.files.push((Path::new("/").join(path), values.fill(text)?));
+        }
+        if let Some(workdir) = &role.workdir {
+            container.workdir.push(values.fill(workdir)?);
+        }
+        if let Some(health) = &role.health {
+            container.health = values.fill_all(health)?;
+        }
+        if role.ready.is_none() && role.port.is_none() {
+            let is_own = role.program.is_none() && role.process.is_empty();
+            container.listens = is_own && image.listens(role.args.as_deref());
+            container.uptime_ms =
+                if container.listens || !container.health.is_empty() { 0 } else { UPTIME_MS };
+        }
+        (container.layer, container.once) = (Some(layer), role.once);
+        Ok(container)
+    }
+
+    /// The texts of the manifest that the node's programs get.
+    fn texts(&self) -> impl Iterator<Item = &String> {
+        let Manifest { program, args, process, before, env, health, texts, workdir, .. } = self.role;
+        let commands = args.iter().chain(health).chain(before).flatten().chain(program).chain(workdir);
+        let others = process.iter().flat_map(|process| process.command.iter().chain(process.env.values()));
+        commands.chain(others).chain(env.values()).chain(texts.values())
+    }
+
+    fn volumes(&self) -> Result<Vec<Volume>, String> {
+        self.values.fill_all(&self.role.volumes)?.iter().map(|text| Volume::parse(text)).collect()
+    }
+
+    /// The container with its user and its host name, and the image's environment.
+    fn base(&self, volumes: &[Volume]) -> Result<(Container, BTreeMap<String, String>), String> {
+        let fill = |text: &Option<String>| text.as_ref().map(|text| self.values.fill(text)).transpose();
+        let paths: Vec<&Path> = volumes.iter().map(|volume| &*volume.at).collect();
+        let (mut container, env) = self.image.container(fill(&self.role.user)?.as_deref(), &paths)?;
+        container.hostname = fill(&self.role.hostname)?;
+        Ok((container, env))
+    }
+}

@@ -1,0 +1,152 @@
+//! The container images that a manifest names: for its nodes, and for the commands that the harness runs.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use ordeal_core::{TargetError, in_image};
+use ordeal_images::{Cache, Download, Image};
+
+use super::commands::Values;
+use super::{Manifest, OptionConfig};
+
+/// The option that names the system's image, and the key with which a version names its own.
+pub const IMAGE: &str = "image";
+const PLACEHOLDER: &str = "{image}";
+/// How the first word of a command names the image in which it runs.
+const PREFIX: &str = "image=";
+
+/// The images that were needed so far, by reference. All copies of a manifest share them, because a sandbox has no
+/// network to get them again.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Images(Arc<Mutex<BTreeMap<String, Arc<Image>>>>);
+
+impl Images {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Image>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn digests(&self) -> BTreeMap<String, String> {
+        self.lock().iter().map(|(reference, image)| (reference.clone(), image.digest())).collect()
+    }
+}
+
+/// Whether a command of the harness runs in an image.
+pub(super) fn names_image(command: &[String]) -> bool {
+    command.first().is_some_and(|first| first.starts_with(PREFIX))
+}
+
+impl Manifest {
+    /// Makes the manifest's own image an option, so that `--upgrade` and `compare` can replace it.
+    pub(super) fn make_image_an_option(&mut self) {
+        let is_free = self.versions.is_empty() && !self.options.contains_key(IMAGE);
+        if let Some(default) =
+            self.image.take_if(|image| is_free && !image.is_empty() && !image.contains('{'))
+        {
+            let about = "the image of the nodes".to_owned();
+            let option = OptionConfig { about, default, values: Vec::new(), vary: Vec::new() };
+            self.options.insert(IMAGE.to_owned(), option);
+            self.image = Some(PLACEHOLDER.to_owned());
+        }
+    }
+
+    /// Whether the option `image` chooses the image of some nodes.
+    pub(super) fn has_image_option(&self) -> bool {
+        self.options.contains_key(IMAGE) && self.node_images().any(|image| image == PLACEHOLDER)
+    }
+
+    /// The image of its nodes, perhaps with placeholders.
+    pub(super) fn image(&self) -> Option<&str> {
+        let of_version =
+            self.versions.values().any(|version| version.placeholders().any(|name| name == IMAGE));
+        match &self.image {
+            Some(image) => Some(image.as_str()).filter(|image| !image.is_empty()),
+            None => (of_version && self.program.is_none() && self.process.is_empty()).then_some(PLACEHOLDER),
+        }
+    }
+
+    /// Checks the keys that need an image, or exclude one.
+    pub(super) fn check_image(&self) -> Result<(), String> {
+        if self.image().is_some() {
+            return match self.speaks_maelstrom() {
+                true => Err("`image` cannot be combined with `protocol`".to_owned()),
+                false => Ok(()),
+            };
+        }
+        let keys = [
+            ("build", self.build.is_some()),
+            ("workdir", self.workdir.is_some()),
+            ("hostname", self.hostname.is_some()),
+            ("volumes", !self.volumes.is_empty()),
+            ("texts", !self.texts.is_empty()),
+            ("health", self.health.is_some()),
+            ("once", self.once),
+        ];
+        keys.into_iter()
+            .find(|(_, is_given)| *is_given)
+            .map_or(Ok(()), |(key, _)| Err(format!("`{key}` needs an `image`")))
+    }
+
+    /// The image of its nodes with these options; it is fetched if necessary.
+    pub(super) fn node_image(
+        &self,
+        options: &BTreeMap<String, String>,
+    ) -> Result<Option<Arc<Image>>, TargetError> {
+        let Some(image) = self.image() else { return Ok(None) };
+        let reference =
+            Values::of_options(options).fill(image).map_err(|why| self.refuse(&format!("`image`: {why}")))?;
+        self.get_image(&reference, self.build.as_deref().map_or(Download::IfMissing, Download::Never))
+            .map(Some)
+    }
+
+    fn get_image(&self, reference: &str, download: Download<'_>) -> Result<Arc<Image>, TargetError> {
+        let mut images = self.images.lock();
+        if let Some(image) = images.get(reference) {
+            return Ok(Arc::clone(image));
+        }
+        let image = Cache::open().and_then(|cache| cache.get(reference, &self.folder, download));
+        let image = Arc::new(image.map_err(|e| self.refuse(&e.to_string()))?);
+        images.insert(reference.to_owned(), Arc::clone(&image));
+        Ok(image)
+    }
+
+    /// A command of the harness, whose placeholders are filled in, with the absolute path of its program.
+    pub(super) fn locate(&self, mut command: Vec<String>) -> Result<Vec<String>, TargetError> {
+        let Some(first) = command.first() else {
+            return Err(self.refuse("a command needs at least one word"));
+        };
+        let Some(reference) = first.strip_prefix(PREFIX).map(str::to_owned) else {
+            command[0] = self.find(first)?.to_string_lossy().into_owned();
+            return Ok(command);
+        };
+        let Some(program) = command.get_mut(1) else {
+            return Err(
+                self.refuse(&format!("`{PREFIX}{reference}` must be followed by the program to run in it"))
+            );
+        };
+        if program.contains('/') && !program.starts_with('/') {
+            *program = self.find(program)?.to_string_lossy().into_owned();
+        }
+        self.get_image(&reference, self.build_of(&reference).map_or(Download::IfMissing, Download::Never))?;
+        Ok(in_image(&ordeal_images::absolute(&reference, &self.folder), &self.folder, &command[1..]))
+    }
+
+    /// Checks that the program of a command of the harness exists, and gets its image. What depends on a node is checked
+    /// when that is known.
+    pub(super) fn check_program(
+        &self,
+        command: &[String],
+        options: &BTreeMap<String, String>,
+    ) -> Result<(), TargetError> {
+        match command.first() {
+            Some(first) if names_image(command) => {
+                let first = Values::of_options(options).fill(first).map_err(|why| self.refuse(&why))?;
+                // A word with a placeholder counts as a program of the image.
+                let program =
+                    command.get(1).map(|word| if word.contains('{') { "{}" } else { word }.to_owned());
+                self.locate([first].into_iter().chain(program).collect()).map(drop)
+            }
+            Some(program) if !program.contains('{') => self.find(program).map(drop),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! `volumes`: what a node in an image keeps on its disk, shares with others, or sees of this machine.
+
+use std::path::{Component, Path, PathBuf};
+
+use ordeal_core::{Container, Mount};
+use ordeal_images::Image;
+
+const FORMS: &str = r#"expected "/path", "./folder:/path", "./folder:/path:ro" or "name:/path:shared""#;
+
+/// An entry of `volumes`: `[SOURCE:]PATH[:FLAGS]`.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Volume {
+    /// A path of this machine, or a name.
+    source: Option<String>,
+    pub(super) at: PathBuf,
+    read_only: bool,
+    shared: bool,
+}
+
+/// Where the files of a node's volumes are.
+pub(super) struct Places<'a> {
+    pub(super) image: &'a Image,
+    /// The manifest's folder.
+    pub(super) folder: &'a Path,
+    pub(super) data_dir: &'a Path,
+    pub(super) layer: &'a Path,
+}
+
+impl Volume {
+    /// A volume that only the node has, and that starts with the image's files.
+    pub(super) fn own(at: &Path) -> Self {
+        Volume { source: None, at: Path::new("/").join(at), read_only: false, shared: false }
+    }
+
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let wrong = |why: &str| format!("`volumes`: `{text}`: {why}");
+        let (source, at, flags) = match text.split(':').collect::<Vec<_>>()[..] {
+            [at] => (None, at, ""),
+            [source, at] if !source.is_empty() => (Some(source), at, ""),
+            [source, at, flags] if !source.is_empty() => (Some(source), at, flags),
+            _ => return Err(wrong(FORMS)),
+        };
+        let path = Path::new(at);
+        if !path.is_absolute()
+            || path.parent().is_none()
+            || path.components().any(|it| it == Component::ParentDir)
+        {
+            return Err(wrong(&format!("the path in the image must be absolute, and below `/`; {FORMS}")));
+        }
+        let flags: Vec<&str> = flags.split(',').filter(|flag| !flag.is_empty()).collect();
+        if let Some(flag) = flags.iter().find(|flag| !["ro", "rw", "shared"].contains(flag)) {
+            return Err(wrong(&format!("there is no flag `{flag}`; there are `ro` and `shared`")));
+        }
+        let (read_only, shared) = (flags.contains(&"ro"), flags.contains(&"shared"));
+        Ok(Volume { source: source.map(str::to_owned), read_only, shared, ..Volume::own(path) })
+    }
+
+    pub(super) fn mount(
+        &self,
+        Places { image, folder, data_dir, layer }: &Places<'_>,
+    ) -> Result<Mount, String> {
+        let source = self.source.as_deref().unwrap_or_default();
+        let of_host = (source.starts_with('.') || source.contains('/')).then(|| folder.join(source));
+        let run = data_dir.ancestors().nth(3).unwrap_or(data_dir);
+        let place = match &of_host {
+            _ if self.shared => run.join(Container::SHARED).join(file_name(Path::new(source))),
+            Some(path) if self.read_only && !path.exists() => {
+                return Err(format!("`volumes`: {} does not exist", path.display()));
+            }
+            Some(path) if self.read_only => path.clone(),
+            // A single file is configuration, which disk faults leave alone.
+            Some(path) if path.is_file() => layer.join("files").join(file_name(&self.at)),
+            _ => data_dir.join(file_name(&self.at)),
+        };
+        let mut mount = Mount::new(place, &self.at);
+        mount.seed = of_host.or_else(|| image.find(&self.at)).filter(|seed| seed.exists());
+        mount.read_only = self.read_only;
+        Ok(mount)
+    }
+}
+
+/// A name for a path that no other path has: `var-lib-db` for `/var/lib/db`.
+fn file_name(path: &Path) -> String {
+    let parts = path.components().filter(|part| *part != Component::RootDir).map(|part| match part {
+        Component::CurDir => "%here".to_owned(),
+        Component::ParentDir => "%up".to_owned(),
+        _ => part.as_os_str().to_string_lossy().replace('%', "%%").replace('-', "%-"),
+    });
+    parts.collect::<Vec<_>>().join("-")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_malformed_volume_is_refused() {
+        for (text, why) in [
+            ("data", "must be absolute"),
+            ("./a:/", "below `/`"),
+            ("a:/b/../..", "below `/`"),
+            (":/b", "expected"),
+            ("a:/b:ro:x", "expected"),
+            ("./a:/b:readonly", "no flag `readonly`"),
+        ] {
+            assert!(Volume::parse(text).unwrap_err().contains(why), "{text}");
+        }
+        assert_eq!(Volume::parse("/data/"), Ok(Volume::own(Path::new("/data"))));
+    }
+
+    #[test]
+    fn different_paths_have_different_folders() {
+        let names = ["/var/lib/db", "/var/lib-db", "./x", "../x", "x"].map(|path| file_name(Path::new(path)));
+        assert_eq!(names, ["var-lib-db", "var-lib%-db", "%here-x", "%up-x", "x"]);
+    }
+}
