@@ -12,7 +12,7 @@ fn main() -> io::Result<()> {
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
     let mut out =
         String::from("/// The systems that ship with Ordeal.\npub const SYSTEMS: &[Shipped] = &[\n");
-    for folder in entries(&root.join("systems"))? {
+    for folder in entries(&root.join("systems"))?.into_iter().filter(|path| path.is_dir()) {
         write_system(&mut out, &folder)?;
     }
     out.push_str(

@@ -12,7 +12,7 @@
 //! "redis.conf" = "redis.conf.template"
 //! ```
 //!
-//! `targets/README.md` lists every key. Commands that the harness runs for a manifest (clients, `setup`, readiness
+//! `README.md` here lists every key. Commands that the harness runs for a manifest (clients, `setup`, readiness
 //! checks) start in the manifest's folder, those that a node runs in the node's.
 
 mod actions;
