@@ -90,17 +90,8 @@ impl Disks {
         if self.is_written_back.swap(true, Ordering::Relaxed) {
             return Ok(());
         }
-        let (mut disks, mut unreached) = (Vec::new(), Vec::new());
-        for node in &cluster.spec().nodes {
-            let Some(container) = cluster.container(node.index) else { continue };
-            disks.push(self.of(node.index)?);
-            if !container.mounts.iter().any(|mount| mount.source.starts_with(&node.data_dir)) {
-                unreached.push(node.id.clone());
-            }
-        }
-        if !unreached.is_empty() {
-            cluster.note("without-volume", RunEvent::WithoutVolume { nodes: unreached }.at(0).value);
-        }
+        let disks: Vec<Arc<Disk>> =
+            in_containers(cluster).map(|node| self.of(node)).collect::<Result<_, _>>()?;
         blocking(move || disks.iter().try_for_each(|disk| disk.write_back())).await?
     }
 
@@ -120,12 +111,23 @@ impl Disks {
         if !calls.is_empty() {
             cluster.note("file-calls", RunEvent::FileCalls(calls).at(0).value);
         }
+        let is_unused = |node: &usize| {
+            mounted.get(*node).is_some_and(|disk| !disk.hazards.is_written.load(Ordering::Relaxed))
+        };
+        let nodes: Vec<String> = in_containers(cluster).filter(is_unused).map(names::node).collect();
+        if !nodes.is_empty() {
+            cluster.note("volumes-unused", RunEvent::VolumesUnused { nodes }.at(0).value);
+        }
         blocking(move || {
             let errors: Vec<String> = mounted.iter().filter_map(|disk| disk.unmount().err()).collect();
             if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
         })
         .await?
     }
+}
+
+fn in_containers(cluster: &dyn Cluster) -> impl Iterator<Item = usize> {
+    (0..cluster.spec().nodes.len()).filter(|&node| cluster.container(node).is_some())
 }
 
 fn mount_each(directories: &[PathBuf]) -> Result<Vec<Arc<Disk>>, String> {
@@ -311,6 +313,7 @@ impl Disk {
     fn write_back(&self) -> Result<(), String> {
         let state = self.state();
         state.mounted.as_ref().map_or(Ok(()), Mounted::flush)?;
+        self.hazards.is_written.store(false, Ordering::Relaxed);
         state
             .core
             .sync_all()

@@ -12,7 +12,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Cluster, Launch};
+use ordeal_core::{Cluster, Container, Launch};
 use serde_json::{Value, json};
 
 use crate::processes::{PidNamespace, blocking, main_program, unreadable};
@@ -110,6 +110,7 @@ impl Started {
     fn has(&self, (key, value): &(String, String)) -> bool {
         let pair = format!("{key}={value}");
         [&self.program, &self.init].iter().any(|process| process.env.contains(&pair))
+            || self.init.env.contains(&format!("{}{pair}", Container::HIDDEN))
     }
 
     fn to_json(&self) -> Value {

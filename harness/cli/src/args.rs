@@ -158,7 +158,8 @@ pub(crate) enum FaultCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ImageCommand {
-    /// Unpack the images of a file, so that their names need no tool or network; or fetch an image again by its name
+    /// Unpack the images of a file, so that their names need no tool or network; or fetch a name again, unless docker or
+    /// podman has it
     Add {
         /// An archive of `docker save`, an OCI layout (`./FOLDER`, or `./FOLDER:TAG`), or a name such as `redis:7`
         #[arg(required = true)]

@@ -11,9 +11,14 @@ pub const IN_IMAGE_COMMAND: &str = "__in-image";
 /// The harness's own executable, even if its file has been replaced by another build.
 pub const THIS_PROGRAM: &str = "/proc/self/exe";
 
-/// The command line that runs a command in an image of the cache, in which it sees this folder.
-pub fn in_image(image: &str, folder: &Path, command: &[String]) -> Vec<String> {
-    [&[THIS_PROGRAM, IN_IMAGE_COMMAND, image, &folder.to_string_lossy()].map(str::to_owned), command].concat()
+/// The command line that runs a command in the image that is unpacked at `image`. The command sees `folder`.
+pub fn in_image(image: &Path, folder: &Path, command: &[String]) -> Vec<String> {
+    [
+        &[THIS_PROGRAM, IN_IMAGE_COMMAND, &image.to_string_lossy(), &folder.to_string_lossy()]
+            .map(str::to_owned),
+        command,
+    ]
+    .concat()
 }
 
 /// The program in the image, if these are the arguments of such a command line.
@@ -28,6 +33,8 @@ pub fn program_in_image(args: &[String]) -> Option<&str> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Container {
+    /// The digest of the image, as hexadecimal digits.
+    pub digest: String,
     /// The unpacked image, which is never written to.
     pub image: PathBuf,
     /// An empty folder, on which the container's root is put together.
@@ -71,10 +78,14 @@ pub struct Mount {
 }
 
 impl Container {
-    /// The folder with a node's layers, in its own directory.
-    pub const LAYERS: &'static str = "layers";
+    /// The folder with a node's layer, in its own directory.
+    pub const LAYER: &'static str = "layer";
     /// The folder with the volumes that nodes share, in the run directory.
     pub const SHARED: &'static str = "shared";
+
+    /// The prefix that hides a variable of the dynamic loader, such as `LD_PRELOAD`, from a node's init process. That is
+    /// a program of this machine, and restores the name for those of the image.
+    pub const HIDDEN: &'static str = "ORDEAL_NODE_HIDDEN_";
 
     /// A container of root that sees only the image.
     pub fn new(image: PathBuf, mount_point: PathBuf) -> Self {
@@ -83,7 +94,7 @@ impl Container {
 
     /// The file that exists once its job has succeeded; `None` unless it runs [once](Container::once).
     pub fn done(&self) -> Option<PathBuf> {
-        self.layer.as_ref().filter(|_| self.once).map(|layer| layer.join("done"))
+        self.layer.as_ref().filter(|_| self.once).map(|layer| layer.join(format!("done-{}", self.digest)))
     }
 }
 

@@ -66,7 +66,7 @@ pub trait Cluster: Send + Sync {
         None
     }
 
-    /// The files that the harness has written for the node, such as its configuration.
+    /// The files and folders that the harness has written for the node, such as its configuration.
     fn given_files(&self, _node: usize) -> Vec<PathBuf> {
         Vec::new()
     }

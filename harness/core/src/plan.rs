@@ -119,6 +119,9 @@ impl Plan {
     /// The name of the promise that records the container images of a run, as `NAME=DIGEST, NAME=DIGEST`.
     pub const IMAGES: &'static str = "images";
 
+    /// The name of the promise that records the digest of a Compose file with the values of its variables.
+    pub const COMPOSE: &'static str = "compose";
+
     /// How long after the healing this check may still fail, if it only has to hold eventually.
     pub fn within_ms(&self, check: &Check) -> Option<u64> {
         let times = self.promise.get(Plan::WITHIN_MS).filter(|_| check.when == CheckTime::Healed)?;

@@ -54,8 +54,9 @@ pub enum RunEvent {
     /// How often nodes created, renamed, deleted or truncated files, by call and pattern of the path. Only runs with disk
     /// faults have it.
     FileCalls(BTreeMap<String, BTreeMap<String, u64>>),
-    /// These nodes run in images and have no volume on their disks, so disk faults reach none of their files.
-    WithoutVolume {
+    /// These nodes run in images, and wrote nothing to their volumes after the start. If they keep data, disk faults have
+    /// missed it.
+    VolumesUnused {
         /// Their names.
         nodes: Vec<String>,
     },

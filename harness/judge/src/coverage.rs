@@ -22,12 +22,13 @@ const IN_SERVICE_MIN: f64 = 0.2;
 pub(crate) struct Coverage<'a> {
     workload: &'a dyn Workload,
     gap_ns: u64,
+    nodes: usize,
 }
 
 impl<'a> Coverage<'a> {
     pub(crate) fn new(plan: &Plan, workload: &'a dyn Workload) -> Self {
         let slow_ns = plan.rate.map_or(0.0, |rate| GAP_OPERATIONS / rate * 1e9);
-        Coverage { workload, gap_ns: GAP_NS.max(slow_ns as u64) }
+        Coverage { workload, gap_ns: GAP_NS.max(slow_ns as u64), nodes: plan.all_nodes() }
     }
 }
 
@@ -87,12 +88,14 @@ impl Intake for Observed<'_> {
             finding = finding.with("in_service", in_service);
         }
         parts.extend(unmet(&self.events).iter().map(|condition| format!("waited in vain for {condition}")));
-        parts.extend(self.events.iter().find_map(|event| match RunEvent::of(event)? {
-            RunEvent::WithoutVolume { nodes } => {
-                Some(format!("no volume for disk faults to reach in {}", nodes.join(", ")))
-            }
-            _ => None,
-        }));
+        for event in &self.events {
+            let Some(RunEvent::VolumesUnused { nodes }) = RunEvent::of(event) else { continue };
+            parts.push(format!(
+                "nothing written to volumes, which disk faults reach, by {}",
+                nodes.join(", ")
+            ));
+            caveats.extend((nodes.len() == self.of.nodes).then(|| "disk faults reached no data".to_owned()));
+        }
         finding.summary = parts.join("; ");
         finding.with("restarts", restarts).with(CAVEATS, caveats)
     }

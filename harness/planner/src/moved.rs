@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use ordeal_core::{Check, Plan};
+use ordeal_core::{Check, Plan, program_in_image};
+use ordeal_targets::manifest::Manifest;
 use serde_json::Value;
 
 use crate::error::{PlanError, invalid};
@@ -18,7 +19,12 @@ pub(crate) fn system_of(plan: &mut Plan, target: Option<&str>) -> Result<System,
                 plan.target
             ));
         }
-        return find_target(&plan.target);
+        let system = find_target(&plan.target)?;
+        // The command of a check in an image names the cache, and what the image was then.
+        if plan.checks.iter().any(is_in_image) {
+            renew_checks(plan, &system)?;
+        }
+        return Ok(system);
     };
     let system = find_target(target)?;
     let old = std::mem::replace(&mut plan.target, system.name().to_owned());
@@ -32,14 +38,22 @@ pub(crate) fn system_of(plan: &mut Plan, target: Option<&str>) -> Result<System,
             *word = word.replacen(path_in(word), &new, 1);
         }
     }
-    if let Some(manifest) = system.manifest() {
-        for new in manifest.checks()? {
-            if let Some(check) = plan.checks.iter_mut().find(|check| check.name == new.name) {
-                *check = new;
-            }
+    renew_checks(plan, &system)?;
+    Ok(system)
+}
+
+/// Replaces the plan's checks with those of the same names in the manifest.
+fn renew_checks(plan: &mut Plan, system: &System) -> Result<(), PlanError> {
+    for new in system.manifest().map(Manifest::checks).transpose()?.unwrap_or_default() {
+        if let Some(check) = plan.checks.iter_mut().find(|check| check.name == new.name) {
+            *check = new;
         }
     }
-    Ok(system)
+    Ok(())
+}
+
+fn is_in_image(check: &Check) -> bool {
+    check.command.get(1..).and_then(program_in_image).is_some()
 }
 
 /// Warnings about commands of the plan that cannot run here.
@@ -55,7 +69,7 @@ pub(crate) fn missing_paths(plan: &Plan) -> impl Iterator<Item = String> {
 
 /// A path in the command of a check that does not exist.
 pub(crate) fn missing_path(check: &Check) -> Option<&str> {
-    if ordeal_core::program_in_image(check.command.get(1..)?).is_some() {
+    if is_in_image(check) {
         // Of its paths, only the manifest's folder is sure to be one of this machine.
         return check.command.get(3).map(String::as_str).filter(|folder| is_missing(folder));
     }

@@ -118,6 +118,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
         None => draft(request).map(|(plan, system, asked)| (plan, system, Some(asked)))?,
     };
     notes.extend(system.manifest().into_iter().flat_map(Manifest::notes).cloned());
+    notes.extend(images::record_compose(&mut plan, system.manifest().and_then(Manifest::imported)));
     if let Some(image) = plan.options.get_mut(IMAGE).filter(|_| system.version_option() == Some(IMAGE)) {
         *image = stored_version(IMAGE, image).map_err(PlanError::io("the current directory"))?;
     }
@@ -347,6 +348,7 @@ pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>
             &WITHIN,
             &SPEED,
             &images::IMAGES,
+            &images::COMPOSE,
         ]);
         let Some(known) = known.find(|promise| promise.name == name) else {
             let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();

@@ -26,7 +26,7 @@ pub(crate) use self::ready::Dead;
 pub(crate) use self::standing::Standing;
 use crate::log_tail::{disk_full, last_output, names_full_disk};
 use crate::operations::Operations;
-use crate::sandbox::{CONTAINER, HARNESS_IP, HOME, Named, Network, WRITABLE, node_ip, wrap};
+use crate::sandbox::{CONTAINER, HARNESS_IP, HOME, Named, Network, WRITABLE, hidden, node_ip, wrap};
 use crate::versions::NodeVersions;
 use crate::{Journal, RunConfig, RunDir};
 
@@ -185,7 +185,12 @@ impl LocalCluster {
         let wrapped =
             wrap(self.harness.as_os_str(), &node.id, network, child_end.as_fd(), program, &launch.args);
         let mut command = tokio::process::Command::from(wrapped);
-        command.env_clear().envs(launch.env).current_dir(&home);
+        let mut container = target.container(node, &self.spec).map_err(|e| e.to_string())?;
+        let name = if container.is_some() { hidden } else { std::convert::identity };
+        command
+            .env_clear()
+            .envs(launch.env.into_iter().map(|(own, value)| (name(own), value)))
+            .current_dir(&home);
         if needed != Home::default() {
             let needed = serde_json::to_string(&needed).map_err(|e| format!("{}: {e}", node.id))?;
             command.env(HOME, needed);
@@ -193,7 +198,6 @@ impl LocalCluster {
         if let Some(paths) = target.writable(node) {
             command.env(WRITABLE, serde_json::to_string(&paths).map_err(|e| format!("{}: {e}", node.id))?);
         }
-        let mut container = target.container(node, &self.spec).map_err(|e| e.to_string())?;
         if let Some(container) = &mut container {
             // Faults and assertions use files there.
             container.mounts.push(Mount::new(&home, &home));

@@ -127,7 +127,7 @@ impl RunDir {
         let mut all = vec![self.path.join(Container::SHARED)];
         for node in nodes {
             let node = node?.path();
-            all.extend(["data", "tmp", Container::LAYERS].map(|name| node.join(name)));
+            all.extend(["data", "tmp", Container::LAYER].map(|name| node.join(name)));
         }
         for data in all.into_iter().filter(|data| data.exists()) {
             std::fs::remove_dir_all(data)?;

@@ -9,7 +9,7 @@ mod calls;
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use fuser::{
@@ -34,6 +34,8 @@ pub(super) struct Hazards {
     pub(super) rules: Rules,
     pub(super) traps: Traps,
     pub(super) census: Census,
+    /// Whether a file was written since this was last cleared.
+    pub(super) is_written: AtomicBool,
     late: AtomicUsize,
 }
 

@@ -233,7 +233,7 @@ fn damageable_files(
     }
     found.retain(|file| match pattern {
         Some(pattern) => matches(pattern.as_bytes(), file.name.as_bytes()),
-        None => !given.iter().any(|given| given == Path::new(&file.name)),
+        None => !given.iter().any(|given| Path::new(&file.name).starts_with(given)),
     });
     found.sort_by(|a, b| a.name.cmp(&b.name));
     match found.is_empty() {

@@ -122,17 +122,17 @@ impl Cache {
         get().map_err(refused(reference))
     }
 
-    /// The image that [`Cache::get`] has last returned for this reference, whose path must be absolute.
+    /// The image in this [folder](Image::folder) of a cache.
     ///
     /// # Errors
     /// If there is none.
-    pub fn last(&self, reference: &str) -> Result<Image, ImageError> {
-        let found = Reference::parse(reference, Path::new("/")).and_then(|parsed| match parsed {
-            Reference::Digest(digest) => self.image(&digest),
-            other => self.remembered(&other.key()),
-        });
-        let missing = || "it is not in the cache; `ordeal image add` gets it".to_owned();
-        found.and_then(|image| image.ok_or_else(missing)).map_err(refused(reference))
+    pub fn image_at(folder: &Path) -> Result<Image, ImageError> {
+        let digest = folder.file_name().and_then(|name| Digest::from_hex(name.to_str()?));
+        let found = match digest.zip(folder.parent()).filter(|_| folder.exists()) {
+            Some((digest, cache)) => Cache::open_in(cache)?.image(&digest).map_err(ImageError::Cache)?,
+            None => None,
+        };
+        found.ok_or_else(|| ImageError::Cache(format!("{} no longer exists", folder.display())))
     }
 
     /// Gets an image by its name again, or all images of a file under the names that they have there. `name`: a

@@ -57,3 +57,8 @@ impl fmt::Display for Digest {
         write!(to, "sha256:{}", self.0)
     }
 }
+
+/// The digest of some bytes, as `sha256:…`.
+pub fn digest_of(bytes: &[u8]) -> String {
+    Digest::of(bytes).to_string()
+}

@@ -88,6 +88,11 @@ impl Image {
         self.digest.to_string()
     }
 
+    /// Its folder in the cache.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     pub(crate) fn id(&self) -> &Digest {
         &self.digest
     }
@@ -110,10 +115,11 @@ impl Image {
     pub fn listens(&self, args: Option<&[String]>) -> bool {
         let Settings { cmd, exposed_ports, .. } = &self.settings;
         let is_tcp = |port: &String| port.split_once('/').is_none_or(|(_, protocol)| protocol == "tcp");
-        let own = cmd.iter().flatten().next();
-        let is_own = |first: &String| first.starts_with('-') || Some(first) == own;
-        exposed_ports.iter().flat_map(BTreeMap::keys).any(is_tcp)
-            && args.and_then(<[_]>::first).is_none_or(is_own)
+        let is_own = |args: &[String]| {
+            args.first().is_none_or(|first| first.starts_with('-'))
+                || cmd.as_ref().is_some_and(|own| !own.is_empty() && args.starts_with(own))
+        };
+        exposed_ports.iter().flat_map(BTreeMap::keys).any(is_tcp) && args.is_none_or(is_own)
     }
 
     /// The paths of its volumes.
@@ -123,11 +129,7 @@ impl Image {
 
     /// The name of the signal that asks it to exit; `None` if it has none, or one without a name.
     pub fn stop_signal(&self) -> Option<&'static str> {
-        let text = self.settings.stop_signal.as_ref()?.to_ascii_uppercase();
-        let by_number = text.parse::<i32>().ok().and_then(|number| Signal::try_from(number).ok());
-        by_number
-            .or_else(|| format!("SIG{}", text.trim_start_matches("SIG")).parse().ok())
-            .map(Signal::as_str)
+        signal_name(self.settings.stop_signal.as_ref()?)
     }
 
     /// Where one of its paths is on this machine; `None` if it does not exist.
@@ -152,6 +154,7 @@ impl Image {
         let user = user::choose(self, user, own.as_deref().unwrap_or_default(), owner)?;
         let mut container = Container::new(self.folder.join(ROOT), self.folder.join(MOUNT_POINT));
         (container.user, container.workdir, container.health) = (user.ids, workdir, self.health());
+        self.digest.hex().clone_into(&mut container.digest);
         container.files.extend(user.passwd);
         let has = |loaders: [&str; 2]| loaders.iter().any(|loader| self.find(Path::new(loader)).is_some());
         // Beside musl, a shim may have the name of glibc's loader.
@@ -176,6 +179,13 @@ impl Image {
             _ => Vec::new(),
         }
     }
+}
+
+/// The usual name of a signal that is written like `15`, `term` or `SIGTERM`.
+pub fn signal_name(text: &str) -> Option<&'static str> {
+    let by_number = text.parse::<i32>().ok().and_then(|number| Signal::try_from(number).ok());
+    let by_name = || format!("SIG{}", text.to_ascii_uppercase().trim_start_matches("SIG")).parse().ok();
+    by_number.or_else(by_name).map(Signal::as_str)
 }
 
 fn read<T: DeserializeOwned>(file: &Path) -> Result<T, String> {

@@ -1,7 +1,7 @@
 //! Applies layers to a root.
 //!
 //! Nothing is written outside the root: the folder of each entry is resolved inside it, and the entry's own name is
-//! never followed. Files belong to the user, who may read all of them. Devices, pipes, extended attributes and set-ID
+//! never followed. Files belong to the user, who may write all of them. Devices, pipes, extended attributes and set-ID
 //! bits are left out. Source: the OCI image specification, "Image Layer Filesystem Changeset".
 
 use std::collections::{BTreeMap, HashSet};
@@ -123,7 +123,7 @@ fn file(entry: &mut Entry<'_, impl Read>, path: &Path) -> io::Result<()> {
     if io::copy(entry, &mut file)? < entry.size() {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    file.set_permissions(Permissions::from_mode(entry.header().mode()? & 0o777 | 0o400))?;
+    file.set_permissions(Permissions::from_mode(entry.header().mode()? & 0o777 | 0o600))?;
     // Python compares it with the time in its compiled modules.
     let modified = UNIX_EPOCH.checked_add(Duration::from_secs(entry.header().mtime().unwrap_or(0)));
     file.set_modified(modified.unwrap_or(UNIX_EPOCH))

@@ -23,7 +23,8 @@ mod unpack;
 mod user;
 
 pub use cache::{Cache, Cached, Download};
-pub use image::Image;
+pub use digest::digest_of;
+pub use image::{Image, signal_name};
 pub use progress::report_progress_to;
 pub use reference::absolute;
 pub use tools::installed_tools;

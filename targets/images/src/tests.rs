@@ -142,7 +142,7 @@ fn later_layers_replace_and_delete_files() {
         assert_eq!(image.find(Path::new(path)), None, "{path}");
     }
     let mode = image.find(Path::new("a")).unwrap().metadata().unwrap().permissions().mode();
-    assert_eq!(mode & 0o7777, 0o511, "readable, and not set-user-ID");
+    assert_eq!(mode & 0o7777, 0o711, "writable, and not set-user-ID");
 }
 
 #[test]
@@ -279,13 +279,14 @@ fn concurrent_users_share_one_copy_until_it_is_cleared() {
     assert!(images.iter().all(|image| read(image, "a").is_some() && read(image, "half").is_none()));
     assert_eq!(place.cache().list().unwrap().len(), 1);
 
-    assert!(place.cache().last("mine:1").is_err());
     place.cache().add(place.path("0.tar").to_str().unwrap(), None).unwrap();
-    assert_eq!(place.cache().last("docker.io/library/mine:1").unwrap().digest(), digest);
+    assert!(place.cache().list().unwrap()[0].references.contains(&"docker.io/library/mine:1".to_owned()));
+    let folder = images[0].folder().to_owned();
+    assert_eq!(Cache::image_at(&folder).unwrap().digest(), digest);
     assert!(place.cache().clear().unwrap_err().to_string().contains("a run uses it"));
     drop(images);
     place.cache().clear().unwrap();
-    assert!(place.cache().list().unwrap().is_empty() && place.cache().last(&digest).is_err());
+    assert!(place.cache().list().unwrap().is_empty() && Cache::image_at(&folder).is_err());
 }
 
 #[test]
@@ -318,5 +319,6 @@ fn a_program_replaces_the_entrypoint_and_arguments_the_command() {
     assert_eq!(image.command(None, Some(&args)), ["e", "a"]);
     assert_eq!(image.command(Some("p"), None), ["p"]);
     assert!(image.listens(None) && image.listens(Some(&["-v".to_owned()])) && !image.listens(Some(&args)));
+    assert!(!image.listens(Some(&["c".to_owned(), "worker".to_owned()])));
     assert_eq!(image.stop_signal(), Some("SIGINT"));
 }

@@ -17,7 +17,7 @@ use crate::reference::Name;
 
 const SKOPEO: &str = "skopeo";
 /// The programs that keep images themselves.
-const ENGINES: [&str; 2] = ["podman", "docker"];
+const ENGINES: [&str; 2] = ["docker", "podman"];
 /// How long an engine may take to say whether it has an image.
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(2);
@@ -43,7 +43,8 @@ impl Local {
 
     /// Saves it in `work`, and returns the archive.
     pub(crate) fn save(&self, name: &Name, work: &Path) -> Result<PathBuf, String> {
-        save(self.engine, &name.given, work)
+        // A name without a tag would stand for all of its tags.
+        save(self.engine, &self.id, name, work)
     }
 }
 
@@ -54,7 +55,8 @@ pub(crate) fn download(name: &Name, work: &Path) -> Result<PathBuf, String> {
         let progress = Some(Progress::begin(format!("getting {} with {tool}", name.given)));
         let got = match tool {
             SKOPEO => copy(name, work, progress),
-            _ => run(tool, &["pull", &name.full], work, progress).and_then(|_| save(tool, &name.full, work)),
+            _ => run(tool, &["pull", &name.full], work, progress)
+                .and_then(|_| save(tool, &name.full, name, work)),
         };
         match got {
             Ok(path) => return Ok(path),
@@ -81,10 +83,10 @@ fn copy(name: &Name, work: &Path, progress: Option<Progress>) -> Result<PathBuf,
     run(SKOPEO, &arguments, work, progress).map(|_| folder)
 }
 
-fn save(engine: &str, name: &str, work: &Path) -> Result<PathBuf, String> {
+fn save(engine: &str, image: &str, name: &Name, work: &Path) -> Result<PathBuf, String> {
     let (archive, progress) =
-        (work.join("saved.tar"), Progress::begin(format!("reading {name} from {engine}")));
-    let arguments = [OsStr::new("save"), "-o".as_ref(), archive.as_ref(), name.as_ref()];
+        (work.join("saved.tar"), Progress::begin(format!("reading {} from {engine}", name.given)));
+    let arguments = [OsStr::new("save"), "-o".as_ref(), archive.as_ref(), image.as_ref()];
     run(engine, &arguments, work, Some(progress)).map(|_| archive)
 }
 

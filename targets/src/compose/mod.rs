@@ -89,6 +89,7 @@ fn import_with(
     let mut root = yaml::parse(&text::read_regular(file).map_err(|e| e.to_string())?)?;
     let absolute = std::path::absolute(file).map_err(|e| e.to_string())?;
     let mut project = Project::in_folder(absolute.parent().unwrap_or(&absolute), values)?;
+    project.find_name(&root)?;
     root.visit(&mut |text| project.variables.fill(text).map(|filled| *text = filled))?;
     let mut top = Fields::of(root, "")?;
     let services = project.services(&mut top).map_err(|why| project.with_unset(why))?;
@@ -149,6 +150,21 @@ impl<'a> Project<'a> {
         Ok(project)
     }
 
+    /// Determines the project's name, which is also a variable.
+    fn find_name(&mut self, root: &Node) -> Result<(), String> {
+        const VARIABLE: &str = "COMPOSE_PROJECT_NAME";
+        let name = match (self.variables.values.get(VARIABLE), root.get("name").and_then(Node::text)) {
+            (Some(name), _) => name.clone(),
+            (None, Some(name)) => self.variables.fill(name)?,
+            (None, None) => self.name.clone(),
+        };
+        let name = plain_name(&name.to_lowercase()).replace('.', "");
+        let name = Some(name.trim_start_matches(['-', '_'])).filter(|name| !name.is_empty());
+        name.unwrap_or("compose").clone_into(&mut self.name);
+        self.variables.values.insert(VARIABLE.to_owned(), self.name.clone());
+        Ok(())
+    }
+
     fn read_variables(&mut self, file: &Path) -> Result<Vec<(String, String)>, String> {
         let read = text::read_regular(file)
             .map_err(|e| e.to_string())
@@ -161,12 +177,7 @@ impl<'a> Project<'a> {
         if top.take("include") != Node::Null {
             return Err("`include` cannot work: `docker compose config` writes a file without it".to_owned());
         }
-        let name = self.variables.values.get("COMPOSE_PROJECT_NAME").cloned().or(top.text("name")?);
-        let name = name.unwrap_or_else(|| self.name.clone()).to_lowercase();
-        self.name = plain_name(&name).replace('.', "").trim_start_matches(['-', '_']).to_owned();
-        if self.name.is_empty() {
-            "compose".clone_into(&mut self.name);
-        }
+        top.take("name");
         self.files = Node::Map(["secrets", "configs"].map(|kind| (kind.to_owned(), top.take(kind))).into());
         let entries = top.map("services")?.entries();
         let mut all = Node::Map(entries.clone());

@@ -12,7 +12,7 @@ use super::yaml::Node;
 use crate::manifest::{is_role_name, literal};
 
 /// How words in the names of jobs begin.
-const JOB_WORDS: [&str; 6] = ["init", "setup", "migrat", "bootstrap", "seed", "create"];
+const JOB_WORDS: [&str; 5] = ["init", "setup", "migrat", "seed", "create"];
 
 /// The services of a file, with the names of their roles.
 pub(super) struct Roles<'a> {
@@ -60,6 +60,9 @@ impl<'a> Roles<'a> {
         let ports = service.ports.iter().filter(|_| !is_job).map(|port| Node::Bare(port.to_string()));
         let ports: Vec<Node> = ports.collect();
 
+        // Clients need `port` itself.
+        let is_any_enough = ports.len() > 1 && service.extension.iter().all(|(key, _)| key != "clients");
+
         let mut table = Table::default();
         table.set("image", Some(Node::Text(service.image.clone())));
         table.set("build", service.build.clone().map(Node::Text));
@@ -71,10 +74,7 @@ impl<'a> Roles<'a> {
         table.set("args", args.as_deref().map(words));
         service.settings.iter().for_each(|(key, value)| table.set(key, Some(text(value))));
         table.set("port", ports.first().cloned());
-        table.set(
-            "ready",
-            (ports.len() > 1).then(|| Node::Map(vec![("ports".to_owned(), Node::List(ports))])),
-        );
+        table.set("ready", is_any_enough.then(|| Node::Map(vec![("ports".to_owned(), Node::List(ports))])));
         table.set("health", service.health.as_deref().map(words));
         let volumes = service.mounts.iter().map(|mounted| literal(&self.volume(service, mounted, notes)));
         table.set("volumes", filled(volumes.collect()));
@@ -95,14 +95,17 @@ impl<'a> Roles<'a> {
             return true;
         }
         let name = service.name.to_lowercase();
+        let runs_the_same =
+            |other: &&Service| (&other.image, command(other)) == (&service.image, command(service));
         let is_guessed =
             name.split(['-', '_', '.']).any(|word| JOB_WORDS.iter().any(|start| word.starts_with(start)))
+                && self.services.iter().filter(runs_the_same).count() == 1
                 && service.ports.is_empty()
                 && service.health.is_none()
                 && !service.settings.contains(&("restart", "always".to_owned()))
                 && service.extension.iter().all(|(key, _)| key != "once");
         if is_guessed {
-            notes.note(&service.name, "taken for a job that must finish before the run, because of its name; else set `once = false`");
+            notes.note(&service.name, "taken for a job that must finish before the run, because of its name; else give it `x-ordeal: {once: false}`");
         }
         is_guessed
     }
@@ -149,6 +152,8 @@ impl<'a> Roles<'a> {
 /// The `program` and the `args` for the service's entrypoint and command.
 fn command(service: &Service) -> (Option<String>, Option<Vec<String>>) {
     let Some(entrypoint) = &service.entrypoint else { return (None, service.command.clone()) };
-    let mut all = entrypoint.iter().chain(service.command.iter().flatten()).cloned();
+    // `[""]` also removes the image's entrypoint.
+    let mut all =
+        entrypoint.iter().skip_while(|word| word.is_empty()).chain(service.command.iter().flatten()).cloned();
     (all.next(), Some(all.collect::<Vec<_>>()).filter(|args| !args.is_empty()))
 }

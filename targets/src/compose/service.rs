@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::arguments::time_us;
+use ordeal_images::signal_name;
 
 use super::fields::Fields;
 use super::mounts::Mounted;
@@ -177,7 +178,7 @@ impl Project<'_> {
             );
         }
         let signal = fields.text("stop_signal")?;
-        let signal = signal.map(|name| format!("SIG{}", name.to_uppercase().trim_start_matches("SIG")));
+        let signal = signal.map(|text| signal_name(&text).map_or(text, str::to_owned));
         let hostname = fields.text("hostname")?;
         service.aliases.extend(fields.text("container_name")?.into_iter().chain(hostname.clone()));
         let all = [

@@ -186,13 +186,17 @@ services:
   m1: &member {image: m, healthcheck: {test: quorum}}
   m2: {<<: *member, depends_on: [m1]}
   db-init: {image: j, depends_on: [m1]}
-  seeder: {image: j, x-ordeal: {once: false}}
+  seeder: {image: k, x-ordeal: {once: false}}
+  seed: &ring {image: '$COMPOSE_PROJECT_NAME-ring', entrypoint: [''], command: run, stop_signal: 9}
+  other: *ring
 ";
     let expected = r#"
 m1 = { image = "m", health = ["/bin/sh", "-c", "quorum"] }
 m2 = { image = "m", health = ["/bin/sh", "-c", "quorum"] }
 dbinit = { image = "j", aliases = ["db-init"], after = ["m1"], once = true }
-seeder = { image = "j", once = false }
+seeder = { image = "k", once = false }
+seed = { image = "myapp-ring", program = "run", stop-signal = "SIGKILL" }
+other = { image = "myapp-ring", program = "run", stop-signal = "SIGKILL" }
 "#;
     assert_roles(&imported(yaml, &[]).unwrap(), expected);
 }

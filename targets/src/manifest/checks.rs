@@ -58,12 +58,6 @@ impl Manifest {
         self.check.iter().map(check).collect()
     }
 
-    /// Gets the images of the checks. A plan that is repeated has their commands already.
-    pub(super) fn get_images_of_checks(&self) -> Result<(), TargetError> {
-        let mut in_images = self.check.iter().filter(|check| super::images::names_image(&check.command));
-        in_images.try_for_each(|check| self.in_folder(&check.command).map(drop))
-    }
-
     /// The names of the checks that only have to hold eventually, each with its time in milliseconds.
     pub fn eventual_checks(&self) -> impl Iterator<Item = (&str, u64)> {
         self.check.iter().filter_map(|check| Some((&*check.name, check.within?.0)))

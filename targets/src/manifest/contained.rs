@@ -57,8 +57,8 @@ impl Contained<'_> {
         let Contained { role, image, node, values } = self;
         let mut volumes = self.volumes()?;
         let (mut container, _) = self.base(&volumes)?;
-        // A new image gets a new container, as with Docker.
-        let layer = ready::home(node).join(Container::LAYERS).join(&image.digest()["sha256:".len()..][..12]);
+        // It outlives an upgrade, because data that is lost with it would be blamed on the system.
+        let layer = ready::home(node).join(Container::LAYER);
         for own in image.volumes().map(Volume::own) {
             if volumes.iter().all(|volume| volume.at != own.at) {
                 volumes.push(own);

@@ -110,7 +110,6 @@ impl Described {
 
     /// Checks that all programs exist. Those with placeholders in their names are checked when these are known.
     fn check_programs(&self) -> Result<(), TargetError> {
-        self.manifest.get_images_of_checks()?;
         self.layout.manifests.iter().try_for_each(|role| {
             let Manifest { client, setup, finalise, primary, join, leave, before, ready, .. } = role;
             let processes = role.processes();

@@ -94,15 +94,16 @@ impl Manifest {
         let Some(image) = self.image() else { return Ok(None) };
         let reference =
             Values::of_options(options).fill(image).map_err(|why| self.refuse(&format!("`image`: {why}")))?;
-        self.get_image(&reference, self.build.as_deref().map_or(Download::IfMissing, Download::Never))
-            .map(Some)
+        self.get_image(&reference, self.build.as_deref()).map(Some)
     }
 
-    fn get_image(&self, reference: &str, download: Download<'_>) -> Result<Arc<Image>, TargetError> {
+    /// `build`: the command that builds it, unless a role has one.
+    fn get_image(&self, reference: &str, build: Option<&str>) -> Result<Arc<Image>, TargetError> {
         let mut images = self.images.lock();
         if let Some(image) = images.get(reference) {
             return Ok(Arc::clone(image));
         }
+        let download = build.or(self.build_of(reference)).map_or(Download::IfMissing, Download::Never);
         let image = Cache::open().and_then(|cache| cache.get(reference, &self.folder, download));
         let image = Arc::new(image.map_err(|e| self.refuse(&e.to_string()))?);
         images.insert(reference.to_owned(), Arc::clone(&image));
@@ -126,8 +127,7 @@ impl Manifest {
         if program.contains('/') && !program.starts_with('/') {
             *program = self.find(program)?.to_string_lossy().into_owned();
         }
-        self.get_image(&reference, self.build_of(&reference).map_or(Download::IfMissing, Download::Never))?;
-        Ok(in_image(&ordeal_images::absolute(&reference, &self.folder), &self.folder, &command[1..]))
+        Ok(in_image(self.get_image(&reference, None)?.folder(), &self.folder, &command[1..]))
     }
 
     /// Checks that the program of a command of the harness exists, and gets its image. What depends on a node is checked

@@ -197,6 +197,9 @@ pub struct Manifest {
     images: Images,
     #[serde(skip)]
     notes: Vec<String>,
+    /// The digest of its text, if that was imported from a Compose file.
+    #[serde(skip)]
+    imported: Option<String>,
     /// For nodes that speak Maelstrom's protocol: their workloads.
     #[serde(skip)]
     maelstrom: Vec<&'static MaelstromWorkload>,
@@ -259,7 +262,8 @@ impl Manifest {
         if !manifest.folder.is_dir() {
             return Err(wrong(format!("`folder`: there is no folder {}", manifest.folder.display())));
         }
-        Ok(Manifest { notes, ..manifest })
+        let imported = compose.as_ref().map(|_| ordeal_images::digest_of(text.as_bytes()));
+        Ok(Manifest { notes, imported, ..manifest })
     }
 
     /// Reads the text of a manifest that is in this folder.
@@ -273,6 +277,11 @@ impl Manifest {
         manifest
             .check(|| toml::from_str::<toml::Table>(text).is_ok_and(|table| table.contains_key("nodes")))?;
         Ok(manifest)
+    }
+
+    /// The digest of the Compose file that it was read from, with the values that its variables have.
+    pub fn imported(&self) -> Option<&str> {
+        self.imported.as_deref()
     }
 
     /// What the user should know about the Compose file that it was read from.

@@ -94,7 +94,8 @@ fn huge_input_gives_a_short_error() {
 
 #[test]
 fn the_manual_explains_every_key() {
-    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/manifest/README.md")).unwrap();
+    let manual =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/manifest/README.md")).unwrap();
     let refused = toml::from_str::<Manifest>("no-such-key = 1").unwrap_err().to_string();
     let known = refused.split("expected one of").nth(1).unwrap();
     let keys: Vec<&str> = known.split('`').skip(1).step_by(2).collect();

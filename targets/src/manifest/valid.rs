@@ -10,7 +10,8 @@ use super::{Manifest, OptionConfig};
 use crate::maelstrom;
 
 /// The signals that can ask a program to exit.
-const STOP_SIGNALS: [&str; 7] = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH"];
+const STOP_SIGNALS: [&str; 8] =
+    ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"];
 
 /// Whether a name may contain this character.
 fn is_plain(c: char) -> bool {

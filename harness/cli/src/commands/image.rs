@@ -52,14 +52,14 @@ fn show(Cached { image, references, .. }: &Cached) {
 /// `ordeal __in-image IMAGE FOLDER PROGRAM ARGS…`: becomes the program, or returns an exit code.
 pub(crate) fn run_in(args: &[OsString]) -> u8 {
     let [image, folder, program, args @ ..] = args else { return Exit::Usage as u8 };
-    let Err(error) = exec(&image.to_string_lossy(), folder.as_ref(), Command::new(program).args(args));
+    let Err(error) = exec(image.as_ref(), folder.as_ref(), Command::new(program).args(args));
     warn(&format!("ordeal: {error:#}"));
     CANNOT_START
 }
 
 /// The program sees the manifest's folder, the current one and that for assertions. Its other changes are lost.
-fn exec(reference: &str, folder: &Path, command: &mut Command) -> anyhow::Result<Infallible> {
-    let image = Cache::open()?.last(reference)?;
+fn exec(image: &Path, folder: &Path, command: &mut Command) -> anyhow::Result<Infallible> {
+    let image = Cache::image_at(image)?;
     let (mut container, env) = image.container(None, &[]).map_err(anyhow::Error::msg)?;
     container.workdir = std::env::current_dir()?;
     let assertions = std::env::var_os("ANTITHESIS_OUTPUT_DIR").map(PathBuf::from).filter(|it| it.exists());
@@ -69,6 +69,5 @@ fn exec(reference: &str, folder: &Path, command: &mut Command) -> anyhow::Result
     let is_passed = |name: &OsString| PASSED.iter().any(|start| name.to_string_lossy().starts_with(start));
     let passed: Vec<_> = std::env::vars_os().filter(|(name, _)| is_passed(name)).collect();
     let error = command.env_clear().envs(env).envs(passed).exec();
-    Err(error)
-        .with_context(|| format!("cannot start {} in the image {reference}", command.get_program().display()))
+    Err(error).with_context(|| format!("cannot start {} in its image", command.get_program().display()))
 }

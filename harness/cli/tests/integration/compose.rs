@@ -30,7 +30,7 @@ fn a_compose_file_is_a_target() {
     let look = r#"
 ordeal inject 'kill(make-certs)'
 ordeal heal --wait
-ordeal exec web_site -- sh -ec 'hostname; cat /certs/cert /run/secrets/key; echo changed | tee /note /project/note; ! touch /certs/x'
+ordeal exec web_site -- sh -ec 'hostname; cat /certs/cert /run/secrets/key; echo changed | tee /note /project/note; [ ! -e /project/results ]; ! touch /certs/x'
 ordeal exec make-certs -- wget -qO- http://web_site/seed
 "#;
     let files = [("compose.yaml", STACK), (".env", "TAG=1"), ("note", "secret\n"), ("look", look)];
@@ -40,6 +40,12 @@ ordeal exec make-certs -- wget -qO- http://web_site/seed
     user.expect(up, 0, &parts);
     user.expect("ordeal new target mine --from .; ordeal up --target mine -- sh -e look", 0, &parts);
     assert_eq!(user.read("note"), "secret\n");
+    let plan = "ordeal run --target compose.yaml --load true --dry-run >plan.json; ordeal image add ./images --name web:2";
+    user.expect(
+        &format!("{plan}; TAG=2 ordeal run --plan plan.json --dry-run"),
+        0,
+        &["a variable that it uses, has changed"],
+    );
     user.expect("ordeal run --target compose.yaml", 2, &["--load"]);
     user.expect("ordeal new target other --from compose.yml", 2, &["compose.yml: No such file"]);
     assert!(!user.path("other").exists());

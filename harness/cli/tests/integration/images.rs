@@ -15,13 +15,14 @@ name = "web"
 workload = "command"
 nodes = 2
 image = "../images:busybox-1"
-env = { COLOUR = "blue" }
+env = { COLOUR = "blue", LD_PRELOAD = "/in/the/image.so" }
+texts = { "/data/text" = "of {id}" }
 "#;
 
 #[test]
 fn a_node_gets_its_settings_from_its_image() {
     let look = r#"
-ordeal exec n1 -- sh -c 'echo "$(id -un) in $PWD says $GREETING in $COLOUR"; ls /tmp; wget -qO- n2/seed; ! ls /home'
+ordeal exec n1 -- sh -c 'echo "$(id -un) in $PWD says $GREETING in $COLOUR"; ls /tmp; echo "$(cat text) $LD_PRELOAD"; wget -qO- n2/seed; ! ls /home'
 ordeal inject 'kill(n1, SIGTERM, on-heal)'
 ordeal heal --wait
 echo "$(ordeal exec n1 -- grep -c . /starts) starts"
@@ -30,7 +31,7 @@ ordeal logs n1
     let user = User::with(&["busybox-1"], &[("web/target.toml", WEB), ("look", look)]);
     let parts = [
         "unpacking ../images:busybox-1",
-        "app in /data says hello in blue\nhealthy\nseed\n",
+        "app in /data says hello in blue\nhealthy\nof n1 /in/the/image.so\nseed\n",
         "2 starts",
         "stopped in good order",
         "starting version 1\nstill starting\nstarting version 1\n",
@@ -98,13 +99,13 @@ ordeal exec web -- sh -c 'echo "$(cat seed) and $(grep -c unsynced synced) lines
         "musl is behind",
         "seed and 0 lines",
         "6 of 6 injections verified",
-        "no volume for disk faults to reach in n2",
+        "which disk faults reach, by n2",
     ];
     user.expect("ordeal up --target two --prepare clock,disk -- sh -e look", 0, &parts);
 }
 
 #[test]
-fn an_upgrade_replaces_the_image_and_keeps_the_volumes() {
+fn an_upgrade_replaces_the_image_and_keeps_the_files() {
     let versions = "[versions]\n1.image = \"../images:busybox-1\"\n2.image = \"../images:busybox-2\"\n";
     let versions = WEB.replace("image = \"../images:busybox-1\"", "") + versions;
     let user = User::with(
@@ -118,6 +119,7 @@ fn an_upgrade_replaces_the_image_and_keeps_the_volumes() {
         let log = user.read(&format!("{target}/run/nodes/n1/stderr.log"));
         assert!(log.starts_with("starting version 1") && log.contains("starting version 2"), "{log}");
         assert_eq!(user.read(&format!("{target}/run/plan.json")).matches("=sha256:").count(), 2);
+        assert_eq!(user.read(&format!("{target}/run/nodes/n1/layer/changes/starts")), "start\nstart\n");
         let first = user.read(&format!("{target}/run/nodes/n1/data/data/times"));
         let seconds: Vec<u64> = first.lines().map(|line| line.parse().unwrap()).collect();
         assert!(seconds[seconds.len() - 1] - seconds[0] >= 5, "both versions have written to the volume");

@@ -66,7 +66,15 @@ impl Cluster for Handle {
 
     fn given_files(&self, node: usize) -> Vec<PathBuf> {
         let home = self.0.versions.target(node).home(&self.0.spec.nodes[node], &self.0.spec);
-        home.into_iter().flat_map(|home| home.files).map(|(path, _)| path).collect()
+        let files = home.into_iter().flat_map(|home| home.files).map(|(path, _)| path);
+        // What a volume starts with is mostly code and configuration.
+        let seeded =
+            self.container(node).into_iter().flat_map(|container| container.mounts).flat_map(|mount| {
+                let entries =
+                    mount.seed.and_then(|seed| seed.read_dir().ok()).into_iter().flatten().flatten();
+                entries.map(move |entry| mount.source.join(entry.file_name()))
+            });
+        files.chain(seeded).collect()
     }
 
     fn change_launch(&self, node: usize, owner: &'static str, change: LaunchChange) {

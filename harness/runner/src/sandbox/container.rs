@@ -8,11 +8,13 @@ mod one_user;
 mod output;
 mod root;
 
+use std::ffi::OsStr;
 use std::fs;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use nix::libc::AT_RECURSIVE;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -54,7 +56,6 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
         // An absolute link would lead into the image afterwards.
         *source = source.canonicalize().map_err(cannot("mount", source))?;
     }
-    mounts.sort_by(|a, b| a.at.cmp(&b.at));
     let names = [
         (HOSTS, fs::read_to_string(HOSTS).unwrap_or_default()),
         ("/etc/hostname", format!("{}\n", nix::unistd::gethostname()?.display())),
@@ -62,6 +63,14 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
     ];
 
     let root = root::mount_root(container)?;
+    let is_hidden = |(path, _): &&(PathBuf, String)| mounts.iter().any(|mount| path.starts_with(&mount.at));
+    let (hidden, files): (Vec<_>, Vec<_>) = container.files.iter().partition(is_hidden);
+    for (number, (path, text)) in hidden.into_iter().enumerate() {
+        let source = container.mount_point.join(number.to_string());
+        fs::write(&source, text)?;
+        mounts.push(Mount::new(source, path));
+    }
+    mounts.sort_by(|a, b| a.at.cmp(&b.at));
     // No link of the image can know this name.
     let host = PathBuf::from(format!(".host-{:x}", RandomState::new().hash_one(())));
     fs::create_dir(root.join(&host)).map_err(cannot("write to", &root))?;
@@ -69,7 +78,7 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
     std::env::set_current_dir("/")?;
 
     let names = names.iter().map(|(path, text)| (Path::new(path), text));
-    for (path, text) in names.chain(container.files.iter().map(|(path, text)| (&**path, text))) {
+    for (path, text) in names.chain(files.into_iter().map(|(path, text)| (&**path, text))) {
         replace(path, text).map_err(cannot("write", path))?;
     }
     mount_system(&host)?;
@@ -81,6 +90,23 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
         .and_then(|()| std::env::set_current_dir(workdir))
         .map_err(cannot("enter", workdir))?;
     ignore_changes_of_user()
+}
+
+/// The name under which a node's init process gets a variable for the programs of its container.
+pub(crate) fn hidden(name: String) -> String {
+    if name.starts_with("LD_") { format!("{}{name}", Container::HIDDEN) } else { name }
+}
+
+/// Gives a command the variables of a node's init process, with their own names.
+pub(super) fn reveal(
+    command: &mut Command,
+    variables: impl Iterator<Item = (impl AsRef<OsStr>, impl AsRef<OsStr>)>,
+) {
+    for (name, value) in variables {
+        if let Some(own) = name.as_ref().to_str().and_then(|name| name.strip_prefix(Container::HIDDEN)) {
+            command.env_remove(&name).env(own, value);
+        }
+    }
 }
 
 /// Mounts `/proc`, `/sys` and `/dev`. Settings of the kernel are read-only, because they are the host's.

@@ -14,7 +14,7 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::{Pid, getpgid, setpgid};
 use ordeal_core::Container;
 
-use super::container::{CONTAINER, ignore_changes_of_user};
+use super::container::{CONTAINER, ignore_changes_of_user, reveal};
 use super::init::{FOR_INIT, drop_capabilities};
 
 /// The hidden command under which the harness runs itself for this: `__exec INIT_PID DIR PROGRAM ARGS…`.
@@ -69,8 +69,8 @@ fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io
         command.env_clear().envs(std::env::var_os("TERM").map(|terminal| ("TERM", terminal)));
     }
     let dir = container.as_ref().map_or(dir, |container| &container.workdir);
-    let child = command.args(args).current_dir(dir).envs(variables).env("PWD", dir).spawn();
-    child.map_err(context(format!("start {}", program.display())))
+    reveal(command.args(args).current_dir(dir).envs(&variables).env("PWD", dir), variables.iter());
+    command.spawn().map_err(context(format!("start {}", program.display())))
 }
 
 fn enter(init_pid: i32, is_container: bool) -> io::Result<()> {

@@ -37,7 +37,7 @@ use nix::unistd::{ForkResult, Pid, User, chown, fork, geteuid, pause, sethostnam
 use ordeal_core::{Container, DISK_FILES, DISK_KIND, Home, Launch};
 
 use super::SandboxError;
-use super::container::{CONTAINER, Pipes, enter_container, seed};
+use super::container::{CONTAINER, Pipes, enter_container, reveal, seed};
 use super::enter::{file_limits, make_mounts_private, mount_proc};
 use super::places::separate;
 use super::read_only::{WRITABLE, restrict};
@@ -255,7 +255,7 @@ fn start(program: &OsStr, args: &[OsString]) -> Result<Vec<Pid>, String> {
         // The name in process lists.
         main.arg0("ordeal");
     }
-    main.args(args);
+    reveal(main.args(args), std::env::vars_os());
     // Must be the first long-running child: faults identify the main program by that.
     let mut processes = vec![prepared(main).spawn().map_err(unstarted(Path::new(program)))?];
     for launch in &home.beside {

@@ -18,8 +18,8 @@ mod places;
 mod read_only;
 mod switch;
 
-pub(crate) use container::CONTAINER;
 pub use container::enter_container;
+pub(crate) use container::{CONTAINER, hidden};
 pub use enter::{Entered, enter, fork_supervised};
 pub use exec::{EXEC_COMMAND, exec_for_harness, exec_in_node};
 pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};

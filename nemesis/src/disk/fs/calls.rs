@@ -3,6 +3,7 @@
 use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use fuser::{
@@ -251,6 +252,7 @@ impl Filesystem for Served {
             bits => (bits & O_DSYNC != 0).then_some(Fsync::Data),
         };
         let (size, thread) = (data.len() as u32, request.pid());
+        self.hazards.is_written.store(true, Ordering::Relaxed);
         if self.quiet() {
             let written = self.core.write(handle.0, at, data, sync, thread);
             return answer(written, reply, |reply, ()| reply.written(size));

@@ -124,7 +124,8 @@ fn mistakes_in_roles_name_their_remedy() {
 
 #[test]
 fn the_manual_explains_every_key_of_a_role() {
-    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/manifest/README.md")).unwrap();
+    let manual =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/manifest/README.md")).unwrap();
     let section = manual.split("\n## Roles\n").nth(1).unwrap().split("\n#").next().unwrap();
     let refused = toml::from_str::<super::RoleConfig>("no-such-key = 1").unwrap_err().to_string();
     let keys: Vec<&str> =

@@ -38,12 +38,12 @@ pub(super) fn difference(builds: [&[Ran]; 2]) -> Option<String> {
 
 /// The fields of a plan that depend on neither the seed nor the build.
 fn shared(plan: &Plan) -> Map<String, Value> {
-    let mut plan = plan.clone();
-    plan.promise.remove(Plan::IMAGES);
-    let mut fields = json!(plan).as_object().cloned().unwrap_or_default();
+    let mut without_digests = plan.clone();
+    without_digests.promise.retain(|name, _| ![Plan::IMAGES, Plan::COMPOSE].contains(&name.as_str()));
+    let mut fields = json!(without_digests).as_object().cloned().unwrap_or_default();
     fields.retain(|name, _| !["version", "seed", "faults", "faults_skipped", "bug"].contains(&name.as_str()));
     fields.insert("target".to_owned(), json!(system(&plan.target)));
-    fields.insert("options".to_owned(), json!(options(&plan)));
+    fields.insert("options".to_owned(), json!(options(plan)));
     // The commands of checks contain the folder of the manifest.
     fields.insert(
         "checks".to_owned(),
@@ -70,7 +70,11 @@ pub(super) fn in_words(plan: &Plan) -> String {
 
 /// The options, without those that select the version.
 fn options(plan: &Plan) -> Vec<String> {
-    let options = plan.options.iter().filter(|(name, _)| ![VERSION, BINARY, IMAGE].contains(&name.as_str()));
+    let is_image = |name: &str| name == IMAGE && plan.promise.contains_key(Plan::IMAGES);
+    let options = plan
+        .options
+        .iter()
+        .filter(|(name, _)| ![VERSION, BINARY].contains(&name.as_str()) && !is_image(name));
     options.map(|(name, value)| format!("{name}={value}")).collect()
 }
 

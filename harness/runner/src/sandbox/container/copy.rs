@@ -8,6 +8,7 @@ use std::path::Path;
 use ordeal_core::Mount;
 
 use super::cannot;
+use crate::RunDir;
 
 /// Creates the source of a mount, unless it exists. `home`: the node's directory. `disks`: those on which it must
 /// survive a power loss.
@@ -29,8 +30,8 @@ pub(in crate::sandbox) fn seed(mount: &Mount, home: &Path, disks: &[impl AsRef<P
     seeded().map_err(cannot("create the volume", &mount.at))
 }
 
-/// Copies a file or a folder, unless the copy exists. Folders that contain `without` are left out: a project's folder
-/// may contain the run itself.
+/// Copies a file or a folder, unless the copy exists. `without`: the directory of a node. It is left out with
+/// its run and the others, which a project's folder may contain.
 pub(super) fn copy_once(from: &Path, to: &Path, without: Option<&Path>, is_synced: bool) -> io::Result<()> {
     if to.exists() {
         return Ok(());
@@ -51,7 +52,7 @@ fn copy(from: &Path, to: &Path, without: Option<&Path>, is_synced: bool) -> io::
         fs::create_dir(to)?;
         for child in fs::read_dir(from).map_err(cannot("read", from))? {
             let child = child?;
-            if !without.is_some_and(|without| without.starts_with(child.path())) {
+            if !without.is_some_and(|without| holds_runs(&child.path(), without)) {
                 copy(&child.path(), &to.join(child.file_name()), without, is_synced)?;
             }
         }
@@ -63,4 +64,12 @@ fn copy(from: &Path, to: &Path, without: Option<&Path>, is_synced: bool) -> io::
         return Ok(());
     }
     if is_synced { File::open(to)?.sync_all() } else { Ok(()) }
+}
+
+/// Whether this folder is a run directory, or the usual folder of the run with the node at `home`.
+fn holds_runs(folder: &Path, home: &Path) -> bool {
+    let run = RunDir::open(folder);
+    folder == home
+        || (run.plan().exists() && run.history().exists())
+        || (home.starts_with(folder) && folder.ends_with("results"))
 }

@@ -13,7 +13,9 @@ use super::copy::copy_once;
 use crate::sandbox::places::{bind, reached};
 
 /// Mounts the root, and returns where.
-pub(super) fn mount_root(Container { image, mount_point, layer, .. }: &Container) -> io::Result<PathBuf> {
+pub(super) fn mount_root(
+    Container { digest, image, mount_point, layer, .. }: &Container,
+) -> io::Result<PathBuf> {
     mount(Some("tmpfs"), mount_point, Some("tmpfs"), MsFlags::empty(), None::<&str>)
         .map_err(|e| cannot("mount at", mount_point)(e.into()))?;
     let root = mount_point.join("root");
@@ -22,7 +24,7 @@ pub(super) fn mount_root(Container { image, mount_point, layer, .. }: &Container
         (Ok(()), _) => {}
         // Some file systems cannot hold a layer, such as NFS, or the overlay of the container in which Ordeal runs.
         (Err(_), Some(layer)) => {
-            let copy = layer.join("copy");
+            let copy = layer.join(digest);
             copy_once(image, &copy, None, false).map_err(cannot("copy the image to", &copy))?;
             bind(&copy, &root)?;
         }
