@@ -90,10 +90,7 @@ impl Intake for Observed<'_> {
         parts.extend(unmet(&self.events).iter().map(|condition| format!("waited in vain for {condition}")));
         for event in &self.events {
             let Some(RunEvent::VolumesUnused { nodes }) = RunEvent::of(event) else { continue };
-            parts.push(format!(
-                "nothing written to volumes, which disk faults reach, by {}",
-                nodes.join(", ")
-            ));
+            parts.push(format!("no data for disk faults on {} (no writes to a volume)", nodes.join(", ")));
             caveats.extend((nodes.len() == self.of.nodes).then(|| "disk faults reached no data".to_owned()));
         }
         finding.summary = parts.join("; ");

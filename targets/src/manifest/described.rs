@@ -1,5 +1,7 @@
 //! The target that a manifest describes.
 
+mod programs;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -16,10 +18,9 @@ use ordeal_workloads::forward::Contract;
 use ordeal_workloads::{Entry, objects};
 use tokio::task::JoinSet;
 
-use super::client::{CommandClient, PROTOCOL, Program};
+use super::client::CommandClient;
 use super::commands::Values;
 use super::conduct::Conduct;
-use super::contained::Contained;
 use super::images::names_image;
 use super::ready::{self, Ready, Sign};
 use super::roles::Layout;
@@ -122,14 +123,6 @@ impl Described {
         })
     }
 
-    fn image(&self, node: &NodeSpec) -> Option<&Image> {
-        self.images[self.layout.position(node.index)].as_deref()
-    }
-
-    fn contained<'a>(&'a self, node: &'a NodeSpec, values: &'a Values) -> Option<Contained<'a>> {
-        self.image(node).map(|image| Contained { role: self.of(node), image, node, values })
-    }
-
     /// The manifest of this node's role.
     fn of(&self, node: &NodeSpec) -> &Manifest {
         self.layout.of(node.index)
@@ -154,74 +147,6 @@ impl Described {
         let (Some(setup), Some(node)) = (setup, cluster.nodes.get(node)) else { return Ok(()) };
         let program = self.harness_command(setup, node, cluster).map_err(|e| e.to_string())?;
         program.run(in_real_time(SETUP_TIMEOUT)).await.map_err(|why| format!("`setup` of {owner}: {why}"))
-    }
-
-    /// A command that a node runs; `None`: its main program.
-    fn node_command(
-        &self,
-        node: &NodeSpec,
-        command: Option<&[String]>,
-        own: &BTreeMap<String, String>,
-        values: &Values,
-    ) -> Result<Launch, TargetError> {
-        let (role, contained) = (self.of(node), self.contained(node, values));
-        let wrong = |why: String| self.refuse_for(node, &why);
-        let command = match (command, &contained) {
-            (Some(command), _) => values.fill_all(command),
-            (None, Some(contained)) => contained.main_command(),
-            (None, None) => values.fill_all(&role.processes()[0].command),
-        };
-        let (command, mut env) = (command.map_err(wrong)?, BTreeMap::new());
-        for (name, value) in role.env.iter().chain(own) {
-            env.insert(name.clone(), values.fill(value).map_err(wrong)?);
-        }
-        if let Some(contained) = contained {
-            return contained.launch(&command, env).map_err(wrong);
-        }
-        let Some((program, args)) = command.split_first() else {
-            return Err(self.manifest.refuse("a command needs at least one word"));
-        };
-        if let Ok(path) = std::env::var("PATH") {
-            env.entry("PATH".to_owned()).or_insert(path);
-        }
-        Ok(Launch {
-            program: self.manifest.find(program)?,
-            args: args.to_vec(),
-            env: env.into_iter().collect(),
-        })
-    }
-
-    /// An error about a node, which names its role if it has an image.
-    fn refuse_for(&self, node: &NodeSpec, why: &str) -> TargetError {
-        match self.layout.topology.role_of(node.index).filter(|_| self.image(node).is_some()) {
-            Some(role) => self.manifest.refuse(&format!("[roles.{}]: {why}", role.name)),
-            None => self.manifest.refuse(why),
-        }
-    }
-
-    /// A command that the harness runs for a node.
-    pub(super) fn harness_command(
-        &self,
-        command: &[String],
-        node: &NodeSpec,
-        cluster: &ClusterSpec,
-    ) -> Result<Program, TargetError> {
-        let command =
-            self.values(node, cluster)?.fill_all(command).map_err(|why| self.manifest.refuse(&why))?;
-        let mut command = self.manifest.locate(command)?;
-        let nodes: Vec<String> = cluster.nodes.iter().map(|node| node.ip.to_string()).collect();
-        let env = [
-            ("ORDEAL_PROTOCOL", PROTOCOL.to_string()),
-            ("ORDEAL_NODE", node.ip.to_string()),
-            ("ORDEAL_NODES", nodes.join(",")),
-        ];
-        Ok(Program {
-            path: command.remove(0).into(),
-            args: command,
-            env: env.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
-            folder: self.manifest.folder.clone(),
-            complaints: None,
-        })
     }
 
     /// The running cluster; without one, a cluster of this node alone.

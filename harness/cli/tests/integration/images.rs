@@ -99,7 +99,7 @@ ordeal exec web -- sh -c 'echo "$(cat seed) and $(grep -c unsynced synced) lines
         "musl is behind",
         "seed and 0 lines",
         "6 of 6 injections verified",
-        "which disk faults reach, by n2",
+        "no data for disk faults on n2 (",
     ];
     user.expect("ordeal up --target two --prepare clock,disk -- sh -e look", 0, &parts);
 }

@@ -5,11 +5,8 @@
 //! When that shim or the node's main program exits, the kernel kills every process that the node ever started, daemons
 //! included.
 //!
-//! The node's mount namespace starts as a copy of the harness's, including all nodes' disks (file systems of type
-//! [`DISK_KIND`]). Each node keeps only its own: it must not see the others' data, and a copy would keep a disk alive
-//! after the harness unmounted it. `/tmp` and `/dev/shm` are its own, too.
-//!
-//! A node with a [container](super::container) enters that instead, and the outer shim copies its output.
+//! A node keeps only its own [disk](super::disks), and has its own `/tmp` and `/dev/shm`. If it has a
+//! [container](super::container), it enters that, and the outer shim copies its output.
 //!
 //! ```text
 //! harness ─► outer shim (waits, reports) ─► inner shim = pid 1 of the node ─► the node's program
@@ -18,7 +15,6 @@
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
 use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
-use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -27,17 +23,16 @@ use std::process::Command;
 use caps::CapSet;
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
-use nix::mount::{MntFlags, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, User, chown, fork, geteuid, pause, sethostname, setsid};
-use ordeal_core::{Container, DISK_FILES, DISK_KIND, Home, Launch};
+use ordeal_core::{Container, Home, Launch};
 
-use super::SandboxError;
 use super::container::{CONTAINER, Pipes, enter_container, reveal, seed};
+use super::disks::unmount_other_disks;
 use super::enter::{file_limits, make_mounts_private, mount_proc};
 use super::places::separate;
 use super::read_only::{WRITABLE, restrict};
@@ -308,60 +303,6 @@ fn write_once(path: &Path, text: &str, user: Option<&User>) -> std::io::Result<(
     Ok(user.map_or(Ok(()), |user| chown(path, Some(user.uid), Some(user.gid)))?)
 }
 
-/// Unmounts the disks of all other nodes, and returns the mount points of this node's. If this node has a disk that is
-/// not mounted, it must not start, because it would not find its data.
-fn unmount_other_disks() -> Result<Vec<PathBuf>, SandboxError> {
-    let failed = |e: std::io::Error| {
-        SandboxError::new("list the node's mounts", e.raw_os_error().map_or(Errno::EIO, Errno::from_raw))
-    };
-    let home = std::env::current_dir().map_err(failed)?;
-    let mounts = std::fs::read("/proc/self/mountinfo").map_err(failed)?;
-    let (own, others): (Vec<PathBuf>, _) =
-        disks(&mounts).into_iter().partition(|point| point.starts_with(&home));
-    if own.is_empty() && DISK_FILES.iter().all(|files| home.join(files).is_dir()) {
-        return Err(SandboxError::new("find the node's disk, which is not mounted", Errno::ENODEV));
-    }
-    for point in others {
-        match umount2(&point, MntFlags::MNT_DETACH) {
-            // The harness may have unmounted it already.
-            Ok(()) | Err(Errno::EINVAL | Errno::ENOENT) => {}
-            Err(e) => return Err(SandboxError::new("unmount another node's disk", e)),
-        }
-    }
-    Ok(own)
-}
-
-/// The mount points of disks, parsed according to proc_pid_mountinfo(5): the fifth field is the mount point, and the
-/// type follows a single dash.
-fn disks(mounts: &[u8]) -> Vec<PathBuf> {
-    let point = |line: &[u8]| {
-        let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
-        let dash = fields.iter().position(|field| *field == b"-")?;
-        let is_disk = fields.get(dash + 1) == Some(&DISK_KIND.as_bytes());
-        if is_disk { Some(PathBuf::from(OsString::from_vec(unescape(fields.get(4)?)))) } else { None }
-    };
-    mounts.split(|byte| *byte == b'\n').filter_map(point).collect()
-}
-
-/// Decodes spaces and similar characters, which are written as a backslash and three octal digits.
-fn unescape(field: &[u8]) -> Vec<u8> {
-    let (mut plain, mut rest) = (Vec::new(), field);
-    while let [first, after @ ..] = rest {
-        let digits = after.get(..3).and_then(|digits| std::str::from_utf8(digits).ok());
-        match digits.and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
-            Some(byte) if *first == b'\\' => {
-                plain.push(byte);
-                rest = &after[3..];
-            }
-            _ => {
-                plain.push(*first);
-                rest = after;
-            }
-        }
-    }
-    plain
-}
-
 /// The harness's own executable, even if its file has been replaced by another build.
 pub const THIS_PROGRAM: &str = ordeal_core::THIS_PROGRAM;
 
@@ -404,16 +345,5 @@ mod tests {
         std::fs::set_permissions(folder.path(), only_owner).unwrap();
         assert!(!may_enter(folder.path(), &nobody));
         assert!(may_enter(Path::new("/"), &nobody));
-    }
-
-    #[test]
-    fn only_mount_points_of_disks_are_returned() {
-        let mounts = b"22 1 0:20 / /proc rw,nosuid shared:5 - proc proc rw\n\
-            90 22 0:50 / /runs/a\\040b\\134/n1/data rw,nodev - fuse.ordeal ordeal rw,user_id=0\n\
-            91 22 0:51 / /runs/n2/data rw shared:1 master:2 - fuse.ordeal ordeal rw\n\
-            92 22 0:52 / /mnt/fuse.ordeal rw - fuse.other fuse.ordeal rw\n\
-            cut short\n";
-        let expected = [PathBuf::from("/runs/a b\\/n1/data"), PathBuf::from("/runs/n2/data")];
-        assert_eq!(disks(mounts), expected);
     }
 }

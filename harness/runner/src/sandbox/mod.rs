@@ -8,6 +8,7 @@
 //! harness.
 
 mod container;
+mod disks;
 mod enter;
 mod exec;
 mod init;

@@ -1,0 +1,85 @@
+//! The disks that a node sees.
+//!
+//! The node's mount namespace starts as a copy of the harness's, including all nodes' disks (file systems of type
+//! [`DISK_KIND`]). Each node keeps only its own: it must not see the others' data, and a copy would keep a disk alive
+//! after the harness unmounted it.
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+
+use nix::errno::Errno;
+use nix::mount::{MntFlags, umount2};
+use ordeal_core::{DISK_FILES, DISK_KIND};
+
+use super::SandboxError;
+
+/// Unmounts the disks of all other nodes, and returns the mount points of this node's. If this node has a disk that is
+/// not mounted, it must not start, because it would not find its data.
+pub(super) fn unmount_other_disks() -> Result<Vec<PathBuf>, SandboxError> {
+    let failed = |e: std::io::Error| {
+        SandboxError::new("list the node's mounts", e.raw_os_error().map_or(Errno::EIO, Errno::from_raw))
+    };
+    let home = std::env::current_dir().map_err(failed)?;
+    let mounts = std::fs::read("/proc/self/mountinfo").map_err(failed)?;
+    let (own, others): (Vec<PathBuf>, _) =
+        disks(&mounts).into_iter().partition(|point| point.starts_with(&home));
+    if own.is_empty() && DISK_FILES.iter().all(|files| home.join(files).is_dir()) {
+        return Err(SandboxError::new("find the node's disk, which is not mounted", Errno::ENODEV));
+    }
+    for point in others {
+        match umount2(&point, MntFlags::MNT_DETACH) {
+            // The harness may have unmounted it already.
+            Ok(()) | Err(Errno::EINVAL | Errno::ENOENT) => {}
+            Err(e) => return Err(SandboxError::new("unmount another node's disk", e)),
+        }
+    }
+    Ok(own)
+}
+
+/// The mount points of disks, parsed according to proc_pid_mountinfo(5): the fifth field is the mount point, and the
+/// type follows a single dash.
+fn disks(mounts: &[u8]) -> Vec<PathBuf> {
+    let point = |line: &[u8]| {
+        let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
+        let dash = fields.iter().position(|field| *field == b"-")?;
+        let is_disk = fields.get(dash + 1) == Some(&DISK_KIND.as_bytes());
+        if is_disk { Some(PathBuf::from(OsString::from_vec(unescape(fields.get(4)?)))) } else { None }
+    };
+    mounts.split(|byte| *byte == b'\n').filter_map(point).collect()
+}
+
+/// Decodes spaces and similar characters, which are written as a backslash and three octal digits.
+fn unescape(field: &[u8]) -> Vec<u8> {
+    let (mut plain, mut rest) = (Vec::new(), field);
+    while let [first, after @ ..] = rest {
+        let digits = after.get(..3).and_then(|digits| std::str::from_utf8(digits).ok());
+        match digits.and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
+            Some(byte) if *first == b'\\' => {
+                plain.push(byte);
+                rest = &after[3..];
+            }
+            _ => {
+                plain.push(*first);
+                rest = after;
+            }
+        }
+    }
+    plain
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_mount_points_of_disks_are_returned() {
+        let mounts = b"22 1 0:20 / /proc rw,nosuid shared:5 - proc proc rw\n\
+            90 22 0:50 / /runs/a\\040b\\134/n1/data rw,nodev - fuse.ordeal ordeal rw,user_id=0\n\
+            91 22 0:51 / /runs/n2/data rw shared:1 master:2 - fuse.ordeal ordeal rw\n\
+            92 22 0:52 / /mnt/fuse.ordeal rw - fuse.other fuse.ordeal rw\n\
+            cut short\n";
+        let expected = [PathBuf::from("/runs/a b\\/n1/data"), PathBuf::from("/runs/n2/data")];
+        assert_eq!(disks(mounts), expected);
+    }
+}
