@@ -13,6 +13,7 @@ use ordeal_formats::{Follower, Item};
 use ordeal_runner::{Checked, RunConfig};
 
 use crate::history::{HistoryJudged, Streamed};
+use crate::maelstrom::Messages;
 use crate::run::{RunCheckers, RunJudged, conclude, of_files, usual_limits};
 
 /// The pause at the end of the file.
@@ -69,7 +70,9 @@ fn follow(config: &RunConfig, is_complete: &AtomicBool, with_others: bool) -> Op
     let summary = ordeal_formats::follow(File::open(dir.history()).ok()?, &mut follower).ok()?;
     let file: HistoryJudged = follower.streamed.finish(summary);
     let is_whole = !file.findings.iter().any(|finding| finding.measurements.contains_key(FORGOTTEN));
-    (is_whole && !checkers.needs_end).then(|| conclude(dir, plan.clone(), &checkers, file))
+    // The files with the messages of Maelstrom's nodes did not exist when the checkers were chosen.
+    let is_whole = is_whole && Messages::of(dir, plan, &**workload).is_none();
+    is_whole.then(|| conclude(dir, plan.clone(), &checkers, file))
 }
 
 struct Run<'a> {

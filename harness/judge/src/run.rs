@@ -132,8 +132,6 @@ pub(crate) struct RunCheckers<'a> {
     of_operations: usize,
     /// Whether a general one may find a violation in the operations.
     pub(crate) judges_service: bool,
-    /// Whether one reads files that are only complete after the run: the messages of Maelstrom's nodes.
-    pub(crate) needs_end: bool,
 }
 
 impl<'a> RunCheckers<'a> {
@@ -147,9 +145,7 @@ impl<'a> RunCheckers<'a> {
         let mut checkers: Vec<Box<dyn Checker + 'a>> = workload.checkers(&topology.workload_plan(plan));
         let of_answers = checkers.len();
         checkers.extend(Availability::of(plan).map(|checker| Box::new(checker) as _));
-        let messages = Messages::of(dir, plan, workload);
-        let needs_end = messages.is_some();
-        checkers.extend(messages.map(|checker| Box::new(checker) as _));
+        checkers.extend(Messages::of(dir, plan, workload).map(|checker| Box::new(checker) as _));
         let judges_service = checkers.len() > of_answers || plan.max_outage_ms.is_some();
         let mut kinds = plan.all_fault_kinds();
         if kinds.is_empty() {
@@ -174,7 +170,7 @@ impl<'a> RunCheckers<'a> {
         if !functions.is_empty() {
             checkers.push(Box::new(UnknownOperations::new(functions)));
         }
-        RunCheckers { all: checkers, of_answers, of_operations, judges_service, needs_end }
+        RunCheckers { all: checkers, of_answers, of_operations, judges_service }
     }
 }
 
