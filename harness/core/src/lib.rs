@@ -23,6 +23,8 @@ mod generator;
 mod harness;
 mod history;
 mod injection;
+#[doc(hidden)]
+pub mod internal;
 mod lines;
 mod link;
 pub mod memory;
