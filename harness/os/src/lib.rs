@@ -3,3 +3,8 @@
 //! Only Ordeal's own crates use this one. It may change in any release.
 
 #![doc(hidden)]
+
+pub mod files;
+pub mod program;
+pub mod seccomp;
+pub mod tail;
