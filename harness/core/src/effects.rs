@@ -9,9 +9,10 @@ mod derive;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::{Event, FaultStep, HarnessEvent, fault_words, names, timeline};
+use crate::fault_words::{links, nodes};
+use crate::names;
 
 /// One thing that a fault does to a node or to a directed link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -74,44 +75,15 @@ impl Effects {
         let installed = names::named(installed);
         let places = |effect: Effect| match effect {
             Effect::LinkCut | Effect::LinkDegraded => {
-                let links = timeline::links(&installed["cut"]).chain(timeline::links(&installed["links"]));
+                let links = links(&installed["cut"]).chain(links(&installed["links"]));
                 links.map(|(from, to)| Place::Link(from.to_owned(), to.to_owned())).collect()
             }
-            _ => {
-                fault_words::nodes(&installed).into_iter().map(|node| Place::Node(node.to_owned())).collect()
-            }
+            _ => nodes(&installed).into_iter().map(|node| Place::Node(node.to_owned())).collect(),
         };
         Effects {
             places: effects.iter().map(|&effect| (effect, places(effect))).collect(),
             latency_us: installed[Self::LATENCY_US].as_u64(),
         }
-    }
-
-    /// The effects of the injection to which this event belongs; none for other events. They are derived if the history
-    /// does not record them.
-    pub fn of(event: &Event) -> Self {
-        let (fault, args, installed) = match HarnessEvent::of(event) {
-            Some(HarnessEvent::Inject { fault, args }) => (fault, args, Value::Null),
-            Some(HarnessEvent::Heal { fault }) => (fault, Value::Null, Value::Null),
-            Some(HarnessEvent::Injected(report) | HarnessEvent::Healed(report)) if !report.was_skipped() => {
-                // The result of an injection repeats the arguments that decide its effects.
-                (report.fault, report.installed.clone(), report.installed)
-            }
-            _ => return Effects::default(),
-        };
-        let Some(recorded) = event.value["effects"].as_object() else {
-            return Effects::new(&Effect::derive(&fault, &args), &installed);
-        };
-        // Effects that a later version has added are left out.
-        let known = recorded.iter().filter_map(|(effect, places)| {
-            Some((Effect::deserialize(json!(effect)).ok()?, BTreeSet::deserialize(places).ok()?))
-        });
-        Effects { places: known.collect(), latency_us: recorded.get("latency-us").and_then(Value::as_u64) }
-    }
-
-    /// The effects that a step of a plan will have, without their places.
-    pub fn of_step(step: &FaultStep) -> Self {
-        Effects::new(&Effect::derive(&step.fault, &step.args), &Value::Null)
     }
 
     /// How long a packet on an [`Effect::LinkDegraded`] link, or a step of an [`Effect::Slowed`] node, may be held up;
@@ -168,8 +140,10 @@ impl Effects {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
-    use crate::{FaultReport, InjectionId};
+    use crate::{FaultReport, HarnessEvent, InjectionId};
 
     fn injected(fault: &str, installed: Value) -> HarnessEvent {
         HarnessEvent::Injected(FaultReport { fault: fault.to_owned(), installed, ..FaultReport::default() })

@@ -5,57 +5,93 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use crate::names::named;
-use crate::timeline;
 
 /// More links than this are only counted.
 const LINKS_MAX: usize = 3;
 
+/// The nodes or links that an injection hit, by name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Hit {
+    /// These nodes; none if they are not known.
+    Nodes(Vec<String>),
+    /// Every link between these groups was cut.
+    Sides(Vec<Vec<String>>),
+    /// Exactly the links from all nodes of the first group to all of the second were cut.
+    OneWay(Vec<String>, Vec<String>),
+    /// These few links, as pairs of sender and receiver.
+    Links(Vec<(String, String)>),
+    /// This number of links, too many to list.
+    ManyLinks(usize),
+}
+
 /// Describes an injection of this fault, from the data that [`crate::Fault::inject`] returned.
 pub fn fault_in_words(fault: &str, installed: &Value) -> String {
-    let installed = named(installed);
-    let name = installed["action"].as_str().unwrap_or(fault);
-    let whom = match links(&installed["cut"]) {
-        Some(cut) => sides(&cut).or_else(|| one_way(&cut)).unwrap_or_else(|| in_words(&cut)),
-        None => match links(&installed["links"]) {
-            Some(links) => in_words(&links),
-            None => nodes(&installed).join(" "),
-        },
+    fault_in_words_with(fault, installed, &|nodes| nodes.join(" "))
+}
+
+/// The same, with another way to list a group of nodes.
+pub fn fault_in_words_with(fault: &str, installed: &Value, list: &dyn Fn(&[String]) -> String) -> String {
+    let (name, hit) = name_and_hit(fault, installed);
+    let whom = match hit {
+        Hit::Nodes(nodes) => list(&nodes),
+        Hit::Sides(sides) => Vec::from_iter(sides.iter().map(|side| list(side))).join(" | "),
+        Hit::OneWay(from, to) => format!("{} → {}", list(&from), list(&to)),
+        Hit::Links(links) => Vec::from_iter(links.iter().map(|(from, to)| format!("{from}→{to}"))).join(" "),
+        Hit::ManyLinks(count) => format!("on {count} links"),
     };
     format!("{name} {whom}").trim_end().to_owned()
 }
 
-type Links<'a> = BTreeSet<(&'a str, &'a str)>;
-
-fn links(value: &Value) -> Option<Links<'_>> {
-    let links: Links<'_> = timeline::links(value).collect();
-    (!links.is_empty()).then_some(links)
+/// The parts of [`fault_in_words`]: the name of the fault or of its operator action, and what it hit.
+pub fn name_and_hit(fault: &str, installed: &Value) -> (String, Hit) {
+    let installed = named(installed);
+    let cut: Links<'_> = links(&installed["cut"]).collect();
+    let disturbed: Links<'_> = links(&installed["links"]).collect();
+    let hit = if !cut.is_empty() {
+        sides(&cut).or_else(|| one_way(&cut)).unwrap_or_else(|| single_links(&cut))
+    } else if !disturbed.is_empty() {
+        single_links(&disturbed)
+    } else {
+        Hit::Nodes(owned(nodes(&installed)))
+    };
+    (installed["action"].as_str().unwrap_or(fault).to_owned(), hit)
 }
 
-/// The groups that are partitioned from one another, if the links cut every connection between them.
-fn sides(cut: &Links<'_>) -> Option<String> {
+type Links<'a> = BTreeSet<(&'a str, &'a str)>;
+
+/// Reads a fault's list of links: pairs of nodes, or of a node and `clients`.
+pub(crate) fn links(named: &Value) -> impl Iterator<Item = (&str, &str)> {
+    let pairs = named.as_array().into_iter().flatten();
+    pairs.filter_map(|link| Some((link[0].as_str()?, link[1].as_str()?)))
+}
+
+fn owned<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    names.into_iter().map(str::to_owned).collect()
+}
+
+fn sides(cut: &Links<'_>) -> Option<Hit> {
     let mut unreachable: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     cut.iter().for_each(|(from, to)| _ = unreachable.entry(from).or_default().insert(to));
     let all: BTreeSet<&str> = cut.iter().flat_map(|(from, to)| [*from, *to]).collect();
     let mut sides: BTreeMap<&BTreeSet<&str>, BTreeSet<&str>> = BTreeMap::new();
     unreachable.iter().for_each(|(node, others)| _ = sides.entry(others).or_default().insert(node));
     let whole = sides.iter().all(|(others, side)| others.iter().eq(all.difference(side)));
-    let mut sides: Vec<String> = sides.into_values().map(|side| Vec::from_iter(side).join(" ")).collect();
+    let mut sides: Vec<Vec<String>> = sides.into_values().map(owned).collect();
     sides.sort();
-    (whole && sides.len() > 1).then(|| sides.join(" | "))
+    (whole && sides.len() > 1).then_some(Hit::Sides(sides))
 }
 
-/// `n1 n2 → n3 n5`, if exactly the links from all nodes of one side to all of another are cut.
-fn one_way(cut: &Links<'_>) -> Option<String> {
+fn one_way(cut: &Links<'_>) -> Option<Hit> {
     let (from, to): (BTreeSet<&str>, BTreeSet<&str>) = cut.iter().copied().unzip();
     let whole = cut.len() > 1 && cut.len() == from.len() * to.len() && from.is_disjoint(&to);
-    whole.then(|| [from, to].map(|side| Vec::from_iter(side).join(" ")).join(" → "))
+    whole.then(|| Hit::OneWay(owned(from), owned(to)))
 }
 
-fn in_words(links: &Links<'_>) -> String {
-    if links.len() > LINKS_MAX {
-        return format!("on {} links", links.len());
+fn single_links(links: &Links<'_>) -> Hit {
+    match links.len() {
+        count if count > LINKS_MAX => Hit::ManyLinks(count),
+        _ => Hit::Links(links.iter().map(|&(from, to)| (from.to_owned(), to.to_owned())).collect()),
     }
-    links.iter().map(|(from, to)| format!("{from}→{to}")).collect::<Vec<_>>().join(" ")
 }
 
 /// The nodes in the field `node`, `nodes` or `killed`, or else in the lists of all other fields; each once.

@@ -1,12 +1,11 @@
-//! One injection of a fault: its id, what it locks while it is active, and its record in a timeline.
+//! One injection of a fault: its id, its target, and what it locks while it is active.
 
 use std::fmt;
-use std::ops::Deref;
 
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::{Effects, Event, FaultWindow};
+use crate::Event;
 
 /// The number of an injection within its run: the field `id` of its events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -33,26 +32,6 @@ impl InjectionId {
     /// injection of a kind is active at a time.
     pub fn of(event: &Event) -> Option<Self> {
         event.value["id"].as_u64().map(InjectionId)
-    }
-}
-
-/// An injection in a history: its window, to which it dereferences, with its id and effects.
-#[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
-pub struct Injection {
-    /// Its id. Injections without one are numbered from 1 in the order of their start.
-    pub id: InjectionId,
-    /// Its times, and whether it was proved.
-    pub window: FaultWindow,
-    /// What it did or, unless it was proved, may have done.
-    pub effects: Effects,
-}
-
-impl Deref for Injection {
-    type Target = FaultWindow;
-
-    fn deref(&self) -> &FaultWindow {
-        &self.window
     }
 }
 

@@ -4,16 +4,8 @@ mod paced;
 
 use std::collections::VecDeque;
 
-pub use self::paced::PacedPlan;
-use crate::{Condition, Event, FaultStep, Plan};
-
-/// The scheduler that follows this plan.
-pub fn scheduler_for(plan: &Plan) -> Box<dyn Scheduler> {
-    match plan.is_paced() {
-        true => Box::new(PacedPlan::new(plan)),
-        false => Box::new(FixedPlan::new(&plan.faults)),
-    }
-}
+pub use self::paced::{PacedPlan, StepFacts, scheduler_for, scheduler_with};
+use crate::{Condition, Event, FaultStep};
 
 /// Decides on the faults of a load. Times are in milliseconds after its start.
 pub trait Scheduler: Send {

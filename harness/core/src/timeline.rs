@@ -2,10 +2,12 @@
 //! and outages of single nodes.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 
 use serde_json::Value;
 
-use crate::{Effects, Event, HarnessEvent, Injection, InjectionId, Phase, Process};
+use crate::fault_words::links;
+use crate::{Effects, Event, HarnessEvent, InjectionId, Phase, Process};
 
 /// When each phase began. An operation belongs to the phase in which it was invoked.
 #[derive(Clone, Debug, Default)]
@@ -34,6 +36,26 @@ pub struct FaultWindow {
     pub healing_ns: u64,
     /// When the healing was complete.
     pub to_ns: u64,
+}
+
+/// An injection in a history: its window, to which it dereferences, with its id and effects.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Injection {
+    /// Its id. Injections without one are numbered from 1 in the order of their start.
+    pub id: InjectionId,
+    /// Its times, and whether it was proved.
+    pub window: FaultWindow,
+    /// What it did or, unless it was proved, may have done.
+    pub effects: Effects,
+}
+
+impl Deref for Injection {
+    type Target = FaultWindow;
+
+    fn deref(&self) -> &FaultWindow {
+        &self.window
+    }
 }
 
 /// A period in which clients could not reach a node.
@@ -165,12 +187,6 @@ impl FaultWindow {
         let to = links.iter().filter(|(from, _)| *from == "clients").map(|(_, to)| *to);
         to.filter(|node| links.contains(&(node, "clients"))).collect()
     }
-}
-
-/// Reads a fault's list of links: pairs of nodes, or of a node and `clients`.
-pub(crate) fn links(named: &Value) -> impl Iterator<Item = (&str, &str)> {
-    let pairs = named.as_array().into_iter().flatten();
-    pairs.filter_map(|link| Some((link[0].as_str()?, link[1].as_str()?)))
 }
 
 impl Timeline {
@@ -318,7 +334,7 @@ mod tests {
             (6, HarnessEvent::NodeStopped { node: node(), status: None }),
         ]);
         let outages = Timeline::of(&events).outages();
-        let told: Vec<_> = outages.iter().map(|o| (&*o.node, o.down, o.from_ns, o.to_ns)).collect();
-        assert_eq!(told, [("n1", true, 2, 3), ("n1", true, 6, u64::MAX), ("n2", false, 5, u64::MAX)]);
+        let periods: Vec<_> = outages.iter().map(|o| (&*o.node, o.down, o.from_ns, o.to_ns)).collect();
+        assert_eq!(periods, [("n1", true, 2, 3), ("n1", true, 6, u64::MAX), ("n2", false, 5, u64::MAX)]);
     }
 }

@@ -1,9 +1,42 @@
-//! The effects of faults in files that do not record them: plans, and histories of earlier versions. This is the only
-//! place outside the nemesis that knows faults by name.
+//! Reads effects from histories. Those of earlier versions do not record them, so a table has them by the name of the
+//! fault. It is frozen: Ordeal itself asks the registry of the nemesis about the steps of a plan.
 
-use serde_json::Value;
+use std::collections::BTreeSet;
 
-use super::Effect;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{Effect, Effects};
+use crate::{Event, FaultStep, HarnessEvent};
+
+impl Effects {
+    /// The effects of the injection to which this event belongs; none for other events. They are derived if the history
+    /// does not record them.
+    pub fn of(event: &Event) -> Self {
+        let (fault, args, installed) = match HarnessEvent::of(event) {
+            Some(HarnessEvent::Inject { fault, args }) => (fault, args, Value::Null),
+            Some(HarnessEvent::Heal { fault }) => (fault, Value::Null, Value::Null),
+            Some(HarnessEvent::Injected(report) | HarnessEvent::Healed(report)) if !report.was_skipped() => {
+                // The result of an injection repeats the arguments that decide its effects.
+                (report.fault, report.installed.clone(), report.installed)
+            }
+            _ => return Effects::default(),
+        };
+        let Some(recorded) = event.value["effects"].as_object() else {
+            return Effects::new(&Effect::derive(&fault, &args), &installed);
+        };
+        // Effects that a later version has added are left out.
+        let known = recorded.iter().filter_map(|(effect, places)| {
+            Some((Effect::deserialize(json!(effect)).ok()?, BTreeSet::deserialize(places).ok()?))
+        });
+        Effects { places: known.collect(), latency_us: recorded.get("latency-us").and_then(Value::as_u64) }
+    }
+
+    /// The effects that a step of a plan will have, without their places.
+    pub fn of_step(step: &FaultStep) -> Self {
+        Effects::new(&Effect::derive(&step.fault, &step.args), &Value::Null)
+    }
+}
 
 impl Effect {
     /// The effects of a built-in fault with these arguments.

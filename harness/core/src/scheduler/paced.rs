@@ -12,6 +12,8 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use serde_json::json;
+
 use super::{Decision, FixedPlan, Observation, Order, Scheduler, Wait};
 use crate::{Condition, Effects, FaultStep, Plan};
 
@@ -30,10 +32,39 @@ const RETRY_MS: u64 = 2_000;
 /// The tag of a retry, which no order of a [`FixedPlan`] has.
 const RETRY: usize = usize::MAX;
 
+/// What pacing must know about the fault of a step.
+#[derive(Debug)]
+pub struct StepFacts {
+    /// See [`Effects::is_lasting`].
+    pub is_lasting: bool,
+    /// The operator action that it runs.
+    pub action: Option<String>,
+}
+
+/// The facts for callers without a registry of faults.
+fn by_name(step: &FaultStep) -> StepFacts {
+    let action = step.args["action"].as_str().map(str::to_owned);
+    StepFacts { is_lasting: Effects::of_step(step).is_lasting(), action }
+}
+
+/// The scheduler that follows this plan.
+pub fn scheduler_for(plan: &Plan) -> Box<dyn Scheduler> {
+    scheduler_with(plan, by_name)
+}
+
+/// The same, with another source of facts about faults.
+pub fn scheduler_with(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Box<dyn Scheduler> {
+    match plan.is_paced() {
+        true => Box::new(PacedPlan::with(plan, facts)),
+        false => Box::new(FixedPlan::new(&plan.faults)),
+    }
+}
+
 /// Follows a plan with conditions, and injects kinds of fault again that did not take effect.
 #[derive(Debug)]
 pub struct PacedPlan {
     steps: FixedPlan,
+    facts: fn(&FaultStep) -> StepFacts,
     /// The times at which the clock waits for the faults before them and a condition. The last is the end of the load.
     gates: VecDeque<(u64, Option<Condition>)>,
     state: Gate,
@@ -78,25 +109,30 @@ impl Unproved {
 }
 
 /// Each action of an operator counts as a kind of its own, and so does a failover.
-fn kind(step: &FaultStep) -> String {
+fn kind(step: &FaultStep, facts: fn(&FaultStep) -> StepFacts) -> String {
     match step.until() {
         Some(reaction) => reaction.to_string(),
-        None => format!("{} {}", step.fault, step.args["action"]),
+        None => format!("{} {}", step.fault, json!(facts(step).action)),
     }
 }
 
 impl PacedPlan {
     /// Follows the faults of this plan, which are sorted by time.
     pub fn new(plan: &Plan) -> Self {
+        PacedPlan::with(plan, by_name)
+    }
+
+    fn with(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Self {
+        let (lasting, repeatable): (Vec<_>, Vec<_>) =
+            plan.faults.iter().partition(|step| facts(step).is_lasting);
         let gates = plan.faults.iter().filter_map(|step| Some((step.at_ms, Some(step.after()?))));
         let mut unproved = BTreeMap::<String, Unproved>::new();
-        for step in
-            plan.faults.iter().filter(|step| step.trigger.is_none() && !Effects::of_step(step).is_lasting())
-        {
-            unproved.entry(kind(step)).or_default().steps.push(step.clone());
+        for step in repeatable.into_iter().filter(|step| step.trigger.is_none()) {
+            unproved.entry(kind(step, facts)).or_default().steps.push(step.clone());
         }
         PacedPlan {
             steps: FixedPlan::new(&plan.faults),
+            facts,
             gates: gates.chain([(plan.duration_ms, None)]).collect(),
             state: Gate::Closed,
             active: BTreeMap::new(),
@@ -105,13 +141,7 @@ impl PacedPlan {
             delay_ms: 0,
             duration_ms: plan.duration_ms,
             limit_ms: plan.load_limit_ms(),
-            lasting_ms: plan
-                .faults
-                .iter()
-                .filter(|step| Effects::of_step(step).is_lasting())
-                .map(FaultStep::end_ms)
-                .max()
-                .unwrap_or(0),
+            lasting_ms: lasting.into_iter().map(FaultStep::end_ms).max().unwrap_or(0),
             has_ended: false,
         }
     }
@@ -142,7 +172,8 @@ impl PacedPlan {
     /// Takes a step of a kind that has had all its turns without effect, if there is time for it at this gate.
     fn retry(&mut self, at_ms: u64, now_ms: u64) -> Option<FaultStep> {
         let room_ms = self.latest_ms(at_ms).saturating_sub(now_ms);
-        let pending: BTreeSet<String> = self.steps.upcoming().chain(self.active.values()).map(kind).collect();
+        let pending: BTreeSet<String> =
+            self.steps.upcoming().chain(self.active.values()).map(|step| kind(step, self.facts)).collect();
         let unproved = self.unproved.iter_mut();
         let mut due =
             unproved.filter(|(name, kind)| !pending.contains(*name) && kind.next_turn(at_ms).is_none());
@@ -254,7 +285,7 @@ impl Scheduler for PacedPlan {
                 }
                 let Some(step) = self.active.remove(&tag) else { return };
                 if proved {
-                    self.unproved.remove(&kind(&step));
+                    self.unproved.remove(&kind(&step, self.facts));
                 }
                 if tag == RETRY || step.trigger.is_none() && step.until().is_some() {
                     self.resume(step.end_ms(), now_ms, 0);
