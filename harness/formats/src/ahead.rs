@@ -12,7 +12,7 @@ use crate::conventions::Conventions;
 use crate::json::Why;
 use crate::lines::{Lines, excerpt};
 use crate::names::Names;
-use crate::pairs::{Pairs, nothing};
+use crate::pairs::{Pairs, empty_event};
 use crate::quick::{Packed, Unpacked};
 use crate::sink::Sink;
 use crate::source::{Block, Source, unreadable};
@@ -60,7 +60,7 @@ impl Events {
     fn take(&mut self, parsed: &mut Parsed, pairs: &mut Pairs<'_, '_>) -> Result<(), ReadError> {
         let Events { lines, conventions, .. } = self;
         let (mut unpacked, mut others, event) =
-            (parsed.unpacked.iter_mut(), parsed.others.drain(..), &mut nothing());
+            (parsed.unpacked.iter_mut(), parsed.others.drain(..), &mut empty_event());
         for packed in &parsed.packed {
             lines.count += 1;
             let (line, mut is_final) = (lines.count, false);

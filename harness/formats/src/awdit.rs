@@ -26,7 +26,7 @@ enum Row {
 
 /// The reader's position.
 #[derive(Default)]
-struct At {
+struct Position {
     session: u64,
     /// The number of its transactions so far.
     in_session: u64,
@@ -37,7 +37,7 @@ struct At {
 
 /// Reads a file.
 pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, ReadError> {
-    let mut at = At::default();
+    let mut at = Position::default();
     let lines = read_lines(
         source,
         &mut at,
@@ -88,13 +88,15 @@ pub(crate) fn read_plume(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lin
     )?
     .whole()?;
     // Aborted operations get a session of their own.
-    let nobody = txns.iter().map(|(session, _)| session.saturating_add(1)).max().unwrap_or(0);
+    let aborted_session = txns.iter().map(|(session, _)| session.saturating_add(1)).max().unwrap_or(0);
     let mut in_session: HashMap<u64, u64> = HashMap::new();
     let mut number = 0;
     let all = txns.into_iter().map(|(session, txn)| (session, txn, EventKind::Ok));
-    for (session, txn, kind) in all.chain(aborted.into_iter().map(|op| (nobody, vec![op], EventKind::Fail))) {
+    for (session, txn, kind) in
+        all.chain(aborted.into_iter().map(|op| (aborted_session, vec![op], EventKind::Fail)))
+    {
         let before = in_session.entry(session).or_default();
-        let mut at = At { session, in_session: *before, number, txn };
+        let mut at = Position { session, in_session: *before, number, txn };
         at.pass_on(sink, kind);
         (*before, number) = (at.in_session, at.number);
     }
@@ -113,7 +115,7 @@ fn parse_plume(line: &str) -> Result<(Value, u64, Option<u64>), String> {
     Ok((Value::Array(vec![f.into(), number(key)?.into(), number(value)?.into()]), number(session)?, txn))
 }
 
-impl At {
+impl Position {
     fn pass_on(&mut self, sink: &mut Sink<'_>, kind: EventKind) {
         if self.txn.is_empty() {
             return;

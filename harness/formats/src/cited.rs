@@ -8,7 +8,7 @@ use ordeal_core::Event;
 use crate::ours;
 
 /// Lines are read in chunks of this size. Most hold several lines.
-const PIECE: usize = 1024;
+const PIECE_BYTES: usize = 1024;
 
 /// The event with this index in an uncompressed file of Ordeal's own format. `None` if it is not found, the file has
 /// another format, or its indices do not ascend.
@@ -19,7 +19,7 @@ pub fn event_at(file: &File, index: u64) -> Option<Event> {
 /// The existing events with indices from `first` to `last`; `None` if the file does not meet the conditions of
 /// [`event_at`].
 pub fn events_between(file: &File, first: u64, last: u64) -> Option<Vec<Event>> {
-    let mut lines = BufReader::with_capacity(PIECE, file);
+    let mut lines = BufReader::with_capacity(PIECE_BYTES, file);
     // The first wanted line begins between `low` and `high`.
     let (mut low, mut high) = (0, file.metadata().ok()?.len());
     while low < high {

@@ -6,7 +6,8 @@ use flate2::bufread::GzDecoder;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
-use crate::source::CHUNK;
+/// How much is read at a time, in bytes.
+pub(crate) const CHUNK_BYTES: usize = 256 * 1024;
 
 /// The bytes of a file, decompressed if its first ones are those of gzip or Zstandard.
 ///
@@ -17,7 +18,7 @@ pub fn decompressed(mut inner: Box<dyn Read>) -> io::Result<Box<dyn Read>> {
     (&mut inner).take(4).read_to_end(&mut magic)?;
     let gzip = magic.starts_with(&[0x1f, 0x8b]);
     let zstd = matches!(magic[..], [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18]);
-    let whole = io::BufReader::with_capacity(CHUNK, io::Cursor::new(magic).chain(inner));
+    let whole = io::BufReader::with_capacity(CHUNK_BYTES, io::Cursor::new(magic).chain(inner));
     Ok(if gzip {
         Box::new(Members { decoder: Some(GzDecoder::new(whole)) })
     } else if zstd {

@@ -1,78 +1,93 @@
-//! Detects the format of a file from its first bytes.
+//! The formats, and how they are detected from the first bytes of a file.
 
 use serde_json::Value;
 
 use crate::json::{Json, unsigned};
-use crate::source::Source;
-use crate::{Format, ReadError, fastlin, interval, jepsen_text};
+use crate::source::{EXAMINED_BYTES, Source};
+use crate::{ReadError, fastlin, interval, jepsen_text};
 
-/// How much of a file is examined, in bytes.
-pub(crate) const EXAMINED_BYTES: usize = 64 * 1024;
 /// How many lines of JSON are examined.
 const EXAMINED_LINES: usize = 50;
 
-/// A format, with the model if the beginning of the file determines it.
+/// The formats of histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Format {
+    /// Ordeal's own JSON lines: one event per line, with index and time.
     Ordeal,
+    /// Jepsen's EDN: one map per line, or one list of maps.
     JepsenEdn,
+    /// The same as JSON, as elle-cli reads it: one object per line, or one array.
     JepsenJson,
+    /// Jepsen's `history.txt`: process, type, function and value of one event per line.
     JepsenText,
+    /// Porcupine's logs of a key-value store: EDN with `:get`, `:put`, `:append`.
     PorcupineKv,
+    /// The logs of Jepsen's first etcd test, which Porcupine also checks.
     EtcdLog,
-    Fastlin(Option<&'static str>),
+    /// fastlin's logs: a header such as `# queue`, then `method value start end`.
+    Fastlin,
+    /// AWDIT's human-readable format: `w key value` and `r key value`, in transactions and sessions.
     Awdit,
+    /// The format of Plume and PolySI, and AWDIT's usual one: `w(key,value,session,transaction)`.
     Plume,
-    Intervals(Option<&'static str>),
+    /// One JSON object per operation, with the positions of its call and its return.
+    Intervals,
 }
 
-impl Kind {
-    pub(crate) fn format(self) -> Format {
+impl Format {
+    /// All formats.
+    pub const ALL: &[Format] = &[
+        Format::Ordeal,
+        Format::JepsenEdn,
+        Format::JepsenJson,
+        Format::JepsenText,
+        Format::PorcupineKv,
+        Format::EtcdLog,
+        Format::Fastlin,
+        Format::Awdit,
+        Format::Plume,
+        Format::Intervals,
+    ];
+
+    /// Its name on the command line.
+    pub fn name(self) -> &'static str {
         match self {
-            Kind::Ordeal => Format::Ordeal,
-            Kind::JepsenEdn => Format::JepsenEdn,
-            Kind::JepsenJson => Format::JepsenJson,
-            Kind::JepsenText => Format::JepsenText,
-            Kind::PorcupineKv => Format::PorcupineKv,
-            Kind::EtcdLog => Format::EtcdLog,
-            Kind::Fastlin(_) => Format::Fastlin,
-            Kind::Awdit => Format::Awdit,
-            Kind::Plume => Format::Plume,
-            Kind::Intervals(_) => Format::Intervals,
+            Format::Ordeal => "ordeal",
+            Format::JepsenEdn => "jepsen-edn",
+            Format::JepsenJson => "jepsen-json",
+            Format::JepsenText => "jepsen-txt",
+            Format::PorcupineKv => "porcupine-kv",
+            Format::EtcdLog => "etcd-log",
+            Format::Fastlin => "fastlin",
+            Format::Awdit => "awdit",
+            Format::Plume => "plume",
+            Format::Intervals => "intervals",
         }
     }
 
-    /// The model, if the format or the first lines determine it.
-    pub(crate) fn model(self) -> Option<&'static str> {
-        match self {
-            Kind::PorcupineKv => Some("kv"),
-            Kind::EtcdLog => Some("register"),
-            Kind::Fastlin(model) | Kind::Intervals(model) => model,
-            _ => None,
-        }
+    /// The format with this name.
+    pub fn named(name: &str) -> Option<Format> {
+        Format::ALL.iter().copied().find(|format| format.name() == name)
     }
 }
 
-/// The kind of a file. Consumes nothing.
-pub(crate) fn kind(source: &mut Source, format: Option<Format>) -> Result<Kind, ReadError> {
+/// The format of a file, unless it is given, and its model, if the format or the first lines determine that. Consumes
+/// nothing.
+pub(crate) fn format_and_model(
+    source: &mut Source,
+    given: Option<Format>,
+) -> Result<(Format, Option<&'static str>), ReadError> {
     let bytes = source.look(EXAMINED_BYTES)?;
     let text = String::from_utf8_lossy(&bytes[..bytes.len().min(EXAMINED_BYTES)]);
-    let format = match format {
-        Some(format) => format,
-        None => guess(&text)?,
+    let format = given.map_or_else(|| guess(&text), Ok)?;
+    let model = match format {
+        Format::PorcupineKv => Some("kv"),
+        Format::EtcdLog => Some("register"),
+        Format::Fastlin => text.lines().next().and_then(fastlin::model),
+        Format::Intervals => interval::model(&text),
+        _ => None,
     };
-    Ok(match format {
-        Format::Ordeal => Kind::Ordeal,
-        Format::JepsenEdn => Kind::JepsenEdn,
-        Format::JepsenJson => Kind::JepsenJson,
-        Format::JepsenText => Kind::JepsenText,
-        Format::PorcupineKv => Kind::PorcupineKv,
-        Format::EtcdLog => Kind::EtcdLog,
-        Format::Fastlin => Kind::Fastlin(text.lines().next().and_then(fastlin::model)),
-        Format::Awdit => Kind::Awdit,
-        Format::Plume => Kind::Plume,
-        Format::Intervals => Kind::Intervals(interval::model(&text)),
-    })
+    Ok((format, model))
 }
 
 /// Whether the history is of a run, in whatever syntax: it begins with the phase `start`. Consumes nothing.

@@ -10,8 +10,9 @@ mod text;
 
 use serde_json::{Map, Value};
 
-use crate::source::{LONGEST, Source};
-use crate::{MAX_DEPTH, ReadError};
+use crate::ReadError;
+use crate::json::MAX_DEPTH;
+use crate::source::{LINE_BYTES_MAX, Source};
 
 /// A reader of forms.
 pub(crate) struct Edn {
@@ -123,7 +124,7 @@ impl Edn {
 
     #[inline]
     fn push(&mut self, byte: u8) -> Read<()> {
-        if self.token.len() >= LONGEST {
+        if self.token.len() >= LINE_BYTES_MAX {
             return self.wrong("longer than 1 GiB");
         }
         self.token.push(byte);
@@ -183,7 +184,7 @@ impl Edn {
             let length =
                 unread.iter().position(|&byte| ENDS_TOKEN[usize::from(byte)]).unwrap_or(unread.len());
             let more = length == unread.len() && length > 0;
-            if self.token.len() + length > LONGEST {
+            if self.token.len() + length > LINE_BYTES_MAX {
                 return self.wrong("longer than 1 GiB");
             }
             self.token.extend_from_slice(&unread[..length]);

@@ -23,13 +23,13 @@ struct Function {
     name: &'static str,
     /// The model that it belongs to, if there is only one.
     model: Option<&'static str>,
-    takes: Takes,
-    gives: Gives,
+    takes: ArgumentKind,
+    gives: ResultKind,
 }
 
 /// The field with the argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Takes {
+enum ArgumentKind {
     Nothing,
     A,
     Both,
@@ -40,7 +40,7 @@ enum Takes {
 
 /// The field with the result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Gives {
+enum ResultKind {
     Nothing,
     Out,
     /// `out`, where zero means none.
@@ -57,35 +57,35 @@ const fn function(
     short: &'static str,
     name: &'static str,
     model: Option<&'static str>,
-    takes: Takes,
-    gives: Gives,
+    takes: ArgumentKind,
+    gives: ResultKind,
 ) -> Function {
     Function { short, name, model, takes, gives }
 }
 
 const FUNCTIONS: &[Function] = &[
-    function("r", "read", Some("register"), Takes::Nothing, Gives::Out),
-    function("w", "write", Some("register"), Takes::A, Gives::Nothing),
-    function("cas", "cas", Some("register"), Takes::Both, Gives::Nothing),
-    function("enq", "enqueue", Some("queue"), Takes::A, Gives::Nothing),
-    function("deq", "dequeue", Some("queue"), Takes::Nothing, Gives::OutOrEmpty),
-    function("push", "push", Some("stack"), Takes::A, Gives::Nothing),
-    function("pop", "pop", Some("stack"), Takes::Nothing, Gives::OutOrEmpty),
-    function("insert", "insert", Some("priority-queue"), Takes::A, Gives::Nothing),
-    function("poll", "poll", Some("priority-queue"), Takes::Nothing, Gives::OutOrEmpty),
-    function("peek", "peek", Some("priority-queue"), Takes::Nothing, Gives::OutOrEmpty),
-    function("add", "add", Some("grow-set"), Takes::A, Gives::Nothing),
-    function("rs", "read", Some("grow-set"), Takes::Nothing, Gives::List),
-    function("sadd", "add", Some("set"), Takes::A, Gives::Bool),
-    function("srem", "remove", Some("set"), Takes::A, Gives::Bool),
-    function("shas", "contains", Some("set"), Takes::A, Gives::Bool),
-    function("inc", "add", Some("counter"), Takes::A, Gives::Nothing),
-    function("rc", "read", Some("counter"), Takes::Nothing, Gives::Out),
-    function("append", "append", Some("list"), Takes::A, Gives::Nothing),
-    function("rl", "read", Some("list"), Takes::Nothing, Gives::List),
-    function("acq", "acquire", None, Takes::Nothing, Gives::Token),
-    function("rel", "release", None, Takes::Token, Gives::Nothing),
-    function("txn", "txn", None, Takes::Txn, Gives::Txn),
+    function("r", "read", Some("register"), ArgumentKind::Nothing, ResultKind::Out),
+    function("w", "write", Some("register"), ArgumentKind::A, ResultKind::Nothing),
+    function("cas", "cas", Some("register"), ArgumentKind::Both, ResultKind::Nothing),
+    function("enq", "enqueue", Some("queue"), ArgumentKind::A, ResultKind::Nothing),
+    function("deq", "dequeue", Some("queue"), ArgumentKind::Nothing, ResultKind::OutOrEmpty),
+    function("push", "push", Some("stack"), ArgumentKind::A, ResultKind::Nothing),
+    function("pop", "pop", Some("stack"), ArgumentKind::Nothing, ResultKind::OutOrEmpty),
+    function("insert", "insert", Some("priority-queue"), ArgumentKind::A, ResultKind::Nothing),
+    function("poll", "poll", Some("priority-queue"), ArgumentKind::Nothing, ResultKind::OutOrEmpty),
+    function("peek", "peek", Some("priority-queue"), ArgumentKind::Nothing, ResultKind::OutOrEmpty),
+    function("add", "add", Some("grow-set"), ArgumentKind::A, ResultKind::Nothing),
+    function("rs", "read", Some("grow-set"), ArgumentKind::Nothing, ResultKind::List),
+    function("sadd", "add", Some("set"), ArgumentKind::A, ResultKind::Bool),
+    function("srem", "remove", Some("set"), ArgumentKind::A, ResultKind::Bool),
+    function("shas", "contains", Some("set"), ArgumentKind::A, ResultKind::Bool),
+    function("inc", "add", Some("counter"), ArgumentKind::A, ResultKind::Nothing),
+    function("rc", "read", Some("counter"), ArgumentKind::Nothing, ResultKind::Out),
+    function("append", "append", Some("list"), ArgumentKind::A, ResultKind::Nothing),
+    function("rl", "read", Some("list"), ArgumentKind::Nothing, ResultKind::List),
+    function("acq", "acquire", None, ArgumentKind::Nothing, ResultKind::Token),
+    function("rel", "release", None, ArgumentKind::Token, ResultKind::Nothing),
+    function("txn", "txn", None, ArgumentKind::Txn, ResultKind::Txn),
 ];
 
 fn named(short: &str) -> Result<&'static Function, Why> {
@@ -205,18 +205,18 @@ impl Row {
 
     fn argument(&mut self) -> Result<Value, Why> {
         let missing = |name: &str| format!("expected a field `{name}`, which every `{}` has", self.f.short);
-        if matches!(self.f.takes, Takes::A | Takes::Both) && self.a.is_null() {
+        if matches!(self.f.takes, ArgumentKind::A | ArgumentKind::Both) && self.a.is_null() {
             return Err(missing("a"));
         }
-        if self.f.takes == Takes::Both && self.b.is_null() {
+        if self.f.takes == ArgumentKind::Both && self.b.is_null() {
             return Err(missing("b"));
         }
         Ok(match self.f.takes {
-            Takes::Nothing => Value::Null,
-            Takes::A => self.a.take(),
-            Takes::Token => nothing_if(self.a.take(), 0),
-            Takes::Both => Value::Array(vec![self.a.take(), self.b.take()]),
-            Takes::Txn => {
+            ArgumentKind::Nothing => Value::Null,
+            ArgumentKind::A => self.a.take(),
+            ArgumentKind::Token => nothing_if(self.a.take(), 0),
+            ArgumentKind::Both => Value::Array(vec![self.a.take(), self.b.take()]),
+            ArgumentKind::Txn => {
                 let txn = self.txn.as_mut().filter(|txn| txn.is_array());
                 let txn = txn.ok_or("expected a field `txn` with an array")?;
                 txn::normalise(txn, EventKind::Ok);
@@ -229,11 +229,11 @@ impl Row {
         let missing =
             |name: &str| format!("expected a field `{name}`, which a successful `{}` has", self.f.short);
         Ok(match self.f.gives {
-            Gives::Nothing => Value::Null,
-            Gives::Out => self.out.take().ok_or_else(|| missing("out"))?,
-            Gives::OutOrEmpty => nothing_if(self.out.take().ok_or_else(|| missing("out"))?, 0),
-            Gives::Token => self.out.take().unwrap_or(Value::Null),
-            Gives::Bool => match self.out.take() {
+            ResultKind::Nothing => Value::Null,
+            ResultKind::Out => self.out.take().ok_or_else(|| missing("out"))?,
+            ResultKind::OutOrEmpty => nothing_if(self.out.take().ok_or_else(|| missing("out"))?, 0),
+            ResultKind::Token => self.out.take().unwrap_or(Value::Null),
+            ResultKind::Bool => match self.out.take() {
                 None | Some(Value::Null) => Value::Null,
                 Some(Value::Bool(flag)) => Value::Bool(flag),
                 Some(flag) => match flag.as_i64() {
@@ -241,8 +241,8 @@ impl Row {
                     _ => return Err(format!("expected an `out` of 0 or 1, not {flag}")),
                 },
             },
-            Gives::List => self.list.take().ok_or_else(|| missing("l"))?,
-            Gives::Txn => self.txn.take().unwrap_or(Value::Null),
+            ResultKind::List => self.list.take().ok_or_else(|| missing("l"))?,
+            ResultKind::Txn => self.txn.take().unwrap_or(Value::Null),
         })
     }
 
@@ -261,7 +261,7 @@ impl Row {
             error: None,
         };
         // Transactions name their own objects.
-        let key = if self.f.takes == Takes::Txn { None } else { self.key.take() };
+        let key = if self.f.takes == ArgumentKind::Txn { None } else { self.key.take() };
         let invoke = event(EventKind::Invoke, self.call, index, value, key.clone());
         let (stamp, ret) = match self.kind {
             EventKind::Info => (self.call, Operation::OPEN),

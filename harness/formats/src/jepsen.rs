@@ -13,87 +13,16 @@ use serde_json::Value;
 use crate::ReadError;
 use crate::conventions::Conventions;
 use crate::edn::{Edn, Name};
-use crate::fields::{as_text, function, read_key, read_kind};
+use crate::fields::{as_text, read_key};
 use crate::json::{Json, unsigned};
 use crate::lines::{Lines, excerpt};
 use crate::number::whole_numbers;
 use crate::pairs::Pairs;
+use crate::raw::{Raw, plain};
 use crate::sequence::Sequence;
 use crate::sink::Sink;
-use crate::source::{LONGEST, Source};
-use crate::stamp::{Stamp, stamp};
-
-/// A map as it is in the file.
-#[derive(Debug, Default)]
-pub(crate) struct Raw {
-    pub(crate) process: Value,
-    kind: Option<EventKind>,
-    f: Option<Cow<'static, str>>,
-    value: Value,
-    index: Option<u64>,
-    time: Option<u64>,
-    stamp: Option<Stamp>,
-    key: Value,
-    node: Value,
-    error: Value,
-    /// Marked as a final read.
-    last: bool,
-}
-
-/// A name as text, without the colon of an EDN keyword.
-fn plain(value: Value) -> Value {
-    match value {
-        Value::String(text) => Value::String(text.strip_prefix(':').map(str::to_owned).unwrap_or(text)),
-        other => other,
-    }
-}
-
-/// The number of values within a value.
-fn nested_values(value: &Value) -> usize {
-    match value {
-        Value::Array(items) => items.len() + items.iter().map(nested_values).sum::<usize>(),
-        Value::Object(fields) => 2 * fields.len() + fields.values().map(nested_values).sum::<usize>(),
-        _ => 0,
-    }
-}
-
-impl Raw {
-    /// The stamp, if it determines the event's place.
-    pub(crate) fn order_stamp(&self) -> Option<Stamp> {
-        self.stamp.filter(|_| self.index.is_none() && self.process != NEMESIS)
-    }
-
-    pub(crate) fn is_invocation(&self) -> bool {
-        self.kind == Some(EventKind::Invoke)
-    }
-
-    /// An estimate of its memory.
-    pub(crate) fn bytes(&self) -> usize {
-        size_of::<Raw>() + size_of::<Value>() * nested_values(&self.value)
-    }
-
-    pub(crate) fn set(&mut self, name: &str, value: Value) -> Result<(), String> {
-        let text = |value: Value, name: &str| match plain(value) {
-            Value::String(text) => Ok(text),
-            other => Err(format!("expected a name as `{name}`, not {other}")),
-        };
-        match name {
-            "process" => self.process = plain(value),
-            "type" => self.kind = Some(read_kind(&text(value, name)?)?),
-            "f" if value.is_null() => self.f = None,
-            "f" => self.f = Some(function(text(value, name)?.into())),
-            "value" => self.value = value,
-            "index" => self.index = unsigned(&value),
-            "time" => (self.time, self.stamp) = (unsigned(&value), stamp(&value)),
-            "key" => self.key = plain(value),
-            "node" => self.node = plain(value),
-            "error" => self.error = plain(value),
-            "final?" => self.last = value == Value::Bool(true),
-            _ => {}
-        }
-        Ok(())
-    }
-}
+use crate::source::{LINE_BYTES_MAX, Source};
+use crate::stamp::Stamp;
 
 /// Turns maps into events.
 pub(crate) struct Events<'s, 't> {
@@ -395,7 +324,7 @@ fn read_element(source: &mut Source, element: &mut Vec<u8>) -> Result<bool, Read
     element.clear();
     let (mut depth, mut quoted) = (0_u64, false);
     while let Some(byte) = source.next()? {
-        if element.len() >= LONGEST {
+        if element.len() >= LINE_BYTES_MAX {
             return Err(ReadError::new(source.line_number(), "longer than 1 GiB"));
         }
         element.push(byte);

@@ -6,8 +6,9 @@ use serde_json::Value;
 use crate::ReadError;
 use crate::edn::Edn;
 use crate::fields::read_kind;
-use crate::jepsen::{Events, Raw};
+use crate::jepsen::Events;
 use crate::lines::Lines;
+use crate::raw::Raw;
 use crate::sink::Sink;
 use crate::source::Source;
 

@@ -8,8 +8,10 @@ use std::borrow::Cow;
 
 use serde_json::{Map, Value};
 
-use crate::MAX_DEPTH;
 use crate::number::{float, whole, whole_numbers};
+
+/// The deepest nesting of forms and values.
+pub(crate) const MAX_DEPTH: usize = 128;
 
 /// A text, and the current position in it.
 #[derive(Clone, Debug)]

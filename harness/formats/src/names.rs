@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 /// The most names that are stored, and the longest. A file may have any number of others.
-const KEPT_MAX: usize = 4_096;
+const INTERNED_MAX: usize = 4_096;
 const LENGTH_MAX: usize = 64;
 /// One slot for each 8-bit hash.
 const SLOTS: usize = 256;
 
-static KEPT: Mutex<BTreeMap<&'static str, Name>> = Mutex::new(BTreeMap::new());
+static INTERNED: Mutex<BTreeMap<&'static str, Name>> = Mutex::new(BTreeMap::new());
 
 /// A stored name, in one word.
 pub(crate) type Name = &'static &'static str;
@@ -60,14 +60,14 @@ impl Names {
 }
 
 fn keep(name: &str) -> Option<Name> {
-    keep_in(&mut KEPT.lock().unwrap_or_else(PoisonError::into_inner), name)
+    keep_in(&mut INTERNED.lock().unwrap_or_else(PoisonError::into_inner), name)
 }
 
 fn keep_in(kept: &mut BTreeMap<&'static str, Name>, name: &str) -> Option<Name> {
     if let Some(known) = kept.get(name) {
         return Some(known);
     }
-    if name.len() > LENGTH_MAX || kept.len() >= KEPT_MAX {
+    if name.len() > LENGTH_MAX || kept.len() >= INTERNED_MAX {
         return None;
     }
     let name: Name = Box::leak(Box::new(&*Box::leak(name.into())));
@@ -84,9 +84,9 @@ mod tests {
         let mut kept = BTreeMap::new();
         assert_eq!(keep_in(&mut kept, &"x".repeat(LENGTH_MAX + 1)), None);
         let first = keep_in(&mut kept, "name 0").unwrap();
-        for n in 0..2 * KEPT_MAX {
+        for n in 0..2 * INTERNED_MAX {
             let name = format!("name {n}");
-            assert_eq!(keep_in(&mut kept, &name).copied(), (n < KEPT_MAX).then_some(&*name));
+            assert_eq!(keep_in(&mut kept, &name).copied(), (n < INTERNED_MAX).then_some(&*name));
         }
         assert!(std::ptr::eq(first, keep_in(&mut kept, "name 0").unwrap()));
         let mut names = Names::default();

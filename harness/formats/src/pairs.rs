@@ -24,11 +24,12 @@ enum Clock {
 
 /// Moves an event out, leaving an empty one.
 fn take(event: &mut Event) -> Event {
-    std::mem::replace(event, nothing())
+    std::mem::replace(event, empty_event())
 }
 
 /// An empty event.
-pub(crate) fn nothing() -> Event {
+#[inline]
+pub(crate) fn empty_event() -> Event {
     Event {
         index: 0,
         time: 0,
@@ -44,7 +45,7 @@ pub(crate) fn nothing() -> Event {
 
 /// An operation that has begun.
 #[derive(Debug)]
-struct Begun {
+struct OpenOperation {
     invoke: Event,
     call: u64,
 }
@@ -70,12 +71,12 @@ impl Hasher for ByNumber {
 
 /// A place in [`Pairs::begun`] for some processes. Most have small numbers.
 #[derive(Default)]
-struct Open {
+struct SlotsByProcess {
     small: Vec<Option<u32>>,
     large: HashMap<u64, u32, BuildHasherDefault<ByNumber>>,
 }
 
-impl Open {
+impl SlotsByProcess {
     const SMALL: u64 = 1 << 12;
 
     fn get(&self, process: u64) -> Option<u32> {
@@ -93,7 +94,7 @@ impl Open {
 
     fn replace_unusual(&mut self, process: u64, place: Option<u32>) -> Option<u32> {
         match place {
-            _ if process < Open::SMALL => {
+            _ if process < SlotsByProcess::SMALL => {
                 self.small.resize(process as usize + 1, None);
                 self.replace(process, place)
             }
@@ -103,10 +104,15 @@ impl Open {
     }
 }
 
-fn running<'b>(open: &Open, begun: &'b [Begun]) -> Vec<Operation<'b>> {
+fn running<'b>(open: &SlotsByProcess, begun: &'b [OpenOperation]) -> Vec<Operation<'b>> {
     let open = open.small.iter().flatten().chain(open.large.values()).map(|&at| &begun[at as usize]);
     let mut all: Vec<_> = open
-        .map(|Begun { invoke, call }| Operation { invoke, complete: None, call: *call, ret: Operation::OPEN })
+        .map(|OpenOperation { invoke, call }| Operation {
+            invoke,
+            complete: None,
+            call: *call,
+            ret: Operation::OPEN,
+        })
         .collect();
     all.sort_by_key(|op| (op.call, op.invoke.index));
     all
@@ -116,9 +122,9 @@ fn running<'b>(open: &Open, begun: &'b [Begun]) -> Vec<Operation<'b>> {
 pub(crate) struct Pairs<'s, 't> {
     sink: &'s mut Sink<'t>,
     /// The index in `begun` of each process's open operation.
-    open: Open,
+    open: SlotsByProcess,
     /// Operations that have begun. Those listed in `free` have ended.
-    begun: Vec<Begun>,
+    begun: Vec<OpenOperation>,
     free: Vec<u32>,
     indices: Indices,
     pub(crate) clients: Clients,
@@ -133,7 +139,7 @@ impl<'s, 't> Pairs<'s, 't> {
     pub(crate) fn in_file_order(sink: &'s mut Sink<'t>) -> Self {
         Pairs {
             sink,
-            open: Open::default(),
+            open: SlotsByProcess::default(),
             begun: Vec::new(),
             free: Vec::new(),
             indices: Indices::default(),
@@ -234,7 +240,7 @@ impl<'s, 't> Pairs<'s, 't> {
             return Err(ReadError::new(line, why));
         };
         self.free.push(at);
-        let Begun { invoke, call } = &self.begun[at as usize];
+        let OpenOperation { invoke, call } = &self.begun[at as usize];
         // Stored names are the same in memory.
         if !std::ptr::eq(&*event.f, &*invoke.f) && event.f != invoke.f {
             let who = self.clients.name(process);
@@ -266,7 +272,7 @@ impl<'s, 't> Pairs<'s, 't> {
                 at
             }
             None => {
-                self.begun.push(Begun { invoke: take(event), call });
+                self.begun.push(OpenOperation { invoke: take(event), call });
                 self.begun.len() as u32 - 1
             }
         };

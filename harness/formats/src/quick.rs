@@ -308,7 +308,7 @@ mod tests {
         let values =
             ["[1,2]", "[null,30]", "7", "[1,2,3]", "null", "[1]", "[1.5,2]", "\"a\"", "2.5", "[4,5]"];
         let ends = ["", r#","key":3,"node":"n1""#, r#","key":"k","node":"a-long-name","error":"no""#];
-        let (mut names, mut read) = (Names::default(), crate::pairs::nothing());
+        let (mut names, mut read) = (Names::default(), crate::pairs::empty_event());
         for (value, end) in
             ends.iter().flat_map(|end| values.map(|value| (value, end))).cycle().step_by(7).take(30)
         {

@@ -5,11 +5,10 @@ use std::io::Read;
 use ordeal_core::{Event, History};
 use serde_json::Value;
 
-use crate::detect::{self, Kind};
 use crate::lines::Lines;
 use crate::sink::{Counts, Item, Sink};
 use crate::source::Source;
-use crate::{Format, ReadError, ahead, awdit, etcd_log, fastlin, interval, jepsen, jepsen_text};
+use crate::{Format, ReadError, ahead, awdit, detect, etcd_log, fastlin, interval, jepsen, jepsen_text};
 
 /// How to read a file, where the file itself cannot tell.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,16 +34,6 @@ pub struct Profile {
 }
 
 impl Profile {
-    fn of(kind: Kind) -> Profile {
-        let format = kind.format();
-        Profile {
-            format,
-            model: kind.model(),
-            null_is_unknown: matches!(format, Format::JepsenEdn | Format::JepsenJson | Format::JepsenText),
-            failed_cas_proves: format == Format::EtcdLog,
-        }
-    }
-
     /// The initial state of an object of this model, if the format defines it.
     pub fn initial(&self, model: &str) -> Option<Value> {
         match (self.format, model) {
@@ -95,7 +84,8 @@ impl Summary {
 /// A file whose format is known.
 pub struct Reader {
     source: Source,
-    kind: Kind,
+    format: Format,
+    model: Option<&'static str>,
     independent: bool,
     is_own: bool,
     keeps_floats: bool,
@@ -108,13 +98,13 @@ impl Reader {
     /// If it cannot be read, or has an unknown format.
     pub fn open(source: Box<dyn Read>, options: &ReadOptions) -> Result<Reader, ReadError> {
         let mut source = Source::open(source)?;
-        let mut kind = detect::kind(&mut source, options.format)?;
-        if options.independent && options.format.is_none() && kind == Kind::Ordeal {
+        let (mut format, model) = detect::format_and_model(&mut source, options.format)?;
+        if options.independent && options.format.is_none() && format == Format::Ordeal {
             // Only Jepsen has keys in values; with `index` and `time` its lines look like Ordeal's.
-            kind = Kind::JepsenJson;
+            format = Format::JepsenJson;
         }
         let is_own = detect::is_own(&mut source)?;
-        Ok(Reader { source, kind, independent: options.independent, is_own, keeps_floats: false })
+        Ok(Reader { source, format, model, independent: options.independent, is_own, keeps_floats: false })
     }
 
     /// Keeps `45.0` apart from `45` in EDN, as Clojure does.
@@ -125,8 +115,13 @@ impl Reader {
 
     /// What follows from the format.
     pub fn profile(&self) -> Profile {
-        let profile = Profile::of(self.kind);
-        Profile { null_is_unknown: profile.null_is_unknown && !self.is_own, ..profile }
+        let is_jepsen = matches!(self.format, Format::JepsenEdn | Format::JepsenJson | Format::JepsenText);
+        Profile {
+            format: self.format,
+            model: self.model,
+            null_is_unknown: is_jepsen && !self.is_own,
+            failed_cas_proves: self.format == Format::EtcdLog,
+        }
     }
 
     /// Passes on everything: completed operations when they complete, open ones at the end.
@@ -162,19 +157,19 @@ impl Reader {
     }
 
     fn run(self, mut sink: Sink<'_>) -> Result<Summary, ReadError> {
-        let Reader { mut source, kind, independent, keeps_floats, .. } = self;
+        let Reader { mut source, format, model, independent, keeps_floats, .. } = self;
         sink.converts_floats =
-            !keeps_floats && matches!(kind, Kind::JepsenEdn | Kind::JepsenText | Kind::PorcupineKv);
-        let lines = match kind {
-            Kind::Ordeal => ahead::read(&mut source, &mut sink),
-            Kind::JepsenEdn | Kind::PorcupineKv => jepsen::read_edn(source, &mut sink, independent),
-            Kind::JepsenJson => jepsen::read_json(source, &mut sink, independent),
-            Kind::JepsenText => jepsen_text::read(source, &mut sink, independent),
-            Kind::EtcdLog => etcd_log::read(&mut source, &mut sink),
-            Kind::Fastlin(_) => fastlin::read(&mut source, &mut sink),
-            Kind::Awdit => awdit::read(&mut source, &mut sink),
-            Kind::Plume => awdit::read_plume(&mut source, &mut sink),
-            Kind::Intervals(family) => interval::read(&mut source, &mut sink, family),
+            !keeps_floats && matches!(format, Format::JepsenEdn | Format::JepsenText | Format::PorcupineKv);
+        let lines = match format {
+            Format::Ordeal => ahead::read(&mut source, &mut sink),
+            Format::JepsenEdn | Format::PorcupineKv => jepsen::read_edn(source, &mut sink, independent),
+            Format::JepsenJson => jepsen::read_json(source, &mut sink, independent),
+            Format::JepsenText => jepsen_text::read(source, &mut sink, independent),
+            Format::EtcdLog => etcd_log::read(&mut source, &mut sink),
+            Format::Fastlin => fastlin::read(&mut source, &mut sink),
+            Format::Awdit => awdit::read(&mut source, &mut sink),
+            Format::Plume => awdit::read_plume(&mut source, &mut sink),
+            Format::Intervals => interval::read(&mut source, &mut sink, model),
         }?;
         Ok(Summary::of(sink.counts, lines))
     }

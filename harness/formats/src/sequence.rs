@@ -7,13 +7,13 @@
 use std::collections::{BTreeMap, HashMap};
 
 use crate::ReadError;
-use crate::jepsen::Raw;
+use crate::raw::Raw;
 use crate::stamp::Stamp;
 
 /// The most memory that waiting events take, by their own estimate.
 const WINDOW_BYTES: usize = 64 << 20;
 
-const SORT: &str =
+const SORT_ADVICE: &str =
     "the file is not in order of time; sort its lines by `time`, or remove `time` if their order is right";
 
 /// The events that wait for earlier ones.
@@ -43,7 +43,7 @@ impl Sequence {
         let (last_stamp, last_time) = self.clients.entry(raw.process.to_string()).or_default();
         let time = match raw.order_stamp() {
             Some(stamp) if stamp < *last_stamp => {
-                let why = format!("time goes back from one event of a process to the next: {SORT}");
+                let why = format!("time goes back from one event of a process to the next: {SORT_ADVICE}");
                 return Err(ReadError::new(line, why));
             }
             // A completion may be a copy of its invocation, including the stamp.
@@ -56,7 +56,7 @@ impl Sequence {
         let time = time.max(*last_time);
         if time < self.previous {
             if time <= self.released && self.released > 0 {
-                return Err(ReadError::new(line, format!("time goes far back: {SORT}")));
+                return Err(ReadError::new(line, format!("time goes far back: {SORT_ADVICE}")));
             }
             self.goes_back.get_or_insert(line);
         }

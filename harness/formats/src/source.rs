@@ -3,15 +3,14 @@
 use std::io::{self, Read};
 
 use crate::ReadError;
-use crate::compressed::decompressed;
-use crate::detect::EXAMINED_BYTES;
+use crate::compressed::{CHUNK_BYTES, decompressed};
 use crate::newlines::{Newlines, are_carriage_returns};
 use crate::utf16::{self, Utf16};
 
-/// How much is read at a time, in bytes.
-pub(crate) const CHUNK: usize = 256 * 1024;
+/// How much of a file is examined to detect its format, in bytes.
+pub(crate) const EXAMINED_BYTES: usize = 64 * 1024;
 /// The longest line, or element of a list, that is held in memory, in bytes.
-pub(crate) const LONGEST: usize = 1 << 30;
+pub(crate) const LINE_BYTES_MAX: usize = 1 << 30;
 
 /// A buffered file.
 pub(crate) struct Source {
@@ -98,12 +97,12 @@ impl Source {
             self.end -= self.at;
             self.at = 0;
         }
-        if self.end >= LONGEST {
+        if self.end >= LINE_BYTES_MAX {
             return Err(ReadError::new(self.line, "longer than 1 GiB"));
         }
-        if self.buffer.len() < self.end + CHUNK {
+        if self.buffer.len() < self.end + CHUNK_BYTES {
             // Doubled, so that a long line is not copied again for every chunk.
-            self.buffer.resize((2 * self.buffer.len()).max(2 * CHUNK), 0);
+            self.buffer.resize((2 * self.buffer.len()).max(2 * CHUNK_BYTES), 0);
         }
         loop {
             match self.inner.read(&mut self.buffer[self.end..]) {
@@ -170,7 +169,7 @@ impl Source {
         let mut searched = 0;
         let length = loop {
             let unread = &self.buffer[self.at..self.end];
-            let enough = unread.len() >= CHUNK || self.ended;
+            let enough = unread.len() >= CHUNK_BYTES || self.ended;
             if let Some(last) = memchr::memrchr(b'\n', &unread[searched..]).filter(|_| enough) {
                 break searched + last + 1;
             }

@@ -1,4 +1,4 @@
-//! Time stamps of other tools: numbers in any unit, and dates.
+//! Time stamps: numbers in any unit, and dates.
 
 use serde_json::Value;
 
@@ -20,10 +20,7 @@ pub(crate) fn stamp(value: &Value) -> Option<Stamp> {
 fn of_date(text: &str) -> Option<Stamp> {
     let number = |text: &str, from: usize, digits: usize| text.get(from..from + digits)?.parse::<i64>().ok();
     let [month, day, hour, minute, second] = [5, 8, 11, 14, 17].map(|from| number(text, from, 2));
-    // Years begin in March here, so that a leap day is the last of its year.
-    let months = 12 * number(text, 0, 4)? + month? - 3;
-    let (year, month) = (months / 12, months % 12);
-    let days = 365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day?;
+    let days = day_number(number(text, 0, 4)?, month?, day?);
     let rest = text.get(19..)?.trim_start_matches(['.', ',']);
     let (fraction, zone) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
     let zone = zone.replace([':', ' '], "");
@@ -33,11 +30,53 @@ fn of_date(text: &str) -> Option<Stamp> {
     Some(Stamp::try_from(seconds).ok()? * BILLION + format!("{fraction:0<9.9}").parse::<Stamp>().ok()?)
 }
 
+/// Counts days in the Gregorian calendar. Month 13 is January of the next year.
+fn day_number(year: i64, month: i64, day: i64) -> i64 {
+    // Years begin in March here, so that a leap day is the last of its year.
+    let months = 12 * year + month - 3;
+    let year = months / 12;
+    365 * year + year / 4 - year / 100 + year / 400 + (153 * (months % 12) + 2) / 5 + day
+}
+
+/// A time in seconds since 1970, written like `20261218T164547Z`.
+pub fn compact_utc(seconds: u64) -> String {
+    let days = (seconds / 86_400) as i64;
+    let today = day_number(1970, 1, 1) + days;
+    // 400 years have 146,097 days, so this is at most two years early.
+    let mut year = 1969 + days * 400 / 146_097;
+    while day_number(year + 1, 1, 1) <= today {
+        year += 1;
+    }
+    let month = (1..=12).rfind(|&month| day_number(year, month, 1) <= today).unwrap_or(1);
+    let day = today - day_number(year, month, 0);
+    format!(
+        "{year:04}{month:02}{day:02}T{:02}{:02}{:02}Z",
+        seconds / 3_600 % 24,
+        seconds / 60 % 60,
+        seconds % 60
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn times_are_written_by_the_calendar() {
+        for (seconds, expected) in [
+            (0, "19700101T000000Z"),
+            (951_782_399, "20000228T235959Z"),
+            (951_782_400, "20000229T000000Z"),
+            (1_709_251_199, "20240229T235959Z"),
+            (1_709_251_200, "20240301T000000Z"),
+            (1_798_761_599, "20261231T235959Z"),
+            (4_107_542_400, "21000301T000000Z"),
+        ] {
+            assert_eq!(compact_utc(seconds), expected);
+        }
+    }
 
     #[test]
     fn stamps_of_one_kind_can_be_compared() {

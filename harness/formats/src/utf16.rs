@@ -4,19 +4,19 @@ use std::io::{self, Read};
 
 /// The byte order of a unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Order {
+pub(crate) enum ByteOrder {
     Little,
     Big,
 }
 
 /// The byte order of a file that begins with these bytes, and how many of them are its byte order mark. Without a mark,
 /// the zeros next to the first two characters reveal the order.
-pub(crate) fn order(begins: &[u8]) -> Option<(Order, usize)> {
+pub(crate) fn order(begins: &[u8]) -> Option<(ByteOrder, usize)> {
     match begins {
-        [0xff, 0xfe, ..] => Some((Order::Little, 2)),
-        [0xfe, 0xff, ..] => Some((Order::Big, 2)),
-        [1..=255, 0, 1..=255, 0, ..] => Some((Order::Little, 0)),
-        [0, 1..=255, 0, 1..=255, ..] => Some((Order::Big, 0)),
+        [0xff, 0xfe, ..] => Some((ByteOrder::Little, 2)),
+        [0xfe, 0xff, ..] => Some((ByteOrder::Big, 2)),
+        [1..=255, 0, 1..=255, 0, ..] => Some((ByteOrder::Little, 0)),
+        [0, 1..=255, 0, 1..=255, ..] => Some((ByteOrder::Big, 0)),
         _ => None,
     }
 }
@@ -24,7 +24,7 @@ pub(crate) fn order(begins: &[u8]) -> Option<(Order, usize)> {
 /// Reads UTF-16 as UTF-8.
 pub(crate) struct Utf16<R> {
     pub(crate) inner: R,
-    pub(crate) order: Order,
+    pub(crate) order: ByteOrder,
     /// Bytes that were read but not decoded: half a unit, or half a surrogate pair.
     pub(crate) left: Vec<u8>,
     /// Text that was decoded but not returned.
@@ -52,7 +52,7 @@ impl<R: Read> Read for Utf16<R> {
 impl<R> Utf16<R> {
     fn decode(&mut self, at_end: bool) -> io::Result<()> {
         let unit = |pair: &[u8]| match (self.order, pair) {
-            (Order::Little, [a, b]) => u16::from_le_bytes([*a, *b]),
+            (ByteOrder::Little, [a, b]) => u16::from_le_bytes([*a, *b]),
             (_, [a, b]) => u16::from_be_bytes([*a, *b]),
             _ => 0,
         };
@@ -88,9 +88,9 @@ mod tests {
     #[test]
     fn text_is_decoded_correctly_from_single_bytes() {
         let text = "{\"value\":\"é 🦀\"}\n";
-        for order in [Order::Little, Order::Big] {
+        for order in [ByteOrder::Little, ByteOrder::Big] {
             let bytes =
-                |unit: u16| if order == Order::Little { unit.to_le_bytes() } else { unit.to_be_bytes() };
+                |unit: u16| if order == ByteOrder::Little { unit.to_le_bytes() } else { unit.to_be_bytes() };
             let encoded: Vec<u8> = text.encode_utf16().flat_map(bytes).collect();
             assert_eq!(super::order(&encoded), Some((order, 0)));
             let utf16 = |bytes| Utf16 { inner: Slow(bytes), order, left: Vec::new(), decoded: Vec::new() };

@@ -4,7 +4,7 @@ use super::*;
 
 /// Damages a text in one to four places.
 fn damage(rng: &mut Rng, text: &str) -> Vec<u8> {
-    const SPICE: &[&[u8]] = &[
+    const FRAGMENTS: &[&[u8]] = &[
         b"{",
         b"}",
         b"[",
@@ -40,7 +40,7 @@ fn damage(rng: &mut Rng, text: &str) -> Vec<u8> {
     let mut bytes = text.as_bytes().to_vec();
     for _ in 0..rng.between(1, 4) {
         let at = rng.below(bytes.len() as u64 + 1) as usize;
-        let piece = SPICE[rng.below(SPICE.len() as u64) as usize];
+        let piece = FRAGMENTS[rng.below(FRAGMENTS.len() as u64) as usize];
         match rng.below(5) {
             0 => drop(bytes.splice(at..at, piece.iter().copied())),
             1 => drop(bytes.splice(at..(at + piece.len()).min(bytes.len()), piece.iter().copied())),
