@@ -37,7 +37,7 @@ impl Pair {
 }
 
 /// Nanoseconds per tick.
-const TICK: u64 = 1_000;
+const TICK_NS: u64 = 1_000;
 
 /// The events of a history, in order of time; no two have the same time. An open operation gets its `info` when its
 /// client gives up.
@@ -78,7 +78,7 @@ impl<I: Iterator<Item = Simulated>> Iterator for Events<I> {
             let ((at, ..), event) = self.pending.pop_first()?;
             (at, event)
         };
-        self.time = (at * TICK).max(self.time + 1);
+        self.time = (at * TICK_NS).max(self.time + 1);
         (event.index, event.time) = (self.index, self.time);
         self.index += 1;
         Some(event)
@@ -89,7 +89,7 @@ fn invocation(object: Object, op: &Simulated) -> Event {
     let key = object.is_keyed().then_some(Key::Int(op.key as i64));
     let event = |value| Event {
         index: 0,
-        time: op.called_at * TICK,
+        time: op.called_at * TICK_NS,
         process: Process::Client(op.process),
         kind: EventKind::Invoke,
         f: op.function.name().into(),
@@ -102,7 +102,7 @@ fn invocation(object: Object, op: &Simulated) -> Event {
 }
 
 fn completion(object: Object, op: &Simulated) -> Event {
-    let event = Event { time: op.returned_at * TICK, ..invocation(object, op) };
+    let event = Event { time: op.returned_at * TICK_NS, ..invocation(object, op) };
     match op.ended {
         Ended::Ok => Event { kind: EventKind::Ok, value: result(object, op), ..event },
         Ended::Fail => Event { kind: EventKind::Fail, error: Some("refused".to_owned()), ..event },

@@ -7,14 +7,14 @@ use crate::operation::{Answer, Ended, Function, Simulated};
 use crate::store::Store;
 
 /// The most operations that can be checked. More would take too long anyway.
-const MOST: usize = 64;
+const OPERATIONS_MAX: usize = 64;
 
 /// Whether some order of a few operations, consistent with real time, explains every answer. Keys are not checked
 /// separately: all of them are one system. Failed operations had no effect; open ones may have had one at any time
 /// since they began. `None` if there are too many operations.
 pub fn explained(object: Object, operations: &[Simulated]) -> Option<bool> {
     let ops: Vec<&Simulated> = operations.iter().filter(|op| op.ended != Ended::Fail).collect();
-    (ops.len() <= MOST).then(|| search(object, &ops, &Store::new(object), 0))
+    (ops.len() <= OPERATIONS_MAX).then(|| search(object, &ops, &Store::new(object), 0))
 }
 
 fn search(object: Object, ops: &[&Simulated], store: &Store, placed: u64) -> bool {

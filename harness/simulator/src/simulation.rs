@@ -20,7 +20,7 @@ use crate::parameters::Parameters;
 use crate::store::Store;
 
 /// How much longer a slow operation takes.
-const SLOW: u64 = 20;
+const SLOW_FACTOR: u64 = 20;
 /// The timeout of clients, in mean latencies.
 const TIMEOUT_LATENCIES: u64 = 10;
 
@@ -98,7 +98,7 @@ impl Simulation {
         let Parameters { latency, .. } = self.parameters;
         let mut takes = 1 + self.draws.below(2 * latency);
         if self.draws.per_million(self.parameters.tail_per_million) {
-            takes *= SLOW;
+            takes *= SLOW_FACTOR;
         }
         let effect = self.draws.below(takes + 1);
         let open = self.draws.per_million(self.parameters.open_per_million);
@@ -120,7 +120,7 @@ impl Simulation {
         self.begun += 1;
         if open {
             let drawn = self.draws.below(2) == 0;
-            let after = self.draws.below(SLOW * latency);
+            let after = self.draws.below(SLOW_FACTOR * latency);
             let lock = matches!(self.parameters.object, Object::Lock | Object::FencedLock);
             if if lock { op.function == Function::Release } else { drawn } {
                 self.plan(now + after, Due::Effect(number));

@@ -14,20 +14,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::digest::Digest;
+use crate::error::{ImageError, at};
+use crate::image::Image;
 use crate::layer::remove;
 use crate::listing::{Listed, choose, list};
 use crate::progress::Progress;
 use crate::reference::{Name, Reference};
 use crate::store::Store;
-use crate::tools::{Local, download};
+use crate::tools::{EngineImage, download};
 use crate::unpack::unpack;
-use crate::{Image, ImageError, at};
 
 const LOCK: &str = "lock";
 const NAMES: &str = "names";
 const WORK: &str = "work";
 /// The prefix of keys that stand for one state of a file or of an engine's image. Users do not see them.
-const STATE: &str = "state ";
+const STATE_PREFIX: &str = "state ";
 
 /// The cache.
 #[derive(Debug)]
@@ -59,12 +60,12 @@ pub enum Download<'a> {
 }
 
 /// An empty folder that only this process uses. It is deleted on drop, or else by its next user.
-struct Work {
+struct WorkFolder {
     folder: PathBuf,
     _lock: File,
 }
 
-impl Drop for Work {
+impl Drop for WorkFolder {
     fn drop(&mut self) {
         let _ = remove(&self.folder);
     }
@@ -189,7 +190,7 @@ impl Cache {
         let list = || {
             let mut keys: Vec<(Digest, String)> =
                 children(&self.folder.join(NAMES))?.iter().filter_map(|file| read_key(file)).collect();
-            keys.retain(|(_, key)| !key.starts_with(STATE));
+            keys.retain(|(_, key)| !key.starts_with(STATE_PREFIX));
             keys.sort();
             let mut all = Vec::new();
             for child in children(&self.folder)? {
@@ -233,10 +234,10 @@ impl Cache {
         clear().map_err(ImageError::Cache)
     }
 
-    fn of_name(&self, name: &Name, policy: Download<'_>, work: &Work) -> Result<Image, String> {
+    fn of_name(&self, name: &Name, policy: Download<'_>, work: &WorkFolder) -> Result<Image, String> {
         // An engine comes first, because the user may have built the image again.
-        if let Some(local) = Local::find(name, &work.folder) {
-            let state = format!("{STATE}{}", local.id);
+        if let Some(local) = EngineImage::find(name, &work.folder) {
+            let state = format!("{STATE_PREFIX}{}", local.id);
             return self
                 .once(&state, || self.read(&local.save(name, &work.folder)?, None, &name.given, work));
         }
@@ -250,14 +251,20 @@ impl Cache {
         }
     }
 
-    fn of_file(&self, path: &Path, tag: Option<&str>, shown: &str, work: &Work) -> Result<Image, String> {
+    fn of_file(
+        &self,
+        path: &Path,
+        tag: Option<&str>,
+        shown: &str,
+        work: &WorkFolder,
+    ) -> Result<Image, String> {
         let file = path.metadata().map_err(at(path))?;
         if file.is_dir() {
             return self.read(path, tag, shown, work);
         }
         // A compressed archive would have to be read whole, only to learn its digest.
         let state = (file.dev(), file.ino(), file.len(), file.ctime(), file.ctime_nsec(), tag);
-        self.once(&format!("{STATE}{state:?}"), || self.read(path, tag, shown, work))
+        self.once(&format!("{STATE_PREFIX}{state:?}"), || self.read(path, tag, shown, work))
     }
 
     /// The image that this key had before; else the one that `get` returns.
@@ -266,7 +273,7 @@ impl Cache {
         self.remember(key, &image).map(|()| image)
     }
 
-    fn read(&self, path: &Path, tag: Option<&str>, shown: &str, work: &Work) -> Result<Image, String> {
+    fn read(&self, path: &Path, tag: Option<&str>, shown: &str, work: &WorkFolder) -> Result<Image, String> {
         let store = Store::open(path, &work.folder)?;
         self.unpacked(&store, choose(list(&store)?, tag)?, shown)
     }
@@ -309,7 +316,7 @@ impl Cache {
     }
 
     /// Waits until no other process works on this key.
-    fn work(&self, key: &str) -> Result<Work, String> {
+    fn work(&self, key: &str) -> Result<WorkFolder, String> {
         let folder = self.file_of(WORK, key);
         let prepare = || {
             let lock = File::create(folder.with_extension(LOCK))?;
@@ -320,7 +327,7 @@ impl Cache {
             remove(&folder)?;
             fs::create_dir(&folder).map(|()| lock)
         };
-        Ok(Work { _lock: prepare().map_err(at(&folder))?, folder })
+        Ok(WorkFolder { _lock: prepare().map_err(at(&folder))?, folder })
     }
 }
 

@@ -11,9 +11,9 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
 use crate::digest::Digest;
+use crate::error::at;
 use crate::layer::Owners;
-use crate::listing::Platform;
-use crate::{at, root, user};
+use crate::{root, user};
 
 /// What the folder of an image has.
 pub(crate) const ROOT: &str = "root";
@@ -41,6 +41,36 @@ pub(crate) struct Configuration {
     pub(crate) platform: Platform,
     pub(crate) rootfs: Layers,
     config: Option<Settings>,
+}
+
+#[derive(Clone, Deserialize, PartialEq, Eq)]
+pub(crate) struct Platform {
+    pub(crate) os: String,
+    architecture: String,
+}
+
+impl Platform {
+    pub(crate) fn here() -> Self {
+        let architecture = match std::env::consts::ARCH {
+            "x86_64" => "amd64",
+            "aarch64" => "arm64",
+            other => other,
+        };
+        Platform { os: "linux".to_owned(), architecture: architecture.to_owned() }
+    }
+
+    fn name(&self) -> String {
+        format!("{:.20}/{:.20}", self.os, self.architecture)
+    }
+
+    pub(crate) fn refusal(offered: &[Platform]) -> String {
+        let offered: Vec<String> = offered.iter().map(Platform::name).collect();
+        let here = Platform::here().name();
+        format!(
+            "it is for {}, but this machine is {here}: build or pull it with `--platform {here}`",
+            offered.join(", ")
+        )
+    }
 }
 
 #[derive(Deserialize)]
@@ -151,7 +181,8 @@ impl Image {
         let workdir = Path::new("/").join(working_dir.as_deref().unwrap_or_default());
         let folders = self.volumes().chain(volumes.iter().copied()).chain([&*workdir]);
         let owner = folders.filter_map(|folder| self.owner(folder)).next();
-        let user = user::choose(self, user, own.as_deref().unwrap_or_default(), owner)?;
+        let read = |file: &str| std::fs::read_to_string(self.find(Path::new(file))?).ok();
+        let user = user::choose(read, user, own.as_deref().unwrap_or_default(), owner)?;
         let mut container = Container::new(self.folder.join(ROOT), self.folder.join(MOUNT_POINT));
         (container.user, container.workdir, container.health) = (user.ids, workdir, self.health());
         self.digest.hex().clone_into(&mut container.digest);

@@ -9,6 +9,7 @@
 
 mod cache;
 mod digest;
+mod error;
 mod image;
 mod layer;
 mod listing;
@@ -24,34 +25,8 @@ mod user;
 
 pub use cache::{Cache, Cached, Download};
 pub use digest::digest_of;
+pub use error::ImageError;
 pub use image::{Image, signal_name};
 pub use progress::report_progress_to;
 pub use reference::absolute;
 pub use tools::installed_tools;
-
-/// The most bytes of an image's layers, uncompressed.
-const BYTES_MAX: u64 = 32 << 30;
-/// The most entries of all its layers.
-const ENTRIES_MAX: u64 = 2_000_000;
-
-/// Why an image cannot be used. The message says what to do.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum ImageError {
-    /// It cannot be found, read or unpacked.
-    #[error("the image {reference}: {why}")]
-    Refused {
-        /// How it was named.
-        reference: String,
-        /// What is wrong.
-        why: String,
-    },
-    /// The cache cannot be used.
-    #[error("the cache of images: {0}")]
-    Cache(String),
-}
-
-/// Adds a path to an error of the file system.
-fn at(path: &std::path::Path) -> impl FnOnce(std::io::Error) -> String + '_ {
-    move |error| format!("{}: {error}", path.display())
-}

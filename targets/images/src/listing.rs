@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::digest::Digest;
-use crate::image::Configuration;
+use crate::image::{Configuration, Platform};
 use crate::reference::Name;
 use crate::store::Store;
 
@@ -63,36 +63,6 @@ struct Descriptor {
     platform: Option<Platform>,
     #[serde(default)]
     annotations: BTreeMap<String, String>,
-}
-
-#[derive(Clone, Deserialize, PartialEq, Eq)]
-pub(crate) struct Platform {
-    os: String,
-    architecture: String,
-}
-
-impl Platform {
-    fn here() -> Self {
-        let architecture = match std::env::consts::ARCH {
-            "x86_64" => "amd64",
-            "aarch64" => "arm64",
-            other => other,
-        };
-        Platform { os: "linux".to_owned(), architecture: architecture.to_owned() }
-    }
-
-    fn name(&self) -> String {
-        format!("{:.20}/{:.20}", self.os, self.architecture)
-    }
-
-    fn refusal(offered: &[Platform]) -> String {
-        let (offered, here) =
-            (offered.iter().map(Platform::name).collect::<Vec<_>>(), Platform::here().name());
-        format!(
-            "it is for {}, but this machine is {here}: build or pull it with `--platform {here}`",
-            offered.join(", ")
-        )
-    }
 }
 
 /// The images of a store.

@@ -3,13 +3,13 @@
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-const INTERVAL: Duration = Duration::from_secs(2);
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
-static REPORT: OnceLock<fn(&str)> = OnceLock::new();
+static REPORTER: OnceLock<fn(&str)> = OnceLock::new();
 
 /// Sets the function that shows a line about an image that is being fetched or unpacked. Only the first call counts.
 pub fn report_progress_to(report: fn(&str)) {
-    let _ = REPORT.set(report);
+    let _ = REPORTER.set(report);
 }
 
 /// One piece of work.
@@ -26,7 +26,7 @@ impl Progress {
 
     /// Says how far it is, unless that was said a moment ago.
     pub(crate) fn update(&mut self, how_far: impl FnOnce() -> String) {
-        if self.said.elapsed() >= INTERVAL {
+        if self.said.elapsed() >= REPORT_INTERVAL {
             say(&format!("{}: {}", self.what, how_far()));
             self.said = Instant::now();
         }
@@ -34,7 +34,7 @@ impl Progress {
 }
 
 fn say(line: &str) {
-    REPORT.get().inspect(|report| report(line));
+    REPORTER.get().inspect(|report| report(line));
 }
 
 pub(crate) fn megabytes(bytes: u64) -> String {

@@ -5,9 +5,11 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Component, Path, PathBuf};
 
+use crate::error::at;
 use crate::progress::{Progress, megabytes};
-use crate::{BYTES_MAX, at};
 
+/// The most bytes of an image's layers, uncompressed.
+pub(crate) const BYTES_MAX: u64 = 32 << 30;
 /// The largest manifest or configuration.
 const JSON_BYTES_MAX: u64 = 16 << 20;
 /// The most files of an archive.

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
 
-use crate::at;
+use crate::error::at;
 use crate::progress::Progress;
 use crate::reference::Name;
 
@@ -20,24 +20,24 @@ const SKOPEO: &str = "skopeo";
 const ENGINES: [&str; 2] = ["docker", "podman"];
 /// How long an engine may take to say whether it has an image.
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(20);
-const POLL: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// How much of a tool's complaint is quoted, in characters.
 const QUOTE_CHARS_MAX: usize = 400;
 
 /// An image that a container engine has.
-pub(crate) struct Local {
+pub(crate) struct EngineImage {
     engine: &'static str,
     /// The engine's ID of it. That changes when the image is built again.
     pub(crate) id: String,
 }
 
-impl Local {
+impl EngineImage {
     /// The image with this name in the first engine that has one. `work`: a folder for temporary files.
-    pub(crate) fn find(name: &Name, work: &Path) -> Option<Local> {
+    pub(crate) fn find(name: &Name, work: &Path) -> Option<EngineImage> {
         ENGINES.into_iter().find_map(|engine| {
             let arguments = ["image", "inspect", "--format", "{{.Id}}", &name.given];
             let id = run(engine, &arguments, work, None).ok()?;
-            (!id.is_empty()).then_some(Local { engine, id })
+            (!id.is_empty()).then_some(EngineImage { engine, id })
         })
     }
 
@@ -122,7 +122,7 @@ fn run(
             (None, None) if began.elapsed() > INSPECT_TIMEOUT => child.kill().map_err(failed)?,
             (None, None) => {}
         }
-        std::thread::sleep(POLL);
+        std::thread::sleep(POLL_INTERVAL);
     };
     let text = |file| String::from_utf8_lossy(&fs::read(file).unwrap_or_default()).trim().to_owned();
     if status.success() {

@@ -8,13 +8,15 @@ use std::path::Path;
 use sha2::{Digest as _, Sha256};
 
 use crate::digest::Digest;
+use crate::error::at;
 use crate::image::{CONFIGURATION, MOUNT_POINT, ROOT, SUMMARY, Summary};
 use crate::layer::Tree;
 use crate::listing::Contents;
 use crate::progress::{Progress, megabytes};
-use crate::store::{Store, too_large};
-use crate::{BYTES_MAX, ENTRIES_MAX, at};
+use crate::store::{BYTES_MAX, Store, too_large};
 
+/// The most entries of all layers of an image.
+const ENTRIES_MAX: u64 = 2_000_000;
 /// The most bytes between the contents of two entries. Long names and extended headers are held in memory.
 const HEADER_BYTES_MAX: u64 = 1 << 20;
 

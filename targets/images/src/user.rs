@@ -3,14 +3,12 @@
 //! Without root, a container has one user, who owns all files. It should not be root: an entrypoint that finds itself
 //! root changes to the service's user and starts itself again, for ever.
 
-use std::path::{Path, PathBuf};
-
-use crate::Image;
+use std::path::PathBuf;
 
 const PASSWD: &str = "/etc/passwd";
 const GROUP: &str = "/etc/group";
 /// The user and group of an image that gives no hint.
-const FALLBACK: u32 = 1000;
+const FALLBACK_ID: u32 = 1000;
 
 pub(crate) struct User {
     /// The user and the group.
@@ -20,14 +18,14 @@ pub(crate) struct User {
     pub(crate) passwd: Option<(PathBuf, String)>,
 }
 
-/// The user that was asked for; else the image's own, unless that is root; else the owner of its data.
+/// The user that was asked for; else the image's own, unless that is root; else the owner of its data. `read` returns
+/// a file of the image.
 pub(crate) fn choose(
-    image: &Image,
+    read: impl Fn(&str) -> Option<String>,
     asked: Option<&str>,
     own: &str,
     owner: Option<(u32, u32)>,
 ) -> Result<User, String> {
-    let read = |file: &str| image.find(Path::new(file)).and_then(|file| std::fs::read_to_string(file).ok());
     let (passwd, groups) = (read(PASSWD), read(GROUP).unwrap_or_default());
     let users = passwd.as_deref().unwrap_or_default();
     let home_of =
@@ -42,7 +40,7 @@ pub(crate) fn choose(
         let home = home_of(user).unwrap_or_else(|| "/".to_owned());
         return Ok(User { ids: (id(users, user, "user")?, gid), home, passwd: None });
     }
-    let ids @ (uid, gid) = owner.unwrap_or((FALLBACK, FALLBACK));
+    let ids @ (uid, gid) = owner.unwrap_or((FALLBACK_ID, FALLBACK_ID));
     let own_home = owner.and_then(|_| home_of(&uid.to_string()));
     let home = own_home.or_else(|| home_of("0")).unwrap_or_else(|| "/".to_owned());
     // Many programs refuse a user without a name.

@@ -1,9 +1,5 @@
 //! All standard objects except registers, each behind one lock.
 
-mod jobs;
-mod lease;
-mod watch;
-
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,6 +12,8 @@ use crate::{BoxFuture, Client, Key, Op, Outcome};
 const AFFECTED_ONE_IN: u64 = 13;
 /// The bug `shared-lock` grants one in this many requests for a lock that is held.
 const SHARED_ONE_IN: u64 = 7;
+/// How many changes of an entry are kept; earlier ones are compacted.
+const CHANGES_KEPT: usize = 64;
 
 /// Runs an operation on an object, for the client with this number.
 type Act = fn(&mut State, u64, &Op) -> Outcome;
@@ -42,15 +40,36 @@ struct State {
     cells: HashMap<String, [Value; 2]>,
     ids: u64,
     echo: Value,
-    entries: watch::Entries,
+    entries: Entries,
     leases: HashSet<Option<Key>>,
-    job_queues: HashMap<Option<Key>, jobs::JobQueue>,
+    job_queues: HashMap<Option<Key>, JobQueue>,
 }
 
 #[derive(Debug, Default)]
 struct Lock {
     holder: Option<u64>,
     token: u64,
+}
+
+#[derive(Debug, Default)]
+struct Entries {
+    revision: u64,
+    by_key: HashMap<Option<Key>, Entry>,
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    /// Revisions and values; null for a deletion.
+    changes: VecDeque<(u64, Value)>,
+    /// The changes before this revision are gone.
+    compacted: u64,
+}
+
+#[derive(Debug, Default)]
+struct JobQueue {
+    waiting: VecDeque<Value>,
+    /// The jobs that were taken and not acknowledged.
+    taken: VecDeque<Value>,
 }
 
 impl Objects {
@@ -273,6 +292,76 @@ impl State {
     fn echo(&mut self, _client: u64, op: &Op) -> Outcome {
         let before = std::mem::replace(&mut self.echo, op.value.clone());
         Outcome::Ok(if self.affected_by("old-echo") { before } else { op.value.clone() })
+    }
+
+    /// Entries with a history of changes. Every call of `watch` reads that history anew.
+    fn watch(&mut self, _client: u64, op: &Op) -> Outcome {
+        let Entries { revision, by_key } = &mut self.entries;
+        let entry = by_key.entry(op.key.clone()).or_default();
+        match (&*op.f, op.value.as_u64()) {
+            ("delete", _) if entry.changes.back().is_none_or(|(_, value)| value.is_null()) => {
+                Outcome::Ok(Value::Null)
+            }
+            ("put" | "delete", _) => {
+                *revision += 1;
+                entry.changes.push_back((*revision, op.value.clone()));
+                if entry.changes.len() > CHANGES_KEPT {
+                    entry.compacted = entry.changes.pop_front().map_or(0, |(dropped, _)| dropped + 1);
+                }
+                Outcome::Ok(json!(revision))
+            }
+            ("watch", Some(from)) if from < entry.compacted => {
+                Outcome::Ok(json!({ "compacted": entry.compacted }))
+            }
+            ("watch", Some(from)) => {
+                let is_skipped =
+                    |at: u64| self.bug == Some("skipped-change") && at.is_multiple_of(AFFECTED_ONE_IN);
+                let changes = entry.changes.iter().filter(|(at, _)| *at >= from && !is_skipped(*at));
+                Outcome::Ok(changes.map(|change| json!(change)).collect())
+            }
+            _ => unknown(op),
+        }
+    }
+
+    /// Leases. They never expire, because this crate reads no clock.
+    fn lease(&mut self, _client: u64, op: &Op) -> Outcome {
+        let exists = self.leases.contains(&op.key);
+        match &*op.f {
+            "grant" => {
+                self.leases.insert(op.key.clone());
+                Outcome::Ok(op.value.clone())
+            }
+            "renew" => {
+                if self.affected_by("dropped-lease") {
+                    self.leases.remove(&op.key);
+                }
+                Outcome::Ok(exists.into())
+            }
+            "observe" => Outcome::Ok(exists.into()),
+            _ => unknown(op),
+        }
+    }
+
+    /// Job queues. Without a clock, a job that was taken is delivered again whenever no new one waits.
+    fn jobs(&mut self, _client: u64, op: &Op) -> Outcome {
+        let redelivers = self.bug != Some("no-redelivery");
+        let JobQueue { waiting, taken } = self.job_queues.entry(op.key.clone()).or_default();
+        match &*op.f {
+            "put" => {
+                waiting.push_back(op.value.clone());
+                Outcome::Ok(op.value.clone())
+            }
+            "take" => {
+                let job = waiting.pop_front().or_else(|| redelivers.then(|| taken.pop_front())?);
+                taken.extend(job.clone());
+                Outcome::Ok(job.unwrap_or_default())
+            }
+            "ack" => {
+                let place = taken.iter().position(|job| *job == op.value);
+                Outcome::Ok(place.and_then(|place| taken.remove(place)).is_some().into())
+            }
+            _ => unknown(op),
+        }
     }
 }
 

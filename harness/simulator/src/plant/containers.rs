@@ -1,13 +1,13 @@
 //! Violations of objects whose elements are added and taken one by one.
 
-use super::{Done, Scene};
+use super::scene::{Change, Scene};
 use crate::objects::Object;
 use crate::operation::{Answer, Ended, Function};
 
 /// Two takes, one certainly after the other, swap their elements, where that is certainly the wrong order. For a queue
 /// or a stack, both elements were added one after the other before the first take; for a priority queue, the greater
 /// one was added before the first take.
-pub(super) fn reorder(scene: &mut Scene<'_>) -> Done {
+pub(super) fn reorder(scene: &mut Scene<'_>) -> Change {
     let producers = scene.producers();
     for first in scene.places() {
         let key = scene.ops[first].key;
@@ -44,7 +44,7 @@ pub(super) fn reorder(scene: &mut Scene<'_>) -> Done {
 }
 
 /// A take finds nothing, although an element had been added before it began and was taken after it ended.
-pub(super) fn lost(scene: &mut Scene<'_>) -> Done {
+pub(super) fn lost(scene: &mut Scene<'_>) -> Change {
     let producers = scene.producers();
     for empty in scene.places() {
         let key = scene.ops[empty].key;
@@ -67,7 +67,7 @@ pub(super) fn lost(scene: &mut Scene<'_>) -> Done {
 }
 
 /// A take returns an element that an earlier one took. Since none is added twice, only one can have it.
-pub(super) fn duplicate(scene: &mut Scene<'_>) -> Done {
+pub(super) fn duplicate(scene: &mut Scene<'_>) -> Change {
     for second in scene.places() {
         let key = scene.ops[second].key;
         if scene.ops[second].taken().is_none() {
@@ -85,7 +85,7 @@ pub(super) fn duplicate(scene: &mut Scene<'_>) -> Done {
 
 /// A set denies an element that had been added before the question, while every removal of it that may have taken
 /// effect ended before that addition, or began after the answer.
-pub(super) fn absent(scene: &mut Scene<'_>) -> Done {
+pub(super) fn absent(scene: &mut Scene<'_>) -> Change {
     for question in scene.places() {
         let op = &scene.ops[question];
         if op.function != Function::Contains || op.answer != Answer::Number(1) || !op.is_ok() {

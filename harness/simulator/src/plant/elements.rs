@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{Done, NEVER, Scene};
+use super::scene::{Change, Scene, UNWRITTEN};
 use crate::objects::Object;
 use crate::operation::{Answer, Function, Simulated, What};
 
@@ -65,7 +65,7 @@ impl Scene<'_> {
 
 /// A read of at least eight elements, or else of any number, lacks its second half, although one of its elements was
 /// added before the read began.
-pub(super) fn stale(scene: &mut Scene<'_>) -> Done {
+pub(super) fn stale(scene: &mut Scene<'_>) -> Change {
     let adders = scene.adders();
     let reads = scene.all_reads();
     for least in [8, 1] {
@@ -91,7 +91,7 @@ pub(super) fn stale(scene: &mut Scene<'_>) -> Done {
 }
 
 /// A read lacks its middle element, which was added before it began.
-pub(super) fn hole(scene: &mut Scene<'_>) -> Done {
+pub(super) fn hole(scene: &mut Scene<'_>) -> Change {
     let adders = scene.adders();
     let reads = scene.all_reads();
     for least in [3, 1] {
@@ -116,7 +116,7 @@ pub(super) fn hole(scene: &mut Scene<'_>) -> Done {
 }
 
 /// An element that was added before a read began is missing from this read and all later ones.
-pub(super) fn lost(scene: &mut Scene<'_>) -> Done {
+pub(super) fn lost(scene: &mut Scene<'_>) -> Change {
     let adders = scene.adders();
     for read in scene.all_reads() {
         let key = scene.key(read);
@@ -142,15 +142,18 @@ pub(super) fn lost(scene: &mut Scene<'_>) -> Done {
 }
 
 /// A read has an element that nobody ever added.
-pub(super) fn phantom(scene: &mut Scene<'_>) -> Done {
+pub(super) fn phantom(scene: &mut Scene<'_>) -> Change {
     let read = *scene.all_reads().first()?;
     let key = scene.key(read);
-    scene.seen_mut(read)?.push(NEVER);
-    Some((vec![read.0], format!("operation {} reads {NEVER} in key {key}, which nobody ever added", read.0)))
+    scene.seen_mut(read)?.push(UNWRITTEN);
+    Some((
+        vec![read.0],
+        format!("operation {} reads {UNWRITTEN} in key {key}, which nobody ever added", read.0),
+    ))
 }
 
 /// A read shows its middle element twice.
-pub(super) fn duplicate(scene: &mut Scene<'_>) -> Done {
+pub(super) fn duplicate(scene: &mut Scene<'_>) -> Change {
     let read = scene.all_reads().into_iter().find(|&read| !scene.seen(read).is_empty())?;
     let key = scene.key(read);
     let seen = scene.seen_mut(read)?;
@@ -161,7 +164,7 @@ pub(super) fn duplicate(scene: &mut Scene<'_>) -> Done {
 }
 
 /// A read shows two elements in the wrong order: one was added before the addition of the other began.
-pub(super) fn reorder(scene: &mut Scene<'_>) -> Done {
+pub(super) fn reorder(scene: &mut Scene<'_>) -> Change {
     let adders = scene.adders();
     for read in scene.all_reads() {
         let (seen, key) = (scene.seen(read), scene.key(read));
@@ -183,7 +186,7 @@ pub(super) fn reorder(scene: &mut Scene<'_>) -> Done {
 
 /// Two reads of one object show states of which neither can follow the other: of a list, two elements in different
 /// orders; of a set, each lacks an element of the other.
-pub(super) fn split_brain(scene: &mut Scene<'_>) -> Done {
+pub(super) fn split_brain(scene: &mut Scene<'_>) -> Change {
     let mut last: HashMap<u64, Place> = HashMap::new();
     let from = scene.all_reads();
     for read in from {

@@ -1,11 +1,11 @@
 //! Violations of locks.
 
-use super::{Done, Scene};
+use super::scene::{Change, Scene};
 use crate::operation::{Answer, Ended, Function};
 
 /// A refused acquisition is granted, although it began after another one was granted and ended before that one was
 /// released, and no release of unknown outcome had begun that could have freed the lock.
-pub(super) fn double_grant(scene: &mut Scene<'_>) -> Done {
+pub(super) fn double_grant(scene: &mut Scene<'_>) -> Change {
     for second in scene.places() {
         let op = &scene.ops[second];
         if op.function != Function::Acquire || op.ended != Ended::Fail {
@@ -37,7 +37,7 @@ pub(super) fn double_grant(scene: &mut Scene<'_>) -> Done {
 }
 
 /// A lock is granted with the token of an earlier grant, and released with it.
-pub(super) fn token_regression(scene: &mut Scene<'_>) -> Done {
+pub(super) fn token_regression(scene: &mut Scene<'_>) -> Change {
     for second in scene.places() {
         let acquired = |i: usize, key: u64| {
             let op = &scene.ops[i];

@@ -11,21 +11,17 @@ mod containers;
 mod elements;
 mod locks;
 mod registers;
+mod scene;
 mod sums;
 mod transactions;
 
-use std::collections::HashMap;
-
+use self::scene::{Change, Scene, UNWRITTEN};
 use crate::objects::{Object, Violation};
 use crate::operation::{Answer, Function, Simulated};
 use crate::parameters::{Parameters, SimulatorError};
 
-/// A value that nobody ever writes: far above all counted values.
-const NEVER: i64 = 1_000_000_007;
 /// A value above all that are added to priority queues.
-const NEVER_SCATTERED: i64 = 1 << 40;
-/// The greatest distance between the operations of a violation, in operations.
-const REACH: usize = 4_000;
+const UNWRITTEN_PRIORITY: i64 = 1 << 40;
 
 /// A planted violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,46 +34,6 @@ pub struct Planted {
     pub what: String,
 }
 
-/// The history in which a violation is planted.
-struct Scene<'o> {
-    ops: &'o mut [Simulated],
-    object: Object,
-    /// How many different values are written; 0 if every value is unique.
-    values: u64,
-    start: usize,
-}
-
-/// The operations of a violation, and its description; `None` if it fits nowhere.
-type Done = Option<(Vec<usize>, String)>;
-
-impl Scene<'_> {
-    /// The positions to try, in order.
-    fn places(&self) -> impl Iterator<Item = usize> + use<> {
-        (self.start..self.ops.len()).chain((0..self.start).rev())
-    }
-
-    /// The positions after this one, within reach.
-    fn after(&self, place: usize) -> std::ops::Range<usize> {
-        place + 1..self.ops.len().min(place + REACH)
-    }
-
-    /// The positions before this one, within reach.
-    fn before(&self, place: usize) -> std::ops::Range<usize> {
-        place.saturating_sub(REACH)..place
-    }
-
-    /// Whether the earlier operation succeeded, and certainly ended before the later one began.
-    fn precedes(&self, earlier: usize, later: usize) -> bool {
-        self.ops[earlier].is_ok() && self.ops[earlier].precedes(&self.ops[later])
-    }
-
-    /// The operation that added each element, by key and element.
-    fn producers(&self) -> HashMap<(u64, i64), usize> {
-        let gives = self.ops.iter().enumerate().filter(|(_, op)| op.function.gives());
-        gives.map(|(i, op)| ((op.key, op.args[0]), i)).collect()
-    }
-}
-
 /// Plants a violation.
 pub(crate) fn plant(
     violation: Violation,
@@ -86,13 +42,13 @@ pub(crate) fn plant(
 ) -> Result<Planted, SimulatorError> {
     let start = (ops.len() as u64 * parameters.at_percent / 100) as usize;
     let mut scene = Scene { ops, object: parameters.object, values: parameters.values, start };
-    let done = dispatch(violation, &mut scene);
-    let (changed, what) = done.ok_or(SimulatorError::NotPlaced(violation.entry().name))?;
+    let change = dispatch(violation, &mut scene);
+    let (changed, what) = change.ok_or(SimulatorError::NotPlaced(violation.entry().name))?;
     let operations = changed.iter().map(|&i| scene.ops[i].number).collect();
     Ok(Planted { violation, operations, what })
 }
 
-fn dispatch(violation: Violation, scene: &mut Scene<'_>) -> Done {
+fn dispatch(violation: Violation, scene: &mut Scene<'_>) -> Change {
     use Object::{CasRegister, Counter, GrowSet, Register, RwRegister, Set};
     let elements = matches!(scene.object, GrowSet | Object::List | Object::ListAppend);
     // Versions and texts never repeat.
@@ -127,14 +83,14 @@ fn dispatch(violation: Violation, scene: &mut Scene<'_>) -> Done {
 }
 
 /// An answer with a value that nobody ever wrote.
-fn phantom(scene: &mut Scene<'_>) -> Done {
+fn phantom(scene: &mut Scene<'_>) -> Change {
     let place = scene.places().find(|&i| {
         let op = &scene.ops[i];
         let shows = matches!(op.function, Function::Read | Function::Get | Function::Contains);
         op.is_ok() && (shows || op.function.takes())
     })?;
     let scattered = scene.object == Object::PriorityQueue;
-    let never = if scattered { NEVER_SCATTERED } else { NEVER };
+    let never = if scattered { UNWRITTEN_PRIORITY } else { UNWRITTEN };
     let op = &mut scene.ops[place];
     match &mut op.answer {
         // `contains` answers with yes or no, so it must ask for a value that was never added.

@@ -1,11 +1,11 @@
 //! Violations of registers and texts.
 
-use super::{Done, Scene};
+use super::scene::{Change, Scene};
 use crate::operation::{Answer, Ended, Function, Simulated};
 
 /// A read returns the value of a write that certainly ended before another write began, which certainly ended before
 /// the read began. Since no value is written twice, nothing can bring it back.
-pub(super) fn stale(scene: &mut Scene<'_>) -> Done {
+pub(super) fn stale(scene: &mut Scene<'_>) -> Change {
     for read in scene.places() {
         if !matches!(scene.ops[read].function, Function::Read | Function::Get) || !scene.ops[read].is_ok() {
             continue;
@@ -37,7 +37,7 @@ pub(super) fn stale(scene: &mut Scene<'_>) -> Done {
 
 /// The same with repeated values: every operation that may have written the value ended before another one began that
 /// certainly left or saw a different value, and that ended before the read began.
-pub(super) fn stale_repeated(scene: &mut Scene<'_>) -> Done {
+pub(super) fn stale_repeated(scene: &mut Scene<'_>) -> Change {
     for read in scene.places() {
         if scene.ops[read].function != Function::Read || !scene.ops[read].is_ok() {
             continue;
@@ -84,7 +84,7 @@ fn overwritten(scene: &Scene<'_>, read: usize, value: i64) -> Option<usize> {
 
 /// A successful compare-and-set claims to have replaced the same value as an earlier one. Since no value is written
 /// twice, only one of them can have found it.
-pub(super) fn lost_update(scene: &mut Scene<'_>) -> Done {
+pub(super) fn lost_update(scene: &mut Scene<'_>) -> Change {
     if scene.values > 0 {
         return None;
     }
@@ -105,7 +105,7 @@ pub(super) fn lost_update(scene: &mut Scene<'_>) -> Done {
 }
 
 /// A write gets the version of an earlier one. Every write increments the version, so no two can have the same.
-pub(super) fn same_version(scene: &mut Scene<'_>) -> Done {
+pub(super) fn same_version(scene: &mut Scene<'_>) -> Change {
     for second in scene.places() {
         let version = |op: &Simulated| match op.answer {
             Answer::Versioned(version, _) if op.function != Function::Read && op.is_ok() => Some(version),

@@ -1,6 +1,6 @@
 //! Violations of objects that add up. Counters only ever grow.
 
-use super::{Done, Scene};
+use super::scene::{Change, Scene};
 use crate::operation::{Answer, Ended, Function};
 
 impl Scene<'_> {
@@ -28,7 +28,7 @@ impl Scene<'_> {
 }
 
 /// A read of a counter returns one less than what was added before it began.
-pub(super) fn stale(scene: &mut Scene<'_>) -> Done {
+pub(super) fn stale(scene: &mut Scene<'_>) -> Change {
     let reads = scene.places().filter(|&i| scene.counts(i));
     let (read, least) = reads.map(|i| (i, scene.sums(i).0)).find(|&(_, least)| least > 0)?;
     scene.ops[read].answer = Answer::Number(least - 1);
@@ -37,7 +37,7 @@ pub(super) fn stale(scene: &mut Scene<'_>) -> Done {
 }
 
 /// A read of a counter returns one more than can have been added; a read of all accounts, one more than exists.
-pub(super) fn off_by(scene: &mut Scene<'_>) -> Done {
+pub(super) fn off_by(scene: &mut Scene<'_>) -> Change {
     let accounts = |i: &usize| matches!(scene.ops[*i].answer, Answer::Accounts(_)) && scene.ops[*i].is_ok();
     if let Some(read) = scene.places().find(accounts) {
         if let Answer::Accounts(balances) = &mut scene.ops[read].answer {

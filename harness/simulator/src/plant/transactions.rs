@@ -1,6 +1,6 @@
 //! Violations of transactions. Reads after the transaction's own writes to the same object are not changed.
 
-use super::{Done, NEVER, Scene};
+use super::scene::{Change, Scene, UNWRITTEN};
 use crate::operation::{Simulated, Step, What};
 
 /// The last value that a transaction writes to a register.
@@ -30,7 +30,7 @@ fn outer_reads(op: &Simulated) -> Vec<(usize, bool)> {
 
 /// A read returns the value of a transaction that certainly ended before another one began, which wrote the same
 /// register and certainly ended before the reader began. No value is written twice.
-pub(super) fn stale(scene: &mut Scene<'_>) -> Done {
+pub(super) fn stale(scene: &mut Scene<'_>) -> Change {
     for reader in scene.places() {
         for (step, _) in outer_reads(&scene.ops[reader]) {
             let key = scene.ops[reader].steps[step].key;
@@ -55,7 +55,7 @@ pub(super) fn stale(scene: &mut Scene<'_>) -> Done {
 
 /// Two transactions read the same state of an object, and both change it. Since no value is written twice, the later
 /// one should have seen the other's change.
-pub(super) fn lost_update(scene: &mut Scene<'_>) -> Done {
+pub(super) fn lost_update(scene: &mut Scene<'_>) -> Change {
     for second in scene.places() {
         for (step, updates) in outer_reads(&scene.ops[second]) {
             if !updates {
@@ -77,13 +77,13 @@ pub(super) fn lost_update(scene: &mut Scene<'_>) -> Done {
 }
 
 /// A read returns a value that nobody ever wrote.
-pub(super) fn phantom(scene: &mut Scene<'_>) -> Done {
+pub(super) fn phantom(scene: &mut Scene<'_>) -> Change {
     for reader in scene.places() {
         if let Some(&(step, _)) = outer_reads(&scene.ops[reader]).first() {
-            scene.ops[reader].steps[step].what = What::Value(NEVER);
+            scene.ops[reader].steps[step].what = What::Value(UNWRITTEN);
             return Some((
                 vec![reader],
-                format!("operation {reader} reads {NEVER}, which nobody ever wrote"),
+                format!("operation {reader} reads {UNWRITTEN}, which nobody ever wrote"),
             ));
         }
     }
