@@ -87,12 +87,7 @@ mod tests {
 
     #[test]
     fn a_node_that_joins_again_gets_new_request_ids() {
-        let node = NodeSpec {
-            index: 3,
-            id: "n4".to_owned(),
-            ip: std::net::Ipv4Addr::LOCALHOST,
-            data_dir: "n4".into(),
-        };
+        let node = crate::tests::cluster(4).nodes.remove(3);
         let requests = Requests::default();
         let mut name = |leaves| requests.name(if leaves { "leave" } else { "join" }, &node, leaves);
         let names: Vec<String> = [false, false, true, true, false, true, false].map(&mut name).into();

@@ -13,7 +13,7 @@ const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// The longest timeout, and the first.
 const TIMEOUT_MAX: Duration = Duration::from_secs(30);
 /// The timeout, in multiples of the slowest answer of the previous poll.
-const MARGIN: u32 = 4;
+const TIMEOUT_FACTOR: u32 = 4;
 
 /// Polls the nodes of one cluster.
 pub(crate) struct PrimaryPoll {
@@ -39,7 +39,7 @@ impl PrimaryPoll {
             }
         }
         let may_have_missed = primaries.is_empty() && !probes.is_empty();
-        let next = if may_have_missed { timeout * 2 } else { slowest * MARGIN };
+        let next = if may_have_missed { timeout * 2 } else { slowest * TIMEOUT_FACTOR };
         *stored() = next.clamp(TIMEOUT_MIN, TIMEOUT_MAX);
         primaries.sort_unstable();
         primaries
@@ -61,6 +61,6 @@ mod tests {
         });
         let poll = PrimaryPoll::new();
         assert_eq!(poll.ask(probes).await, [2]);
-        assert!(*poll.timeout.lock().unwrap() > TIMEOUT_MIN * MARGIN);
+        assert!(*poll.timeout.lock().unwrap() > TIMEOUT_MIN * TIMEOUT_FACTOR);
     }
 }

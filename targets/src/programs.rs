@@ -1,8 +1,10 @@
-//! Finds programs on this machine.
+//! The user's programs: where they are on this machine, and how much they may print.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+/// The longest answer of a client program, and the longest message of a Maelstrom node, in bytes.
+pub(crate) const LINE_BYTES_MAX: u64 = 64 << 20;
 /// Folders of server programs that may not be in PATH.
 const USUAL_PLACES: [&str; 4] = ["/usr/bin", "/usr/local/bin", "/usr/sbin", "/usr/local/sbin"];
 
@@ -43,7 +45,7 @@ pub fn program_or_name(version: &str) -> std::io::Result<String> {
 /// # Errors
 /// As [`program_or_name`].
 pub fn stored_version(option: &str, version: &str) -> std::io::Result<String> {
-    match option == crate::manifest::IMAGE {
+    match option == crate::config::IMAGE {
         true => Ok(ordeal_images::absolute(version, &std::env::current_dir()?)),
         false => program_or_name(version),
     }

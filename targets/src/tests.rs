@@ -1,16 +1,19 @@
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 
 use ordeal_core::{ClusterSpec, Key, NodeSpec, Op, Outcome};
 use serde_json::{Value, json};
 
 use super::*;
+use crate::patterns::reference;
 
 fn config(nodes: usize) -> Config {
     Config { nodes, ordeal: PathBuf::from("/opt/ordeal"), ..Config::default() }
 }
 
-fn cluster(nodes: usize) -> ClusterSpec {
+/// A cluster of this many initial nodes, which have the addresses 10.78.0.1 and so on.
+pub(crate) fn cluster(nodes: usize) -> ClusterSpec {
     let node = |index: usize| NodeSpec {
         index,
         id: format!("n{}", index + 1),

@@ -1,11 +1,15 @@
 //! A mapping of the file whose keys are taken one by one, so that those left can be named.
 
+use ordeal_core::names;
+
 use super::yaml::Node;
 
 pub(super) struct Fields {
     /// Where it is in its service or in the file, such as `deploy.`.
     path: String,
     entries: Vec<(String, Node)>,
+    /// The keys that were asked for.
+    known: Vec<String>,
 }
 
 impl Fields {
@@ -13,15 +17,24 @@ impl Fields {
     pub(super) fn of(node: Node, name: &str) -> Result<Self, String> {
         let path = if name.is_empty() { String::new() } else { format!("{name}.") };
         match node {
-            Node::Null => Ok(Fields { path, entries: Vec::new() }),
-            Node::Map(entries) => Ok(Fields { path, entries }),
+            Node::Null => Ok(Fields { path, entries: Vec::new(), known: Vec::new() }),
+            Node::Map(entries) => Ok(Fields { path, entries, known: Vec::new() }),
             _ if name.is_empty() => Err("expected a mapping, with lines like `key: value`".to_owned()),
             _ => Err(format!("`{name}` must be a mapping, with lines like `key: value`")),
         }
     }
 
+    /// An entry of the list `name` in its long form. The short form is the value of `key`.
+    pub(super) fn of_entry(entry: Node, name: &str, key: &str) -> Result<Self, String> {
+        Fields::of(
+            if entry.text().is_some() { Node::Map(vec![(key.to_owned(), entry)]) } else { entry },
+            name,
+        )
+    }
+
     /// The value of a key; `Null` if there is none.
     pub(super) fn take(&mut self, key: &str) -> Node {
+        self.known.push(key.to_owned());
         let place = self.entries.iter().position(|(name, _)| name == key);
         place.map(|place| self.entries.remove(place).1).unwrap_or_default()
     }
@@ -79,9 +92,11 @@ impl Fields {
         self.entries
     }
 
-    /// The paths of the keys that were not taken. Extensions belong to other tools, or hold anchors.
-    pub(super) fn left(self) -> Vec<String> {
-        let keys = self.entries.into_iter().map(|(key, _)| key).filter(|key| !key.starts_with("x-"));
-        keys.map(|key| format!("{}{key}", self.path)).collect()
+    /// The paths of the keys that were not taken, each with a hint at a similar known key. Extensions belong to other
+    /// tools, or hold anchors.
+    pub(super) fn left(self) -> impl Iterator<Item = (String, String)> {
+        let Fields { path, entries, known } = self;
+        let keys = entries.into_iter().map(|(key, _)| key).filter(|key| !key.starts_with("x-"));
+        keys.map(move |key| (format!("{path}{key}"), names::meant(&key, known.iter().map(String::as_str))))
     }
 }

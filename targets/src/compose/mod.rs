@@ -5,13 +5,14 @@
 mod fields;
 mod mounts;
 mod notes;
+mod project;
 mod roles;
 mod service;
 #[cfg(test)]
 mod tests;
 mod variables;
 mod write;
-mod yaml;
+pub(crate) mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -20,20 +21,19 @@ use std::path::{Path, PathBuf};
 use ordeal_core::{Plan, TargetError, names};
 
 use self::fields::Fields;
-use self::notes::Notes;
+use self::project::Project;
 use self::roles::Roles;
-use self::service::Service;
-use self::variables::Variables;
+use self::service::{EXTENSION, Service};
 use self::write::Table;
 use self::yaml::Node;
-use crate::manifest::{Manifest, plain_name, text};
+use crate::manifest::{Manifest, text};
+use crate::names::plain_name;
 
 /// The usual names of a Compose file, in the order in which they are looked for.
 const FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
-/// The key under which a Compose file or a service has keys of the manifest.
-const EXTENSION: &str = "x-ordeal";
-/// A longer wait for health than this becomes the manifest's `ready-timeout`, up to the second.
-const PATIENCE_MS: (u64, u64) = (60_000, 600_000);
+/// A longer wait for health than the first becomes the manifest's `ready-timeout`, up to the second.
+const READY_TIMEOUT_MS_MIN: u64 = 60_000;
+const READY_TIMEOUT_MS_MAX: u64 = 600_000;
 
 /// A Compose file as a manifest.
 #[derive(Debug)]
@@ -54,7 +54,7 @@ pub fn file_at(path: &Path) -> Option<PathBuf> {
     if path.is_dir() {
         return FILES.into_iter().map(|name| path.join(name)).find(|file| file.is_file());
     }
-    path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml").then(|| path.to_owned())
+    yaml::is_compose_file(path).then(|| path.to_owned())
 }
 
 /// Imports a Compose file, with the variables of this process and of its `.env`. `place`: the folder for which the
@@ -67,18 +67,6 @@ pub fn import(file: &Path, place: Option<&Path>) -> Result<Imported, TargetError
         std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
     import_with(file, place, variables.collect())
         .map_err(|why| TargetError::Unsupported(format!("{}: {}", file.display(), text::shortened(&why))))
-}
-
-/// What the services of a file share.
-struct Project<'a> {
-    name: String,
-    /// The file's folder; absolute.
-    folder: &'a Path,
-    variables: Variables,
-    /// The `secrets` and `configs` at its top.
-    files: Node,
-    networks: BTreeSet<String>,
-    notes: Notes,
 }
 
 fn import_with(
@@ -99,15 +87,18 @@ fn import_with(
     let has_workload =
         extension.iter().any(|(key, _)| ["workload", "workloads", "operations"].contains(&&**key));
     let name = place.and_then(Path::file_name).map(|name| plain_name(&name.to_string_lossy()));
-    let patience_ms =
-        services.iter().map(|service| service.patience_ms).max().filter(|ms| *ms > PATIENCE_MS.0);
+    let health_timeout_ms = services
+        .iter()
+        .map(|service| service.health_timeout_ms)
+        .max()
+        .filter(|ms| *ms > READY_TIMEOUT_MS_MIN);
     let mut table = Table::default();
     table.set("name", Some(Node::Text(name.filter(|name| !name.is_empty()).unwrap_or(project.name))));
     table.set("folder", place.map(|place| relative(project.folder, place).map(Node::Text)).transpose()?);
     table.set("workload", (!has_workload).then(|| Node::Text(Plan::COMMAND.to_owned())));
     table.set(
         "ready-timeout",
-        patience_ms.map(|ms| Node::Text(format!("{}s", ms.min(PATIENCE_MS.1) / 1_000))),
+        health_timeout_ms.map(|ms| Node::Text(format!("{}s", ms.min(READY_TIMEOUT_MS_MAX) / 1_000))),
     );
     table.extend(extension);
     let roles = Roles::of(&services).tables(&mut project.notes);
@@ -126,52 +117,7 @@ fn import_with(
     Ok(Imported { manifest, notes, builds, has_workload })
 }
 
-impl<'a> Project<'a> {
-    fn in_folder(folder: &'a Path, values: BTreeMap<String, String>) -> Result<Self, String> {
-        let mut project = Project {
-            name: folder
-                .canonicalize()
-                .unwrap_or_default()
-                .file_name()
-                .unwrap_or_default()
-                .to_string_lossy()
-                .into_owned(),
-            folder,
-            variables: Variables { values, ..Variables::default() },
-            files: Node::Null,
-            networks: BTreeSet::new(),
-            notes: Notes::default(),
-        };
-        // A virtual environment of Python may have this name.
-        if folder.join(".env").is_file() {
-            let of_file: BTreeMap<_, _> = project.read_variables(&folder.join(".env"))?.into_iter().collect();
-            project.variables.values = of_file.into_iter().chain(project.variables.values).collect();
-        }
-        Ok(project)
-    }
-
-    /// Determines the project's name, which is also a variable.
-    fn find_name(&mut self, root: &Node) -> Result<(), String> {
-        const VARIABLE: &str = "COMPOSE_PROJECT_NAME";
-        let name = match (self.variables.values.get(VARIABLE), root.get("name").and_then(Node::text)) {
-            (Some(name), _) => name.clone(),
-            (None, Some(name)) => self.variables.fill(name)?,
-            (None, None) => self.name.clone(),
-        };
-        let name = plain_name(&name.to_lowercase()).replace('.', "");
-        let name = Some(name.trim_start_matches(['-', '_'])).filter(|name| !name.is_empty());
-        name.unwrap_or("compose").clone_into(&mut self.name);
-        self.variables.values.insert(VARIABLE.to_owned(), self.name.clone());
-        Ok(())
-    }
-
-    fn read_variables(&mut self, file: &Path) -> Result<Vec<(String, String)>, String> {
-        let read = text::read_regular(file)
-            .map_err(|e| e.to_string())
-            .and_then(|text| self.variables.read_file(&text));
-        read.map_err(|why| format!("{}: {why}", file.display()))
-    }
-
+impl Project<'_> {
     /// Reads the services, and what they need of the top of the file.
     fn services(&mut self, top: &mut Fields) -> Result<Vec<Service>, String> {
         if top.take("include") != Node::Null {
@@ -216,13 +162,13 @@ impl<'a> Project<'a> {
         self.unset().inspect(|unset| self.notes.note("", unset));
         for kind in ["volumes", "networks"] {
             for (_, definition) in top.map(kind)?.entries() {
-                self.notes.ignore("", Fields::of(definition, kind)?.left());
+                self.notes.ignore_rest("", Fields::of(definition, kind)?);
             }
         }
-        self.notes.ignore(
-            "",
-            top.left().into_iter().chain((self.networks.len() > 1).then(|| "networks".to_owned())),
-        );
+        self.notes.ignore_rest("", top);
+        if self.networks.len() > 1 {
+            self.notes.ignore("", "networks", "");
+        }
         for other in ["override.yaml", "override.yml"].map(|ending| file.with_extension(ending)) {
             if other.exists() {
                 let merged = "`docker compose config` writes one file with both";

@@ -2,13 +2,20 @@
 
 use std::path::Path;
 
-use super::Project;
 use super::fields::Fields;
-use super::service::{Service, long};
+use super::project::Project;
 use super::yaml::Node;
 
 /// How the paths of the sockets of container engines end.
 const ENGINE_SOCKETS: [&str; 4] = ["docker.sock", "podman.sock", "containerd.sock", "docker_engine"];
+
+/// The files that a service gets besides those of its image.
+#[derive(Default)]
+pub(super) struct Mounts {
+    pub(super) volumes: Vec<Mounted>,
+    /// Paths with their contents.
+    pub(super) texts: Vec<(String, String)>,
+}
 
 /// A volume of a service.
 pub(super) struct Mounted {
@@ -25,25 +32,26 @@ impl Mounted {
 }
 
 impl Project<'_> {
-    pub(super) fn mounts(&mut self, fields: &mut Fields, service: &mut Service) -> Result<(), String> {
+    pub(super) fn mounts(&mut self, fields: &mut Fields, service: &str) -> Result<Mounts, String> {
+        let mut mounts = Mounts::default();
         for volume in fields.list("volumes")? {
             let mounted = match volume {
                 Node::Text(short) => Some(short_form(&short)?),
-                long => self.long_form(Fields::of(long, "volumes")?, &service.name)?,
+                long => self.long_form(Fields::of(long, "volumes")?, service)?,
             };
-            service.mounts.extend(mounted.map(|mounted| self.checked(mounted, &service.name)).transpose()?);
+            mounts.volumes.extend(mounted.map(|mounted| self.checked(mounted, service)).transpose()?);
         }
         for (kind, folder) in [("secrets", "/run/secrets"), ("configs", "/")] {
             for entry in fields.list(kind)? {
-                let mut entry = long(entry, kind, "source")?;
+                let mut entry = Fields::of_entry(entry, kind, "source")?;
                 let name =
                     entry.text("source")?.ok_or_else(|| format!("an entry of `{kind}` needs a `source`"))?;
                 let at = Path::new(folder).join(entry.text("target")?.as_ref().unwrap_or(&name));
-                self.file(kind, &name, at.display().to_string(), service)?;
-                self.notes.ignore(&service.name, entry.left());
+                self.file(kind, &name, at.display().to_string(), service, &mut mounts)?;
+                self.notes.ignore_rest(service, entry);
             }
         }
-        Ok(())
+        Ok(mounts)
     }
 
     fn long_form(&mut self, mut volume: Fields, service: &str) -> Result<Option<Mounted>, String> {
@@ -52,7 +60,7 @@ impl Project<'_> {
             (Some("bind"), Some(path)) => Some(as_path(path)),
             (None | Some("volume"), source) => source,
             (Some("tmpfs"), _) => {
-                self.notes.ignore(service, ["tmpfs".to_owned()]);
+                self.notes.ignore(service, "tmpfs", "");
                 return Ok(None);
             }
             (Some(kind), _) => {
@@ -62,22 +70,29 @@ impl Project<'_> {
             }
         };
         let read_only = volume.flag("read_only")?.unwrap_or(false);
-        self.notes.ignore(service, volume.left());
+        self.notes.ignore_rest(service, volume);
         Ok(Some(Mounted { source, at, read_only }))
     }
 
     /// A secret or a config.
-    fn file(&mut self, kind: &str, name: &str, at: String, service: &mut Service) -> Result<(), String> {
+    fn file(
+        &mut self,
+        kind: &str,
+        name: &str,
+        at: String,
+        service: &str,
+        mounts: &mut Mounts,
+    ) -> Result<(), String> {
         let defined = self.files.get(kind).and_then(|all| all.get(name));
         let defined =
             defined.ok_or_else(|| format!("`{name}` is not among the `{kind}` at the top of the file"))?;
         let value = |key: &str| defined.get(key).and_then(Node::text).map(str::to_owned);
         if let Some(file) = value("file") {
             let mounted = Mounted { source: Some(as_path(file)), at, read_only: true };
-            service.mounts.push(self.checked(mounted, &service.name)?);
+            mounts.volumes.push(self.checked(mounted, service)?);
         } else if let Some(variable) = value("environment") {
             let text = self.variables.values.get(&variable).cloned();
-            service
+            mounts
                 .texts
                 .push((at, text.ok_or_else(|| format!("`{name}` needs the variable {variable}: set it"))?));
         } else {
@@ -86,7 +101,7 @@ impl Project<'_> {
                     "`{name}` of the `{kind}` cannot work: only an engine has external ones; give it a `file`"
                 )
             };
-            service.texts.push((at, value("content").ok_or_else(why)?));
+            mounts.texts.push((at, value("content").ok_or_else(why)?));
         }
         Ok(())
     }

@@ -2,11 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::names;
-
-/// The keys of services that are read, for suggestions.
-const KNOWN: &str = "build command configs container_name depends_on deploy entrypoint env_file environment expose \
-    healthcheck hostname image links networks ports profiles restart scale secrets stop_signal user volumes working_dir";
+use super::fields::Fields;
 
 /// Keys that are ignored, by how their paths begin, with the reason.
 const REASONS: &[(&str, &str)] = &[
@@ -42,15 +38,17 @@ pub(super) struct Notes {
 }
 
 impl Notes {
-    /// `service`: empty for the top of the file.
-    pub(super) fn ignore(&mut self, service: &str, keys: impl IntoIterator<Item = String>) {
-        for key in keys {
-            let reason = REASONS.iter().find(|(keys, _)| keys.split(' ').any(|start| key.starts_with(start)));
-            let unknown =
-                || format!("Ordeal does not know it{}", names::meant(&key, KNOWN.split_whitespace()));
-            let reason = reason.map_or_else(unknown, |(_, reason)| (*reason).to_owned());
-            add(self.ignored.entry(reason).or_default().entry(key).or_default(), service);
-        }
+    /// `service`: empty for the top of the file. `hint`: what may have been meant, if the key is unknown.
+    pub(super) fn ignore(&mut self, service: &str, key: &str, hint: &str) {
+        let reason = REASONS.iter().find(|(keys, _)| keys.split(' ').any(|start| key.starts_with(start)));
+        let reason =
+            reason.map_or_else(|| format!("Ordeal does not know it{hint}"), |(_, why)| (*why).to_owned());
+        add(self.ignored.entry(reason).or_default().entry(key.to_owned()).or_default(), service);
+    }
+
+    /// Ignores the keys that were not taken.
+    pub(super) fn ignore_rest(&mut self, service: &str, fields: Fields) {
+        fields.left().for_each(|(key, hint)| self.ignore(service, &key, &hint));
     }
 
     pub(super) fn note(&mut self, service: &str, text: &str) {

@@ -76,12 +76,13 @@ impl<'a> Roles<'a> {
         table.set("port", ports.first().cloned());
         table.set("ready", is_any_enough.then(|| Node::Map(vec![("ports".to_owned(), Node::List(ports))])));
         table.set("health", service.health.as_deref().map(words));
-        let volumes = service.mounts.iter().map(|mounted| literal(&self.volume(service, mounted, notes)));
+        let volumes =
+            service.mounts.volumes.iter().map(|mounted| literal(&self.volume(service, mounted, notes)));
         table.set("volumes", filled(volumes.collect()));
         table.set("env", map(service.env.iter().map(|(name, value)| (name.clone(), text(value))).collect()));
         table.set(
             "texts",
-            map(service.texts.iter().map(|(path, value)| (path.clone(), text(value))).collect()),
+            map(service.mounts.texts.iter().map(|(path, value)| (path.clone(), text(value))).collect()),
         );
         table.extend(service.extension.clone());
         table
@@ -132,8 +133,10 @@ impl<'a> Roles<'a> {
 
     fn volume(&self, service: &Service, mounted: &Mounted, notes: &mut Notes) -> String {
         let Some(source) = &mounted.source else { return mounted.at.clone() };
-        let uses =
-            self.services.iter().flat_map(|other| other.mounts.iter().map(move |it| (it, other.count)));
+        let uses = self
+            .services
+            .iter()
+            .flat_map(|other| other.mounts.volumes.iter().map(move |it| (it, other.count)));
         let uses: Vec<_> = uses.filter(|(other, _)| other.source == mounted.source).collect();
         let is_shared = uses.iter().map(|(_, nodes)| nodes).sum::<usize>() > 1
             && uses.iter().any(|(other, _)| !other.read_only);

@@ -6,10 +6,12 @@ use ordeal_core::arguments::time_us;
 use ordeal_images::signal_name;
 
 use super::fields::Fields;
-use super::mounts::Mounted;
+use super::mounts::Mounts;
+use super::project::Project;
 use super::yaml::Node;
-use super::{EXTENSION, Project};
 
+/// The key under which a Compose file or a service has keys of the manifest.
+pub(super) const EXTENSION: &str = "x-ordeal";
 /// Keys that cannot work, with the reason and the remedy.
 const REFUSED: &[(&str, &str)] = &[
     ("network_mode", "each node needs its own network, so that faults can cut it off"),
@@ -51,9 +53,8 @@ pub(super) struct Service {
     pub(super) ports: Vec<u16>,
     pub(super) health: Option<Vec<String>>,
     /// How long Compose would wait for it to become healthy.
-    pub(super) patience_ms: u64,
-    pub(super) mounts: Vec<Mounted>,
-    pub(super) texts: Vec<(String, String)>,
+    pub(super) health_timeout_ms: u64,
+    pub(super) mounts: Mounts,
     /// Keys of the manifest that the user has given.
     pub(super) extension: Vec<(String, Node)>,
 }
@@ -78,28 +79,29 @@ impl Project<'_> {
         refuse(&mut fields)?;
         let mut service = Service { name: name.to_owned(), count, ..Service::default() };
         self.image(&mut fields, &mut service)?;
-        (service.entrypoint, service.command) =
-            (words(&mut fields, "entrypoint")?, words(&mut fields, "command")?);
+        service.entrypoint = words(&mut fields, "entrypoint")?;
+        service.command = words(&mut fields, "command")?;
         self.environment(&mut fields, &mut service)?;
         self.settings(&mut fields, &mut deploy, &mut service)?;
         self.network(&mut fields, &mut service)?;
         self.dependencies(&mut fields, &mut service)?;
         self.health(fields.map("healthcheck")?, &mut service)?;
-        self.mounts(&mut fields, &mut service)?;
+        service.mounts = self.mounts(&mut fields, name)?;
         service.extension = fields.map(EXTENSION)?.entries();
-        self.notes.ignore(name, [fields.left(), deploy.left()].concat());
+        self.notes.ignore_rest(name, fields);
+        self.notes.ignore_rest(name, deploy);
         Ok(Some(service))
     }
 
     fn image(&mut self, fields: &mut Fields, service: &mut Service) -> Result<(), String> {
-        let (image, build) = (fields.text("image")?, fields.take("build"));
-        let mut build = match build {
+        let image = fields.text("image")?;
+        let mut build = match fields.take("build") {
             Node::Null => {
                 service.image = image.ok_or("it has neither an `image` nor a `build`")?;
                 return Ok(());
             }
-            Node::Text(_) => Fields::of(Node::Map(vec![("context".to_owned(), build)]), "build")?,
-            _ => Fields::of(build, "build")?,
+            context @ Node::Text(_) => Fields::of_entry(context, "build", "context")?,
+            build => Fields::of(build, "build")?,
         };
         service.image = image.unwrap_or_else(|| format!("{}-{}", self.name, service.name.to_lowercase()));
         let context = build.text("context")?.unwrap_or_else(|| ".".to_owned());
@@ -123,7 +125,7 @@ impl Project<'_> {
         command.push(context.display().to_string());
         let command =
             shlex::try_join(command.iter().map(String::as_str)).map_err(|e| format!("`build`: {e}"))?;
-        self.notes.ignore(&service.name, build.left());
+        self.notes.ignore_rest(&service.name, build);
         service.build = Some(command);
         Ok(())
     }
@@ -140,12 +142,12 @@ impl Project<'_> {
 
     fn environment(&mut self, fields: &mut Fields, service: &mut Service) -> Result<(), String> {
         for file in fields.list("env_file")? {
-            let mut file = long(file, "env_file", "path")?;
+            let mut file = Fields::of_entry(file, "env_file", "path")?;
             let path = self.folder.join(file.text("path")?.ok_or("`env_file` needs a `path`")?);
             if file.flag("required")? != Some(false) || path.exists() {
                 service.env.extend(self.read_variables(&path)?);
             }
-            self.notes.ignore(&service.name, file.left());
+            self.notes.ignore_rest(&service.name, file);
         }
         service.env.extend(self.with_values(fields.pairs("environment")?)?);
         Ok(())
@@ -169,7 +171,7 @@ impl Project<'_> {
                 ));
             }
         };
-        self.notes.ignore(&service.name, policy.left());
+        self.notes.ignore_rest(&service.name, policy);
         let mut user = fields.text("user")?.filter(|user| !user.starts_with(':'));
         if user.take_if(|user| matches!(user.split(':').next(), Some("root" | "0"))).is_some() {
             self.notes.note(
@@ -198,13 +200,13 @@ impl Project<'_> {
             service.aliases.extend(network.texts("aliases")?);
             if let Some(address) = network.text("ipv4_address")? {
                 service.addresses.push(address);
-                self.notes.ignore(&service.name, ["networks.ipv4_address".to_owned()]);
+                self.notes.ignore(&service.name, "networks.ipv4_address", "");
             }
-            self.notes.ignore(&service.name, network.left());
+            self.notes.ignore_rest(&service.name, network);
             self.networks.insert(name);
         }
         for port in [fields.list("ports")?, fields.list("expose")?].concat() {
-            let mut port = long(port, "ports", "target")?;
+            let mut port = Fields::of_entry(port, "ports", "target")?;
             let text = port.text("target")?.unwrap_or_default();
             let (inside, protocol) = text.split_once('/').unwrap_or((&text, "tcp"));
             let first = inside.rsplit(':').next().and_then(|range| range.split('-').next()?.parse().ok());
@@ -215,7 +217,7 @@ impl Project<'_> {
                 service.ports.push(first);
             }
             port.take("published");
-            self.notes.ignore(&service.name, port.left());
+            self.notes.ignore_rest(&service.name, port);
         }
         Ok(())
     }
@@ -230,7 +232,7 @@ impl Project<'_> {
                 Some(other) => return Err(format!("`depends_on` has no condition `{other}`")),
             };
             service.depends_on.push((other, condition));
-            self.notes.ignore(&service.name, needs.left());
+            self.notes.ignore_rest(&service.name, needs);
         }
         for link in fields.texts("links")? {
             let (other, alias) = link.split_once(':').unwrap_or((&link, &link));
@@ -255,8 +257,8 @@ impl Project<'_> {
         let mut ms = |key| check.text(key).map(|time| time.as_deref().and_then(duration_ms).unwrap_or(0));
         let (start_ms, interval_ms) = (ms("start_period")?, ms("interval")?);
         let retries = check.text("retries")?.and_then(|retries| retries.parse().ok()).unwrap_or(3);
-        service.patience_ms = start_ms.saturating_add(interval_ms.saturating_mul(retries));
-        self.notes.ignore(&service.name, check.left());
+        service.health_timeout_ms = start_ms.saturating_add(interval_ms.saturating_mul(retries));
+        self.notes.ignore_rest(&service.name, check);
         Ok(())
     }
 }
@@ -273,11 +275,6 @@ fn refuse(fields: &mut Fields) -> Result<(), String> {
         }
     }
     Ok(())
-}
-
-/// An entry of the list `name` in its long form. The short form is the value of `key`.
-pub(super) fn long(entry: Node, name: &str, key: &str) -> Result<Fields, String> {
-    Fields::of(if entry.text().is_some() { Node::Map(vec![(key.to_owned(), entry)]) } else { entry }, name)
 }
 
 /// A list of words, or a text that is split as by a shell.

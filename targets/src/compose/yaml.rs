@@ -1,6 +1,7 @@
 //! Reads YAML into a tree, with anchors and merge keys resolved. Scalars keep their text, so `1.10` stays as it is.
 
 use std::collections::{HashMap, HashSet};
+use std::path::Path;
 
 use granit_parser::{Event, Parser, StrInput};
 
@@ -61,6 +62,11 @@ impl Node {
         };
         1 + deepest.unwrap_or(0)
     }
+}
+
+/// Whether the path is that of a Compose file, by its name alone.
+pub fn is_compose_file(path: &Path) -> bool {
+    path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml")
 }
 
 /// The only document of a text.

@@ -16,14 +16,11 @@ use super::message::{Message, line};
 use super::{CLIENTS_PORT, MaelstromWorkload};
 
 /// The error codes after which an operation certainly did not happen.
-const DEFINITE: [u64; 8] = [1, 10, 11, 12, 14, 20, 21, 22];
-const TXN_CONFLICT: u64 = 30;
+const DEFINITE_CODES: [u64; 9] = [1, 10, 11, 12, 14, 20, 21, 22, 30];
 const KEY_DOES_NOT_EXIST: u64 = 20;
 /// The requests for which a key that does not exist is an answer.
 const READS: [&str; 3] = ["read", "poll", "list_committed_offsets"];
 
-/// The prefix of errors that a node answered with.
-const ERROR: &str = "error ";
 /// The pause after a refused connection.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
@@ -70,22 +67,19 @@ enum RequestError {
     Failed(String),
     /// It is unknown whether the operation happened.
     Unknown(String),
+    /// The node answered with this error. After a definite one, the operation certainly did not happen.
+    Answered { why: String, is_definite: bool },
     /// The operation read a key that does not exist.
     Missing,
 }
 
 impl RequestError {
     /// Adds the name of the request to a node's error, for operations that consist of several requests.
-    fn of(self, request: &str) -> Self {
-        match self {
-            RequestError::Failed(why) if why.starts_with(ERROR) => {
-                RequestError::Failed(format!("{request}: {why}"))
-            }
-            RequestError::Unknown(why) if why.starts_with(ERROR) => {
-                RequestError::Unknown(format!("{request}: {why}"))
-            }
-            other => other,
+    fn of(mut self, request: &str) -> Self {
+        if let RequestError::Answered { why, .. } = &mut self {
+            *why = format!("{request}: {why}");
         }
+        self
     }
 }
 
@@ -160,15 +154,11 @@ impl MaelstromClient {
             Some(kind) if kind == expected => Ok(answer.clone()),
             Some("error") => {
                 let code = answer["code"].as_f64().map_or(u64::MAX, |code| code as u64);
-                let text = answer["text"].as_str().unwrap_or("no text");
-                let why = format!("{ERROR}{code}: {text}");
-                match DEFINITE.contains(&code) || code == TXN_CONFLICT {
-                    true if code == KEY_DOES_NOT_EXIST && READS.iter().any(|read| asked["type"] == *read) => {
-                        Err(RequestError::Missing)
-                    }
-                    true => Err(RequestError::Failed(why)),
-                    false => Err(RequestError::Unknown(why)),
+                if code == KEY_DOES_NOT_EXIST && READS.iter().any(|read| asked["type"] == *read) {
+                    return Err(RequestError::Missing);
                 }
+                let why = format!("error {code}: {}", answer["text"].as_str().unwrap_or("no text"));
+                Err(RequestError::Answered { why, is_definite: DEFINITE_CODES.contains(&code) })
             }
             _ => Err(malformed(&format!("the type {expected}"), answer)),
         }
@@ -181,7 +171,7 @@ impl MaelstromClient {
         let field = |answer: Result<Value, RequestError>, name: &str| nullable(&answer?, name);
         // As in Maelstrom: a node that answers with an error may have kept the value all the same.
         let errors_are_unknown = |answer: Result<Value, RequestError>| match answer {
-            Err(RequestError::Failed(why)) if why.starts_with(ERROR) => Err(RequestError::Unknown(why)),
+            Err(RequestError::Answered { why, .. }) => Err(RequestError::Unknown(why)),
             other => other.map(|_| Value::Null),
         };
         match (self.workload.name, &*op.f) {
@@ -292,9 +282,13 @@ impl Client for MaelstromClient {
         Box::pin(async move {
             let answer = match self.act(op).await {
                 Ok(value) => json!({ "type": "ok", "value": value }),
-                Err(RequestError::Failed(why)) => json!({ "type": "fail", "error": why }),
+                Err(RequestError::Failed(why) | RequestError::Answered { why, is_definite: true }) => {
+                    json!({ "type": "fail", "error": why })
+                }
                 Err(RequestError::Missing) => json!({ "type": "fail", "error": "key does not exist" }),
-                Err(RequestError::Unknown(why)) => json!({ "type": "info", "error": why }),
+                Err(RequestError::Unknown(why) | RequestError::Answered { why, .. }) => {
+                    json!({ "type": "info", "error": why })
+                }
             };
             wire::outcome(self.calls, op, answer.to_string().as_bytes())
         })
@@ -320,12 +314,7 @@ mod tests {
                 text.clear();
             }
         });
-        let node = NodeSpec {
-            index: 0,
-            id: "n1".to_owned(),
-            ip: std::net::Ipv4Addr::LOCALHOST,
-            data_dir: "data".into(),
-        };
+        let node = crate::tests::cluster(1).nodes.remove(0);
         let calls = ordeal_workloads::find("log").unwrap().calls;
         let client = MaelstromClient::new(crate::maelstrom::find("kafka").unwrap(), calls, &node);
         MaelstromClient { address, ..client }

@@ -62,7 +62,7 @@ impl Topology {
     fn named(name: &str) -> Result<Self, String> {
         let found = TOPOLOGIES.iter().find(|known| known.0 == name).map(|known| known.1);
         let names = TOPOLOGIES.iter().map(|known| known.0);
-        found.ok_or_else(|| format!("Maelstrom has no topology `{name}`{}", crate::known(name, names)))
+        found.ok_or_else(|| format!("Maelstrom has no topology `{name}`{}", crate::names::known(name, names)))
     }
 
     /// The neighbours of these nodes, by name.

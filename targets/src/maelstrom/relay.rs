@@ -24,7 +24,7 @@ use super::network::Network;
 use super::services::NAMES;
 use super::traffic::Traffic;
 use super::{CLIENTS_PORT, NODES_PORT};
-use crate::LINE_BYTES_MAX;
+use crate::programs::LINE_BYTES_MAX;
 
 /// The hidden command under which the harness runs itself as a relay: settings as JSON, then the node's own command.
 pub const COMMAND: &str = "__maelstrom-node";
@@ -96,7 +96,7 @@ pub fn run_with(argument: &Argument, command: &[OsString]) -> Result<ExitStatus,
 }
 
 fn carry(Argument { settings, network }: &Argument, child: &mut Child) -> Result<(), String> {
-    let (Some(mut stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
+    let (Some(stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
         return Err("the node has no standard input or output".to_owned());
     };
     let listen =
@@ -120,13 +120,7 @@ fn carry(Argument { settings, network }: &Argument, child: &mut Child) -> Result
     let names: Vec<&str> = settings.nodes.iter().map(|(name, _)| &**name).collect();
     let init = json!({ "type": "init", "msg_id": 1, "node_id": settings.id, "node_ids": names });
     relay.to_node(line(HARNESS, &settings.id, &init));
-    std::thread::spawn(move || {
-        while let Ok(line) = to_node.recv() {
-            if stdin.write_all(line.as_bytes()).and_then(|()| stdin.flush()).is_err() {
-                return;
-            }
-        }
-    });
+    std::thread::spawn(move || send_all(stdin, &to_node));
     accept(from_nodes, Callers::Nodes, &relay);
     let topology = settings.topology.then(|| network.topology.of(&names));
     relay.read(stdout, topology.as_ref(), || listen(CLIENTS_PORT))
@@ -176,7 +170,7 @@ impl Relay {
                 let (sender, answers) = channel::<String>();
                 self.clients().insert(message.src.to_string(), sender);
                 name = Some(message.src.into_owned());
-                std::thread::spawn(move || send_all(&back, &answers));
+                std::thread::spawn(move || send_all(back, &answers));
             }
             self.to_node(line);
         }
@@ -269,7 +263,7 @@ fn next_line(stdout: &mut impl BufRead) -> Result<Option<Vec<u8>>, String> {
     }
 }
 
-fn send_all(mut to: &TcpStream, lines: &Receiver<String>) {
+fn send_all(mut to: impl Write, lines: &Receiver<String>) {
     while let Ok(line) = lines.recv() {
         if to.write_all(line.as_bytes()).is_err() {
             return;

@@ -19,7 +19,7 @@ use super::message::{Message, error, line, reply};
 /// Their names.
 pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
 /// How many writes a read of `seq-kv` can lag behind.
-const BACK_MAX: u64 = 32;
+const LAG_WRITES_MAX: u64 = 32;
 /// How many replicas `lww-kv` has.
 const REPLICAS: u64 = 2;
 /// The replicas merge their values once in this many requests, on average.
@@ -143,7 +143,7 @@ impl Services {
 impl Sequential {
     fn answer(&mut self, client: &str, body: &Value, rng: &mut Rng) -> Value {
         let key = body["key"].to_string();
-        let seen = self.seen.get(client).copied().unwrap_or(0).max(self.now.saturating_sub(BACK_MAX));
+        let seen = self.seen.get(client).copied().unwrap_or(0).max(self.now.saturating_sub(LAG_WRITES_MAX));
         // Only reads can return outdated values.
         let at = if body["type"] == "read" { rng.between(seen, self.now) } else { self.now };
         let values = self.values.entry(key).or_default();
@@ -155,7 +155,7 @@ impl Sequential {
         });
         self.now = self.now.max(at);
         // No read returns a state before `oldest`, so of the values up to then, only the last one is still needed.
-        let oldest = self.now.saturating_sub(BACK_MAX);
+        let oldest = self.now.saturating_sub(LAG_WRITES_MAX);
         if let Some((&last, _)) = values.range(..=oldest).next_back() {
             *values = values.split_off(&last);
         }
@@ -225,7 +225,7 @@ mod tests {
             services.answer("seq-kv", "writer", &json!({ "type": "write", "key": "x", "value": value }));
             let seen = services.answer("seq-kv", "reader", &json!({ "type": "read", "key": "x" }));
             let seen = seen["value"].as_u64().unwrap_or(0);
-            assert!(seen >= last && seen + BACK_MAX >= value, "{last} {seen} {value}");
+            assert!(seen >= last && seen + LAG_WRITES_MAX >= value, "{last} {seen} {value}");
             (last, stale) = (seen, stale + usize::from(seen < value));
         }
         assert!(stale > 100, "{stale}");

@@ -3,47 +3,13 @@
 use std::time::{Duration, Instant};
 
 use ordeal_core::{ActionPart, Actions, BoxFuture, ClusterSpec, NodeSpec, TargetError};
-use serde::Deserialize;
 
 use super::Manifest;
-use super::described::Described;
-
-/// The default timeout of each part of an action, in milliseconds.
-const TIMEOUT_MS: u64 = 30_000;
+use super::described::ManifestTarget;
+use super::tables::ActionConfig;
 
 /// How long after a failed `verify` it is run again.
 const VERIFY_INTERVAL: Duration = Duration::from_millis(200);
-
-/// An action.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub(super) struct ActionConfig {
-    run: Vec<String>,
-    verify: Option<Vec<String>>,
-    undo: Option<Vec<String>>,
-    #[serde(default = "usual_timeout")]
-    timeout_ms: u64,
-}
-
-fn usual_timeout() -> u64 {
-    TIMEOUT_MS
-}
-
-impl ActionConfig {
-    fn part(&self, part: ActionPart) -> Option<&Vec<String>> {
-        match part {
-            ActionPart::Run => Some(&self.run),
-            ActionPart::Verify => self.verify.as_ref(),
-            ActionPart::Undo => self.undo.as_ref(),
-        }
-    }
-
-    /// All commands of the action, with their keys.
-    pub(super) fn commands(&self) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
-        let parts = [("run", ActionPart::Run), ("verify", ActionPart::Verify), ("undo", ActionPart::Undo)];
-        parts.into_iter().filter_map(|(key, part)| Some((key, self.part(part)?)))
-    }
-}
 
 impl Manifest {
     /// The names of the manifest's actions.
@@ -64,7 +30,7 @@ impl Manifest {
     }
 }
 
-impl Actions for Described {
+impl Actions for ManifestTarget {
     fn names(&self) -> Vec<String> {
         self.manifest.action_names()
     }
@@ -102,13 +68,13 @@ impl Actions for Described {
 
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv4Addr;
     use std::path::Path;
 
     use ordeal_core::Target;
 
     use super::*;
     use crate::Config;
+    use crate::tests::cluster;
 
     const SYSTEM: &str = r#"
         name = "mine"
@@ -134,15 +100,10 @@ mod tests {
         Manifest::read(&path)?.target(&Config::default())
     }
 
-    fn cluster() -> ClusterSpec {
-        let ip = Ipv4Addr::new(10, 78, 0, 1);
-        let node = NodeSpec { index: 0, id: "n1".to_owned(), ip, data_dir: "/run/n1".into() };
-        ClusterSpec { nodes: vec![node], founders: 1, clients: ip }
-    }
-
     #[tokio::test]
     async fn an_action_may_take_effect_later_but_not_too_late() {
-        let (dir, cluster) = (tempfile::tempdir().unwrap(), cluster());
+        let dir = tempfile::tempdir().unwrap();
+        let cluster = cluster(1);
         let target = target(SYSTEM, dir.path()).unwrap();
         let act = |name, part| target.actions().unwrap().act(name, part, &cluster.nodes[0], &cluster);
         assert_eq!(act("backup", ActionPart::Run).await, Ok(true));

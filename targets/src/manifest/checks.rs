@@ -3,28 +3,17 @@
 use std::collections::BTreeSet;
 
 use ordeal_core::{Check, CheckTime, Plan, TargetError};
-use serde::Deserialize;
 
-use super::defaults::Millis;
-use super::{Manifest, plain_name};
-
-/// A check of the user's own.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct CheckConfig {
-    name: String,
-    command: Vec<String>,
-    when: Option<CheckTime>,
-    /// How long after the healing it may still fail.
-    within: Option<Millis>,
-}
+use super::Manifest;
+use super::tables::CheckConfig;
+use crate::names::is_plain_name;
 
 impl Manifest {
     /// Checks their keys.
     pub(super) fn check_checks(&self) -> Result<(), String> {
         let mut names = BTreeSet::from([Plan::LOAD]);
         for CheckConfig { name, command, when, within } in &self.check {
-            if name.is_empty() || plain_name(name) != *name {
+            if !is_plain_name(name) {
                 return Err(format!(
                     "the name of a check must consist of letters, digits, `-`, `_` and `.`, not `{name}`"
                 ));

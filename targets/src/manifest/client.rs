@@ -21,7 +21,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
 use super::conduct::Conduct;
-use crate::LINE_BYTES_MAX;
+use crate::programs::LINE_BYTES_MAX;
 
 /// The version of the protocol. Clients can read it in their environment.
 pub const PROTOCOL: u32 = 1;
@@ -54,7 +54,7 @@ pub struct Program {
 pub struct CommandClient {
     program: Arc<Program>,
     calls: &'static [Call],
-    running: Option<Running>,
+    running: Option<ClientProcess>,
     /// Whether the program was started, but has not read its first operation.
     starting: Arc<AtomicBool>,
     /// `None` outside a run, where no fault can explain an exit.
@@ -71,7 +71,7 @@ struct Route {
     node: String,
 }
 
-struct Running {
+struct ClientProcess {
     child: Child,
     stdin: ChildStdin,
     stdout: BufReader<ChildStdout>,
@@ -89,7 +89,7 @@ enum NoAnswer {
     Closed(String),
 }
 
-impl Running {
+impl ClientProcess {
     /// Sends a request, and returns the next line that is not blank.
     async fn exchange(&mut self, request: &[u8], starting: &AtomicBool) -> Result<Vec<u8>, NoAnswer> {
         let closed = |_| NoAnswer::Closed(String::new());
@@ -218,7 +218,7 @@ impl CommandClient {
     /// output, which begins with `rest`. If an answer is outstanding, the program is killed.
     fn retire(&mut self, mut rest: Vec<u8>) {
         let (running, runtime) = (self.running.take(), tokio::runtime::Handle::try_current());
-        let (Some(Running { mut child, stdin, stdout, busy: false }), Ok(runtime)) = (running, runtime)
+        let (Some(ClientProcess { mut child, stdin, stdout, busy: false }), Ok(runtime)) = (running, runtime)
         else {
             return;
         };
@@ -268,7 +268,7 @@ impl Program {
         command
     }
 
-    fn start(&self) -> Result<Running, String> {
+    fn start(&self) -> Result<ClientProcess, String> {
         let cannot = |e: std::io::Error| format!("cannot start {}: {e}", self.name());
         let stderr = match &self.complaints {
             Some(file) => Stdio::from(File::options().create(true).append(true).open(file).map_err(cannot)?),
@@ -283,7 +283,7 @@ impl Program {
             .map_err(cannot)?;
         match (child.stdin.take(), child.stdout.take()) {
             (Some(stdin), Some(stdout)) => {
-                Ok(Running { child, stdin, stdout: BufReader::new(stdout), busy: false })
+                Ok(ClientProcess { child, stdin, stdout: BufReader::new(stdout), busy: false })
             }
             _ => Err(format!("{} has no input or output", self.name())),
         }
@@ -329,7 +329,7 @@ mod tests {
     use std::task::{Context, Poll, Waker};
 
     use ordeal_core::memory::MemoryTarget;
-    use ordeal_core::{Ask, Event, EventKind, History, Key, Next, NodeSpec, Plan, Process, Target, Verdict};
+    use ordeal_core::{Ask, Event, EventKind, History, Key, Next, Plan, Process, Target, Verdict};
     use serde_json::{Value, json};
 
     use super::*;
@@ -349,9 +349,7 @@ mod tests {
         let target = MemoryTarget::new(None).unwrap();
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
-                let node =
-                    NodeSpec { index: 0, id: "n1".into(), ip: [127, 0, 0, 1].into(), data_dir: "/".into() };
-                let client = target.client(workload, &node).unwrap();
+                let client = target.client(workload, &crate::tests::cluster(1).nodes[0]).unwrap();
                 std::thread::spawn(move || answer(&stream, client));
             }
         });

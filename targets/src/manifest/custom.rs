@@ -4,7 +4,8 @@ use ordeal_core::TargetError;
 use ordeal_workloads::Program;
 use ordeal_workloads::custom::{self, Custom};
 
-use super::{Manifest, plain_name};
+use super::Manifest;
+use crate::names::is_plain_name;
 
 impl Manifest {
     /// Makes `custom` the default workload if the manifest has operations and names no other, and checks their keys.
@@ -33,7 +34,7 @@ impl Manifest {
                 "[operations] cannot be combined with `protocol`, which determines the operations".to_owned()
             );
         }
-        if let Some(name) = operations.keys().find(|name| name.is_empty() || plain_name(name) != **name) {
+        if let Some(name) = operations.keys().find(|name| !is_plain_name(name)) {
             return Err(format!(
                 "[operations]: a name must consist of letters, digits, `-`, `_` and `.`, not `{name}`"
             ));

@@ -22,7 +22,7 @@ use super::client::CommandClient;
 use super::commands::Values;
 use super::conduct::Conduct;
 use super::images::names_image;
-use super::ready::{self, Ready, Sign};
+use super::ready::{self, Condition, Ready};
 use super::roles::Layout;
 use super::run::NO_TIMEOUT;
 use super::{Manifest, text};
@@ -39,7 +39,7 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(120);
 const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A system as its manifest describes it.
-pub(super) struct Described {
+pub(super) struct ManifestTarget {
     pub(super) manifest: Manifest,
     pub(super) config: Config,
     layout: Layout,
@@ -65,7 +65,7 @@ pub(super) struct Described {
     primaries: PrimaryPoll,
 }
 
-impl Described {
+impl ManifestTarget {
     pub(super) fn new(
         manifest: Manifest,
         config: &Config,
@@ -88,7 +88,7 @@ impl Described {
         let network = network.map_err(|why| manifest.refuse(&why))?;
         let images =
             layout.manifests.iter().map(|role| role.node_image(&options)).collect::<Result<_, _>>()?;
-        let described = Described {
+        let described = ManifestTarget {
             names: served.iter().map(|entry| entry.name).collect(),
             manifest,
             config: config.clone(),
@@ -187,7 +187,7 @@ impl Described {
         node: &NodeSpec,
     ) -> Result<Box<dyn Client>, TargetError> {
         let Some(entry) = self.served.iter().find(|entry| entry.name == workload) else {
-            return Err(crate::not_served(&self.manifest.name, workload, self.workloads()));
+            return Err(crate::names::not_served(&self.manifest.name, workload, self.workloads()));
         };
         if let Some(maelstrom) = self.manifest.maelstrom.iter().find(|w| w.object == workload) {
             let node = NodeSpec { id: self.maelstrom_name(node), ..node.clone() };
@@ -224,15 +224,17 @@ impl Described {
         match &role.ready {
             // The runner looks into the container.
             None if role.once || role.port.is_none() => Ok(()),
-            Some(Ready::Sign(Sign::Ports(ports))) => ready::any_port(node, ports).await,
+            Some(Ready::Condition(Condition::Ports(ports))) => ready::any_port(node, ports).await,
             None => ready::port(address).await,
             Some(Ready::Path(path)) => ready::path(address, path).await,
-            Some(Ready::Sign(Sign::Port(port))) => ready::port(SocketAddr::from((node.ip, *port))).await,
-            Some(Ready::Sign(Sign::Log(text))) => {
+            Some(Ready::Condition(Condition::Port(port))) => {
+                ready::port(SocketAddr::from((node.ip, *port))).await
+            }
+            Some(Ready::Condition(Condition::Log(text))) => {
                 let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
                 ready::log(node, text, logs.get(&node.index).copied().unwrap_or_default())
             }
-            Some(Ready::Sign(Sign::Command(command))) => {
+            Some(Ready::Condition(Condition::Command(command))) => {
                 let program = self.harness_command(command, node, &self.cluster(node));
                 program.map_err(|e| e.to_string())?.run(NO_TIMEOUT).await
             }
@@ -240,7 +242,7 @@ impl Described {
     }
 }
 
-impl Target for Described {
+impl Target for ManifestTarget {
     fn name(&self) -> &str {
         &self.manifest.name
     }
@@ -298,7 +300,8 @@ impl Target for Described {
     }
 
     fn images(&self) -> BTreeMap<String, String> {
-        self.manifest.images.digests()
+        let images = self.manifest.images.lock().unwrap_or_else(PoisonError::into_inner);
+        images.iter().map(|(reference, image)| (reference.clone(), image.digest())).collect()
     }
 
     fn starting(&self, node: &NodeSpec) {
@@ -406,7 +409,7 @@ impl Target for Described {
     }
 }
 
-impl Membership for Described {
+impl Membership for ManifestTarget {
     fn join<'a>(&'a self, node: &'a NodeSpec, cluster: &'a ClusterSpec) -> BoxFuture<'a, Result<(), String>> {
         let Some(command) = &self.of(node).join else {
             return self.requests.join(node, cluster, |founder| self.address(founder));
@@ -434,7 +437,7 @@ impl Membership for Described {
     }
 }
 
-impl Primary for Described {
+impl Primary for ManifestTarget {
     fn primaries<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Vec<usize>> {
         Box::pin(async move {
             let mut asked = JoinSet::new();

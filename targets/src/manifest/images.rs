@@ -1,34 +1,19 @@
 //! The container images that a manifest names: for its nodes, and for the commands that the harness runs.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, PoisonError};
 
 use ordeal_core::{TargetError, in_image};
 use ordeal_images::{Cache, Download, Image};
 
+use super::Manifest;
 use super::commands::Values;
-use super::{Manifest, OptionConfig};
+use super::tables::OptionConfig;
+use crate::config::IMAGE;
 
-/// The option that names the system's image, and the key with which a version names its own.
-pub const IMAGE: &str = "image";
 const PLACEHOLDER: &str = "{image}";
 /// How the first word of a command names the image in which it runs.
 const PREFIX: &str = "image=";
-
-/// The images that were needed so far, by reference. All copies of a manifest share them, because a sandbox has no
-/// network to get them again.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Images(Arc<Mutex<BTreeMap<String, Arc<Image>>>>);
-
-impl Images {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Image>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(super) fn digests(&self) -> BTreeMap<String, String> {
-        self.lock().iter().map(|(reference, image)| (reference.clone(), image.digest())).collect()
-    }
-}
 
 /// Whether a command of the harness runs in an image.
 pub(super) fn names_image(command: &[String]) -> bool {
@@ -99,7 +84,7 @@ impl Manifest {
 
     /// `build`: the command that builds it, unless a role has one.
     fn get_image(&self, reference: &str, build: Option<&str>) -> Result<Arc<Image>, TargetError> {
-        let mut images = self.images.lock();
+        let mut images = self.images.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(image) = images.get(reference) {
             return Ok(Arc::clone(image));
         }

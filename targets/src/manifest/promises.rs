@@ -4,19 +4,11 @@ use std::collections::BTreeMap;
 
 use ordeal_core::{Plan, TargetError, Workload};
 use ordeal_workloads::Entry;
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::Manifest;
-
-/// The nodes that answer clients.
-#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Answers {
-    #[default]
-    All,
-    Primary,
-}
+use super::tables::Answers;
+use crate::names::{known, listed};
 
 impl Manifest {
     /// The promises that concern this workload, for its plan.
@@ -46,7 +38,7 @@ impl Manifest {
         let promises: Vec<_> = workloads.iter().flat_map(|workload| workload.promises()).collect();
         for (name, value) in self.promised() {
             let Some(promise) = promises.iter().find(|promise| promise.name == name) else {
-                let known = crate::listed(promises.iter().map(|promise| promise.name));
+                let known = listed(promises.iter().map(|promise| promise.name));
                 return Err(
                     self.refuse(&format!("its workloads have no promise `{name}`; they have {known}"))
                 );
@@ -59,7 +51,7 @@ impl Manifest {
         }
         match self.without.iter().find(|name| !functions.clone().any(|f| f == *name)) {
             Some(name) => {
-                let known = crate::known(name, functions);
+                let known = known(name, functions);
                 Err(self.refuse(&format!("`without`: the system has no operation `{name}`{known}")))
             }
             None => Ok(()),

@@ -25,18 +25,18 @@ pub(super) enum Ready {
     /// When this path answers 2xx at the clients' port.
     Path(String),
     /// When another condition holds.
-    Sign(Sign),
+    Condition(Condition),
 }
 
 impl Ready {
     pub(super) fn command(&self) -> Option<&Vec<String>> {
-        if let Ready::Sign(Sign::Command(command)) = self { Some(command) } else { None }
+        if let Ready::Condition(Condition::Command(command)) = self { Some(command) } else { None }
     }
 }
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub(super) enum Sign {
+pub(super) enum Condition {
     /// This port accepts connections.
     Port(u16),
     /// One of these does.

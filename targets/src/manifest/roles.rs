@@ -9,74 +9,15 @@ mod tests;
 use std::collections::BTreeMap;
 
 use ordeal_core::{Plan, Restart, Role, TargetError, Topology, names};
-use serde::Deserialize;
-use toml::Spanned;
 
-use super::ready::Ready;
-use super::{Manifest, Process, plain_name};
+use super::tables::Count;
+use super::{Manifest, RoleConfig};
+use crate::names::is_plain_name;
 
 /// The name of the only role of a manifest that has a restart policy, but no roles.
 const ONLY_ROLE: &str = "node";
 /// The most nodes of a role.
 const COUNT_MAX: usize = 100;
-
-/// The roles of a manifest. The position of each name gives their order.
-pub(super) type RoleConfigs = BTreeMap<Spanned<String>, RoleConfig>;
-
-/// A role. What it leaves out comes from the top of the manifest.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub(super) struct RoleConfig {
-    count: Option<Count>,
-    #[serde(default)]
-    clients: bool,
-    #[serde(default)]
-    after: Vec<String>,
-    #[serde(default)]
-    quorum: bool,
-    restart: Option<Restart>,
-    joining: Option<usize>,
-    #[serde(default)]
-    aliases: Vec<String>,
-    image: Option<String>,
-    build: Option<String>,
-    workdir: Option<String>,
-    hostname: Option<String>,
-    volumes: Option<Vec<String>>,
-    health: Option<Vec<String>>,
-    #[serde(default)]
-    texts: BTreeMap<String, String>,
-    #[serde(default)]
-    once: bool,
-    program: Option<String>,
-    args: Option<Vec<String>>,
-    process: Option<Vec<Process>>,
-    before: Option<Vec<Vec<String>>>,
-    #[serde(default)]
-    env: BTreeMap<String, String>,
-    #[serde(default)]
-    files: BTreeMap<String, String>,
-    user: Option<String>,
-    read_only: Option<bool>,
-    writable: Option<Vec<String>>,
-    peer: Option<String>,
-    port: Option<u16>,
-    ready: Option<Ready>,
-    setup: Option<Vec<String>>,
-    client: Option<Vec<String>>,
-    primary: Option<Vec<String>>,
-    join: Option<Vec<String>>,
-    leave: Option<Vec<String>>,
-    logs: Option<Vec<String>>,
-    stop_signal: Option<String>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-#[serde(untagged, expecting = "expected a number of nodes, or an option like \"{servers}\"")]
-enum Count {
-    Fixed(usize),
-    Option(String),
-}
 
 /// The nodes of one run by role.
 pub(super) struct Layout {
@@ -175,8 +116,10 @@ impl Manifest {
                 name,
                 (first..first + count).chain(founders..founders + joining * usize::from(joins)),
             );
-            (role.clients, role.quorum) = (self.serves(config), config.quorum);
-            (role.after, role.restart) = (config.after.clone(), config.restart.unwrap_or(self.restart));
+            role.clients = self.serves(config);
+            role.quorum = config.quorum;
+            role.restart = config.restart.unwrap_or(self.restart);
+            role.after.clone_from(&config.after);
             role.aliases.clone_from(&config.aliases);
             roles.push(role);
             first += count;
@@ -197,57 +140,31 @@ impl Manifest {
 
     /// The manifest for the nodes of a role. Its `setup` is the role's own.
     fn for_role(&self, role: &RoleConfig) -> Manifest {
-        let (mut all, role) = (self.clone(), role.clone());
+        let mut manifest = Manifest { setup: None, once: role.once, ..self.clone() };
         if role.program.is_some() || role.process.is_some() || role.image.is_some() {
-            (all.program, all.args, all.process) = (role.program, None, role.process.unwrap_or_default());
+            manifest = Manifest { program: None, args: None, process: Vec::new(), ..manifest };
         }
         if role.image.is_some() {
             // These describe the other image.
-            (all.build, all.workdir, all.health, all.volumes) = (None, None, None, Vec::new());
+            manifest = Manifest { build: None, workdir: None, health: None, volumes: Vec::new(), ..manifest };
         }
-        all.texts.extend(role.texts);
-        all.env.extend(role.env);
-        all.files.extend(role.files);
-        Manifest {
-            image: role.image.or(all.image),
-            build: role.build.or(all.build),
-            workdir: role.workdir.or(all.workdir),
-            hostname: role.hostname.or(all.hostname),
-            volumes: role.volumes.unwrap_or(all.volumes),
-            health: role.health.or(all.health),
-            once: role.once,
-            args: role.args.or(all.args),
-            before: role.before.unwrap_or(all.before),
-            user: role.user.or(all.user),
-            read_only: role.read_only.unwrap_or(all.read_only),
-            writable: role.writable.unwrap_or(if role.read_only == Some(false) {
-                Vec::new()
-            } else {
-                all.writable
-            }),
-            peer: role.peer.unwrap_or(all.peer),
-            port: role.port.or(all.port),
-            ready: role.ready.or(all.ready),
-            setup: role.setup,
-            client: role.client.or(all.client),
-            primary: role.primary.or(all.primary),
-            join: role.join.or(all.join),
-            leave: role.leave.or(all.leave),
-            logs: role.logs.unwrap_or(all.logs),
-            stop_signal: role.stop_signal.or(all.stop_signal),
-            ..all
+        if role.read_only == Some(false) {
+            manifest.writable.clear();
         }
+        role.merge_into(&mut manifest);
+        manifest
     }
 
     /// The images that it and its roles name.
     pub(super) fn node_images(&self) -> impl Iterator<Item = &str> {
-        self.roles.values().map(|role| &role.image).chain([&self.image]).filter_map(Option::as_deref)
+        self.roles.values().flat_map(|role| &role.image).chain([&self.image]).filter_map(Option::as_deref)
     }
 
     /// The command with which a role builds this image.
     pub(super) fn build_of(&self, image: &str) -> Option<&str> {
-        let mut roles = self.roles.values().filter(|role| role.image.as_deref() == Some(image));
-        roles.find_map(|role| role.build.as_deref())
+        let mut roles =
+            self.roles.values().filter(|role| role.image.iter().flatten().any(|own| own == image));
+        roles.find_map(|role| role.build.as_ref()?.as_deref())
     }
 
     /// Whether clients are programs.
@@ -257,7 +174,7 @@ impl Manifest {
 
     /// The roles that have a port.
     pub(super) fn roles_with_port(&self) -> impl Iterator<Item = &str> {
-        let roles = self.roles.iter().filter(|(_, role)| role.port.or(self.port).is_some());
+        let roles = self.roles.iter().filter(|(_, role)| role.port.unwrap_or(self.port).is_some());
         roles.map(|(name, _)| name.get_ref().as_str())
     }
 
@@ -315,10 +232,7 @@ pub(crate) fn is_role_name(name: &str) -> bool {
 }
 
 fn check_aliases(aliases: &[String]) -> Result<(), String> {
-    match aliases
-        .iter()
-        .find(|alias| alias.is_empty() || plain_name(alias) != **alias || names::index(alias).is_some())
-    {
+    match aliases.iter().find(|alias| !is_plain_name(alias) || names::index(alias).is_some()) {
         None => Ok(()),
         Some(alias) => Err(format!(
             "`{alias}` cannot be a host name: use letters, digits, `-`, `_` and `.`, and not the name of a node such as n1"

@@ -1,8 +1,12 @@
-use ordeal_core::{ClusterSpec, NodeSpec};
+use std::path::Path;
+
+use ordeal_core::Target;
 
 use super::*;
+use crate::Config;
+use crate::tests::cluster;
 
-fn read(text: &str) -> Result<Manifest, TargetError> {
+pub(super) fn read(text: &str) -> Result<Manifest, TargetError> {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("system.toml");
     std::fs::write(&path, text).unwrap();
@@ -24,20 +28,6 @@ const GOOD: &str = r#"
         HOME = "{data_dir}"
     "#;
 
-fn cluster() -> ClusterSpec {
-    let node = |index: usize| NodeSpec {
-        index,
-        id: format!("n{}", index + 1),
-        ip: std::net::Ipv4Addr::new(10, 78, 0, index as u8 + 1),
-        data_dir: PathBuf::from(format!("/run/n{}", index + 1)),
-    };
-    ClusterSpec {
-        nodes: (0..2).map(node).collect(),
-        founders: 2,
-        clients: std::net::Ipv4Addr::new(10, 78, 0, 254),
-    }
-}
-
 #[test]
 fn nodes_join_only_if_the_manifest_lets_them() {
     let two = Config { nodes: 2, joining: 1, ..Config::default() };
@@ -51,7 +41,7 @@ fn nodes_join_only_if_the_manifest_lets_them() {
 #[test]
 fn every_node_gets_its_own_command_line() {
     let target = target(GOOD).unwrap();
-    let cluster = cluster();
+    let cluster = cluster(2);
     let launch = target.launch(&cluster.nodes[1], &cluster).unwrap().unwrap();
     let expected =
         ["--id", "n2", "--peers", "n1=10.78.0.1:0,n2=10.78.0.2:1", "--config", "{\"dir\": \"/run/n2\"}"];
@@ -77,7 +67,7 @@ const OWN: &str = r#"
 
 #[test]
 fn writable_paths_are_those_of_each_node() {
-    let node = &cluster().nodes[1];
+    let node = &cluster(2).nodes[1];
     assert_eq!(target(OWN).unwrap().writable(node), None);
     let manifest = read(&format!("read-only = true\nwritable = [\"/srv/{{id}}\", \"cache\"]{OWN}")).unwrap();
     let expected = vec!["/srv/n2".into(), manifest.folder.join("cache")];
@@ -92,15 +82,20 @@ fn huge_input_gives_a_short_error() {
     assert!(endless.contains("larger than 16 MiB"), "{endless}");
 }
 
+/// The keys that a table has, according to the error about an unknown one.
+pub(super) fn keys_of<T: serde::de::DeserializeOwned>() -> Vec<String> {
+    let refused = toml::from_str::<T>("no-such-key = 1").err().unwrap().to_string();
+    let known = refused.split("expected one of").nth(1).unwrap();
+    let keys: Vec<String> = known.split('`').skip(1).step_by(2).map(str::to_owned).collect();
+    assert!(keys.len() > 20, "{keys:?}");
+    keys
+}
+
 #[test]
 fn the_manual_explains_every_key() {
     let manual =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/manifest/README.md")).unwrap();
-    let refused = toml::from_str::<Manifest>("no-such-key = 1").unwrap_err().to_string();
-    let known = refused.split("expected one of").nth(1).unwrap();
-    let keys: Vec<&str> = known.split('`').skip(1).step_by(2).collect();
-    assert!(keys.len() > 20, "{keys:?}");
-    for key in keys {
+    for key in keys_of::<Manifest>() {
         let row =
             [format!("`{key}`"), format!("`[{key}]`"), format!("`[[{key}]]`"), format!("`[{key}.NAME]`")];
         assert!(
@@ -153,7 +148,7 @@ fn errors_in_a_manifest_name_their_remedy() {
 fn errors_in_a_manifest_name_their_cause() {
     let refusal = |from: &str, to: &str| match target(&GOOD.replace(from, to)) {
         Ok(target) => {
-            let cluster = cluster();
+            let cluster = cluster(2);
             target.launch(&cluster.nodes[0], &cluster).unwrap_err().to_string()
         }
         Err(e) => e.to_string(),

@@ -1,32 +1,38 @@
 //! Checks a manifest, as far as this does not depend on the machine.
 
+use std::path::Path;
+
 use ordeal_core::Plan;
 
-use super::actions::ActionConfig;
+use super::Manifest;
 use super::commands::Values;
 use super::ready::Ready;
+use super::tables::{ActionConfig, OptionConfig};
 use super::volumes::Volume;
-use super::{Manifest, OptionConfig};
 use crate::maelstrom;
+use crate::names::is_plain_name;
 
 /// The signals that can ask a program to exit.
 const STOP_SIGNALS: [&str; 8] =
     ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"];
 
-/// Whether a name may contain this character.
-fn is_plain(c: char) -> bool {
-    c.is_ascii_alphanumeric() || "-_.".contains(c)
-}
-
-/// The text without the characters that names of systems and checks must not contain.
-pub fn plain_name(text: &str) -> String {
-    text.chars().filter(|c| is_plain(*c)).collect()
-}
-
 impl Manifest {
+    /// Reads the text of a manifest that is in this folder.
+    pub(crate) fn parse(text: &str, folder: &Path) -> Result<Manifest, String> {
+        let mut manifest: Manifest = toml::from_str(text).map_err(|e| e.to_string())?;
+        let other = folder.join(&manifest.folder);
+        manifest.folder = match manifest.folder.as_os_str().is_empty() {
+            true => folder.to_path_buf(),
+            false => other.canonicalize().unwrap_or(other),
+        };
+        manifest
+            .check(|| toml::from_str::<toml::Table>(text).is_ok_and(|table| table.contains_key("nodes")))?;
+        Ok(manifest)
+    }
+
     /// Checks everything that does not depend on this machine. `has_nodes`: whether the file has the key `nodes`.
-    pub(super) fn check(&mut self, has_nodes: impl FnOnce() -> bool) -> Result<(), String> {
-        if self.name.is_empty() || !self.name.chars().all(is_plain) {
+    fn check(&mut self, has_nodes: impl FnOnce() -> bool) -> Result<(), String> {
+        if !is_plain_name(&self.name) {
             return Err("`name` must consist of letters, digits, `-`, `_` and `.`".to_owned());
         }
         self.check_custom()?;

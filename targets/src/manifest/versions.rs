@@ -5,48 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{BoxFuture, ClusterSpec, Target, TargetError, Versions};
-use serde::de::Error;
-use serde::{Deserialize, Deserializer};
 
-use super::described::Described;
-use super::{IMAGE, Manifest};
-
-/// The option for the initial version of the nodes, and the placeholder for a node's version.
-pub const VERSION: &str = "version";
-/// The option that names the system's program.
-pub const BINARY: &str = "binary";
+use super::Manifest;
+use super::described::ManifestTarget;
+use crate::config::{BINARY, IMAGE, VERSION};
+use crate::names::listed;
 
 /// The timeout of `finalise`, which is repeated if it fails.
 const FINALISE_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// A version of a system.
-#[derive(Clone, Debug, Default, Deserialize)]
-pub(super) struct VersionConfig {
-    /// The versions from which nodes can be upgraded to it; `None`: all others.
-    from: Option<Vec<String>>,
-    /// The values of placeholders in this version.
-    #[serde(flatten, deserialize_with = "texts")]
-    values: BTreeMap<String, String>,
-}
-
-impl VersionConfig {
-    /// The placeholders that it sets.
-    pub(super) fn placeholders(&self) -> impl Iterator<Item = &str> {
-        self.values.keys().map(String::as_str).chain([VERSION])
-    }
-}
-
-/// The values of placeholders. TOML reads `1.0 = {…}` as the version `1` with a table `0`.
-fn texts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
-    let text = |(name, value): (String, toml::Value)| match value {
-        toml::Value::String(text) => Ok((name, text)),
-        toml::Value::Table(_) => {
-            Err(D::Error::custom("quote the name of a version that has a dot: `\"1.0\" = { … }`"))
-        }
-        other => Err(D::Error::custom(format!("`{name}` must be a string, not {}", other.type_str()))),
-    };
-    BTreeMap::deserialize(from)?.into_iter().map(text).collect()
-}
 
 /// Splits a name so that its numbers are compared numerically: 3.10 comes after 3.9.
 fn natural(name: &str) -> Vec<(u64, String)> {
@@ -121,7 +87,7 @@ impl Manifest {
     }
 
     fn unknown_version(&self, name: &str) -> TargetError {
-        let all = crate::listed(self.versions.keys().map(String::as_str));
+        let all = listed(self.versions.keys().map(String::as_str));
         self.refuse(&format!("there is no version `{name}`; its manifest lists {all}"))
     }
 
@@ -137,7 +103,7 @@ impl Manifest {
         let values = self.version_values(Some(to))?;
         match &self.versions[to].from {
             Some(sources) if !sources.iter().any(|source| source == from) => {
-                let sources = crate::listed(sources.iter().map(String::as_str));
+                let sources = listed(sources.iter().map(String::as_str));
                 Err(self.refuse(&format!(
                     "its manifest lists no upgrade from {from} to {to}; {to} can be reached from {sources}"
                 )))
@@ -147,7 +113,7 @@ impl Manifest {
     }
 }
 
-impl Versions for Described {
+impl Versions for ManifestTarget {
     fn current(&self) -> &str {
         let option = self.manifest.version_option().and_then(|option| self.options.get(option));
         option.map_or("", String::as_str)
@@ -156,7 +122,7 @@ impl Versions for Described {
     fn upgraded(&self, version: &str) -> Result<Arc<dyn Target>, TargetError> {
         let mut options = self.options.clone();
         options.extend(self.manifest.upgrade(self.current(), version)?);
-        Ok(Arc::new(Described::new(self.manifest.clone(), &self.config, options, self.served.clone())?))
+        Ok(Arc::new(ManifestTarget::new(self.manifest.clone(), &self.config, options, self.served.clone())?))
     }
 
     fn finalise<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Result<(), String>> {

@@ -33,7 +33,7 @@ pub(crate) const ENTRY: Entry = Entry {
     kind: Kind::Reference(Reference {
         check: |config| settings(config).map(drop),
         roles: |config| {
-            let core = settings(config).unwrap_or(USUAL).core;
+            let core = settings(config).unwrap_or(DEFAULT_SETTINGS).core;
             vec![
                 Role::new("core", 0..core).with_quorum(),
                 Role::new("data", core..config.nodes).with_quorum(),
@@ -41,7 +41,7 @@ pub(crate) const ENTRY: Entry = Entry {
         },
         flags: |config, _, _| {
             // Validated by `check`.
-            let Settings { core, lease_ms } = settings(config).unwrap_or(USUAL);
+            let Settings { core, lease_ms } = settings(config).unwrap_or(DEFAULT_SETTINGS);
             vec![
                 (CORE, core.to_string()),
                 (LEASE_MS, lease_ms.to_string()),
@@ -98,10 +98,10 @@ struct Settings {
     lease_ms: usize,
 }
 
-const USUAL: Settings = Settings { core: 3, lease_ms: 500 };
+const DEFAULT_SETTINGS: Settings = Settings { core: 3, lease_ms: 500 };
 
 fn settings(config: &Config) -> Result<Settings, TargetError> {
-    let core = config.number(CORE, &(3..=5))?.unwrap_or(USUAL.core);
+    let core = config.number(CORE, &(3..=5))?.unwrap_or(DEFAULT_SETTINGS.core);
     if core == 4 {
         return Err(TargetError::Unsupported("a core has 3 or 5 nodes: a fourth adds no safety".to_owned()));
     }
@@ -113,6 +113,6 @@ fn settings(config: &Config) -> Result<Settings, TargetError> {
             DATA_NODES.end()
         )));
     }
-    let lease_ms = config.number(LEASE_MS, &(1..=60_000))?.unwrap_or(USUAL.lease_ms);
+    let lease_ms = config.number(LEASE_MS, &(1..=60_000))?.unwrap_or(DEFAULT_SETTINGS.lease_ms);
     Ok(Settings { core, lease_ms })
 }

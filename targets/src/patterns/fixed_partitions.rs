@@ -58,18 +58,18 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "all-partitions-moved", &["moved-needlessly"], "join"),
     bug(KNOWN, "leaver-not-emptied", &["missing-account"], "join at 1s; leave at 8s for 4s"),
     bug(KNOWN, "old-partitions-given-back", &["missing-account"], "join at 1s; replace at 8s for 4s"),
-    bug(KNOWN, "handoff-without-fencing", LOST, SLOW_HANDOFF),
+    bug(KNOWN, "handoff-without-fencing", MONEY_NOT_CONSERVED, SLOW_HANDOFF),
     bug(KNOWN, "requests-left-behind", &["repeated-transfer"], "join"),
-    bug(KNOWN, "half-transfer", LOST, "kill"),
-    bug(KNOWN, "lost-commit-record", LOST, SLOW_AND_KILLED),
-    bug(KNOWN, "payee-not-locked", LOST, "partition,kill"),
-    bug(KNOWN, "prepare-not-durable", LOST, SLOW_SYNC_AND_KILLED),
-    bug(KNOWN, "in-doubt-commits", LOST, VOTES_LOST),
-    bug(KNOWN, "in-doubt-aborts", LOST, ALL_SLOW_AND_KILLED),
+    bug(KNOWN, "half-transfer", MONEY_NOT_CONSERVED, "kill"),
+    bug(KNOWN, "lost-commit-record", MONEY_NOT_CONSERVED, SLOW_AND_KILLED),
+    bug(KNOWN, "payee-not-locked", MONEY_NOT_CONSERVED, "partition,kill"),
+    bug(KNOWN, "prepare-not-durable", MONEY_NOT_CONSERVED, SLOW_SYNC_AND_KILLED),
+    bug(KNOWN, "in-doubt-commits", MONEY_NOT_CONSERVED, VOTES_LOST),
+    bug(KNOWN, "in-doubt-aborts", MONEY_NOT_CONSERVED, ALL_SLOW_AND_KILLED),
     bug(KNOWN, "retry-applied-twice", &["repeated-transfer"], "kill,partition"),
     bug(KNOWN, "snapshot-not-confirmed", &["wrong-total", "not-serializable"], "delay,loss"),
     bug(KNOWN, "locked-read", &["wrong-total", "not-serializable"], "partition,kill"),
-    bug(KNOWN, "ack-before-sync", LOST, "kill"),
+    bug(KNOWN, "ack-before-sync", MONEY_NOT_CONSERVED, "kill"),
 ];
 
 /// Kills a node while its syncs are slow.
@@ -92,7 +92,7 @@ const SLOW_HANDOFF: &str =
     "join at 4s; join at 10s; delay(150ms, n4) at 3s for 5s; delay(150ms, n5) at 9s for 5s";
 
 /// Money is lost or exists twice.
-const LOST: &[&str] = &[
+const MONEY_NOT_CONSERVED: &[&str] = &[
     "lost-transfer",
     "half-transfer",
     "version-made-twice",

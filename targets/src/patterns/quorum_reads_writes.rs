@@ -9,7 +9,7 @@ use ordeal_quorum_reads_writes::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::patients;
 
 use super::reference::{self, Reference, bug};
-use crate::manifest::VERSION;
+use crate::config::VERSION;
 use crate::{Config, Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.

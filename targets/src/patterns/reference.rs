@@ -23,9 +23,9 @@ use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
-use crate::manifest::VERSION;
+use crate::config::{Config, VERSION};
 use crate::membership::Requests;
-use crate::{Config, Entry};
+use crate::names::not_served;
 
 /// The port that nodes listen on, for clients and for one another.
 pub(crate) const PORT: u16 = 8080;
@@ -138,34 +138,15 @@ pub(crate) const FIRST_VERSION: &str = "1";
 
 /// A reference target, configured for one run.
 #[derive(Clone)]
-struct ReferenceTarget {
-    name: &'static str,
-    workload: [&'static str; 1],
-    bugs: &'static [Bug],
-    supports_joining: bool,
-    has_versions: bool,
-    requests: Arc<Requests>,
-    reference: Reference,
-    config: Config,
-}
-
-/// The target of this entry.
-pub(crate) fn target(
-    entry: &Entry,
-    reference: Reference,
-    config: &Config,
-) -> Result<Box<dyn Target>, TargetError> {
-    (reference.check)(config)?;
-    Ok(Box::new(ReferenceTarget {
-        name: entry.name,
-        workload: [entry.default_workload],
-        bugs: entry.bugs,
-        supports_joining: entry.joining.is_some(),
-        requests: Arc::default(),
-        has_versions: entry.options.iter().any(|option| option.name == VERSION),
-        reference,
-        config: config.clone(),
-    }))
+pub(crate) struct ReferenceTarget {
+    pub(crate) name: &'static str,
+    pub(crate) workload: [&'static str; 1],
+    pub(crate) bugs: &'static [Bug],
+    pub(crate) supports_joining: bool,
+    pub(crate) has_versions: bool,
+    pub(crate) requests: Arc<Requests>,
+    pub(crate) reference: Reference,
+    pub(crate) config: Config,
 }
 
 impl Target for ReferenceTarget {
@@ -216,7 +197,7 @@ impl Target for ReferenceTarget {
     fn client(&self, workload: &str, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
         match self.workload.contains(&workload) {
             true => Ok((self.reference.client)(&self.config, node)),
-            false => Err(crate::not_served(self.name, workload, &self.workload)),
+            false => Err(not_served(self.name, workload, &self.workload)),
         }
     }
 

@@ -53,8 +53,8 @@ const EXPIRY_MS: &str = "expiry-ms";
 
 /// The planted bugs, with the anomalies that reveal them and the faults that trigger them.
 const BUGS: &[Bug] = &[
-    bug(KNOWN, "first-confirmation", MINORITY, "partition"),
-    bug(KNOWN, "counted-twice", MINORITY, "partition"),
+    bug(KNOWN, "first-confirmation", CONFIRMED_BY_MINORITY, "partition"),
+    bug(KNOWN, "counted-twice", CONFIRMED_BY_MINORITY, "partition"),
     bug(KNOWN, "mismatch-counted", &["two-details-confirmed", "copies-disagree"], "partition,kill,pause"),
     bug(KNOWN, "mismatch-rejects", &["confirmed-and-rejected", "copies-disagree"], "partition,kill,pause"),
     bug(KNOWN, "callback-runs-twice", &["executed-twice"], "partition,kill,pause"),
@@ -79,7 +79,7 @@ const BUGS: &[Bug] = &[
 ];
 
 /// A trade is reported as confirmed without a majority.
-const MINORITY: &[&str] = &["confirmed-without-majority", "went-back"];
+const CONFIRMED_BY_MINORITY: &[&str] = &["confirmed-without-majority", "went-back"];
 
 /// How long a request waits.
 fn expiry_ms(config: &Config) -> Result<usize, TargetError> {

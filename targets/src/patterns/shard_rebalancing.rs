@@ -87,14 +87,14 @@ const BUGS: &[Bug] = &[
         &["lost-call", "nonlinearizable", "customer-unreachable"],
         "join at 1s; leave at 10s for 6s",
     ),
-    bug(KNOWN, "old-shards-given-back", LOST, "replace(n5) at 4s for 6s"),
+    bug(KNOWN, "old-shards-given-back", CALLS_LOST, "replace(n5) at 4s for 6s"),
     bug(KNOWN, "stale-routing", &["routing-went-back"], CUT_OFF_WHILE_IT_CHANGES),
     bug(KNOWN, "never-rebalances", &["uneven-load"], "kill,partition"),
     bug(KNOWN, "ack-before-sync", &["lost-call", "nonlinearizable"], "kill"),
 ];
 
 /// Calls are lost.
-const LOST: &[&str] = &["lost-call", "nonlinearizable"];
+const CALLS_LOST: &[&str] = &["lost-call", "nonlinearizable"];
 
 /// The steps at which a node can be stopped, for `--help`.
 fn steps() -> String {

@@ -22,8 +22,8 @@ pub(crate) const ENTRY: Entry = Entry {
     options: &[],
     kind: Kind::Reference(Reference {
         check: |_| Ok(()),
-        // Below the clients' default timeout, so that they learn that the outcome is unknown, and retry.
         roles: |_| Vec::new(),
+        // Below the clients' default timeout, so that they learn that the outcome is unknown, and retry.
         flags: |_, _, _| vec![("request-timeout-ms", "800".to_owned())],
         client: |_, node| iot::client(reference::address(node)),
         leads: Some("/raft/status"),

@@ -33,7 +33,7 @@ pub(crate) const ENTRY: Entry = Entry {
         roles: |_| Vec::new(),
         flags: |config, _, _| {
             // Validated by `check`.
-            let Settings { window_ms, buffer } = settings(config).unwrap_or(USUAL);
+            let Settings { window_ms, buffer } = settings(config).unwrap_or(DEFAULT_SETTINGS);
             vec![
                 (orders::WINDOW_MS, window_ms.to_string()),
                 (BUFFER, buffer.to_string()),
@@ -85,10 +85,10 @@ struct Settings {
     buffer: usize,
 }
 
-const USUAL: Settings = Settings { window_ms: orders::USUAL_WINDOW_MS as usize, buffer: 150 };
+const DEFAULT_SETTINGS: Settings = Settings { window_ms: orders::USUAL_WINDOW_MS as usize, buffer: 150 };
 
 fn settings(config: &Config) -> Result<Settings, TargetError> {
-    let window_ms = config.number(orders::WINDOW_MS, &(1..=60_000))?.unwrap_or(USUAL.window_ms);
-    let buffer = config.number(BUFFER, &(1..=100_000))?.unwrap_or(USUAL.buffer);
+    let window_ms = config.number(orders::WINDOW_MS, &(1..=60_000))?.unwrap_or(DEFAULT_SETTINGS.window_ms);
+    let buffer = config.number(BUFFER, &(1..=100_000))?.unwrap_or(DEFAULT_SETTINGS.buffer);
     Ok(Settings { window_ms, buffer })
 }

@@ -52,7 +52,7 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "write-back", &["nonlinearizable", "stale-score", "lost-goal"], "kill,pause,partition"),
     bug(KNOWN, "ack-before-invalidations", OLD_SCORE, "delay,loss"),
     bug(KNOWN, "silent-cache-given-up", OLD_SCORE, "loss(40%, n1) every 5s for 3s from 1s"),
-    bug(KNOWN, "serves-past-lease", OLD_SCORE, CUT_OFF),
+    bug(KNOWN, "serves-past-lease", OLD_SCORE, CACHES_CUT_OFF),
     bug(KNOWN, "lease-from-answer", OLD_SCORE, SLOW_THEN_CUT_OFF),
     bug(KNOWN, "wall-clock-lease", OLD_SCORE, CUT_OFF_IN_THE_PAST),
     bug(KNOWN, "lapsed-lease-renewed", OLD_SCORE, "partition,pause"),
@@ -68,7 +68,7 @@ const BUGS: &[Bug] = &[
 const OLD_SCORE: &[&str] = &["nonlinearizable", "stale-score", "score-went-back"];
 
 /// Partitions one cache after another from the database, while clients still use it.
-const CUT_OFF: &str = "partition(n2) every 9s for 2s from 1s; partition(n3) every 9s for 2s from 4s; \
+const CACHES_CUT_OFF: &str = "partition(n2) every 9s for 2s from 1s; partition(n3) every 9s for 2s from 4s; \
                        partition(n4) every 9s for 2s from 7s";
 
 /// The same, with the clock of the cache set back meanwhile.

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use ordeal_core::{ClusterSpec, Launch, NodeSpec, TargetError};
 use ordeal_images::Image;
 
-use super::Described;
+use super::ManifestTarget;
 use crate::manifest::client::{PROTOCOL, Program};
 use crate::manifest::commands::Values;
 use crate::manifest::contained::Contained;
 
-impl Described {
+impl ManifestTarget {
     pub(super) fn image(&self, node: &NodeSpec) -> Option<&Image> {
         self.images[self.layout.position(node.index)].as_deref()
     }

@@ -1,9 +1,8 @@
-use std::net::Ipv4Addr;
+use ordeal_core::{Restart, Target};
 
-use ordeal_core::{ClusterSpec, NodeSpec, Restart, Target, names};
-
-use super::Manifest;
 use crate::Config;
+use crate::manifest::tests::{keys_of, read};
+use crate::tests::cluster;
 
 const STACK: &str = r#"
     name = "stack"
@@ -39,22 +38,6 @@ const STACK: &str = r#"
     port = 80
 "#;
 
-fn read(text: &str) -> Result<Manifest, String> {
-    let dir = tempfile::tempdir().unwrap();
-    std::fs::write(dir.path().join("target.toml"), text).unwrap();
-    Manifest::read(dir.path()).map_err(|e| e.to_string())
-}
-
-fn cluster(founders: usize, joining: usize) -> ClusterSpec {
-    let node = |index| NodeSpec {
-        index,
-        id: names::node(index),
-        ip: Ipv4Addr::new(10, 78, 0, index as u8 + 1),
-        data_dir: "/data".into(),
-    };
-    ClusterSpec { nodes: (0..founders + joining).map(node).collect(), founders, clients: Ipv4Addr::LOCALHOST }
-}
-
 fn stack(joining: usize) -> Box<dyn Target> {
     read(STACK).unwrap().target(&Config { nodes: 6, joining, ..Config::default() }).unwrap()
 }
@@ -70,7 +53,7 @@ fn roles_with_clients_come_first_and_nodes_that_join_last() {
 
 #[test]
 fn placeholders_are_those_of_the_role_and_name_the_others() {
-    let (target, cluster) = (stack(0), cluster(6, 0));
+    let (target, cluster) = (stack(0), cluster(6));
     let launch = |node: usize| target.launch(&cluster.nodes[node], &cluster).unwrap().unwrap();
     let peers = "n4:5432,n5:5432,n6:5432";
     assert_eq!(launch(4).args, ["1", "10.78.0.4", peers, "3"]);
@@ -78,6 +61,20 @@ fn placeholders_are_those_of_the_role_and_name_the_others() {
     assert!(launch(2).env.contains(&("SHARED".to_owned(), "worker".to_owned())));
     let signals = [0, 2].map(|node| target.stop_signal_of(&cluster.nodes[node]));
     assert_eq!(signals, [Some("SIGINT"), Some("SIGQUIT")]);
+}
+
+#[test]
+fn a_role_inherits_what_it_leaves_out_unless_that_describes_something_else() {
+    let top = "read-only = true\nwritable = ['/srv']\nlogs = ['a']\nsetup = ['true']\nargs = ['-v']";
+    let own = "quorum = true\nread-only = false\nlogs = []\nenv = { OWN = '1' }";
+    let manifest = read(&(top.to_owned() + &STACK.replace("quorum = true", own))).unwrap();
+    let [_, worker, db] = &manifest.layout(&Default::default(), 6, 0).unwrap().manifests[..] else {
+        panic!()
+    };
+    assert!(worker.read_only && worker.writable == ["/srv"] && worker.logs == ["a"]);
+    assert!(worker.setup.is_none() && worker.args.is_none());
+    assert!(!db.read_only && db.writable.is_empty() && db.logs.is_empty());
+    assert_eq!(Vec::from_iter(db.env.keys()), ["OWN", "SHARED"]);
 }
 
 #[test]
@@ -114,10 +111,13 @@ fn mistakes_in_roles_name_their_remedy() {
         ("restart = \"always\"", "joining = 1", "the one role whose nodes can join"),
         ("rate = \"max\"", "nodes = 3", "give each role a `count`"),
         ("rate = \"max\"", "client-routes = true", "needs a `client`"),
+        ("port = 5432", "port = \"db\"", "line 25, column 12"),
+        ("port = 5432", "prot = 5432", "line 25, column 5"),
+        ("port = 5432", "rate = 5", "unknown field `rate`, expected one of `count`"),
         ("\"1.5m\"", "90", "expected a duration in quotes"),
     ] {
         assert!(STACK.contains(from), "{from}");
-        let refused = read(&STACK.replace(from, to)).err().unwrap_or_default();
+        let refused = read(&STACK.replace(from, to)).unwrap_err().to_string();
         assert!(refused.contains(expected), "{expected} is not in: {refused}");
     }
 }
@@ -127,11 +127,7 @@ fn the_manual_explains_every_key_of_a_role() {
     let manual =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/manifest/README.md")).unwrap();
     let section = manual.split("\n## Roles\n").nth(1).unwrap().split("\n#").next().unwrap();
-    let refused = toml::from_str::<super::RoleConfig>("no-such-key = 1").unwrap_err().to_string();
-    let keys: Vec<&str> =
-        refused.split("expected one of").nth(1).unwrap().split('`').skip(1).step_by(2).collect();
-    assert!(keys.len() > 20, "{keys:?}");
-    for key in keys {
+    for key in keys_of::<super::RoleConfig>() {
         let forms = [format!("`{key}`"), format!(".{key}]")];
         assert!(forms.iter().any(|form| section.contains(form)), "{key}");
     }

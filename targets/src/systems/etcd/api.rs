@@ -52,7 +52,7 @@ impl<'a> Compare<'a> {
 
     /// Every key from `key` up to `end` was written more than -1 times. That is always true, but the node has to check
     /// them all.
-    pub(super) fn whatever(key: &'a str, end: &'a str) -> Self {
+    pub(super) fn always_true(key: &'a str, end: &'a str) -> Self {
         Compare {
             key,
             range_end: Some(end),

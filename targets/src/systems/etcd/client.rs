@@ -52,7 +52,7 @@ impl EtcdClient {
         let key = base64(key);
         let (from, to) = (from.map(|v| base64(v.to_string())), base64(to.to_string()));
         let (first, end) = &self.settings.range;
-        let guards = std::iter::repeat_n(Compare::whatever(first, end), self.settings.guards);
+        let guards = std::iter::repeat_n(Compare::always_true(first, end), self.settings.guards);
         let expected = from.as_ref().map(|from| Compare::value(&key, from));
         let txn = Txn {
             compare: guards.chain(expected).collect(),

@@ -33,13 +33,11 @@ use ordeal_workloads::register;
 use self::client::{EtcdClient, Settings};
 use self::lease::LeaseClient;
 use self::objects::{Object, ObjectClient};
-use self::program::{for_processor, supported_etcd};
+use self::program::{NAME, for_processor, supported_etcd};
 use self::watch::WatchClient;
-use crate::manifest::BINARY;
+use crate::config::BINARY;
 use crate::primaries::PrimaryPoll;
 use crate::{Config, Entry, Kind, OptionSpec, probe};
-
-const NAME: &str = "etcd";
 
 /// etcd's standard ports.
 const CLIENT_PORT: u16 = 2379;
@@ -215,7 +213,7 @@ impl Target for Etcd {
             lock::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Lock))),
             standard::watch::NAME => Ok(Box::new(WatchClient::new(address(node)))),
             standard::lease::NAME => Ok(Box::new(LeaseClient::new(address(node)))),
-            other => Err(crate::not_served(NAME, other, self.workloads())),
+            other => Err(crate::names::not_served(NAME, other, self.workloads())),
         }
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use ordeal_core::{BoxFuture, Client, Key, Op, Outcome};
 use ordeal_workloads::http::{Effect, Failure, HttpClient, Method};
 use serde_json::{Value, json};
-use tokio::task::JoinHandle;
+use tokio::task::JoinSet;
 
 use super::api::{base64, bytes, post};
 
@@ -33,39 +33,29 @@ pub(super) struct ObjectClient {
     http: HttpClient,
     address: SocketAddr,
     object: Object,
-    /// Renews the lease while the lock is held.
-    lease: Option<Lease>,
-}
-
-struct Lease {
-    renewal: JoinHandle<()>,
-}
-
-impl Drop for Lease {
-    fn drop(&mut self) {
-        self.renewal.abort();
-    }
+    /// Renews the lease while the lock is held; it stops when it is dropped.
+    renewal: JoinSet<()>,
 }
 
 /// A key as the gateway returns it.
-struct Held {
+struct KeyValue {
     key: String,
     value: Vec<u8>,
-    changed: String,
+    mod_revision: String,
 }
 
-fn held(range: &Value) -> Vec<Held> {
-    let one = |kv: &Value| Held {
+fn key_values(range: &Value) -> Vec<KeyValue> {
+    let one = |kv: &Value| KeyValue {
         key: String::from_utf8_lossy(&bytes(&kv["key"])).into_owned(),
         value: bytes(&kv["value"]),
-        changed: kv["mod_revision"].as_str().unwrap_or("0").to_owned(),
+        mod_revision: kv["mod_revision"].as_str().unwrap_or("0").to_owned(),
     };
     range["kvs"].as_array().into_iter().flatten().map(one).collect()
 }
 
 impl ObjectClient {
     pub(super) fn new(address: SocketAddr, object: Object) -> Self {
-        ObjectClient { http: HttpClient::new(address), address, object, lease: None }
+        ObjectClient { http: HttpClient::new(address), address, object, renewal: JoinSet::new() }
     }
 
     async fn post(&mut self, path: &str, body: Value) -> Result<Value, Failure> {
@@ -80,8 +70,8 @@ impl ObjectClient {
         }
         // `0` is the character after `/`, so the range has all keys that begin with the first text.
         let range = json!({ "key": base64(format!("ordeal/set/{key}/")), "range_end": base64(format!("ordeal/set/{key}0")) });
-        let found = held(&self.post("/v3/kv/range", range).await?);
-        let elements = found.iter().filter_map(|held| held.key.rsplit('/').next()?.parse::<i64>().ok());
+        let found = key_values(&self.post("/v3/kv/range", range).await?);
+        let elements = found.iter().filter_map(|entry| entry.key.rsplit('/').next()?.parse::<i64>().ok());
         Ok(elements.collect())
     }
 
@@ -101,13 +91,13 @@ impl ObjectClient {
         let mut lists: BTreeMap<String, (String, Vec<Value>)> =
             names.into_keys().map(|name| (name, ("0".to_owned(), Vec::new()))).collect();
         for response in read["responses"].as_array().into_iter().flatten() {
-            for Held { key, value, changed } in held(&response["response_range"]) {
-                lists.insert(key, (changed, serde_json::from_slice(&value).unwrap_or_default()));
+            for KeyValue { key, value, mod_revision } in key_values(&response["response_range"]) {
+                lists.insert(key, (mod_revision, serde_json::from_slice(&value).unwrap_or_default()));
             }
         }
         let before: Vec<Value> = lists
             .iter()
-            .map(|(name, (changed, _))| json!({ "key": base64(name), "target": "MOD", "result": "EQUAL", "mod_revision": changed }))
+            .map(|(name, (mod_revision, _))| json!({ "key": base64(name), "target": "MOD", "result": "EQUAL", "mod_revision": mod_revision }))
             .collect();
         let (mut done, mut written) = (Vec::new(), BTreeMap::new());
         for mut step in steps {
@@ -137,11 +127,11 @@ impl ObjectClient {
     async fn lock(&mut self, op: &Op, key: &Key) -> Result<Value, Failure> {
         let name = base64(format!("ordeal/lock/{key}"));
         if op.f == "release" {
-            let lease = self.lease.take();
+            let renewal = std::mem::take(&mut self.renewal);
             let mine = json!({ "key": name, "target": "CREATE", "result": "EQUAL", "create_revision": op.value.to_string() });
             let gone = json!({ "request_delete_range": { "key": name } });
             let released = self.post("/v3/kv/txn", json!({ "compare": [mine], "success": [gone] })).await?;
-            drop(lease);
+            drop(renewal);
             return match released["succeeded"] == true {
                 true => Ok(op.value.clone()),
                 false => Err(Failure::NotDone("the lease had expired".to_owned())),
@@ -161,7 +151,7 @@ impl ObjectClient {
             return Err(Failure::NotDone("another client holds the lock".to_owned()));
         }
         let revision = taken["header"]["revision"].as_str().and_then(|revision| revision.parse::<u64>().ok());
-        self.lease = Some(Lease { renewal: tokio::spawn(keep_renewed(self.address, id)) });
+        self.renewal = JoinSet::from_iter([keep_renewed(self.address, id)]);
         Ok(json!(revision))
     }
 }

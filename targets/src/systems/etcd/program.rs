@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::TargetError;
 
-use super::{BINARY, NAME};
+use crate::config::BINARY;
 use crate::programs;
 
+/// The name of the program, and of the target.
+pub(super) const NAME: &str = "etcd";
 /// The oldest release with the JSON gateway and the flags used here.
 const OLDEST: (u32, u32) = (3, 4);
 /// The timeout of `--version`.

@@ -36,16 +36,16 @@ fn cluster(dir: &Path, test: u8) -> ClusterSpec {
     }
 }
 
-struct Running(Child);
+struct EtcdProcess(Child);
 
-impl Drop for Running {
+impl Drop for EtcdProcess {
     fn drop(&mut self) {
         self.0.kill().unwrap();
         self.0.wait().unwrap();
     }
 }
 
-fn start(etcd: &Etcd, cluster: &ClusterSpec) -> Running {
+fn start(etcd: &Etcd, cluster: &ClusterSpec) -> EtcdProcess {
     let launch = etcd.launch(&cluster.nodes[0], cluster).unwrap().unwrap();
     let child = Command::new(launch.program)
         .args(launch.args)
@@ -54,7 +54,7 @@ fn start(etcd: &Etcd, cluster: &ClusterSpec) -> Running {
         .stdin(Stdio::null())
         .stderr(Stdio::null())
         .spawn();
-    Running(child.unwrap())
+    EtcdProcess(child.unwrap())
 }
 
 async fn wait_ready(etcd: &Etcd, cluster: &ClusterSpec) {

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::api::{base64, bytes, number, post, revision};
 
 /// How long a call waits for a change. etcd serves watches that begin in the past every 100 ms.
-const WAIT: Duration = Duration::from_millis(250);
+const CHANGE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The most changes after which a call looks for more.
 const CHANGES_MAX: usize = 10_000;
 /// The pause after a failure, so that the clients of a dead node do not flood the history.
@@ -100,7 +100,7 @@ impl Subscription {
 
     /// The answer to a call: the changes that have arrived, or else the compaction that has ended the watch.
     async fn deliver(&mut self) -> Result<Value, String> {
-        let (deadline, mut changes) = (Instant::now() + WAIT, Vec::new());
+        let (deadline, mut changes) = (Instant::now() + CHANGE_TIMEOUT, Vec::new());
         while changes.len() < CHANGES_MAX {
             let response = match changes.is_empty() {
                 true => timeout_at(deadline, self.response()).await,

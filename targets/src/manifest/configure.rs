@@ -1,0 +1,82 @@
+//! Makes a target of a manifest, with the options and the workloads of a run.
+
+use std::collections::BTreeMap;
+
+use ordeal_core::{Plan, Target, TargetError};
+use ordeal_workloads::Entry;
+use ordeal_workloads::custom::Custom;
+
+use super::Manifest;
+use super::described::ManifestTarget;
+use crate::config::{Config, VERSION};
+use crate::names::{known, listed};
+
+impl Manifest {
+    /// Builds the target.
+    ///
+    /// # Errors
+    /// If a workload cannot be served like this, a program or template is missing, or the configuration has a bug or an
+    /// option that the manifest does not have.
+    pub fn target(self, config: &Config) -> Result<Box<dyn Target>, TargetError> {
+        if config.bug.is_some() {
+            return Err(self.refuse("it has no planted bugs: only reference targets and `memory` have some"));
+        }
+        if config.joining > 0 && self.joining.is_none() {
+            return Err(
+                self.refuse("its manifest does not let nodes join at runtime; set `joining` if they can")
+            );
+        }
+        let options = self.chosen(config)?;
+        let served = self.served()?;
+        self.check_promise(&served)?;
+        Ok(Box::new(ManifestTarget::new(self, config, options, served)?))
+    }
+
+    /// The workloads that it serves, the default first.
+    fn served(&self) -> Result<Vec<&'static Entry>, TargetError> {
+        let mut names = vec![&self.workload];
+        names.extend(self.workloads.iter().filter(|name| **name != self.workload));
+        // Such a system is only tested by the user's own command.
+        names.retain(|name| *name != Plan::COMMAND);
+        let own = self.operations.as_ref().map(|operations| Custom::new(operations).entry());
+        let found = names.into_iter().map(|name| {
+            ordeal_workloads::find(name).or(own.filter(|own| own.name == name)).ok_or_else(|| {
+                let all = ordeal_workloads::WORKLOADS.iter().map(|entry| entry.name);
+                let meant = ordeal_core::names::meant(name, all.clone());
+                self.refuse(&format!(
+                    "`{name}` is not a workload{meant}; there are: {}. For others, declare [operations]",
+                    listed(all)
+                ))
+            })
+        });
+        found.collect()
+    }
+
+    /// All options with their values, and the settings of the version.
+    fn chosen(&self, config: &Config) -> Result<BTreeMap<String, String>, TargetError> {
+        let version = (!self.versions.is_empty()).then_some(VERSION);
+        let is_known = |name: &str| {
+            self.options.contains_key(name) || version == Some(name) || self.is_network_option(name)
+        };
+        if let Some(name) = config.options.keys().find(|name| !is_known(name)) {
+            let known = known(name, self.options.keys().map(String::as_str).chain(version));
+            return Err(self.refuse(&format!("its manifest has no option `{name}`{known}")));
+        }
+        let chosen = self.options.iter().map(|(name, option)| {
+            let value = config.options.get(name).unwrap_or(&option.default);
+            if !option.values.is_empty() && !option.values.contains(value) {
+                let values = option.values.join(", ");
+                let about =
+                    if option.about.is_empty() { String::new() } else { format!(" ({})", option.about) };
+                return Err(
+                    self.refuse(&format!("option `{name}`{about} must be one of {values}, not `{value}`"))
+                );
+            }
+            Ok((name.clone(), value.clone()))
+        });
+        let chosen: BTreeMap<String, String> = chosen.collect::<Result<_, _>>()?;
+        let of_version = self.version_values(config.option(VERSION))?;
+        let of_network = config.options.clone().into_iter().filter(|(name, _)| self.is_network_option(name));
+        Ok(chosen.into_iter().chain(of_version).chain(of_network).collect())
+    }
+}
