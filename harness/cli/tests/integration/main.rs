@@ -23,6 +23,7 @@ mod maelstrom;
 mod memory;
 mod pace;
 mod record;
+mod released;
 mod roles;
 mod sentences;
 mod sessions;

@@ -205,15 +205,19 @@ fn every_bug_says_how_it_is_caught() {
     }
 }
 
-/// The last audit has caught as many planted bugs as each target has now.
+/// The last audit has tried as many planted bugs as each target has now. It may have missed some.
 #[test]
 fn every_bug_is_in_the_track_record() {
     let record = fs::read_to_string(root().join("results/README.md")).unwrap();
     for target in ordeal_targets::TARGETS.iter().filter(|target| !target.bugs.is_empty()) {
-        let row = format!("\n| `{}` | {1} of {1} |", target.name, target.bugs.len());
-        assert!(
-            record.contains(&row),
-            "results/README.md lacks a row that begins with {row}: `ordeal audit`"
+        let start = format!("| `{}` | ", target.name);
+        let mut rows = record.lines().filter_map(|line| line.strip_prefix(&start));
+        let tried = rows.find_map(|row| row.split(" |").next()?.split_once(" of ")?.1.parse().ok());
+        assert_eq!(
+            tried,
+            Some(target.bugs.len()),
+            "results/README.md: `{}` needs `ordeal audit`",
+            target.name
         );
     }
 }

@@ -1,0 +1,156 @@
+//! Holds the program to what its releases wrote and offered. Their files in `tests/released` are never edited.
+//!
+//! Each archive has `runs/` and the `flags.txt` of one release, and that of be676f1 also a `search/`. `plans.jsonl` and
+//! `control.jsonl` are what be676f1 answered to `run --dry-run` and on its control socket.
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::common::{need_sandbox, ordeal, output, stderr, stdout};
+
+const RELEASES: [&str; 3] = ["6a282c0", "b504447", "be676f1"];
+
+fn fixture(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name)
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
+}
+
+fn unpack(release: &str) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let mut tar = Command::new("tar");
+    tar.arg("-xzf").arg(fixture(&format!("{release}.tar.gz"))).current_dir(&folder);
+    assert!(tar.status().unwrap().success());
+    folder
+}
+
+fn json(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_else(|e| panic!("{e}: {text}"))
+}
+
+fn lines(name: &str) -> Vec<Value> {
+    fs::read_to_string(fixture(name)).unwrap().lines().map(json).collect()
+}
+
+/// The verdict of a run, and the name of its first anomaly.
+fn result(run: &Path) -> (Value, Option<Value>) {
+    let verdict = json(&fs::read_to_string(run.join("verdict.json")).unwrap());
+    let findings = verdict["findings"].as_array().unwrap();
+    (
+        verdict["verdict"].clone(),
+        findings.iter().find_map(|finding| finding["anomalies"][0].get("name").cloned()),
+    )
+}
+
+#[test]
+fn stored_runs_are_judged_as_they_were_and_their_plans_are_accepted() {
+    for release in RELEASES {
+        let folder = unpack(release);
+        for run in fs::read_dir(folder.path().join("runs")).unwrap().map(|entry| entry.unwrap().path()) {
+            let stored = result(&run);
+            fs::remove_file(run.join("verdict.json")).unwrap();
+            let checked = ordeal(&["check"]).arg(&run).output().unwrap();
+            assert_eq!(checked.status.code(), Some((stored.0 == "invalid").into()), "{run:?}: {checked:?}");
+            assert_eq!(result(&run), stored, "{run:?}");
+            // A faster run and regions need more of the machine.
+            let planned =
+                ordeal(&["run", "--dry-run", "--plan"]).arg(run.join("plan.json")).output().unwrap();
+            assert!(planned.status.success() || run.ends_with("regions"), "{run:?}: {}", stderr(&planned));
+        }
+    }
+}
+
+#[test]
+fn a_stored_search_is_merged_and_continued() {
+    let folder = unpack("be676f1");
+    let search = folder.path().join("search");
+    let merged = ordeal(&["merge"]).arg(&search).output().unwrap();
+    assert!(merged.status.success(), "{merged:?}");
+    let stored = fs::read_to_string(search.join("runs.jsonl")).unwrap();
+    let mut more = ordeal(&["search", "register", "--target", "memory", "--faults", "none", "--seed", "1"]);
+    let continued =
+        more.args(["--budget", "35s", "--out"]).arg(&search).args(["--", "--rate", "30"]).output().unwrap();
+    assert!(continued.status.success(), "{continued:?}");
+    assert!(fs::read_to_string(search.join("runs.jsonl")).unwrap().starts_with(&stored));
+}
+
+#[test]
+fn every_released_flag_is_still_taken() {
+    let lists = RELEASES.map(|release| fs::read_to_string(unpack(release).path().join("flags.txt")).unwrap());
+    for (command, flags) in
+        lists.iter().flat_map(|list| list.lines()).filter_map(|line| line.split_once('\t'))
+    {
+        let command: Vec<&str> = command.split_whitespace().collect();
+        let help = output(&[&command[..], &["--help"]].concat());
+        assert!(help.status.success(), "{command:?}: {}", stderr(&help));
+        // One that the help does not show may still be taken.
+        let shown = stdout(&help);
+        for flag in
+            flags.split(' ').filter(|flag| !shown.split([' ', '\n', ',', '[']).any(|word| word == *flag))
+        {
+            let refused = stderr(&output(&[&command[..], &[flag, "--unknown", "--unknown"]].concat()));
+            assert!(!refused.contains(&format!("unexpected argument '{flag}'")), "{command:?} {flag}");
+        }
+    }
+}
+
+#[test]
+fn seeds_give_the_plans_that_they_gave() {
+    need_sandbox();
+    // A plan leaves out the faults that the machine lacks.
+    ordeal_testing::need_program("/usr/sbin/iptables-restore", "iptables");
+    if !cfg!(target_arch = "x86_64") || File::options().write(true).open("/dev/fuse").is_err() {
+        ordeal_testing::skip("the plans are those of an x86-64 machine with /dev/fuse");
+    }
+    for case in lines("plans.jsonl") {
+        let args = case["args"].as_array().unwrap().iter().map(|word| word.as_str().unwrap());
+        let printed = ordeal(&["run", "--dry-run"]).args(args).current_dir(root()).output().unwrap();
+        assert!(printed.status.success(), "{}: {}", case["args"], stderr(&printed));
+        let plan = json(&stdout(&printed).replace(root().to_str().unwrap(), "."));
+        let steps = |plan: &Value| plan["faults"].as_array().unwrap().clone();
+        for (now, then) in steps(&plan).iter().zip(&steps(&case["plan"])) {
+            assert_eq!(now, then, "{}", case["args"]);
+        }
+        assert_eq!(plan, case["plan"], "{}", case["args"]);
+    }
+}
+
+/// Whether a reply has all fields of a recorded one, with values of the same types or null, and the same error code.
+fn has_shape_of(now: &Value, then: &Value) -> bool {
+    match (now, then) {
+        (Value::Object(now), Value::Object(then)) => then.iter().all(|(name, then)| {
+            now.get(name)
+                .is_some_and(|now| if name == "code" { now == then } else { has_shape_of(now, then) })
+        }),
+        (Value::Array(now), Value::Array(then)) => {
+            now.iter().zip(then).all(|(now, then)| has_shape_of(now, then))
+        }
+        _ => now.is_null() || then.is_null() || std::mem::discriminant(now) == std::mem::discriminant(then),
+    }
+}
+
+#[test]
+fn the_first_version_of_the_control_protocol_is_spoken() {
+    need_sandbox();
+    let folder = tempfile::tempdir().unwrap();
+    let mut up = ordeal(&["up", "--serve", "--target", "targets/template", "--out"]);
+    up.arg(folder.path().join("run")).current_dir(root()).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut cluster = up.stderr(Stdio::null()).spawn().unwrap();
+    let greeting = BufReader::new(cluster.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+    let mut socket = UnixStream::connect(json(&greeting)["ok"]["socket"].as_str().unwrap()).unwrap();
+    let mut replies = BufReader::new(socket.try_clone().unwrap()).lines();
+    for call in lines("control.jsonl") {
+        writeln!(socket, "{}", call["request"]).unwrap();
+        let reply = json(&replies.next().unwrap().unwrap());
+        assert!(has_shape_of(&reply, &call["reply"]), "{call} is now answered with {reply}");
+    }
+    cluster.wait().unwrap();
+}
