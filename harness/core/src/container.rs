@@ -23,8 +23,17 @@ pub fn in_image(image: &Path, folder: &Path, command: &[String]) -> Vec<String> 
 
 /// The program in the image, if these are the arguments of such a command line.
 pub fn program_in_image(args: &[String]) -> Option<&str> {
+    folder_and_program(args).map(|(_, program)| program)
+}
+
+/// The folder of this machine that the program sees, if these are the arguments of such a command line.
+pub fn folder_in_image(args: &[String]) -> Option<&str> {
+    folder_and_program(args).map(|(folder, _)| folder)
+}
+
+fn folder_and_program(args: &[String]) -> Option<(&str, &str)> {
     match args {
-        [first, _image, _folder, program, ..] if first == IN_IMAGE_COMMAND => Some(program),
+        [first, _image, folder, program, ..] if first == IN_IMAGE_COMMAND => Some((folder, program)),
         _ => None,
     }
 }

@@ -1,8 +1,12 @@
 //! What only Ordeal's own crates share. It may change in any release.
 
 mod anomalies;
+mod http_status;
 
 pub use anomalies::TimeBound;
+pub use http_status::HttpStatus;
 
+pub use crate::container::folder_in_image;
 pub use crate::fault_words::{Hit, fault_in_words_with, name_and_hit};
 pub use crate::scheduler::{StepFacts, scheduler_with};
+pub use crate::settings::{Availability, Damage, SettingError, Settings, TIME_MS_MAX};

@@ -14,6 +14,7 @@
 pub mod arguments;
 pub mod assertions;
 mod checker;
+mod client;
 mod compat;
 mod container;
 mod effects;
@@ -41,6 +42,7 @@ mod run_event;
 mod scheduler;
 #[cfg(feature = "schema")]
 pub mod schema;
+mod settings;
 pub mod sorting;
 pub mod speed;
 mod target;
@@ -52,6 +54,7 @@ mod workload;
 
 pub use arguments::Words;
 pub use checker::{Checker, EarlyAnomaly, FORGOTTEN, Intake, Limits, check_operations, judge_operations};
+pub use client::Client;
 #[allow(deprecated, reason = "exported for programs that still use it")]
 pub use compat::words;
 pub use container::{Container, IN_IMAGE_COMMAND, Mount, THIS_PROGRAM, in_image, program_in_image};
@@ -73,8 +76,8 @@ pub use regions::Regions;
 pub use rng::Rng;
 pub use run_event::RunEvent;
 pub use scheduler::{Decision, FixedPlan, Observation, Order, PacedPlan, Scheduler, Wait, scheduler_for};
-pub use target::{Actions, Bug, Client, Membership, PROXY_VARIABLES, Primary, Target, TargetError, Versions};
 pub use timeline::{FaultWindow, Injection, Outage, Phases, Timeline};
+pub use target::{Actions, Bug, Membership, PROXY_VARIABLES, Primary, Target, TargetError, Versions};
 pub use topology::{Restart, Role, Topology};
 pub use trigger::Trigger;
 pub use verdict::{Anomaly, Finding, Judgement, Totals, VERDICT_VERSION, Verdict, VerdictFile};

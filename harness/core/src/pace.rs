@@ -86,20 +86,20 @@ impl FaultStep {
     }
 }
 
-impl Plan {
-    /// The name of the setting in [`Plan::promise`] that says by how many milliseconds waiting for conditions may
-    /// prolong the load.
-    pub const EXTRA_MS: &'static str = "extra-ms";
+/// The conditions as properties of a JSON Schema.
+#[cfg(feature = "schema")]
+pub(crate) fn schema() -> serde_json::Value {
+    use Condition::{NewPrimary, Ready, Writes};
+    json!({
+        AFTER: { "enum": [Writes, Ready], "description": "What the fault waits for, once those before it are healed." },
+        UNTIL: { "enum": [Writes, NewPrimary], "description": "What must have happened before it is healed." },
+    })
+}
 
+impl Plan {
     /// Whether its faults have conditions.
     pub fn is_paced(&self) -> bool {
         self.faults.iter().any(|step| step.after().is_some() || step.until().is_some())
-    }
-
-    /// The longest duration of the load with faults.
-    pub fn load_limit_ms(&self) -> u64 {
-        let extra_ms = self.promise.get(Plan::EXTRA_MS).filter(|_| self.is_paced());
-        self.duration_ms.saturating_add(extra_ms.and_then(|ms| ms.parse().ok()).unwrap_or(0))
     }
 }
 

@@ -29,7 +29,7 @@ pub struct Plan {
     #[serde(default)]
     pub options: BTreeMap<String, String>,
     /// The guarantees of the system that the workload lets users configure, e.g. `level` or `lease-ms`, and
-    /// further settings of the load, e.g. `extra-ms`.
+    /// the settings that a run of any workload can have, e.g. `speed`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub promise: BTreeMap<String, String>,
     /// The number of initial members.
@@ -109,43 +109,6 @@ impl Plan {
 
     /// The name of the promise that says which nodes answer: `all` or `primary`.
     pub const ANSWERS: &'static str = "answers";
-
-    /// The name of the promise that says for which faults of a load command the cluster is prepared.
-    pub const PREPARE: &'static str = "prepare";
-
-    /// The name of the promise that lists the checks that only have to hold eventually, as `NAME=MS,NAME=MS`.
-    pub const WITHIN_MS: &'static str = "within-ms";
-
-    /// The name of the promise that records the container images of a run, as `NAME=DIGEST, NAME=DIGEST`.
-    pub const IMAGES: &'static str = "images";
-
-    /// The name of the promise that records the digest of a Compose file with the values of its variables.
-    pub const COMPOSE: &'static str = "compose";
-
-    /// How long after the healing this check may still fail, if it only has to hold eventually.
-    pub fn within_ms(&self, check: &Check) -> Option<u64> {
-        let times = self.promise.get(Plan::WITHIN_MS).filter(|_| check.when == CheckTime::Healed)?;
-        let times = Plan::read_within_ms(times).ok()?;
-        times.into_iter().rfind(|(name, _)| *name == check.name).map(|(_, ms)| ms)
-    }
-
-    /// Reads the value of [`Plan::WITHIN_MS`].
-    ///
-    /// # Errors
-    /// What was expected instead.
-    pub fn read_within_ms(text: &str) -> Result<Vec<(&str, u64)>, String> {
-        let times = text
-            .split(',')
-            .map(|time| time.split_once('=').and_then(|(name, ms)| Some((name, ms.parse().ok()?))));
-        let times: Option<Vec<_>> = times.collect();
-        times.ok_or_else(|| format!("expected CHECK=MILLISECONDS, with commas between them, not `{text}`"))
-    }
-
-    /// Lets the check of this name fail for this long after the healing.
-    pub fn set_within_ms(&mut self, check: &str, ms: u64) {
-        let times = self.promise.entry(Plan::WITHIN_MS.to_owned()).or_default();
-        *times += &format!("{}{check}={ms}", if times.is_empty() { "" } else { "," });
-    }
 
     /// Whether nodes other than the primary refuse clients.
     pub fn only_primary_answers(&self) -> bool {

@@ -80,6 +80,17 @@ pub enum RunEvent {
     },
 }
 
+impl Topology {
+    /// The topology that these events record.
+    pub fn of<'e>(events: impl IntoIterator<Item = &'e Event>) -> Self {
+        let recorded = |event: &Event| match RunEvent::of(event)? {
+            RunEvent::Topology(topology) => Some(topology),
+            _ => None,
+        };
+        events.into_iter().filter(|event| event.f == "topology").find_map(recorded).unwrap_or_default()
+    }
+}
+
 impl RunEvent {
     /// Parses an event of a history; `None` if it is of another kind.
     pub fn of(event: &Event) -> Option<RunEvent> {

@@ -1,8 +1,9 @@
 //! JSON Schemas of the files in a run directory, derived from the types that read and write them.
 
 use schemars::{JsonSchema, schema_for};
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use crate::settings::Settings;
 use crate::{Event, Plan, VerdictFile};
 
 /// A line of `history.jsonl`.
@@ -18,7 +19,13 @@ struct Line {
 
 /// The schema of `plan.json`.
 pub fn plan() -> Value {
-    schema_for!(Plan).to_value()
+    let mut schema = schema_for!(Plan).to_value();
+    for (name, about) in Settings::ALL {
+        let setting = json!({ "type": "string", "description": about.trim() });
+        schema["properties"]["promise"]["properties"][name] = setting;
+    }
+    schema["$defs"]["FaultStep"]["properties"]["args"]["properties"] = crate::pace::schema();
+    schema
 }
 
 /// The schema of each line of `history.jsonl`.
@@ -34,6 +41,15 @@ pub fn verdict() -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn settings_and_conditions_are_described() {
+        let schema = plan();
+        assert_eq!(schema["properties"]["promise"]["properties"]["speed"]["type"], "string");
+        let args = &schema["$defs"]["FaultStep"]["properties"]["args"];
+        assert_eq!(args["properties"]["until"]["enum"], json!(["writes", "new-primary"]));
+        assert!(args["description"].is_string(), "it is the definition that the plan refers to");
+    }
 
     #[test]
     fn every_field_is_described() {

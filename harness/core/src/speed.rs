@@ -5,8 +5,6 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use crate::Plan;
-
 /// The highest factor.
 pub const MAX: u32 = 50;
 
@@ -39,42 +37,9 @@ pub fn parse(text: &str) -> Result<u32, String> {
         .ok_or_else(|| format!("expected a whole number from 1 to {MAX}, such as 5, not `{text}`"))
 }
 
-impl Plan {
-    /// The name of the setting in [`Plan::promise`] that says how much faster than real time the run is.
-    pub const SPEED: &'static str = "speed";
-
-    /// How much faster than real time the run is. All its times are those that the system sees.
-    pub fn speed(&self) -> u32 {
-        self.promise.get(Plan::SPEED).and_then(|text| parse(text).ok()).unwrap_or(1)
-    }
-
-    /// Changes [`Plan::speed`].
-    pub fn set_speed(&mut self, factor: u32) {
-        match factor {
-            0 | 1 => self.promise.remove(Plan::SPEED),
-            _ => self.promise.insert(Plan::SPEED.to_owned(), factor.to_string()),
-        };
-    }
-
-    /// The timeout for all nodes to become ready. It does not become shorter in a faster run.
-    pub fn ready_timeout(&self) -> Duration {
-        Duration::from_millis(self.ready_timeout_ms).saturating_mul(self.speed())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_plan_at_normal_speed_does_not_mention_it() {
-        let normal = Plan { ready_timeout_ms: 2_000, ..Plan::nothing("register", "memory") };
-        let mut plan = normal.clone();
-        plan.set_speed(5);
-        assert_eq!((plan.speed(), plan.ready_timeout().as_secs()), (5, 10));
-        plan.set_speed(1);
-        assert_eq!(plan, normal);
-    }
 
     #[test]
     fn only_whole_factors_are_accepted() {

@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use crate::{
-    ActionPart, BoxFuture, ClusterSpec, Container, Home, Launch, NodeSpec, Op, Outcome, Role, Topology,
-    Workload,
+    ActionPart, BoxFuture, Client, ClusterSpec, Container, Home, Launch, NodeSpec, Role, Topology, Workload,
 };
 
 /// Environment variables that programs in the sandbox must not inherit, because no proxy can be reached from there.
@@ -277,25 +275,5 @@ pub trait Versions: Send + Sync {
     /// Why this attempt failed.
     fn finalise<'a>(&'a self, _cluster: &'a ClusterSpec) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(std::future::ready(Ok(())))
-    }
-}
-
-/// A connection to one node, used by one process of the workload.
-pub trait Client: Send {
-    /// Runs the operation. Return `Ok` if it took effect, `Fail` only if it certainly did not, and `Info` in every
-    /// other case. The runner enforces the timeout. After a timeout or an `Info`, it drops the client and requests a
-    /// new one from the target.
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome>;
-
-    /// True while the client itself is still starting, which does not count towards the operation's timeout. `None` if
-    /// it needs no time to start.
-    fn starting(&self) -> Option<Arc<AtomicBool>> {
-        None
-    }
-
-    /// The name or address, with or without a port, of the node that answered the last operation. Only used if
-    /// [clients route](Topology::client_routes) their requests.
-    fn answered_by(&self) -> Option<&str> {
-        None
     }
 }

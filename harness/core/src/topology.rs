@@ -7,7 +7,7 @@ use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Event, Plan, RunEvent, names};
+use crate::{Plan, names};
 
 /// The roles of a cluster, and how clients choose their nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,15 +97,6 @@ impl Topology {
     #[must_use]
     pub fn with_client_routes(self, client_routes: bool) -> Self {
         Topology { client_routes, ..self }
-    }
-
-    /// The topology that these events record.
-    pub fn of<'e>(events: impl IntoIterator<Item = &'e Event>) -> Self {
-        let recorded = |event: &Event| match RunEvent::of(event)? {
-            RunEvent::Topology(topology) => Some(topology),
-            _ => None,
-        };
-        events.into_iter().filter(|event| event.f == "topology").find_map(recorded).unwrap_or_default()
     }
 
     /// The roles; none if all nodes are alike.
@@ -220,6 +211,7 @@ mod by_name {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::RunEvent;
 
     /// Two servers, of which the second joins later, in front of a database.
     fn stack() -> Topology {

@@ -1,6 +1,7 @@
 //! Why there is no plan.
 
 use ordeal_core::TargetError;
+use ordeal_core::internal::SettingError;
 
 /// Why settings or a file do not make a plan. Messages name settings by their flags, and say what to do.
 #[derive(Debug, thiserror::Error)]
@@ -30,6 +31,13 @@ impl PlanError {
 
     pub(crate) fn io(what: impl Into<String>) -> impl FnOnce(std::io::Error) -> Self {
         |error| PlanError::Io { what: what.into(), error }
+    }
+}
+
+#[doc(hidden)]
+impl From<SettingError> for PlanError {
+    fn from(error: SettingError) -> Self {
+        PlanError::Invalid(error.to_string())
     }
 }
 

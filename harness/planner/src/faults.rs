@@ -4,13 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
+use ordeal_core::internal::{Settings, TIME_MS_MAX};
 use ordeal_core::{Effect, Effects, Plan, Regions, Target, Workload};
-use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, RunFacts, Setting, When};
+use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
 
 use crate::error::{PlanError, invalid};
-use crate::plan_file::TIME_MS_MAX;
-use crate::systems::System;
-use crate::{Resolved, RunRequest, first_launch};
+use crate::steps::{check_steps, refused, setting};
+use crate::systems::{System, action_names};
+use crate::{Resolved, RunRequest};
+
+/// The default faults: they find the most bugs, and need nothing special of the machine.
+const DEFAULT_FAULTS: &str = "partition, kill, pause";
+/// A shorter load has no time to wait for the system.
+const PACED_MS_MIN: u64 = 10_000;
+/// Unless its duration was requested, a paced load may take three times as long as planned, and this much more.
+const EXTRA_MS: u64 = 120_000;
 
 /// The faults requested, else the defaults of the manifest, of the workload, or of Ordeal.
 pub(crate) fn asked_faults(
@@ -37,13 +45,9 @@ pub(crate) fn asked_faults(
 
 /// Makes an error that names where the faults were written.
 fn in_faults(request: &RunRequest) -> impl Fn(String) -> PlanError {
-    let source = if request.faults.is_some() { "--faults" } else { "the default `faults`" };
+    let usual = if request.faults.is_some() { "--faults" } else { "the default `faults`" };
+    let source = request.faults_origin.unwrap_or(usual);
     move |why| PlanError::Invalid(format!("{source}: {why}"))
-}
-
-/// The names of the target's operator actions.
-pub(crate) fn action_names(target: &dyn Target) -> Vec<String> {
-    target.actions().map(|actions| actions.names()).unwrap_or_default()
 }
 
 /// Whether the plan damages files, and only with faults that the system is meant to survive.
@@ -55,17 +59,6 @@ pub(crate) fn survives_its_damage(Resolved { plan, target, .. }: &Resolved) -> b
         plan.faults.iter().filter(|step| Effects::of_step(step).has(Effect::DataDamaged)).peekable();
     damaging.peek().is_some()
         && damaging.all(|step| survived.iter().any(|clause| clause.kind.name == step.fault))
-}
-
-/// What the faults need to know about a run.
-pub(crate) fn setting(plan: &Plan, target: &dyn Target) -> Setting {
-    Setting {
-        duration_ms: plan.duration_ms,
-        seed: plan.seed,
-        nodes: plan.all_nodes(),
-        joining: plan.joining,
-        has_primary: target.primary().is_some(),
-    }
 }
 
 /// How many nodes join: the number requested, else the number of scheduled joins, else the target's default.
@@ -181,7 +174,7 @@ pub(crate) fn choose_faults(
     plan.faults = schedule(&asked, setting, &topology).map_err(in_faults(request))?;
     if plan.is_paced() && request.duration.is_none() {
         let extra_ms = (2 * plan.duration_ms + EXTRA_MS).min(TIME_MS_MAX);
-        plan.promise.entry(Plan::EXTRA_MS.to_owned()).or_insert(extra_ms.to_string());
+        Settings::edit(plan, |settings| _ = settings.extra_ms.get_or_insert(extra_ms));
     }
     plan.fault_kinds = resolved.faults.iter().map(|fault| fault.name().to_owned()).collect();
     plan.faults_skipped = unusable;
@@ -230,61 +223,4 @@ fn leaving_from(target: &dyn Target, plan: &Plan) -> Option<usize> {
     let spec = ordeal_runner::cluster_spec(plan.nodes, plan.joining.max(1), &here);
     let membership = target.membership()?;
     spec.nodes.iter().position(|node| membership.can_leave(node, &spec))
-}
-
-/// Refuses a trigger that cannot occur, an upgrade to an unknown version, and an action whose programs are missing,
-/// before anything is started.
-pub(crate) fn check_steps(
-    plan: &Plan,
-    target: &Arc<dyn Target>,
-    workload: &dyn Workload,
-) -> Result<(), PlanError> {
-    let functions = workload.functions();
-    let run = RunFacts {
-        nodes: plan.all_nodes(),
-        has_primary: target.primary().is_some(),
-        functions: plan.load_command().is_none().then_some(&functions),
-    };
-    ordeal_nemesis::check_triggers(&plan.faults, run).map_err(PlanError::Invalid)?;
-    // Each upgrade may start from the version before it.
-    let mut known = vec![Arc::clone(target)];
-    for step in &plan.faults {
-        if let (Some(actions), Some(action)) = (target.actions(), step.args["action"].as_str()) {
-            actions.check(action)?;
-        }
-        let program = step.args["program"].as_str().filter(|_| target.images().is_empty());
-        if let Some(program) = program.filter(|program| !Path::new(program).is_file()) {
-            return invalid(format!("{}: there is no program {program}", step.fault));
-        }
-        let version =
-            step.args["version"].as_str().filter(|_| Effects::of_step(step).has(Effect::VersionChanged));
-        let Some(version) = version else { continue };
-        let is_known = |target: &Arc<dyn Target>| {
-            target.versions().is_some_and(|versions| versions.current() == version)
-        };
-        if known.iter().any(is_known) {
-            continue;
-        }
-        let versions = known.iter().filter_map(|target| target.versions());
-        let mut reached = versions.map(|versions| versions.upgraded(version)).collect::<Vec<_>>();
-        let place = reached.iter().position(Result::is_ok).unwrap_or(0);
-        if !reached.is_empty() {
-            let target = reached.swap_remove(place)?;
-            first_launch(&*target, plan.nodes, plan.joining)?;
-            known.push(target);
-        }
-    }
-    Ok(())
-}
-
-/// The default faults: they find the most bugs, and need nothing special of the machine.
-const DEFAULT_FAULTS: &str = "partition, kill, pause";
-/// A shorter load has no time to wait for the system.
-const PACED_MS_MIN: u64 = 10_000;
-/// Unless its duration was requested, a paced load may take three times as long as planned, and this much more.
-const EXTRA_MS: u64 = 120_000;
-
-pub(crate) fn refused(kind: &Kind) -> impl Fn(String) -> PlanError {
-    let name = kind.name;
-    move |why| PlanError::Invalid(format!("fault `{name}` cannot be used here: {why}"))
 }

@@ -2,6 +2,7 @@
 //!
 //! Everything that can be refused is refused here, before a process starts.
 
+mod checks;
 mod error;
 mod faults;
 mod images;
@@ -10,8 +11,10 @@ mod on_request;
 mod plan_file;
 mod request;
 mod resolve;
+mod resolved;
 mod scratch;
 mod settings;
+mod steps;
 mod systems;
 mod workloads;
 
@@ -19,7 +22,9 @@ pub use error::PlanError;
 pub use on_request::{FaultParser, plan_of_session};
 pub use plan_file::{CLIENTS_MAX, KEYS_MAX, NODES_MAX, RATE_MAX, RATE_MIN, TIME_MS_MAX, read_plan};
 pub use request::{Concurrency, RunRequest, Upgrade};
-pub use resolve::{OP_TIMEOUT_MS, Resolved, check_promise, draw_seed, resolve};
+pub use resolve::{OP_TIMEOUT_MS, draw_seed, resolve};
+pub use resolved::Resolved;
 pub use scratch::Scratch;
+pub use settings::check_promise;
 pub use systems::{first_launch, this_program, version_option};
 pub use workloads::{find_workload, workload_of, workload_of_run};

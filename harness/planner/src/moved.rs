@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use ordeal_core::{Check, Plan, program_in_image};
-use ordeal_targets::manifest::Manifest;
+use ordeal_core::internal::folder_in_image;
+use ordeal_core::{Check, Plan};
 use serde_json::Value;
 
 use crate::error::{PlanError, invalid};
@@ -21,9 +21,7 @@ pub(crate) fn system_of(plan: &mut Plan, target: Option<&str>) -> Result<System,
         }
         let system = find_target(&plan.target)?;
         // The command of a check in an image names the cache, and what the image was then.
-        if plan.checks.iter().any(is_in_image) {
-            renew_checks(plan, &system)?;
-        }
+        renew_checks(plan, &system, |check| seen_in_image(check).is_some())?;
         return Ok(system);
     };
     let system = find_target(target)?;
@@ -38,22 +36,27 @@ pub(crate) fn system_of(plan: &mut Plan, target: Option<&str>) -> Result<System,
             *word = word.replacen(path_in(word), &new, 1);
         }
     }
-    renew_checks(plan, &system)?;
+    renew_checks(plan, &system, |_| true)?;
     Ok(system)
 }
 
-/// Replaces the plan's checks with those of the same names in the manifest.
-fn renew_checks(plan: &mut Plan, system: &System) -> Result<(), PlanError> {
-    for new in system.manifest().map(Manifest::checks).transpose()?.unwrap_or_default() {
-        if let Some(check) = plan.checks.iter_mut().find(|check| check.name == new.name) {
+/// Replaces the plan's checks that are outdated with those of the same names in the manifest.
+fn renew_checks(plan: &mut Plan, system: &System, is_outdated: fn(&Check) -> bool) -> Result<(), PlanError> {
+    let Some(manifest) = system.manifest().filter(|_| plan.checks.iter().any(is_outdated)) else {
+        return Ok(());
+    };
+    for new in manifest.checks()? {
+        if let Some(check) = plan.checks.iter_mut().find(|check| check.name == new.name && is_outdated(check))
+        {
             *check = new;
         }
     }
     Ok(())
 }
 
-fn is_in_image(check: &Check) -> bool {
-    check.command.get(1..).and_then(program_in_image).is_some()
+/// The folder of this machine that a check sees, if it runs in an image.
+fn seen_in_image(check: &Check) -> Option<&str> {
+    folder_in_image(check.command.get(1..)?)
 }
 
 /// Warnings about commands of the plan that cannot run here.
@@ -69,9 +72,9 @@ pub(crate) fn missing_paths(plan: &Plan) -> impl Iterator<Item = String> {
 
 /// A path in the command of a check that does not exist.
 pub(crate) fn missing_path(check: &Check) -> Option<&str> {
-    if is_in_image(check) {
+    if let Some(folder) = seen_in_image(check) {
         // Of its paths, only the manifest's folder is sure to be one of this machine.
-        return check.command.get(3).map(String::as_str).filter(|folder| is_missing(folder));
+        return Some(folder).filter(|folder| is_missing(folder));
     }
     // A word may also be a script that begins with the path of a program.
     let is_script =

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use ordeal_core::internal::Settings;
 use ordeal_core::{Fault, FaultStep, Plan, Rng, Target, Workload};
 use ordeal_nemesis::{Asked, FaultContext, Group, Kind, When};
 
+use crate::RunRequest;
+use crate::checks::idle_load;
 use crate::error::{PlanError, invalid};
-use crate::faults::{action_names, check_steps, refused, setting};
-use crate::resolve::load_command;
-use crate::{Resolved, RunRequest};
+use crate::steps::{check_steps, refused, setting};
+use crate::systems::action_names;
 
 /// What a session prepares unless it is told otherwise. Disk and clock faults change the nodes' environment even while
 /// none is active.
@@ -27,40 +29,6 @@ pub struct FaultParser {
     /// Each kind of fault, or why this cluster lacks it.
     kinds: BTreeMap<&'static str, Result<Arc<dyn Fault>, String>>,
     rng: Mutex<Rng>,
-}
-
-/// Adds the faults that can be injected on request to those of the run.
-pub(crate) fn prepare(
-    resolved: &mut Resolved,
-    request: &RunRequest,
-    context: &Arc<FaultContext>,
-) -> Result<FaultParser, PlanError> {
-    let Resolved { plan, target, workload, faults, .. } = resolved;
-    let asked = request.prepare.as_ref().or(plan.promise.get(Plan::PREPARE));
-    let mut prepared = match asked {
-        Some(groups) => asked_groups(groups, context, plan.all_nodes())?,
-        None if request.is_session => vec![PREPARED_IN_SESSIONS],
-        None => Vec::new(),
-    };
-    // The kinds of a group share their preparation.
-    prepared.extend(faults.iter().filter_map(|fault| Some(ordeal_nemesis::find(fault.name())?.group)));
-    let mut kinds = BTreeMap::new();
-    for kind in ordeal_nemesis::all() {
-        let fault = match faults.iter().find(|fault| fault.name() == kind.name) {
-            Some(planned) => Ok(Arc::clone(planned)),
-            None => build(kind, &prepared, context, plan.all_nodes())
-                .inspect(|fault| faults.push(Arc::clone(fault))),
-        };
-        kinds.insert(kind.name, fault);
-    }
-    let rng = Mutex::new(Rng::fork(plan.seed, "faults on request"));
-    Ok(FaultParser {
-        plan: plan.clone(),
-        target: Arc::clone(target),
-        workload: Arc::clone(workload),
-        kinds,
-        rng,
-    })
 }
 
 /// Reads the value of `--prepare`, and refuses groups that this machine cannot prepare.
@@ -99,6 +67,42 @@ fn build(
 }
 
 impl FaultParser {
+    /// Adds the faults that can be injected on request to `faults`, those of the run.
+    pub(crate) fn prepare(
+        plan: &Plan,
+        target: &Arc<dyn Target>,
+        workload: &Arc<dyn Workload>,
+        faults: &mut Vec<Arc<dyn Fault>>,
+        request: &RunRequest,
+        context: &Arc<FaultContext>,
+    ) -> Result<FaultParser, PlanError> {
+        let asked = request.prepare.clone().or(Settings::of(plan).prepare);
+        let mut prepared = match asked {
+            Some(groups) => asked_groups(&groups, context, plan.all_nodes())?,
+            None if request.is_session => vec![PREPARED_IN_SESSIONS],
+            None => Vec::new(),
+        };
+        // The kinds of a group share their preparation.
+        prepared.extend(faults.iter().filter_map(|fault| Some(ordeal_nemesis::find(fault.name())?.group)));
+        let mut kinds = BTreeMap::new();
+        for kind in ordeal_nemesis::all() {
+            let fault = match faults.iter().find(|fault| fault.name() == kind.name) {
+                Some(planned) => Ok(Arc::clone(planned)),
+                None => build(kind, &prepared, context, plan.all_nodes())
+                    .inspect(|fault| faults.push(Arc::clone(fault))),
+            };
+            kinds.insert(kind.name, fault);
+        }
+        let rng = Mutex::new(Rng::fork(plan.seed, "faults on request"));
+        Ok(FaultParser {
+            plan: plan.clone(),
+            target: Arc::clone(target),
+            workload: Arc::clone(workload),
+            kinds,
+            rng,
+        })
+    }
+
     /// Reads one fault in the syntax of `--faults`, without a time. What its arguments leave open is drawn from the seed.
     ///
     /// # Errors
@@ -159,9 +163,4 @@ pub fn plan_of_session(plan: &Plan, faults: Vec<FaultStep>) -> Result<Plan, Plan
         plan.duration_ms += 2 * RECOVERY_MS;
     }
     Ok(plan)
-}
-
-/// The load of a system without clients: it only waits.
-pub(crate) fn idle_load(duration_ms: u64) -> Result<ordeal_core::Check, PlanError> {
-    load_command(&format!("sleep {}", duration_ms.div_ceil(1_000)))
 }

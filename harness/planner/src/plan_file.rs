@@ -15,7 +15,7 @@ pub const NODES_MAX: u8 = 100;
 /// The most concurrent clients.
 pub const CLIENTS_MAX: u16 = 10_000;
 /// The longest duration, in milliseconds: a week.
-pub const TIME_MS_MAX: u64 = 7 * 24 * 3_600_000;
+pub const TIME_MS_MAX: u64 = ordeal_core::internal::TIME_MS_MAX;
 /// The slowest rate, in operations per second.
 pub const RATE_MIN: f64 = 0.001;
 /// The fastest rate.

@@ -18,6 +18,9 @@ pub struct RunRequest {
     pub prepare: Option<String>,
     pub bug: Option<String>,
     pub faults: Option<String>,
+    /// The name by which errors cite `faults`, if they do not come from `--faults`.
+    #[doc(hidden)]
+    pub faults_origin: Option<&'static str>,
     /// If set, faults without a time are left out unless they are of these kinds.
     pub only_kinds: Option<Vec<String>>,
     pub upgrade: Option<Upgrade>,

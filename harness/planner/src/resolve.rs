@@ -1,111 +1,28 @@
 //! Turns a request into a plan, with everything that carries it out.
 
-use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ordeal_core::{Check, CheckTime, Fault, Plan, Promise, Target, Workload};
+use ordeal_core::Plan;
+use ordeal_core::internal::{Damage, Settings};
 use ordeal_nemesis::{Clause, When};
-use ordeal_runner::{Progress, RunConfig, RunDir};
 use ordeal_targets::manifest::{IMAGE, Manifest};
 use ordeal_targets::stored_version;
-use tokio::sync::watch;
 
+use crate::checks::{idle_load, load_command};
 use crate::error::{PlanError, invalid};
-use crate::faults::{action_names, asked_faults, choose_faults, fault_context, joining, survives_its_damage};
-use crate::plan_file::{TIME_MS_MAX, check_ranges};
+use crate::faults::{asked_faults, choose_faults, fault_context, joining, survives_its_damage};
+use crate::plan_file::check_ranges;
 use crate::systems::{System, build_target, find_target};
 use crate::{
-    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, RunRequest, Scratch, first_launch, images, moved,
-    on_request, read_plan, settings, this_program, workload_of,
+    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, check_promise, first_launch,
+    images, moved, read_plan, settings, workload_of,
 };
 
 /// The default number of clients: enough for concurrent operations on one key. Every second client only reads.
 const CLIENTS: Concurrency = Concurrency::PerNode(4);
 /// The default timeout of an operation.
 pub const OP_TIMEOUT_MS: u64 = 2_000;
-/// A setting that every workload accepts.
-const EXTRA: Promise = Promise {
-    name: Plan::EXTRA_MS,
-    about: "by how much waiting for the system may prolong the load",
-    default: "0",
-    check: |text| match text.parse::<u64>() {
-        Ok(0..=TIME_MS_MAX) => Ok(()),
-        _ => Err(format!("expected a number of milliseconds, up to a week, not `{text}`")),
-    },
-};
-
-/// Another one.
-const WITHIN: Promise = Promise {
-    name: Plan::WITHIN_MS,
-    about: "for how long after the healing each of these checks may still fail",
-    default: "",
-    check: |text| match Plan::read_within_ms(text)?.iter().all(|(_, ms)| *ms <= TIME_MS_MAX) {
-        true => Ok(()),
-        false => Err(format!("expected at most a week, not `{text}`")),
-    },
-};
-
-/// A third.
-const SPEED: Promise = Promise {
-    name: Plan::SPEED,
-    about: "how much faster than real time the run is",
-    default: "1",
-    check: |text| ordeal_core::speed::parse(text).map(drop),
-};
-
-/// A plan and what carries it out.
-pub struct Resolved {
-    /// The plan.
-    pub plan: Plan,
-    /// Its target.
-    pub target: Arc<dyn Target>,
-    /// Its workload.
-    pub workload: Arc<dyn Workload>,
-    /// The kinds of fault that can be injected.
-    pub faults: Vec<Arc<dyn Fault>>,
-    /// For a session or a load command: what reads the faults that they inject themselves.
-    pub on_request: Option<FaultParser>,
-    /// Whether the target has processes, and so needs a sandbox.
-    pub processes: bool,
-    /// What the user should know about the changes to a stored plan.
-    pub notes: Vec<String>,
-    /// The files of a system that ships with Ordeal; deleted on drop.
-    _files: Option<Scratch>,
-}
-
-impl Resolved {
-    /// The faults that the system is meant to survive, in the syntax of `--faults`; `None` if it has no processes.
-    pub fn survived_faults(&self) -> Option<String> {
-        let all = if action_names(&*self.target).is_empty() { "all" } else { "all, action" };
-        self.processes.then(|| self.target.survives().unwrap_or(all).to_owned())
-    }
-
-    /// The input of a run in this directory. It needs `self` to stay alive.
-    ///
-    /// # Errors
-    /// As [`this_program`].
-    pub fn config(
-        &self,
-        dir: RunDir,
-        progress: Arc<Progress>,
-        interrupt: watch::Receiver<bool>,
-    ) -> Result<RunConfig, PlanError> {
-        Ok(RunConfig {
-            plan: self.plan.clone(),
-            target: Arc::clone(&self.target),
-            workload: Arc::clone(&self.workload),
-            faults: self.faults.clone(),
-            class: ordeal_nemesis::class,
-            dir,
-            harness: this_program()?,
-            capture: None,
-            progress,
-            interrupt,
-        })
-    }
-}
 
 /// Resolves the settings, or the plan file that they name.
 ///
@@ -138,7 +55,6 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     }
     let workload = workload_of(&plan, system.manifest())?;
     check_promise(&*workload, &plan.promise)?;
-    check_speed(&plan, request)?;
     let (target, files) = build_target(system, &plan)?;
     if let Some(clients) = request.concurrency.or((!has_clients).then_some(CLIENTS)) {
         plan.concurrency = clients.for_nodes(target.topology().serving(plan.all_nodes()).len());
@@ -182,11 +98,11 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     let is_new = asked.is_some();
     choose_faults(&mut resolved, request, asked, &context)?;
     if is_new && survives_its_damage(&resolved) {
-        let damage = resolved.plan.promise.entry(ordeal_judge::DAMAGE.name.to_owned());
-        damage.or_insert_with(|| ordeal_judge::DAMAGE_HANDLED.to_owned());
+        Settings::edit(&mut resolved.plan, |settings| _ = settings.damage.get_or_insert(Damage::Handled));
     }
     if processes && (request.is_session || is_command) {
-        resolved.on_request = Some(on_request::prepare(&mut resolved, request, &context)?);
+        let Resolved { plan, target, workload, faults, .. } = &mut resolved;
+        resolved.on_request = Some(FaultParser::prepare(plan, target, workload, faults, request, &context)?);
     }
     resolved.notes.extend(images::record(&mut resolved.plan, &*resolved.target));
     Ok(resolved)
@@ -253,7 +169,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
     settings::apply(&mut plan, request)?;
     if request.is_session {
         if workload == Plan::COMMAND {
-            plan.checks.insert(0, on_request::idle_load(plan.duration_ms)?);
+            plan.checks.insert(0, idle_load(plan.duration_ms)?);
         }
         plan.joining = request.join.map_or(0, usize::from);
         return Ok((plan, system, Vec::new()));
@@ -319,58 +235,6 @@ fn reread(
     let asked = asked_faults(request, &*workload, &system, &plan)?;
     plan.joining = joining(request, &asked, system.joining(), plan.duration_ms)?;
     Ok((plan, system, Some(asked)))
-}
-
-/// Checks that a faster run is not asked for what it cannot give.
-fn check_speed(plan: &Plan, request: &RunRequest) -> Result<(), PlanError> {
-    let limit = match () {
-        () if plan.speed() == 1 => return Ok(()),
-        () if request.is_session => return invalid("a cluster that you drive yourself runs at normal speed"),
-        () if request.max_outage.is_some() => "--max-outage",
-        () if request.availability.is_some() => "--availability",
-        () => return Ok(()),
-    };
-    invalid(format!(
-        "--speed: a faster run gives no verdict about time, which {limit} asks for; leave out one of them"
-    ))
-}
-
-/// Checks that the workload has these promises, and knows their values.
-///
-/// # Errors
-/// The promise that is wrong.
-pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>) -> Result<(), PlanError> {
-    for (name, value) in promise {
-        let mut known = workload.promises().iter().chain([
-            &ordeal_judge::AVAILABILITY,
-            &ordeal_judge::DAMAGE,
-            &EXTRA,
-            &WITHIN,
-            &SPEED,
-            &images::IMAGES,
-            &images::COMPOSE,
-        ]);
-        let Some(known) = known.find(|promise| promise.name == name) else {
-            let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();
-            let all = if all.is_empty() { "none".to_owned() } else { all.join(", ") };
-            return invalid(format!("workload `{}` has no promise `{name}`; it has: {all}", workload.name()));
-        };
-        (known.check)(value).map_err(|why| PlanError::Invalid(format!("the promise `{name}`: {why}")))?;
-    }
-    Ok(())
-}
-
-/// The command of `--load`. It runs in the current folder, and its output is kept.
-pub(crate) fn load_command(script: &str) -> Result<Check, PlanError> {
-    if script.trim().is_empty() {
-        return invalid("--load: the command is empty");
-    }
-    let folder =
-        std::env::current_dir().map_err(PlanError::io("the current directory"))?.display().to_string();
-    // At the end of the load the shell ignores SIGTERM and waits for the command.
-    let run = "cd \"$1\" && exec >&2 && trap : TERM && eval \"$2\"";
-    let command = ["/bin/sh", "-c", run, Plan::LOAD, &folder, script].map(str::to_owned).to_vec();
-    Ok(Check { name: Plan::LOAD.to_owned(), command, when: CheckTime::Load })
 }
 
 /// A seed for a run that was given none.

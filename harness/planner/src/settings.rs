@@ -1,13 +1,13 @@
 //! Applies settings to a plan, a new one or one read from a file.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
-use ordeal_core::{Check, CheckTime, Plan};
-use ordeal_targets::manifest::plain_name;
+use ordeal_core::internal::{Availability, SettingError, Settings};
+use ordeal_core::{CheckTime, Plan, Workload};
 
 use crate::RunRequest;
+use crate::checks::add_check;
 use crate::error::{PlanError, invalid};
 
 /// The value of `--bug` that stands for no planted bug.
@@ -29,51 +29,101 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
     let options =
         [("read-mode", &request.read_mode), ("latency", &request.latency), ("topology", &request.topology)];
     plan.options.extend(options.into_iter().filter_map(given));
-    if request.duration.is_some() {
-        plan.promise.remove(Plan::EXTRA_MS);
-    }
-    let mut promises = pairs("--promise", &request.promise)?;
-    let times = promises.remove(Plan::WITHIN_MS);
-    plan.promise.extend(promises);
-    if request.consistency_models.as_ref().is_some_and(|levels| levels.contains(',')) {
-        return invalid(
-            "--consistency-models: name only the strongest level, which includes the weaker ones",
-        );
-    }
-    let promises =
-        [("level", &request.consistency_models), (ordeal_judge::AVAILABILITY.name, &request.availability)];
-    plan.promise.extend(promises.into_iter().filter_map(given));
     plan.regions = request.regions.clone().or(plan.regions.take());
     plan.nodes = request.nodes.map_or(plan.nodes, usize::from);
     plan.rate = request.rate.unwrap_or(plan.rate);
-    if plan.workload == Plan::COMMAND && !request.is_session {
-        plan.promise.extend(given((Plan::PREPARE, &request.prepare)));
-    }
     plan.keys = request.keys.unwrap_or(plan.keys);
     plan.warmup_ms = ms(request.warmup, plan.warmup_ms);
     plan.op_timeout_ms = ms(request.op_timeout, plan.op_timeout_ms);
     plan.ready_timeout_ms = ms(request.ready_timeout, plan.ready_timeout_ms);
     plan.max_outage_ms = request.max_outage.map(|limit| limit.as_millis() as u64).or(plan.max_outage_ms);
     plan.seed = request.seed.unwrap_or(plan.seed);
-    for text in &request.check {
-        let (text, within_ms) = within(text)?;
-        let text = &text;
-        // It replaces a check of the same name whose program is not on this machine.
-        let name = own_check(text, &[]).name;
-        plan.checks.retain(|check| check.name != name || crate::moved::missing_path(check).is_none());
-        let check = own_check(text, &plan.checks);
-        within_ms.inspect(|ms| plan.set_within_ms(&check.name, *ms));
-        plan.checks.push(check);
+    request.check.iter().try_for_each(|text| add_check(plan, text))?;
+    apply_promises(plan, request)?;
+    ordeal_campaign::end_load_at(plan, ms(request.duration, plan.duration_ms));
+    Ok(())
+}
+
+/// Applies what a plan stores as promises: those of the workload, and the settings of any run.
+fn apply_promises(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanError> {
+    if request.consistency_models.as_ref().is_some_and(|levels| levels.contains(',')) {
+        return invalid(
+            "--consistency-models: name only the strongest level, which includes the weaker ones",
+        );
     }
-    let times = times.as_deref().map(Plan::read_within_ms).transpose();
-    for (name, ms) in times.or_else(|why| invalid(format!("`within-ms`: {why}")))?.unwrap_or_default() {
-        if !plan.checks.iter().any(|check| check.name == name && check.when == CheckTime::Healed) {
+    let mut promises = pairs("--promise", &request.promise)?;
+    let prepare = request.prepare.clone().filter(|_| plan.workload == Plan::COMMAND && !request.is_session);
+    let flags = [
+        ("level", request.consistency_models.clone()),
+        (Settings::AVAILABILITY, request.availability.clone()),
+        (Plan::PREPARE, prepare),
+    ];
+    promises.extend(flags.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
+    let mut asked = Settings::parse(&promises)?;
+    asked.speed = request.speed.or(asked.speed);
+    let mut stored = Settings::parse(&plan.promise)?;
+    if request.duration.is_some() {
+        stored.extra_ms = None;
+    }
+    check_asked(&asked, plan)?;
+    if let Some(times) = &mut asked.within_ms {
+        times.splice(..0, stored.within_ms.take().unwrap_or_default());
+    }
+    let mut settings = stored.overridden_by(asked.clone());
+    settings.speed.take_if(|factor| *factor <= 1);
+    if settings.is_faster() {
+        check_faster(&asked, request)?;
+    }
+    plan.promise.extend(promises);
+    settings.store(plan);
+    Ok(())
+}
+
+/// Refuses settings that cannot take effect.
+fn check_asked(asked: &Settings, plan: &Plan) -> Result<(), PlanError> {
+    let recorded = [(Plan::IMAGES, asked.images.is_some()), (Plan::COMPOSE, asked.compose.is_some())];
+    if let Some((name, _)) = recorded.into_iter().find(|(_, is_asked)| *is_asked) {
+        return invalid(format!("--promise: each run records `{name}` itself; leave it out"));
+    }
+    for (name, _) in asked.within_ms.iter().flatten() {
+        if !plan.checks.iter().any(|check| check.name == *name && check.when == CheckTime::Healed) {
             return invalid(format!("`within-ms`: there is no check `{name}` of the healed system"));
         }
-        plan.set_within_ms(name, ms);
     }
-    request.speed.inspect(|factor| plan.set_speed(*factor));
-    ordeal_campaign::end_load_at(plan, ms(request.duration, plan.duration_ms));
+    Ok(())
+}
+
+/// Checks that a faster run is not asked for what it cannot give. The limits of a stored plan may stay, so that its
+/// other violations can be repeated and shrunk faster.
+fn check_faster(asked: &Settings, request: &RunRequest) -> Result<(), PlanError> {
+    let limit = match asked.availability.map(Availability::share) {
+        _ if request.is_session => return invalid("a cluster that you drive yourself runs at normal speed"),
+        _ if request.max_outage.is_some() => "--max-outage",
+        Some(share) if share > 0.0 => "--availability",
+        _ => return Ok(()),
+    };
+    invalid(format!(
+        "--speed: a faster run gives no verdict about time, which {limit} asks for; leave out one of them"
+    ))
+}
+
+/// Checks that the workload has these promises, and knows their values.
+///
+/// # Errors
+/// The promise that is wrong.
+pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>) -> Result<(), PlanError> {
+    Settings::parse(promise)?;
+    // Only a load command has faults to prepare, and says so among its promises.
+    let is_setting =
+        |name: &str| name != Plan::PREPARE && Settings::ALL.iter().any(|(known, _)| *known == name);
+    for (name, value) in promise.iter().filter(|(name, _)| !is_setting(name)) {
+        let Some(known) = workload.promises().iter().find(|promise| promise.name == name) else {
+            let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();
+            let all = if all.is_empty() { "none".to_owned() } else { all.join(", ") };
+            return invalid(format!("workload `{}` has no promise `{name}`; it has: {all}", workload.name()));
+        };
+        (known.check)(value).map_err(|expected| SettingError { name: known.name, expected })?;
+    }
     Ok(())
 }
 
@@ -86,57 +136,36 @@ fn pairs(flag: &str, texts: &[String]) -> Result<BTreeMap<String, String>, PlanE
     texts.iter().map(pair).collect()
 }
 
-/// Splits `within TIME: COMMAND` into a check of the healed system and its time. Other checks stay as they are.
-fn within(text: &str) -> Result<(String, Option<u64>), PlanError> {
-    let Some((time, command)) = text.strip_prefix("within ").and_then(|rest| rest.split_once(':')) else {
-        return Ok((text.to_owned(), None));
-    };
-    match ordeal_core::arguments::time_us(time.trim()) {
-        Some(us) => Ok((format!("healed:{command}"), Some(us.div_ceil(1_000)))),
-        None => invalid(format!("--check: `within` needs a duration like 15s, not `{time}`")),
-    }
-}
-
-/// Reads `[WHEN:]COMMAND`, a shell command. Its finding is named after the program, which is looked up here, because
-/// the command runs in the run's directory.
-fn own_check(text: &str, others: &[Check]) -> Check {
-    let times = [("load:", CheckTime::Load), ("healed:", CheckTime::Healed), ("run:", CheckTime::Run)];
-    let timed = times.into_iter().find_map(|(prefix, when)| Some((when, text.strip_prefix(prefix)?.trim())));
-    let (when, script) = timed.unwrap_or((CheckTime::Run, text.trim()));
-    let (program, arguments) = script.split_at(script.find(char::is_whitespace).unwrap_or(script.len()));
-    let plain = plain_name(&Path::new(program).file_name().unwrap_or_default().to_string_lossy());
-    let name = if plain.is_empty() { "check".to_owned() } else { plain };
-    let script = match std::path::absolute(program) {
-        Ok(path) if program.contains('/') && path.is_file() && !path.to_string_lossy().contains('\'') => {
-            format!("'{}'{arguments}", path.display())
-        }
-        _ => script.to_owned(),
-    };
-    let taken = |name: &String| others.iter().any(|other| other.name == *name);
-    let names = std::iter::once(name.clone()).chain((2..).map(|n| format!("{name}-{n}")));
-    let command = vec!["/bin/sh".to_owned(), "-c".to_owned(), script];
-    Check { name: names.into_iter().find(|name| !taken(name)).unwrap_or(name), command, when }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn applied(mut plan: Plan, promises: &[&str], speed: Option<u32>) -> Result<Settings, String> {
+        let promise = promises.iter().map(|&text| text.to_owned()).collect();
+        apply(&mut plan, &RunRequest { promise, speed, ..RunRequest::default() })
+            .map_err(|e| e.to_string())?;
+        Ok(Settings::of(&plan))
+    }
+
     #[test]
-    fn a_program_for_a_check_is_found_from_any_directory() {
-        let here = std::env::current_dir().unwrap();
-        for (text, name, script) in [
-            (
-                "./Cargo.toml -v 'a b'",
-                "Cargo.toml",
-                format!("'{}' -v 'a b'", here.join("Cargo.toml").display()),
-            ),
-            ("healed: test -n x", "test", "test -n x".to_owned()),
-            ("~/none.py", "none.py", "~/none.py".to_owned()),
-            ("src", "src", "src".to_owned()),
+    fn rules_hold_however_a_setting_is_given() {
+        for (promises, speed, expected) in [
+            (&["availability=0.9"][..], Some(5), "no verdict about time"),
+            (&["availability=total", "speed=5"], None, "no verdict about time"),
+            (&["images=none"], None, "records `images` itself"),
+            (&["compose=ff"], None, "records `compose` itself"),
+            (&["speed=0"], None, "the promise `speed`: expected a whole number"),
         ] {
-            let check = own_check(text, &[]);
-            assert_eq!((&*check.name, &check.command[2]), (name, &script));
+            let error = applied(Plan::nothing("register", "memory"), promises, speed).unwrap_err();
+            assert!(error.contains(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn a_stored_plan_keeps_its_limit_when_it_runs_faster() {
+        let mut plan = Plan::nothing("register", "memory");
+        Settings::edit(&mut plan, |settings| settings.availability = Some(Availability::Total));
+        let settings = applied(plan, &[], Some(5)).unwrap();
+        assert_eq!((settings.speed, settings.availability), (Some(5), Some(Availability::Total)));
     }
 }

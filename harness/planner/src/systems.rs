@@ -9,7 +9,6 @@ use ordeal_targets::{BUILD_HINT, compose};
 
 use crate::Scratch;
 use crate::error::{PlanError, invalid};
-use crate::faults::action_names;
 
 /// A target of the registry, or one that a manifest describes.
 pub(crate) enum System {
@@ -67,6 +66,11 @@ impl System {
             System::Described(_, manifest, _) => manifest.version_option(),
         }
     }
+}
+
+/// The names of the target's operator actions.
+pub(crate) fn action_names(target: &dyn Target) -> Vec<String> {
+    target.actions().map(|actions| actions.names()).unwrap_or_default()
 }
 
 /// The system with this name, or with its manifest at this path.
@@ -151,14 +155,16 @@ pub fn first_launch(
     joining: usize,
 ) -> Result<Option<Launch>, TargetError> {
     let spec = ordeal_runner::cluster_spec(nodes, joining, &ordeal_runner::RunDir::open(Path::new(".")));
-    for node in target.topology().roles().iter().filter_map(|role| spec.nodes.get(*role.nodes.first()?)) {
-        target.launch(node, &spec)?;
-        target.container(node, &spec)?;
-    }
-    match spec.nodes.first() {
-        Some(node) => target.container(node, &spec).and_then(|_| target.launch(node, &spec)),
-        None => Err(TargetError::Unsupported("a plan needs at least one node".to_owned())),
-    }
+    let Some(first) = spec.nodes.first() else {
+        return Err(TargetError::Unsupported("a plan needs at least one node".to_owned()));
+    };
+    let launch =
+        |node| target.launch(node, &spec).and_then(|launch| target.container(node, &spec).and(Ok(launch)));
+    let first = launch(first)?;
+    let topology = target.topology();
+    let others = topology.roles().iter().filter_map(|role| role.nodes.first()).filter(|node| **node > 0);
+    others.filter_map(|node| spec.nodes.get(*node)).try_for_each(|node| launch(node).map(drop))?;
+    Ok(first)
 }
 
 /// The path of this binary, which also runs reference nodes and is every node's init.

@@ -1,0 +1,36 @@
+//! The HTTP status in the error of an operation, which an [`Outcome`](crate::Outcome) and a history only hold as text.
+
+use std::fmt;
+
+const PREFIX: &str = "HTTP ";
+
+/// The status with which an error begins if a server answered: `HTTP 404`. Only this type writes and reads that form.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HttpStatus(pub u16);
+
+impl HttpStatus {
+    /// The status at the beginning of an error.
+    pub fn of_error(error: &str) -> Option<Self> {
+        error.strip_prefix(PREFIX)?.get(..3)?.parse().ok().map(HttpStatus)
+    }
+}
+
+impl fmt::Display for HttpStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{PREFIX}{}", self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_status_is_only_read_at_the_beginning() {
+        assert_eq!(
+            HttpStatus::of_error(&format!("{}, body cut off", HttpStatus(404))),
+            Some(HttpStatus(404))
+        );
+        assert_eq!(HttpStatus::of_error("the proxy got HTTP 404"), None);
+    }
+}

@@ -1,0 +1,317 @@
+//! The settings of a run that its plan stores as texts among the workload's promises.
+//!
+//! Only this file knows those texts. To add a setting, add a row to the table.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::{Check, CheckTime, Plan, speed};
+
+/// The longest duration in a plan, in milliseconds: a week.
+pub const TIME_MS_MAX: u64 = 7 * 24 * 3_600_000;
+
+/// A setting whose text cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the promise `{name}`: {expected}")]
+pub struct SettingError {
+    /// The setting.
+    pub name: &'static str,
+    /// What was expected instead.
+    pub expected: String,
+}
+
+/// Defines [`Settings`] from rows `field: type = name, parser, writer;`.
+macro_rules! settings {
+    ($($(#[doc = $about:literal])+ $field:ident: $type:ty = $name:expr, $parse:expr, $write:expr;)*) => {
+        /// The settings that a run has whatever its workload. `None`: not set.
+        #[derive(Clone, Debug, Default, PartialEq)]
+        pub struct Settings {
+            $($(#[doc = $about])+ pub $field: Option<$type>,)*
+        }
+
+        impl Settings {
+            /// The name and the description of each.
+            pub const ALL: &[(&str, &str)] = &[$(($name, concat!($($about),+))),*];
+
+            /// Sets the setting of this name, if there is one.
+            fn set(&mut self, name: &str, text: &str) -> Result<(), SettingError> {
+                $(if name == $name {
+                    let value = $parse(text).map_err(|expected| SettingError { name: $name, expected })?;
+                    self.$field = Some(value);
+                })*
+                Ok(())
+            }
+
+            /// Replaces the plan's settings with these.
+            pub fn store(&self, plan: &mut Plan) {
+                $(match &self.$field {
+                    Some(value) => plan.promise.insert($name.to_owned(), $write(value)),
+                    None => plan.promise.remove($name),
+                };)*
+            }
+
+            /// These settings, with those that are set in `other` in their place.
+            #[must_use]
+            pub fn overridden_by(self, other: Settings) -> Settings {
+                Settings { $($field: other.$field.or(self.$field),)* }
+            }
+        }
+    };
+}
+
+settings! {
+    /// How much faster than real time the run is: a whole number from 1 to 50.
+    speed: u32 = Plan::SPEED, speed::parse, u32::to_string;
+    /// By how many milliseconds waiting for the conditions of faults may prolong the load.
+    extra_ms: u64 = Plan::EXTRA_MS, parse_extra_ms, u64::to_string;
+    /// For how long after the healing each of these checks may still fail: `CHECK=MS,CHECK=MS`.
+    within_ms: Vec<(String, u64)> = Plan::WITHIN_MS, parse_within_ms, write_within_ms;
+    /// The digests of the container images, which each run records itself: `NAME=DIGEST, NAME=DIGEST`.
+    images: BTreeMap<String, String> = Plan::IMAGES, parse_images, write_images;
+    /// The digest of the Compose file with the values of its variables, which each run records itself.
+    compose: String = Plan::COMPOSE, any_text, String::clone;
+    /// The groups of faults that a load command injects itself, as for `--prepare`.
+    prepare: String = Plan::PREPARE, any_text, String::clone;
+    /// The share of operations that must succeed: `total`, or a number from 0 to 1.
+    availability: Availability = Settings::AVAILABILITY, Availability::parse, Availability::text;
+    /// What a node does with damaged files: `any`, or `handled`: it may refuse them, but has no runtime error.
+    damage: Damage = Settings::DAMAGE, Damage::parse, Damage::text;
+}
+
+impl Settings {
+    /// The name of [`Settings::availability`].
+    pub const AVAILABILITY: &str = "availability";
+    /// The name of [`Settings::damage`].
+    pub const DAMAGE: &str = "damage";
+
+    /// Reads the settings among these promises.
+    ///
+    /// # Errors
+    /// The first that cannot be read.
+    pub fn parse(promise: &BTreeMap<String, String>) -> Result<Settings, SettingError> {
+        let mut settings = Settings::default();
+        promise.iter().try_for_each(|(name, text)| settings.set(name, text))?;
+        Ok(settings)
+    }
+
+    /// The settings of a plan that was accepted. One that cannot be read counts as not set.
+    pub fn of(plan: &Plan) -> Settings {
+        let mut settings = Settings::default();
+        plan.promise.iter().for_each(|(name, text)| _ = settings.set(name, text));
+        settings
+    }
+
+    /// Changes the settings of a plan.
+    pub fn edit(plan: &mut Plan, change: impl FnOnce(&mut Settings)) {
+        let mut settings = Settings::of(plan);
+        change(&mut settings);
+        settings.store(plan);
+    }
+
+    /// Whether time is faster than real time.
+    pub fn is_faster(&self) -> bool {
+        self.speed.is_some_and(|factor| factor > 1)
+    }
+}
+
+/// How many operations must succeed.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Availability {
+    /// All.
+    Total,
+    /// This share, from 0 to 1.
+    Share(f64),
+}
+
+impl Availability {
+    /// Reads its text.
+    ///
+    /// # Errors
+    /// What was expected instead.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        match text.parse() {
+            Ok(share @ 0.0..=1.0) => Ok(Availability::Share(share)),
+            _ if text == "total" => Ok(Availability::Total),
+            _ => Err(format!("expected `total` or a number from 0 to 1, not `{text}`")),
+        }
+    }
+
+    /// The share, from 0 to 1.
+    pub fn share(self) -> f64 {
+        match self {
+            Availability::Total => 1.0,
+            Availability::Share(share) => share,
+        }
+    }
+
+    fn text(&self) -> String {
+        match self {
+            Availability::Total => "total".to_owned(),
+            Availability::Share(share) => share.to_string(),
+        }
+    }
+}
+
+/// What a node does with damaged files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Damage {
+    /// Anything.
+    Any,
+    /// It may refuse them, but has no runtime error.
+    Handled,
+}
+
+impl Damage {
+    /// Reads its text.
+    ///
+    /// # Errors
+    /// What was expected instead.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let known = [Damage::Any, Damage::Handled].into_iter().find(|damage| damage.name() == text);
+        known.ok_or_else(|| format!("expected `any` or `handled`, not `{text}`"))
+    }
+
+    /// Its text.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Damage::Any => "any",
+            Damage::Handled => "handled",
+        }
+    }
+
+    fn text(&self) -> String {
+        self.name().to_owned()
+    }
+}
+
+fn any_text(text: &str) -> Result<String, String> {
+    Ok(text.to_owned())
+}
+
+fn parse_extra_ms(text: &str) -> Result<u64, String> {
+    let ms = text.parse().ok().filter(|ms| *ms <= TIME_MS_MAX);
+    ms.ok_or_else(|| format!("expected a number of milliseconds, up to a week, not `{text}`"))
+}
+
+fn parse_within_ms(text: &str) -> Result<Vec<(String, u64)>, String> {
+    let times = Plan::read_within_ms(text)?;
+    match times.iter().all(|(_, ms)| *ms <= TIME_MS_MAX) {
+        true => Ok(times.into_iter().map(|(check, ms)| (check.to_owned(), ms)).collect()),
+        false => Err(format!("expected at most a week, not `{text}`")),
+    }
+}
+
+fn write_within_ms(times: &[(String, u64)]) -> String {
+    times.iter().map(|(check, ms)| format!("{check}={ms}")).collect::<Vec<_>>().join(",")
+}
+
+fn parse_images(text: &str) -> Result<BTreeMap<String, String>, String> {
+    let images = text.split(", ").filter_map(|image| image.rsplit_once('='));
+    Ok(images.map(|(name, digest)| (name.to_owned(), digest.to_owned())).collect())
+}
+
+fn write_images(images: &BTreeMap<String, String>) -> String {
+    images.iter().map(|(name, digest)| format!("{name}={digest}")).collect::<Vec<_>>().join(", ")
+}
+
+impl Plan {
+    /// The name of the setting in [`Plan::promise`] that says how much faster than real time the run is.
+    pub const SPEED: &'static str = "speed";
+
+    /// The name of the setting that says by how many milliseconds waiting for conditions may prolong the load.
+    pub const EXTRA_MS: &'static str = "extra-ms";
+
+    /// The name of the setting that lists the checks that only have to hold eventually, as `NAME=MS,NAME=MS`.
+    pub const WITHIN_MS: &'static str = "within-ms";
+
+    /// The name of the setting that records the container images of a run, as `NAME=DIGEST, NAME=DIGEST`.
+    pub const IMAGES: &'static str = "images";
+
+    /// The name of the setting that records the digest of a Compose file with the values of its variables.
+    pub const COMPOSE: &'static str = "compose";
+
+    /// The name of the setting that says for which faults of a load command the cluster is prepared.
+    pub const PREPARE: &'static str = "prepare";
+
+    /// How much faster than real time the run is. All its times are those that the system sees.
+    pub fn speed(&self) -> u32 {
+        Settings::of(self).speed.unwrap_or(1)
+    }
+
+    /// Changes [`Plan::speed`].
+    pub fn set_speed(&mut self, factor: u32) {
+        Settings::edit(self, |settings| settings.speed = Some(factor).filter(|factor| *factor > 1));
+    }
+
+    /// The timeout for all nodes to become ready. It does not become shorter in a faster run.
+    pub fn ready_timeout(&self) -> Duration {
+        Duration::from_millis(self.ready_timeout_ms).saturating_mul(self.speed())
+    }
+
+    /// The longest duration of the load with faults.
+    pub fn load_limit_ms(&self) -> u64 {
+        let extra_ms = Settings::of(self).extra_ms.filter(|_| self.is_paced());
+        self.duration_ms.saturating_add(extra_ms.unwrap_or(0))
+    }
+
+    /// How long after the healing this check may still fail, if it only has to hold eventually.
+    pub fn within_ms(&self, check: &Check) -> Option<u64> {
+        let times = Settings::of(self).within_ms.filter(|_| check.when == CheckTime::Healed)?;
+        times.into_iter().rfind(|(name, _)| *name == check.name).map(|(_, ms)| ms)
+    }
+
+    /// Reads the value of [`Plan::WITHIN_MS`].
+    ///
+    /// # Errors
+    /// What was expected instead.
+    pub fn read_within_ms(text: &str) -> Result<Vec<(&str, u64)>, String> {
+        let times = text
+            .split(',')
+            .map(|time| time.split_once('=').and_then(|(name, ms)| Some((name, ms.parse().ok()?))));
+        let times: Option<Vec<_>> = times.collect();
+        times.ok_or_else(|| format!("expected CHECK=MILLISECONDS, with commas between them, not `{text}`"))
+    }
+
+    /// Lets the check of this name fail for this long after the healing.
+    pub fn set_within_ms(&mut self, check: &str, ms: u64) {
+        Settings::edit(self, |settings| {
+            settings.within_ms.get_or_insert_default().push((check.to_owned(), ms));
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_setting_is_stored_as_it_was_read() {
+        let texts =
+            ["5", "7", "a=1,b=2", "a:1=sha256:0, b=sha256:1", "ff", "disk, clock", "total", "handled"];
+        assert_eq!(texts.len(), Settings::ALL.len());
+        let promise =
+            Settings::ALL.iter().zip(texts).map(|((name, _), text)| (name.to_string(), text.into()));
+        let promise = promise.collect();
+        let mut plan = Plan::nothing("register", "memory");
+        Settings::parse(&promise).unwrap().store(&mut plan);
+        assert_eq!(plan.promise, promise);
+    }
+
+    #[test]
+    fn a_text_that_cannot_be_read_is_named() {
+        for name in [Plan::SPEED, Plan::EXTRA_MS, Plan::WITHIN_MS, Settings::AVAILABILITY, Settings::DAMAGE] {
+            let error = Settings::parse(&[(name.to_owned(), "999999999999".to_owned())].into()).unwrap_err();
+            assert_eq!(error.name, name);
+        }
+    }
+
+    #[test]
+    fn a_plan_at_normal_speed_does_not_mention_it() {
+        let normal = Plan { ready_timeout_ms: 2_000, ..Plan::nothing("register", "memory") };
+        let mut plan = normal.clone();
+        plan.set_speed(5);
+        assert_eq!((plan.speed(), plan.ready_timeout().as_secs()), (5, 10));
+        plan.set_speed(1);
+        assert_eq!(plan, normal);
+    }
+}
