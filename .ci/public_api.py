@@ -1,201 +1,244 @@
 #!/usr/bin/env python3
-"""Fails if a program written against a released commit could no longer be compiled.
+"""Fails if a program written against a release could no longer be compiled, or if the public API has grown unnoticed.
 
-    .ci/public_api.py COMMIT
+    .ci/public_api.py              compares the working tree with api/released.txt.gz and api/added.txt
+    .ci/public_api.py --print      prints its facts, as those files have them
 
-Reduces rustdoc's JSON of both versions to facts that a program can rely on, and lists those that no longer hold. The
-same compiler describes both versions, so signatures can be compared as JSON.
+Rustdoc's JSON is reduced to facts that a program can rely on, each a name and a signature. Hidden items have none.
 """
 
+import gzip
 import json
 import os
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
-Json = dict[str, Any]
-ROOT = Path(__file__).resolve().parent.parent
-# Auto traits that no stable program can name.
+from signatures import Json, Writer, variant, within
+
+HERE = Path(__file__).resolve().parent
+# Traits that no stable program can name.
 UNSTABLE_TRAITS = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}
+# Begins the facts about what a program must list in full, so that nothing may be added to it.
+CLOSED = "all "
+# Begins the name of a type of ours that has no public path.
+UNNAMED = "?"
 
-
-def normalized(value: Any) -> Any:
-    """A signature without what callers can't see: ids, names of parameters, and how a type was imported."""
-    if isinstance(value, list):
-        return [normalized(part) for part in value]
-    if not isinstance(value, dict):
-        return value
-    kept = {key: part for key, part in value.items() if key not in ("id", "has_body")}
-    if "path" in kept:
-        kept["path"] = kept["path"].split("::")[-1]
-    if "is_c_variadic" in kept:
-        kept["inputs"] = [kind for _name, kind in kept["inputs"]]
-    return {key: normalized(part) for key, part in kept.items()}
-
-
-def without_aliases(value: Any, aliases: dict[str, str]) -> Any:
-    """A normalized signature with the types that aliases stand for."""
-    if isinstance(value, list):
-        return [without_aliases(part, aliases) for part in value]
-    if not isinstance(value, dict):
-        return value
-    kept = {key: without_aliases(part, aliases) for key, part in value.items()}
-    return kept | {"path": aliases.get(kept["path"], kept["path"])} if "path" in kept else kept
+Facts = dict[str, str]
 
 
 class Api:
-    """The public items of the crates of a workspace."""
+    """The public items of a workspace. A type with several paths is called by one of those in `known`."""
 
-    def __init__(self, crates: dict[str, Json]) -> None:
-        self.crates = crates
-        # What must stay as it is, by description.
-        self.facts: dict[str, Any] = {}
-        # What a program must list in full, so nothing may be added: fields, variants, required methods.
-        self.closed: dict[str, set[str]] = {}
-        # The type that each alias stands for, so that a type can be renamed.
-        self.aliases: dict[str, str] = {}
-        for name, crate in crates.items():
-            self.add(crate, crate["root"], name)
+    def __init__(self, workspace: Path, known: Facts) -> None:
+        self.crates = describe(workspace)
+        self.facts: Facts = {}
+        # Calls of the functions whose result has a type without a name, by path.
+        self.calls: dict[str, str] = {}
+        items = [item for name, crate in self.crates.items() for item in self.walk(crate, crate["root"], name)]
+        # The public path of each item, by the path of its definition.
+        self.names: dict[tuple[str, ...], str] = {}
+        released = {fact.split()[-1] for fact in known}
+        for crate, item, path in sorted(items, key=lambda each: (each[2] not in released, each[2])):
+            if origin := crate["paths"].get(str(item["id"])):
+                self.names.setdefault((origin["kind"], *origin["path"]), path)
+        for crate, item, path in items:
+            self.add(crate, item, path, self.writer(crate))
+        for crate in self.crates.values():
+            for item in crate["index"].values():
+                if (block := item["inner"].get("impl")) and block["trait"] and not block["blanket_impl"]:
+                    self.add_trait_impl(crate, block)
+        self.facts |= {f"result of {path}": "Send" for path in sendable(workspace, self.calls)}
 
-    def add(self, crate: Json, number: int, path: str) -> None:
-        """Adds an item, and all that can be reached through it."""
+    def walk(self, crate: Json, number: int, path: str) -> Iterator[tuple[Json, Json, str]]:
+        """An item and those that can be reached through modules, each with its crate and its path."""
         item = crate["index"].get(str(number))
         if item is None:
-            self.add_foreign(crate["paths"][str(number)], path)
+            origin = crate["paths"].get(str(number), {"path": [""]})
+            other = self.crates.get(origin["path"][0], {"paths": {}})
+            for same, known in other["paths"].items():
+                if (known["path"], known["kind"]) == (origin["path"], origin["kind"]) and same in other["index"]:
+                    yield from self.walk(other, int(same), path)
+                    return
+            if origin["path"][0]:
+                self.facts[f"export {path}"] = origin["path"][-1]
             return
-        [(kind, inner)] = item["inner"].items()
-        exhaustive = "non_exhaustive" not in json.dumps(item["attrs"])
-        if kind == "module":
-            self.facts[f"module {path}"] = None
-            self.add_members(crate, inner["items"], path)
+        kind, inner = variant(item["inner"])
+        alias = inner["type"].get("resolved_path") if kind == "type_alias" else None
+        if alias and not alias["args"]:
+            yield from self.walk(crate, alias["id"], path)
+        elif kind != "module":
+            yield crate, item, path
+        elif "doc(hidden)" not in json.dumps(item["attrs"]):
+            for member in members(crate, inner["items"]):
+                if use := member["inner"].get("use"):
+                    yield from self.walk(crate, use["id"], path if use["is_glob"] else f"{path}::{use['name']}")
+                else:
+                    yield from self.walk(crate, member["id"], f"{path}::{member['name']}")
+
+    def writer(self, crate: Json, self_type: Json | None = None) -> Writer:
+        def name(number: int) -> str:
+            item = crate["index"].get(str(number))
+            if item and (alias := item["inner"].get("type_alias", {}).get("type", {}).get("resolved_path")):
+                if not alias["args"]:
+                    return name(alias["id"])
+            origin = crate["paths"].get(str(number))
+            if origin is None:
+                return UNNAMED
+            path: list[str] = origin["path"]
+            if path[0] in self.crates:
+                return self.names.get((origin["kind"], *path), UNNAMED + path[-1])
+            # Other crates move their items between private modules, and the standard library between its crates.
+            return f"{path[path[0] in ('std', 'core', 'alloc')]}::{path[-1]}"
+
+        return Writer(name, Writer(name).type(self_type)) if self_type else Writer(name)
+
+    def add(self, crate: Json, item: Json, path: str, writer: Writer, context: str = "") -> None:
+        """Adds an item and its members. `context`: the `impl` in which it stands, if that is generic."""
+        kind, inner = variant(item["inner"])
+        is_closed = "non_exhaustive" not in json.dumps(item["attrs"])
+        signature = writer.generics(inner["generics"]) if isinstance(inner, dict) and "generics" in inner else ""
+        inside: list[Json] = []
+        if kind == "function":
+            signature = writer.function(inner)
+            self.add_call(inner, path, context)
         elif kind in ("struct", "variant"):
-            self.add_fields(crate, inner["kind"], path, exhaustive)
+            shape, fields = variant(inner["kind"])
+            fields = fields["fields"] + [None] * fields["has_stripped_fields"] if isinstance(fields, dict) else fields
+            inside = members(crate, fields or [])
+            if is_closed and None not in (fields or []):
+                self.facts[f"shape of {path}"] = shape
+                self.facts[f"{CLOSED}fields of {path}"] = names(inside)
         elif kind == "enum":
-            variants = self.add_members(crate, inner["variants"], path)
-            if exhaustive:
-                self.closed[f"variants of {path}"] = variants
+            inside = members(crate, inner["variants"])
+            if is_closed:
+                self.facts[f"{CLOSED}variants of {path}"] = names(inside)
         elif kind == "trait":
-            self.add_trait(crate, inner, path)
-        elif kind == "type_alias" and (alias := inner["type"].get("resolved_path")) and not alias["args"]:
-            self.aliases[item["name"]] = normalized(alias)["path"]
-            self.add(crate, alias["id"], path)
-        elif kind in ("constant", "static", "assoc_const"):
-            self.facts[f"constant {path}"] = normalized(inner["type"])
-        else:
-            self.facts[f"{kind.replace('_', ' ')} {path}"] = normalized(inner)
-        if kind in ("struct", "enum"):
-            self.facts[f"{kind} {path}"] = normalized(inner["generics"])
-            for block in inner["impls"]:
-                self.add_impl(crate, crate["index"][str(block)]["inner"]["impl"], path)
+            inside = members(crate, inner["items"])
+            abilities = "unsafe " * inner["is_unsafe"] + "dyn " * inner["is_dyn_compatible"]
+            signature = f"{abilities}{signature}: {writer.bounds(inner['bounds'])}"
+            self.facts[f"{CLOSED}required items of {path}"] = names(list(filter(is_required, inside)))
+        elif kind == "struct_field":
+            signature = writer.type(inner)
+        elif kind == "assoc_type":
+            signature += f": {writer.bounds(inner['bounds'])}"
+        elif kind in ("constant", "static", "assoc_const", "type_alias"):
+            signature += writer.type(inner["type"])
+        self.facts[f"{kind.replace('_', ' ')} {path}"] = signature + context
+        for member in inside:
+            self.add(crate, member, f"{path}::{member['name']}", writer, " in trait" * (kind == "trait"))
+        for block in members(crate, inner["impls"]) if kind in ("struct", "enum") else []:
+            if not (block := block["inner"]["impl"])["trait"]:
+                own = self.writer(crate, block["for"])
+                context = within(" in impl", filter(None, [own.generics(block["generics"])]))
+                for member in members(crate, block["items"]):
+                    self.add(crate, member, f"{path}::{member['name']}", own, context)
 
-    def add_foreign(self, origin: Json, path: str) -> None:
-        """Adds an item that is exported here and defined in another crate."""
-        crate = self.crates.get(origin["path"][0], {"paths": {}})
-        for number, known in crate["paths"].items():
-            if (known["path"], known["kind"]) == (origin["path"], origin["kind"]) and number in crate["index"]:
-                self.add(crate, int(number), path)
-                return
-        self.facts[f"export {path}"] = origin["path"][-1]
+    def add_call(self, function: Json, path: str, context: str) -> None:
+        is_opaque = function["header"]["is_async"] or "impl_trait" in json.dumps(function["sig"]["output"])
+        if is_opaque and context != " in trait":
+            self.calls[path] = f"{path}({', '.join('any()' for _ in function['sig']['inputs'])})"
 
-    def add_members(self, crate: Json, numbers: list[int], path: str) -> set[str]:
-        """Adds the members of a module, type or trait, and returns their names."""
-        names = set()
-        for number in numbers:
-            item = crate["index"][str(number)]
-            if use := item["inner"].get("use"):
-                self.add(crate, use["id"], path if use["is_glob"] else f"{path}::{use['name']}")
-            else:
-                self.add(crate, number, f"{path}::{item['name']}")
-                names.add(item["name"])
-        return names
-
-    def add_fields(self, crate: Json, shape: Json | str, path: str, exhaustive: bool) -> None:
-        fields = [] if isinstance(shape, str) else next(iter(shape.values()))
-        if isinstance(fields, dict):
-            fields = fields["fields"] + [None] * fields["has_stripped_fields"]
-        self.facts[f"name {path}"] = None
-        names = self.add_members(crate, [field for field in fields if field is not None], path)
-        if exhaustive and None not in fields:
-            self.closed[f"fields of {path}"] = names
-
-    def add_trait(self, crate: Json, trait: Json, path: str) -> None:
-        self.facts[f"trait {path}"] = normalized([trait[key] for key in ("generics", "bounds", "is_dyn_compatible")])
-        self.add_members(crate, trait["items"], path)
-        required = self.closed[f"required items of {path}"] = set()
-        for item in (crate["index"][str(number)] for number in trait["items"]):
-            [(kind, inner)] = item["inner"].items()
-            default = {"function": "has_body", "assoc_const": "value", "assoc_type": "type"}[kind]
-            if not inner[default]:
-                required.add(item["name"])
-
-    def add_impl(self, crate: Json, block: Json, path: str) -> None:
-        trait = normalized(block["trait"])
-        if trait is None:
-            self.add_members(crate, block["items"], path)
-        elif not (block["blanket_impl"] or block["is_negative"] or trait["path"] in UNSTABLE_TRAITS):
-            arguments = f" with {json.dumps(trait['args'])}" if trait["args"] else ""
-            self.facts[f"impl {trait['path']} for {path}{arguments}"] = None
+    def add_trait_impl(self, crate: Json, block: Json) -> None:
+        writer = self.writer(crate, block["for"])
+        fact = f"impl {writer.path(block['trait'])} for {writer.self_type}"
+        if block["is_negative"] or block["trait"]["path"] in UNSTABLE_TRAITS or UNNAMED in fact:
+            return
+        types = [
+            f"{item['name']} = {writer.type(associated['type'])}"
+            for item in members(crate, block["items"])
+            if (associated := item["inner"].get("assoc_type"))
+        ]
+        # The bounds that rustdoc derives for auto traits differ between its versions.
+        generics = "" if block["is_synthetic"] else writer.generics(block["generics"])
+        self.facts[fact] = generics + within("{ ", sorted(types), " }")
 
 
-def breaks(old: Api, new: Api) -> list[str]:
+def members(crate: Json, numbers: list[int | None]) -> list[Json]:
+    return [crate["index"][str(number)] for number in numbers if number is not None]
+
+
+def names(items: list[Json]) -> str:
+    return " ".join(sorted(item["name"] for item in items))
+
+
+def is_required(item: Json) -> bool:
+    kind, inner = variant(item["inner"])
+    return not inner[{"function": "has_body", "assoc_const": "value", "assoc_type": "type"}[kind]]
+
+
+def cargo(workspace: Path, *arguments: str, **env: str) -> str:
+    return subprocess.check_output(["cargo", "--quiet", *arguments], cwd=workspace, env=os.environ | env, text=True)
+
+
+def describe(workspace: Path) -> dict[str, Json]:
+    """Rustdoc's JSON of each library of a workspace."""
+    metadata = json.loads(cargo(workspace, "metadata", "--no-deps", "--format-version=1"))
+    targets = [target for package in metadata["packages"] for target in package["targets"]]
+    # The JSON format is unstable. If all of Cargo ran with RUSTC_BOOTSTRAP, it would build everything again.
+    with tempfile.TemporaryDirectory() as folder:
+        rustdoc = Path(folder, "rustdoc")
+        rustdoc.write_text('#!/bin/sh\nRUSTC_BOOTSTRAP=1 exec rustdoc "$@"\n')
+        rustdoc.chmod(0o755)
+        flags = "-Zunstable-options --output-format=json"
+        cargo(workspace, "doc", "--workspace", "--lib", "--no-deps", RUSTDOC=str(rustdoc), RUSTDOCFLAGS=flags)
+    libraries = [target["name"] for target in targets if "lib" in target["kind"]]
+    return {name: json.loads(Path(metadata["target_directory"], "doc", f"{name}.json").read_text()) for name in libraries}
+
+
+def sendable(workspace: Path, calls: dict[str, str]) -> set[str]:
+    """The calls whose result is `Send`, which only the compiler knows. One whose types it cannot infer is left out."""
+    built = map(json.loads, cargo(workspace, "check", "--workspace", "--lib", "--message-format=json").splitlines())
+    used = {path.split("::")[0] for path in calls}
+    files = {each["target"]["name"]: each["filenames"][0] for each in built if each["reason"] == "compiler-artifact"}
+    libraries = [f"--extern={name}={files[name]}" for name in used]
+    libraries += {f"-Ldependency={Path(files[name]).parent}" for name in used}
+    lines = [f"fn call{number}() {{ send({call}) }}" for number, call in enumerate(calls.values())]
+    program = "\n".join([*lines, "fn any<T>() -> T { panic!() } fn send(_: impl Send) {}"])
+    with tempfile.TemporaryDirectory() as folder:
+        rustc = ["rustc", "-", "--edition=2024", "--crate-type=lib", "--emit=metadata", "--error-format=json", "-Awarnings"]
+        errors = subprocess.run(rustc + libraries, input=program, cwd=folder, capture_output=True, text=True).stderr
+    spans = [span for error in map(json.loads, errors.splitlines()) for span in error["spans"]]
+    failed = {span["line_start"] for span in spans if span["is_primary"] and span["file_name"] == "<anon>"}
+    return {path for line, path in enumerate(calls, 1) if line not in failed}
+
+
+def breaks(old: Facts, new: Facts) -> list[str]:
     """What a program written against `old` could no longer use in `new`."""
     found = []
-    for fact, signature in old.facts.items():
-        if fact not in new.facts:
+    for fact, signature in sorted(old.items()):
+        if fact not in new:
             found.append(f"{fact}: removed")
-        elif without_aliases(new.facts[fact], new.aliases) != without_aliases(signature, new.aliases):
-            found.append(f"{fact}: changed")
-    for what, names in old.closed.items():
-        if what not in new.closed:
-            found.append(f"{what}: can no longer be listed in full")
-        elif added := new.closed[what] - names:
-            found.append(f"{what}: added {', '.join(sorted(added))}")
-    return sorted(found)
+        elif not fact.startswith(CLOSED):
+            if new[fact] != signature:
+                found.append(f"{fact}: changed from `{signature}` to `{new[fact]}`")
+        elif added := set(new[fact].split()) - set(signature.split()):
+            found.append(f"{fact}: added {', '.join(sorted(added))}")
+    return found
 
 
-def describe(workspace: Path, target: Path) -> dict[str, Json]:
-    """Rustdoc's JSON of each library of a workspace."""
-    cargo = ["cargo", "--quiet"]
-    metadata = subprocess.check_output([*cargo, "metadata", "--no-deps", "--format-version=1"], cwd=workspace)
-    targets = [target for package in json.loads(metadata)["packages"] for target in package["targets"]]
-    names = [target["name"] for target in targets if "lib" in target["kind"]]
-    # The JSON format is unstable.
-    unstable = {"RUSTC_BOOTSTRAP": "1", "RUSTDOCFLAGS": "-Zunstable-options --output-format=json"}
-    files = {name: target / "doc" / f"{name}.json" for name in names}
-    for file in files.values():
-        file.unlink(missing_ok=True)
-    doc = [*cargo, "doc", "--workspace", "--lib", "--no-deps", "--target-dir", str(target)]
-    subprocess.run(doc, cwd=workspace, env=os.environ | unstable, check=True)
-    return {name: json.loads(file.read_text()) for name, file in files.items()}
-
-
-def released(commit: str, target: Path) -> dict[str, Json]:
-    """The description of a commit, which is kept for each version of the compiler."""
-    compiler = subprocess.check_output(["rustc", "--version"], text=True).split()[1]
-    cache = target / f"{commit}-{compiler}.json"
-    if not cache.exists():
-        archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
-        with tempfile.TemporaryDirectory() as folder:
-            subprocess.run(["tar", "--extract", "--touch", "--directory", folder], input=archive, check=True)
-            # With the same version, Cargo would take these crates for those of the working tree.
-            manifest = Path(folder) / "Cargo.toml"
-            manifest.write_text(manifest.read_text().replace('\nversion = "', '\nversion = "0.0.0-', 1))
-            cache.write_text(json.dumps(describe(Path(folder), target)))
-    crates: dict[str, Json] = json.loads(cache.read_text())
-    return crates
+def additions(old: Facts, new: Facts) -> list[str]:
+    """The lines for the facts that only `new` has."""
+    return [f"{fact}\t{new[fact]}".rstrip("\t") for fact in sorted(new.keys() - old.keys())]
 
 
 def main() -> None:
-    if len(sys.argv) != 2:
+    if sys.argv[1:] not in ([], ["--print"]):
         sys.exit(__doc__)
-    commit, target = sys.argv[1], ROOT / "target/public-api"
-    old = Api(released(commit, target))
-    if found := breaks(old, Api(describe(ROOT, target))):
-        advice = f"Programs written against {commit} would break. Keep these items as they were, and add new ones."
-        sys.exit("\n".join([*found, advice]))
-    print(f"all {len(old.facts)} public items of {commit} are unchanged")
+    text = gzip.decompress((HERE / "api/released.txt.gz").read_bytes()).decode() + (HERE / "api/added.txt").read_text()
+    listed = dict(line.partition("\t")[::2] for line in text.splitlines() if line and not line.startswith("#"))
+    now = Api(HERE.parent, listed).facts
+    if sys.argv[1:]:
+        print("\n".join(additions({}, now)))
+    elif found := breaks(listed, now):
+        sys.exit("\n".join([*found, "Programs written against a release would break. Keep these items as they were."]))
+    elif found := additions(listed, now):
+        advice = "The public API has grown. Move what only our crates use into the crate's hidden module `internal`."
+        sys.exit("\n".join([*found, f"{advice} If it is meant for users, add these lines to .ci/api/added.txt."]))
+    else:
+        print(f"the public API is as listed: {len(listed)} facts")
 
 
 if __name__ == "__main__":

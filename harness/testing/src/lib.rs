@@ -6,6 +6,7 @@
 
 mod child;
 mod needs;
+mod skipped;
 
 use std::cell::Cell;
 use std::panic::{catch_unwind, resume_unwind};
@@ -18,6 +19,8 @@ pub use child::{in_namespaces, in_own_process};
 pub use inventory;
 pub use needs::{corpora, need_namespaces, need_program};
 pub use ordeal_test_attribute::test;
+use skipped::Skipped;
+pub use skipped::skip;
 
 /// If this environment variable is set, a test fails instead of being skipped.
 const NO_SKIP: &str = "ORDEAL_TEST_NO_SKIP";
@@ -58,14 +61,6 @@ macro_rules! register {
     };
 }
 
-/// The payload with which a skipped test unwinds.
-struct Skipped(String);
-
-/// Ends the test as skipped. The reason says what is missing, and how to get it.
-pub fn skip(reason: impl Into<String>) -> ! {
-    resume_unwind(Box::new(Skipped(reason.into())))
-}
-
 /// Runs the tests that the command line selects.
 pub fn main() -> ExitCode {
     let mut trials: Vec<Trial> = inventory::iter::<Test>.into_iter().map(trial).collect();
@@ -84,9 +79,12 @@ fn trial(test: &'static Test) -> Trial {
 fn run(name: &'static str, body: fn()) -> Result<Completion, Failed> {
     CURRENT.set(name);
     let Err(payload) = catch_unwind(body) else { return Ok(Completion::Completed) };
-    let Skipped(reason) = *payload.downcast().unwrap_or_else(|panic| resume_unwind(panic));
-    match std::env::var_os(NO_SKIP) {
-        Some(_) => Err(format!("{NO_SKIP} forbids skipping this test: {reason}").into()),
-        None => Ok(Completion::ignored_with(format!("skipped: {reason}"))),
-    }
+    let reason = match *payload.downcast().unwrap_or_else(|panic| resume_unwind(panic)) {
+        Skipped::Required(reason) if std::env::var_os(NO_SKIP).is_some() => {
+            return Err(format!("{NO_SKIP} forbids skipping this test: {reason}").into());
+        }
+        Skipped::Required(reason) => reason,
+        Skipped::Optional(reason) => reason.to_owned(),
+    };
+    Ok(Completion::ignored_with(format!("skipped: {reason}")))
 }

@@ -1,9 +1,9 @@
 //! What tests need from the machine. No probe uses Ordeal's code, so a defect of Ordeal can't make a test skip.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
-use crate::skip;
+use crate::skipped::{Skipped, skip};
 
 /// The command that runs a program in new namespaces of all kinds that the sandbox uses.
 pub(crate) fn unshare() -> Command {
@@ -33,15 +33,13 @@ pub fn need_program(program: &str, debian_package: &str) {
     }
 }
 
-/// The folder with the public histories of other checkers, which are not part of the repository. Skips the test if
-/// there is none.
+/// The folder with the public histories of other checkers. They are not part of the repository, so without them the
+/// test is skipped even where skipping is forbidden.
 pub fn corpora() -> PathBuf {
-    if let Some(folder) = std::env::var_os("ORDEAL_CORPORA") {
-        return folder.into();
-    }
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/corpora");
-    if !beside.is_dir() {
-        skip("set ORDEAL_CORPORA to the folder with the public histories; see checkers/README.md");
-    }
-    beside
+    std::env::var_os("ORDEAL_CORPORA").map(PathBuf::from).unwrap_or_else(|| {
+        Skipped::Optional(
+            "set ORDEAL_CORPORA to the folder with the public histories; see checkers/README.md",
+        )
+        .raise()
+    })
 }
