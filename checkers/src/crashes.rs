@@ -12,7 +12,8 @@ use ordeal_core::{
 use serde_json::json;
 
 use crate::About;
-use crate::format::{count, cut, listed, seconds};
+use crate::format::{count, cut, listed};
+use crate::internal::at_time;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -124,8 +125,8 @@ fn crash(name: &str, exit: &NodeExit, event: &Event) -> Anomaly {
     Anomaly {
         name: "crash".to_owned(),
         message: format!(
-            "{name} ended by itself at {}, though no fault was to end it ({status}).{last}",
-            seconds(event.time)
+            "{name} ended by itself{}, though no fault was to end it ({status}).{last}",
+            at_time(event.time)
         ),
         key: None,
         events: vec![event.index],

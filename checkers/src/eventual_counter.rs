@@ -18,8 +18,8 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::format::{count, listed, of_key};
-use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, distinct, name_of};
+use crate::format::{count, listed};
+use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, anomaly_of, name_of};
 use crate::streaming::{CheckState, Streaming, start};
 
 /// Registry entry.
@@ -251,19 +251,9 @@ impl Additions {
 fn anomaly(who: &Witnesses, key: Option<&Key>, read: &Read, why: &str) -> Anomaly {
     let name = if read.last { "not-converged" } else { "impossible-sum" };
     let which = if read.last { "the final " } else { "" };
-    Anomaly {
-        name: name.to_owned(),
-        message: format!(
-            "{}{which}{} returned {}, but {why}.",
-            of_key(key),
-            who.asked(&read.op).named_at("read"),
-            read.value,
-        ),
-        key: key.cloned(),
-        events: distinct(read.op.cite()),
-        details: json!({ "value": read.value.to_string() }),
-    }
-    .blaming(read.op.index())
+    let message =
+        format!("{which}{} returned {}, but {why}.", who.asked(&read.op).named_at("read"), read.value);
+    anomaly_of(name, key, &message, &[read.op], json!({ "value": read.value.to_string() }))
 }
 
 #[cfg(test)]

@@ -5,9 +5,11 @@ use std::fmt::Display;
 
 use ordeal_core::{Key, Operation};
 
+use crate::internal::at_time;
+
 /// An operation as messages name it: client, node and time.
 ///
-/// Where the history does not name the node, the client takes its place.
+/// Where the history does not name the node, the client takes its place. Where it has no times, they are left out.
 #[derive(Clone, Debug)]
 pub struct Asked<'a> {
     /// The client.
@@ -46,14 +48,19 @@ impl Asked<'_> {
         seconds(self.to_ns.unwrap_or(self.from_ns))
     }
 
+    /// The same as a part of a sentence: see [`at_time`].
+    pub(crate) fn at_time(&self) -> String {
+        at_time(self.to_ns.unwrap_or(self.from_ns))
+    }
+
     /// `client 4 on n2 at 20.775 s`.
     pub fn client_at(&self) -> String {
-        format!("{} at {}", self.client(), self.at())
+        format!("{}{}", self.client(), self.at_time())
     }
 
     /// `client 4 on n2 polled 5 at 20.775 s`.
     pub fn client_did(&self, what: impl Display) -> String {
-        format!("{} {what} at {}", self.client(), self.at())
+        format!("{} {what}{}", self.client(), self.at_time())
     }
 
     /// `client 4 on n2, 20.758594 to 20.759759 s`.
@@ -61,6 +68,8 @@ impl Asked<'_> {
         let exact = |ns: u64| format!("{:.6}", ms(ns) / 1e3);
         let from = exact(self.from_ns);
         match self.to_ns {
+            Some(0) => self.client(),
+            None if self.from_ns == 0 => format!("{}, end unknown", self.client()),
             Some(to) => format!("{}, {from} to {} s", self.client(), exact(to)),
             None => format!("{}, from {from} s, end unknown", self.client()),
         }
@@ -76,14 +85,14 @@ impl Asked<'_> {
 
     /// `` `read` on n2 at 20.775 s ``.
     pub fn named_at(&self, what: impl Display) -> String {
-        format!("{} at {}", self.named(what), self.at())
+        format!("{}{}", self.named(what), self.at_time())
     }
 
     /// `` n2 answered `read` at 20.775 s ``, or `` `read` by client 4 was answered at 20.775 s ``.
     pub fn did(&self, verb: &str, what: impl Display) -> String {
         match &self.node {
-            Some(node) => format!("{node} {verb} {} at {}", quoted(what), self.at()),
-            None => format!("{} was {verb} at {}", self.named(what), self.at()),
+            Some(node) => format!("{node} {verb} {}{}", quoted(what), self.at_time()),
+            None => format!("{} was {verb}{}", self.named(what), self.at_time()),
         }
     }
 
@@ -164,6 +173,10 @@ mod tests {
         assert_eq!(somewhere.did("answered", "read 1"), "`read 1` by client 4 was answered at 1.203 s");
         assert_eq!(somewhere.had("acknowledged", "add 1"), "`add 1` by client 4 had been acknowledged");
         assert_eq!(somewhere.client_when(), "client 4, from 1.203112 s, end unknown");
+        let untimed = |to_ns| Asked { client: 4, node: None, from_ns: 0, to_ns };
+        assert_eq!(untimed(Some(0)).did("answered", "read"), "`read` by client 4 was answered");
+        assert_eq!(untimed(Some(0)).client_when(), "client 4");
+        assert_eq!(untimed(None).client_when(), "client 4, end unknown");
         assert_eq!((cut("häuser", 3), cut("abc", 3)), ("häu…".into(), "abc".into()));
     }
 }

@@ -20,6 +20,8 @@ mod eventual_counter;
 mod faults;
 pub mod format;
 mod hashing;
+#[doc(hidden)]
+pub mod internal;
 mod kafka;
 pub mod linearizability;
 mod lock_exclusivity;

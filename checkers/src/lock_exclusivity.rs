@@ -16,13 +16,14 @@
 //!
 //! Sweeps in order of time: O(n log n) time, O(n) memory.
 
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, ms, of_key, seconds};
 use crate::models::{Atom, was_declined};
-use crate::recall::{Keyed, OpRecord, Witnesses, distinct, with_quantiles};
+use crate::recall::{Keyed, OpRecord, Witnesses, anomaly_of, distinct, with_quantiles};
 use crate::streaming::{CheckState, Streaming, start};
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
 
@@ -273,23 +274,12 @@ impl Total {
         if self.bad_tokens > REPORTED {
             return;
         }
-        let describe = |act: &Act| format!("got fencing token {} at {}", act.token, who.asked(&act.op).at());
-        let (one, other) = (who.asked(&first.op).client(), who.asked(&then.op).client());
-        self.anomalies.push(
-            Anomaly {
-                name: name.to_owned(),
-                message: format!(
-                    "{}{other} {}, but {one} had {}.",
-                    of_key(key),
-                    describe(then),
-                    describe(first)
-                ),
-                key: key.cloned(),
-                events: distinct(first.op.cite().chain(then.op.cite())),
-                details: json!({ "tokens": [first.token.as_int(), then.token.as_int()] }),
-            }
-            .blaming(then.op.index()),
-        );
+        let describe = |act: &Act| format!("got fencing token {}{}", act.token, who.asked(&act.op).at_time());
+        let one = who.asked(&first.op).client();
+        let other = who.asked(&then.op).client();
+        let message = format!("{other} {}, but {one} had {}.", describe(then), describe(first));
+        let details = json!({ "tokens": [first.token.as_int(), then.token.as_int()] });
+        self.anomalies.push(anomaly_of(name, key, &message, &[first.op, then.op], details));
     }
 
     fn conclude(mut self) -> Finding {
@@ -323,6 +313,7 @@ impl Total {
     }
 }
 
+/// It is time-bound, because a lease ends if its holder does not renew it in time.
 fn overlap(who: &Witnesses, key: Option<&Key>, first: &Holding, then: &Holding) -> Anomaly {
     let until = first.end.map_or_else(|| "on".to_owned(), |end| format!("to {}", seconds(end.began_ns)));
     let message = format!(
@@ -341,6 +332,7 @@ fn overlap(who: &Witnesses, key: Option<&Key>, first: &Holding, then: &Holding) 
         details: json!({ "holders": [holder(first), holder(then)] }),
     }
     .blaming(then.by.op.index())
+    .time_bound()
 }
 
 fn holder(holding: &Holding) -> Value {

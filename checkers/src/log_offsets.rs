@@ -17,9 +17,9 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::format::{count, of_key, quoted};
+use crate::format::{count, quoted};
 use crate::models::{Atom, items, whole_number};
-use crate::recall::{Keyed, OpRecord, blaming_last, distinct};
+use crate::recall::{Keyed, OpRecord, anomaly_of};
 use crate::streaming::{CheckState, Streaming, start};
 
 /// Registry entry.
@@ -200,12 +200,5 @@ impl Streaming for LogOffsets {
 }
 
 fn anomaly(name: &str, key: Option<&Key>, message: &str, shown_by: &[&OpRecord], offset: u64) -> Anomaly {
-    let anomaly = Anomaly {
-        name: name.to_owned(),
-        message: of_key(key) + message,
-        key: key.cloned(),
-        events: distinct(shown_by.iter().flat_map(|op| op.cite())),
-        details: json!({ "offset": offset }),
-    };
-    blaming_last(anomaly, shown_by)
+    anomaly_of(name, key, message, shown_by, json!({ "offset": offset }))
 }

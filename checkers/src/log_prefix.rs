@@ -25,8 +25,8 @@ use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, 
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::format::{count, listed, of_key, quoted};
-use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses, blaming_last, distinct, name_of};
+use crate::format::{count, listed, quoted};
+use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses, anomaly_of, name_of};
 use crate::streaming::{CheckState, Streaming, start};
 use log::Log;
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
@@ -165,14 +165,7 @@ impl Total<'_> {
         *found += 1;
         if *found <= REPORTED {
             let (message, details) = message(self);
-            let anomaly = Anomaly {
-                name: wrong.name().to_owned(),
-                message: of_key(key) + &message,
-                key: key.cloned(),
-                events: distinct(ops.iter().flat_map(OpRecord::cite)),
-                details,
-            };
-            self.anomalies.push((wrong, blaming_last(anomaly, ops)));
+            self.anomalies.push((wrong, anomaly_of(wrong.name(), key, &message, ops, details)));
         }
     }
 
@@ -219,9 +212,9 @@ impl Total<'_> {
                     self.note(Wrong::Shrunk, key, &[before, op], |this| {
                         let (first, then) = (this.who.asked(&before), this.who.asked(&op));
                         let message = format!(
-                            "{} with {length} entries, after it had shown {was} at {}.",
+                            "{} with {length} entries, after it had shown {was}{}.",
                             then.did("answered", this.read),
-                            first.at()
+                            first.at_time()
                         );
                         (message, json!({ "was": was, "is": length }))
                     });

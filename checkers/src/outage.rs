@@ -14,6 +14,7 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{
     Anomaly, Checker, Event, EventKind, FaultWindow, Finding, HarnessEvent, Intake, Operation, Phase,
     Timeline, Verdict, sorting,
@@ -422,12 +423,13 @@ impl<'c> AvailabilityLog<'c> {
         let mut events: Vec<u64> =
             self.events.iter().filter(around).map(|event| event.index).chain(bad).collect();
         events.sort_unstable();
-        Some(Anomaly {
+        let anomaly = Anomaly {
             name: "outage-too-long".to_owned(),
             message: sentence::too_long(scope, span, limit_ms, faults),
             key: None,
             events,
             details: json!({ "from_ms": ms(span.0), "to_ms": ms(span.1) }),
-        })
+        };
+        Some(anomaly.time_bound())
     }
 }

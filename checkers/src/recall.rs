@@ -7,7 +7,7 @@ use std::hash::BuildHasherDefault;
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, sorting};
 use serde_json::Value;
 
-use crate::format::{Asked, ms};
+use crate::format::{Asked, ms, of_key};
 use crate::hashing::WordHasher;
 use crate::models::{Atom, items, whole_number};
 use crate::series::Ranked;
@@ -139,6 +139,19 @@ pub(crate) fn distinct(indices: impl Iterator<Item = u64>) -> Vec<u64> {
         }
     }
     events
+}
+
+/// An anomaly of the object with this key. It cites these operations, and blames the last.
+pub(crate) fn anomaly_of(
+    name: &str,
+    key: Option<&Key>,
+    message: &str,
+    cited: &[impl Borrow<OpRecord>],
+    details: Value,
+) -> Anomaly {
+    let events = distinct(cited.iter().flat_map(|op| op.borrow().cite()));
+    let message = of_key(key) + message;
+    blaming_last(Anomaly { name: name.to_owned(), message, key: key.cloned(), events, details }, cited)
 }
 
 /// Blames the last of the operations that an anomaly cites: the one that contradicts the others.

@@ -90,7 +90,7 @@ impl SetDurability {
                 format!("{}, but {final_read} {misses}", add.did("acknowledged", added))
             }
             (Wrong::Resurrected, Some(add)) => {
-                format!("{} certainly failed at {}, but {final_read} shows it", add.named(added), add.at())
+                format!("{} certainly failed{}, but {final_read} shows it", add.named(added), add.at_time())
             }
             (Wrong::Duplicate, _) => {
                 format!("{final_read} shows {element} more than once", element = quoted(element))

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use ordeal_core::{Anomaly, EventKind, Key, sorting};
-use serde_json::json;
+use serde_json::Value;
 
 use super::Did;
 use super::log::Log;
-use crate::format::{of_key, quoted};
+use crate::format::quoted;
 use crate::models::Atom;
-use crate::recall::{OpRecord, Witnesses, blaming_last, distinct};
+use crate::recall::{OpRecord, Witnesses, anomaly_of};
 
 /// The number of violations of each kind that get an anomaly; the rest are only counted.
 const REPORTED: usize = 10;
@@ -32,14 +32,7 @@ impl Violations {
         let found = self.found.entry(name).or_default();
         *found += 1;
         if *found <= REPORTED {
-            let anomaly = Anomaly {
-                name: name.to_owned(),
-                message: format!("{}{message}.", of_key(Some(key))),
-                key: Some(key.clone()),
-                events: distinct(ops.iter().flat_map(|op| op.cite())),
-                details: json!(null),
-            };
-            self.anomalies.push(blaming_last(anomaly, ops));
+            self.anomalies.push(anomaly_of(name, Some(key), &format!("{message}."), ops, Value::Null));
         }
     }
 

@@ -203,10 +203,13 @@ impl Case<'_> {
         };
         if !core.is_empty() {
             let from_ns = core.iter().map(|&at| self.asked(at).from_ns).min().unwrap_or(0);
+            let has_times = core.iter().any(|&at| self.asked(at).to_ns.unwrap_or(self.asked(at).from_ns) > 0);
+            let since = if has_times { format!("from {} on ", seconds(from_ns)) } else { String::new() };
             let core: Vec<String> = core.iter().map(one).collect();
-            let lead =
-                format!("from {} on no order allows these answers: {}", seconds(from_ns), core.join(", "));
-            return (lead, self.violation.failing);
+            return (
+                format!("{since}no order allows these answers: {}", core.join(", ")),
+                self.violation.failing,
+            );
         }
         let lead = match self.violation.failing {
             Some(at) => format!("{}, which no order of the operations before it allows", self.did(at)),

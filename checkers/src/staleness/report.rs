@@ -1,5 +1,6 @@
 //! Combines the results of all registers into one finding.
 
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{Anomaly, Finding, Key, Verdict};
 use serde_json::{Value, json};
 
@@ -7,7 +8,7 @@ use super::reads::Stale;
 use super::{Access, Bounds, Register};
 use crate::format::{count, lasting, listed, ms, of_key, quoted, seconds};
 use crate::models::{Atom, RegisterNames};
-use crate::recall::{OpRecord, Witnesses, blaming_last, distinct, with_counts, with_quantiles};
+use crate::recall::{OpRecord, Witnesses, anomaly_of, with_counts, with_quantiles};
 
 /// The number of violations that get an anomaly; the rest are only counted.
 const REPORTED: usize = 50;
@@ -144,25 +145,12 @@ impl<'c> Report<'c> {
         self.stalest.insert(place, (versions, ns, read));
     }
 
-    fn note(
-        &mut self,
-        key: Option<&Key>,
-        name: &str,
-        anomaly: impl FnOnce(&Self) -> (String, Vec<OpRecord>),
-    ) {
+    /// Counts a violation, and describes it if it is among the first.
+    fn note(&mut self, describe: impl FnOnce(&Self) -> Anomaly) {
         self.found += 1;
-        if self.found > REPORTED {
-            return;
+        if self.found <= REPORTED {
+            self.anomalies.push(describe(self));
         }
-        let (message, ops) = anomaly(self);
-        let anomaly = Anomaly {
-            name: name.to_owned(),
-            message: of_key(key) + &message,
-            key: key.cloned(),
-            events: distinct(ops.iter().flat_map(OpRecord::cite)),
-            details: Value::Null,
-        };
-        self.anomalies.push(blaming_last(anomaly, &ops));
     }
 
     /// `` n2 answered `read 3` at 20.775 s ``.
@@ -184,23 +172,23 @@ impl<'c> Report<'c> {
         read: &Access,
         write: Option<&Access>,
     ) {
-        self.note(key, why.name(), |this| {
+        self.note(|this| {
             let by = write.map(|write| format!(" The write: {}.", this.who.asked(&write.op).client_when()));
             let read_this = this.answered(&read.op, Some(read.value));
             let message = format!("{read_this}, {}.{}", why.says(), by.unwrap_or_default());
-            let ops = write.map(|write| write.op).into_iter().chain([read.op]).collect();
-            (message, ops)
+            let ops = Vec::from_iter(write.into_iter().chain([read]).map(|access| access.op));
+            anomaly_of(why.name(), key, &message, &ops, Value::Null)
         });
     }
 
     pub(super) fn two_values(&mut self, key: Option<&Key>, first: &Access, then: &Access) {
-        self.note(key, "version-repeated", |this| {
+        self.note(|this| {
             let describe = |access: &Access| {
                 format!("{} for {}", quoted(access.value), this.who.asked(&access.op).client_at())
             };
             let version = first.version.unwrap_or(0);
             let message = format!("version {version} is {}, but {}.", describe(first), describe(then));
-            (message, vec![first.op, then.op])
+            anomaly_of("version-repeated", key, &message, &[first.op, then.op], Value::Null)
         });
     }
 
@@ -212,7 +200,7 @@ impl<'c> Report<'c> {
         versions: u64,
         evidence: impl FnOnce() -> Vec<OpRecord>,
     ) {
-        self.note(key, "too-stale", |this| {
+        self.note(|this| {
             let mut ops = evidence();
             let message = format!(
                 "{}, although at least {} had replaced that value before it was asked.{}",
@@ -221,7 +209,7 @@ impl<'c> Report<'c> {
                 this.replaced(&ops),
             );
             ops.push(*op);
-            (message, ops)
+            anomaly_of("too-stale", key, &message, &ops, Value::Null)
         });
     }
 
@@ -233,7 +221,7 @@ impl<'c> Report<'c> {
         ns: u64,
         evidence: impl FnOnce() -> Vec<OpRecord>,
     ) {
-        self.note(key, "stale-too-long", |this| {
+        self.note(|this| {
             let mut ops = evidence();
             let message = format!(
                 "{}, although that value had been replaced {} before it was asked{}.{}",
@@ -243,7 +231,7 @@ impl<'c> Report<'c> {
                 this.replaced(&ops),
             );
             ops.push(*op);
-            (message, ops)
+            anomaly_of("stale-too-long", key, &message, &ops, Value::Null).time_bound()
         });
     }
 
@@ -255,13 +243,17 @@ impl<'c> Report<'c> {
     /// No single read is certainly too stale, but in every order one of them is.
     pub(super) fn not_atomic(&mut self, key: Option<&Key>, low: u64, ops: &[OpRecord]) {
         let stale = format!("{} stale", count(low.saturating_sub(1) as usize, "version"));
-        self.note(key, "not-k-atomic", |this| (this.in_every_order(&stale, ops), ops.to_vec()));
+        self.note(|this| {
+            anomaly_of("not-k-atomic", key, &this.in_every_order(&stale, ops), ops, Value::Null)
+        });
     }
 
     /// No single read is certainly stale for too long, but one of them must be.
     pub(super) fn not_in_time(&mut self, key: Option<&Key>, ops: &[OpRecord]) {
         let stale = format!("stale for longer than allowed{}", self.allowed_ms(" (", ")"));
-        self.note(key, "not-in-time", |this| (this.in_every_order(&stale, ops), ops.to_vec()));
+        self.note(|this| {
+            anomaly_of("not-in-time", key, &this.in_every_order(&stale, ops), ops, Value::Null).time_bound()
+        });
     }
 
     /// Some read is stale, but it is unknown which: none of the values of these operations can have been first.

@@ -241,7 +241,7 @@ fn more_or_less(difference: i128) -> String {
 fn anomaly(kind: usize, txn: &Txn, message: &str) -> Anomaly {
     Anomaly {
         name: KINDS[kind].to_owned(),
-        message: format!("{} read {message}, at {}.", txn.client(), txn.at()),
+        message: format!("{} read {message},{}.", txn.client(), txn.at_time()),
         key: None,
         events: txn.events().collect(),
         details: json!(null),

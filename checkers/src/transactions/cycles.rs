@@ -152,13 +152,15 @@ pub(crate) fn weakest_kind(edge: &Edge, txns: &[Txn]) -> Kind {
 impl Cycle {
     /// Its name, after Adya and Elle.
     pub(crate) fn name(&self) -> String {
-        self.name_given(&[])
+        self.name_given(&[], false)
     }
 
-    /// Its name, if some of its edges were inferred from edges of these kinds.
-    pub(crate) fn name_given(&self, premises: &[Kind]) -> String {
+    /// Its name, if some of its edges were inferred from edges of these kinds. `overwrites`: its write dependencies
+    /// rest on an anti-dependency that the cycle does not show.
+    pub(crate) fn name_given(&self, premises: &[Kind], overwrites: bool) -> String {
         let count = |kind| self.edges.iter().filter(|e| e.kind == kind).count();
         let base = match (count(Kind::Rw), count(Kind::Wr)) {
+            (0, 0) if overwrites => "G-single",
             (0, 0) => "G0",
             (0, _) => "G1c",
             (1, _) => "G-single",
@@ -181,7 +183,7 @@ impl Cycle {
     }
 
     /// Its common name, such as "lost update", given the key of each edge between steps.
-    fn known_as(&self, key: impl Fn(&Edge) -> Option<Atom>) -> Option<&'static str> {
+    pub(crate) fn known_as(&self, key: impl Fn(&Edge) -> Option<Atom>) -> Option<&'static str> {
         use Kind::{Rw, Wr, Ww};
         let written = |kind| if kind == Kind::On { Ww } else { kind };
         let kinds: Vec<Kind> = self.edges.iter().map(|edge| written(edge.kind)).collect();
@@ -194,12 +196,12 @@ impl Cycle {
         }
     }
 
-    /// The anomaly, given the steps that cause each edge, its reason, and the steps of each transaction.
+    /// The anomaly, given its names, the reason for each edge, and the steps of each transaction.
     pub(crate) fn anomaly(
         &self,
         name: String,
+        known_as: Option<&str>,
         txns: &[Txn],
-        key: impl Fn(&Edge) -> Option<Atom>,
         why: impl Fn(&Edge) -> String,
         did: impl Fn(u32) -> String,
     ) -> Anomaly {
@@ -223,7 +225,7 @@ impl Cycle {
             "cycle": links,
             "transactions": members.iter().map(|&t| did(t)).collect::<Vec<_>>(),
         });
-        if let Some(known_as) = self.known_as(key) {
+        if let Some(known_as) = known_as {
             details[KNOWN_AS] = json!(known_as);
         }
         let in_words: Vec<&Txn> = members.iter().filter_map(|&t| txns.get(t as usize)).collect();
@@ -242,7 +244,7 @@ impl Cycle {
 /// Describes transactions that have no order.
 fn circle(txns: &[&Txn]) -> String {
     let names: Vec<String> = txns.iter().map(|txn| txn.full_name()).collect();
-    let at = txns.first().map_or_else(String::new, |first| format!(" at {}", first.at()));
+    let at = txns.first().map_or_else(String::new, |first| first.at_time());
     match &*names {
         [one, other] => {
             format!("{one}{at} and {other} each had to come before the other, so no order is possible")
@@ -254,15 +256,8 @@ fn circle(txns: &[&Txn]) -> String {
     }
 }
 
-/// Adds an anomaly's common name.
-pub(crate) fn call(anomaly: &mut Anomaly, known_as: &str) {
-    let before = title(anomaly);
-    anomaly.details[KNOWN_AS] = json!(known_as);
-    anomaly.message = anomaly.message.replacen(&before, &title(anomaly), 1);
-}
-
 /// `G-single (lost update)`: the name of an anomaly, with its common name.
-pub(crate) fn title(anomaly: &Anomaly) -> String {
+fn title(anomaly: &Anomaly) -> String {
     match anomaly.details.get(KNOWN_AS).and_then(Value::as_str) {
         Some(known_as) => format!("{} ({known_as})", anomaly.name),
         None => anomaly.name.clone(),
@@ -270,9 +265,9 @@ pub(crate) fn title(anomaly: &Anomaly) -> String {
 }
 
 /// The distinct titles of anomalies, in order.
-pub(crate) fn titles(anomalies: &[Anomaly]) -> Vec<String> {
+pub(crate) fn titles<'a>(anomalies: impl IntoIterator<Item = &'a Anomaly>) -> Vec<String> {
     let mut titles: Vec<String> = Vec::new();
-    for title in anomalies.iter().map(title) {
+    for title in anomalies.into_iter().map(title) {
         if !titles.contains(&title) {
             titles.push(title);
         }

@@ -146,9 +146,8 @@ impl Level {
         self.visibility() >= other.visibility() && self.time() >= other.time()
     }
 
-    /// Whether an anomaly with this title cannot occur if the level holds.
-    fn excludes(self, title: &str) -> bool {
-        let anomaly = title.split(' ').next().unwrap_or_default();
+    /// Whether an anomaly of this name cannot occur if the level holds.
+    fn excludes(self, anomaly: &str) -> bool {
         let (base, time) = match anomaly.strip_suffix("-process") {
             Some(base) => (base, Time::Session),
             None => match anomaly.strip_suffix("-realtime") {
@@ -204,7 +203,7 @@ impl Standing {
         mut check: impl FnMut(Level) -> LevelResult,
     ) -> Standing {
         let mut found = match fared {
-            LevelResult::Broken(_, anomalies) => titles(anomalies),
+            LevelResult::Broken(_, anomalies) => anomalies.clone(),
             LevelResult::Holds | LevelResult::Unclear(_) => Vec::new(),
         };
         let holds = matches!(fared, LevelResult::Holds).then_some(asked);
@@ -213,14 +212,15 @@ impl Standing {
             if holds.is_some_and(|asked| asked.includes(level)) {
                 return Standing { strongest: Some(level), next, asked: holds };
             }
-            let excluded = found.iter().filter(|title| level == asked || (exact && level.excludes(title)));
-            let mut against: Vec<String> = excluded.cloned().collect();
+            let excluded =
+                found.iter().filter(|anomaly| level == asked || (exact && level.excludes(&anomaly.name)));
+            let mut against = titles(excluded);
             if against.is_empty() && level != asked {
                 match check(level) {
                     LevelResult::Holds => return Standing { strongest: Some(level), next, asked: holds },
                     LevelResult::Broken(_, anomalies) => {
                         against = titles(&anomalies);
-                        found.extend(against.iter().cloned());
+                        found.extend(anomalies);
                     }
                     LevelResult::Unclear(_) => {}
                 }

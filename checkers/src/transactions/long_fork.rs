@@ -150,11 +150,11 @@ fn fork(keys: &[Atom], first: &GroupRead, second: &GroupRead, a: usize, b: usize
     Anomaly {
         name: ABOUT.name.to_owned(),
         message: format!(
-            "{} saw the write to key {a} and not that to key {b}, and {} the reverse, at {}: they disagree \
+            "{} saw the write to key {a} and not that to key {b}, and {} the reverse,{}: they disagree \
              on which came first.",
             one.full_name(),
             other.full_name(),
-            other.at()
+            other.at_time()
         ),
         key: None,
         events: first.txn.events().chain(second.txn.events()).collect(),

@@ -110,10 +110,10 @@ fn describe(key: Atom, value: Atom, mut updaters: Vec<Txn>) -> Anomaly {
     sort_by_number(&mut updaters, |txn| txn.index);
     let (first, last) = (updaters[0], updaters[updaters.len() - 1]);
     let message = format!(
-        "key {key}: {} read the version {} and replaced it at {}, but so did {}.",
+        "key {key}: {} read the version {} and replaced it{}, but so did {}.",
         last.full_name(),
         quoted(value),
-        last.at(),
+        last.at_time(),
         first.full_name()
     );
     anomaly(ABOUT.name, key, message, &[first, last])

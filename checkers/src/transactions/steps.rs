@@ -3,7 +3,7 @@
 use ordeal_core::{EventKind, Key, Operation, names};
 use serde_json::Value;
 
-use crate::format::seconds;
+use crate::internal::at_time;
 use crate::models::{Atom, was_declined};
 use crate::recall::Trouble;
 
@@ -70,9 +70,9 @@ impl Txn {
         format!("{} of {}", self.name(), self.client())
     }
 
-    /// `20.775 s`: when it was answered; otherwise when it began.
-    pub(crate) fn at(&self) -> String {
-        seconds(self.at_ns)
+    /// ` at 20.775 s`, if the history has times: when it was answered; otherwise when it began.
+    pub(crate) fn at_time(&self) -> String {
+        at_time(self.at_ns)
     }
 
     /// The indices of its events.

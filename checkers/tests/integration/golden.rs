@@ -10,6 +10,7 @@ use ordeal_checkers::{
     Budget, CHECKERS, Convergence, Crashes, Faults, JUDGES, JudgeEntry, Linearizable, MODELS, Options,
     Outage, Recovery, Register, judge_named, panics_in_log,
 };
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Judgement, Verdict};
 
 /// The checker for each folder.
@@ -79,6 +80,7 @@ fn every_golden_history_gets_the_verdict_of_its_folder() {
                 let backwards = backwards(checker.as_ref(), &history, &finding);
                 assert_eq!(gist(&finding), gist(&backwards), "the order of operations must not matter");
                 check_form(&finding, &history, &file);
+                check_without_times(checker.as_ref(), history, &file);
             }
         }
     }
@@ -102,6 +104,15 @@ fn gist(finding: &Finding) -> (Verdict, Option<(&str, BTreeSet<u64>)>) {
     (finding.verdict, gravest)
 }
 
+/// In a history without times, no message says when an operation ran.
+fn check_without_times(checker: &dyn Checker, mut history: History, file: &Path) {
+    history.events.iter_mut().for_each(|event| event.time = 0);
+    for Anomaly { message, .. } in checker.check(&history).anomalies {
+        let has_time = ["at 0.000 s", "0.000000", "s on no order"].iter().any(|time| message.contains(time));
+        assert!(!has_time, "{}: {message}", file.display());
+    }
+}
+
 /// Checks that must hold for every finding.
 fn check_form(finding: &Finding, history: &History, file: &Path) {
     let at = file.display();
@@ -123,6 +134,8 @@ fn check_form(finding: &Finding, history: &History, file: &Path) {
             }
             None => assert!(is_collective || judge_named(&finding.checker).is_none(), "{at}: blames nothing"),
         }
+        let is_about_time = ["two-holders", "outage-too-long"].contains(&&*anomaly.name);
+        assert_eq!(anomaly.is_time_bound(), is_about_time, "{at}: {}", anomaly.name);
         first_sentence(anomaly).unwrap_or_else(|why| panic!("{at}: {}: {why}", anomaly.name));
     }
     let text = serde_json::to_string(finding).unwrap();

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_checkers::format::{count, cut, listed, quoted, seconds};
+use ordeal_checkers::format::{count, cut, listed, quoted};
+use ordeal_checkers::internal::at_time;
 use ordeal_core::assertions::{Assertion, Demand};
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, RunEvent, Verdict};
 
@@ -65,7 +66,7 @@ fn anomaly(Assertion { demand, message, by, place, details, .. }: &Assertion, ev
     };
     Anomaly {
         name: format!("failed-assertion-{name}"),
-        message: format!("{by} {what} `{}`{place} at {}{with}.", demand.as_str(), seconds(event.time)),
+        message: format!("{by} {what} `{}`{place}{}{with}.", demand.as_str(), at_time(event.time)),
         key: None,
         events: vec![event.index],
         details: event.value.clone(),

@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::{quoted, seconds};
+use ordeal_checkers::format::quoted;
+use ordeal_checkers::internal::at_time;
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{
     Anomaly, CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase,
     Phases, Plan, Promise, Timeline, Verdict,
@@ -150,17 +152,14 @@ impl Intake for Outcomes {
             return finding;
         }
         finding.verdict = Verdict::Invalid;
-        finding.anomalies.push(Anomaly {
+        let anomaly = Anomaly {
             name: "unavailable".to_owned(),
-            message: format!(
-                "{node} did not serve {} at {}. Only {counts}.",
-                first.text,
-                seconds(first.from_ns)
-            ),
+            message: format!("{node} did not serve {}{}. Only {counts}.", first.text, at_time(first.from_ns)),
             key: None,
             events: first.events.to_vec(),
             details: Default::default(),
-        });
+        };
+        finding.anomalies.push(anomaly.time_bound());
         finding
     }
 }

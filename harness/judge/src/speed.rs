@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
 
-use crate::timing::{is_time_bound, set_aside};
+use crate::timing::set_aside;
 
 /// The finding about the speed.
 const SPEED: &str = "speed";
@@ -23,7 +24,7 @@ pub(crate) fn note(judgement: &mut Judgement, plan: &Plan) {
     for finding in &mut findings {
         let has_deadline =
             plan.checks.iter().any(|check| check.name == finding.checker && plan.within_ms(check).is_some());
-        let is_about_time = |anomaly: &Anomaly| has_deadline || is_time_bound(&anomaly.name);
+        let is_about_time = |anomaly: &Anomaly| has_deadline || anomaly.is_time_bound();
         let why = "a faster run gives no verdict about time; run the plan again with --speed 1";
         suspected.extend(set_aside(finding, is_about_time, why).into_iter().map(|anomaly| anomaly.name));
     }
@@ -44,7 +45,7 @@ pub fn suspected(judgement: &Judgement) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Check, CheckTime};
+    use ordeal_core::{Check, CheckTime, History};
 
     use super::*;
 
@@ -56,19 +57,37 @@ mod tests {
         for (speed, checker, anomalies, verdict, expected) in [
             (1, "locks", &["two-holders"][..], Verdict::Invalid, &[][..]),
             (5, "locks", &["two-holders"], Verdict::Unknown, &["two-holders"]),
-            (5, "locks", &["unavailable", "lost-write"], Verdict::Invalid, &["unavailable"]),
+            (5, "locks", &["slow", "lost-write"], Verdict::Invalid, &["slow"]),
             (5, "shipped", &["late"], Verdict::Unknown, &["late"]),
         ] {
             let mut finding = Finding::new(checker, Verdict::Invalid, "");
             for name in anomalies {
                 let anomaly = serde_json::json!({ "name": name, "message": "", "events": [] });
-                finding.anomalies.push(serde_json::from_value(anomaly).unwrap());
+                let anomaly: Anomaly = serde_json::from_value(anomaly).unwrap();
+                let is_marked = ["two-holders", "slow"].contains(name);
+                finding.anomalies.push(if is_marked { anomaly.time_bound() } else { anomaly });
             }
             let mut judgement = Judgement::of(vec![finding]);
             plan.set_speed(speed);
             note(&mut judgement, &plan);
             assert_eq!(judgement.verdict, verdict, "{anomalies:?}");
             assert_eq!(suspected(&judgement), expected);
+        }
+    }
+
+    #[test]
+    fn a_faster_run_only_suspects_reads_of_being_stale_for_too_long() {
+        let mut plan = Plan::nothing("stocks", "memory");
+        plan.set_speed(5);
+        let checkers = (ordeal_workloads::find("stocks").unwrap().build)().checkers(&plan);
+        for name in ["stale-too-long", "not-in-time"] {
+            let file = format!("{}/../../workloads/golden/stocks/{name}.jsonl", env!("CARGO_MANIFEST_DIR"));
+            let history = History::parse(&std::fs::read_to_string(file).unwrap()).unwrap();
+            let mut judgement = Judgement::of(crate::check_all(&checkers, &history));
+            note(&mut judgement, &plan);
+            assert_eq!(judgement.verdict, Verdict::Unknown, "{judgement:#?}");
+            assert_eq!(suspected(&judgement), [name]);
+            assert!(crate::is_time_bound(name), "also in an old verdict");
         }
     }
 }

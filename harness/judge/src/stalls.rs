@@ -1,9 +1,10 @@
 //! Leaves violations undecided that a stall of the harness may have caused.
 
 use ordeal_checkers::format::{count, seconds};
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{Anomaly, Finding, History, Judgement, RunEvent, Verdict};
 
-use crate::timing::{is_time_bound, set_aside};
+use crate::timing::set_aside;
 
 /// The finding about the stalls of a run that had any.
 pub const STALLS: &str = "stalls";
@@ -44,7 +45,7 @@ pub(crate) fn excuse(judgement: &mut Judgement, history: &History) {
 /// Whether the anomaly is time-bound and a stall overlaps its events, or the period in its details. One without
 /// either concerns the whole run.
 fn is_excused(anomaly: &Anomaly, stalls: &[Stall], history: &History) -> bool {
-    if !is_time_bound(&anomaly.name) {
+    if !anomaly.is_time_bound() {
         return false;
     }
     let times = anomaly.events.iter().filter_map(|index| Some(history.event(*index)?.time));
@@ -84,7 +85,8 @@ mod tests {
                     .then(|| serde_json::json!({ "from_ms": 2000, "to_ms": 7000 }));
                 let anomaly =
                     serde_json::json!({ "name": name, "message": "", "events": events, "details": details });
-                finding.anomalies.push(serde_json::from_value(anomaly).unwrap());
+                let anomaly: Anomaly = serde_json::from_value(anomaly).unwrap();
+                finding.anomalies.push(if *name == "lost-element" { anomaly } else { anomaly.time_bound() });
             }
             let mut judgement = Judgement::of(vec![finding]);
             excuse(&mut judgement, &history);

@@ -2,7 +2,7 @@
 
 use ordeal_core::{Anomaly, Finding, Verdict};
 
-/// A lock is among them, because its lease ends if the client does not renew it.
+/// The anomalies that were time-bound before verdicts had the mark. New ones get only the mark.
 const TIME_BOUND: &[&str] = &[
     "outage-too-long",
     "unavailable",
@@ -13,9 +13,13 @@ const TIME_BOUND: &[&str] = &[
     "customer-unreachable",
     "uneven-load",
     "stale-too-long",
+    "not-in-time",
+    "orphan-shard",
+    "leftover-copy",
 ];
 
-/// Whether an anomaly of this name means that something did not happen in time.
+/// Whether an anomaly of this name means that something did not happen in time. For verdicts of earlier releases,
+/// whose anomalies do not say so in their details.
 pub fn is_time_bound(anomaly: &str) -> bool {
     TIME_BOUND.contains(&anomaly)
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::blamed::{blamed, is_proof};
 use crate::during::{Faults, Span, span};
-use crate::pairs::{cited, is_stamped, known};
+use crate::pairs::{cited, known};
 
 /// The fields of an anomaly's details that list the faults: those during its operations, and those between them.
 const DURING: &str = "during";
@@ -75,14 +75,11 @@ fn listed(faults: &Value) -> Option<String> {
     }
 }
 
-/// Adds to each anomaly the faults during and between its operations. In a history without times, removes the times
-/// from its message.
+/// Adds to each anomaly the faults during and between its operations.
 pub fn note_faults(judgement: &mut Judgement, history: &History) {
-    let (faults, known, stamped) = (Faults::of(history), known(history, judgement), is_stamped(history));
+    let faults = Faults::of(history);
+    let known = known(history, judgement);
     for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
-        if !stamped {
-            anomaly.message = without_times(&anomaly.message);
-        }
         let (during, between) = faults.during(&spans(anomaly, history, &known));
         for (field, faults) in [(DURING, during), (BETWEEN, between)] {
             if !faults.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {
@@ -105,27 +102,10 @@ fn spans(anomaly: &Anomaly, history: &History, known: &[Operation<'_>]) -> Vec<S
     operations.iter().filter(is_told).map(span).chain(others).collect()
 }
 
-/// Removes the times that messages give for operations, which are all 0. Quotations stay as they are.
-fn without_times(message: &str) -> String {
-    const TIMES: [(&str, &str); 5] = [
-        (" at 0.000 s", ""),
-        (", 0.000000 to 0.000000 s", ""),
-        (", from 0.000000 s, end unknown", ", end unknown"),
-        ("from 0.000 s on no order", "no order"),
-        (" 0.0 ms before", " before"),
-    ];
-    let without =
-        |part: &str| TIMES.iter().fold(part.to_owned(), |part, (time, none)| part.replace(time, none));
-    let parts = message.split('`').enumerate();
-    let parts = parts.map(|(nth, part)| if nth % 2 == 0 { without(part) } else { part.to_owned() });
-    parts.collect::<Vec<_>>().join("`")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::format;
-    use crate::testing::{anomaly, history};
 
     #[test]
     fn a_sentence_has_the_name_the_key_and_the_faults() {
@@ -139,18 +119,6 @@ mod tests {
         assert_eq!(of(&anomaly), "Lost (key a. b): `x` is gone (during kill n1; pause n2 in between)");
         let many = Anomaly { details: serde_json::json!({ "between": ["a", "b", "c", "d"] }), ..anomaly };
         assert!(of(&many).ends_with("(a, 2 other faults and d in between)"));
-    }
-
-    #[test]
-    fn times_are_removed_from_messages_if_the_history_has_none() {
-        let history = history(&[(0, 4, "invoke", "read"), (0, 4, "ok", "read")]);
-        let sentence = "`read at 0.000 s` by client 4 was answered at 0.000 s. It (client 4, 0.000000 to 0.000000 s) is wrong.";
-        let mut finding = ordeal_core::Finding::new("x", Verdict::Invalid, "");
-        finding.anomalies.push(anomaly(sentence, &[0, 1], Value::Null));
-        let mut judgement = Judgement::of(vec![finding]);
-        note_faults(&mut judgement, &history);
-        let sentence = "`read at 0.000 s` by client 4 was answered. It (client 4) is wrong.";
-        assert_eq!(judgement.findings[0].anomalies[0].message, sentence);
     }
 
     #[test]

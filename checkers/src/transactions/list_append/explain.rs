@@ -8,6 +8,7 @@ use super::lists::{NONE, OddRead, What};
 use super::{Analysis, REPORTED};
 use crate::format::quoted;
 use crate::models::Atom;
+use crate::transactions::cycles::Cycle;
 use crate::transactions::graph::{Edge, Kind};
 use crate::transactions::level::Visibility;
 use crate::transactions::steps::Txn;
@@ -145,15 +146,20 @@ impl Analysis {
         anomaly(name, self.key(key), message, of)
     }
 
+    pub(super) fn describe_cycle(&self, cycle: &Cycle) -> Anomaly {
+        let known_as = cycle.known_as(|e| self.key_of(e));
+        cycle.anomaly(cycle.name(), known_as, &self.lists.txns, |e| self.why(e), |t| self.did(t))
+    }
+
     fn incompatible(&self, odd: &OddRead) -> Anomaly {
         let list = &self.lists.keys[odd.key as usize].list;
         let (txn, other) = (self.txn(odd.txn), self.txn(odd.other));
         let message = format!(
-            "key {}: {} read `{}` at {}, but {} read `{}`, and neither list begins with the other.",
+            "key {}: {} read `{}`{}, but {} read `{}`, and neither list begins with the other.",
             self.key(odd.key),
             txn.full_name(),
             until(&odd.list, odd.at),
-            txn.at(),
+            txn.at_time(),
             other.full_name(),
             until(list, odd.at),
         );
@@ -169,10 +175,10 @@ impl Analysis {
         let reader = self.txn(self.lists.keys[key as usize].reader);
         let element = self.element(key, place);
         let message = format!(
-            "key {}: {} read {element} twice in one list at {}, but it was appended once.",
+            "key {}: {} read {element} twice in one list{}, but it was appended once.",
             self.key(key),
             reader.full_name(),
-            reader.at(),
+            reader.at_time(),
             element = quoted(element)
         );
         self.anomaly("duplicate-elements", key, message, &[*reader])
@@ -183,7 +189,7 @@ impl Analysis {
         let element = self.element(key, place);
         let (name, read) = (
             self.key(key),
-            format!("{} read {element} at {}", reader.full_name(), reader.at(), element = quoted(element)),
+            format!("{} read {element}{}", reader.full_name(), reader.at_time(), element = quoted(element)),
         );
         match self.lists.failed.get(&(key, element)) {
             Some(failed) => {
@@ -202,11 +208,11 @@ impl Analysis {
             Direct::Unrepeatable { txn, step } => {
                 let key = self.lists.steps[step].key;
                 let message = format!(
-                    "key {}: {} read two different lists, as others had appended in between, at {}. It did \
+                    "key {}: {} read two different lists, as others had appended in between,{}. It did \
                      {}.",
                     self.key(key),
                     self.txn(txn).full_name(),
-                    self.txn(txn).at(),
+                    self.txn(txn).at_time(),
                     self.did(txn)
                 );
                 self.anomaly("internal", key, message, &[*self.txn(txn)])
@@ -214,10 +220,10 @@ impl Analysis {
             Direct::Internal { txn, step } => {
                 let key = self.lists.steps[step].key;
                 let message = format!(
-                    "key {}: what {} read at {} contradicts what it had appended itself. Its steps: {}.",
+                    "key {}: what {} read{} contradicts what it had appended itself. Its steps: {}.",
                     self.key(key),
                     self.txn(txn).full_name(),
-                    self.txn(txn).at(),
+                    self.txn(txn).at_time(),
                     self.did(txn)
                 );
                 self.anomaly("internal", key, message, &[*self.txn(txn)])
@@ -226,11 +232,11 @@ impl Analysis {
                 let key = self.lists.steps[step].key;
                 let reader = self.lists.keys[key as usize].reader;
                 let message = format!(
-                    "key {}: {} read `{}` at {}, which is not the order in which {} appended. Its steps: {}.",
+                    "key {}: {} read `{}`{}, which is not the order in which {} appended. Its steps: {}.",
                     self.key(key),
                     self.txn(reader).full_name(),
                     shown(&self.lists.keys[key as usize].list),
-                    self.txn(reader).at(),
+                    self.txn(reader).at_time(),
                     self.txn(txn).full_name(),
                     self.did(txn)
                 );
@@ -240,12 +246,12 @@ impl Analysis {
                 let key = self.lists.steps[step].key;
                 let reader = self.lists.keys[key as usize].reader;
                 let message = format!(
-                    "key {}: {} read `{}` at {}, with a later append of {} but not an earlier one. That did \
+                    "key {}: {} read `{}`{}, with a later append of {} but not an earlier one. That did \
                      {}.",
                     self.key(key),
                     self.txn(reader).full_name(),
                     shown(&self.lists.keys[key as usize].list),
-                    self.txn(reader).at(),
+                    self.txn(reader).at_time(),
                     self.txn(txn).full_name(),
                     self.did(txn)
                 );
@@ -255,12 +261,12 @@ impl Analysis {
                 let key = self.places.key(place);
                 let writer = self.places.writer[place as usize];
                 let message = format!(
-                    "key {}: {} read a list that ends with {} at {}, although {} appended more behind it in the same \
+                    "key {}: {} read a list that ends with {}{}, although {} appended more behind it in the same \
                      transaction. Its steps: {}.",
                     self.key(key),
                     self.txn(txn).full_name(),
                     quoted(self.element(key, place)),
-                    self.txn(txn).at(),
+                    self.txn(txn).at_time(),
                     self.txn(writer).full_name(),
                     self.did(writer)
                 );
@@ -272,16 +278,15 @@ impl Analysis {
 
 /// `[.. 4 5 6]`: the end of a list.
 fn shown(list: &[Atom]) -> String {
-    let from = list.len().saturating_sub(SHOWN);
-    let elements: Vec<String> = list[from..].iter().map(Atom::to_string).collect();
-    let dots = if from > 0 { ".. " } else { "" };
-    format!("[{dots}{}]", elements.join(" "))
+    until(list, list.len())
 }
 
 /// `[.. 4 5 6 ..]`: a list up to this position, and whether it continues.
 fn until(list: &[Atom], at: usize) -> String {
-    match list.get(..=at) {
-        Some(part) if part.len() < list.len() => shown(part).replace(']', " ..]"),
-        _ => shown(list),
-    }
+    let end = list.len().min(at + 1);
+    let from = end.saturating_sub(SHOWN);
+    let elements: Vec<String> = list[from..end].iter().map(Atom::to_string).collect();
+    let before = if from > 0 { ".. " } else { "" };
+    let after = if end < list.len() { " .." } else { "" };
+    format!("[{before}{}{after}]", elements.join(" "))
 }

@@ -208,7 +208,7 @@ impl Analysis {
         let cyclic: Vec<&[u32]> = components.cyclic().collect();
         let told = cyclic.iter().take(REPORTED).filter_map(|part| {
             let cycle = cycles::gravest(&graph, part, txns)?;
-            Some(cycle.anomaly(cycle.name(), txns, |e| self.key_of(e), |e| self.why(e), |t| self.did(t)))
+            Some(self.describe_cycle(&cycle))
         });
         LevelResult::Broken(cyclic.len(), told.collect())
     }

@@ -192,8 +192,7 @@ impl Analysis {
         };
         let edges = way.into_iter().map(|edge| Edge { from: of(edge.from), to: of(edge.to), ..edge });
         let cycle = tidy(edges.filter(|edge| edge.from != edge.to).collect(), &self.lists.txns)?;
-        let (key, why, did) = (|e: &Edge| self.key_of(e), |e: &Edge| self.why(e), |t| self.did(t));
-        Some(cycle.anomaly(cycle.name(), &self.lists.txns, key, why, did))
+        Some(self.describe_cycle(&cycle))
     }
 
     /// The history with each list as a register that holds its last element, where each append reads the previous

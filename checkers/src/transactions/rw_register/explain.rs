@@ -5,7 +5,7 @@ use std::collections::{HashSet, VecDeque};
 use ordeal_core::Anomaly;
 use serde_json::json;
 
-use super::super::cycles::{Cycle, call, tidy, weakest_kind};
+use super::super::cycles::{Cycle, tidy, weakest_kind};
 use super::super::graph::{Edge, Kind};
 use super::super::steps::Txn;
 use super::super::versions::{Raw, Versions};
@@ -60,24 +60,19 @@ pub(super) fn anomaly(
     let justification = words.justify(&cycle);
     let name = match justification.tried {
         true => "nonserializable".to_owned(),
-        false if overwrites => cycle.name_given(&justification.premises).replacen("G0", "G-single", 1),
-        false => cycle.name_given(&justification.premises),
+        false => cycle.name_given(&justification.premises, overwrites),
     };
     let did = |t| whole.did(words.whole(t));
-    let mut anomaly = cycle.anomaly(name, &raw.txns, |e| words.key(e), |e| words.why(e), did);
-    if overwrites && cycle.edges.len() == 2 {
-        call(&mut anomaly, "lost update");
-    }
+    let is_lost_update = overwrites && cycle.edges.len() == 2;
+    let known_as = if is_lost_update { Some("lost update") } else { cycle.known_as(|e| words.key(e)) };
+    let mut anomaly = cycle.anomaly(name, known_as, &raw.txns, |e| words.why(e), did);
     let Justification { reasons, members, tried, .. } = justification;
     if tried {
-        anomaly.message = format!(
-            "{} Not all of this follows directly: where the results leave open which write came first, both \
-             ways were tried.",
-            anomaly.message
-        );
+        anomaly.message += " Not all of this follows directly: where the results leave open which write came \
+                            first, both ways were tried.";
     }
     if !reasons.is_empty() {
-        anomaly.message = format!("{} Also: {}.", anomaly.message, reasons.join("; "));
+        anomaly.message += &format!(" Also: {}.", reasons.join("; "));
     }
     let more = members.iter().filter_map(|&t| whole.txns.get(t as usize)).flat_map(Txn::events);
     for event in more {

@@ -39,7 +39,7 @@ impl Versions {
     fn tell(&self, raw: &Raw, txn: u32, step: usize, fault: Fault) -> Anomaly {
         let RawStep { key, value, .. } = raw.steps[step];
         let (of, name) = (raw.txns[txn as usize], raw.keys[key as usize]);
-        let read = format!("{} read {value} at {}", of.full_name(), of.at(), value = quoted(value));
+        let read = format!("{} read {value}{}", of.full_name(), of.at_time(), value = quoted(value));
         match fault {
             Fault::Unwritten => match raw.failed.get(&(key, value)) {
                 Some(failed) => {
@@ -77,10 +77,10 @@ impl Versions {
             let key = raw.keys[raw.steps[step].key as usize];
             let of = &raw.txns[txn as usize];
             let message = format!(
-                "key {key}: {} read two different values, which somebody else wrote in between, at {}. It \
+                "key {key}: {} read two different values, which somebody else wrote in between,{}. It \
                  did {}.",
                 of.full_name(),
-                of.at(),
+                of.at_time(),
                 raw.did(txn)
             );
             anomaly(name, key, message, &[raw.txns[txn as usize]])

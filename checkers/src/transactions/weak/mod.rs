@@ -336,7 +336,7 @@ impl<'a> Case<'a> {
             let cycle = cycles::gravest(graph, part, txns)?;
             let why = |edge: &Edge| self.why(edge, derived);
             let name = name.map_or_else(|| cycle.name(), str::to_owned);
-            Some(cycle.anomaly(name, txns, |_| None, why, |t| self.raw.did(t)))
+            Some(cycle.anomaly(name, cycle.known_as(|_| None), txns, why, |t| self.raw.did(t)))
         });
         (parts.len(), told.collect())
     }
@@ -375,10 +375,10 @@ impl<'a> Case<'a> {
         let (value, key) = self.value(d.version);
         let (writer, reader) = (self.raw.txns[d.from as usize], self.raw.txns[d.reader as usize]);
         let message = format!(
-            "key {key}: {} read {value}, the initial value, at {}, though it depended on {}, which had \
+            "key {key}: {} read {value}, the initial value,{}, though it depended on {}, which had \
              written another. Their steps: {}; {}.",
             reader.full_name(),
-            reader.at(),
+            reader.at_time(),
             writer.full_name(),
             self.raw.did(d.from),
             self.raw.did(d.reader),
