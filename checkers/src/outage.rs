@@ -30,6 +30,7 @@ use gaps::gaps;
 use slices::Slices;
 use spans::{Span, length, longest, merged, overlap, without};
 use thinning::Thinning;
+use timing::{OpTiming, Scope};
 
 mod causes;
 mod figures;
@@ -42,6 +43,7 @@ mod startup;
 #[cfg(test)]
 mod tests;
 mod thinning;
+mod timing;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -104,52 +106,6 @@ impl Checker for Outage {
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
         Some(Box::new(AvailabilityLog::new(*self, &|_| false)))
-    }
-}
-
-/// The relevant part of an operation.
-struct OpTiming {
-    from_ns: u64,
-    to_ns: u64,
-    process: u32,
-    /// Whether it may include the start of its client's program.
-    starts_client: bool,
-    /// Whether it was slow is judged by its duration from this time on.
-    counts_from_ns: u64,
-    /// The index of its invocation.
-    index: u64,
-    f: u16,
-    node: u16,
-    kind: EventKind,
-    /// The class of its error.
-    error: u16,
-    is_read: bool,
-    /// How many operations it stands for.
-    weight: u32,
-}
-
-impl OpTiming {
-    fn latency_ns(&self) -> u64 {
-        self.to_ns.saturating_sub(self.counts_from_ns)
-    }
-
-    /// The time for which it is evidence of an outage, if it is bad.
-    fn span(&self) -> Span {
-        (if self.kind == EventKind::Ok { self.counts_from_ns } else { self.from_ns }, self.to_ns)
-    }
-}
-
-/// The operations that an outage affects.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Scope {
-    All,
-    Reads,
-    Writes,
-}
-
-impl Scope {
-    fn includes(self, seen: &OpTiming) -> bool {
-        self == Scope::All || seen.is_read == (self == Scope::Reads)
     }
 }
 

@@ -15,6 +15,7 @@
 //! k-atomicity-verification problem" (2013); Golab, Rahman, AuYoung, Keeton & Gupta, "Client-centric benchmarking of
 //! eventual consistency for cloud storage systems" (2014).
 
+mod accesses;
 mod reads;
 mod register;
 mod report;
@@ -28,10 +29,11 @@ use serde_json::Value;
 
 use crate::About;
 use crate::models::{Atom, RegisterNames, was_declined};
-use crate::recall::{Keyed, OpRecord, Witnesses};
+use crate::recall::{Keyed, Witnesses};
 use crate::streaming::{CheckState, Streaming, start};
+use accesses::{Access, Register};
 use ordeal_core::sorting::sort_by_number;
-use report::Report;
+use report::{Bounds, Report};
 
 /// Registry entry.
 pub(crate) const ABOUT: About =
@@ -50,13 +52,6 @@ pub struct Staleness {
     versioned: bool,
     initial: Value,
     bounds: Bounds,
-}
-
-/// The greatest staleness that a read may have.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Bounds {
-    max_versions: Option<u64>,
-    max_ns: Option<u64>,
 }
 
 impl Staleness {
@@ -104,32 +99,6 @@ impl Checker for Staleness {
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
         start(self)
     }
-}
-
-/// The operations on one register.
-#[derive(Default)]
-pub(crate) struct Register {
-    writes: Vec<Access>,
-    reads: Vec<Access>,
-}
-
-impl Register {
-    /// Whether the history has timestamps: without them all times are equal.
-    fn is_stamped(&self) -> bool {
-        let mut times = self.writes.iter().chain(&self.reads).flat_map(|a| [a.op.began_ns, a.op.ended_ns()]);
-        let first = times.next();
-        times.any(|time| Some(time) != first && time != u64::MAX)
-    }
-}
-
-/// A read or a write.
-struct Access {
-    op: OpRecord,
-    value: Atom,
-    /// The version that it returned; 0 without versions.
-    version: Option<u64>,
-    /// Whether it certainly failed.
-    failed: bool,
 }
 
 impl Staleness {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use ordeal_core::{EventKind, Key};
 
-use super::Did;
+use super::effects::OpEffects;
 use crate::models::Atom;
 use crate::recall::{OpRecord, Witnesses};
 
@@ -31,7 +31,7 @@ pub(super) struct Log {
 
 impl Log {
     /// All logs of a history.
-    pub(super) fn all(all: &[Did], who: &Witnesses) -> BTreeMap<Key, Log> {
+    pub(super) fn all(all: &[OpEffects], who: &Witnesses) -> BTreeMap<Key, Log> {
         let mut logs: BTreeMap<Key, Log> = BTreeMap::new();
         // By client and log, its last offset and when it got there; and when the client last lost an answer.
         let mut places: HashMap<(u64, &Key), (u64, usize)> = HashMap::new();
@@ -84,7 +84,7 @@ impl Log {
     }
 
     /// A transaction of unknown outcome has committed if a message that only it sent was polled.
-    fn commit_if_polled(logs: &mut BTreeMap<Key, Log>, did: &Did) {
+    fn commit_if_polled(logs: &mut BTreeMap<Key, Log>, did: &OpEffects) {
         let proves = |log: &Log, value| log.polled.contains_key(value) && log.only_sender(value).is_some();
         if did.sent.iter().any(|(key, _, value)| proves(&logs[key], value)) {
             for (key, offset, value) in &did.sent {

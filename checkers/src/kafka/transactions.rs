@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ordeal_core::{EventKind, Key};
 
-use super::Did;
+use super::effects::OpEffects;
 use super::log::Log;
 use super::violations::Violations;
 use crate::format::{count, quoted};
@@ -15,7 +15,7 @@ use crate::transactions::graph::{EVERY, Edge, Graph, Kind};
 const CITED: usize = 10;
 
 /// Reports transactions that polled their own messages, or each other's. `all` is sorted by index.
-pub(super) fn check(all: &[Did], logs: &BTreeMap<Key, Log>, violations: &mut Violations) {
+pub(super) fn check(all: &[OpEffects], logs: &BTreeMap<Key, Log>, violations: &mut Violations) {
     let mut edges = Vec::new();
     for (to, did) in (0..).zip(all).filter(|(_, did)| !did.sent.is_empty()) {
         for (key, _, value) in did.polled.iter().flatten() {

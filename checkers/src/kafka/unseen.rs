@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use ordeal_core::{EventKind, Key, Operation, sorting};
 
-use super::Did;
+use super::effects::OpEffects;
 use super::log::Log;
 use super::violations::Violations;
 use crate::format::quoted;
@@ -29,7 +29,7 @@ struct FinalConsumer<'h> {
 }
 
 /// Reports the messages that the final polls missed, and counts other unseen ones.
-pub(super) fn check(all: &[Did], logs: &BTreeMap<Key, Log>, violations: &mut Violations) -> Unseen {
+pub(super) fn check(all: &[OpEffects], logs: &BTreeMap<Key, Log>, violations: &mut Violations) -> Unseen {
     let consumers = final_consumers(all, &violations.who);
     let last_poll = all.iter().filter(|did| did.polls).map(|did| did.op.call).max().unwrap_or(0);
     let mut unseen = Unseen::default();
@@ -67,7 +67,7 @@ fn ended(op: &OpRecord) -> u64 {
     if op.ret == Operation::OPEN { op.call } else { op.ret }
 }
 
-fn final_consumers<'h>(all: &'h [Did], who: &Witnesses) -> BTreeMap<u64, FinalConsumer<'h>> {
+fn final_consumers<'h>(all: &'h [OpEffects], who: &Witnesses) -> BTreeMap<u64, FinalConsumer<'h>> {
     let last_send = all.iter().filter(|did| !did.sent.is_empty()).map(|did| ended(&did.op)).max();
     let mut consumers: BTreeMap<u64, FinalConsumer<'h>> = BTreeMap::new();
     for did in all.iter().filter(|did| Some(did.op.call) > last_send) {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use ordeal_core::{Anomaly, EventKind, Key, sorting};
 use serde_json::Value;
 
-use super::Did;
+use super::effects::OpEffects;
 use super::log::Log;
 use crate::format::quoted;
 use crate::models::Atom;
@@ -111,7 +111,7 @@ impl Violations {
     }
 
     /// Checks each consumer's polls and each producer's sends in order.
-    pub(super) fn consumers(&mut self, all: &[Did], logs: &BTreeMap<Key, Log>) {
+    pub(super) fn consumers(&mut self, all: &[OpEffects], logs: &BTreeMap<Key, Log>) {
         // The last offset that each client got, or sent, in each log.
         let mut got: HashMap<(u64, &Key), (u64, OpRecord)> = HashMap::new();
         let mut sent: HashMap<(u64, &Key), (u64, OpRecord)> = HashMap::new();

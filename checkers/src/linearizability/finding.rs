@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 use ordeal_core::{Finding, Verdict};
 use serde_json::{Value, json};
 
-use super::Settings;
-use super::budget::Limits;
+use super::budget::{Budget, Limits};
 use super::cite::Cite;
 use super::decide::{Found, Gap, Monitor, Ruling, explain};
 use super::explain::Case;
@@ -19,6 +18,19 @@ use crate::format::{count, listed, of_key};
 const EXPLAINED: usize = 5;
 /// The number of violating objects that get an anomaly; the rest are only counted.
 const REPORTED: usize = 50;
+
+/// Settings that do not depend on the model.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Settings {
+    pub(super) budget: Budget,
+    pub(super) all: bool,
+    pub(super) order: bool,
+}
+
+/// The name of the checker for this model.
+pub(super) fn name(model: &str) -> String {
+    format!("linearizable({model})")
+}
 
 /// Objects without a valid order, and why others could not be decided.
 #[derive(Default)]
@@ -68,7 +80,7 @@ impl Results<'_> {
         }
         let found_by = |fared| found.iter().flatten().filter(|f| f.monitor == fared).count();
         let rejected = found_by(Monitor::Rejected);
-        let mut finding = Finding::new(format!("linearizable({})", self.model), verdict, summary)
+        let mut finding = Finding::new(name(self.model), verdict, summary)
             .with("operations", operations)
             .with("operations_ok", taken.ok)
             .with("keys", taken.keys.len())

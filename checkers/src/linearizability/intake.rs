@@ -5,17 +5,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
 use ordeal_core::{
-    Checker, EarlyAnomaly, EventKind, FORGOTTEN, Finding, Intake, Key, Model, Operation, Timed, Verdict,
+    EarlyAnomaly, EventKind, FORGOTTEN, Finding, Intake, Key, Model, Operation, Timed, Verdict,
 };
 use serde_json::Value;
 
 use super::cite::Calls;
-use super::finding::report;
+use super::explain;
+use super::finding::{Settings, name, report};
 use super::hash::FastMap;
 use super::object::Typed;
 use super::taken::{Subject, Taken};
 use super::window::{self, Past, Running, Standing};
-use super::{Linearizable, explain};
 use crate::format::of_key;
 use ordeal_core::sorting::sort_by_numbers;
 
@@ -83,9 +83,14 @@ impl Keys {
     }
 }
 
+/// Whether operations of a function are checked.
+pub(super) type Filter = Box<dyn Fn(&str) -> bool + Send + Sync>;
+
 /// Takes operations for one check.
 pub(super) struct Taking<'j, M: Model> {
-    checker: &'j Linearizable<M>,
+    model: &'j M,
+    settings: Settings,
+    only: Option<&'j Filter>,
     keys: Keys,
     taken: Taken,
     parts: Vec<Part<M>>,
@@ -96,13 +101,21 @@ pub(super) struct Taking<'j, M: Model> {
 }
 
 impl<'j, M: Model> Taking<'j, M> {
-    pub(super) fn new(checker: &'j Linearizable<M>) -> Self {
-        let (keys, taken) = (Keys::default(), Taken::default());
-        Taking { checker, keys, taken, parts: Vec::new(), changed: Vec::new(), standing: Standing::Legal }
+    pub(super) fn new(model: &'j M, settings: Settings, only: Option<&'j Filter>) -> Self {
+        Taking {
+            model,
+            settings,
+            only,
+            keys: Keys::default(),
+            taken: Taken::default(),
+            parts: Vec::new(),
+            changed: Vec::new(),
+            standing: Standing::Legal,
+        }
     }
 
     fn is_checked(&self, op: &Operation<'_>) -> bool {
-        self.checker.only.as_ref().is_none_or(|passes| passes(op.f()))
+        self.only.is_none_or(|passes| passes(op.f()))
     }
 
     /// A part of a key, which is about to change.
@@ -131,7 +144,7 @@ impl<'j, M: Model> Taking<'j, M> {
                 running.since = running.since.min(op.call);
             }
         }
-        let Linearizable { model, settings, .. } = self.checker;
+        let Taking { model, settings, .. } = *self;
         for object in std::mem::take(&mut self.changed) {
             let Part { key, calls, past, is_changed, .. } = &mut self.parts[object as usize];
             let running = running.remove(key).unwrap_or_default();
@@ -148,7 +161,7 @@ impl<'j, M: Model> Taking<'j, M> {
     }
 
     fn read(&self, op: &Operation<'_>) -> Result<Option<(M::Call, u64)>, String> {
-        let model = &self.checker.model;
+        let model = self.model;
         let read = || {
             let call = match op.kind() {
                 EventKind::Fail => model.refusal(op),
@@ -208,7 +221,7 @@ impl<M: Model> Intake for Taking<'_, M> {
     }
 
     fn catch_up(&mut self, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
-        self.checker.model.resumable().filter(|_| self.taken.unread.is_empty())?;
+        self.model.resumable().filter(|_| self.taken.unread.is_empty())?;
         if self.standing == Standing::Legal {
             self.standing = self.check_changes(running);
         }
@@ -220,11 +233,11 @@ impl<M: Model> Intake for Taking<'_, M> {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let Taking { checker: by, mut taken, mut parts, standing, .. } = *self;
+        let Taking { model, settings, mut taken, mut parts, standing, .. } = *self;
         taken.forgotten = parts.iter().flat_map(|part| &part.past).map(|past| past.calls).sum();
         let needs_all = || {
             let why = "the beginning of the history is needed again";
-            Finding::new(by.name(), Verdict::Unknown, why).with(FORGOTTEN, taken.forgotten)
+            Finding::new(name(model.name()), Verdict::Unknown, why).with(FORGOTTEN, taken.forgotten)
         };
         if taken.forgotten > 0 && standing != Standing::Legal {
             return needs_all();
@@ -244,14 +257,14 @@ impl<M: Model> Intake for Taking<'_, M> {
             part.calls.sort();
         }
         let objects = parts.iter().map(|Part { calls, past, .. }| {
-            Typed::new(&by.model, &calls.timed).from(past.as_ref().map(|past| &past.state))
+            Typed::new(model, &calls.timed).from(past.as_ref().map(|past| &past.state))
         });
         let objects: Vec<Typed<'_, M>> = objects.collect();
         let subjects = parts.iter().zip(&objects).map(|(part, object)| {
             let &Part { key, part, calls: Calls { ref cites, .. }, .. } = part;
             Subject { key, part, cites, object }
         });
-        let finding = report(by.model.name(), by.settings, &taken, &subjects.collect::<Vec<_>>());
+        let finding = report(model.name(), settings, &taken, &subjects.collect::<Vec<_>>());
         if taken.forgotten > 0 && finding.verdict != Verdict::Valid { needs_all() } else { finding }
     }
 }

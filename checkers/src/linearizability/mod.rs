@@ -45,7 +45,8 @@ use ordeal_core::{Checker, Intake, Model};
 use crate::{About, Options};
 pub use budget::Budget;
 pub use decide::{Decision, Violation, judge_calls};
-use intake::Taking;
+use finding::Settings;
+use intake::{Filter, Taking};
 
 /// Registry entry.
 pub const ABOUT: About = About {
@@ -53,21 +54,11 @@ pub const ABOUT: About = About {
     about: "one order of all operations, consistent with real time, explains every answer",
 };
 
-type Filter = Box<dyn Fn(&str) -> bool + Send + Sync>;
-
 /// Checks whether a history is linearizable with respect to a model.
 pub struct Linearizable<M> {
     model: M,
     settings: Settings,
     only: Option<Filter>,
-}
-
-/// Settings that do not depend on the model.
-#[derive(Clone, Copy, Default)]
-struct Settings {
-    budget: Budget,
-    all: bool,
-    order: bool,
 }
 
 impl<M: Model> Linearizable<M> {
@@ -101,7 +92,7 @@ impl<M: Model> Linearizable<M> {
 
 impl<M: Model> Checker for Linearizable<M> {
     fn name(&self) -> String {
-        format!("linearizable({})", self.model.name())
+        finding::name(self.model.name())
     }
 
     fn limit(&mut self, limits: &ordeal_core::Limits) {
@@ -112,6 +103,6 @@ impl<M: Model> Checker for Linearizable<M> {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Taking::new(self)))
+        Some(Box::new(Taking::new(&self.model, self.settings, self.only.as_ref())))
     }
 }

@@ -21,32 +21,16 @@
 //! There is no efficient solution in general: with arbitrary amounts this is the subset sum problem. Beyond its limits
 //! the monitor gives up.
 
+mod classes;
 mod core;
 mod cover;
 mod run;
 
 use ordeal_core::{Answer, Timed};
 
-use run::{Run, TooMany};
-
-/// The effect of a call on the sum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Action {
-    /// Adds this amount.
-    Add(i64),
-    /// Returns this sum.
-    Read(i64),
-}
-
-/// All reads of one value.
-#[derive(Clone, Copy, Debug)]
-struct Class {
-    value: i64,
-    /// The end of the first of them to end, and that read.
-    until: (u64, u32),
-    /// The begin of the last of them to begin, and that read.
-    from: (u64, u32),
-}
+pub(crate) use classes::Action;
+use classes::classes;
+use run::run;
 
 /// Checks a counter with this initial value. The calls are sorted by begin time.
 pub(crate) fn monitor(calls: &[Timed<Action>], initial: i64) -> Option<Answer> {
@@ -69,35 +53,6 @@ pub(crate) fn monitor(calls: &[Timed<Action>], initial: i64) -> Option<Answer> {
     match run(calls, &classes, initial)? {
         Ok(order) => Some(Answer::Legal(order)),
         Err(failed) => Some(Answer::Illegal(core::of(calls, initial, failed))),
-    }
-}
-
-/// The classes, by value.
-fn classes(calls: &[Timed<Action>]) -> Vec<Class> {
-    let mut reads: Vec<(i64, u32)> = Vec::with_capacity(calls.len());
-    for (at, call) in (0_u32..).zip(calls) {
-        if let (Action::Read(value), false) = (call.call, call.is_open()) {
-            reads.push((value, at));
-        }
-    }
-    reads.sort_unstable();
-    let class = |same: &[(i64, u32)]| {
-        let ends = same.iter().map(|&(_, at)| (calls[at as usize].end, at));
-        let starts = same.iter().map(|&(_, at)| (calls[at as usize].start, at));
-        Some(Class { value: same.first()?.0, until: ends.min()?, from: starts.max()? })
-    };
-    reads.chunk_by(|a, b| a.0 == b.0).filter_map(class).collect()
-}
-
-/// A legal order, or the time at which it became certain that there is none; `None` if it is too much work.
-fn run(calls: &[Timed<Action>], classes: &[Class], initial: i64) -> Option<Result<Vec<u32>, u64>> {
-    match Run::<1>::new(calls, classes, initial).decide() {
-        Err(TooMany::Running) => {}
-        other => return other.ok(),
-    }
-    match Run::<4>::new(calls, classes, initial).decide() {
-        Err(TooMany::Running) => Run::<32>::new(calls, classes, initial).decide().ok(),
-        other => other.ok(),
     }
 }
 

@@ -4,10 +4,10 @@ use std::collections::hash_map::Entry;
 
 use ordeal_core::Key;
 
+use super::accesses::{Access, Register};
 use super::reads::{Cluster, Stale, measure};
 use super::report::{Report, Unexplained};
 use super::zones::{Atomicity, Zone, atomicity, by_effect, conflict, delta};
-use super::{Access, Register};
 use crate::models::Atom;
 use crate::recall::{AtomMap, OpRecord};
 

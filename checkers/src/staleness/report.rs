@@ -4,8 +4,8 @@ use ordeal_core::internal::TimeBound;
 use ordeal_core::{Anomaly, Finding, Key, Verdict};
 use serde_json::{Value, json};
 
+use super::accesses::{Access, Register};
 use super::reads::Stale;
-use super::{Access, Bounds, Register};
 use crate::format::{count, lasting, listed, ms, of_key, quoted, seconds};
 use crate::models::{Atom, RegisterNames};
 use crate::recall::{OpRecord, Witnesses, anomaly_of, with_counts, with_quantiles};
@@ -14,6 +14,13 @@ use crate::recall::{OpRecord, Witnesses, anomaly_of, with_counts, with_quantiles
 const REPORTED: usize = 50;
 /// The number of the stalest reads that are listed.
 const STALEST: usize = 8;
+
+/// The greatest staleness that a read may have.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Bounds {
+    pub(super) max_versions: Option<u64>,
+    pub(super) max_ns: Option<u64>,
+}
 
 /// Why no staleness explains a read.
 #[derive(Clone, Copy, PartialEq, Eq)]

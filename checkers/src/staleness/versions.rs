@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use ordeal_core::Key;
 
+use super::accesses::{Access, Register};
 use super::reads::Stale;
 use super::report::Report;
-use super::{Access, Register};
 use ordeal_core::sorting::sort_by_numbers;
 
 /// Checks one register.

@@ -120,7 +120,8 @@ impl Understood {
             Functions::Transactions => true,
             Functions::All => false,
         };
-        let missing_initial = InitialForm::of(name, functions).filter(|_| of_registers && !initial_is_given);
+        let form = InitialForm::of(name, matches!(functions, Functions::Transactions));
+        let missing_initial = form.filter(|_| of_registers && !initial_is_given);
         let may_be_stored = OF_VALUES.contains(&name);
         Understood { checker, functions, renamed, missing_initial, may_be_stored, assumed: None }
     }

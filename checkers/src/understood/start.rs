@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, HashMap};
 use ordeal_core::{EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
-use super::Functions;
 use crate::models::{Atom, was_declined, whole_number};
 
 /// The number of first values written to a register that are remembered.
@@ -43,13 +42,13 @@ pub(super) enum InitialForm {
 
 impl InitialForm {
     /// How to specify it for the checker of this name; `None` if it is not needed.
-    pub(super) fn of(checker: &str, functions: Functions) -> Option<InitialForm> {
-        match (checker, functions) {
-            ("multi-register", _) => Some(InitialForm::Registers),
-            ("ledger", _) => Some(InitialForm::Accounts),
-            ("versioned-staleness", _) => Some(InitialForm::Versioned),
-            ("list-append" | "lost-update", _) => None,
-            (_, Functions::Transactions) => Some(InitialForm::Unique),
+    pub(super) fn of(checker: &str, of_transactions: bool) -> Option<InitialForm> {
+        match checker {
+            "multi-register" => Some(InitialForm::Registers),
+            "ledger" => Some(InitialForm::Accounts),
+            "versioned-staleness" => Some(InitialForm::Versioned),
+            "list-append" | "lost-update" => None,
+            _ if of_transactions => Some(InitialForm::Unique),
             _ => Some(InitialForm::Value),
         }
     }

@@ -8,7 +8,8 @@
 use ordeal_core::{Operation, Timed};
 
 use super::super::shrink::shrink;
-use super::{Action, Class, classes, run};
+use super::classes::{Action, Class, classes};
+use super::run::run;
 
 /// Histories of up to this many calls are shrunk.
 const SHORT: usize = 300;

@@ -3,11 +3,24 @@
 use ordeal_core::Timed;
 
 use super::super::slots::Slots;
-use super::{Action, Class};
+use super::classes::{Action, Class};
 
 /// The number of ways to fill gaps that are tried before the monitor gives up: per call, plus a constant.
 const WAYS_PER_CALL: usize = 1 << 10;
 const WAYS: usize = 1 << 20;
+
+/// A legal order, or the time at which it became certain that there is none; `None` if it is too much work.
+pub(super) fn run(calls: &[Timed<Action>], classes: &[Class], initial: i64) -> Option<Result<Vec<u32>, u64>> {
+    match Run::<1>::new(calls, classes, initial).decide() {
+        Err(TooMany::Running) => {}
+        other => return other.ok(),
+    }
+    match Run::<4>::new(calls, classes, initial).decide() {
+        Err(TooMany::Running) => Run::<32>::new(calls, classes, initial).decide().ok(),
+        other => other.ok(),
+    }
+}
+
 /// Why the search gave up.
 pub(super) enum TooMany {
     /// More additions run at once than there are slots.
@@ -50,7 +63,8 @@ pub(super) struct Amount {
     pub(super) counter: usize,
 }
 
-/// An event by which something must have been placed: an addition, or enough for a class.
+/// An end that the search must explain: by then the sum has reached the value of this class, or this addition has taken
+/// effect.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Due {
     Class(u32),

@@ -5,10 +5,12 @@ use std::collections::hash_map::Entry;
 
 use ordeal_core::{EventKind, Operation};
 
-use super::UNCLEAR;
 use crate::models::Atom;
 use crate::recall::Trouble;
 use crate::transactions::steps::{Step, Txn, steps};
+
+/// The limit that keeps all numbers derived from steps within 32 bits.
+const STEPS_MAX: usize = u32::MAX as usize / 4;
 
 /// A step of a transaction.
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +71,7 @@ impl Raw {
                     self.steps.push(RawStep { key, writes, value });
                 }
             }
-            if self.steps.len() >= UNCLEAR as usize / 4 {
+            if self.steps.len() >= STEPS_MAX {
                 return Err("more than a billion steps".to_owned());
             }
             Ok(())

@@ -4,8 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::super::versions::NONE;
-use super::Case;
-use super::edges::Derived;
+use super::edges::{Case, Derived};
 
 /// The session of each transaction, and its position there, from 1. A transaction of unknown outcome, which has no
 /// successor in its process, is a session of its own.

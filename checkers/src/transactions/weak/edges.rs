@@ -1,9 +1,10 @@
-//! Commit order constraints of read committed and read atomic.
+//! A history with its sessions, and the commit order constraints of read committed and read atomic.
 
 use std::collections::HashMap;
 
-use super::super::versions::NONE;
-use super::Case;
+use super::super::level::Time;
+use super::super::order::by_session;
+use super::super::versions::{NONE, Raw, Versions};
 
 /// `from` must commit before `to`, since `reader` read `version`, which `to` wrote, and depends on `from`, which wrote
 /// the same key. Without `to`, `version` is the initial one: a contradiction.
@@ -15,7 +16,39 @@ pub(in super::super) struct Derived {
     pub(in super::super) version: u32,
 }
 
-impl Case<'_> {
+/// A history with its sessions.
+pub(in super::super) struct Case<'a> {
+    pub(in super::super) raw: &'a Raw,
+    pub(in super::super) versions: &'a Versions,
+    /// The transactions that took effect, by session and in its order.
+    pub(in super::super) sessions: Vec<u32>,
+    /// The predecessor in the same session.
+    pub(super) before: Vec<u32>,
+    /// An additional dependency of each transaction, if not empty.
+    pub(in super::super) also: Vec<u32>,
+    /// The known order of writes to a key that does not follow from reads.
+    pub(super) known: Vec<Derived>,
+}
+
+impl<'a> Case<'a> {
+    /// Without [`Time::Session`] every transaction is a session of its own.
+    pub(in super::super) fn new(raw: &'a Raw, versions: &'a Versions, time: Time) -> Self {
+        let sessions = by_session(&raw.txns, |t| versions.took_effect[t]);
+        let mut before = vec![NONE; raw.txns.len()];
+        let mut last = NONE;
+        for &t in &sessions {
+            let txn = &raw.txns[t as usize];
+            if raw.txns.get(last as usize).is_some_and(|l| (l.process, l.lane) != (txn.process, txn.lane)) {
+                last = NONE;
+            }
+            before[t as usize] = last;
+            if !txn.is_open() && time >= Time::Session {
+                last = t;
+            }
+        }
+        Case { raw, versions, sessions, before, also: Vec::new(), known: Vec::new() }
+    }
+
     /// Adds the edge, unless a transaction would precede itself.
     pub(in super::super) fn derive(&self, derived: &mut Vec<Derived>, from: u32, reader: u32, version: u32) {
         let to = self.versions.writer[version as usize];

@@ -29,14 +29,13 @@ use ordeal_core::{Anomaly, Checker, Finding, Intake, Operation, Verdict};
 
 use super::graph::{EVERY, Edge, Graph, Kind};
 use super::level::{Level, Time, Visibility};
-use super::order::by_session;
 use super::steps::Txn;
 use super::versions::{NONE, Raw, Versions, anomaly};
 use super::{cycles, initial_value};
 use crate::format::{count, quoted};
 use crate::models::Atom;
 use crate::{About, Budget, Options};
-pub(super) use edges::Derived;
+pub(super) use edges::{Case, Derived};
 pub(crate) use lists::RegistersOrLists;
 
 /// Registry entry.
@@ -168,39 +167,7 @@ pub(super) fn violations(
     }
 }
 
-/// A history with its sessions.
-pub(super) struct Case<'a> {
-    pub(super) raw: &'a Raw,
-    pub(super) versions: &'a Versions,
-    /// The transactions that took effect, by session and in its order.
-    pub(super) sessions: Vec<u32>,
-    /// The predecessor in the same session.
-    before: Vec<u32>,
-    /// An additional dependency of each transaction, if not empty.
-    pub(super) also: Vec<u32>,
-    /// The known order of writes to a key that does not follow from reads.
-    known: Vec<Derived>,
-}
-
-impl<'a> Case<'a> {
-    /// Without [`Time::Session`] every transaction is a session of its own.
-    pub(super) fn new(raw: &'a Raw, versions: &'a Versions, time: Time) -> Self {
-        let sessions = by_session(&raw.txns, |t| versions.took_effect[t]);
-        let mut before = vec![NONE; raw.txns.len()];
-        let mut last = NONE;
-        for &t in &sessions {
-            let txn = &raw.txns[t as usize];
-            if raw.txns.get(last as usize).is_some_and(|l| (l.process, l.lane) != (txn.process, txn.lane)) {
-                last = NONE;
-            }
-            before[t as usize] = last;
-            if !txn.is_open() && time >= Time::Session {
-                last = t;
-            }
-        }
-        Case { raw, versions, sessions, before, also: Vec::new(), known: Vec::new() }
-    }
-
+impl Case<'_> {
     fn conclude(&self, checker: &WeakIsolation) -> Finding {
         let (name, txns) = (checker.name(), &self.raw.txns);
         let finding = |verdict, summary: String| {

@@ -1,7 +1,7 @@
 //! Extends the configurations before a call ends to those in which it is placed.
 
 use super::super::calls::Act;
-use super::Help;
+use super::frontier::Help;
 use super::frontier::{Ending, Search};
 use super::pool::{Config, Place};
 use super::steps::Placed;

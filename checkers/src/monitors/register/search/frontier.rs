@@ -6,7 +6,6 @@ use super::pool::{Config, Pool, Running};
 use super::problem::Problem;
 use super::steps::{Placed, Steps};
 use super::used::Combinations;
-use super::{Help, Mode, Outcome};
 use crate::monitors::slots::Slots;
 
 /// The factor by which the first pass keeps more configurations after it got stuck.
@@ -18,6 +17,44 @@ const REMEMBER_EVERY: usize = 512;
 const REMEMBERED: usize = 32;
 /// The greatest size of the configurations in memory, in bytes.
 const MOST_BYTES: usize = 200 << 20;
+
+/// The parameters of a pass.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Mode {
+    /// The number of configurations kept after an event.
+    pub(super) keep: usize,
+    /// Whether open calls take effect only once.
+    pub(super) counts: bool,
+    /// Which calls open calls may help.
+    pub(super) help: Help,
+    /// Whether to try all ways in which open calls can produce a value, rather than one.
+    pub(super) all_paths: bool,
+    /// The number of configurations that may be explored in total.
+    pub(super) budget: u64,
+}
+
+/// Which calls open calls may help to find their value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Help {
+    Nobody,
+    /// The call that ends, and only if it is otherwise stuck in all configurations.
+    Stuck,
+    /// The call that ends.
+    Ending,
+    /// Any running call.
+    All,
+}
+
+/// How a pass ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    /// It found this order of the calls that change the value.
+    Order(Vec<u32>),
+    /// This call cannot be placed.
+    Stuck(u32),
+    /// It gave up.
+    Undecided,
+}
 
 /// The call that ends.
 pub(super) struct Ending {

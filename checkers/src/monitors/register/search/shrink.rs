@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 
 use super::super::calls::{Act, Calls};
+use super::frontier::Outcome;
+use super::passes::{decide, refute};
 use super::problem::Problem;
-use super::{Outcome, decide, refute};
 use crate::monitors::shrink::shrink;
 
 /// The number of configurations that all attempts together, and each single one, may explore.

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use super::super::super::versions::NONE;
-use super::learned::{Link, Reason, Why};
-use super::{Refutation, Search};
+use super::learned::{Choice, Learned, Link, Reason, Why};
+use super::{NOWHERE, Refutation, Search};
 
 /// The number of cycles with a single open alternative that are searched for before one with several is used.
 const SOURCES: usize = 64;
@@ -175,5 +175,88 @@ impl Search<'_> {
         }
         self.contrary(choices);
         None
+    }
+
+    /// Adds the constraint that `from` precedes `to`.
+    fn learn(&mut self, from: u32, to: u32, reason: Reason, rests_on: Vec<u32>) {
+        if self.is_placed(to) {
+            self.take_back(self.place[to as usize] as usize);
+        }
+        let (next_out, next_in) = (self.first_out[from as usize], self.first_in[to as usize]);
+        let number = self.learned.len() as u32;
+        self.learned.push(Learned { from, to, reason, rests_on, next_out, next_in });
+        self.first_out[from as usize] = number;
+        self.first_in[to as usize] = number;
+        if !self.is_placed(from) {
+            self.unmet[to as usize] += 1;
+            self.waits[to as usize] = NOWHERE;
+        }
+    }
+
+    /// The choices that these links depend on.
+    fn foundation(&self, links: impl Iterator<Item = u32>) -> Vec<u32> {
+        let learned = links.filter_map(|number| self.learned.get(number as usize));
+        let mut rests_on: Vec<u32> = learned.flat_map(|l| l.rests_on.iter().copied()).collect();
+        rests_on.sort_unstable();
+        rests_on.dedup();
+        rests_on
+    }
+
+    /// Forgets all learned edges except the first `but`; returns them in order.
+    fn forget(&mut self, but: usize) -> Vec<Learned> {
+        let mut forgotten = Vec::new();
+        while self.learned.len() > but {
+            let Some(edge) = self.learned.pop() else {
+                break;
+            };
+            self.first_out[edge.from as usize] = edge.next_out;
+            self.first_in[edge.to as usize] = edge.next_in;
+            if !self.is_placed(edge.from) {
+                self.met(edge.to);
+            }
+            forgotten.push(edge);
+        }
+        forgotten.reverse();
+        forgotten
+    }
+
+    /// These choices led to a contradiction, so the negation of the last one follows from the others. Later choices are
+    /// forgotten with everything that depends on them; the rest is kept. `false` if there were no choices.
+    fn contrary(&mut self, mut choices: Vec<u32>) -> bool {
+        let Some(wrong) = choices.pop() else {
+            return false;
+        };
+        let Some(at) = self.choices.iter().position(|choice| choice.number == wrong) else {
+            return false;
+        };
+        let Choice { learned, txn, version, .. } = self.choices[at];
+        self.choices.truncate(at);
+        let mut moved: HashMap<u32, u32> = HashMap::new();
+        for (old, mut edge) in (learned as u32..).zip(self.forget(learned)) {
+            if edge.rests_on.last().is_some_and(|&last| last >= wrong) {
+                continue;
+            }
+            // The edges it follows from depend on no other choices, so they were kept as well.
+            if let Reason::Between { way, .. } = &mut edge.reason {
+                way.iter_mut().for_each(|link| link.renumber(&moved));
+            }
+            moved.insert(old, self.learned.len() as u32);
+            self.learn(edge.from, edge.to, edge.reason, edge.rests_on);
+        }
+        let writer = self.problem.writer(version);
+        self.learn(writer, txn, Reason::Chosen { version }, choices.clone());
+        for &reader in self.problem.readers(version) {
+            if reader != txn {
+                self.learn(reader, txn, Reason::Chosen { version }, choices.clone());
+            }
+        }
+        true
+    }
+
+    fn choose(&mut self, txn: u32, version: u32) {
+        self.choices_made += 1;
+        let number = self.choices_made as u32;
+        self.choices.push(Choice { number, learned: self.learned.len(), txn, version });
+        self.learn(txn, self.problem.writer(version), Reason::Chosen { version }, vec![number]);
     }
 }
