@@ -7,9 +7,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{
-    Anomaly, Checker, EarlyAnomaly, EventKind, Finding, Intake, Key, Operation, Phase, Phases, Verdict,
-};
+use ordeal_core::{Anomaly, EarlyAnomaly, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
 use serde_json::{Map, Value, json};
 
 use crate::About;
@@ -17,7 +15,7 @@ use crate::format::{count, cut, listed, of_key, quoted};
 use crate::models::Atom;
 use crate::phases::FINAL_READS;
 use crate::recall::{OpRecord, Witnesses};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About { name: "convergence", about: "the final reads of all nodes agree" };
@@ -83,15 +81,7 @@ pub(crate) struct Gathered {
     nodes: BTreeSet<String>,
 }
 
-impl Checker for Convergence {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(Convergence, ABOUT);
 
 impl Streaming for Convergence {
     type Kept = Gathered;

@@ -10,13 +10,13 @@
 
 use std::borrow::Cow;
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
+use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, listed, of_key};
 use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, distinct, name_of, with_counts};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 use ordeal_core::sorting::sort_by_number;
 
 /// Registry entry.
@@ -58,15 +58,7 @@ impl Default for CounterBounds {
     }
 }
 
-impl Checker for CounterBounds {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(CounterBounds, ABOUT);
 
 /// One counter.
 #[derive(Default)]

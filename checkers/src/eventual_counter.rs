@@ -14,13 +14,13 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict, sorting};
+use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, listed};
 use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, anomaly_of, name_of};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -47,15 +47,7 @@ impl EventualCounter {
     }
 }
 
-impl Checker for EventualCounter {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(EventualCounter, ABOUT);
 
 /// One counter.
 #[derive(Default)]
@@ -258,7 +250,7 @@ fn anomaly(who: &Witnesses, key: Option<&Key>, read: &Read, why: &str) -> Anomal
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{History, Rng};
+    use ordeal_core::{Checker, History, Rng};
 
     use super::*;
     use crate::testing::record;

@@ -30,14 +30,14 @@ mod transactions;
 mod unseen;
 mod violations;
 
-use ordeal_core::{Checker, Finding, Intake, Operation, Verdict, sorting};
+use ordeal_core::{Finding, Operation, Verdict, sorting};
 
 use self::effects::{OpEffects, key};
 use self::log::Log;
 use self::violations::Violations;
 use crate::About;
 use crate::format::count;
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -49,15 +49,7 @@ pub(crate) const ABOUT: About = About {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Kafka;
 
-impl Checker for Kafka {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(Kafka, ABOUT);
 
 impl Streaming for Kafka {
     type Kept = Vec<OpEffects>;
@@ -150,7 +142,7 @@ impl Streaming for Kafka {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{History, Rng};
+    use ordeal_core::{Checker, EventKind, History, Rng};
     use serde_json::json;
 
     use super::*;

@@ -47,6 +47,7 @@ mod total_queue;
 pub mod transactions;
 mod understood;
 mod unique_ids;
+mod uses;
 mod violations;
 pub mod wording;
 

@@ -17,14 +17,14 @@
 //! Sweeps in order of time: O(n log n) time, O(n) memory.
 
 use ordeal_core::internal::TimeBound;
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
+use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, ms, of_key, seconds};
 use crate::models::{Atom, was_declined};
 use crate::recall::{Keyed, OpRecord, Witnesses, anomaly_of, distinct, with_quantiles};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
 
 /// Registry entry.
@@ -51,15 +51,7 @@ impl LockExclusivity {
     }
 }
 
-impl Checker for LockExclusivity {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(LockExclusivity, ABOUT);
 
 /// What is kept of a history.
 #[derive(Default)]

@@ -13,14 +13,14 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict, sorting};
+use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, quoted};
 use crate::models::{Atom, items, whole_number};
 use crate::recall::{Keyed, OpRecord, anomaly_of};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -35,15 +35,7 @@ const REPORTED: usize = 50;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LogOffsets;
 
-impl Checker for LogOffsets {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(LogOffsets, ABOUT);
 
 /// One log.
 #[derive(Default)]

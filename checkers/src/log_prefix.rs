@@ -21,13 +21,13 @@ mod log;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Phase, Phases, Verdict};
+use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
 use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, listed, quoted};
 use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses, anomaly_of, name_of};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 use log::Log;
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
 
@@ -58,15 +58,7 @@ impl Default for LogPrefix {
     }
 }
 
-impl Checker for LogPrefix {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(LogPrefix, ABOUT);
 
 impl Streaming for LogPrefix {
     type Kept = Keyed<Log>;

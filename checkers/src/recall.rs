@@ -8,7 +8,7 @@ use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, sorting};
 use serde_json::Value;
 
 use crate::format::{Asked, ms, of_key};
-use crate::hashing::WordHasher;
+use crate::hashing::{FastMap, WordHasher};
 use crate::models::{Atom, items, whole_number};
 use crate::series::Ranked;
 use ordeal_core::sorting::arrange;
@@ -61,13 +61,16 @@ impl OpRecord {
     }
 }
 
+/// Up to this many nodes, a linear search is fastest.
+const FEW_NODES: usize = 16;
+
 /// The client and node of remembered operations, each stored once.
 #[derive(Debug, Default)]
 pub(crate) struct Witnesses {
     nodes: Vec<Box<str>>,
     node_numbers: HashMap<Box<str>, u32>,
     pairs: Vec<(u64, Option<u32>)>,
-    pair_numbers: HashMap<(u64, Option<u32>), u32>,
+    pair_numbers: FastMap<(u64, Option<u32>), u32>,
 }
 
 impl Witnesses {
@@ -75,13 +78,6 @@ impl Witnesses {
     pub(crate) fn remember(&mut self, op: &Operation<'_>) -> OpRecord {
         let end = op.complete;
         let after = end.and_then(|e| u32::try_from(e.index.checked_sub(op.index())?).ok());
-        let node = op.node().map(|node| self.node(node));
-        let pair = (op.process(), node);
-        let next = self.pairs.len() as u32;
-        let who = *self.pair_numbers.entry(pair).or_insert(next);
-        if who == next {
-            self.pairs.push(pair);
-        }
         OpRecord {
             call: op.call,
             ret: op.ret,
@@ -89,13 +85,23 @@ impl Witnesses {
             ended_ns: end.filter(|_| op.ret != Operation::OPEN).map_or(NEVER, |e| e.time),
             index: op.index(),
             completed_after: after.unwrap_or(0),
-            who,
+            who: self.number(op),
         }
+    }
+
+    /// The number of the pair of an operation's client and node.
+    pub(crate) fn number(&mut self, op: &Operation<'_>) -> u32 {
+        let pair = (op.process(), op.node().map(|node| self.node(node)));
+        *self.pair_numbers.entry(pair).or_insert_with(|| {
+            self.pairs.push(pair);
+            self.pairs.len() as u32 - 1
+        })
     }
 
     /// The number of a node.
     pub(crate) fn node(&mut self, name: &str) -> u32 {
-        if let Some(&number) = self.node_numbers.get(name) {
+        let among_few = self.nodes.iter().take(FEW_NODES).position(|node| **node == *name);
+        if let Some(number) = among_few.map(|at| at as u32).or_else(|| self.node_numbers.get(name).copied()) {
             return number;
         }
         let number = self.nodes.len() as u32;
@@ -121,12 +127,14 @@ impl Witnesses {
 
     /// The operation as messages name it.
     pub(crate) fn asked(&self, seen: &OpRecord) -> Asked<'_> {
-        Asked {
-            client: self.process(seen),
-            node: self.node_of(seen).map(|node| self.node_name(node).into()),
-            from_ns: seen.began_ns,
-            to_ns: (seen.ended_ns != NEVER).then_some(seen.ended_ns),
-        }
+        self.asked_by(seen.who, seen.began_ns, seen.ended_ns)
+    }
+
+    /// The same, given its [number](Self::number) and its times. An unknown end is `u64::MAX`.
+    pub(crate) fn asked_by(&self, who: u32, from_ns: u64, to_ns: u64) -> Asked<'_> {
+        let (client, node) = self.pairs.get(who as usize).copied().unwrap_or((u64::MAX, None));
+        let node = node.map(|node| self.node_name(node).into());
+        Asked { client, node, from_ns, to_ns: (to_ns != NEVER).then_some(to_ns) }
     }
 }
 
@@ -285,13 +293,13 @@ pub(crate) struct Trouble {
 }
 
 impl Trouble {
-    /// Notes a malformed operation without which the others cannot be checked.
+    /// Records a malformed operation that may have changed the object. The verdict is then always `unknown`.
     pub(crate) fn note(&mut self, op: &Operation<'_>, why: impl FnOnce() -> String) {
         self.may_explain = true;
         self.skip(op, why);
     }
 
-    /// Notes a malformed operation without which the others can still prove a violation.
+    /// Records a malformed operation that changed nothing, such as a read. A violation among the others still counts.
     pub(crate) fn skip(&mut self, op: &Operation<'_>, why: impl FnOnce() -> String) {
         if self.first.as_ref().is_none_or(|(first, _)| op.index() < *first) {
             self.first = Some((op.index(), why()));

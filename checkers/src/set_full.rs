@@ -24,13 +24,13 @@ mod fate;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{Checker, EarlyAnomaly, Finding, Intake, Key, Operation, Phase, Phases, Verdict};
+use ordeal_core::{EarlyAnomaly, Finding, Key, Operation, Phase, Phases, Verdict};
 
 use crate::About;
 use crate::format::{count, listed, quoted};
 use crate::models::{Atom, items};
 use crate::recall::{Keyed, OpRecord, Witnesses, name_of, no_array, with_quantiles};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
 use fate::{Fate, Set, Sight};
 
@@ -71,15 +71,7 @@ impl Default for SetFull {
     }
 }
 
-impl Checker for SetFull {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(SetFull, ABOUT);
 
 /// What is kept of a history.
 #[derive(Default)]

@@ -41,6 +41,22 @@ pub(crate) fn start<C: Streaming>(checker: &C) -> Option<Box<dyn Intake + '_>> {
     Some(Box::new(Check { checker, work: CheckState::default() }))
 }
 
+/// Implements [`Checker`] for a [`Streaming`] one that has a fixed name and no limits.
+macro_rules! impl_checker {
+    ($checker:ty, $about:expr) => {
+        impl ordeal_core::Checker for $checker {
+            fn name(&self) -> String {
+                $about.name.to_owned()
+            }
+
+            fn intake(&self) -> Option<Box<dyn ordeal_core::Intake + '_>> {
+                $crate::streaming::start(self)
+            }
+        }
+    };
+}
+pub(crate) use impl_checker;
+
 struct Check<'c, C: Streaming> {
     checker: &'c C,
     work: CheckState<C::Kept>,

@@ -90,3 +90,35 @@ pub(crate) fn differential<M: Model>(
     assert!(tally.legal > histories / 20 && tally.illegal > histories / 20, "{tally:?}");
     tally
 }
+
+/// For a monitor that may give up: verifies its answers on random histories, and compares them with a brute-force
+/// search. Asserts that it often answered and often gave up, and returns how many legal histories it gave up on.
+pub(crate) fn orders_missed<M: Model>(
+    model: &M,
+    histories: u64,
+    draw: impl Fn(&mut Rng) -> Vec<Timed<M::Call>>,
+) -> u64 {
+    let mut answered = 0;
+    let mut missed = 0;
+    for seed in 0..histories {
+        let calls = draw(&mut Rng::fork(seed, model.name()));
+        let is_legal = brute_force(model, &calls);
+        let Some(answer) = model.monitor(&calls) else {
+            missed += u64::from(is_legal);
+            continue;
+        };
+        assert_eq!(verify(model, &calls, &answer), Proof::Holds, "seed {seed}: {answer:?} {calls:#?}");
+        assert_eq!(is_legal, matches!(answer, Answer::Legal(_)), "seed {seed}");
+        answered += 1;
+    }
+    assert!(
+        answered > 10_000 && histories - answered - missed > 1_000,
+        "{answered} answered, {missed} missed"
+    );
+    missed
+}
+
+/// Calls from triples of a call, its begin and its end.
+pub(crate) fn timed<C: Clone>(calls: &[(C, u64, u64)]) -> Vec<Timed<C>> {
+    calls.iter().cloned().map(|(call, start, end)| Timed { call, start, end }).collect()
+}

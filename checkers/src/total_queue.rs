@@ -21,14 +21,14 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, EventKind, Finding, Intake, Key, Operation, Verdict};
+use ordeal_core::{EventKind, Finding, Key, Operation, Verdict};
 use serde_json::Value;
 
 use crate::About;
 use crate::format::{count, listed, quoted};
 use crate::models::Atom;
 use crate::recall::{AtomMap, Attempts, Keyed, OpRecord, Witnesses, name_of, no_array};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
 use ordeal_core::sorting::sort_by_numbers;
 
@@ -74,15 +74,7 @@ impl TotalQueue {
     }
 }
 
-impl Checker for TotalQueue {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(TotalQueue, ABOUT);
 
 /// One queue.
 #[derive(Default)]

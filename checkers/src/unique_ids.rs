@@ -5,14 +5,14 @@
 use std::borrow::Cow;
 use std::collections::hash_map::Entry;
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Key, Operation, Verdict, sorting};
+use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::Value;
 
 use crate::About;
 use crate::format::{count, quoted};
 use crate::models::Atom;
 use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 use crate::violations::{Fault, Flaw, LISTED, Wrong};
 use ordeal_core::sorting::sort_by_number;
 
@@ -38,15 +38,7 @@ impl Default for UniqueIds {
     }
 }
 
-impl Checker for UniqueIds {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(UniqueIds, ABOUT);
 
 /// The identifiers of one generator.
 #[derive(Default)]

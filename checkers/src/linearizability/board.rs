@@ -1,9 +1,9 @@
 //! The entries that run at one moment of a history, and the open ones that have begun.
 
 use super::bits::Bits;
-use super::hash::NONE;
 use super::object::Kind;
 use super::problem::{Event, Problem};
+use crate::hashing::NONE;
 
 /// The moment before one event. It can move forward and back.
 pub(super) struct Board<B> {

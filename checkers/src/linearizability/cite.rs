@@ -1,13 +1,11 @@
 //! What is kept of an operation for citing it: compact, since there may be millions.
 
-use std::borrow::Cow;
-use std::collections::HashMap;
-
 use ordeal_core::{Operation, Timed};
 use serde_json::{Value, json};
 
-use super::hash::FastMap;
 use crate::format::{Asked, lasting, ms};
+use crate::hashing::FastMap;
+use crate::recall::Witnesses;
 use ordeal_core::sorting::{arrange, order};
 
 /// The position of an operation in the history.
@@ -30,30 +28,15 @@ const NEVER: u32 = u32::MAX;
 /// The distance does not fit; the index of the completion is stored separately.
 const FAR: u32 = u32::MAX - 1;
 
-/// Up to this many names, a linear search is fastest.
-const FEW: usize = 16;
-
 /// The data that citations refer to.
 #[derive(Debug, Default)]
 pub(super) struct Citations {
-    /// The process and the node of each client.
-    clients: Vec<(u64, u32)>,
-    numbers: FastMap<(u64, u32), u32>,
-    /// Number 0 stands for no node.
-    nodes: Vec<String>,
-    node_numbers: HashMap<String, u32>,
+    who: Witnesses,
     far: FastMap<u64, u64>,
 }
 
 impl Citations {
     pub(super) fn cite(&mut self, op: &Operation<'_>) -> Cite {
-        let node = op.node().map_or(0, |node| self.node(node));
-        let process = op.process();
-        let client = self.numbers.get(&(process, node)).copied().unwrap_or_else(|| {
-            self.numbers.insert((process, node), self.clients.len() as u32);
-            self.clients.push((process, node));
-            self.clients.len() as u32 - 1
-        });
         let invoked = op.index();
         let completed = match op.complete.map(|e| e.index) {
             None => NEVER,
@@ -67,20 +50,7 @@ impl Citations {
         };
         let end = op.complete.filter(|_| op.ret != Operation::OPEN);
         let to = end.map_or(Operation::OPEN, |e| e.time);
-        Cite { invoked, from: op.invoke.time, to, completed, client }
-    }
-
-    fn node(&mut self, name: &str) -> u32 {
-        if let Some(at) = self.nodes.iter().take(FEW).position(|node| node == name) {
-            return at as u32 + 1;
-        }
-        if let Some(&number) = self.node_numbers.get(name) {
-            return number;
-        }
-        self.nodes.push(name.to_owned());
-        let number = self.nodes.len() as u32;
-        self.node_numbers.insert(name.to_owned(), number);
-        number
+        Cite { invoked, from: op.invoke.time, to, completed, client: self.who.number(op) }
     }
 
     /// The indices of an operation's events.
@@ -96,28 +66,20 @@ impl Citations {
         }
     }
 
-    fn who(&self, cite: &Cite) -> (u64, Option<&str>) {
-        let (process, node) = self.clients[cite.client as usize];
-        let node = (node as usize).checked_sub(1).map(|at| self.nodes[at].as_str());
-        (process, node)
-    }
-
     /// The operation as messages name it.
     pub(super) fn asked(&self, cite: &Cite) -> Asked<'_> {
-        let (client, node) = self.who(cite);
-        let to_ns = (!cite.is_open()).then_some(cite.to);
-        Asked { client, node: node.map(Cow::Borrowed), from_ns: cite.from, to_ns }
+        self.who.asked_by(cite.client, cite.from, cite.to)
     }
 
     /// An operation as data, described by `text`.
     pub(super) fn as_data(&self, cite: &Cite, text: &str) -> Value {
-        let (process, node) = self.who(cite);
+        let Asked { client, node, from_ns, to_ns } = self.asked(cite);
         json!({
             "op": text,
-            "process": process,
+            "process": client,
             "node": node,
-            "from_ms": ms(cite.from),
-            "to_ms": (cite.to != Operation::OPEN).then(|| ms(cite.to)),
+            "from_ms": ms(from_ns),
+            "to_ms": to_ns.map(ms),
             "invoked": cite.invoked,
             "completed": self.completed(cite),
         })

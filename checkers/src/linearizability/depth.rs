@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use super::bits::Bits;
 use super::budget::{Meter, Stop};
 use super::engine::{Child, Config, Engine, Placed, Restriction};
-use super::hash::NONE;
 use super::object::Kind;
 use super::order::order;
 use super::outcome::{Outcome, Refutation, STATES_KEPT};
 use super::problem::Problem;
 use super::visited::{Node, Visited};
+use crate::hashing::NONE;
 
 /// What to try next.
 enum Ahead<B> {

@@ -27,11 +27,11 @@
 
 use super::bits::Bits;
 use super::board::Board;
-use super::hash::NONE;
 use super::object::Kind;
 use super::problem::Problem;
 use super::steps::{After, Steps};
-use super::uses::Uses;
+use crate::hashing::NONE;
+use crate::uses::Uses;
 
 /// One way to explain everything seen so far.
 #[derive(Clone, Debug, Default, PartialEq)]

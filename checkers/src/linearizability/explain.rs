@@ -10,6 +10,7 @@ use super::taken::Subject;
 use super::verify::{Gone, gone};
 use crate::format::{Asked, cut, listed, of_key, quoted, seconds};
 use crate::models::members::change;
+use crate::recall::distinct;
 
 /// The name of the anomaly.
 pub(super) const NAME: &str = "nonlinearizable";
@@ -267,15 +268,7 @@ impl Case<'_> {
             // All that is known is that there is no order: cite the first operation.
             cited.push(0);
         }
-        let mut events: Vec<u64> = Vec::new();
-        for at in cited {
-            for index in self.citations.events(&self.subject.cites[at as usize]) {
-                if !events.contains(&index) {
-                    events.push(index);
-                }
-            }
-        }
-        events
+        distinct(cited.into_iter().flat_map(|at| self.citations.events(self.cite(at))))
     }
 
     /// The anomaly.

@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use super::bits::Bits;
 use super::budget::{Meter, Stop};
 use super::engine::{Child, Config, Engine, Placed, Restriction};
-use super::hash::NONE;
 use super::object::Kind;
 use super::order::{Links, order};
 use super::outcome::{Outcome, Refutation, STATES_KEPT};
 use super::problem::Problem;
 use super::visited::{Node, Visited};
+use crate::hashing::NONE;
 
 /// The number of nodes whose order is reconstructed to find the longest.
 const TOLD: usize = 4;

@@ -12,11 +12,11 @@ use serde_json::Value;
 use super::cite::Calls;
 use super::explain;
 use super::finding::{Settings, name, report};
-use super::hash::FastMap;
 use super::object::Typed;
 use super::taken::{Subject, Taken};
 use super::window::{self, Past, Running, Standing};
 use crate::format::of_key;
+use crate::hashing::FastMap;
 use ordeal_core::sorting::sort_by_numbers;
 
 /// The calls of one independent part of the history.

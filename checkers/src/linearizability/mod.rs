@@ -20,7 +20,6 @@ mod engine;
 mod explain;
 mod finding;
 mod frontier;
-mod hash;
 mod intake;
 mod object;
 mod order;
@@ -34,7 +33,6 @@ mod taken;
 #[cfg(test)]
 mod tests;
 mod unexplained;
-mod uses;
 pub mod verify;
 mod visited;
 mod window;

@@ -8,8 +8,8 @@ use std::sync::{Mutex, PoisonError};
 
 use ordeal_core::{Answer, Blind, Model, Open, Timed};
 
-use super::hash::{NONE, Table, hash_of};
 use super::replay::replay;
+use crate::hashing::{NONE, Table};
 
 /// The kind of a call, as far as the search knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -181,18 +181,8 @@ struct Numbered<'a, M: Model> {
 
 impl<M: Model> Numbered<'_, M> {
     fn number(&mut self, state: M::State) -> u32 {
-        let states = &self.states;
-        match self.numbers.find(hash_of(&state), |n| states[n as usize] == state) {
-            Ok(place) => self.numbers.at(place),
-            Err(place) => {
-                let number = self.states.len() as u32;
-                self.held += self.object.model.state_bytes(&state) + 8;
-                self.states.push(state);
-                let states = &self.states;
-                self.numbers.fill(place, number, |n| hash_of(&states[n as usize]));
-                number
-            }
-        }
+        let hold = |state: &M::State| self.held += self.object.model.state_bytes(state) + 8;
+        self.numbers.number(&mut self.states, state, hold)
     }
 }
 

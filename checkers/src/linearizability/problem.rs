@@ -2,8 +2,8 @@
 
 use ordeal_core::{Open, Operation};
 
-use super::hash::{FastMap, NONE};
 use super::object::{Kind, Object};
+use crate::hashing::{FastMap, NONE};
 use ordeal_core::sorting::sort_by_number;
 
 /// A call to be placed in an order.

@@ -1,8 +1,8 @@
 //! State transitions by call, mostly cached.
 
-use super::hash::NONE;
 use super::object::{Object, States};
 use super::problem::Problem;
+use crate::hashing::NONE;
 use crate::hashing::mix;
 
 /// The possible states after an entry: none, one, or several.

@@ -3,8 +3,8 @@
 use ordeal_core::{Key, sorting};
 
 use super::cite::{Citations, Cite};
-use super::hash::FastMap;
 use super::object::Object;
+use crate::hashing::FastMap;
 
 /// Data on the operations taken, besides their calls.
 #[derive(Debug, Default)]

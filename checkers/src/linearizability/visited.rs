@@ -4,9 +4,9 @@
 
 use super::bits::Bits;
 use super::engine::{Config, Placed, Restriction};
-use super::hash::{NONE, Table};
-use super::uses::Uses;
 use crate::hashing::mix;
+use crate::hashing::{NONE, Table};
+use crate::uses::Uses;
 
 /// A configuration, and how it was reached.
 pub(super) struct Node<B> {

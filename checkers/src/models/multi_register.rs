@@ -151,18 +151,13 @@ impl Model for MultiRegister {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{brute_force, intervals};
-    use crate::verify::{Proof, verify};
-    use ordeal_core::Rng;
+    use crate::testing::{intervals, orders_missed};
 
     #[test]
     fn every_small_legal_history_gets_a_valid_order() {
-        let model = MultiRegister::default();
-        let (mut found, mut missed, mut none) = (0, 0, 0);
-        for seed in 0..30_000 {
-            let mut rng = Rng::fork(seed, "multi-register");
+        let missed = orders_missed(&MultiRegister::default(), 30_000, |rng| {
             let (n, width) = (rng.between(1, 7) as usize, rng.between(1, 5) as usize);
-            let times = intervals(&mut rng, n, width, 0.1);
+            let times = intervals(rng, n, width, 0.1);
             let mut step = |_| {
                 let (register, value) = (Atom::int(rng.below(2) as i64), Atom::int(rng.between(1, 2) as i64));
                 match rng.below(5) {
@@ -171,27 +166,11 @@ mod tests {
                     _ => RegisterStep::Write(register, value),
                 }
             };
-            let calls: Vec<_> = times
+            times
                 .into_iter()
                 .map(|(start, end)| Timed { call: (0..2).map(&mut step).collect(), start, end })
-                .collect();
-            let is_legal = brute_force(&model, &calls);
-            match model.monitor(&calls) {
-                Some(answer) => {
-                    assert_eq!(
-                        verify(&model, &calls, &answer),
-                        Proof::Holds,
-                        "seed {seed}: {answer:?} {calls:#?}"
-                    );
-                    found += 1;
-                }
-                None if is_legal => missed += 1,
-                None => none += 1,
-            }
-        }
-        assert!(
-            found > 10_000 && none > 1_000 && missed == 0,
-            "{found} found, {missed} missed, {none} without"
-        );
+                .collect()
+        });
+        assert_eq!(missed, 0);
     }
 }

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
     use crate::models::GrowSet;
     use crate::models::grow_set::GrowSetCall;
-    use crate::testing::differential;
+    use crate::testing::{differential, timed};
 
     fn read(elements: &[i64]) -> GrowSetCall {
         GrowSetCall::Read(elements.iter().copied().map(Atom::int).collect())
@@ -153,10 +153,7 @@ mod tests {
     }
 
     fn checked(calls: &[(GrowSetCall, u64, u64)]) -> Option<Answer> {
-        let timed =
-            |(call, start, end): &(_, u64, u64)| Timed { call: Clone::clone(call), start: *start, end: *end };
-        let calls: Vec<_> = calls.iter().map(timed).collect();
-        GrowSet::default().monitor(&calls)
+        GrowSet::default().monitor(&timed(calls))
     }
 
     #[test]

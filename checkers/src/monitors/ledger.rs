@@ -359,9 +359,8 @@ fn place(links: &mut Vec<(u32, u32)>, before: u32, call: u32) -> u32 {
 mod tests {
     use super::*;
     use crate::models::Ledger;
-    use crate::testing::{brute_force, intervals};
-    use crate::verify::{Proof, verify};
-    use ordeal_core::{Model, Operation};
+    use crate::testing::{intervals, orders_missed};
+    use ordeal_core::Operation;
 
     /// Random transfers and reads that some order explains, except that a read is sometimes wrong.
     fn history(
@@ -416,30 +415,11 @@ mod tests {
     fn orders_are_valid_and_rarely_missed() {
         let initial = serde_json::json!({"0": 5, "1": 5, "2": 5});
         let model = Ledger::from_options(&initial).unwrap();
-        let (mut found, mut missed, mut none) = (0, 0, 0);
-        for seed in 0..20_000 {
-            let mut rng = Rng::fork(seed, "ledger");
+        let missed = orders_missed(&model, 20_000, |rng| {
             let (n, width) = (rng.between(1, 7) as usize, rng.between(1, 5) as usize);
             let wrong = *rng.pick(&[0.0, 0.2]);
-            let calls = history(&mut rng, n, width, wrong);
-            let is_legal = brute_force(&model, &calls);
-            match model.monitor(&calls) {
-                Some(answer) => {
-                    assert_eq!(
-                        verify(&model, &calls, &answer),
-                        Proof::Holds,
-                        "seed {seed}: {answer:?} {calls:#?}"
-                    );
-                    assert_eq!(is_legal, matches!(answer, Answer::Legal(_)), "seed {seed}");
-                    found += 1;
-                }
-                None if is_legal => missed += 1,
-                None => none += 1,
-            }
-        }
-        assert!(
-            found > 10_000 && none > 1_000 && missed < 20,
-            "{found} found, {missed} missed, {none} without"
-        );
+            history(rng, n, width, wrong)
+        });
+        assert!(missed < 20, "{missed}");
     }
 }

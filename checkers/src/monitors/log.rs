@@ -171,7 +171,7 @@ mod tests {
     use super::*;
     use crate::models::AppendList;
     use crate::models::list::ListCall;
-    use crate::testing::differential;
+    use crate::testing::{differential, timed};
 
     fn draw(rng: &mut Rng, most: u64) -> Vec<Timed<ListCall>> {
         let (mut list, mut next) = (Vec::new(), 0);
@@ -221,10 +221,7 @@ mod tests {
     }
 
     fn checked(calls: &[(ListCall, u64, u64)]) -> Option<Answer> {
-        let timed =
-            |(call, start, end): &(_, u64, u64)| Timed { call: Clone::clone(call), start: *start, end: *end };
-        let calls: Vec<_> = calls.iter().map(timed).collect();
-        AppendList.monitor(&calls)
+        AppendList.monitor(&timed(calls))
     }
 
     fn read(values: &[i64]) -> ListCall {

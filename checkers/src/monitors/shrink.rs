@@ -1,5 +1,7 @@
 //! Reduces the core of a violation with the monitor that found it.
 
+use ordeal_core::{Operation, Timed};
+
 /// Removes parts of `core` that `contradicts` does not need, in ever smaller chunks (delta debugging, Zeller &
 /// Hildebrandt 2002). Calls `contradicts` at most `tries` times, so the result need not be minimal.
 pub(super) fn shrink(
@@ -26,4 +28,21 @@ pub(super) fn shrink(
         chunk = if chunk == 1 { 0 } else { chunk.div_ceil(2) };
     }
     core
+}
+
+/// The calls, with all released except `kept`, which is sorted. Released reads are left out.
+pub(super) fn release<C: Copy>(
+    calls: &[Timed<C>],
+    kept: &[u32],
+    is_read: impl Fn(C) -> bool,
+) -> Vec<Timed<C>> {
+    let mut released = Vec::with_capacity(calls.len());
+    let mut rest = kept.iter().peekable();
+    for (at, call) in (0_u32..).zip(calls) {
+        if rest.next_if_eq(&&at).is_none() && !is_read(call.call) {
+            released.push(Timed { call: call.call, start: 0, end: Operation::OPEN });
+        }
+    }
+    released.extend(kept.iter().map(|&at| calls[at as usize].clone()));
+    released
 }

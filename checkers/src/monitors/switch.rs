@@ -16,9 +16,9 @@
 //! A violation may depend on every turn in the history, since a released turn could explain anything; its core is
 //! therefore found by releasing calls, with this same monitor.
 
-use ordeal_core::{Answer, Operation, Timed};
+use ordeal_core::{Answer, Timed};
 
-use super::shrink::shrink;
+use super::shrink::{release, shrink};
 use super::slots::Slots;
 
 /// The effect of a call on the bit.
@@ -44,23 +44,11 @@ pub(crate) fn monitor(calls: &[Timed<Action>]) -> Option<Answer> {
     }
     let everything: Vec<u32> = (0..calls.len() as u32).collect();
     let tries = SHRINK_CALLS / calls.len().max(1);
-    Some(Answer::Illegal(shrink(everything, tries, |kept| run(&release(calls, kept)) == Some(None))))
+    Some(Answer::Illegal(shrink(everything, tries, |kept| run(&release(calls, kept, is_read)) == Some(None))))
 }
 
-/// The calls, with all released except `kept`, which is sorted.
-fn release(calls: &[Timed<Action>], kept: &[u32]) -> Vec<Timed<Action>> {
-    let mut free = Vec::with_capacity(calls.len());
-    let mut rest = kept.iter().peekable();
-    let mut bound = Vec::with_capacity(kept.len());
-    for (at, call) in (0_u32..).zip(calls) {
-        if rest.next_if_eq(&&at).is_some() {
-            bound.push(call.clone());
-        } else if !matches!(call.call, Action::See(_)) {
-            free.push(Timed { call: call.call, start: 0, end: Operation::OPEN });
-        }
-    }
-    free.extend(bound);
-    free
+fn is_read(action: Action) -> bool {
+    matches!(action, Action::See(_))
 }
 
 /// A legal order if there is one; the outer `None` if too many calls are concurrent.
@@ -365,7 +353,7 @@ impl<'c, const W: usize> Run<'c, W> {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Model, Rng};
+    use ordeal_core::{Model, Operation, Rng};
 
     use super::super::draw::history;
     use super::*;
@@ -470,7 +458,7 @@ mod tests {
                 })
                 .collect();
             released.sort_by_key(|call| call.start);
-            let legal = matches!(run(&release(&actions, &kept)), Some(Some(_)));
+            let legal = matches!(run(&release(&actions, &kept, is_read)), Some(Some(_)));
             assert_eq!(legal, brute_force(&Set, &released), "seed {seed}");
         }
     }

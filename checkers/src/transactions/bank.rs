@@ -7,13 +7,13 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict};
+use ordeal_core::{Anomaly, EventKind, Finding, Operation, Verdict};
 use serde_json::{Value, json};
 
 use super::steps::Txn;
 use crate::format::{count, listed};
 use crate::models::{Atom, whole_number};
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 use crate::{About, Options};
 use ordeal_core::sorting::sort_by_numbers;
 
@@ -53,15 +53,7 @@ impl Bank {
     }
 }
 
-impl Checker for Bank {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(Bank, ABOUT);
 
 /// The balances of all accounts, sorted by account; `None` if a balance is null.
 type Balances = Vec<(Atom, Option<i64>)>;
@@ -251,7 +243,7 @@ fn anomaly(kind: usize, txn: &Txn, message: &str) -> Anomaly {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::History;
+    use ordeal_core::{Checker, History};
 
     use super::*;
     use crate::transactions::testing::names;

@@ -8,7 +8,7 @@
 use std::collections::HashMap;
 
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict, sorting};
+use ordeal_core::{Anomaly, EventKind, Finding, Operation, Verdict, sorting};
 use serde_json::Value;
 
 use super::steps::{Step, Txn, steps};
@@ -16,7 +16,7 @@ use super::versions::anomaly;
 use crate::About;
 use crate::format::{count, quoted};
 use crate::models::Atom;
-use crate::streaming::{CheckState, Streaming, start};
+use crate::streaming::{CheckState, Streaming, impl_checker};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -33,15 +33,7 @@ pub(crate) struct LostUpdate {
     pub(crate) initial: Atom,
 }
 
-impl Checker for LostUpdate {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
-    }
-
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        start(self)
-    }
-}
+impl_checker!(LostUpdate, ABOUT);
 
 /// A value of a key.
 #[derive(Default)]

@@ -24,7 +24,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::{Anomaly, Checker, Finding, Intake, Operation, Verdict};
+use ordeal_core::{Anomaly, Finding, Operation, Verdict};
 
 use super::graph::{Edge, Graph, Kind};
 use super::initial_value;
@@ -34,6 +34,7 @@ use super::versions::{NONE, Raw, Versions};
 use super::weak::{Case, Derived};
 use crate::format::count;
 use crate::models::Atom;
+use crate::streaming::{CheckState, Streaming, impl_checker};
 use crate::{About, Budget, Options};
 
 /// Registry entry.
@@ -74,34 +75,23 @@ impl Sessions {
     }
 }
 
-impl Checker for Sessions {
-    fn name(&self) -> String {
-        ABOUT.name.to_owned()
+impl_checker!(Sessions, ABOUT);
+
+impl Streaming for Sessions {
+    type Kept = Raw;
+
+    fn take(&self, work: &mut CheckState<Raw>, op: &Operation<'_>) {
+        work.kept.take(op);
     }
 
-    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(SessionsIntake { checker: self, raw: Raw::default() }))
-    }
-}
-
-struct SessionsIntake<'a> {
-    checker: &'a Sessions,
-    raw: Raw,
-}
-
-impl Intake for SessionsIntake<'_> {
-    fn take(&mut self, op: &Operation<'_>) {
-        self.raw.take(op);
-    }
-
-    fn finish(self: Box<Self>) -> Finding {
-        if let Some(why) = self.raw.error {
+    fn conclude(&self, work: CheckState<Raw>) -> Finding {
+        if let Some(why) = work.kept.error {
             return Finding::new(ABOUT.name, Verdict::Unknown, why);
         }
-        let operations = self.raw.txns.len();
-        let raw = self.raw.apart(|writes| if writes { WRITES } else { READS });
-        let versions = Versions::of(&raw, self.checker.initial, false);
-        raw.skipped.qualify(conclude(&raw, &versions, operations, self.checker.budget.memory_bytes))
+        let operations = work.kept.txns.len();
+        let raw = work.kept.apart(|writes| if writes { WRITES } else { READS });
+        let versions = Versions::of(&raw, self.initial, false);
+        raw.skipped.qualify(conclude(&raw, &versions, operations, self.budget.memory_bytes))
     }
 }
 

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, Event, EventKind, Finding, History, Operation, Process, Rng};
+use ordeal_core::{Checker, EventKind, Finding, History, Operation, Rng, Verdict};
 use serde_json::{Value, json};
 
 use super::Level;
 use super::definitions::{explained, keeps_to};
 use super::level::Visibility;
-use crate::testing::intervals;
+use crate::testing::{intervals, record};
 use crate::wording::first_sentence;
 
 /// A history of transactions, written event by event.
@@ -18,18 +18,7 @@ pub(super) struct Script(pub(super) History);
 
 impl Script {
     pub(super) fn event(&mut self, process: u64, kind: EventKind, value: Value) {
-        let index = self.0.events.len() as u64;
-        self.0.events.push(Event {
-            index,
-            time: index,
-            process: Process::Client(process),
-            kind,
-            f: "txn".into(),
-            value,
-            key: None,
-            node: None,
-            error: None,
-        });
+        record(&mut self.0, process, kind, "txn", value);
     }
 
     /// Adds a complete transaction, with its results.
@@ -181,6 +170,14 @@ fn write_down(
     script.0
 }
 
+/// Asserts that a finding is decided and agrees with `holds`, and counts how often that was true and false.
+pub(super) fn expect(finding: &Finding, holds: bool, history: &History, seed: u64, tally: &mut (u64, u64)) {
+    let agrees = finding.verdict != Verdict::Unknown && holds == (finding.verdict != Verdict::Invalid);
+    assert!(agrees, "seed {seed}: {finding:#?}\n{}", text(history));
+    tally.0 += u64::from(holds);
+    tally.1 += u64::from(!holds);
+}
+
 /// Compares a checker with the definition of every level on random histories. Returns for each level, from the weakest
 /// up, how often it held and how often it did not.
 pub(super) fn by_level(
@@ -189,7 +186,6 @@ pub(super) fn by_level(
     checker: impl Fn(Level) -> Box<dyn Checker>,
     (max, keys, steps): (u64, u64, u64),
 ) -> Vec<(u64, u64)> {
-    use ordeal_core::Verdict;
     let levels: Vec<Level> =
         Level::ALL.into_iter().filter(|l| l.visibility() > Visibility::Uncommitted).collect();
     let mut tally = vec![(0, 0); levels.len()];
@@ -198,15 +194,7 @@ pub(super) fn by_level(
         let history = random(&mut rng, append, max, keys, steps);
         for (&level, tally) in levels.iter().zip(&mut tally) {
             let finding = checker(level).check(&history);
-            let right = keeps_to(&history, level);
-            let show = || format!("seed {seed} {level:?}: {finding:#?}\n{}", text(&history));
-            match finding.verdict {
-                Verdict::Invalid => assert!(!right, "{}", show()),
-                Verdict::Valid | Verdict::Vacuous => assert!(right, "{}", show()),
-                Verdict::Unknown => panic!("{}", show()),
-            }
-            tally.0 += u64::from(right);
-            tally.1 += u64::from(!right);
+            expect(&finding, keeps_to(&history, level), &history, seed, tally);
         }
     }
     tally
@@ -219,7 +207,6 @@ pub(super) fn differential(
     checker: impl Fn(Level) -> Box<dyn Checker>,
     (max, keys, steps): (u64, u64, u64),
 ) -> (u64, u64, u64) {
-    use ordeal_core::Verdict;
     let (mut valid, mut invalid, mut unknown) = (0, 0, 0);
     for seed in histories {
         let mut rng = Rng::fork(seed, "transactions");

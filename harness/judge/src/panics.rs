@@ -4,6 +4,7 @@ use std::cell::LazyCell;
 use std::fs::File;
 use std::io::Read;
 
+use ordeal_checkers::format::count;
 use ordeal_core::{Effect, Finding, History, Plan, Promise, Timeline, Verdict};
 use ordeal_runner::{LogTimes, RunDir};
 
@@ -62,8 +63,7 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
     }
     if !finding.anomalies.is_empty() {
         finding.verdict = Verdict::Invalid;
-        let count = finding.anomalies.len();
-        finding.summary = format!("{count} panic{} in the nodes' logs", if count == 1 { "" } else { "s" });
+        finding.summary = format!("{} in the nodes' logs", count(finding.anomalies.len(), "panic"));
     }
     finding
 }

@@ -7,10 +7,33 @@ use serde_json::Value;
 
 /// All operations of which the events are kept, by the index of their invocation. `call` and `ret` are times, or
 /// positions in a history without times.
+///
+/// Of a long history, only ranges of events are kept. After a gap, a completion may belong to an invocation that was
+/// left out, unless it is cited: anomalies cite completions only with their invocations.
 pub(crate) fn known<'h>(history: &'h History, judgement: &Judgement) -> Vec<Operation<'h>> {
     let anomalies = judgement.findings.iter().flat_map(|finding| &finding.anomalies);
     let cited: HashSet<u64> = anomalies.flat_map(|anomaly| anomaly.events.iter().copied()).collect();
-    let mut operations = pairs_if(&history.events, |event| cited.contains(&event.index));
+    let stamped = is_stamped(history);
+    let moment = |event: &Event| if stamped { event.time } else { event.index };
+    let (mut next, mut gaps) = (0, 0);
+    let mut open: HashMap<u64, (usize, usize)> = HashMap::new();
+    let mut operations: Vec<Operation<'h>> = Vec::new();
+    for event in &history.events {
+        gaps += usize::from(event.index > next);
+        next = event.index + 1;
+        let Some(client) = event.process.client() else { continue };
+        if event.kind == EventKind::Invoke {
+            open.insert(client, (operations.len(), gaps));
+            let (call, ret) = (moment(event), Operation::OPEN);
+            operations.push(Operation { invoke: event, complete: None, call, ret });
+        } else if let Some((at, before)) = open.remove(&client)
+            && operations[at].invoke.f == event.f
+            && (before == gaps || cited.contains(&event.index))
+        {
+            operations[at].complete = Some(event);
+            operations[at].ret = moment(event);
+        }
+    }
     operations.sort_by_key(Operation::index);
     operations
 }
@@ -27,37 +50,6 @@ pub(crate) fn cited<'h>(known: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Opera
 /// Whether the history has times, rather than only an order.
 pub(crate) fn is_stamped(history: &History) -> bool {
     history.events.iter().any(|event| event.time > 0)
-}
-
-/// Of a long history, only ranges of events are kept. After a gap, a completion may belong to an invocation that was
-/// left out, unless it is `sure`: anomalies cite completions only with their invocations.
-fn pairs_if<'h>(
-    events: impl IntoIterator<Item = &'h Event>,
-    sure: impl Fn(&Event) -> bool,
-) -> Vec<Operation<'h>> {
-    let events: Vec<&Event> = events.into_iter().collect();
-    let stamped = events.iter().any(|event| event.time > 0);
-    let moment = |event: &Event| if stamped { event.time } else { event.index };
-    let (mut next, mut gaps) = (0, 0);
-    let mut open: HashMap<u64, (usize, usize)> = HashMap::new();
-    let mut operations: Vec<Operation<'h>> = Vec::new();
-    for event in events {
-        gaps += usize::from(event.index > next);
-        next = event.index + 1;
-        let Some(client) = event.process.client() else { continue };
-        if event.kind == EventKind::Invoke {
-            open.insert(client, (operations.len(), gaps));
-            let (call, ret) = (moment(event), Operation::OPEN);
-            operations.push(Operation { invoke: event, complete: None, call, ret });
-        } else if let Some((at, before)) = open.remove(&client)
-            && operations[at].invoke.f == event.f
-            && (before == gaps || sure(event))
-        {
-            operations[at].complete = Some(event);
-            operations[at].ret = moment(event);
-        }
-    }
-    operations
 }
 
 /// An operation with its value, such as `read 3`; of a long list only the end.

@@ -42,7 +42,6 @@ mod pool;
 mod problem;
 mod shrink;
 mod steps;
-mod used;
 
 /// The number of configurations that the deciding pass may explore.
 const BUDGET: u64 = 60_000_000;

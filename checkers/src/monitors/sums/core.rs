@@ -5,9 +5,9 @@
 //! could be the missing one. Then the core is the whole history, or for a short history what remains after releasing as
 //! many calls as possible.
 
-use ordeal_core::{Operation, Timed};
+use ordeal_core::Timed;
 
-use super::super::shrink::shrink;
+use super::super::shrink::{release, shrink};
 use super::classes::{Action, Class, classes};
 use super::run::run;
 
@@ -40,24 +40,9 @@ pub(super) fn of(calls: &[Timed<Action>], initial: i64, failed: u64) -> Vec<u32>
         return everything;
     }
     shrink(everything, TRIES, |kept| {
-        let released = release(calls, kept);
+        let released = release(calls, kept, |call| matches!(call, Action::Read(_)));
         matches!(run(&released, &classes(&released), initial), Some(Err(_)))
     })
-}
-
-/// The calls, with all released except `kept`, which is sorted.
-fn release(calls: &[Timed<Action>], kept: &[u32]) -> Vec<Timed<Action>> {
-    let (mut released, mut bound) = (Vec::with_capacity(calls.len()), Vec::with_capacity(kept.len()));
-    let mut rest = kept.iter().peekable();
-    for (at, call) in (0_u32..).zip(calls) {
-        if rest.next_if_eq(&&at).is_some() {
-            bound.push(call.clone());
-        } else if matches!(call.call, Action::Add(_)) {
-            released.push(Timed { call: call.call, start: 0, end: Operation::OPEN });
-        }
-    }
-    released.extend(bound);
-    released
 }
 
 /// Two reads near the time of failure, or the initial state and a read, and additions between them whose sum exceeds

@@ -228,34 +228,25 @@ impl Analysis {
                 );
                 self.anomaly("internal", key, message, &[*self.txn(txn)])
             }
-            Direct::OutOfOrder { txn, step } => {
+            Direct::OutOfOrder { txn, step } | Direct::Lost { txn, step } => {
                 let key = self.lists.steps[step].key;
-                let reader = self.lists.keys[key as usize].reader;
-                let message = format!(
-                    "key {}: {} read `{}`{}, which is not the order in which {} appended. Its steps: {}.",
-                    self.key(key),
-                    self.txn(reader).full_name(),
-                    shown(&self.lists.keys[key as usize].list),
-                    self.txn(reader).at_time(),
-                    self.txn(txn).full_name(),
-                    self.did(txn)
-                );
-                self.anomaly("out-of-order-appends", key, message, &[*self.txn(txn), *self.txn(reader)])
-            }
-            Direct::Lost { txn, step } => {
-                let key = self.lists.steps[step].key;
-                let reader = self.lists.keys[key as usize].reader;
-                let message = format!(
-                    "key {}: {} read `{}`{}, with a later append of {} but not an earlier one. That did \
-                     {}.",
-                    self.key(key),
-                    self.txn(reader).full_name(),
-                    shown(&self.lists.keys[key as usize].list),
-                    self.txn(reader).at_time(),
-                    self.txn(txn).full_name(),
-                    self.did(txn)
-                );
-                self.anomaly("lost-append", key, message, &[*self.txn(txn), *self.txn(reader)])
+                let longest = &self.lists.keys[key as usize];
+                let reader = self.txn(longest.reader);
+                let writer = self.txn(txn).full_name();
+                let (name, why) = match direct {
+                    Direct::Lost { .. } => (
+                        "lost-append",
+                        format!("with a later append of {writer} but not an earlier one. That did"),
+                    ),
+                    _ => (
+                        "out-of-order-appends",
+                        format!("which is not the order in which {writer} appended. Its steps:"),
+                    ),
+                };
+                let read =
+                    format!("{} read `{}`{}", reader.full_name(), shown(&longest.list), reader.at_time());
+                let message = format!("key {}: {read}, {why} {}.", self.key(key), self.did(txn));
+                self.anomaly(name, key, message, &[*self.txn(txn), *reader])
             }
             Direct::Intermediate { txn, place } => {
                 let key = self.places.key(place);

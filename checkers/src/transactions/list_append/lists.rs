@@ -57,7 +57,7 @@ pub(super) struct Longest {
 
 /// The history, collected operation by operation.
 #[derive(Debug, Default)]
-pub(super) struct Lists {
+pub(crate) struct Lists {
     pub(super) txns: Vec<Txn>,
     /// The end of each transaction's steps.
     step_ends: Vec<u32>,
@@ -71,7 +71,7 @@ pub(super) struct Lists {
     pub(super) failed: HashMap<(u32, Atom), Txn>,
     /// The reads that were left out.
     pub(super) skipped: Trouble,
-    /// The first operation without which the others cannot be checked.
+    /// Why the history cannot be checked.
     pub(super) error: Option<String>,
 }
 
@@ -117,14 +117,10 @@ impl Lists {
     }
 
     fn key(&mut self, key: Atom) -> u32 {
-        match self.key_numbers.entry(key) {
-            Entry::Occupied(entry) => *entry.get(),
-            Entry::Vacant(entry) => {
-                let number = self.keys.len() as u32;
-                self.keys.push(Longest { key, list: Vec::new(), reader: NONE });
-                *entry.insert(number)
-            }
-        }
+        *self.key_numbers.entry(key).or_insert_with(|| {
+            self.keys.push(Longest { key, list: Vec::new(), reader: NONE });
+            self.keys.len() as u32 - 1
+        })
     }
 
     /// Compares a list with the longest one of its key, and keeps the longer of the two.

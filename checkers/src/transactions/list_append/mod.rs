@@ -32,6 +32,7 @@ use super::order::{imposed, keeps_to};
 use super::{Level, cycles};
 use crate::format::count;
 use crate::models::Atom;
+use crate::streaming::{CheckState, Streaming, start};
 use crate::{About, Budget, Options};
 use direct::Walk;
 use edges::Edges;
@@ -76,35 +77,32 @@ impl Checker for ListAppend {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(ListAppendIntake { checker: self, lists: Lists::default() }))
+        start(self)
     }
 }
 
-struct ListAppendIntake<'a> {
-    checker: &'a ListAppend,
-    lists: Lists,
-}
+impl Streaming for ListAppend {
+    type Kept = Lists;
 
-impl Intake for ListAppendIntake<'_> {
-    fn take(&mut self, op: &Operation<'_>) {
-        self.lists.take(op);
+    fn take(&self, work: &mut CheckState<Lists>, op: &Operation<'_>) {
+        work.kept.take(op);
         // The data derived from the lists needs about as much memory again.
-        if let Some(limit) = self.checker.memory_bytes
-            && 2 * self.lists.bytes() > limit
+        if let Some(limit) = self.memory_bytes
+            && 2 * work.kept.bytes() > limit
         {
-            let taken = count(self.lists.txns.len(), "transaction");
+            let taken = count(work.kept.txns.len(), "transaction");
             let why = format!("out of memory budget after {taken}");
-            self.lists = Lists::given_up(why);
+            work.kept = Lists::given_up(why);
         }
     }
 
-    fn finish(self: Box<Self>) -> Finding {
+    fn conclude(&self, work: CheckState<Lists>) -> Finding {
         let unknown = |why: String| Finding::new(ABOUT.name, Verdict::Unknown, why);
-        let level = self.checker.level;
-        if let Some(why) = self.lists.error {
+        let level = self.level;
+        if let Some(why) = work.kept.error {
             return unknown(why);
         }
-        match Analysis::of(self.lists, self.checker.budget) {
+        match Analysis::of(work.kept, self.budget) {
             Some(analysis) => analysis.lists.skipped.qualify(analysis.conclude(level)),
             None => unknown("more than 500 million elements".to_owned()),
         }

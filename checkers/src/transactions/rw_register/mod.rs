@@ -35,6 +35,7 @@ use super::level::{LevelResult, OTHERS, Standing};
 use super::versions::Raw;
 use crate::format::count;
 use crate::models::Atom;
+use crate::streaming::{CheckState, Streaming, start};
 use crate::{About, Budget, Options};
 pub(super) use case::Case;
 
@@ -87,30 +88,27 @@ impl Checker for RwRegister {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(RwRegisterIntake { checker: self, raw: Raw::default() }))
+        start(self)
     }
 }
 
-struct RwRegisterIntake<'a> {
-    checker: &'a RwRegister,
-    raw: Raw,
-}
+impl Streaming for RwRegister {
+    type Kept = Raw;
 
-impl Intake for RwRegisterIntake<'_> {
-    fn take(&mut self, op: &Operation<'_>) {
-        self.raw.take(op);
+    fn take(&self, work: &mut CheckState<Raw>, op: &Operation<'_>) {
+        work.kept.take(op);
     }
 
-    fn finish(self: Box<Self>) -> Finding {
-        match self.raw.error {
-            Some(why) => Finding::new(self.checker.name(), Verdict::Unknown, why),
-            None => self.raw.skipped.qualify(self.checker.conclude(&self.raw)),
+    fn conclude(&self, work: CheckState<Raw>) -> Finding {
+        match work.kept.error {
+            Some(why) => Finding::new(self.name(), Verdict::Unknown, why),
+            None => work.kept.skipped.qualify(self.check_levels(&work.kept)),
         }
     }
 }
 
 impl RwRegister {
-    fn conclude(&self, raw: &Raw) -> Finding {
+    fn check_levels(&self, raw: &Raw) -> Finding {
         let what = format!("{} on {}", count(raw.txns.len(), "transaction"), count(raw.keys.len(), "key"));
         if raw.reads == 0 {
             return self.finding(raw, Verdict::Vacuous, format!("no read succeeded ({what})"));

@@ -1,4 +1,4 @@
-use ordeal_core::{History, Rng};
+use ordeal_core::{Checker, History, Rng};
 use serde_json::{Value, json};
 
 use super::*;

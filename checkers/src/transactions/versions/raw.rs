@@ -1,7 +1,6 @@
 //! The reads and writes of a history, collected operation by operation.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 
 use ordeal_core::{EventKind, Operation};
 
@@ -35,7 +34,7 @@ pub(crate) struct Raw {
     pub(crate) seen: Vec<bool>,
     /// The reads that were left out.
     pub(crate) skipped: Trouble,
-    /// The first operation without which the others cannot be checked.
+    /// Why the history cannot be checked.
     pub(crate) error: Option<String>,
 }
 
@@ -95,13 +94,10 @@ impl Raw {
     }
 
     fn key(&mut self, key: Atom) -> u32 {
-        match self.key_numbers.entry(key) {
-            Entry::Occupied(entry) => *entry.get(),
-            Entry::Vacant(entry) => {
-                self.keys.push(key);
-                *entry.insert(self.keys.len() as u32 - 1)
-            }
-        }
+        *self.key_numbers.entry(key).or_insert_with(|| {
+            self.keys.push(key);
+            self.keys.len() as u32 - 1
+        })
     }
 
     pub(crate) fn steps_of(&self, txn: u32) -> std::ops::Range<usize> {

@@ -34,6 +34,7 @@ use super::versions::{NONE, Raw, Versions, anomaly};
 use super::{cycles, initial_value};
 use crate::format::{count, quoted};
 use crate::models::Atom;
+use crate::streaming::{CheckState, Streaming, start};
 use crate::{About, Budget, Options};
 pub(super) use edges::{Case, Derived};
 pub(crate) use lists::RegistersOrLists;
@@ -114,28 +115,25 @@ impl Checker for WeakIsolation {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(WeakIsolationIntake { checker: self, raw: Raw::default() }))
+        start(self)
     }
 }
 
-struct WeakIsolationIntake<'a> {
-    checker: &'a WeakIsolation,
-    raw: Raw,
-}
+impl Streaming for WeakIsolation {
+    type Kept = Raw;
 
-impl Intake for WeakIsolationIntake<'_> {
-    fn take(&mut self, op: &Operation<'_>) {
-        self.raw.take(op);
+    fn take(&self, work: &mut CheckState<Raw>, op: &Operation<'_>) {
+        work.kept.take(op);
     }
 
-    fn finish(self: Box<Self>) -> Finding {
-        let name = self.checker.name();
-        if let Some(why) = self.raw.error {
+    fn conclude(&self, work: CheckState<Raw>) -> Finding {
+        let name = self.name();
+        if let Some(why) = work.kept.error {
             return Finding::new(name, Verdict::Unknown, why);
         }
-        let versions = Versions::of(&self.raw, self.checker.initial, false);
-        let case = Case::new(&self.raw, &versions, Time::Session);
-        self.raw.skipped.qualify(case.conclude(self.checker))
+        let versions = Versions::of(&work.kept, self.initial, false);
+        let case = Case::new(&work.kept, &versions, Time::Session);
+        work.kept.skipped.qualify(case.conclude(self))
     }
 }
 

@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::transactions::definitions::{Axiom, in_some_order};
-use crate::transactions::testing::{random, script, text};
+use crate::transactions::testing::{expect, random, script};
 
 fn compare(histories: std::ops::Range<u64>, max: u64) -> [(u64, u64); 3] {
     let all = [
@@ -18,14 +18,7 @@ fn compare(histories: std::ops::Range<u64>, max: u64) -> [(u64, u64); 3] {
         for ((isolation, axiom), tally) in all.into_iter().zip(&mut tally) {
             let finding = WeakIsolation::new(isolation).check(&history);
             let right = in_some_order(&history, axiom, Time::Session, false);
-            let show = || format!("seed {seed}: {finding:#?}\n{}", text(&history));
-            match finding.verdict {
-                Verdict::Invalid => assert!(!right, "{}", show()),
-                Verdict::Valid | Verdict::Vacuous => assert!(right, "{}", show()),
-                Verdict::Unknown => panic!("{}", show()),
-            }
-            tally.0 += u64::from(right);
-            tally.1 += u64::from(!right);
+            expect(&finding, right, &history, seed, tally);
         }
     }
     tally

@@ -293,7 +293,7 @@ impl<const N: usize> Search<'_, N> {
             let act = self.problem.classes[class as usize].act;
             config.step = self.steps.push(config.step, Placed::Class(class), hidden);
             if self.mode.counts {
-                config.used = self.combinations.one_more(config.used, class);
+                config.used = self.combinations.with_one_more(config.used, class);
             }
             if let Act::Write(_) = act
                 && !hidden

@@ -5,8 +5,8 @@ use super::super::values::INITIAL;
 use super::pool::{Config, Pool, Running};
 use super::problem::Problem;
 use super::steps::{Placed, Steps};
-use super::used::Combinations;
 use crate::monitors::slots::Slots;
+use crate::uses::Uses;
 
 /// The factor by which the first pass keeps more configurations after it got stuck.
 const KEEP_MORE: usize = 12;
@@ -74,7 +74,7 @@ pub(super) struct Search<'p, const N: usize> {
     /// The configurations of an extension, and those that it ended with.
     pub(super) closing: Pool<N>,
     pub(super) out: Pool<N>,
-    pub(super) combinations: Combinations,
+    pub(super) combinations: Uses,
     pub(super) steps: Steps,
     /// The number of the current event.
     pub(super) now: u32,
@@ -117,7 +117,7 @@ impl<'p, const N: usize> Search<'p, N> {
             frontier: vec![start],
             closing: Pool::new(),
             out: Pool::new(),
-            combinations: Combinations::new(),
+            combinations: Uses::new(),
             steps: Steps::new(),
             now: 0,
             spent: 0,
@@ -258,7 +258,7 @@ impl<'p, const N: usize> Search<'p, N> {
         let (running, combinations) = (&self.running, &self.combinations);
         let cost = |c: &Config<N>| {
             let missing = |of: &Slots<N>| of.minus(&c.placed).len();
-            8 * combinations.total(c.used) + 4 * missing(&running.swaps) + 2 * missing(&running.reads)
+            8 * combinations.total(c.used) as u32 + 4 * missing(&running.swaps) + 2 * missing(&running.reads)
         };
         self.frontier.select_nth_unstable_by_key(self.mode.keep, cost);
         self.frontier.truncate(self.mode.keep);
@@ -287,7 +287,7 @@ impl<'p, const N: usize> Search<'p, N> {
             self.steps.keep_only(all.iter_mut().map(|c| &mut c.step));
         }
         if self.combinations.len() >= 1 << 14 {
-            self.combinations.keep_only(all.iter_mut().map(|c| &mut c.used));
+            self.combinations.renumber(all.iter_mut().map(|c| &mut c.used));
         }
     }
 

@@ -15,7 +15,7 @@ impl<const N: usize> Search<'_, N> {
             Place::Hidden(..) => of.begins.partition_point(|&event| event < config.blind) as u32,
             _ => begun,
         };
-        let used = if self.mode.counts { self.combinations.count(config.used, class) } else { 0 };
+        let used = if self.mode.counts { self.combinations.of(config.used, class) } else { 0 };
         match of.act {
             Act::Write(_) => used < in_time,
             _ => in_time > 0 && used < begun,

@@ -1,7 +1,7 @@
 //! Configurations, without those that another one dominates.
 
-use super::used::Combinations;
 use crate::monitors::slots::Slots;
+use crate::uses::Uses;
 
 /// One way to explain everything seen so far.
 #[derive(Clone, Copy, Debug)]
@@ -10,7 +10,7 @@ pub(super) struct Config<const N: usize> {
     pub(super) value: u32,
     /// When the last blind write was placed, as the number of an event.
     pub(super) blind: u32,
-    /// The open calls used, as a number among the [`Combinations`].
+    /// The open calls used, as a number among the [`Uses`].
     pub(super) used: u32,
     /// The last step on the way to this configuration.
     pub(super) step: u32,
@@ -95,7 +95,7 @@ impl<const N: usize> Pool<N> {
         config: Config<N>,
         place: Place,
         running: &Running<N>,
-        all: &Combinations,
+        all: &Uses,
     ) -> bool {
         if self.entries.len() * 2 > self.heads.len() {
             self.grow(running);
@@ -145,7 +145,7 @@ impl<const N: usize> Pool<N> {
 /// same compare-and-sets; `a` has answered at least the same reads, used no more open calls, and placed no write that
 /// `b` still has; and the calls that `b` has placed and `a` has not can be placed by `a` before the last blind write,
 /// which changes nothing.
-fn beats<const N: usize>(a: &Config<N>, b: &Config<N>, running: &Running<N>, all: &Combinations) -> bool {
+fn beats<const N: usize>(a: &Config<N>, b: &Config<N>, running: &Running<N>, all: &Uses) -> bool {
     let (a_only, b_only) = (a.placed.minus(&b.placed), b.placed.minus(&a.placed));
     a.value == b.value
         && a_only.within(&running.reads)

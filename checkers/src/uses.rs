@@ -1,12 +1,12 @@
 //! Numbers for the counts of open operations that have taken effect, by class.
 
-use super::hash::{FastMap, NONE, Table, hash_of};
+use crate::hashing::{FastMap, NONE, Table};
 
 /// Counts by class, in the order of the classes; classes with a count of zero are omitted.
 type Counts = Box<[(u32, u32)]>;
 
 /// The counts that a search has met. Number 0 is the empty one.
-pub(super) struct Uses {
+pub(crate) struct Uses {
     counts: Vec<Counts>,
     numbers: Table,
     more: FastMap<(u32, u32), u32>,
@@ -15,30 +15,20 @@ pub(super) struct Uses {
 
 impl Uses {
     /// No open operation has taken effect.
-    pub(super) const NOTHING: u32 = 0;
+    pub(crate) const NOTHING: u32 = 0;
 
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let mut uses = Uses { counts: Vec::new(), numbers: Table::new(), more: FastMap::default(), held: 0 };
         uses.number(Box::default());
         uses
     }
 
     fn number(&mut self, counts: Counts) -> u32 {
-        let known = &self.counts;
-        match self.numbers.find(hash_of(&counts), |n| known[n as usize] == counts) {
-            Ok(place) => self.numbers.at(place),
-            Err(place) => {
-                let number = self.counts.len() as u32;
-                self.held += size_of::<Counts>() + size_of_val(&*counts) + 16;
-                self.counts.push(counts);
-                let known = &self.counts;
-                self.numbers.fill(place, number, |n| hash_of(&known[n as usize]));
-                number
-            }
-        }
+        let hold = |counts: &Counts| self.held += size_of::<Counts>() + size_of_val(&**counts) + 16;
+        self.numbers.number(&mut self.counts, counts, hold)
     }
 
-    pub(super) fn of(&self, uses: u32, class: u32) -> u32 {
+    pub(crate) fn of(&self, uses: u32, class: u32) -> u32 {
         let counts = &self.counts[uses as usize];
         match counts.binary_search_by_key(&class, |c| c.0) {
             Ok(at) => counts[at].1,
@@ -46,7 +36,7 @@ impl Uses {
         }
     }
 
-    pub(super) fn with_one_more(&mut self, uses: u32, class: u32) -> u32 {
+    pub(crate) fn with_one_more(&mut self, uses: u32, class: u32) -> u32 {
         if let Some(&known) = self.more.get(&(uses, class)) {
             return known;
         }
@@ -60,16 +50,16 @@ impl Uses {
         more
     }
 
-    pub(super) fn total(&self, uses: u32) -> usize {
+    pub(crate) fn total(&self, uses: u32) -> usize {
         self.counts[uses as usize].iter().map(|c| c.1 as usize).sum()
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.counts.len()
     }
 
     /// Whether every count in `few` is at most that in `many`.
-    pub(super) fn within(&self, few: u32, many: u32) -> bool {
+    pub(crate) fn within(&self, few: u32, many: u32) -> bool {
         if few == many || few == Uses::NOTHING {
             return true;
         }
@@ -81,7 +71,7 @@ impl Uses {
 
     /// Forgets all except the `kept` ones, and subtracts from each what all of them have in common. Returns that common
     /// part, and the new number of each.
-    pub(super) fn keep_only(
+    pub(crate) fn keep_only(
         &mut self,
         kept: impl Iterator<Item = u32> + Clone,
     ) -> (Vec<(u32, u32)>, Vec<u32>) {
@@ -110,7 +100,13 @@ impl Uses {
         (common, renamed)
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    /// Forgets all except the `kept` ones, and renumbers those.
+    pub(crate) fn renumber<'a>(&mut self, kept: impl Iterator<Item = &'a mut u32>) {
+        let old = std::mem::replace(self, Uses::new());
+        kept.for_each(|uses| *uses = self.number(old.counts[*uses as usize].clone()));
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
         self.held + self.numbers.bytes() + self.more.capacity() * 16
     }
 }
@@ -122,13 +118,17 @@ mod tests {
     #[test]
     fn counts_compare_and_shrink_by_class() {
         let mut uses = Uses::new();
-        let a = uses.with_one_more(Uses::NOTHING, 3);
+        let mut a = uses.with_one_more(Uses::NOTHING, 3);
         let b = uses.with_one_more(a, 1);
-        let b = uses.with_one_more(b, 3);
+        let mut b = uses.with_one_more(b, 3);
         let other = uses.with_one_more(Uses::NOTHING, 1);
         assert!(uses.within(a, b) && !uses.within(b, a) && uses.within(Uses::NOTHING, a));
         assert!(uses.within(other, b) && !uses.within(other, a) && !uses.within(a, other));
         assert_eq!((uses.of(b, 3), uses.of(b, 1), uses.of(b, 2), uses.total(b)), (2, 1, 0, 3));
+        let both = uses.with_one_more(other, 3);
+        assert_eq!(uses.with_one_more(a, 1), both, "the same counts have the same number");
+        uses.renumber([&mut b, &mut a].into_iter());
+        assert_eq!((uses.len(), uses.of(a, 3), uses.of(b, 3), uses.total(b)), (3, 1, 2, 3));
         let (common, renamed) = uses.keep_only([a, b].into_iter());
         assert_eq!(common, [(3, 1)]);
         assert_eq!(renamed[a as usize], Uses::NOTHING);
