@@ -23,7 +23,7 @@ pub(crate) const ABOUT: About = About { name: "convergence", about: "the final r
 /// The number of divergent keys that get an anomaly; the rest are only counted.
 const REPORTED: usize = 50;
 /// The number of elements that a message lists.
-const SPELLED: usize = 10;
+const IN_MESSAGE: usize = 10;
 /// The number of elements that its first sentence lists.
 const NAMED: usize = 3;
 /// Answers of at most this many characters are shown in full.
@@ -288,7 +288,7 @@ fn divergence(
         })
     });
     let differing = others().map(|nodes| {
-        let what = difference(reference, answer_of(nodes), SPELLED);
+        let what = difference(reference, answer_of(nodes), IN_MESSAGE);
         format!("{} {what}", nodes.join(", "))
     });
     let message = format!(

@@ -89,12 +89,12 @@ impl Streaming for CounterBounds {
 
     fn take(&self, work: &mut CheckState<Keyed<Counter>>, op: &Operation<'_>) {
         if op.f() == self.add && op.kind() != EventKind::Fail {
-            if let Some(amount) = work.trouble.amount(op) {
+            if let Some(amount) = work.malformed.amount(op) {
                 let add = Add { call: op.call, ret: op.ret, amount, index: op.index() };
                 work.kept.of(op.key()).adds.push(add);
             }
         } else if op.f() == self.read
-            && let Some(value) = work.trouble.sum(op, self.initial)
+            && let Some(value) = work.malformed.sum(op, self.initial)
         {
             let is_null = op.output().is_some_and(Value::is_null);
             let read = Read { op: work.who.remember(op), value, is_null, low: 0, high: 0 };

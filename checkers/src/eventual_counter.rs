@@ -102,14 +102,14 @@ impl Streaming for EventualCounter {
     fn take(&self, work: &mut CheckState<Keyed<Counter>>, op: &Operation<'_>) {
         match (op.f(), op.output()) {
             ("add", _) if op.kind() != EventKind::Fail => {
-                if let Some(amount) = work.trouble.amount(op) {
+                if let Some(amount) = work.malformed.amount(op) {
                     work.kept.of(op.key()).adds.push((op.call, op.ret, amount.into()));
                 }
             }
             ("read", answer) => {
                 let counter = work.kept.of(op.key());
                 counter.last_asked = counter.last_asked.max(op.call);
-                if let Some(value) = work.trouble.sum(op, self.initial) {
+                if let Some(value) = work.malformed.sum(op, self.initial) {
                     let (is_null, last) =
                         (answer.is_some_and(Value::is_null), work.phases.is_final(op.invoke));
                     counter.reads.push(Read {

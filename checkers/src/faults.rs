@@ -53,7 +53,7 @@ struct Tally {
     /// How often it reported that it does not apply to the system, and why.
     not_applicable: (u64, String),
     /// The injections that may still be active, and why.
-    standing: BTreeMap<Option<InjectionId>, String>,
+    unhealed: BTreeMap<Option<InjectionId>, String>,
 }
 
 impl Tally {
@@ -66,7 +66,7 @@ impl Tally {
         self.tried += 1;
         if report.error.is_none() {
             self.injected += 1;
-            self.standing.insert(id, format!("injected at event {index} and never healed"));
+            self.unhealed.insert(id, format!("injected at event {index} and never healed"));
         }
         if report.was_skipped() {
             self.skipped = (self.skipped.0 + 1, why(report, index));
@@ -84,9 +84,9 @@ impl Tally {
     fn heal(&mut self, report: &FaultReport, event: &Event) {
         let (id, index) = (InjectionId::of(event), event.index);
         match report.proved {
-            true => self.standing.remove(&id),
+            true => self.unhealed.remove(&id),
             false => {
-                self.standing.insert(id, format!("heal-not-proved at event {index}: {}", why(report, index)))
+                self.unhealed.insert(id, format!("heal-not-proved at event {index}: {}", why(report, index)))
             }
         };
     }
@@ -221,9 +221,9 @@ impl Faults {
     }
 
     fn conclude(&self, tallies: &BTreeMap<String, Tally>) -> Finding {
-        let standing: Vec<String> = tallies
+        let unhealed: Vec<String> = tallies
             .iter()
-            .filter_map(|(kind, t)| Some(format!("{kind}: {}", t.standing.values().next()?)))
+            .filter_map(|(kind, t)| Some(format!("{kind}: {}", t.unhealed.values().next()?)))
             .collect();
         let any_proved = tallies.values().any(|t| t.proved > 0);
         let is_required = |t: &Tally| t.planned && !(any_proved && t.never_applied());
@@ -239,16 +239,16 @@ impl Faults {
             .collect();
         // The summary names every action that failed. Those that never worked are in `unverified`, which is only
         // reported if everything was healed.
-        let is_told = |t: &Tally| t.run_by.is_some() && (t.proved > 0 || !standing.is_empty());
-        let failed = tallies.iter().filter(|(_, t)| is_told(t));
+        let is_reported = |t: &Tally| t.run_by.is_some() && (t.proved > 0 || !unhealed.is_empty());
+        let failed = tallies.iter().filter(|(_, t)| is_reported(t));
         let failed = failed.filter_map(|(kind, t)| {
             let times = count((t.tried - t.proved - t.skipped.0) as usize, "injection");
             Some(format!("{times} failed: {}", with_name(kind, t.unproved.as_ref()?)))
         });
         let failed: Vec<String> = failed.collect();
-        let (verdict, mut reasons) = if !standing.is_empty() {
-            let standing = listed(&standing, 3, "; ");
-            (Verdict::Unknown, vec![format!("a fault may not have been healed: {standing}")])
+        let (verdict, mut reasons) = if !unhealed.is_empty() {
+            let unhealed = listed(&unhealed, 3, "; ");
+            (Verdict::Unknown, vec![format!("a fault may not have been healed: {unhealed}")])
         } else if !unverified.is_empty() || !skipped.is_empty() {
             let unverified = (!unverified.is_empty())
                 .then(|| format!("never verified to have taken effect: {}", listed(&unverified, 5, ", ")));

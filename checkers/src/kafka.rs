@@ -91,9 +91,9 @@ impl Streaming for Kafka {
                     lacks_result: true,
                     ..did
                 });
-                work.trouble.skip(op, malformed);
+                work.malformed.skip(op, malformed);
             }
-            None => work.trouble.note(op, malformed),
+            None => work.malformed.note(op, malformed),
         }
     }
 

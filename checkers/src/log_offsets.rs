@@ -92,7 +92,7 @@ impl Streaming for LogOffsets {
                 let Some(answer) = op.output().filter(|answer| !answer.is_null()) else { return };
                 let Some(offset) = whole_number(answer).and_then(|n| u64::try_from(n).ok()) else {
                     return work
-                        .trouble
+                        .malformed
                         .skip(op, || format!("`append` must return an offset or null, not {answer}"));
                 };
                 let seen = work.who.remember(op);
@@ -107,7 +107,7 @@ impl Streaming for LogOffsets {
                 let entries: Option<Vec<(u64, Atom)>> =
                     op.output().and_then(items).and_then(|all| all.iter().map(pair).collect());
                 let (Some(entries), Some(from)) = (entries, op.input().as_u64()) else {
-                    return work.trouble.skip(op, || {
+                    return work.malformed.skip(op, || {
                         "`poll` of an offset must return an array of [offset, entry]".to_owned()
                     });
                 };
@@ -134,7 +134,7 @@ impl Streaming for LogOffsets {
     fn conclude(&self, work: CheckState<Keyed<Log>>) -> Finding {
         let (mut found, mut anomalies) = (0, Vec::new());
         let (mut polls, mut offsets) = (0, 0);
-        let mut tell = |anomaly: Anomaly| {
+        let mut report = |anomaly: Anomaly| {
             found += 1;
             if anomalies.len() < REPORTED {
                 anomalies.push(anomaly);
@@ -154,7 +154,7 @@ impl Streaming for LogOffsets {
                         work.who.asked(append).did("acknowledged", format!("append {}", entry(*offset))),
                         work.who.asked(poll).named_at("poll")
                     );
-                    tell(anomaly("entry-skipped", key, &message, &[append, poll], *offset));
+                    report(anomaly("entry-skipped", key, &message, &[append, poll], *offset));
                 }
             }
             sorting::sort_by_key(&mut log.reused, |(offset, _, op)| (op.index(), *offset));
@@ -167,7 +167,7 @@ impl Streaming for LogOffsets {
                     first = quoted(first),
                     other = quoted(other)
                 );
-                tell(anomaly("offset-reused", key, &message, &[by, op], *offset));
+                report(anomaly("offset-reused", key, &message, &[by, op], *offset));
             }
             sorting::sort_by_number(&mut log.disordered, OpRecord::index);
             for poll in &log.disordered {
@@ -175,7 +175,7 @@ impl Streaming for LogOffsets {
                     "{} with offsets that do not grow.",
                     work.who.asked(poll).did("answered", "poll")
                 );
-                tell(anomaly("poll-disordered", key, &message, &[poll], 0));
+                report(anomaly("poll-disordered", key, &message, &[poll], 0));
             }
         }
         let checked = format!("{} showed {}", count(polls, "poll"), count(offsets, "offset"));

@@ -67,7 +67,7 @@ impl Streaming for LogPrefix {
         if op.f() == self.append && op.kind() != EventKind::Fail {
             work.kept.of(op.key()).take_append(op, &mut work.who);
         } else if op.f() == self.read
-            && let Some(entries) = work.trouble.array(op, op.output())
+            && let Some(entries) = work.malformed.array(op, op.output())
         {
             let seen = work.who.remember(op);
             work.kept.of(op.key()).take_read(entries, seen);

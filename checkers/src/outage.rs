@@ -24,7 +24,7 @@ use serde_json::json;
 use crate::About;
 use crate::format::ms;
 use causes::by_fault;
-use figures::{Usual, error_class, figures};
+use figures::{Baseline, error_class, figures};
 use forced::forced;
 use gaps::gaps;
 use slices::Slices;
@@ -199,11 +199,11 @@ impl<'c> AvailabilityLog<'c> {
         };
         let before: Vec<&OpTiming> = self.operations.iter().filter(|seen| seen.to_ns < first_ns).collect();
         let calm: Vec<&OpTiming> = self.operations.iter().filter(is_calm).collect();
-        let usual = Usual::of(&before, &calm, self.functions.len());
+        let baseline = Baseline::of(&before, &calm, self.functions.len());
         if self.operations.is_empty() {
             return Finding::new(ABOUT.name, Verdict::Vacuous, "there was no load");
         }
-        let Some(usual) = usual else {
+        let Some(baseline) = baseline else {
             let verdict = if self.limit_ms.is_some() { Verdict::Unknown } else { Verdict::Valid };
             return Finding::new(
                 ABOUT.name,
@@ -211,17 +211,18 @@ impl<'c> AvailabilityLog<'c> {
                 "no operation succeeded outside faults, so there is no baseline",
             );
         };
-        let slices = self.slices(load, |seen| usual.is_bad(seen));
+        let slices = self.slices(load, |seen| baseline.is_bad(seen));
         let measure = |scope: Scope| {
             // Writes may usually take much longer than reads.
             let [before, calm] = [&before, &calm]
                 .map(|all| Vec::from_iter(all.iter().copied().filter(|seen| scope.includes(seen))));
-            let own = Usual::of(&before, &calm, self.functions.len());
+            let own = Baseline::of(&before, &calm, self.functions.len());
             let operations = Vec::from_iter(self.operations.iter().filter(|seen| scope.includes(seen)));
-            let mut outages = gaps(&operations, own.as_ref().unwrap_or(&usual), load, first_ns);
+            let mut outages = gaps(&operations, own.as_ref().unwrap_or(&baseline), load, first_ns);
             let mut excused = self.forced(scope, &timeline, self.op_timeout_ns);
             if scope == Scope::All {
-                excused.extend(self.merely_slowed(&slices, &outages, &usual, load, &timeline));
+                excused
+                    .extend(self.slowed_by_injected_latency(&slices, &outages, &baseline, load, &timeline));
                 outages.extend(slices.outages());
             }
             let (outages, excused) = (merged(outages), merged(excused));
@@ -236,11 +237,11 @@ impl<'c> AvailabilityLog<'c> {
             if !has_reads { &[Scope::All] } else { &[Scope::All, Scope::Reads, Scope::Writes] };
         let measured: Vec<Measured> = scopes.iter().copied().map(measure).collect();
         let outages = merged(measured.iter().flat_map(|of| of.outages.clone()).collect());
-        self.judge(&measured, &outages, slices.width_ns(), &faults, &usual)
-            .with("slow_ms", json!(ms(usual.slow_ns)))
-            .with("outside_faults", figures(calm.into_iter(), &usual))
-            .with("inside_faults", figures(self.operations.iter().filter(|seen| !is_calm(seen)), &usual))
-            .with("by_fault", json!(by_fault(&self.operations, &outages, &faults, &usual, load.1)))
+        self.judge(&measured, &outages, slices.width_ns(), &faults, &baseline)
+            .with("slow_ms", json!(ms(baseline.slow_ns)))
+            .with("outside_faults", figures(calm.into_iter(), &baseline))
+            .with("inside_faults", figures(self.operations.iter().filter(|seen| !is_calm(seen)), &baseline))
+            .with("by_fault", json!(by_fault(&self.operations, &outages, &faults, &baseline, load.1)))
     }
 
     fn slices(&self, load: Span, is_bad: impl Fn(&OpTiming) -> bool) -> Slices {
@@ -258,11 +259,11 @@ impl<'c> AvailabilityLog<'c> {
     }
 
     /// The parts of the outages in `slices` that consist only of successes which injected latency made slow.
-    fn merely_slowed(
+    fn slowed_by_injected_latency(
         &self,
         slices: &Slices,
         gaps: &[Span],
-        usual: &Usual,
+        baseline: &Baseline,
         load: Span,
         timeline: &Timeline,
     ) -> Vec<Span> {
@@ -270,12 +271,12 @@ impl<'c> AvailabilityLog<'c> {
             return Vec::new();
         }
         let [slow, stopped] =
-            [usual.slow_ns, u64::MAX].map(|limit_ns| self.forced(Scope::All, timeline, limit_ns));
+            [baseline.slow_ns, u64::MAX].map(|limit_ns| self.forced(Scope::All, timeline, limit_ns));
         let slowed = Vec::from_iter(slow.into_iter().flat_map(|span| without(span, &stopped)));
         let is_slowed = |seen: &OpTiming| {
             seen.kind == EventKind::Ok && slowed.iter().any(|span| overlap(*span, seen.span()) > 0)
         };
-        let others = self.slices(load, |seen| usual.is_bad(seen) && !is_slowed(seen)).outages();
+        let others = self.slices(load, |seen| baseline.is_bad(seen) && !is_slowed(seen)).outages();
         let others = merged([&others, gaps].concat());
         slices.outages().into_iter().flat_map(|span| without(span, &others)).collect()
     }
@@ -295,11 +296,11 @@ impl<'c> AvailabilityLog<'c> {
         outages: &[Span],
         width_ns: u64,
         faults: &[&FaultWindow],
-        usual: &Usual,
+        baseline: &Baseline,
     ) -> Finding {
         let blamed = |of: &Measured| longest(&of.counted.concat());
         let anomaly =
-            measured.iter().find_map(|of| self.too_long(of.scope, blamed(of)?, width_ns, faults, usual));
+            measured.iter().find_map(|of| self.too_long(of.scope, blamed(of)?, width_ns, faults, baseline));
         let part_ns = measured.iter().filter_map(blamed).map(length).max().unwrap_or(0);
         // Repeated faults may have interrupted one outage, so the parts that count are added up.
         let sums =
@@ -358,7 +359,7 @@ impl<'c> AvailabilityLog<'c> {
         span: Span,
         width_ns: u64,
         faults: &[&FaultWindow],
-        usual: &Usual,
+        baseline: &Baseline,
     ) -> Option<Anomaly> {
         let limit_ms = self.limit_ms?;
         // An outage is measured in whole slices, so it may be up to two slices too long.
@@ -373,7 +374,7 @@ impl<'c> AvailabilityLog<'c> {
             of_fault && event.time.saturating_add(slices::WIDTH_NS) >= span.0 && event.time <= span.1
         };
         let is_evidence =
-            |seen: &OpTiming| scope.includes(seen) && (seen.kind != EventKind::Ok || usual.is_bad(seen));
+            |seen: &OpTiming| scope.includes(seen) && (seen.kind != EventKind::Ok || baseline.is_bad(seen));
         let within = |seen: &&OpTiming| is_evidence(seen) && overlap(span, (seen.from_ns, seen.to_ns)) > 0;
         let bad = self.operations.iter().filter(within).take(CITED_MAX).map(|seen| seen.index);
         let mut events: Vec<u64> =

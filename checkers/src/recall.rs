@@ -285,14 +285,14 @@ pub(crate) fn name_of(key: Option<&Key>, noun: &str) -> String {
 
 /// The malformed operations of a history. With any of them it is never valid.
 #[derive(Debug, Default)]
-pub(crate) struct Trouble {
+pub(crate) struct MalformedOps {
     /// The first one in order of the history, so that the finding is deterministic.
     first: Option<(u64, String)>,
     /// Whether one of them may explain what looks like a violation.
     pub(crate) may_explain: bool,
 }
 
-impl Trouble {
+impl MalformedOps {
     /// Records a malformed operation that may have changed the object. The verdict is then always `unknown`.
     pub(crate) fn note(&mut self, op: &Operation<'_>, why: impl FnOnce() -> String) {
         self.may_explain = true;

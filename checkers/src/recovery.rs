@@ -65,7 +65,7 @@ impl Intake for RecoveryLog {
         let (verdict, summary) = if self.events.is_empty() && !self.any {
             (Verdict::Vacuous, "the history is empty".to_owned())
         } else if late.is_empty() {
-            (Verdict::Valid, format!("every node became ready again{}", told(&throughput)))
+            (Verdict::Valid, format!("every node became ready again{}", describe_throughput(&throughput)))
         } else {
             let late: Vec<String> = late
                 .iter()
@@ -87,7 +87,7 @@ impl Intake for RecoveryLog {
 }
 
 /// How often throughput recovered, and how long that took.
-fn told(throughput: &Throughput) -> String {
+fn describe_throughput(throughput: &Throughput) -> String {
     let back = throughput.back_ns.len();
     let all = back + (throughput.not_back + throughput.not_back_in_time) as usize;
     if all == 0 {
@@ -185,7 +185,7 @@ mod tests {
         assert_eq!(too_short, (vec![], 1), "not before the next fault");
         let brief = back(&[], &[&inject(3_000), &[heal(4_000)], &inject(4_300), &end]);
         assert_eq!(brief, (vec![0], 0), "full throughput for less than a window");
-        let once = told(&Throughput { back_ns: vec![0], not_back: 0, not_back_in_time: 4 });
+        let once = describe_throughput(&Throughput { back_ns: vec![0], not_back: 0, not_back_in_time: 4 });
         assert!(once.contains("after 1 of 5 healings"), "{once}");
         assert_eq!(back(&[(0, 3_000)], &[&inject(3_000), &[heal(4_000)], &end]), (vec![], 0), "no warm-up");
     }

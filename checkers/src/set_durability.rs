@@ -135,7 +135,7 @@ impl Streaming for SetDurability {
                 .or_insert_with(new);
         } else if op.f() == self.read && (self.last_read || work.phases.is_final(op.invoke)) {
             let answer = op.output().map(|answer| self.field.map_or(answer, |field| &answer[field]));
-            if let Some(elements) = work.trouble.array(op, answer) {
+            if let Some(elements) = work.malformed.array(op, answer) {
                 let seen = work.who.remember(op);
                 work.kept.of(op.key()).take_read(seen, elements, self.last_read);
             } else if answer.is_some() && self.last_read {

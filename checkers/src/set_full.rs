@@ -108,7 +108,7 @@ impl Streaming for SetFull {
                 Some(elements) => {
                     set.take_read(work.who.remember(op), phase == Some(Phase::FinalReads), elements, numbers);
                 }
-                None => work.trouble.skip(op, || no_array(op, answer)),
+                None => work.malformed.skip(op, || no_array(op, answer)),
             }
         }
     }

@@ -162,8 +162,8 @@ impl Streaming for Staleness {
                 if is_read { &mut register.reads } else { &mut register.writes }.push(access);
             }
             Ok(None) => {}
-            Err(why) if is_read => work.trouble.skip(op, || why),
-            Err(why) => work.trouble.note(op, || why),
+            Err(why) if is_read => work.malformed.skip(op, || why),
+            Err(why) => work.malformed.note(op, || why),
         }
     }
 

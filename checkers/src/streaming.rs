@@ -4,7 +4,7 @@
 
 use ordeal_core::{Checker, EarlyAnomaly, Event, Finding, Intake, Operation, Phases, Verdict};
 
-use crate::recall::{Trouble, Witnesses};
+use crate::recall::{MalformedOps, Witnesses};
 
 /// A checker that takes operations one by one.
 pub(crate) trait Streaming: Checker {
@@ -32,7 +32,7 @@ pub(crate) trait Streaming: Checker {
 pub(crate) struct CheckState<K> {
     pub(crate) who: Witnesses,
     pub(crate) phases: Phases,
-    pub(crate) trouble: Trouble,
+    pub(crate) malformed: MalformedOps,
     pub(crate) kept: K,
 }
 
@@ -72,13 +72,13 @@ impl<C: Streaming> Intake for Check<'_, C> {
     }
 
     fn catch_up(&mut self, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
-        self.checker.catch_up(&mut self.work, running).filter(|_| !self.work.trouble.may_explain)
+        self.checker.catch_up(&mut self.work, running).filter(|_| !self.work.malformed.may_explain)
     }
 
     fn finish(self: Box<Self>) -> Finding {
         let Check { checker, work } = *self;
-        match work.trouble.finding(&checker.name()) {
-            Some(unknown) if work.trouble.may_explain => unknown,
+        match work.malformed.finding(&checker.name()) {
+            Some(unknown) if work.malformed.may_explain => unknown,
             Some(unknown) => {
                 let finding = checker.conclude(work);
                 if finding.verdict == Verdict::Invalid { finding } else { unknown }

@@ -164,7 +164,7 @@ impl Streaming for TotalQueue {
                 }
                 Some(other) if f == self.drain => {
                     queue.open_drains += 1;
-                    work.trouble.skip(op, || no_array(op, other));
+                    work.malformed.skip(op, || no_array(op, other));
                 }
                 Some(value) => queue.came_out(Atom::from(value), seen),
             }

@@ -62,7 +62,7 @@ impl Streaming for UniqueIds {
             return;
         };
         if id.is_null() {
-            return work.trouble.skip(op, || format!("`{}` must return an identifier, not null", op.f()));
+            return work.malformed.skip(op, || format!("`{}` must return an identifier, not null", op.f()));
         }
         let seen = work.who.remember(op);
         match ids.first.entry(Atom::from(id)) {

@@ -13,7 +13,7 @@ use ordeal_core::sorting::sort_by_number;
 /// The number of values of one kind that an anomaly lists and cites.
 pub(crate) const LISTED: usize = 50;
 /// The number of values that a message names besides the first.
-const SPELLED: usize = 10;
+const IN_MESSAGE: usize = 10;
 
 /// What can be wrong with a value, most severe first. With the noun it names the anomaly, e.g. `lost-element`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,7 +72,7 @@ impl Fault<'_> {
     /// describes the very first.
     pub(crate) fn anomaly(&self, flaws: &[Flaw], total: usize, says: &str) -> Anomaly {
         let named: Vec<String> =
-            flaws.iter().skip(1).take(SPELLED).map(|flaw| flaw.value.to_string()).collect();
+            flaws.iter().skip(1).take(IN_MESSAGE).map(|flaw| flaw.value.to_string()).collect();
         let others = total.saturating_sub(1);
         let others = match (others, others.saturating_sub(named.len())) {
             (0, _) => String::new(),

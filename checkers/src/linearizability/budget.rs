@@ -60,7 +60,7 @@ impl Limits<'_> {
 
 /// The memory held by all searches for one object, and whether one of them has the answer.
 #[derive(Default)]
-pub(super) struct Pot {
+pub(super) struct SharedMemory {
     held: AtomicUsize,
     runners: AtomicUsize,
     pub(super) won: AtomicBool,
@@ -72,7 +72,7 @@ const CLOCK_EVERY: u64 = 256;
 /// Accounts for one search. Releases the memory it counted when dropped.
 pub(super) struct Meter<'a> {
     limits: &'a Limits<'a>,
-    pot: &'a Pot,
+    pot: &'a SharedMemory,
     pub(super) explored: u64,
     held: usize,
     /// Leaves at least half of the memory to the other search while that one runs.
@@ -80,7 +80,7 @@ pub(super) struct Meter<'a> {
 }
 
 impl<'a> Meter<'a> {
-    pub(super) fn new(limits: &'a Limits<'a>, pot: &'a Pot, modest: bool) -> Self {
+    pub(super) fn new(limits: &'a Limits<'a>, pot: &'a SharedMemory, modest: bool) -> Self {
         pot.runners.fetch_add(1, Ordering::Relaxed);
         Meter { limits, pot, explored: 0, held: 0, modest }
     }

@@ -64,9 +64,9 @@ pub(super) enum Monitor {
 }
 
 /// The number of partial orders explored to verify a monitor's answer.
-const QUICK: usize = 1 << 16;
+const VERIFY_ORDERS_MAX: usize = 1 << 16;
 /// The time for a search that verifies a contradiction reported by a monitor.
-const CHECKED_FOR: Duration = Duration::from_secs(2);
+const VERIFY_TIME: Duration = Duration::from_secs(2);
 /// The number of configurations that a first search of the whole history may explore to verify it.
 const SHORT: u64 = 20_000;
 
@@ -101,7 +101,7 @@ fn try_decide(object: &dyn Object, limits: &Limits<'_>) -> Found {
     let monitored = catch_unwind(AssertUnwindSafe(|| object.monitor(&enough)));
     let (answer, mut monitor) = match monitored {
         Ok(None) => (None, Monitor::Silent),
-        Ok(Some(answer)) => match verify_within(QUICK, object, &answer) {
+        Ok(Some(answer)) => match verify_within(VERIFY_ORDERS_MAX, object, &answer) {
             Proof::Holds => (Some(answer), Monitor::Proven),
             Proof::Fails(_) => (None, Monitor::Rejected),
             Proof::TooLarge => (Some(answer), Monitor::Trusted),
@@ -119,7 +119,7 @@ fn try_decide(object: &dyn Object, limits: &Limits<'_>) -> Found {
             return Found { result, explored: 0, monitor };
         }
         (Some(Answer::Illegal(unproven)), _) => {
-            let checked_by = Instant::now() + CHECKED_FOR;
+            let checked_by = Instant::now() + VERIFY_TIME;
             limits.deadline = limits.deadline.map_or(Some(checked_by), |end| Some(end.min(checked_by)));
             // A short history is searched faster whole than with most calls released.
             let short = Limits { configurations: limits.configurations.min(SHORT), ..limits };
@@ -228,9 +228,9 @@ pub struct Violation<S> {
 }
 
 /// For histories with more calls than this, the states around a violation found by a monitor are not searched for.
-const LOOKED_AROUND: usize = 100_000;
+const CONTEXT_CALLS_MAX: usize = 100_000;
 /// The number of configurations which that search may explore.
-const LOOKED_AT: u64 = 100_000;
+const CONTEXT_CONFIGS_MAX: u64 = 100_000;
 
 /// Explains why no order exists, within the limits. States are numbered as the object [keeps](Object::kept) them.
 pub(super) fn explain(
@@ -260,10 +260,10 @@ pub(super) fn explain(
 
 /// A short search for the details of a violation that a monitor found.
 fn look_around(object: &dyn Object, limits: &Limits<'_>) -> Option<Refutation> {
-    if object.len() > LOOKED_AROUND {
+    if object.len() > CONTEXT_CALLS_MAX {
         return None;
     }
-    let limits = Limits { configurations: LOOKED_AT, ..*limits };
+    let limits = Limits { configurations: CONTEXT_CONFIGS_MAX, ..*limits };
     match search(&Problem::new(object), &limits, Runners::Breadth).0 {
         Outcome::Illegal(refutation) => Some(refutation),
         _ => None,

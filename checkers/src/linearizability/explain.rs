@@ -89,8 +89,8 @@ impl Case<'_> {
             }
             datum
         };
-        let told: Vec<Value> = last.iter().zip(states.windows(2)).map(row).collect();
-        Some(json!({ "total": prefix.len(), "before": before, "last": told }))
+        let shown: Vec<Value> = last.iter().zip(states.windows(2)).map(row).collect();
+        Some(json!({ "total": prefix.len(), "before": before, "last": shown }))
     }
 
     /// The state before the operation at position `from` of an order, and the state after each one from there on; one
@@ -99,13 +99,13 @@ impl Case<'_> {
         let object = self.subject.object;
         let mut states = object.states();
         let mut current = vec![states.init()];
-        let mut told = Vec::new();
-        let mut tell = |states: &dyn States, current: &[u32]| {
-            told.extend(current.first().map(|&state| states.keep(state)));
+        let mut shown = Vec::new();
+        let mut show = |states: &dyn States, current: &[u32]| {
+            shown.extend(current.first().map(|&state| states.keep(state)));
         };
         for (place, &at) in order.iter().enumerate() {
             if place >= from {
-                tell(&*states, &current);
+                show(&*states, &current);
             }
             let mut next = Vec::new();
             current.iter().for_each(|&state| states.step(state, at, &mut next));
@@ -118,8 +118,8 @@ impl Case<'_> {
                 current.iter_mut().for_each(|state| *state = renamed[*state as usize]);
             }
         }
-        tell(&*states, &current);
-        told
+        show(&*states, &current);
+        shown
     }
 
     /// The calls that ran at the same time as this one.

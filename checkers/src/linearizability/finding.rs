@@ -68,17 +68,17 @@ impl Results<'_> {
         let verdicts = self.verdicts();
         let operations = taken.forgotten + subjects.iter().map(|s| s.object.len()).sum::<usize>();
         let (verdict, mut summary) = self.verdict(&verdicts, operations);
-        let strange: Vec<String> =
+        let unsupported: Vec<String> =
             taken.functions.iter().filter(|f| !f.1).map(|(f, _, n)| format!("{n} `{f}`")).collect();
-        if !strange.is_empty() {
+        if !unsupported.is_empty() {
             summary +=
-                &format!("; skipped, as this model does not support them: {}", listed(&strange, 5, ", "));
+                &format!("; skipped, as this model does not support them: {}", listed(&unsupported, 5, ", "));
         }
         if taken.null_reads > 0 {
             let reads = count(taken.null_reads, "read");
             summary += &format!("; {reads} returned nil, which counts as an unknown result");
         }
-        let found_by = |fared| found.iter().flatten().filter(|f| f.monitor == fared).count();
+        let found_by = |outcome| found.iter().flatten().filter(|f| f.monitor == outcome).count();
         let rejected = found_by(Monitor::Rejected);
         let mut finding = Finding::new(name(self.model), verdict, summary)
             .with("operations", operations)

@@ -17,7 +17,7 @@ use super::visited::{Node, Visited};
 use crate::hashing::NONE;
 
 /// The number of nodes whose order is reconstructed to find the longest.
-const TOLD: usize = 4;
+const ORDERS_COMPARED: usize = 4;
 
 /// A configuration of the frontier, and the calls that it has placed.
 #[derive(Clone)]
@@ -268,7 +268,7 @@ impl<'a, B: Bits> Frontier<'a, B> {
             };
             let nodes = 0..self.seen.nodes.len() as u32;
             // The newest nodes have placed the most calls; reconstructing the order of every node would take too long.
-            nodes.rev().take(TOLD).filter_map(order_of).max_by_key(Vec::len)
+            nodes.rev().take(ORDERS_COMPARED).filter_map(order_of).max_by_key(Vec::len)
         });
         Refutation {
             at: self.engine.problem.entries[entry as usize].at,

@@ -14,7 +14,7 @@ use super::explain;
 use super::finding::{Settings, name, report};
 use super::object::Typed;
 use super::taken::{Subject, Taken};
-use super::window::{self, Past, Running, Standing};
+use super::window::{self, Past, RunningCalls, WindowVerdict};
 use crate::format::of_key;
 use crate::hashing::FastMap;
 use ordeal_core::sorting::sort_by_numbers;
@@ -87,7 +87,7 @@ impl Keys {
 pub(super) type Filter = Box<dyn Fn(&str) -> bool + Send + Sync>;
 
 /// Takes operations for one check.
-pub(super) struct Taking<'j, M: Model> {
+pub(super) struct LinearizableIntake<'j, M: Model> {
     model: &'j M,
     settings: Settings,
     only: Option<&'j Filter>,
@@ -97,12 +97,12 @@ pub(super) struct Taking<'j, M: Model> {
     /// The parts that the next check during the run must look at.
     changed: Vec<u32>,
     /// What these checks have found. After anything but legal, there are no more of them.
-    standing: Standing,
+    so_far: WindowVerdict,
 }
 
-impl<'j, M: Model> Taking<'j, M> {
+impl<'j, M: Model> LinearizableIntake<'j, M> {
     pub(super) fn new(model: &'j M, settings: Settings, only: Option<&'j Filter>) -> Self {
-        Taking {
+        LinearizableIntake {
             model,
             settings,
             only,
@@ -110,7 +110,7 @@ impl<'j, M: Model> Taking<'j, M> {
             taken: Taken::default(),
             parts: Vec::new(),
             changed: Vec::new(),
-            standing: Standing::Legal,
+            so_far: WindowVerdict::Legal,
         }
     }
 
@@ -133,18 +133,18 @@ impl<'j, M: Model> Taking<'j, M> {
     }
 
     /// Checks the parts that have changed.
-    fn check_changes(&mut self, operations: &[Operation<'_>]) -> Standing {
-        let mut running: FastMap<u32, Running<M::Call>> = FastMap::default();
+    fn check_changes(&mut self, operations: &[Operation<'_>]) -> WindowVerdict {
+        let mut running: FastMap<u32, RunningCalls<M::Call>> = FastMap::default();
         for op in operations {
             if self.is_checked(op) {
                 let key = self.keys.number(op.key(), &mut self.taken.keys);
-                let Ok(call) = self.read(op) else { return Standing::Unknown };
+                let Ok(call) = self.read(op) else { return WindowVerdict::Unknown };
                 let running = running.entry(key).or_default();
                 running.calls.extend(call.map(|(call, _)| Timed { call, start: op.call, end: op.ret }));
                 running.since = running.since.min(op.call);
             }
         }
-        let Taking { model, settings, .. } = *self;
+        let LinearizableIntake { model, settings, .. } = *self;
         for object in std::mem::take(&mut self.changed) {
             let Part { key, calls, past, is_changed, .. } = &mut self.parts[object as usize];
             let running = running.remove(key).unwrap_or_default();
@@ -153,11 +153,11 @@ impl<'j, M: Model> Taking<'j, M> {
             self.changed.extend(is_changed.then_some(object));
             let deadline = Instant::now() + ordeal_core::speed::in_real_time(WINDOW_TIME);
             match window::check(model, past, calls, &running, (deadline, settings.budget.memory_bytes)) {
-                Standing::Legal => {}
+                WindowVerdict::Legal => {}
                 other => return other,
             }
         }
-        Standing::Legal
+        WindowVerdict::Legal
     }
 
     fn read(&self, op: &Operation<'_>) -> Result<Option<(M::Call, u64)>, String> {
@@ -181,7 +181,7 @@ impl<'j, M: Model> Taking<'j, M> {
     }
 }
 
-impl<M: Model> Intake for Taking<'_, M> {
+impl<M: Model> Intake for LinearizableIntake<'_, M> {
     fn take(&mut self, op: &Operation<'_>) {
         if !self.is_checked(op) {
             return;
@@ -204,7 +204,7 @@ impl<M: Model> Intake for Taking<'_, M> {
                 calls.push(Timed { call, start: op.call, end: op.ret }, cite);
                 if past.as_ref().is_some_and(|past| op.ret < past.latest_start) {
                     // Operations did not come in the order of their ends.
-                    self.standing = Standing::Unknown;
+                    self.so_far = WindowVerdict::Unknown;
                 }
             }
             Err(why) => {
@@ -222,24 +222,24 @@ impl<M: Model> Intake for Taking<'_, M> {
 
     fn catch_up(&mut self, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
         self.model.resumable().filter(|_| self.taken.unread.is_empty())?;
-        if self.standing == Standing::Legal {
-            self.standing = self.check_changes(running);
+        if self.so_far == WindowVerdict::Legal {
+            self.so_far = self.check_changes(running);
         }
-        match self.standing {
-            Standing::Legal => Some(Vec::new()),
-            Standing::Illegal => Some(vec![EarlyAnomaly::certain(explain::NAME)]),
-            Standing::Unknown => None,
+        match self.so_far {
+            WindowVerdict::Legal => Some(Vec::new()),
+            WindowVerdict::Illegal => Some(vec![EarlyAnomaly::certain(explain::NAME)]),
+            WindowVerdict::Unknown => None,
         }
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let Taking { model, settings, mut taken, mut parts, standing, .. } = *self;
+        let LinearizableIntake { model, settings, mut taken, mut parts, so_far, .. } = *self;
         taken.forgotten = parts.iter().flat_map(|part| &part.past).map(|past| past.calls).sum();
         let needs_all = || {
             let why = "the beginning of the history is needed again";
             Finding::new(name(model.name()), Verdict::Unknown, why).with(FORGOTTEN, taken.forgotten)
         };
-        if taken.forgotten > 0 && standing != Standing::Legal {
+        if taken.forgotten > 0 && so_far != WindowVerdict::Legal {
             return needs_all();
         }
         // The order must not depend on which operation was taken first.

@@ -44,7 +44,7 @@ use crate::{About, Options};
 pub use budget::Budget;
 pub use decide::{Decision, Violation, judge_calls};
 use finding::Settings;
-use intake::{Filter, Taking};
+use intake::{Filter, LinearizableIntake};
 
 /// Registry entry.
 pub const ABOUT: About = About {
@@ -101,6 +101,6 @@ impl<M: Model> Checker for Linearizable<M> {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Taking::new(&self.model, self.settings, self.only.as_ref())))
+        Some(Box::new(LinearizableIntake::new(&self.model, self.settings, self.only.as_ref())))
     }
 }

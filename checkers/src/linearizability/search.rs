@@ -8,7 +8,7 @@ use std::panic::resume_unwind;
 use std::sync::atomic::Ordering;
 
 use super::bits::{Bits, Wide};
-use super::budget::{Limits, Meter, Pot, Stop};
+use super::budget::{Limits, Meter, SharedMemory, Stop};
 use super::depth::Depth;
 use super::frontier::Frontier;
 use super::object::Object;
@@ -39,7 +39,7 @@ pub(super) fn search(problem: &Problem<'_>, limits: &Limits<'_>, runners: Runner
 }
 
 fn run<B: Bits>(problem: &Problem<'_>, limits: &Limits<'_>, runners: Runners) -> (Outcome, u64) {
-    let pot = Pot::default();
+    let pot = SharedMemory::default();
     let meter = |modest| Meter::new(limits, &pot, modest);
     let max_explored = |(base, each): (u64, u64)| base + each * problem.events.len() as u64;
     #[cfg(test)]
@@ -74,7 +74,7 @@ fn is_decided(outcome: &Outcome) -> bool {
 }
 
 /// Runs both in threads; the first answer counts.
-fn race<B: Bits>(mut breadth: Frontier<'_, B>, mut depth: Depth<'_, B>, pot: &Pot) -> Outcome {
+fn race<B: Bits>(mut breadth: Frontier<'_, B>, mut depth: Depth<'_, B>, pot: &SharedMemory) -> Outcome {
     let settle = |outcome: Option<Outcome>| {
         let outcome = answer(outcome);
         if is_decided(&outcome) {

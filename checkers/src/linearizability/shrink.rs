@@ -40,9 +40,9 @@ const EFFORT: (u64, u64) = (400_000, 8);
 const PROOF_WAYS: usize = 1 << 16;
 
 /// A core longer than this, if proven without trying orders, is not reduced further.
-const LONG: usize = 40;
+const LONG_CORE_CALLS: usize = 40;
 /// With more calls than this, pairs are not reduced to single calls.
-const MANY: usize = 200;
+const SPLIT_CALLS_MAX: usize = 200;
 
 struct Shrink<'a> {
     object: &'a dyn Object,
@@ -63,7 +63,7 @@ pub(super) fn shrink(
     limits: &Limits<'_>,
 ) -> Option<Core> {
     if let Some(core) = core
-        && (core.len() > LONG || core.len() <= 2 && object.len() > MANY)
+        && (core.len() > LONG_CORE_CALLS || core.len() <= 2 && object.len() > SPLIT_CALLS_MAX)
         && contradiction(object, core, 0) == Proof::Holds
     {
         return Some(Core { ops: core.to_vec(), minimal: core.len() == 1, proven: true });

@@ -100,7 +100,7 @@ impl Model for Counter {
 struct Leaky;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Box_ {
+enum LeakyCall {
     Put(u8),
     Swap(u8, Option<u8>),
     Look(Option<u8>),
@@ -108,7 +108,7 @@ enum Box_ {
 
 impl Model for Leaky {
     type State = Option<u8>;
-    type Call = Box_;
+    type Call = LeakyCall;
     type Next = Vec<Option<u8>>;
 
     fn name(&self) -> &'static str {
@@ -119,16 +119,16 @@ impl Model for Leaky {
         None
     }
 
-    fn call(&self, _op: &Operation<'_>) -> Result<Option<Box_>, String> {
+    fn call(&self, _op: &Operation<'_>) -> Result<Option<LeakyCall>, String> {
         Ok(None)
     }
 
-    fn step(&self, state: &Option<u8>, call: &Box_) -> Vec<Option<u8>> {
+    fn step(&self, state: &Option<u8>, call: &LeakyCall) -> Vec<Option<u8>> {
         match *call {
-            Box_::Put(n) => vec![Some(n), None, Some(n)],
-            Box_::Swap(n, seen) if seen == *state => vec![*state, Some(n)],
-            Box_::Swap(..) => Vec::new(),
-            Box_::Look(seen) => {
+            LeakyCall::Put(n) => vec![Some(n), None, Some(n)],
+            LeakyCall::Swap(n, seen) if seen == *state => vec![*state, Some(n)],
+            LeakyCall::Swap(..) => Vec::new(),
+            LeakyCall::Look(seen) => {
                 if seen == *state {
                     vec![seen]
                 } else {
@@ -138,12 +138,12 @@ impl Model for Leaky {
         }
     }
 
-    fn describe(&self, call: &Box_) -> String {
+    fn describe(&self, call: &LeakyCall) -> String {
         format!("{call:?}")
     }
 
-    fn reads_only(&self, call: &Box_) -> bool {
-        matches!(call, Box_::Look(_))
+    fn reads_only(&self, call: &LeakyCall) -> bool {
+        matches!(call, LeakyCall::Look(_))
     }
 }
 
@@ -258,13 +258,13 @@ fn ask_count(rng: &mut Rng, state: &i64, right: bool, lowest: i64, highest: u64)
     }
 }
 
-fn ask_leaky(rng: &mut Rng, state: &Option<u8>, right: bool) -> Box_ {
+fn ask_leaky(rng: &mut Rng, state: &Option<u8>, right: bool) -> LeakyCall {
     let value = |rng: &mut Rng| rng.between(1, 3) as u8;
     let seen = if right { *state } else { Some(value(rng)) };
     match rng.below(10) {
-        0..4 => Box_::Look(seen),
-        4..7 => Box_::Put(value(rng)),
-        _ => Box_::Swap(value(rng), seen),
+        0..4 => LeakyCall::Look(seen),
+        4..7 => LeakyCall::Put(value(rng)),
+        _ => LeakyCall::Swap(value(rng), seen),
     }
 }
 

@@ -36,7 +36,7 @@ pub(super) struct Past<M: Model> {
 
 /// What is known about all calls of an object so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum WindowVerdict {
     Legal,
     Illegal,
     /// It takes the forgotten calls, or more time, to tell.
@@ -44,16 +44,16 @@ pub(super) enum Standing {
 }
 
 /// The operations on an object that have not ended.
-pub(super) struct Running<C> {
+pub(super) struct RunningCalls<C> {
     /// Those that may have had an effect.
     pub(super) calls: Vec<Timed<C>>,
     /// When the first began.
     pub(super) since: u64,
 }
 
-impl<C> Default for Running<C> {
+impl<C> Default for RunningCalls<C> {
     fn default() -> Self {
-        Running { calls: Vec::new(), since: Operation::OPEN }
+        RunningCalls { calls: Vec::new(), since: Operation::OPEN }
     }
 }
 
@@ -62,9 +62,9 @@ pub(super) fn check<M: Model>(
     model: &M,
     past: &mut Option<Box<Past<M>>>,
     ended: &mut Calls<M::Call>,
-    running: &Running<M::Call>,
+    running: &RunningCalls<M::Call>,
     (deadline, memory_bytes): (Instant, usize),
-) -> Standing {
+) -> WindowVerdict {
     let limits =
         Limits { deadline: Some(deadline), memory_bytes, configurations: u64::MAX, unwanted: &|| false };
     ended.sort();
@@ -80,13 +80,13 @@ pub(super) fn check<M: Model>(
         (Ok(Ruling::Legal(order)), _) => {
             let order = order.unwrap_or_default().into_iter().map(|at| numbers[at as usize].1);
             forget(model, past, ended, &order.collect::<Vec<_>>(), running.since);
-            Standing::Legal
+            WindowVerdict::Legal
         }
-        (Ok(Ruling::Illegal { .. }), None) => Standing::Illegal,
+        (Ok(Ruling::Illegal { .. }), None) => WindowVerdict::Illegal,
         (Ok(Ruling::Illegal { .. }), Some(past)) if is_illegal_anyway(model, past, calls, &limits) => {
-            Standing::Illegal
+            WindowVerdict::Illegal
         }
-        _ => Standing::Unknown,
+        _ => WindowVerdict::Unknown,
     }
 }
 

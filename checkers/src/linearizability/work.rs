@@ -13,7 +13,7 @@ use super::object::Object;
 use ordeal_core::sorting::sort_by_number;
 
 /// With fewer calls than this, threads cost more than they save.
-const WORTH_THREADS: usize = 2_000;
+const PARALLEL_CALLS_MIN: usize = 2_000;
 
 /// Settings for checking a set of objects.
 #[derive(Clone, Copy)]
@@ -26,13 +26,13 @@ pub(super) struct Plan {
 }
 
 /// The number of configurations explored per object in the first round.
-const HURRIED: u64 = 20_000;
+const FIRST_ROUND_CONFIGS: u64 = 20_000;
 
 /// Checks the objects. `None` for those that were skipped because a violation was found.
 pub(super) fn check_all(objects: &[Option<&dyn Object>], plan: Plan) -> Vec<Option<Found>> {
     let mut order: Vec<usize> = (0..objects.len()).filter(|&i| objects[i].is_some()).collect();
     sort_by_number(&mut order, |&i| !(objects[i].map_or(0, Object::len) as u64));
-    let first = if order.len() > 1 { HURRIED } else { u64::MAX };
+    let first = if order.len() > 1 { FIRST_ROUND_CONFIGS } else { u64::MAX };
     let mut checked: Vec<Option<Found>> = objects.iter().map(|_| None).collect();
     for (object, found) in check_in_order(objects, plan, &order, first) {
         checked[object] = Some(found);
@@ -64,7 +64,7 @@ fn check_in_order(
 ) -> Vec<(usize, Found)> {
     let total: usize = order.iter().map(|&i| objects[i].map_or(0, Object::len)).sum();
     // Finding out the number of cores takes longer than checking a short history.
-    let workers = match total < WORTH_THREADS {
+    let workers = match total < PARALLEL_CALLS_MIN {
         true => 1,
         false => std::thread::available_parallelism().map_or(1, usize::from).min(order.len()).max(1),
     };

@@ -35,7 +35,7 @@ const BITS: usize = 16;
 /// more.
 const ROUNDS: [(usize, usize); 2] = [(100, 1_000_000), (1_000, usize::MAX)];
 /// The number of configurations explored per event, for each one kept.
-const LOOKED_AT: usize = 5;
+const EXPLORED_PER_KEPT: usize = 5;
 /// The greatest factor by which both may grow after going back.
 const WIDER_MAX: usize = 16;
 /// The number of events between two checkpoints, and the greatest number of checkpoints to go back by.
@@ -310,7 +310,7 @@ impl<'a> Run<'a> {
         let mut looked_at = 0;
         while let Some(config) = ahead.pop_front() {
             looked_at += 1;
-            if looked_at > LOOKED_AT * self.kept * wider * if found > 0 { 1 } else { BACK_MAX } {
+            if looked_at > EXPLORED_PER_KEPT * self.kept * wider * if found > 0 { 1 } else { BACK_MAX } {
                 break;
             }
             for &(bit, call) in others.iter().filter(|(bit, _)| config.placed & bit == 0) {

@@ -24,8 +24,8 @@ mod zones;
 
 /// Checks the calls of one register.
 pub(crate) fn monitor(initial: Atom, calls: &[Timed<RegisterAction>]) -> Option<Answer> {
-    let strange = |c: &Timed<RegisterAction>| c.end < c.start || c.start == Operation::OPEN;
-    if calls.len() > 1 << 28 || calls.iter().any(strange) || !calls.is_sorted_by_key(|c| c.start) {
+    let has_invalid_times = |c: &Timed<RegisterAction>| c.end < c.start || c.start == Operation::OPEN;
+    if calls.len() > 1 << 28 || calls.iter().any(has_invalid_times) || !calls.is_sorted_by_key(|c| c.start) {
         return None;
     }
     let values = Values::of(initial, calls);

@@ -45,9 +45,9 @@ struct Row<'a> {
 /// Decides the calls, if the conditions hold.
 pub(crate) fn monitor(initial: Atom, calls: &[Timed<RegisterCall>]) -> Option<Answer> {
     let silent = |c: &Timed<RegisterCall>| !c.is_open() && c.call.version.is_none();
-    let strange = |c: &Timed<RegisterCall>| c.end < c.start || c.start == Operation::OPEN;
+    let has_invalid_times = |c: &Timed<RegisterCall>| c.end < c.start || c.start == Operation::OPEN;
     let refused = |c: &Timed<RegisterCall>| matches!(c.call.action, RegisterAction::NotCas(_));
-    if calls.iter().any(|c| silent(c) || strange(c) || refused(c)) || calls.len() >= NONE as usize {
+    if calls.iter().any(|c| silent(c) || has_invalid_times(c) || refused(c)) || calls.len() >= NONE as usize {
         return None;
     }
     match Row::of(initial, calls).and_then(|row| row.complete()) {

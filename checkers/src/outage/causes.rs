@@ -3,7 +3,7 @@
 use ordeal_core::FaultWindow;
 use serde_json::{Value, json};
 
-use super::figures::{Usual, figures};
+use super::figures::{Baseline, figures};
 use super::{OpTiming, Span, overlap};
 use crate::format::ms;
 
@@ -29,13 +29,13 @@ pub(super) fn by_fault(
     operations: &[OpTiming],
     outages: &[Span],
     faults: &[&FaultWindow],
-    usual: &Usual,
+    baseline: &Baseline,
     end_ns: u64,
 ) -> Vec<Value> {
     let row = |fault: &&FaultWindow| {
         let begins = |ns| operations.partition_point(|seen| seen.from_ns < ns);
         let (from, to) = (begins(fault.from_ns), begins(fault.to_ns));
-        let mut row = figures(operations[from..to.max(from)].iter(), usual);
+        let mut row = figures(operations[from..to.max(from)].iter(), baseline);
         let (during, after) = shares(outages, fault, faults);
         row["fault"] = json!(fault.fault);
         row["nodes"] = json!(fault.nodes().collect::<Vec<_>>());

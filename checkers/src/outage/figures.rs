@@ -29,13 +29,13 @@ pub(super) fn error_class(error: &str) -> u16 {
 }
 
 /// The baseline while no fault is active.
-pub(super) struct Usual {
+pub(super) struct Baseline {
     pub(super) slow_ns: u64,
     /// The functions that are often refused without a fault, each with the classes of these errors.
     expected: BTreeSet<(u16, u16)>,
 }
 
-impl Usual {
+impl Baseline {
     /// From the operations before the first fault, and all those outside faults. `None` if none of them succeeded.
     pub(super) fn of(before: &[&OpTiming], calm: &[&OpTiming], functions: usize) -> Option<Self> {
         // Faults have after-effects, so the time before the first one is the best baseline.
@@ -61,7 +61,7 @@ impl Usual {
         }
         let often = |(all, failed): (u64, u64)| failed as f64 > all as f64 * USUAL_FAILURES;
         expected.retain(|(f, _)| often(counts[usize::from(*f)]));
-        Some(Usual { slow_ns, expected })
+        Some(Baseline { slow_ns, expected })
     }
 
     pub(super) fn is_bad(&self, seen: &OpTiming) -> bool {
@@ -80,11 +80,11 @@ fn latencies(operations: &[&OpTiming], wanted: impl Fn(&OpTiming) -> bool) -> Ra
 }
 
 /// Operation count, share of bad ones, and latencies of successful ones.
-pub(super) fn figures<'a>(operations: impl Iterator<Item = &'a OpTiming>, usual: &Usual) -> Value {
+pub(super) fn figures<'a>(operations: impl Iterator<Item = &'a OpTiming>, baseline: &Baseline) -> Value {
     let operations: Vec<&OpTiming> = operations.collect();
     let all: u64 = operations.iter().map(|seen| u64::from(seen.weight)).sum();
     let bad: u64 =
-        operations.iter().filter(|seen| usual.is_bad(seen)).map(|seen| u64::from(seen.weight)).sum();
+        operations.iter().filter(|seen| baseline.is_bad(seen)).map(|seen| u64::from(seen.weight)).sum();
     let latencies = latencies(&operations, |_| true);
     let latency = |percent| latencies.percentile(percent).map(ms);
     json!({

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ordeal_core::EventKind;
 
-use super::figures::Usual;
+use super::figures::Baseline;
 use super::{OpTiming, Span};
 use crate::series::Ranked;
 
@@ -23,7 +23,12 @@ struct Gap {
 }
 
 /// The gaps between the successes of these operations, which are sorted by their start.
-pub(super) fn gaps(operations: &[&OpTiming], usual: &Usual, load: Span, first_fault_ns: u64) -> Vec<Span> {
+pub(super) fn gaps(
+    operations: &[&OpTiming],
+    baseline: &Baseline,
+    load: Span,
+    first_fault_ns: u64,
+) -> Vec<Span> {
     let succeeded = operations.iter().filter(|seen| seen.kind == EventKind::Ok);
     let successes = Ranked::of(succeeded.map(|seen| (seen.to_ns, seen.weight as usize)));
     let interval_ns = |until_ns: u64| {
@@ -36,13 +41,13 @@ pub(super) fn gaps(operations: &[&OpTiming], usual: &Usual, load: Span, first_fa
     let between: Vec<Span> = between.filter(|(from, to)| to.saturating_sub(*from) >= GAP_NS_MIN).collect();
 
     let mut found: Vec<Vec<Gap>> = between.iter().map(|_| Vec::new()).collect();
-    for seen in operations.iter().filter(|seen| seen.kind != EventKind::Ok || usual.is_bad(seen)) {
+    for seen in operations.iter().filter(|seen| seen.kind != EventKind::Ok || baseline.is_bad(seen)) {
         let (from_ns, to_ns) = seen.span();
         let first = between.partition_point(|span| span.1 < from_ns);
         let touched = between[first..].iter().take_while(|span| span.0 <= to_ns);
         for (limits, gaps) in touched.zip(&mut found[first..]) {
             let span = (from_ns.max(limits.0), to_ns.min(limits.1));
-            let node = usual.is_bad(seen).then_some(seen.node);
+            let node = baseline.is_bad(seen).then_some(seen.node);
             match gaps.last_mut().filter(|gap| span.0 <= gap.span.1.saturating_add(IDLE_NS_MAX)) {
                 Some(gap) => {
                     gap.span = (gap.span.0.min(span.0), gap.span.1.max(span.1));

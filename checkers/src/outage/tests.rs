@@ -109,8 +109,8 @@ fn the_start_of_client_programs_does_not_count() {
     };
     let delayed = Outage::new(Some(1_000)).check(&slow_from(3_000));
     assert_eq!(delayed.verdict, Verdict::Invalid, "{delayed:#?}");
-    let usual = Outage::new(Some(100)).check(&slow_from(5_000));
-    assert_eq!((usual.verdict, &usual.measurements["longest_ms"]), (Verdict::Valid, &json!(0.0)));
+    let baseline = Outage::new(Some(100)).check(&slow_from(5_000));
+    assert_eq!((baseline.verdict, &baseline.measurements["longest_ms"]), (Verdict::Valid, &json!(0.0)));
     // These hang from the beginning of the fault on.
     let hanging = lasting(calm(), |_, at_ms| if at_ms < 2_990 { 5_000 } else { 5 });
     let hanging = Outage::new(Some(1_000)).check(&hanging);

@@ -39,7 +39,7 @@ impl Unexplained {
         }
     }
 
-    fn says(self) -> &'static str {
+    fn reason(self) -> &'static str {
         match self {
             Unexplained::Nothing => "which nobody wrote",
             Unexplained::Failed => "though its write was reported as certainly failed",
@@ -182,7 +182,7 @@ impl<'c> Report<'c> {
         self.note(|this| {
             let by = write.map(|write| format!(" The write: {}.", this.who.asked(&write.op).client_when()));
             let read_this = this.answered(&read.op, Some(read.value));
-            let message = format!("{read_this}, {}.{}", why.says(), by.unwrap_or_default());
+            let message = format!("{read_this}, {}.{}", why.reason(), by.unwrap_or_default());
             let ops = Vec::from_iter(write.into_iter().chain([read]).map(|access| access.op));
             anomaly_of(why.name(), key, &message, &ops, Value::Null)
         });
@@ -269,13 +269,13 @@ impl<'c> Report<'c> {
         places.sort();
         places.dedup();
         let from_ns = ops.iter().map(|op| op.began_ns).min().unwrap_or(0);
-        let told: Vec<String> = ops.iter().map(|op| self.who.asked(op).client_when()).collect();
+        let described: Vec<String> = ops.iter().map(|op| self.who.asked(op).client_when()).collect();
         format!(
             "whatever the order, some read is {stale}, because the answers of {} from {} on contradict one \
              another. Of the values of these operations none can have come first: {}.",
             listed(&places, 5, ", "),
             seconds(from_ns),
-            listed(&told, 6, "; "),
+            listed(&described, 6, "; "),
         )
     }
 

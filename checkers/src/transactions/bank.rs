@@ -97,7 +97,7 @@ impl Streaming for Bank {
         match op.output().and_then(balances) {
             Some(balances) => work.kept.all.push((Txn::of(op), balances)),
             None => work
-                .trouble
+                .malformed
                 .skip(op, || "a read of a bank returns a map from accounts to whole numbers".to_owned()),
         }
     }
@@ -117,13 +117,13 @@ impl Streaming for Bank {
         let expected = given_balances.as_ref().unwrap_or(first);
         let total = given_total.unwrap_or_else(|| sum(expected));
         let accounts: Vec<Atom> = expected.iter().map(|b| b.0).collect();
-        let mut told: [Vec<Anomaly>; KINDS.len()] = Default::default();
+        let mut described: [Vec<Anomaly>; KINDS.len()] = Default::default();
         let mut counts = [0_usize; KINDS.len()];
         for (txn, balances) in &reads {
             for (kind, message) in self.wrong(balances, total, &accounts) {
                 counts[kind] += 1;
-                if told[kind].len() < REPORTED {
-                    told[kind].push(anomaly(kind, txn, &message));
+                if described[kind].len() < REPORTED {
+                    described[kind].push(anomaly(kind, txn, &message));
                 }
             }
         }
@@ -149,7 +149,7 @@ impl Streaming for Bank {
             .with("reads", reads.len())
             .with("accounts", accounts.len())
             .with("total", total.to_string());
-        finding.anomalies = told.into_iter().flatten().collect();
+        finding.anomalies = described.into_iter().flatten().collect();
         finding
     }
 }

@@ -306,7 +306,7 @@ struct Snapshots<'h> {
 
 /// The state of the execution.
 #[derive(Clone)]
-struct So {
+struct Execution {
     far: BTreeMap<u64, Value>,
     /// For each running transaction, the values that it will commit.
     running: BTreeMap<usize, BTreeMap<u64, Value>>,
@@ -322,11 +322,11 @@ impl<'h> Snapshots<'h> {
     }
 
     fn explain(&self) -> bool {
-        let so = So { far: self.first.clone(), running: BTreeMap::new(), committed: BTreeSet::new() };
+        let so = Execution { far: self.first.clone(), running: BTreeMap::new(), committed: BTreeSet::new() };
         self.can_complete(&so)
     }
 
-    fn can_complete(&self, so: &So) -> bool {
+    fn can_complete(&self, so: &Execution) -> bool {
         let all = 0..self.ops.len();
         if all.clone().all(|i| self.ops[i].kind() == EventKind::Info || so.committed.contains(&i)) {
             return true;

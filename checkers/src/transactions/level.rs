@@ -13,7 +13,7 @@ use super::cycles::titles;
 use super::graph::Kind;
 
 /// The time for finding out which levels hold besides the requested one.
-pub(crate) const OTHERS: Duration = Duration::from_secs(1);
+pub(crate) const OTHER_LEVELS_TIME: Duration = Duration::from_secs(1);
 
 /// An isolation level: the orders of transactions that may explain a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -183,7 +183,7 @@ pub(crate) enum LevelResult {
 
 /// The strongest level that a history satisfies.
 #[derive(Debug)]
-pub(crate) struct Standing {
+pub(crate) struct StrongestLevel {
     /// The strongest level known to hold.
     pub(crate) strongest: Option<Level>,
     /// The next stronger level, and the anomalies that rule it out, if it is known to be ruled out.
@@ -192,32 +192,34 @@ pub(crate) struct Standing {
     asked: Option<Level>,
 }
 
-impl Standing {
+impl StrongestLevel {
     /// Searches for the strongest level that holds, starting from the top, given the result for the requested one. If
     /// `exact`, anomalies found at one level rule out others without checking them. Otherwise the order of writes is
     /// not known, and an anomaly may depend on assumptions that hold only at its level.
     pub(crate) fn of(
         asked: Level,
-        fared: &LevelResult,
+        result: &LevelResult,
         exact: bool,
         mut check: impl FnMut(Level) -> LevelResult,
-    ) -> Standing {
-        let mut found = match fared {
+    ) -> StrongestLevel {
+        let mut found = match result {
             LevelResult::Broken(_, anomalies) => anomalies.clone(),
             LevelResult::Holds | LevelResult::Unclear(_) => Vec::new(),
         };
-        let holds = matches!(fared, LevelResult::Holds).then_some(asked);
+        let holds = matches!(result, LevelResult::Holds).then_some(asked);
         let mut next = None;
         for level in Level::ALL.into_iter().rev() {
             if holds.is_some_and(|asked| asked.includes(level)) {
-                return Standing { strongest: Some(level), next, asked: holds };
+                return StrongestLevel { strongest: Some(level), next, asked: holds };
             }
             let excluded =
                 found.iter().filter(|anomaly| level == asked || (exact && level.excludes(&anomaly.name)));
             let mut against = titles(excluded);
             if against.is_empty() && level != asked {
                 match check(level) {
-                    LevelResult::Holds => return Standing { strongest: Some(level), next, asked: holds },
+                    LevelResult::Holds => {
+                        return StrongestLevel { strongest: Some(level), next, asked: holds };
+                    }
                     LevelResult::Broken(_, anomalies) => {
                         against = titles(&anomalies);
                         found.extend(anomalies);
@@ -227,12 +229,12 @@ impl Standing {
             }
             next = (!against.is_empty()).then_some((level, against));
         }
-        Standing { strongest: None, next, asked: holds }
+        StrongestLevel { strongest: None, next, asked: holds }
     }
 
     /// `; strongest level that holds: causal; snapshot-isolation is ruled out by G-single`, without what the rest of
     /// the sentence already says about the requested level.
-    pub(crate) fn tell(&self, asked: Level) -> String {
+    pub(crate) fn describe(&self, asked: Level) -> String {
         let mut text = match self.strongest {
             Some(level) if level == asked => String::new(),
             Some(level) => format!("; strongest level that holds: {}", level.name()),

@@ -16,7 +16,7 @@ use super::steps::{Step, Txn, steps};
 use crate::About;
 use crate::format::count;
 use crate::models::Atom;
-use crate::recall::Trouble;
+use crate::recall::MalformedOps;
 use ordeal_core::sorting::sort_by_numbers;
 
 /// Registry entry.
@@ -62,7 +62,7 @@ struct GroupReads {
     groups: HashMap<Vec<Atom>, Vec<GroupRead>>,
     /// The value of each key that was read.
     values: HashMap<Atom, Atom>,
-    skipped: Trouble,
+    skipped: MalformedOps,
     problem: Option<String>,
 }
 

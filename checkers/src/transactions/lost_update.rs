@@ -53,7 +53,7 @@ impl Streaming for LostUpdate {
         }
         // The first read of each key, until the transaction writes the key.
         let mut reads: HashMap<Atom, Option<&Value>> = HashMap::new();
-        let result = steps(op, &mut work.trouble, |step, key, value| {
+        let result = steps(op, &mut work.malformed, |step, key, value| {
             if step == Step::Read {
                 reads.entry(key).or_insert(Some(value));
                 return Ok(());
@@ -69,7 +69,7 @@ impl Streaming for LostUpdate {
             Ok(())
         });
         if result.is_err() {
-            work.trouble.note(op, || {
+            work.malformed.note(op, || {
                 "expected a transaction of reads, writes or appends, with its results".to_owned()
             });
         }

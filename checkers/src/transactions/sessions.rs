@@ -105,16 +105,17 @@ fn conclude(raw: &Raw, versions: &Versions, operations: usize, memory_bytes: usi
     let mut verdicts: Vec<(&str, Verdict)> = Vec::new();
     let (own, repeated) = within_keys(&case);
     for (name, derived) in [(READ_YOUR_WRITES, own), (MONOTONIC_READS, repeated)] {
-        let (stale, told) = case.stale(name, &derived);
-        anomalies.extend(told);
-        let (cycles, told) = case.tell(&order_of_writes(raw.txns.len(), &derived), Some(name), &derived);
-        anomalies.extend(told);
+        let (stale, described) = case.stale(name, &derived);
+        anomalies.extend(described);
+        let (cycles, described) =
+            case.describe(&order_of_writes(raw.txns.len(), &derived), Some(name), &derived);
+        anomalies.extend(described);
         verdicts.push((name, if stale + cycles > 0 { Verdict::Invalid } else { Verdict::Valid }));
     }
     let mut why_not = None;
     if verdicts.iter().all(|v| v.0 != MONOTONIC_READS || v.1 == Verdict::Valid) {
-        let (told, further) = monotonic_writes_and_more(&mut case, memory_bytes, &mut why_not);
-        anomalies.extend(told);
+        let (described, further) = monotonic_writes_and_more(&mut case, memory_bytes, &mut why_not);
+        anomalies.extend(described);
         verdicts.extend(further);
     } else {
         // Both include monotonic reads.
@@ -153,17 +154,17 @@ fn monotonic_writes_and_more(
 ) -> (Vec<Anomaly>, [(&'static str, Verdict); 2]) {
     use Verdict::{Invalid, Unknown, Valid};
     case.also = last_reads(case.raw, case.versions);
-    let (mut told, verdicts) = match case.causal_violations(WRITES_FOLLOW_READS, memory_bytes) {
-        Ok((0, told)) => (told, (Valid, Valid)),
-        Ok((_, told)) => {
+    let (mut described, verdicts) = match case.causal_violations(WRITES_FOLLOW_READS, memory_bytes) {
+        Ok((0, described)) => (described, (Valid, Valid)),
+        Ok((_, described)) => {
             case.also = Vec::new();
             match case.causal_violations(MONOTONIC_WRITES, memory_bytes) {
-                Ok((0, _)) => (told, (Valid, Invalid)),
+                Ok((0, _)) => (described, (Valid, Invalid)),
                 // Writes follow reads includes monotonic writes.
-                Ok((_, told)) => (told, (Invalid, Unknown)),
+                Ok((_, described)) => (described, (Invalid, Unknown)),
                 Err(why) => {
                     *why_not = Some(why);
-                    (told, (Unknown, Invalid))
+                    (described, (Unknown, Invalid))
                 }
             }
         }
@@ -173,11 +174,11 @@ fn monotonic_writes_and_more(
         }
     };
     let broken = if verdicts.0 == Invalid { MONOTONIC_WRITES } else { WRITES_FOLLOW_READS };
-    for anomaly in &mut told {
+    for anomaly in &mut described {
         // A cycle of dependencies violates the guarantee that was checked.
         anomaly.name = broken.to_owned();
     }
-    (told, [(MONOTONIC_WRITES, verdicts.0), (WRITES_FOLLOW_READS, verdicts.1)])
+    (described, [(MONOTONIC_WRITES, verdicts.0), (WRITES_FOLLOW_READS, verdicts.1)])
 }
 
 /// The order that read your writes forces, and the one that monotonic reads force: each concerns one key at a time.

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::internal::at_time;
 use crate::models::{Atom, was_declined};
-use crate::recall::Trouble;
+use crate::recall::MalformedOps;
 
 /// A transaction, without its steps.
 #[derive(Clone, Copy, Debug)]
@@ -102,7 +102,7 @@ pub(crate) enum Step {
 /// Describes what is malformed, if that leaves open what the operation wrote.
 pub(crate) fn steps<'h>(
     op: &Operation<'h>,
-    skipped: &mut Trouble,
+    skipped: &mut MalformedOps,
     mut visit: impl FnMut(Step, Atom, &'h Value) -> Result<(), String>,
 ) -> Result<bool, String> {
     let wrong = |why: String| format!("event {}: {why}", op.index());

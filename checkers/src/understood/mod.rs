@@ -141,7 +141,7 @@ impl Understood {
     fn believe(&self, mut finding: Finding, caveats: &Caveats) -> Finding {
         let unknown = &caveats.unknown;
         if !unknown.is_empty() {
-            let told: Vec<String> =
+            let listed_functions: Vec<String> =
                 unknown.iter().map(|(f, n)| format!("`{f}` ({})", count(*n, "operation"))).collect();
             let knows = match self.functions {
                 Functions::Named(names) => names.join(", "),
@@ -151,8 +151,10 @@ impl Understood {
                 unknown.keys().filter_map(|f| Some(format!("{f}={}", self.functions.likely(f)?))).collect();
             let advice =
                 if likely.is_empty() { String::new() } else { format!("; try `--as {}`", likely.join(",")) };
-            let why =
-                format!("the checker does not support {}, only {knows}{advice}", listed(&told, 5, ", "));
+            let why = format!(
+                "the checker does not support {}, only {knows}{advice}",
+                listed(&listed_functions, 5, ", ")
+            );
             return Finding::new(finding.checker, Verdict::Unknown, why);
         }
         if finding.verdict == Verdict::Invalid && caveats.stored_unknown > 0 {

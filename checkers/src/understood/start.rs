@@ -13,7 +13,7 @@ use crate::models::{Atom, was_declined, whole_number};
 /// The number of first values written to a register that are remembered.
 const REMEMBERED: usize = 64;
 /// After this many operations it is clear how registers begin.
-const LOOKED_AT: usize = 10_000;
+const OPERATIONS_MAX: usize = 10_000;
 /// The most registers that are checked again, each with an initial value of its own.
 const RECHECKED: usize = 64;
 /// The measurement that lists the suspected initial values.
@@ -89,7 +89,7 @@ impl Start {
         }
         self.looked_at += 1;
         // A write whose value was read early may end late.
-        if self.has_lists || (self.looked_at > LOOKED_AT && self.suspects == 0) {
+        if self.has_lists || (self.looked_at > OPERATIONS_MAX && self.suspects == 0) {
             return;
         }
         let (key, input) = (op.key().cloned(), op.input());
@@ -123,7 +123,7 @@ impl Start {
     }
 
     fn read(&mut self, op: &Operation<'_>, key: Option<Key>, value: &Value) {
-        if value.is_null() || op.kind() != EventKind::Ok || self.looked_at > LOOKED_AT {
+        if value.is_null() || op.kind() != EventKind::Ok || self.looked_at > OPERATIONS_MAX {
             return;
         }
         let (register, value) = (self.registers.entry(key).or_default(), Atom::from(value));

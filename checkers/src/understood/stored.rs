@@ -24,7 +24,7 @@ struct Held {
 }
 
 /// What the completions of writes contain.
-enum Say {
+enum Completions {
     /// So far, nothing but the requested value.
     Nothing,
     /// Something else, whose meaning is not known yet.
@@ -36,7 +36,7 @@ enum Say {
 
 /// Passes on writes with the values that were stored.
 pub(super) struct Stored {
-    say: Say,
+    say: Completions,
     /// Whether a read returns all values rather than one.
     of_many: bool,
     /// Some write requested a value, so the server does not choose them.
@@ -60,13 +60,13 @@ fn may_be_stored(asked: &Value, stored: &Value, chosen: bool) -> bool {
 impl Stored {
     /// `looks`: whether to look at completions at all; `of_many`: whether a read returns all values.
     pub(super) fn new(looks: bool, of_many: bool) -> Self {
-        let say = if looks { Say::Nothing } else { Say::Other };
+        let say = if looks { Completions::Nothing } else { Completions::Other };
         Stored { say, of_many, asks: false, asked: HashSet::new(), stored: HashSet::new(), unknown: 0 }
     }
 
     /// Whether writes are replaced with what they completed with.
     pub(super) fn applies(&self) -> bool {
-        matches!(self.say, Say::Stored)
+        matches!(self.say, Completions::Stored)
     }
 
     /// Takes an operation, and passes on those whose written value is known.
@@ -75,17 +75,17 @@ impl Stored {
         self.asks |= writes && !op.input().is_null();
         let other = writes && op.output().is_some_and(|stored| may_be_stored(op.input(), stored, !self.asks));
         match &mut self.say {
-            Say::Other => return show(op),
-            Say::Nothing if !other => return show(op),
-            Say::Stored => return self.show_stored(op, writes, show),
-            Say::Nothing => self.say = Say::Open(Vec::new()),
-            Say::Open(_) => {}
+            Completions::Other => return show(op),
+            Completions::Nothing if !other => return show(op),
+            Completions::Stored => return self.show_stored(op, writes, show),
+            Completions::Nothing => self.say = Completions::Open(Vec::new()),
+            Completions::Open(_) => {}
         }
         if writes {
             self.asked.insert(Atom::from(op.input()));
             self.stored.extend(op.output().filter(|_| other).map(Atom::from));
         }
-        let Say::Open(held) = &mut self.say else { return };
+        let Completions::Open(held) = &mut self.say else { return };
         held.push(Held {
             invoke: op.invoke.clone(),
             complete: op.complete.cloned(),
@@ -118,11 +118,11 @@ impl Stored {
 
     /// Passes on the operations held back, now that it is known whether completions contain stored values.
     pub(super) fn end(&mut self, stored: bool, show: &mut dyn FnMut(&Operation<'_>)) {
-        if !matches!(self.say, Say::Open(_)) {
+        if !matches!(self.say, Completions::Open(_)) {
             return;
         }
-        let say = if stored { Say::Stored } else { Say::Other };
-        if let Say::Open(held) = std::mem::replace(&mut self.say, say) {
+        let say = if stored { Completions::Stored } else { Completions::Other };
+        if let Completions::Open(held) = std::mem::replace(&mut self.say, say) {
             for Held { invoke, complete, call, ret } in &held {
                 let op = Operation { invoke, complete: complete.as_ref(), call: *call, ret: *ret };
                 self.take(&op, show);

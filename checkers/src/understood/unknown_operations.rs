@@ -80,11 +80,11 @@ impl Intake for OperationCounts<'_> {
             return Finding::new(NAME, Verdict::Valid, "every operation belongs to an object")
                 .with(AMBIGUOUS, self.ambiguous);
         }
-        let told: Vec<String> =
+        let listed_functions: Vec<String> =
             self.unknown.iter().map(|(f, n)| format!("`{f}` ({})", count(*n, "operation"))).collect();
         let why = format!(
             "the workload does not support {}, only {}",
-            listed(&told, 5, ", "),
+            listed(&listed_functions, 5, ", "),
             self.checker.known.join(", ")
         );
         Finding::new(NAME, Verdict::Unknown, why)

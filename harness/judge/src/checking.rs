@@ -21,16 +21,16 @@ pub(crate) fn check_each(checkers: &[Box<dyn Checker + '_>], history: &History) 
 }
 
 /// A streaming check in progress.
-pub(crate) struct Taker<'c> {
+pub(crate) struct RunningCheck<'c> {
     name: String,
     /// `None` after a panic.
     intake: Option<Box<dyn Intake + 'c>>,
 }
 
-impl<'c> Taker<'c> {
+impl<'c> RunningCheck<'c> {
     /// `None` if the checker needs the whole history.
     pub(crate) fn of(checker: &'c dyn Checker) -> Option<Self> {
-        Some(Taker { name: checker.name(), intake: Some(checker.intake()?) })
+        Some(RunningCheck { name: checker.name(), intake: Some(checker.intake()?) })
     }
 
     #[inline]

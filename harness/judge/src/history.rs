@@ -13,7 +13,7 @@ use ordeal_core::{Checker, EarlyAnomaly, Event, Finding, History, Judgement, Ope
 use ordeal_formats::{Item, ReadError, ReadOptions, Reader, Summary, events_between};
 use ordeal_report::Operations;
 
-use crate::checking::{Taker, check_each};
+use crate::checking::{RunningCheck, check_each};
 
 /// A history with its findings.
 pub struct HistoryJudged {
@@ -67,7 +67,7 @@ pub(crate) fn judge_with(
 
 /// Checks that get a history while it is read.
 pub(crate) struct Streamed<'c> {
-    takers: Vec<Taker<'c>>,
+    checks: Vec<RunningCheck<'c>>,
     /// The events of the harness.
     pub(crate) of_harness: History,
     /// `None` if there will be no report.
@@ -78,9 +78,9 @@ pub(crate) struct Streamed<'c> {
 impl<'c> Streamed<'c> {
     /// `None` if a checker needs the whole history.
     pub(crate) fn start(checkers: &'c [Box<dyn Checker + 'c>], drawn: bool) -> Option<Self> {
-        let takers = checkers.iter().map(|checker| Taker::of(&**checker)).collect::<Option<_>>()?;
+        let checks = checkers.iter().map(|checker| RunningCheck::of(&**checker)).collect::<Option<_>>()?;
         Some(Streamed {
-            takers,
+            checks,
             of_harness: History { events: Vec::new(), truncated: None },
             operations: drawn.then(Operations::default),
             began: Instant::now(),
@@ -89,7 +89,7 @@ impl<'c> Streamed<'c> {
 
     #[inline]
     pub(crate) fn take(&mut self, item: Item<'_>) {
-        self.takers.iter_mut().for_each(|taker| taker.take(item));
+        self.checks.iter_mut().for_each(|check| check.take(item));
         match (item, &mut self.operations) {
             (Item::Other(event), _) => self.of_harness.events.push(event.clone()),
             (Item::Operation(op), Some(operations)) => operations.take(op),
@@ -104,13 +104,13 @@ impl<'c> Streamed<'c> {
         running: &[Operation<'_>],
     ) -> Option<Vec<EarlyAnomaly>> {
         // All are asked, because that lets them forget.
-        let found: Vec<_> = self.takers[which].iter_mut().map(|taker| taker.catch_up(running)).collect();
+        let found: Vec<_> = self.checks[which].iter_mut().map(|check| check.catch_up(running)).collect();
         Some(found.into_iter().collect::<Option<Vec<_>>>()?.concat())
     }
 
     pub(crate) fn finish(self, summary: Summary) -> HistoryJudged {
         let (parse_ms, began) = (ms(self.began), Instant::now());
-        let findings = self.takers.into_iter().map(Taker::finish).collect();
+        let findings = self.checks.into_iter().map(RunningCheck::finish).collect();
         let history = History { truncated: summary.truncated.clone(), ..self.of_harness };
         judged(findings, summary, history, self.operations.unwrap_or_default(), [parse_ms, ms(began)])
     }
@@ -173,10 +173,10 @@ fn around(cited: &BTreeSet<u64>, around: u64) -> Vec<(u64, u64)> {
 }
 
 /// The most ranges to look up one by one; for more, the whole file is read again.
-const LOOKED_UP: usize = 1_000;
+const LOOKUPS_MAX: usize = 1_000;
 
 fn look_up(path: &Path, wanted: &[(u64, u64)]) -> Option<Vec<Event>> {
-    let file = File::open(path).ok().filter(|_| wanted.len() <= LOOKED_UP)?;
+    let file = File::open(path).ok().filter(|_| wanted.len() <= LOOKUPS_MAX)?;
     let found: Option<Vec<_>> =
         wanted.iter().map(|(first, last)| events_between(&file, *first, *last)).collect();
     // Finding nothing means that the file has no such index: read it again instead.

@@ -16,7 +16,7 @@ const SCRIPT: &str = include_str!("axis.js");
 const AROUND: u64 = 40;
 const CHARS: usize = 80;
 /// The most operations described in words.
-const TOLD: usize = 4_000;
+const DESCRIBED_MAX: usize = 4_000;
 
 /// The axis with its controls, and the data that it draws.
 pub(crate) fn axis(judged: &Judged<'_>, timeline: &Timeline, operations: &Operations) -> Markup {
@@ -30,10 +30,10 @@ pub(crate) fn axis(judged: &Judged<'_>, timeline: &Timeline, operations: &Operat
         let (from, to) = (op.index().saturating_sub(AROUND), op.index().saturating_add(AROUND));
         cited.range(from..=to).next().is_some()
     };
-    let told: serde_json::Map<String, Value> = known
+    let described: serde_json::Map<String, Value> = known
         .iter()
         .filter(near)
-        .take(TOLD)
+        .take(DESCRIBED_MAX)
         .map(|op| (op.index().to_string(), cut(&with_key(op), CHARS).into()))
         .collect();
     // Histories of other tools may start at any time.
@@ -60,7 +60,7 @@ pub(crate) fn axis(judged: &Judged<'_>, timeline: &Timeline, operations: &Operat
         "clocks": clocks::offsets(judged.history, &time),
         "exits": exits(judged, &time),
         "logs": judged.logs.iter().map(|line| json!([line.node, time(line.time_ns), line.text])).collect::<Vec<_>>(),
-        "told": told,
+        "told": described,
     });
     html! {
         h2 id="time" { "Timeline" }
@@ -139,7 +139,7 @@ fn phases(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
 
 fn faults(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
     let proved = timeline.injections.iter().filter(|fault| fault.proved);
-    let told = proved.map(|fault| {
+    let described = proved.map(|fault| {
         let words = fault_in_words(&fault.fault, &fault.installed);
         json!({
             "kind": fault.fault,
@@ -149,7 +149,7 @@ fn faults(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
             "to": time(fault.healing_ns),
         })
     });
-    told.collect()
+    described.collect()
 }
 
 /// The nodes that a fault hit, or cut off from others.
@@ -158,20 +158,20 @@ fn affected(effects: &Effects) -> BTreeSet<&str> {
 }
 
 fn outages(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
-    let told = timeline.outages().into_iter().map(|outage| {
+    let described = timeline.outages().into_iter().map(|outage| {
         let state = if outage.down { "down" } else { "cut off from clients" };
         json!({ "node": outage.node, "state": state, "from": time(outage.from_ns), "to": time(outage.to_ns) })
     });
-    told.collect()
+    described.collect()
 }
 
 fn of_time(judged: &Judged<'_>, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
-    let told = anomalies(judged).filter_map(|(id, anomaly)| {
+    let described = anomalies(judged).filter_map(|(id, anomaly)| {
         let (from_ns, to_ns) = lasted(judged, anomaly)?;
         let (from, to) = (time(from_ns), time(to_ns));
         Some(json!({ "id": id, "words": sentence::of(anomaly), "from": from, "to": to, "events": anomaly.events }))
     });
-    told.collect()
+    described.collect()
 }
 
 /// Nodes that exited unexpectedly, with their last log lines.

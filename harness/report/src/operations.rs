@@ -12,7 +12,7 @@ use ordeal_core::{EventKind, History, Operation};
 /// The most operations kept. Of more, only every second, fourth, … one is kept.
 const KEPT: usize = 1_000_000;
 /// More operations than this are compressed quickly, not tightly: the verdict waits for the page.
-const TIGHT: usize = 100_000;
+const BEST_COMPRESSION_MAX: usize = 100_000;
 /// The most functions, and the most nodes, with names of their own.
 const NAMES: usize = 200;
 /// Times are rounded to microseconds in a run that is longer than this.
@@ -188,7 +188,7 @@ impl Operations {
         ];
         let mut packer = GzEncoder::new(
             Vec::new(),
-            if marks.len() > TIGHT { Compression::fast() } else { Compression::default() },
+            if marks.len() > BEST_COMPRESSION_MAX { Compression::fast() } else { Compression::default() },
         );
         let mut bytes = Vec::new();
         for column in columns {

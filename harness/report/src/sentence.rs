@@ -95,11 +95,11 @@ fn spans(anomaly: &Anomaly, history: &History, known: &[Operation<'_>]) -> Vec<S
     let operations = cited(known, anomaly);
     let blamed = blamed(anomaly);
     // The anomaly also cites the operation that fits into no order, even if others prove the violation.
-    let is_told = |op: &&Operation<'_>| blamed == Some(op.index()) || is_proof(anomaly, Some(op.index()));
+    let is_evidence = |op: &&Operation<'_>| blamed == Some(op.index()) || is_proof(anomaly, Some(op.index()));
     let events = anomaly.events.iter().filter_map(|index| history.event(*index));
     let others =
         events.filter(|event| event.process.client().is_none()).map(|event| (event.time, event.time));
-    operations.iter().filter(is_told).map(span).chain(others).collect()
+    operations.iter().filter(is_evidence).map(span).chain(others).collect()
 }
 
 #[cfg(test)]

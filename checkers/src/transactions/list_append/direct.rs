@@ -1,6 +1,6 @@
 //! Contradictions that need no graph: within one transaction, or between a read and the appends that it read.
 
-use super::lists::{Lists, NONE, Places, UNCLEAR, What};
+use super::lists::{Lists, NONE, Places, StepEffect, UNCLEAR};
 
 /// An observation that is impossible in any order of the transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,9 +55,9 @@ pub(super) fn walk(lists: &Lists, places: &Places) -> Walk {
                 *own = Own { of: txn + 1, expected: None, last: None };
             }
             match lists.steps[step].what {
-                What::Append(_) => walk.append(places, txn, key, step, own),
-                What::Read(len) => walk.read(places, txn, key, (step, len), own),
-                What::Odd => {}
+                StepEffect::Append(_) => walk.append(places, txn, key, step, own),
+                StepEffect::Read(len) => walk.read(places, txn, key, (step, len), own),
+                StepEffect::Odd => {}
             }
         }
         // A read may show what the transaction appended only afterwards.
@@ -68,11 +68,11 @@ pub(super) fn walk(lists: &Lists, places: &Places) -> Walk {
                 *later = (txn + 1, NONE);
             }
             match lists.steps[step].what {
-                What::Append(_) => later.1 = later.1.min(places.of_step[step]),
-                What::Read(len) if later.1 < places.base[key as usize] + len => {
+                StepEffect::Append(_) => later.1 = later.1.min(places.of_step[step]),
+                StepEffect::Read(len) if later.1 < places.base[key as usize] + len => {
                     walk.found.push(Direct::Internal { txn, step });
                 }
-                What::Read(_) | What::Odd => {}
+                StepEffect::Read(_) | StepEffect::Odd => {}
             }
         }
     }

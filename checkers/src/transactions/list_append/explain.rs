@@ -4,7 +4,7 @@ use ordeal_core::Anomaly;
 
 use super::direct::Direct;
 use super::edges::last_writer;
-use super::lists::{NONE, OddRead, What};
+use super::lists::{NONE, OddRead, StepEffect};
 use super::{Analysis, REPORTED};
 use crate::format::quoted;
 use crate::models::Atom;
@@ -20,18 +20,18 @@ const SHOWN: usize = 3;
 impl Analysis {
     /// The number of contradictions that need no graph, and descriptions of some of each kind.
     pub(super) fn direct_anomalies(&self, visibility: Visibility) -> (usize, Vec<Anomaly>) {
-        let mut told: Vec<Anomaly> = Vec::new();
+        let mut described: Vec<Anomaly> = Vec::new();
         let mut found = 0;
         if visibility >= Visibility::Committed {
             found += self.lists.odd_reads;
-            told.extend(self.lists.odd.iter().take(REPORTED).map(|odd| self.incompatible(odd)));
+            described.extend(self.lists.odd.iter().take(REPORTED).map(|odd| self.incompatible(odd)));
         } else if !self.lists.odd.is_empty() {
             let impossible = self.impossible_whatever_was_undone();
             found += impossible.len();
-            told.extend(impossible.into_iter().take(REPORTED).map(|odd| self.incompatible(odd)));
+            described.extend(impossible.into_iter().take(REPORTED).map(|odd| self.incompatible(odd)));
         }
         found += self.places.repeated.len();
-        told.extend(
+        described.extend(
             self.places.repeated.iter().take(REPORTED).map(|&(key, place)| self.repeated(key, place)),
         );
         let unwritten = self.places.unwritten.iter().filter(|&&(key, place)| {
@@ -39,7 +39,7 @@ impl Analysis {
                 || !self.lists.failed.contains_key(&(key, self.element(key, place)))
         });
         found += unwritten.clone().count();
-        told.extend(unwritten.take(REPORTED).map(|&(key, place)| self.unwritten(key, place)));
+        described.extend(unwritten.take(REPORTED).map(|&(key, place)| self.unwritten(key, place)));
         let mut by_kind: [usize; 5] = [0; 5];
         for direct in &self.walk.found {
             let (kind, excluded_by) = match direct {
@@ -53,11 +53,11 @@ impl Analysis {
                 found += 1;
                 by_kind[kind] += 1;
                 if by_kind[kind] <= REPORTED {
-                    told.push(self.direct(direct));
+                    described.push(self.direct(direct));
                 }
             }
         }
-        (found, told)
+        (found, described)
     }
 
     /// Why the verdict is unknown.
@@ -121,12 +121,12 @@ impl Analysis {
                 let step = &self.lists.steps[step];
                 let name = self.key(step.key);
                 match step.what {
-                    What::Append(element) => format!("append {name} {element}"),
-                    What::Read(len) => {
+                    StepEffect::Append(element) => format!("append {name} {element}"),
+                    StepEffect::Read(len) => {
                         let list = &self.lists.keys[step.key as usize].list;
                         format!("r {name} {}", shown(list.get(..len as usize).unwrap_or(list)))
                     }
-                    What::Odd => format!("r {name} […]"),
+                    StepEffect::Odd => format!("r {name} […]"),
                 }
             })
             .collect();

@@ -8,7 +8,7 @@ use ordeal_core::{EventKind, Operation};
 use serde_json::Value;
 
 use crate::models::Atom;
-use crate::recall::Trouble;
+use crate::recall::MalformedOps;
 use crate::transactions::steps::{Step, Txn, steps};
 
 /// No transaction, or no place.
@@ -22,12 +22,12 @@ const ODD_MAX: usize = 100;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ListStep {
     pub(super) key: u32,
-    pub(super) what: What,
+    pub(super) what: StepEffect,
 }
 
 /// The effect of a step.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum What {
+pub(super) enum StepEffect {
     Append(Atom),
     /// Reads this many elements of the longest list.
     Read(u32),
@@ -70,7 +70,7 @@ pub(crate) struct Lists {
     /// Failed appends, with their transactions.
     pub(super) failed: HashMap<(u32, Atom), Txn>,
     /// The reads that were left out.
-    pub(super) skipped: Trouble,
+    pub(super) skipped: MalformedOps,
     /// Why the history cannot be checked.
     pub(super) error: Option<String>,
 }
@@ -90,7 +90,7 @@ impl Lists {
                     self.failed.insert((key, Atom::from(value)), txn);
                 }
                 (Step::Append, _) => {
-                    self.steps.push(ListStep { key, what: What::Append(Atom::from(value)) });
+                    self.steps.push(ListStep { key, what: StepEffect::Append(Atom::from(value)) });
                 }
                 (Step::Read, EventKind::Ok) => {
                     let what = self.read(number, key, value)?;
@@ -124,7 +124,7 @@ impl Lists {
     }
 
     /// Compares a list with the longest one of its key, and keeps the longer of the two.
-    fn read(&mut self, txn: u32, key: u32, value: &Value) -> Result<What, String> {
+    fn read(&mut self, txn: u32, key: u32, value: &Value) -> Result<StepEffect, String> {
         let list = match value {
             Value::Array(list) => list.as_slice(),
             Value::Null => &[],
@@ -138,13 +138,13 @@ impl Lists {
                 let list = list.iter().map(Atom::from).collect();
                 self.odd.push(OddRead { txn, other: longest.reader, key, list, at });
             }
-            return Ok(What::Odd);
+            return Ok(StepEffect::Odd);
         }
         if list.len() > longest.list.len() {
             longest.list.extend(list[longest.list.len()..].iter().map(Atom::from));
             longest.reader = txn;
         }
-        Ok(What::Read(list.len() as u32))
+        Ok(StepEffect::Read(list.len() as u32))
     }
 
     /// Keeps only the reason why no more operations are taken.
@@ -218,7 +218,7 @@ impl Places {
         let mut twice: HashMap<(u32, Atom), Vec<(u32, u32)>> = HashMap::new();
         for txn in 0..lists.txns.len() as u32 {
             for step in lists.steps_of(txn) {
-                let ListStep { key, what: What::Append(element) } = lists.steps[step] else {
+                let ListStep { key, what: StepEffect::Append(element) } = lists.steps[step] else {
                     continue;
                 };
                 match appended.entry((key, element)) {

@@ -27,7 +27,7 @@ use ordeal_core::{Checker, Finding, Intake, Limits, Operation, Verdict};
 
 use super::cycles::titles;
 use super::graph::{EVERY, Edge, Kind};
-use super::level::{LevelResult, OTHERS, Standing, Visibility};
+use super::level::{LevelResult, OTHER_LEVELS_TIME, StrongestLevel, Visibility};
 use super::order::{imposed, keeps_to};
 use super::{Level, cycles};
 use crate::format::count;
@@ -36,7 +36,7 @@ use crate::streaming::{CheckState, Streaming, start};
 use crate::{About, Budget, Options};
 use direct::Walk;
 use edges::Edges;
-use lists::{Lists, NONE, Places, What};
+use lists::{Lists, NONE, Places, StepEffect};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -139,15 +139,15 @@ impl Analysis {
         if self.lists.reads == 0 {
             return finding(Verdict::Vacuous, format!("no read succeeded ({what})"));
         }
-        let fared = self.check_level(level, self.budget);
-        if let LevelResult::Unclear(why) = fared {
+        let result = self.check_level(level, self.budget);
+        if let LevelResult::Unclear(why) = result {
             return finding(Verdict::Unknown, why);
         }
-        let time_ms = self.budget.time_ms.min(OTHERS.as_millis() as u64);
+        let time_ms = self.budget.time_ms.min(OTHER_LEVELS_TIME.as_millis() as u64);
         let briefly = Budget { time_ms, ..self.budget };
-        let standing = Standing::of(level, &fared, true, |level| self.check_level(level, briefly));
-        let others = standing.tell(level);
-        let finding = match fared {
+        let strongest = StrongestLevel::of(level, &result, true, |level| self.check_level(level, briefly));
+        let others = strongest.describe(level);
+        let finding = match result {
             LevelResult::Broken(found, anomalies) => {
                 let names = titles(&anomalies).join(", ");
                 let summary = format!("not {} ({what}): {names}{others}", level.name());
@@ -162,21 +162,21 @@ impl Analysis {
                 finding(Verdict::Valid, format!("{} ({what}){others}", level.name()))
             }
         };
-        finding.with("levels_kept", standing.kept())
+        finding.with("levels_kept", strongest.kept())
     }
 
     fn check_level(&self, level: Level, budget: Budget) -> LevelResult {
         let (direct, mut anomalies) = self.direct_anomalies(level.visibility());
-        let fared = match level.visibility() {
+        let result = match level.visibility() {
             Visibility::Serial => self.check_serial_order(level),
             // Lists that contradict one another allow no further conclusions.
             _ if direct > 0 => return LevelResult::Broken(direct, anomalies),
             Visibility::Snapshot => self.check_snapshots(level, budget),
             _ => self.check_weaker_level(level),
         };
-        match fared {
-            LevelResult::Broken(cycles, told) => {
-                anomalies.extend(told);
+        match result {
+            LevelResult::Broken(cycles, described) => {
+                anomalies.extend(described);
                 LevelResult::Broken(direct + cycles, anomalies)
             }
             _ if direct > 0 => LevelResult::Broken(direct, anomalies),
@@ -185,7 +185,7 @@ impl Analysis {
             {
                 LevelResult::Unclear(self.explain_unclear())
             }
-            fared => fared,
+            result => result,
         }
     }
 
@@ -204,11 +204,11 @@ impl Analysis {
             return if explains { LevelResult::Holds } else { LevelResult::Unclear(self.explain_unclear()) };
         }
         let cyclic: Vec<&[u32]> = components.cyclic().collect();
-        let told = cyclic.iter().take(REPORTED).filter_map(|part| {
+        let described = cyclic.iter().take(REPORTED).filter_map(|part| {
             let cycle = cycles::gravest(&graph, part, txns)?;
             Some(self.describe_cycle(&cycle))
         });
-        LevelResult::Broken(cyclic.len(), told.collect())
+        LevelResult::Broken(cyclic.len(), described.collect())
     }
 
     /// The key that an edge between steps is about.
@@ -229,9 +229,9 @@ impl Analysis {
                 let key = self.lists.steps[step].key;
                 let now = &mut now[key as usize];
                 let right = match self.lists.steps[step].what {
-                    What::Odd => false,
-                    What::Read(len) => *now == base[key as usize] + len,
-                    What::Append(_) => {
+                    StepEffect::Odd => false,
+                    StepEffect::Read(len) => *now == base[key as usize] + len,
+                    StepEffect::Append(_) => {
                         let (place, end) = (self.places.of_step[step], self.places.end(key));
                         let right = *now == place || (place == NONE && *now >= end);
                         // Beyond the longest list, only the fact that a key continues matters, not how far.

@@ -9,7 +9,7 @@
 use std::collections::HashMap;
 
 use super::edges::last_writer;
-use super::lists::{NONE, What};
+use super::lists::{NONE, StepEffect};
 use super::{Analysis, REPORTED};
 use crate::Budget;
 use crate::models::Atom;
@@ -38,8 +38,8 @@ impl Analysis {
         let components = instants.graph.components(EVERY);
         let parts: Vec<&[u32]> = components.cyclic().collect();
         if !parts.is_empty() {
-            let told = parts.iter().take(REPORTED).filter_map(|part| self.tell_cycle(&instants, part));
-            return LevelResult::Broken(parts.len(), told.collect());
+            let described = parts.iter().take(REPORTED).filter_map(|part| self.cycle_in(&instants, part));
+            return LevelResult::Broken(parts.len(), described.collect());
         }
         if self.executes(&instants.schedule()) {
             return LevelResult::Holds;
@@ -142,14 +142,14 @@ impl Analysis {
                 for step in lists.steps_of(node).map(|step| &lists.steps[step]) {
                     let appended = own.iter().filter(|&&key| key == step.key).count() as u32;
                     let right = match step.what {
-                        What::Append(_) => {
+                        StepEffect::Append(_) => {
                             own.push(step.key);
                             true
                         }
-                        What::Read(len) => {
+                        StepEffect::Read(len) => {
                             now[step.key as usize] + appended == places.base[step.key as usize] + len
                         }
-                        What::Odd => false,
+                        StepEffect::Odd => false,
                     };
                     if !right {
                         return false;
@@ -160,7 +160,7 @@ impl Analysis {
             done[txn] = true;
             for step in lists.steps_of(txn as u32) {
                 let key = lists.steps[step].key;
-                if !matches!(lists.steps[step].what, What::Append(_)) {
+                if !matches!(lists.steps[step].what, StepEffect::Append(_)) {
                     continue;
                 }
                 let (place, end) = (places.of_step[step], places.end(key));
@@ -177,7 +177,7 @@ impl Analysis {
     }
 
     /// A short cycle of a component, as a cycle of transactions.
-    fn tell_cycle(&self, instants: &Instants, part: &[u32]) -> Option<ordeal_core::Anomaly> {
+    fn cycle_in(&self, instants: &Instants, part: &[u32]) -> Option<ordeal_core::Anomaly> {
         let graph = instants.graph.part(part, EVERY);
         let mut work = WORK;
         let starts = (0..graph.nodes() as u32).take(STARTS);
@@ -210,7 +210,7 @@ impl Analysis {
                 let first = std::mem::replace(&mut touched[key as usize], txn + 1) != txn + 1;
                 let mut push = |key, writes, value| raw.steps.push(RawStep { key, writes, value });
                 match lists.steps[number].what {
-                    What::Append(element) => {
+                    StepEffect::Append(element) => {
                         let (place, base) = (self.places.of_step[number], self.places.base[key as usize]);
                         let last = last_writer(&self.places, key);
                         if place == NONE && last != NONE && last != txn {
@@ -223,8 +223,8 @@ impl Analysis {
                             push(keys + key, true, Atom::int(1));
                         }
                     }
-                    What::Read(len) => push(key, false, self.last_of(key, len)),
-                    What::Odd => {}
+                    StepEffect::Read(len) => push(key, false, self.last_of(key, len)),
+                    StepEffect::Odd => {}
                 }
             }
             raw.end(lists.txns[txn as usize]);

@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 
 use super::edges::last_writer;
-use super::lists::{NONE, OddRead, What};
+use super::lists::{NONE, OddRead, StepEffect};
 use super::{Analysis, REPORTED};
 use crate::models::Atom;
 use crate::transactions::cycles;
@@ -23,7 +23,7 @@ impl Analysis {
             let (raw, versions, known) = self.as_registers();
             return match weak::violations((&raw, &versions), level, known, self.budget.memory_bytes) {
                 Ok((0, _)) => LevelResult::Holds,
-                Ok((found, told)) => LevelResult::Broken(found, told),
+                Ok((found, described)) => LevelResult::Broken(found, described),
                 Err(why) => LevelResult::Unclear(why),
             };
         }
@@ -41,11 +41,11 @@ impl Analysis {
         if parts.is_empty() {
             return LevelResult::Holds;
         }
-        let told = parts.iter().take(REPORTED).filter_map(|part| {
+        let described = parts.iter().take(REPORTED).filter_map(|part| {
             let cycle = cycles::gravest(&graph, part, txns)?;
             Some(self.describe_cycle(&cycle))
         });
-        LevelResult::Broken(parts.len(), told.collect())
+        LevelResult::Broken(parts.len(), described.collect())
     }
 
     /// Passes pairs of transactions that appended adjacent elements of a key to `visit`, with the place of the second
@@ -97,9 +97,9 @@ impl Analysis {
             for number in lists.steps_of(txn) {
                 let key = lists.steps[number].key;
                 let (writes, value) = match lists.steps[number].what {
-                    What::Append(element) => (true, element),
-                    What::Read(len) => (false, self.last_of(key, len)),
-                    What::Odd => (false, Atom::NULL),
+                    StepEffect::Append(element) => (true, element),
+                    StepEffect::Read(len) => (false, self.last_of(key, len)),
+                    StepEffect::Odd => (false, Atom::NULL),
                 };
                 let place = self.places.of_step[number];
                 match step_at.get_mut(place as usize) {
@@ -140,8 +140,8 @@ impl Analysis {
         let steps = completed.flat_map(|txn| lists.steps_of(txn)).map(|step| &lists.steps[step]);
         let kept: HashSet<(u32, Atom)> = steps
             .filter_map(|step| match step.what {
-                What::Append(element) => Some((step.key, element)),
-                What::Read(_) | What::Odd => None,
+                StepEffect::Append(element) => Some((step.key, element)),
+                StepEffect::Read(_) | StepEffect::Odd => None,
             })
             .collect();
         let differs = |odd: &&OddRead| {

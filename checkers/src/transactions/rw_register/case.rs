@@ -42,15 +42,15 @@ impl<'a> Case<'a> {
         let versions = Versions::of(self.raw, initial, guess_initial);
         let (mut found, mut anomalies) = versions.direct_anomalies(self.raw, level.visibility());
         if level.visibility() >= Visibility::Atomic {
-            let (unrepeatable, told) = versions.unrepeatable_anomalies(self.raw, "internal");
+            let (unrepeatable, described) = versions.unrepeatable_anomalies(self.raw, "internal");
             found += unrepeatable;
-            anomalies.extend(told);
+            anomalies.extend(described);
         }
         self.direct = found;
         if found > 0 {
             return LevelResult::Broken(found, anomalies);
         }
-        let fared = match level.visibility() {
+        let result = match level.visibility() {
             Visibility::Serial => self.in_order(self.raw, &versions, level.time(), None),
             Visibility::Snapshot => {
                 let halves = Halves::of(self.raw, &versions);
@@ -67,9 +67,9 @@ impl<'a> Case<'a> {
                 }
             }
         };
-        match (fared, versions.why_ambiguous(self.raw)) {
+        match (result, versions.why_ambiguous(self.raw)) {
             (LevelResult::Holds, Some(why)) => LevelResult::Unclear(why),
-            (fared, _) => fared,
+            (result, _) => result,
         }
     }
 

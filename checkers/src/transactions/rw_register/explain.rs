@@ -29,7 +29,7 @@ struct Justification {
 }
 
 /// A refutation, and the history that it refers to.
-struct Words<'a> {
+struct Explanation<'a> {
     raw: &'a Raw,
     /// If `raw` consists of halves: those, and the history of whole transactions.
     halves: Option<(&'a Halves, &'a Raw)>,
@@ -44,7 +44,7 @@ pub(super) fn anomaly(
     versions: &Versions,
     refutation: &Refutation,
 ) -> Anomaly {
-    let words = Words { raw, halves: halves.map(|halves| (halves, whole)), versions, refutation };
+    let words = Explanation { raw, halves: halves.map(|halves| (halves, whole)), versions, refutation };
     let edges: Vec<Edge> = refutation.cycle.iter().map(edge).collect();
     // A cycle cannot consist of auxiliary nodes alone, so there is always something to report.
     let mut cycle = tidy(edges, &raw.txns).unwrap_or(Cycle { edges: Vec::new() });
@@ -95,7 +95,7 @@ fn edge(link: &Link) -> Edge {
     Edge { from: link.from, to: link.to, kind: link.kind(), label }
 }
 
-impl Words<'_> {
+impl Explanation<'_> {
     fn name(&self, t: u32) -> String {
         self.raw.txns.get(t as usize).map_or_else(|| "?".to_owned(), Txn::name)
     }

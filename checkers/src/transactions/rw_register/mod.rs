@@ -31,7 +31,7 @@ use ordeal_core::{Checker, Finding, Intake, Operation, Verdict};
 
 use super::Level;
 use super::cycles::titles;
-use super::level::{LevelResult, OTHERS, Standing};
+use super::level::{LevelResult, OTHER_LEVELS_TIME, StrongestLevel};
 use super::versions::Raw;
 use crate::format::count;
 use crate::models::Atom;
@@ -115,12 +115,12 @@ impl RwRegister {
         }
         let begun = Instant::now();
         let mut case = Case::new(raw, self.initial, self.budget);
-        let fared = case.check_level(self.level);
+        let result = case.check_level(self.level);
         let (direct, dead_ends, choices) = (case.direct, case.dead_ends, case.choices);
-        let standing = (self.about == ABOUT).then(|| {
-            Standing::of(self.level, &fared, false, |level| {
+        let strongest = (self.about == ABOUT).then(|| {
+            StrongestLevel::of(self.level, &result, false, |level| {
                 let limit = Duration::from_millis(self.budget.time_ms);
-                let left = limit.saturating_sub(begun.elapsed()).min(OTHERS);
+                let left = limit.saturating_sub(begun.elapsed()).min(OTHER_LEVELS_TIME);
                 case.budget.time_ms = left.as_millis() as u64;
                 match case.check_level(level) {
                     // It may be the initial value.
@@ -129,12 +129,12 @@ impl RwRegister {
                     {
                         LevelResult::Unclear("the initial values of the registers are not known".to_owned())
                     }
-                    fared => fared,
+                    result => result,
                 }
             })
         });
-        let others = standing.as_ref().map_or_else(String::new, |standing| standing.tell(self.level));
-        let mut finding = match fared {
+        let others = strongest.as_ref().map_or_else(String::new, |strongest| strongest.describe(self.level));
+        let mut finding = match result {
             LevelResult::Holds => {
                 self.finding(raw, Verdict::Valid, format!("{} ({what}){others}", self.promise()))
             }
@@ -150,8 +150,8 @@ impl RwRegister {
             }
             LevelResult::Unclear(why) => self.finding(raw, Verdict::Unknown, format!("{why} ({what})")),
         };
-        if let Some(standing) = standing {
-            finding = finding.with("levels_kept", standing.kept());
+        if let Some(strongest) = strongest {
+            finding = finding.with("levels_kept", strongest.kept());
         }
         finding.with("dead_ends", dead_ends).with("choices", choices)
     }

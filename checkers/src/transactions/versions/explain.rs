@@ -15,15 +15,16 @@ const REPORTED: usize = 8;
 impl Versions {
     /// The number of contradictions that need no order, and descriptions of some of each kind.
     pub(crate) fn direct_anomalies(&self, raw: &Raw, visibility: Visibility) -> (usize, Vec<Anomaly>) {
-        let mut told = Vec::new();
+        let mut described = Vec::new();
         let mut count = 0;
         for kind in [Fault::Unwritten, Fault::Intermediate, Fault::Internal] {
             let of_kind =
                 self.faults.iter().filter(|f| f.2 == kind && visibility >= self.excluded_by(raw, f));
             count += of_kind.clone().count();
-            told.extend(of_kind.take(REPORTED).map(|&(txn, step, kind)| self.tell(raw, txn, step, kind)));
+            described
+                .extend(of_kind.take(REPORTED).map(|&(txn, step, kind)| self.describe(raw, txn, step, kind)));
         }
-        (count, told)
+        (count, described)
     }
 
     /// The weakest visibility that excludes the contradiction.
@@ -36,7 +37,7 @@ impl Versions {
         }
     }
 
-    fn tell(&self, raw: &Raw, txn: u32, step: usize, fault: Fault) -> Anomaly {
+    fn describe(&self, raw: &Raw, txn: u32, step: usize, fault: Fault) -> Anomaly {
         let RawStep { key, value, .. } = raw.steps[step];
         let (of, name) = (raw.txns[txn as usize], raw.keys[key as usize]);
         let read = format!("{} read {value}{}", of.full_name(), of.at_time(), value = quoted(value));
@@ -73,7 +74,7 @@ impl Versions {
 
     /// Descriptions of reads of two versions by one transaction, and their number.
     pub(crate) fn unrepeatable_anomalies(&self, raw: &Raw, name: &str) -> (usize, Vec<Anomaly>) {
-        let told = self.unrepeatable.iter().take(REPORTED).map(|&(txn, step)| {
+        let described = self.unrepeatable.iter().take(REPORTED).map(|&(txn, step)| {
             let key = raw.keys[raw.steps[step].key as usize];
             let of = &raw.txns[txn as usize];
             let message = format!(
@@ -85,7 +86,7 @@ impl Versions {
             );
             anomaly(name, key, message, &[raw.txns[txn as usize]])
         });
-        (self.unrepeatable.len(), told.collect())
+        (self.unrepeatable.len(), described.collect())
     }
 
     /// Why the verdict is unknown, if a value that was read was written more than once.

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use ordeal_core::{EventKind, Operation};
 
 use crate::models::Atom;
-use crate::recall::Trouble;
+use crate::recall::MalformedOps;
 use crate::transactions::steps::{Step, Txn, steps};
 
 /// The limit that keeps all numbers derived from steps within 32 bits.
@@ -33,7 +33,7 @@ pub(crate) struct Raw {
     /// Transactions of unknown outcome that certainly took effect, if more is known than their values show.
     pub(crate) seen: Vec<bool>,
     /// The reads that were left out.
-    pub(crate) skipped: Trouble,
+    pub(crate) skipped: MalformedOps,
     /// Why the history cannot be checked.
     pub(crate) error: Option<String>,
 }

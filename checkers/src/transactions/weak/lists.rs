@@ -4,7 +4,7 @@ use ordeal_core::{Checker, Finding, Intake, Limits, Operation};
 
 use super::{Isolation, WeakIsolation};
 use crate::Options;
-use crate::recall::Trouble;
+use crate::recall::MalformedOps;
 use crate::transactions::steps::{Step, steps};
 use crate::transactions::{Level, ListAppend};
 
@@ -57,7 +57,7 @@ impl Intake for Both<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         if self.first_write.is_none() {
             // The checkers report malformed steps.
-            let _ = steps(op, &mut Trouble::default(), |step, _, _| {
+            let _ = steps(op, &mut MalformedOps::default(), |step, _, _| {
                 self.first_write = self.first_write.or((step != Step::Read).then_some(step));
                 Ok(())
             });

@@ -150,7 +150,7 @@ pub(super) fn violations(
     memory_bytes: usize,
 ) -> Result<(usize, Vec<Anomaly>), String> {
     let case = Case { known, ..Case::new(raw, versions, level.time()) };
-    let circles = case.tell(&case.graph(&case.known), None, &case.known);
+    let circles = case.describe(&case.graph(&case.known), None, &case.known);
     if circles.0 > 0 {
         return Ok(circles);
     }
@@ -181,14 +181,14 @@ impl Case<'_> {
         }
         let (mut violations, mut anomalies) = self.versions.direct_anomalies(self.raw, Visibility::Committed);
         if checker.isolation >= Isolation::ReadAtomic {
-            let (n, told) = self.versions.unrepeatable_anomalies(self.raw, "fractured-read");
+            let (n, described) = self.versions.unrepeatable_anomalies(self.raw, "fractured-read");
             violations += n;
-            anomalies.extend(told);
+            anomalies.extend(described);
         }
         match self.cycles(checker) {
-            Ok((n, told)) => {
+            Ok((n, described)) => {
                 violations += n;
-                anomalies.extend(told);
+                anomalies.extend(described);
             }
             Err(why) if violations == 0 => return finding(Verdict::Unknown, why),
             Err(_) => {}
@@ -231,7 +231,7 @@ impl Case<'_> {
         name: &str,
         derive: impl Fn(&Self) -> Result<Vec<Derived>, String>,
     ) -> Result<(usize, Vec<Anomaly>), String> {
-        let circles = self.tell(&self.graph(&self.known), Some("cyclic-dependency"), &self.known);
+        let circles = self.describe(&self.graph(&self.known), Some("cyclic-dependency"), &self.known);
         if circles.0 > 0 { Ok(circles) } else { self.derived_violations(name, derive) }
     }
 
@@ -244,9 +244,9 @@ impl Case<'_> {
         let mut derived = self.known.clone();
         derived.extend(derive(self)?);
         let mut found = self.stale(name, &derived);
-        let (n, told) = self.tell(&self.graph(&derived), Some(name), &derived);
+        let (n, described) = self.describe(&self.graph(&derived), Some(name), &derived);
         found.0 += n;
-        found.1.extend(told);
+        found.1.extend(described);
         Ok(found)
     }
 
@@ -254,8 +254,8 @@ impl Case<'_> {
     /// some.
     pub(super) fn stale(&self, name: &str, derived: &[Derived]) -> (usize, Vec<Anomaly>) {
         let stale: Vec<&Derived> = derived.iter().filter(|d| d.to == NONE).collect();
-        let told = stale.iter().take(REPORTED).map(|d| self.tell_stale(name, d));
-        (stale.len(), told.collect())
+        let described = stale.iter().take(REPORTED).map(|d| self.describe_stale(name, d));
+        (stale.len(), described.collect())
     }
 
     /// Session order, reads-from, and the derived constraints.
@@ -288,7 +288,7 @@ impl Case<'_> {
 
     /// The cycles in a graph of transactions: their number, and descriptions of some. Without `name` they are named by
     /// their edges.
-    pub(super) fn tell(
+    pub(super) fn describe(
         &self,
         graph: &Graph,
         name: Option<&str>,
@@ -297,13 +297,13 @@ impl Case<'_> {
         let txns = &self.raw.txns;
         let components = graph.components(EVERY);
         let parts: Vec<&[u32]> = components.cyclic().collect();
-        let told = parts.iter().take(REPORTED).filter_map(|part| {
+        let described = parts.iter().take(REPORTED).filter_map(|part| {
             let cycle = cycles::gravest(graph, part, txns)?;
             let why = |edge: &Edge| self.why(edge, derived);
             let name = name.map_or_else(|| cycle.name(), str::to_owned);
             Some(cycle.anomaly(name, cycle.known_as(|_| None), txns, why, |t| self.raw.did(t)))
         });
-        (parts.len(), told.collect())
+        (parts.len(), described.collect())
     }
 
     fn why(&self, edge: &Edge, derived: &[Derived]) -> String {
@@ -336,7 +336,7 @@ impl Case<'_> {
         (self.versions.value[version as usize], self.raw.keys[key as usize])
     }
 
-    fn tell_stale(&self, name: &str, d: &Derived) -> Anomaly {
+    fn describe_stale(&self, name: &str, d: &Derived) -> Anomaly {
         let (value, key) = self.value(d.version);
         let (writer, reader) = (self.raw.txns[d.from as usize], self.raw.txns[d.reader as usize]);
         let message = format!(

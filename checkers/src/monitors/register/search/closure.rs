@@ -230,7 +230,7 @@ impl<const N: usize> Search<'_, N> {
     /// Uses open calls to reach each value that a running call needs: by compare-and-sets alone, or (`blind`) by a
     /// write and then compare-and-sets.
     fn by_open_calls(&mut self, config: Config<N>, place: Place, ending: &Ending, blind: bool) {
-        if self.problem.classes.is_empty() || self.help == Help::Nobody {
+        if self.problem.classes.is_empty() || self.help == Help::NoCall {
             return;
         }
         let value = Self::value(&config, place);

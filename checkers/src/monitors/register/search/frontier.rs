@@ -2,7 +2,7 @@
 
 use super::super::calls::Act;
 use super::super::values::INITIAL;
-use super::pool::{Config, Pool, Running};
+use super::pool::{Config, Pool, RunningSlots};
 use super::problem::Problem;
 use super::steps::{Placed, Steps};
 use crate::monitors::slots::Slots;
@@ -36,7 +36,7 @@ pub(super) struct Mode {
 /// Which calls open calls may help to find their value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Help {
-    Nobody,
+    NoCall,
     /// The call that ends, and only if it is otherwise stuck in all configurations.
     Stuck,
     /// The call that ends.
@@ -65,7 +65,7 @@ pub(super) struct Ending {
 pub(super) struct Search<'p, const N: usize> {
     pub(super) problem: &'p Problem<'p>,
     pub(super) mode: Mode,
-    pub(super) running: Running<N>,
+    pub(super) running: RunningSlots<N>,
     /// The call in each slot.
     pub(super) at_slot: Vec<u32>,
     /// The number of calls of each class that have begun.
@@ -111,7 +111,11 @@ impl<'p, const N: usize> Search<'p, N> {
         Search {
             problem,
             mode,
-            running: Running { reads: Slots::default(), writes: Slots::default(), swaps: Slots::default() },
+            running: RunningSlots {
+                reads: Slots::default(),
+                writes: Slots::default(),
+                swaps: Slots::default(),
+            },
             at_slot: vec![0; problem.width],
             begun: vec![0; problem.classes.len()],
             frontier: vec![start],
@@ -239,7 +243,7 @@ impl<'p, const N: usize> Search<'p, N> {
             return self.close(ending);
         }
         let before = self.frontier.clone();
-        self.help = Help::Nobody;
+        self.help = Help::NoCall;
         self.close(ending);
         self.cut = true;
         if self.out.len() == 0 {

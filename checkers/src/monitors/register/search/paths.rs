@@ -67,7 +67,7 @@ impl<const N: usize> Search<'_, N> {
                 }
             }
             at += 1;
-            if found.len() + reached.len() > MOST {
+            if found.len() + reached.len() > PATHS_MAX {
                 self.cut = true;
                 break;
             }
@@ -106,7 +106,7 @@ impl<const N: usize> Search<'_, N> {
 }
 
 /// The number of ways that are followed; if there are more, a violation is not certain.
-const MOST: usize = 1 << 16;
+const PATHS_MAX: usize = 1 << 16;
 
 fn path(reached: &[(u32, u32, usize)], mut at: usize, class: u32) -> Vec<u32> {
     let mut path = vec![class];

@@ -23,13 +23,13 @@ pub(super) struct Config<const N: usize> {
 
 /// The running calls by kind.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Running<const N: usize> {
+pub(super) struct RunningSlots<const N: usize> {
     pub(super) reads: Slots<N>,
     pub(super) writes: Slots<N>,
     pub(super) swaps: Slots<N>,
 }
 
-impl<const N: usize> Running<N> {
+impl<const N: usize> RunningSlots<N> {
     pub(super) fn all(&self) -> Slots<N> {
         self.reads.or(&self.writes).or(&self.swaps)
     }
@@ -94,7 +94,7 @@ impl<const N: usize> Pool<N> {
         &mut self,
         config: Config<N>,
         place: Place,
-        running: &Running<N>,
+        running: &RunningSlots<N>,
         all: &Uses,
     ) -> bool {
         if self.entries.len() * 2 > self.heads.len() {
@@ -119,7 +119,7 @@ impl<const N: usize> Pool<N> {
         true
     }
 
-    fn bucket(&self, config: &Config<N>, place: Place, running: &Running<N>) -> usize {
+    fn bucket(&self, config: &Config<N>, place: Place, running: &RunningSlots<N>) -> usize {
         let place = match place {
             Place::Before => 0,
             Place::After => 1,
@@ -130,7 +130,7 @@ impl<const N: usize> Pool<N> {
         (hash ^ hash >> 32) as usize & (self.heads.len() - 1)
     }
 
-    fn grow(&mut self, running: &Running<N>) {
+    fn grow(&mut self, running: &RunningSlots<N>) {
         self.heads = vec![(self.round, NONE); self.heads.len() * 4];
         for at in 0..self.entries.len() {
             let entry = &self.entries[at];
@@ -145,7 +145,7 @@ impl<const N: usize> Pool<N> {
 /// same compare-and-sets; `a` has answered at least the same reads, used no more open calls, and placed no write that
 /// `b` still has; and the calls that `b` has placed and `a` has not can be placed by `a` before the last blind write,
 /// which changes nothing.
-fn beats<const N: usize>(a: &Config<N>, b: &Config<N>, running: &Running<N>, all: &Uses) -> bool {
+fn beats<const N: usize>(a: &Config<N>, b: &Config<N>, running: &RunningSlots<N>, all: &Uses) -> bool {
     let (a_only, b_only) = (a.placed.minus(&b.placed), b.placed.minus(&a.placed));
     a.value == b.value
         && a_only.within(&running.reads)
