@@ -164,10 +164,13 @@ fn unmet(events: &[Event]) -> BTreeSet<Condition> {
     events.iter().filter_map(unmet).collect()
 }
 
-/// Adds the groups of faults that a run did not try to the finding about its coverage.
+/// Adds the groups of faults that a run did not try to the finding about its coverage, unless it has them.
 pub fn note_untried(judgement: &mut Judgement, groups: &[&str]) {
-    for finding in judgement.findings.iter_mut().filter(|finding| finding.checker == NAME) {
-        finding.measurements.insert("untried".to_owned(), groups.into());
+    const UNTRIED: &str = "untried";
+    let lacks_them =
+        |finding: &&mut Finding| finding.checker == NAME && !finding.measurements.contains_key(UNTRIED);
+    for finding in judgement.findings.iter_mut().filter(lacks_them) {
+        finding.measurements.insert(UNTRIED.to_owned(), groups.into());
         if !groups.is_empty() {
             finding.summary += &format!("; faults not tried: {}", groups.join(", "));
         }
