@@ -1,8 +1,10 @@
-//! What holds for every workload: registration, seeds, unique values, declared operations.
+//! What holds for every workload: registration, seeds, unique values, declared operations, time-bound anomalies.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
+use std::fs;
 
-use ordeal_core::{Key, Next};
+use ordeal_core::internal::TimeBound;
+use ordeal_core::{History, Key, Next, Plan};
 use serde_json::json;
 
 use super::{DRAWS, KEYS, ask, build, draw, ok, plan, run, written};
@@ -139,4 +141,30 @@ fn the_final_write_is_to_a_fresh_key() {
             "{write:?}"
         );
     }
+}
+
+#[test]
+fn exactly_the_anomalies_that_break_a_limit_of_time_are_time_bound() {
+    let mut marked = BTreeSet::new();
+    for folder in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/golden")).unwrap().flatten() {
+        let name = folder.file_name().into_string().unwrap();
+        let checkers = build(&name).checkers(&Plan { nodes: 2, keys: 2, ..Plan::nothing(&name, "memory") });
+        for file in fs::read_dir(folder.path()).unwrap().flatten() {
+            let history = History::parse(&fs::read_to_string(file.path()).unwrap()).unwrap();
+            let anomalies = checkers.iter().flat_map(|checker| checker.check(&history).anomalies);
+            marked.extend(anomalies.filter(TimeBound::is_time_bound).map(|anomaly| anomaly.name));
+        }
+    }
+    let expected = [
+        "customer-unreachable",
+        "entry-too-old",
+        "leftover-copy",
+        "no-takeover",
+        "not-in-time",
+        "orphan-shard",
+        "stale-too-long",
+        "stopped-accepting",
+        "uneven-load",
+    ];
+    assert_eq!(Vec::from_iter(marked), expected);
 }

@@ -10,11 +10,12 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{
     CLIENT_ERROR, Checker, Effect, Finding, History, Injection, Operation, Timeline, judge_operations,
 };
 
-use crate::report::{Report, node, with_input};
+use crate::report::{Report, anomaly, node, with_input};
 
 const NAME: &str = "availability";
 /// Shorter times without an accepted update are ignored.
@@ -84,9 +85,8 @@ fn check_operations(operations: Vec<Operation<'_>>, injections: &[Injection]) ->
                 if gap.refused >= REFUSED_MIN || gap.waited_ns >= WAITED_NS_MIN || hangs_again {
                     let mut shown_by = vec![&gap.first, &gap.last];
                     shown_by.dedup_by_key(|op| op.index());
-                    report.note("stopped-accepting", None, &shown_by, || {
-                        format!("{what}, starting with {}.", with_input(&gap.first))
-                    });
+                    let message = format!("{what}, starting with {}.", with_input(&gap.first));
+                    report.add(anomaly("stopped-accepting", None, &shown_by, message).time_bound());
                     break;
                 } else if hangs {
                     report.undecided(format!("{what}, which then ended; use longer partitions"));

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{
     Anomaly, Checker, Effect, Finding, History, Injection, Key, Operation, Timeline, judge_operations,
 };
@@ -149,7 +150,7 @@ impl Takeover {
             window.fault,
             node(&holding.op)
         );
-        Some(anomaly("no-takeover", key, &[&holding.op, &lookup.op], message))
+        Some(anomaly("no-takeover", key, &[&holding.op, &lookup.op], message).time_bound())
     }
 }
 

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
+use ordeal_core::internal::TimeBound;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Checker, Finding, History, Operation, judge_operations};
 
@@ -86,7 +87,7 @@ impl Balance {
                  times is the limit. All: {}.",
                 listed.join(", ")
             );
-            report.add(anomaly_of("uneven-load", None, message, &shown));
+            report.add(anomaly_of("uneven-load", None, message, &shown).time_bound());
         }
         report.finding(NAME, checked, moved == 0).with("max_to_mean", ratio).with("customers_moved", moved)
     }

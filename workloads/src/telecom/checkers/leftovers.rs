@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, seconds};
+use ordeal_core::internal::TimeBound;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, judge_operations};
 
@@ -85,7 +86,7 @@ fn lasting(snapshots: &[(Differences, &Operation<'_>)]) -> Vec<Anomaly> {
                     seconds(op.invoke.time)
                 );
                 let (_, name, _) = difference;
-                found.insert(difference, anomaly_of(name, None, message, &[first, op]));
+                found.insert(difference, anomaly_of(name, None, message, &[first, op]).time_bound());
             }
         }
     }
@@ -168,7 +169,7 @@ fn unreachable(operations: &[Operation<'_>]) -> Vec<Anomaly> {
     let tell = |(customer, (_, op)): (&str, (bool, &Operation<'_>))| {
         let message =
             format!("no node serves this customer after everything was healed, as {} shows.", which(op));
-        anomaly_of("customer-unreachable", Some(customer), message, &[op])
+        anomaly_of("customer-unreachable", Some(customer), message, &[op]).time_bound()
     };
     unserved.map(tell).collect()
 }

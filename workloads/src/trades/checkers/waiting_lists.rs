@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use ordeal_checkers::Phases;
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{Checker, Finding, History, Operation, Verdict, judge_operations};
 
 use super::super::answers::WaitingList;
@@ -57,7 +58,7 @@ fn check_operations(history: &History, operations: &[Operation<'_>]) -> Finding 
                     entry.waits_for,
                     list.expiry_ms
                 );
-                anomalies.push(anomaly_of("entry-too-old", trade, message, &[op]));
+                anomalies.push(anomaly_of("entry-too-old", trade, message, &[op]).time_bound());
             }
             if is_final {
                 let message = format!(
