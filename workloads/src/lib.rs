@@ -139,6 +139,27 @@ pub const WORKLOADS: &[Entry] = &[
     use_case!(trades, Trades),
 ];
 
+/// The operations of the standard objects that are numbered by a key.
+const KEYED: &[&[Call]] = &[
+    register::CALLS,
+    set::CALLS,
+    counter::CALLS,
+    queue::CALLS,
+    log::CALLS,
+    lock::CALLS,
+    watch::CALLS,
+    lease::CALLS,
+    jobs::CALLS,
+];
+
+impl Call {
+    /// Whether this operation of a standard object works on one of several objects, which its `key` numbers.
+    pub fn has_key(&self) -> bool {
+        // Several objects have a `read`, so the name alone does not identify an operation.
+        KEYED.iter().copied().flatten().any(|call| call.f == self.f && call.about == self.about)
+    }
+}
+
 /// Finds a workload by name.
 pub fn find(name: &str) -> Option<&'static Entry> {
     WORKLOADS.iter().find(|w| w.name == name)

@@ -72,11 +72,6 @@ impl Call {
     pub(crate) fn any(f: &'static str, mutates: bool) -> Call {
         Call { f, about: "", value: "null", mutates, answer: ANYTHING }
     }
-
-    /// Whether it works on one of several objects, which its `key` numbers.
-    pub fn has_key(&self) -> bool {
-        self.about.contains("`key`")
-    }
 }
 
 /// The output of a successful operation.

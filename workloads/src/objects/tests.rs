@@ -176,6 +176,17 @@ fn every_object_has_planted_bugs_that_cause_the_expected_anomalies() {
 }
 
 #[test]
+fn an_operation_has_a_key_if_the_load_gives_it_one() {
+    for entry in objects() {
+        for event in record(&plan(entry.name), None, 100).events {
+            if let Some(call) = entry.calls.iter().find(|call| call.f == event.f) {
+                assert_eq!(call.has_key(), event.key.is_some(), "{} {}", entry.name, call.f);
+            }
+        }
+    }
+}
+
+#[test]
 fn examples_are_valid() {
     for Call { f, value, answer, .. } in objects().flat_map(|entry| entry.calls) {
         assert!(serde_json::from_str::<Value>(value).is_ok(), "{f}: {value}");
