@@ -9,13 +9,14 @@
 //!
 //! Neither this crate nor the nodes depend on the harness that tests them.
 
-use std::pin::Pin;
-
 mod bugs;
 mod compat;
 mod error;
 mod extract;
 mod id;
+#[cfg(feature = "testing")]
+#[doc(hidden)]
+pub mod internal;
 pub mod lease;
 mod limit;
 mod node;
@@ -31,11 +32,7 @@ pub use id::{ID_BYTES_MAX, Id, IdError, RequestIds};
 pub use limit::InFlight;
 pub use node::{ArgsError, NodeArgs, PlantedBug, ServeError, Server};
 pub use peers::{Peer, PeerClient, PeerError, PeerOptions, encode};
-pub use serve::{listen, log_to_stderr, serve, strict, terminated};
-
-/// A boxed future, for functions that other crates call: awaiting an `async fn` of another crate compiles it, and
-/// everything it awaits, once more.
-pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub use serve::{BoxFuture, listen, log_to_stderr, serve, strict, terminated};
 
 #[cfg(test)]
 mod tests;

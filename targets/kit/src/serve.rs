@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::time::Duration;
 
 use axum::Router;
@@ -14,7 +15,11 @@ use tracing_subscriber::fmt::layer;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::{ApiError, BoxFuture};
+use crate::ApiError;
+
+/// A boxed future, for functions that other crates call: awaiting an `async fn` of another crate compiles it, and
+/// everything it awaits, once more.
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// How long requests in flight may take after the node was told to stop.
 const GRACE: Duration = Duration::from_millis(2_000);

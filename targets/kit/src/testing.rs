@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The listen backlog of a node: connections that can wait to be accepted.
 const BACKLOG: u32 = 1_024;
 
-struct Running {
+struct RunningNode {
     stop: oneshot::Sender<()>,
     ended: JoinHandle<()>,
 }
@@ -34,7 +34,7 @@ pub struct Nodes {
     peers: Vec<Peer>,
     /// Sockets that reserve the nodes' addresses until their first start; they don't listen.
     reserved: Vec<Option<TcpSocket>>,
-    running: Vec<Option<Running>>,
+    running: Vec<Option<RunningNode>>,
     http: Client,
 }
 
@@ -93,7 +93,7 @@ impl Nodes {
         let (stop, stopped) = oneshot::channel();
         let serving = serve(Server::until(listener, async move { drop(stopped.await) }));
         let ended = tokio::spawn(async move { serving.await.unwrap() });
-        self.running[node] = Some(Running { stop, ended });
+        self.running[node] = Some(RunningNode { stop, ended });
     }
 
     /// Stops a node and waits until it has ended.

@@ -7,14 +7,13 @@
 mod tables;
 
 use std::path::Path;
-use std::sync::Arc;
 
 use ordeal_kit::Id;
 use ordeal_kit::store::{Storage, StoreError, StoreFile};
 use redb::WriteTransaction;
-use serde::{Deserialize, Serialize};
 
-use crate::protocol::{Cell, Entries, Entry, Register, Update, VersionOrder};
+use crate::protocol::{Cell, Entry, Register, Update, VersionOrder};
+pub(crate) use tables::{Digest, Hint, Set};
 use tables::{Reading, Writing};
 
 /// How the counter of a new version is chosen.
@@ -26,29 +25,6 @@ pub(crate) enum Counter {
     Exactly(u64),
 }
 
-/// A digest of a set of entries: equal digests mean equal sets, unless two 64-bit hashes collide at once. It is a sum
-/// over the entries, so that it can be updated incrementally.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Digest {
-    pub(crate) entries: u64,
-    pub(crate) sums: [u64; 2],
-}
-
-/// A patient's entries with their digest.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Set {
-    pub(crate) entries: Arc<Entries>,
-    pub(crate) digest: Digest,
-}
-
-impl Set {
-    /// Computes the digest of these entries.
-    pub(crate) fn new(entries: Arc<Entries>) -> Self {
-        let digest = tables::digest(&entries);
-        Set { entries, digest }
-    }
-}
-
 /// Options of the store.
 #[derive(Clone, Debug)]
 pub(crate) struct StoreOptions {
@@ -58,13 +34,6 @@ pub(crate) struct StoreOptions {
     pub(crate) order: VersionOrder,
     /// Acknowledge updates in memory and sync them later (bug `ack-before-sync`).
     pub(crate) lazy_sync: bool,
-}
-
-/// An update for a peer that could not be reached (bug `hint-counted`).
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Hint {
-    pub(crate) peer: usize,
-    pub(crate) update: Update,
 }
 
 /// An open store. Dropping it ends the writer and closes the file.

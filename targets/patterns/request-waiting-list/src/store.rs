@@ -12,40 +12,12 @@ use std::path::Path;
 
 use ordeal_kit::Id;
 use ordeal_kit::store::{Storage, StoreError, StoreFile};
-use serde::{Deserialize, Serialize};
 
 use crate::bugs::Bug;
-use crate::trade::{Decision, Details, TradeCopy};
-use tables::{Reading, Writing};
+use crate::trade::{Details, TradeCopy};
+use tables::{Booking, Reading, Writing};
+pub(crate) use tables::{Fact, Request};
 use writer::Writer;
-
-/// The kind of an unfinished request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Request {
-    /// To decide a trade.
-    Trade,
-    /// To settle a trade.
-    Settlement,
-}
-
-/// A final decision on a trade.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Fact {
-    pub(crate) trade: Id,
-    pub(crate) decision: Decision,
-    pub(crate) settled: bool,
-}
-
-/// A ledger entry: a trade that this node has executed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Booking {
-    pub(crate) correlation_id: Id,
-    pub(crate) counterparty: Id,
-    pub(crate) volume: u64,
-    /// The sum of the counterparty's volumes, including this one.
-    pub(crate) position: u64,
-}
 
 /// An open store. Dropping it ends the writer and closes the file.
 #[derive(Debug)]

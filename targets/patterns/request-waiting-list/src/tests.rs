@@ -68,15 +68,7 @@ impl TestCluster {
 
     /// Waits until the node's own copy of the trade has this status.
     async fn local(&self, node: usize, trade: &str, status: &str) {
-        let begun = Instant::now();
-        loop {
-            let (_, body) = self.get(node, &format!("/trades/{trade}?from=local")).await;
-            if body["status"] == status {
-                return;
-            }
-            assert!(begun.elapsed() < PATIENCE, "{body} is not {status}");
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        self.until(node, &format!("/trades/{trade}?from=local"), |copy| copy["status"] == status).await;
     }
 
     async fn bookings(&self, node: usize) -> Vec<Value> {

@@ -14,40 +14,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use ordeal_kit::Id;
 use ordeal_kit::store::{Storage, StoreError, StoreFile};
 use redb::WriteTransaction;
-use serde::{Deserialize, Serialize};
 
 use crate::bugs::Bug;
 use crate::rule::{Priority, rule_of};
 use crate::stock::{News, Stock, StockTake, conflicts};
 use crate::vector::{Dot, Vector};
+pub(crate) use tables::{Conflict, Receipt, Update};
 use tables::{Reading, Writing};
-
-/// A client's update of a SKU.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Update {
-    /// This many pieces came in, or went out if negative.
-    Movement(i64),
-    /// This many pieces were counted.
-    Count(i64),
-}
-
-/// The result of an update, kept for retries.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Receipt {
-    pub(crate) update: Update,
-    pub(crate) dot: Dot,
-    /// Just after the update.
-    pub(crate) vector: Vector,
-    /// Just after the update.
-    pub(crate) level: i64,
-}
-
-/// Two concurrent stock-takes of a SKU: neither had seen the other.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Conflict {
-    pub(crate) sku: Id,
-    pub(crate) stock_takes: [Dot; 2],
-}
 
 /// The options of a store.
 #[derive(Clone, Debug)]

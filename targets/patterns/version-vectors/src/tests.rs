@@ -61,15 +61,7 @@ impl TestCluster {
 
     /// Waits until the node shows this vector for the SKU, and returns its whole answer.
     async fn settled(&self, node: usize, sku: &str, vector: &Value) -> Value {
-        let begun = std::time::Instant::now();
-        loop {
-            let stock = self.get(node, &format!("/stock/{sku}")).await;
-            if stock["vector"] == *vector {
-                return stock;
-            }
-            assert!(begun.elapsed() < PATIENCE, "{stock}");
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        self.until(node, &format!("/stock/{sku}"), |stock| stock["vector"] == *vector).await
     }
 }
 

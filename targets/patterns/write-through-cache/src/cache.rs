@@ -8,15 +8,14 @@ use ordeal_kit::{ApiError, Id, PeerClient, PeerError, encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::DATABASE;
 use crate::bugs::Bug;
 use crate::copies::Copies;
 use crate::leases::Holder;
 use crate::messages::{
-    AskEvents, AskLease, AskRead, AskWrite, EVENTS, Events, Found, Granted, Invalidate, LEASE, READ, Refusal,
-    WRITE, renewal,
+    AskEvents, AskLease, AskRead, AskWrite, DATABASE, EVENTS, Events, Found, Granted, Invalidate, LEASE,
+    READ, Refusal, WRITE, renewal,
 };
-use crate::score::{Score, Standing};
+use crate::score::{CurrentScore, Score};
 
 /// The pause before a lease is requested again after a failure.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
@@ -45,7 +44,7 @@ impl Cache {
     }
 
     /// The score of a match, and whether it was a hit: answered without the database.
-    pub(crate) async fn read(&self, of: Id) -> Result<(Standing, bool), ApiError> {
+    pub(crate) async fn read(&self, of: Id) -> Result<(CurrentScore, bool), ApiError> {
         match self.hit(&of) {
             Some(standing) => Ok((standing, true)),
             None => Ok((self.read_database(of).await?, false)),
@@ -53,14 +52,14 @@ impl Cache {
     }
 
     /// This cache's copy, if it may be served now.
-    fn hit(&self, of: &Id) -> Option<Standing> {
+    fn hit(&self, of: &Id) -> Option<CurrentScore> {
         let copies = self.copies();
         // The time is read under the lock: the lease may expire while a thread waits for it.
         copies.hit(of, self.clock.now())
     }
 
     /// Reads the match from the database, and keeps the answer as a copy.
-    pub(crate) async fn read_database(&self, of: Id) -> Result<Standing, ApiError> {
+    pub(crate) async fn read_database(&self, of: Id) -> Result<CurrentScore, ApiError> {
         let holder = self.holder();
         let found: Found = self.ask(READ, &AskRead { of: of.clone(), holder }).await.map_err(not_read)?;
         self.keep(&of, &found, holder);
@@ -73,7 +72,7 @@ impl Cache {
         of: Id,
         request_id: Id,
         score: Score,
-    ) -> Result<Standing, ApiError> {
+    ) -> Result<CurrentScore, ApiError> {
         if self.bug == Some(Bug::WriteBack)
             && let Some(standing) = self.write_back(&of, &request_id, &score)
         {
@@ -82,7 +81,7 @@ impl Cache {
         self.write_through(of, request_id, score).await
     }
 
-    async fn write_through(&self, of: Id, request_id: Id, score: Score) -> Result<Standing, ApiError> {
+    async fn write_through(&self, of: Id, request_id: Id, score: Score) -> Result<CurrentScore, ApiError> {
         let holder = self.holder();
         let ask = AskWrite { of: of.clone(), request_id, score, holder };
         let written: Result<Found, Refusal> = self.ask(WRITE, &ask).await.map_err(not_written)?;
@@ -92,11 +91,11 @@ impl Cache {
     }
 
     /// The bug `write-back`: changes this cache's copy, if there is one, and writes to the database later.
-    fn write_back(self: &Arc<Self>, of: &Id, request_id: &Id, score: &Score) -> Option<Standing> {
+    fn write_back(self: &Arc<Self>, of: &Id, request_id: &Id, score: &Score) -> Option<CurrentScore> {
         let mut copies = self.copies();
         let copy = copies.hit(of, self.clock.now())?;
         let session = copies.session()?;
-        let standing = Standing { sequence: copy.sequence + 1, score: Some(score.clone()) };
+        let standing = CurrentScore { sequence: copy.sequence + 1, score: Some(score.clone()) };
         copies.fill(of, standing.clone(), session);
         let (cache, of, request_id, score) =
             (Arc::clone(self), of.clone(), request_id.clone(), score.clone());

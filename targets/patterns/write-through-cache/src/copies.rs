@@ -18,7 +18,7 @@ use ordeal_kit::Id;
 use ordeal_kit::lease::Terms;
 
 use crate::bugs::Bug;
-use crate::score::Standing;
+use crate::score::CurrentScore;
 
 /// The most matches that a cache remembers. One more ends the session, and with it all copies.
 const MATCHES_MAX: usize = 10_000;
@@ -28,7 +28,7 @@ const MATCHES_MAX: usize = 10_000;
 struct Known {
     /// The newest event known from an invalidation or a copy; older copies are refused.
     newest: u64,
-    copy: Option<Standing>,
+    copy: Option<CurrentScore>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -75,7 +75,7 @@ impl Copies {
     }
 
     /// The copy of this match, if it may be served now.
-    pub(crate) fn hit(&self, of: &Id, now: Duration) -> Option<Standing> {
+    pub(crate) fn hit(&self, of: &Id, now: Duration) -> Option<CurrentScore> {
         let session = self.session?;
         let lasts = now < session.until || self.bug == Some(Bug::ServesPastLease);
         self.matches.get(of).filter(|_| lasts)?.copy.clone()
@@ -90,7 +90,7 @@ impl Copies {
     }
 
     /// Keeps a copy that was requested under this session.
-    pub(crate) fn fill(&mut self, of: &Id, standing: Standing, session: u64) {
+    pub(crate) fn fill(&mut self, of: &Id, standing: CurrentScore, session: u64) {
         if self.session() != Some(session) {
             return;
         }

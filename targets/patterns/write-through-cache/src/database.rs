@@ -21,7 +21,7 @@ use crate::leases::{Holder, Leases};
 use crate::messages::{
     AskEvents, AskLease, AskRead, AskWrite, Events, Found, Granted, INVALIDATE, Invalidate, Refusal,
 };
-use crate::score::{Event, Standing};
+use crate::score::{CurrentScore, Event};
 use crate::store::Store;
 
 /// The number of write locks. Matches share them.
@@ -127,7 +127,7 @@ impl Database {
         self.invalidate(&of, sequence).await?;
         let written = self.store.write(of.clone(), request_id, score).await;
         self.leases().end_write(&of);
-        let standing: Standing = written.map(Event::into)?;
+        let standing: CurrentScore = written.map(Event::into)?;
         let may_copy = self.leases().may_copy(&of, holder, self.clock.now());
         Ok(Ok(Found { standing, may_copy }))
     }

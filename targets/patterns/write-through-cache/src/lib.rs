@@ -24,15 +24,13 @@ use cache::Cache;
 use copies::Copies;
 use database::Database;
 use leases::Leases;
+use messages::DATABASE;
 use ordeal_kit::lease::{Clock, Terms};
 use ordeal_kit::{BoxFuture, NodeArgs, PeerClient, PeerOptions, Server};
 use routes::{Node, Role};
 use store::Store;
 
 pub use bugs::{BUGS, Bug};
-
-/// The index of the database among the nodes.
-const DATABASE: usize = 0;
 
 /// The arguments of a node.
 #[derive(Clone, Debug, clap::Args)]

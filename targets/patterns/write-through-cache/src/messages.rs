@@ -7,7 +7,10 @@ use ordeal_kit::{Id, PeerOptions};
 use serde::{Deserialize, Serialize};
 
 use crate::leases::Holder;
-use crate::score::{Event, Score, Standing};
+use crate::score::{CurrentScore, Event, Score};
+
+/// The index of the database among the nodes.
+pub(crate) const DATABASE: usize = 0;
 
 /// Asks the database for a lease.
 pub(crate) const LEASE: &str = "/database/lease";
@@ -45,7 +48,7 @@ pub(crate) struct AskRead {
 /// A match, and whether the cache may keep a copy.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Found {
-    pub(crate) standing: Standing,
+    pub(crate) standing: CurrentScore,
     pub(crate) may_copy: bool,
 }
 

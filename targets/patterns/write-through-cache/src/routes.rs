@@ -9,15 +9,14 @@ use ordeal_kit::{ApiError, Id, InFlight, Json, PageQuery, Path, Query, strict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::DATABASE;
 use crate::cache::{Cache, refused};
 use crate::database::Database;
 use crate::leases::Holder;
 use crate::messages::{
-    AskEvents, AskLease, AskRead, AskWrite, EVENTS, Events, Found, Granted, INVALIDATE, Invalidate, LEASE,
-    MESSAGE_BYTES_MAX, READ, Refusal, WRITE,
+    AskEvents, AskLease, AskRead, AskWrite, DATABASE, EVENTS, Events, Found, Granted, INVALIDATE, Invalidate,
+    LEASE, MESSAGE_BYTES_MAX, READ, Refusal, WRITE,
 };
-use crate::score::{Event, Score, Standing};
+use crate::score::{CurrentScore, Event, Score};
 
 /// The longest body of a client's request.
 pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
@@ -89,7 +88,7 @@ struct ReadQuery {
 #[derive(Serialize)]
 struct ReadAnswer {
     #[serde(flatten)]
-    standing: Standing,
+    standing: CurrentScore,
     hit: bool,
 }
 
@@ -119,7 +118,7 @@ async fn write(
     State(node): State<Arc<Node>>,
     Path(of): Path<Id>,
     Json(write): Json<Write>,
-) -> Result<Answer<Standing>, ApiError> {
+) -> Result<Answer<CurrentScore>, ApiError> {
     let Write { request_id, home, away, event } = write;
     if home.max(away) > GOALS_MAX {
         return Err(ApiError::malformed(format!("a side has at most {GOALS_MAX} goals")));

@@ -14,7 +14,7 @@ pub(crate) struct Score {
 
 /// The current score of a match. Events are numbered from 1; 0 is a match without any.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Standing {
+pub(crate) struct CurrentScore {
     /// The number of the last event.
     pub(crate) sequence: u64,
     /// Its score.
@@ -30,8 +30,8 @@ pub(crate) struct Event {
     pub(crate) score: Score,
 }
 
-impl From<Event> for Standing {
-    fn from(event: Event) -> Standing {
-        Standing { sequence: event.sequence, score: Some(event.score) }
+impl From<Event> for CurrentScore {
+    fn from(event: Event) -> CurrentScore {
+        CurrentScore { sequence: event.sequence, score: Some(event.score) }
     }
 }

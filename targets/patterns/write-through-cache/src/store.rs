@@ -14,7 +14,7 @@ use ordeal_kit::store::{Storage, StoreError, StoreFile};
 use redb::WriteTransaction;
 
 use crate::bugs::Bug;
-use crate::score::{Event, Score, Standing};
+use crate::score::{CurrentScore, Event, Score};
 use tables::{Reading, Writing};
 
 /// An open store. Dropping it stops the writer and closes the file.
@@ -40,7 +40,7 @@ impl Store {
     }
 
     /// The current score of a match.
-    pub(crate) fn standing(&self, of: &Id) -> Result<Standing, StoreError> {
+    pub(crate) fn standing(&self, of: &Id) -> Result<CurrentScore, StoreError> {
         self.reading()?.standing(of)
     }
 

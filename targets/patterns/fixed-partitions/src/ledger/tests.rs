@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_kit::internal::TestRng;
+
 use super::*;
 use crate::map::{Map, Owner};
 use crate::ownership;
@@ -241,16 +243,6 @@ fn a_rejected_transfer_changes_nothing() {
     assert_eq!(made, Err(Refusal::NotServed));
 }
 
-/// A random number generator (Knuth's MMIX).
-struct Draws(u64);
-
-impl Draws {
-    fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as usize % bound
-    }
-}
-
 /// An undecided transfer, with the participant's vote if it has arrived.
 struct Undecided {
     tx: String,
@@ -261,23 +253,23 @@ struct Undecided {
 #[test]
 fn concurrent_transfers_with_crashes_and_lost_messages_preserve_the_total() {
     for seed in 0..300 {
-        let mut draws = Draws(seed);
+        let mut draws = TestRng(seed);
         let mut bank = Bank::new(3, 2, None);
         let mut undecided: Vec<Undecided> = Vec::new();
         let mut receipts: BTreeMap<String, Receipt> = BTreeMap::new();
         let mut orders: Vec<Order> = Vec::new();
         for n in 0..60 {
-            match draws.below(10) {
+            match draws.index(10) {
                 0..4 => {
-                    let account = |draws: &mut Draws| format!("a{}-{}", draws.below(3), draws.below(2));
+                    let account = |draws: &mut TestRng| format!("a{}-{}", draws.index(3), draws.index(2));
                     let (from, to) = (account(&mut draws), account(&mut draws));
                     if from == to {
                         continue;
                     }
-                    let new = Bank::order(&format!("r{n}"), &from, &to, 1 + draws.below(20) as i64);
+                    let new = Bank::order(&format!("r{n}"), &from, &to, 1 + draws.index(20) as i64);
                     orders.push(new);
                     // Often it repeats an earlier one.
-                    let order = orders[draws.below(orders.len())].clone();
+                    let order = orders[draws.index(orders.len())].clone();
                     let tx = format!("tx{n}");
                     match bank.begin(&tx, &order) {
                         Ok(Begun::Begun) => undecided.push(Undecided { tx, order, vote: None }),
@@ -291,13 +283,13 @@ fn concurrent_transfers_with_crashes_and_lost_messages_preserve_the_total() {
                     }
                 }
                 4..8 if !undecided.is_empty() => {
-                    let chosen = draws.below(undecided.len());
+                    let chosen = draws.index(undecided.len());
                     let Undecided { tx, order, vote } = undecided.swap_remove(chosen);
                     let from = Bank::node_of(&order.from);
                     match vote {
                         // The vote may be lost.
                         None => match bank.prepare(&tx, &order) {
-                            Ok(paid) if draws.below(5) > 0 => {
+                            Ok(paid) if draws.index(5) > 0 => {
                                 undecided.push(Undecided { tx, order, vote: Some(paid) });
                             }
                             _ => abort(&mut bank.disks[from], &tx).unwrap(),
@@ -309,7 +301,7 @@ fn concurrent_transfers_with_crashes_and_lost_messages_preserve_the_total() {
                     }
                 }
                 8 => {
-                    let node = draws.below(3);
+                    let node = draws.index(3);
                     bank.crash(node);
                     undecided.retain(|transfer| Bank::node_of(&transfer.order.from) != node);
                 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ordeal_kit::internal::TestRng;
+
 use super::*;
 
 const N: usize = 5;
@@ -194,20 +196,8 @@ fn replicas_agree_on_one_entry_per_request_id() {
     assert_eq!(one, other);
 }
 
-/// A random number generator (xorshift64*) to choose interleavings.
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, n: usize) -> usize {
-        self.0 ^= self.0 >> 12;
-        self.0 ^= self.0 << 25;
-        self.0 ^= self.0 >> 27;
-        (self.0.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 33) as usize % n
-    }
-}
-
 /// An operation in progress, with the replicas that it has not reached yet in random order.
-struct Running {
+struct PendingOp {
     to_reach: Vec<usize>,
     invoked: usize,
     what: Doing,
@@ -226,16 +216,16 @@ struct Completed {
     read: Option<Arc<Entries>>,
 }
 
-impl Running {
-    fn begin(rng: &mut Rng, now: usize, what: Doing) -> Self {
-        Running { to_reach: shuffled(rng), invoked: now, what }
+impl PendingOp {
+    fn begin(rng: &mut TestRng, now: usize, what: Doing) -> Self {
+        PendingOp { to_reach: shuffled(rng), invoked: now, what }
     }
 
     /// Reaches one more replica, and returns the result if there is one. `agree`: whether reads use lattice agreement.
     fn advance(
         &mut self,
         replicas: &mut [Replica],
-        rng: &mut Rng,
+        rng: &mut TestRng,
         now: usize,
         agree: bool,
     ) -> Option<Completed> {
@@ -274,35 +264,34 @@ impl Running {
     }
 }
 
-fn shuffled(rng: &mut Rng) -> Vec<usize> {
+fn shuffled(rng: &mut TestRng) -> Vec<usize> {
     let mut nodes: Vec<usize> = (0..N).collect();
-    for i in (1..N).rev() {
-        nodes.swap(i, rng.below(i + 1));
-    }
+    rng.shuffle(&mut nodes);
     nodes
 }
 
 fn interleave(seed: u64, agree: bool) -> Vec<Completed> {
-    let mut rng = Rng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15));
+    let mut rng = TestRng(seed);
     let mut replicas = vec![Replica::default(); N];
-    let (mut running, mut completed) = (Vec::<Running>::new(), Vec::new());
+    let mut running = Vec::<PendingOp>::new();
+    let mut completed = Vec::new();
     for now in 0..400 {
         if running.len() < 6 && now < 300 {
-            let what = if rng.below(2) == 0 {
+            let what = if rng.index(2) == 0 {
                 Doing::Append { id: id(&format!("e-{now}")), acks: 0 }
             } else {
                 Doing::Read { proposal: None, answers: Vec::new() }
             };
-            running.push(Running::begin(&mut rng, now, what));
+            running.push(PendingOp::begin(&mut rng, now, what));
         }
         if running.is_empty() {
             break;
         }
-        let i = rng.below(running.len());
+        let i = rng.index(running.len());
         if let Some(done) = running[i].advance(&mut replicas, &mut rng, now, agree) {
             completed.push(done);
             // One in three coordinators of an append stops before it reaches the other replicas.
-            if matches!(running[i].what, Doing::Read { .. }) || rng.below(3) == 0 {
+            if matches!(running[i].what, Doing::Read { .. }) || rng.index(3) == 0 {
                 running.swap_remove(i);
             }
         }

@@ -2,13 +2,14 @@
 
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 use ordeal_kit::Id;
-use ordeal_kit::store::{StoreError, database_error};
+use ordeal_kit::store::{StoreError, database_error, parsed};
 use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
+use serde::{Deserialize, Serialize};
 
-use super::{Digest, Hint, Set};
-use crate::protocol::{Cell, Entries, Entry, Register, VersionOrder, accepts};
+use crate::protocol::{Cell, Entries, Entry, Register, Update, VersionOrder, accepts};
 
 /// Patient → the newest summary ([`Cell`] as JSON).
 const SUMMARIES: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("summaries");
@@ -21,6 +22,45 @@ const DIGESTS: TableDefinition<'_, &str, (u64, u64, u64, u64)> = TableDefinition
 /// Number → [`Hint`] as JSON.
 const HINTS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("hints");
 
+/// A digest of a set of entries: equal digests mean equal sets, unless two 64-bit hashes collide at once. It is a sum
+/// over the entries, so that it can be updated incrementally.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Digest {
+    pub(crate) entries: u64,
+    pub(crate) sums: [u64; 2],
+}
+
+impl Digest {
+    fn add(&mut self, id: &Id, entry: &Entry) {
+        let [a, b] = fingerprint(id, entry);
+        self.entries += 1;
+        self.sums = [self.sums[0].wrapping_add(a), self.sums[1].wrapping_add(b)];
+    }
+}
+
+/// A patient's entries with their digest.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Set {
+    pub(crate) entries: Arc<Entries>,
+    pub(crate) digest: Digest,
+}
+
+impl Set {
+    /// Computes the digest of these entries.
+    pub(crate) fn new(entries: Arc<Entries>) -> Self {
+        let mut digest = Digest::default();
+        entries.iter().for_each(|(id, entry)| digest.add(id, entry));
+        Set { entries, digest }
+    }
+}
+
+/// An update for a peer that could not be reached (bug `hint-counted`).
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Hint {
+    pub(crate) peer: usize,
+    pub(crate) update: Update,
+}
+
 /// The hashes of an entry. The hasher has fixed keys, so all nodes of one build agree. Others just send each other
 /// entire sets instead of digests.
 fn fingerprint(id: &Id, entry: &Entry) -> [u64; 2] {
@@ -31,23 +71,11 @@ fn fingerprint(id: &Id, entry: &Entry) -> [u64; 2] {
     })
 }
 
-/// The digest of a set.
-pub(super) fn digest(entries: &Entries) -> Digest {
-    let mut digest = Digest::default();
-    for (id, entry) in entries {
-        let [a, b] = fingerprint(id, entry);
-        digest.entries += 1;
-        digest.sums = [digest.sums[0].wrapping_add(a), digest.sums[1].wrapping_add(b)];
-    }
-    digest
-}
-
 fn cell_at(
     table: &impl ReadableTable<&'static str, &'static [u8]>,
     patient: &Id,
 ) -> Result<Option<Cell>, StoreError> {
-    let row = table.get(patient.as_str()).map_err(database_error)?;
-    Ok(row.map(|row| serde_json::from_slice(row.value())).transpose()?)
+    parsed(table.get(patient.as_str()).map_err(database_error)?)
 }
 
 fn known_at(
@@ -55,8 +83,7 @@ fn known_at(
     patient: &Id,
     request_id: &Id,
 ) -> Result<Option<Cell>, StoreError> {
-    let row = table.get((patient.as_str(), request_id.as_str())).map_err(database_error)?;
-    Ok(row.map(|row| serde_json::from_slice(row.value())).transpose()?)
+    parsed(table.get((patient.as_str(), request_id.as_str())).map_err(database_error)?)
 }
 
 fn digest_at(
@@ -89,8 +116,7 @@ impl Reading {
 
     pub(super) fn entry(&self, patient: &Id, id: &Id) -> Result<Option<Entry>, StoreError> {
         let table = self.0.open_table(ENTRIES).map_err(database_error)?;
-        let row = table.get((patient.as_str(), id.as_str())).map_err(database_error)?;
-        Ok(row.map(|row| serde_json::from_slice(row.value())).transpose()?)
+        parsed(table.get((patient.as_str(), id.as_str())).map_err(database_error)?)
     }
 
     pub(super) fn set(&self, patient: &Id) -> Result<Set, StoreError> {
@@ -175,10 +201,7 @@ impl<'t> Writing<'t> {
         let mut changed = false;
         for (id, entry) in offered {
             let key = (patient.as_str(), id.as_str());
-            let held: Option<Entry> = match self.entries.get(key).map_err(database_error)? {
-                Some(row) => serde_json::from_slice(row.value())?,
-                None => None,
-            };
+            let held: Option<Entry> = parsed(self.entries.get(key).map_err(database_error)?)?;
             if !accepts(held.as_ref(), entry) {
                 continue;
             }
@@ -190,9 +213,7 @@ impl<'t> Writing<'t> {
                 digest.sums = [digest.sums[0].wrapping_sub(a), digest.sums[1].wrapping_sub(b)];
                 bytes -= held.text.len() as u64;
             }
-            let [a, b] = fingerprint(id, entry);
-            digest.entries += 1;
-            digest.sums = [digest.sums[0].wrapping_add(a), digest.sums[1].wrapping_add(b)];
+            digest.add(id, entry);
             bytes += entry.text.len() as u64;
             changed = true;
         }

@@ -1,9 +1,10 @@
 //! Tests of the store: durability, versions, digests, and the bug `ack-before-sync`.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use super::*;
-use crate::protocol::{Entry, Kind, Version};
+use crate::protocol::{Entries, Entry, Kind, Version};
 
 fn id(text: &str) -> Id {
     text.parse().unwrap()

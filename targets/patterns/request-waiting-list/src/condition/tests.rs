@@ -1,25 +1,15 @@
 //! Votes in chosen and in random order.
 
+use ordeal_kit::internal::TestRng;
+
 use super::*;
 
-/// A random number generator.
-struct Draw(u64);
-
-impl Draw {
-    fn below(&mut self, n: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as usize % n
-    }
-
-    /// At least `least` of the numbers `0..n`, in random order.
-    fn some(&mut self, n: usize, least: usize) -> Vec<usize> {
-        let mut all: Vec<usize> = (0..n).collect();
-        for at in (1..n).rev() {
-            all.swap(at, self.below(at + 1));
-        }
-        all.truncate(least + self.below(n - least + 1));
-        all
-    }
+/// At least `least` of the numbers `0..n`, in random order.
+fn some(draw: &mut TestRng, n: usize, least: usize) -> Vec<usize> {
+    let mut all: Vec<usize> = (0..n).collect();
+    draw.shuffle(&mut all);
+    all.truncate(least + draw.index(n - least + 1));
+    all
 }
 
 fn details(price: u64) -> Details {
@@ -101,26 +91,27 @@ fn reads_report_only_what_is_certain() {
 fn all_coordinators_and_reads_agree_on_the_decision() {
     let mut decisions = [0; 2];
     for seed in 0..600 {
-        let mut draw = Draw(seed);
-        let nodes = 3 + draw.below(6);
+        let mut draw = TestRng(seed);
+        let nodes = 3 + draw.index(6);
         let mut copies = vec![TradeCopy::default(); nodes];
-        let proposals = 1 + draw.below(4);
+        let proposals = 1 + draw.index(4);
         let mut tallies: Vec<Tally> =
             (0..proposals as u64).map(|p| Tally::new(nodes, details(p), None)).collect();
         let mut decided: Option<Decision> = None;
         for _ in 0..nodes * 8 {
-            let (node, by) = (draw.below(nodes), draw.below(proposals));
+            let node = draw.index(nodes);
+            let by = draw.index(proposals);
             let copy = &mut copies[node];
             if copy.vote.is_none() && copy.decision.is_none() {
                 copy.vote = Some(details(by as u64));
             }
-            let found = if draw.below(4) == 0 { None } else { tallies[by].take(node, copy.clone()) };
+            let found = if draw.index(4) == 0 { None } else { tallies[by].take(node, copy.clone()) };
             if let Some(found) = found {
                 assert_eq!(*decided.get_or_insert_with(|| found.clone()), found, "seed {seed}");
-                let node = draw.below(nodes);
+                let node = draw.index(nodes);
                 copies[node].decision = Some(found);
             }
-            let copies_read = draw.some(nodes, majority(nodes));
+            let copies_read = some(&mut draw, nodes, majority(nodes));
             let copies_read: Vec<_> =
                 copies_read.into_iter().map(|node| (node, copies[node].clone())).collect();
             match (look(nodes, &copies_read), &decided) {

@@ -5,10 +5,9 @@ use std::ops::Bound;
 use ordeal_kit::Id;
 use ordeal_kit::store::{StoreError, database_error, parsed};
 use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use super::{Booking, Fact, Request};
-use crate::trade::{Details, TradeCopy};
+use crate::trade::{Decision, Details, TradeCopy};
 
 type Json = &'static [u8];
 
@@ -22,6 +21,34 @@ const LEDGER: TableDefinition<'_, u64, Json> = TableDefinition::new("ledger");
 const POSITIONS: TableDefinition<'_, &str, u64> = TableDefinition::new("positions");
 /// Position, from 0 without gaps → a trade on which the node has learned something.
 const LEARNED: TableDefinition<'_, u64, &str> = TableDefinition::new("learned");
+
+/// The kind of an unfinished request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Request {
+    /// To decide a trade.
+    Trade,
+    /// To settle a trade.
+    Settlement,
+}
+
+/// A final decision on a trade.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Fact {
+    pub(crate) trade: Id,
+    pub(crate) decision: Decision,
+    pub(crate) settled: bool,
+}
+
+/// A ledger entry: a trade that this node has executed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Booking {
+    pub(crate) correlation_id: Id,
+    pub(crate) counterparty: Id,
+    pub(crate) volume: u64,
+    /// The sum of the counterparty's volumes, including this one.
+    pub(crate) position: u64,
+}
 
 /// Parses an id; an error means that the row is corrupt.
 fn id(text: &str) -> Result<Id, StoreError> {

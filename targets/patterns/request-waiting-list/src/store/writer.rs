@@ -4,8 +4,7 @@ use ordeal_kit::Id;
 use ordeal_kit::store::StoreError;
 use redb::WriteTransaction;
 
-use super::tables::Writing;
-use super::{Fact, Request};
+use super::tables::{Fact, Request, Writing};
 use crate::bugs::Bug;
 use crate::trade::{Decision, Details, TradeCopy};
 

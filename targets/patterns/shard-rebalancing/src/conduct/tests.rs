@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_kit::internal::TestRng;
 use ordeal_raft::{Machine, Position};
 
 use super::*;
@@ -30,19 +31,6 @@ struct Node {
     /// Each customer's newest change, by its sequence number, and its calls.
     rows: BTreeMap<Key, (u64, Vec<u64>)>,
     copying: BTreeMap<ShardId, String>,
-}
-
-/// A deterministic random number generator (splitmix64).
-struct Chance(u64);
-
-impl Chance {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (z ^ (z >> 31)) % bound
-    }
 }
 
 struct World {
@@ -306,7 +294,7 @@ fn changes_complete_without_lost_calls_after_a_crash_at_any_step() {
 /// Simulates random events.
 fn play_at_random(seed: u64) -> World {
     let mut world = World::new(None);
-    let chance = &mut Chance(seed);
+    let chance = &mut TestRng(seed);
     for _ in 0..170 {
         let node = NODES[chance.below(3) as usize];
         match chance.below(14) {
@@ -339,7 +327,7 @@ fn play_at_random(seed: u64) -> World {
 }
 
 /// Begins a random change, if the leader finds everything at rest.
-fn begin_any(world: &mut World, chance: &mut Chance) {
+fn begin_any(world: &mut World, chance: &mut TestRng) {
     if !at_rest(&world.routing, &world.reports) {
         return;
     }

@@ -1,5 +1,7 @@
+use ordeal_kit::internal::TestRng;
+
 use super::*;
-use crate::machine::tests::{RULES, TestRng, event, moved};
+use crate::machine::tests::{RULES, event, moved, random_event};
 
 /// The order in which the events leave the buffer while the watermark takes these values, and whether each was
 /// complete.
@@ -57,9 +59,9 @@ fn an_event_waits_for_its_dependencies_and_fails_after_a_window() {
 
 #[test]
 fn the_sequence_depends_only_on_the_events() {
-    let mut draws = TestRng::new(3);
+    let mut draws = TestRng(3);
     for _ in 0..200 {
-        let mut events: Vec<Event> = (0..30).map(|n| draws.event(n)).collect();
+        let mut events: Vec<Event> = (0..30).map(|n| random_event(&mut draws, n)).collect();
         let last = 1_000 + 2 * RULES.window_ms;
         let at_once = sequence(&events, &[last]);
         assert_eq!(at_once.len(), events.len());

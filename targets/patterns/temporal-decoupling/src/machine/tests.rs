@@ -1,3 +1,5 @@
+use ordeal_kit::internal::TestRng;
+
 use super::*;
 
 /// Rules without a bug.
@@ -17,40 +19,6 @@ pub(crate) fn event(id: &str, source: &str, timestamp: u64) -> Event {
 
 pub(crate) fn moved(id: &str, timestamp: u64) -> Event {
     event(id, "s1", timestamp)
-}
-
-/// A deterministic random number generator (xorshift, Marsaglia 2003).
-pub(crate) struct TestRng(u64);
-
-impl TestRng {
-    pub(crate) fn new(seed: u64) -> Self {
-        TestRng(seed)
-    }
-
-    pub(crate) fn below(&mut self, bound: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % bound
-    }
-
-    pub(crate) fn shuffle<T>(&mut self, items: &mut [T]) {
-        for place in (1..items.len()).rev() {
-            items.swap(place, self.below(place as u64 + 1) as usize);
-        }
-    }
-
-    /// A random event with this number and a timestamp below 1000. Some depend on others: earlier ones, later ones or
-    /// missing ones.
-    pub(crate) fn event(&mut self, n: u64) -> Event {
-        let source = format!("s{}", self.below(3));
-        let mut event = event(&format!("e{n}"), &source, self.below(1_000));
-        for _ in 0..self.below(3) {
-            event.depends_on.push(format!("e{}", (n + 1 + self.below(35)) % 36).parse().unwrap());
-        }
-        event.depends_on.retain(|id| *id != event.id);
-        event
-    }
 }
 
 fn with(bug: Bug) -> Rules {
@@ -77,6 +45,18 @@ fn begun() -> Sale {
     sale.sent(event("b1", "s1", 500), RULES);
     sale.sent(event("b2", "s2", 500), RULES);
     sale
+}
+
+/// A random event with this number and a timestamp below 1000. Some depend on others: earlier ones, later ones or
+/// missing ones.
+pub(crate) fn random_event(draws: &mut TestRng, n: u64) -> Event {
+    let source = format!("s{}", draws.below(3));
+    let mut event = event(&format!("e{n}"), &source, draws.below(1_000));
+    for _ in 0..draws.below(3) {
+        event.depends_on.push(format!("e{}", (n + 1 + draws.below(35)) % 36).parse().unwrap());
+    }
+    event.depends_on.retain(|id| *id != event.id);
+    event
 }
 
 #[test]
@@ -162,9 +142,9 @@ fn a_snapshot_includes_waiting_and_processed_events() {
 
 #[test]
 fn the_order_of_arrival_within_the_window_does_not_matter() {
-    let mut draws = TestRng::new(11);
+    let mut draws = TestRng(11);
     for _ in 0..100 {
-        let mut events: Vec<Event> = (0..15).map(|n| draws.event(n)).collect();
+        let mut events: Vec<Event> = (0..15).map(|n| random_event(&mut draws, n)).collect();
         events.iter_mut().for_each(|event| event.timestamp = 1_000 + event.timestamp / 11);
         let mut sequences = Vec::new();
         for _ in 0..2 {

@@ -1,19 +1,11 @@
 //! Chosen and random histories of warehouses, compared with a model that remembers every update.
 
+use ordeal_kit::internal::TestRng;
+
 use super::*;
 use crate::rule::{Priority, Rule, rule_of};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
-
-/// A small deterministic random number generator.
-struct TestRng(u64);
-
-impl TestRng {
-    fn below(&mut self, n: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % n
-    }
-}
 
 /// An update as the model remembers it: what it had seen, and its effect.
 #[derive(Clone)]

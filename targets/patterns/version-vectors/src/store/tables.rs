@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use ordeal_kit::Id;
 use ordeal_kit::store::{StoreError, database_error, parsed};
 use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
+use serde::{Deserialize, Serialize};
 
-use super::{Conflict, Receipt};
 use crate::stock::{News, Stock, StockTake};
-use crate::vector::Vector;
+use crate::vector::{Dot, Vector};
 
 /// SKU → [`Stock`] as JSON.
 const STOCKS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("stocks");
@@ -18,6 +18,33 @@ const STOCK_TAKES: TableDefinition<'_, (&str, &str, u64), &[u8]> = TableDefiniti
 const CONFLICTS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("conflicts");
 /// SKU, request id → [`Receipt`] as JSON.
 const REQUESTS: TableDefinition<'_, (&str, &str), &[u8]> = TableDefinition::new("requests");
+
+/// A client's update of a SKU.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Update {
+    /// This many pieces came in, or went out if negative.
+    Movement(i64),
+    /// This many pieces were counted.
+    Count(i64),
+}
+
+/// The result of an update, kept for retries.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Receipt {
+    pub(crate) update: Update,
+    pub(crate) dot: Dot,
+    /// Just after the update.
+    pub(crate) vector: Vector,
+    /// Just after the update.
+    pub(crate) level: i64,
+}
+
+/// Two concurrent stock-takes of a SKU: neither had seen the other.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Conflict {
+    pub(crate) sku: Id,
+    pub(crate) stock_takes: [Dot; 2],
+}
 
 fn takes_of(
     table: &impl ReadableTable<(&'static str, &'static str, u64), &'static [u8]>,

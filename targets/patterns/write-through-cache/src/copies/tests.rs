@@ -11,8 +11,8 @@ fn of() -> Id {
     "m1".parse().unwrap()
 }
 
-fn standing(sequence: u64) -> Standing {
-    Standing { sequence, score: Some(Score { home: 1, away: 0, event: format!("g{sequence}") }) }
+fn standing(sequence: u64) -> CurrentScore {
+    CurrentScore { sequence, score: Some(Score { home: 1, away: 0, event: format!("g{sequence}") }) }
 }
 
 /// The copies of a cache in session 7, granted at 0.

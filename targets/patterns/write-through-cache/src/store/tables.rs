@@ -4,11 +4,11 @@ use ordeal_kit::Id;
 use ordeal_kit::store::{StoreError, database_error, parsed};
 use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
 
-use crate::score::{Event, Standing};
+use crate::score::{CurrentScore, Event};
 
 /// How often the store was opened.
 const OPENINGS: TableDefinition<'_, (), u32> = TableDefinition::new("lives");
-/// Match → [`Standing`] as JSON.
+/// Match → [`CurrentScore`] as JSON.
 const STANDINGS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("standings");
 /// Match, number from 1 without gaps → [`Event`] as JSON.
 const EVENTS: TableDefinition<'_, (&str, u64), &[u8]> = TableDefinition::new("events");
@@ -28,7 +28,7 @@ pub(super) fn prepare(transaction: &WriteTransaction) -> Result<u32, StoreError>
 pub(super) struct Reading(pub(super) ReadTransaction);
 
 impl Reading {
-    pub(super) fn standing(&self, of: &Id) -> Result<Standing, StoreError> {
+    pub(super) fn standing(&self, of: &Id) -> Result<CurrentScore, StoreError> {
         let table = self.0.open_table(STANDINGS).map_err(database_error)?;
         Ok(parsed(table.get(of.as_str()).map_err(database_error)?)?.unwrap_or_default())
     }
@@ -66,14 +66,14 @@ impl<'t> Writing<'t> {
         })
     }
 
-    pub(super) fn standing(&self, of: &Id) -> Result<Standing, StoreError> {
+    pub(super) fn standing(&self, of: &Id) -> Result<CurrentScore, StoreError> {
         Ok(parsed(self.standings.get(of.as_str()).map_err(database_error)?)?.unwrap_or_default())
     }
 
     /// Stores an event, the resulting score, and the result of the request.
     pub(super) fn put(&mut self, of: &Id, event: &Event) -> Result<(), StoreError> {
         let row = serde_json::to_vec(event)?;
-        let standing = serde_json::to_vec(&Standing::from(event.clone()))?;
+        let standing = serde_json::to_vec(&CurrentScore::from(event.clone()))?;
         self.events.insert((of.as_str(), event.sequence), row.as_slice()).map_err(database_error)?;
         let request = (of.as_str(), event.request_id.as_str());
         self.requests.insert(request, row.as_slice()).map_err(database_error)?;

@@ -20,12 +20,12 @@ async fn write(store: &Store, home: u32) -> u64 {
 async fn events_and_scores_survive_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path(), None);
-    assert_eq!((store.incarnation(), store.standing(&of()).unwrap()), (1, Standing::default()));
+    assert_eq!((store.incarnation(), store.standing(&of()).unwrap()), (1, CurrentScore::default()));
     assert_eq!((write(&store, 1).await, write(&store, 2).await), (1, 2));
     drop(store);
     let store = open(directory.path(), None);
     assert_eq!(store.incarnation(), 2);
-    assert_eq!(store.standing(&of()).unwrap(), Standing { sequence: 2, score: Some(score(2)) });
+    assert_eq!(store.standing(&of()).unwrap(), CurrentScore { sequence: 2, score: Some(score(2)) });
     assert_eq!(write(&store, 3).await, 3);
     let events = store.events(&of(), 2, 9).unwrap();
     assert_eq!(events.iter().map(|event| event.sequence).collect::<Vec<_>>(), [2, 3]);

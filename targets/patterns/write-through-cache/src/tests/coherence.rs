@@ -4,30 +4,18 @@
 use std::time::Duration;
 
 use ordeal_kit::Id;
+use ordeal_kit::internal::TestRng;
 use ordeal_kit::lease::Terms;
 
 use crate::bugs::Bug;
 use crate::copies::Copies;
 use crate::leases::{Holder, Leases};
-use crate::score::Standing;
+use crate::score::CurrentScore;
 
 const TERMS: Terms = Terms { lease: Duration::from_millis(1_000), drift_percent: 5 };
 const NODES: usize = 3;
 const STEPS: usize = 400;
 const SCHEDULES: u64 = 400;
-
-/// A deterministic random number generator (splitmix64).
-struct TestRng(u64);
-
-impl TestRng {
-    fn below(&mut self, n: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (z ^ (z >> 31)) % n
-    }
-}
 
 /// A message in transit.
 enum Message {
@@ -203,7 +191,7 @@ impl World {
             }
             Message::Found { holder, sequence, may_copy } if born == self.born[holder.cache] => {
                 if let (true, Some(session)) = (may_copy, holder.session) {
-                    self.copies[holder.cache].fill(&of(), Standing { sequence, score: None }, session);
+                    self.copies[holder.cache].fill(&of(), CurrentScore { sequence, score: None }, session);
                 }
             }
             Message::Invalidate { cache, sequence } => {

@@ -43,15 +43,7 @@ impl TestCluster {
 
     /// Reads until a copy answers.
     async fn hit(&self, node: usize) -> Value {
-        let until = std::time::Instant::now() + PATIENCE;
-        while std::time::Instant::now() < until {
-            let (_, read) = self.get(node, "/matches/m1").await;
-            if read["hit"] == true {
-                return read;
-            }
-            tokio::task::yield_now().await;
-        }
-        panic!("there was no hit in time")
+        self.until(node, "/matches/m1", |read| read["hit"] == true).await
     }
 }
 
