@@ -7,6 +7,15 @@ use serde_json::{Error, Value};
 
 /// From here on, a floating-point number may be a rounded integer.
 const INEXACT_MIN: f64 = (1_u64 << 53) as f64;
+/// The most characters of a body that are quoted.
+const QUOTE_CHARS_MAX: usize = 200;
+
+/// The beginning of a body or an invalid result, for an error message.
+pub fn quote(bytes: &[u8]) -> String {
+    // A character has at most four bytes.
+    let head = &bytes[..bytes.len().min(QUOTE_CHARS_MAX * 4)];
+    String::from_utf8_lossy(head).trim().chars().take(QUOTE_CHARS_MAX).collect()
+}
 
 pub(crate) fn without_byte_order_mark(body: &[u8]) -> &[u8] {
     body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body)

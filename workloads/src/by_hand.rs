@@ -112,26 +112,26 @@ pub(crate) const VALID: CheckResult = (Verdict::Valid, vec![]);
 /// An operation of 5 ms: its start, node, function, key, input, outcome and output.
 pub(crate) type Line = (u64, &'static str, &'static str, Option<&'static str>, Value, &'static str, Value);
 
-/// The anomalies that the checkers of a workload find in these operations and events. The final reads begin at 900 ms.
+/// A history of these operations, each by its own client, and other events. The final reads begin at 900 ms.
+pub(crate) fn of_lines(lines: &[Line], mut others: Vec<Value>) -> History {
+    let written = (0..).zip(lines).map(|(process, (from, node, f, key, input, kind, output))| {
+        let ms = (*from, from + 5);
+        Written { process, node, f, key: *key, input, ms, kind, output }
+    });
+    others.push(phase(900, "final-reads"));
+    history(written, others)
+}
+
+/// The anomalies that the checkers of a workload find in these operations and events.
 #[track_caller]
 pub(crate) fn anomalies(
     workload: &dyn Workload,
     plan: &Plan,
     lines: &[Line],
-    mut others: Vec<Value>,
+    others: Vec<Value>,
 ) -> Vec<String> {
-    let written = lines.iter().map(|(from, node, f, key, input, kind, output)| Written {
-        process: *from,
-        node,
-        f,
-        key: *key,
-        input,
-        ms: (*from, from + 5),
-        kind,
-        output,
-    });
-    others.push(phase(900, "final-reads"));
-    let (history, mut names) = (history(written, others), BTreeSet::new());
+    let history = of_lines(lines, others);
+    let mut names = BTreeSet::new();
     for checker in workload.checkers(plan) {
         let finding = checker.check(&history);
         says_what_is_wrong(&finding);

@@ -9,15 +9,13 @@ mod load;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
-
 use ordeal_checkers::{Options, Stats};
 use ordeal_core::{Ask, Checker, EndState, Finding, Generator, Op, Plan, Rng, Verdict, Workload};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 pub use self::declared::{Declared, Operations};
-use self::declared::{Fields, Values};
+use self::declared::{Fields, Functions, Values};
 use self::finals::Finals;
 use self::load::Load;
 use crate::draw::{MIX, SKEW};
@@ -31,9 +29,6 @@ pub const NAME: &str = "custom";
 
 /// A one-line description.
 pub const ABOUT: &str = "operations of your own, from a manifest's [operations], checked by your model";
-
-/// The operations by name.
-type Functions = Arc<[(&'static str, Fields)]>;
 
 /// The workload.
 #[derive(Clone, Default)]
@@ -112,6 +107,10 @@ impl Custom {
         Box::leak(Box::new(Entry { name: NAME, about: ABOUT, build, client: None, calls: calls.leak() }))
     }
 
+    fn load(&self, plan: &Plan) -> Load {
+        Load::new(self.functions.clone(), self.operations_per_key, self.generator.clone(), plan)
+    }
+
     fn names(&self, is_wanted: fn(&Fields) -> bool) -> Vec<&'static str> {
         self.functions.iter().filter(|(_, fields)| is_wanted(fields)).map(|(f, _)| *f).collect()
     }
@@ -137,7 +136,7 @@ impl Workload for Custom {
     configured_by!(ANSWERS; MIX, SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Retries::at_any_node(self.names(|fields| fields.retry).leak()).around(Load::new(self, plan))
+        Retries::at_any_node(self.names(|fields| fields.retry).leak()).around(self.load(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -191,7 +190,7 @@ impl Workload for Custom {
     }
 
     fn try_programs(&self, plan: &Plan) -> Result<(), String> {
-        let mut load = Load::new(self, plan);
+        let mut load = self.load(plan);
         load.next(Ask { process: 0, thread: 0, node: 0 });
         match (load.failure(), &self.model) {
             (Some(why), _) => Err(why),

@@ -4,7 +4,7 @@
 
 use ordeal_core::{Ask, Plan, Promise, Rng};
 
-use crate::objects::one_of;
+use crate::promises::one_of;
 
 /// A promise that only shapes the load.
 pub(crate) struct Setting {
@@ -46,7 +46,7 @@ pub(crate) const SKEW: Setting = Setting {
 
 /// The probability that the next operation uses the same key as the previous one. Bursts of concurrent operations on
 /// one key provoke races.
-const STAY: f64 = 0.75;
+const SAME_KEY_PROBABILITY: f64 = 0.75;
 /// In the loads of applications, the share of operations that begin together with the previous one.
 pub(crate) const SIMULTANEOUS: f64 = 0.5;
 /// With `mix=reads`, the share of its turns in which a client that writes only reads.
@@ -67,7 +67,7 @@ impl Keys {
 
     /// The next key, which is often the previous one.
     pub(crate) fn next(&mut self, rng: &mut Rng) -> u64 {
-        if !rng.chance(STAY) {
+        if !rng.chance(SAME_KEY_PROBABILITY) {
             self.current = self.any(rng);
         }
         self.current

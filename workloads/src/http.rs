@@ -1,4 +1,4 @@
-//! The HTTP transport of all workload clients, and the table that classifies responses.
+//! The HTTP transport of all workload clients. [`judge`] classifies its responses.
 //!
 //! It uses hyper's low-level HTTP/1.1 client. An [`HttpClient`] is one keep-alive connection to one node. The task that
 //! waits for the response also drives the connection, so a request does not wake another task. Invariants:
@@ -7,6 +7,8 @@
 //! * [`HttpError::NotSent`] is only returned if no byte of the request can have left this process.
 //! * A connection is reused only after a complete response was read from it. An invocation that is dropped half-way, by
 //!   a timeout, closes its connection.
+
+mod reply;
 
 use std::future::poll_fn;
 use std::net::SocketAddr;
@@ -21,13 +23,14 @@ use hyper::body::Bytes;
 use hyper::client::conn::http1;
 use hyper::header::{CONTENT_TYPE, HOST, HeaderValue};
 use hyper_util::rt::TokioIo;
-use ordeal_core::{CLIENT_ERROR, Event, Outcome};
+use ordeal_core::Outcome;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
+pub use self::reply::{Effect, Failure, HttpError, Reply, judge, outcome, result};
+pub(crate) use self::reply::{ended_with_status, endless, found, kept};
 use crate::body::parse;
 use crate::forward;
 
@@ -44,143 +47,6 @@ const REFUSED_PAUSE: Duration = Duration::from_millis(10);
 
 /// The largest response body, in bytes; a longer one counts as no response.
 const BODY_BYTES_MAX: usize = 64 << 20;
-
-/// The most characters of an error body that are quoted in a history.
-const QUOTE_CHARS_MAX: usize = 200;
-
-/// Why a request got no response.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum HttpError {
-    /// No byte of the request was sent.
-    #[error("not sent: {0}")]
-    NotSent(String),
-    /// The request may have been sent, but no complete response arrived.
-    #[error("no answer: {0}")]
-    NoAnswer(String),
-}
-
-/// A complete response.
-#[derive(Clone, Debug)]
-pub struct Reply {
-    /// The HTTP status.
-    pub status: u16,
-    /// The body.
-    pub body: Bytes,
-}
-
-/// Whether an operation can change anything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
-    /// It cannot, so without a response it had no effect.
-    Read,
-    /// It can.
-    Mutation,
-}
-
-/// What is known about a request that did not succeed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Failure {
-    /// It had no effect.
-    NotDone(String),
-    /// It may have taken effect, or may do so later.
-    Unknown(String),
-}
-
-/// Parses a body as `T`, and keeps only the fields of `T`.
-pub(crate) fn kept<T: Serialize + DeserializeOwned>(body: &[u8]) -> Result<Value, serde_json::Error> {
-    serde_json::to_value(parse::<T>(body)?)
-}
-
-impl Failure {
-    /// The outcome of the operation. A read that failed never has an unknown outcome.
-    pub fn outcome(self, effect: Effect) -> Outcome {
-        match (self, effect) {
-            (Failure::Unknown(why), Effect::Mutation) => Outcome::Info(why),
-            (Failure::Unknown(why) | Failure::NotDone(why), _) => Outcome::Fail(why),
-        }
-    }
-}
-
-/// The table: what a response, or the lack of one, says about the effect of a request.
-///
-/// # Errors
-/// For everything but a 2xx response.
-pub fn judge(answer: Result<Reply, HttpError>) -> Result<Reply, Failure> {
-    match answer {
-        Err(e @ HttpError::NotSent(_)) => Err(Failure::NotDone(e.to_string())),
-        Err(e @ HttpError::NoAnswer(_)) => Err(Failure::Unknown(e.to_string())),
-        Ok(reply) => match (reply.status, reply.definite()) {
-            (200..=299, _) => Ok(reply),
-            // The system's own statement takes precedence over the status.
-            (_, Some(true)) => Err(Failure::NotDone(reply.quote())),
-            (_, Some(false)) => Err(Failure::Unknown(reply.quote())),
-            // The request itself was rejected. Other errors (timeouts, conflicts, codes of proxies) may follow an
-            // effect.
-            (400 | 401 | 403..=406 | 411 | 413..=417 | 422 | 429 | 431, None) => {
-                Err(Failure::NotDone(reply.quote()))
-            }
-            (_, None) => Err(Failure::Unknown(reply.quote())),
-        },
-    }
-}
-
-/// Parses the body of a successful response. If the body of a change cannot be parsed, the outcome is unknown.
-///
-/// # Errors
-/// The outcome of the operation, `Fail` or `Info`, if the request failed or the body cannot be parsed.
-pub fn result<T>(
-    effect: Effect,
-    classified: Result<Reply, Failure>,
-    read: impl FnOnce(&[u8]) -> Result<T, serde_json::Error>,
-) -> Result<T, Outcome> {
-    let reply = classified.map_err(|failure| failure.outcome(effect))?;
-    read(&reply.body).map_err(|e| {
-        let why = format!("{CLIENT_ERROR}: invalid response ({e}): {}", reply.quote());
-        Failure::Unknown(why).outcome(effect)
-    })
-}
-
-/// The outcome of an operation, classified by [`judge`]; `read` parses its output from the body.
-pub fn outcome(
-    effect: Effect,
-    answer: Result<Reply, HttpError>,
-    read: impl FnOnce(&[u8]) -> Result<Value, serde_json::Error>,
-) -> Outcome {
-    result(effect, judge(answer), read).map_or_else(|failed| failed, Outcome::Ok)
-}
-
-/// The outcome of a read whose pages do not end.
-pub(crate) fn endless(pages: usize) -> Outcome {
-    Outcome::Fail(format!("{CLIENT_ERROR}: the list does not end after {pages} pages"))
-}
-
-/// Whether the operation ended with this HTTP status, as [`Reply::quote`] records it.
-pub(crate) fn ended_with_status(completion: &Event, status: u16) -> bool {
-    let quote = Reply { status, body: Bytes::new() }.quote();
-    completion.error.as_ref().is_some_and(|error| error.starts_with(&quote))
-}
-
-impl Reply {
-    /// The field `definite` of an error body: true if the request had no effect.
-    fn definite(&self) -> Option<bool> {
-        #[derive(Deserialize)]
-        struct Error {
-            definite: bool,
-        }
-        if (200..=299).contains(&self.status) {
-            return None;
-        }
-        parse::<Error>(&self.body).ok().map(|e| e.definite)
-    }
-
-    /// The status and the beginning of the body, for the history.
-    pub fn quote(&self) -> String {
-        // A character has at most four bytes.
-        let head = &self.body[..self.body.len().min(QUOTE_CHARS_MAX * 4)];
-        let text: String = String::from_utf8_lossy(head).trim().chars().take(QUOTE_CHARS_MAX).collect();
-        format!("HTTP {} {text}", self.status).trim_end().to_owned()
-    }
-}
 
 /// One connection to one node. Connects on first use, and again after an error.
 pub struct HttpClient {
@@ -227,6 +93,11 @@ impl HttpClient {
     ) -> Result<Reply, HttpError> {
         let body = serde_json::to_vec(body).map_err(|e| HttpError::NotSent(e.to_string()))?;
         self.send(method, path, body).await
+    }
+
+    /// Reads one page of a list. The error is the outcome of the whole read.
+    pub(crate) async fn page<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, Outcome> {
+        result(Effect::Read, judge(self.get(path).await), parse)
     }
 
     /// Sends `body`, which is JSON, or empty for none.

@@ -35,6 +35,7 @@ pub mod accounts;
 mod adapter;
 mod amount;
 mod attempts;
+mod batch;
 mod body;
 pub mod business;
 mod catching_up;
@@ -42,6 +43,7 @@ pub mod claims;
 pub mod command;
 pub mod custom;
 mod draw;
+mod final_reads;
 mod fixed;
 pub mod forward;
 pub mod http;
@@ -54,6 +56,7 @@ pub mod orders;
 pub mod patients;
 mod program;
 mod projected;
+mod promises;
 mod real_time;
 mod report;
 mod responses;
@@ -62,14 +65,16 @@ pub mod scores;
 pub mod stocks;
 pub mod telecom;
 pub mod trades;
+mod typed_op;
 
 use std::net::SocketAddr;
 
-use ordeal_core::{Client, Op, Workload};
+use ordeal_core::{Client, Workload};
 
 pub use objects::register;
 use objects::{Call, append, bank, counter, echo, ids, jobs, lease, lock, log, queue, set, watch, wr};
 pub use program::Program;
+pub use typed_op::NotMine;
 
 /// A workload in the registry.
 pub struct Entry {
@@ -165,23 +170,9 @@ pub fn find(name: &str) -> Option<&'static Entry> {
     WORKLOADS.iter().find(|w| w.name == name)
 }
 
-/// An operation that does not belong to the workload.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not an operation of the {workload} workload: {op}")]
-pub struct NotMine {
-    /// The workload that received it.
-    pub workload: &'static str,
-    /// The operation.
-    pub op: String,
-}
-
-impl NotMine {
-    fn new(workload: &'static str, op: &Op) -> Self {
-        NotMine { workload, op: format!("{op:?}") }
-    }
-}
-
 #[cfg(test)]
 mod by_hand;
+#[cfg(test)]
+mod mock;
 #[cfg(test)]
 mod tests;

@@ -47,7 +47,7 @@ impl Program {
     }
 
     /// Starts it with these further environment variables.
-    pub(crate) fn start(&self, env: &[(&str, String)]) -> Result<Running, String> {
+    pub(crate) fn start(&self, env: &[(&str, String)]) -> Result<RunningProgram, String> {
         let cannot = |e: std::io::Error| match e.kind() {
             ErrorKind::NotFound if self.path.is_file() => {
                 "cannot be started: the interpreter in its first line does not exist".to_owned()
@@ -64,7 +64,8 @@ impl Program {
             return Err("has no input or output".to_owned());
         };
         let (send, errors) = channel();
-        let running = Running { child, stdin, stdout, errors, timeout: self.timeout, line: Vec::new() };
+        let running =
+            RunningProgram { child, stdin, stdout, errors, timeout: self.timeout, line: Vec::new() };
         fcntl(&running.stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(|e| cannot(e.into()))?;
         std::thread::Builder::new().spawn(move || send.send(tail(stderr))).map_err(cannot)?;
         Ok(running)
@@ -82,7 +83,7 @@ fn tail(mut stream: impl Read) -> Vec<u8> {
 }
 
 /// A running program. It is killed when this is dropped.
-pub(crate) struct Running {
+pub(crate) struct RunningProgram {
     child: Child,
     stdin: ChildStdin,
     stdout: ChildStdout,
@@ -98,7 +99,7 @@ enum NoAnswer {
     TooLong,
 }
 
-impl Running {
+impl RunningProgram {
     /// Sends a request, and parses the answer. An error continues a sentence that begins with the program.
     pub(crate) fn ask(&mut self, request: &str) -> Result<Value, String> {
         let deadline = Instant::now() + self.timeout;
@@ -174,7 +175,7 @@ fn wait(pipe: BorrowedFd<'_>, event: PollFlags, deadline: Instant) -> Result<(),
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningProgram {
     fn drop(&mut self) {
         // Errors mean that it has ended already.
         let _ = self.child.kill();

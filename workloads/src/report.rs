@@ -26,7 +26,7 @@ impl Report {
     /// if there is no anomaly.
     pub(crate) fn of(anomalies: Vec<Anomaly>, unread: &[String]) -> Self {
         let mut report = Report::default();
-        anomalies.into_iter().for_each(|anomaly| report.add(anomaly));
+        report.add_all(anomalies);
         if let Some(first) = unread.first() {
             report.undecided(format!("{} could not be parsed; {first}", count(unread.len(), "operation")));
         }
@@ -51,6 +51,10 @@ impl Report {
         if *found <= REPORTED_MAX {
             self.anomalies.push(anomaly);
         }
+    }
+
+    pub(crate) fn add_all(&mut self, anomalies: impl IntoIterator<Item = Anomaly>) {
+        anomalies.into_iter().for_each(|anomaly| self.add(anomaly));
     }
 
     /// Makes the verdict unknown if there is no anomaly. Only the first reason is reported.
@@ -107,6 +111,16 @@ pub(crate) fn anomaly(
 pub(crate) fn result<'h, T: Deserialize<'h>>(op: &Operation<'h>) -> Result<Option<T>, String> {
     let Some(value) = op.output() else { return Ok(None) };
     T::deserialize(value).map(Some).map_err(|e| format!("the output of {} cannot be parsed: {e}", which(op)))
+}
+
+/// When an operation ended, in nanoseconds; the largest number if it never did.
+pub(crate) fn ended_ns(op: &Operation<'_>) -> u64 {
+    op.complete.map_or(u64::MAX, |completion| completion.time)
+}
+
+/// The key of the operation as text; empty if it has none.
+pub(crate) fn name_of(op: &Operation<'_>) -> String {
+    op.key().map(Key::to_string).unwrap_or_default()
 }
 
 /// The node that received the operation.

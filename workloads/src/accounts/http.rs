@@ -3,13 +3,14 @@
 use std::net::SocketAddr;
 
 use ordeal_core::{BoxFuture, Client, Op, Outcome};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::AccountOp;
 use super::answers::{Account, Balances, Partitions, Receipt};
+use super::op::AccountOp;
 use crate::body::parse;
-use crate::http::{Effect, HttpClient, Method, kept, outcome};
+use crate::http::{Effect, HttpClient, Method, found, kept, outcome};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
@@ -42,20 +43,16 @@ impl AccountsClient {
                 let answer = http.json(Method::POST, "/transfers", &transfer).await;
                 outcome(Effect::Mutation, answer, kept::<Receipt>)
             }
-            AccountOp::Read(id) => match http.get(&format!("/accounts/{id}")).await {
-                // The account does not exist.
-                Ok(reply) if reply.status == 404 => Outcome::Ok(Value::Null),
-                answer => outcome(Effect::Read, answer, kept::<Account>),
-            },
+            AccountOp::Read(id) => found(http.get(&format!("/accounts/{id}")).await, kept::<Account>),
             AccountOp::Balances(ids) | AccountOp::Snapshot(ids) => {
                 let answer = http.get(&format!("/balances?ids={}", ids.join(","))).await;
                 outcome(Effect::Read, answer, |body| {
-                    let mut found: Balances = parse(body)?;
+                    let mut balances: Balances = parse(body)?;
                     // An omitted account is a null: it does not exist.
                     for id in ids {
-                        found.balances.entry(id).or_default();
+                        balances.balances.entry(id).or_default();
                     }
-                    Ok(json!(found))
+                    Ok(json!(balances))
                 })
             }
             AccountOp::Partitions(ids) => {
@@ -79,12 +76,7 @@ impl AccountsClient {
 
 impl Client for AccountsClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match AccountOp::try_from(op) {
-                Ok(op) => self.ask(op).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(AccountOp::try_from(op), |op| self.ask(op))
     }
 }
 

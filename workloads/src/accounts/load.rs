@@ -4,7 +4,8 @@ use std::collections::{HashMap, VecDeque};
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
-use super::{AccountOp, OPENING, Opening, Transfer, account_count, account_name, all_accounts};
+use super::op::{AccountOp, OPENING, account_count, account_name, all_accounts};
+use super::{Opening, Transfer};
 use crate::draw::{Keys, Readers};
 
 /// How often each operation is drawn, in percent: by clients that also write, and by those that only read. The rest are
@@ -16,13 +17,13 @@ const MAPS: [u64; 2] = [6, 10];
 /// The most accounts that `balances` requests.
 const ACCOUNTS_PER_READ: u64 = 3;
 /// How often a transfer exceeds every balance.
-const TOO_MUCH: f64 = 0.04;
+const OVERDRAFT_PROBABILITY: f64 = 0.04;
 /// Added to the amount of such a transfer.
-const TOO_LARGE: i64 = 100_000_000_000_000;
+const OVERDRAFT_CENTS: i64 = 100_000_000_000_000;
 /// How often a transfer is sent again after it succeeded.
-const AGAIN: f64 = 0.12;
+const RESEND_PROBABILITY: f64 = 0.12;
 /// How often an earlier successful transfer is sent again, and how many are remembered.
-const LATE: f64 = 0.2;
+const LATE_RESEND_PROBABILITY: f64 = 0.2;
 const REMEMBERED: usize = 300;
 
 /// The load.
@@ -90,14 +91,14 @@ impl Load {
         if let Some(again) = self.next_up.pop_front() {
             return again;
         }
-        if !self.made.is_empty() && self.rng.chance(LATE) {
+        if !self.made.is_empty() && self.rng.chance(LATE_RESEND_PROBABILITY) {
             return self.made[self.rng.below(self.made.len() as u64) as usize].clone();
         }
         self.transfers += 1;
         let from = self.keys.next(&mut self.rng);
         let others = self.all.len() as u64 - 1;
         let to = (from + 1 + self.rng.below(others)) % self.all.len() as u64;
-        let least = if self.rng.chance(TOO_MUCH) { TOO_LARGE } else { 0 };
+        let least = if self.rng.chance(OVERDRAFT_PROBABILITY) { OVERDRAFT_CENTS } else { 0 };
         AccountOp::Transfer(Transfer {
             request_id: format!("t{}", self.transfers),
             from: account_name(from),
@@ -137,7 +138,7 @@ impl Generator for Load {
             ("transfer", kind, _) => {
                 let Ok(op) = AccountOp::try_from(&op) else { return };
                 let made = kind == EventKind::Ok && event.value["request_id"].is_string();
-                if made && self.rng.chance(AGAIN) {
+                if made && self.rng.chance(RESEND_PROBABILITY) {
                     self.next_up.push_back(op.clone());
                 }
                 if made {

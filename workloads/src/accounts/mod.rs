@@ -11,111 +11,35 @@ mod answers;
 mod checkers;
 mod http;
 mod load;
+mod op;
 
 pub use answers::{Opening, Transfer};
 pub use http::client;
+pub use op::{AccountOp, NAME};
 
-use ordeal_core::{
-    Checker, EachThread, EndState, Event, EventKind, Generator, Key, Op, Plan, Sequence, Workload,
-};
-use serde::Deserialize;
+use ordeal_core::{Checker, EndState, Event, EventKind, Generator, Op, Plan, Workload};
 use serde_json::{Map, Value, json};
 
-use crate::NotMine;
 use crate::adapter::Adapter;
 use crate::catching_up::{Progress, end_state};
 use crate::draw::{MIX, SKEW, fresh_id};
+use crate::final_reads::on_every_node;
 use crate::objects::bank;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{Effects, Order, PartitionMoves};
-
-/// The workload's name.
-pub const NAME: &str = "accounts";
+use checkers::{ORDER, PartitionMoves, effects_checker};
+use op::{OPENING, account_count, all_accounts};
 
 /// A one-line description.
 pub const ABOUT: &str =
     "retail banking: accounts in fixed partitions, atomic transfers, nodes that join at runtime";
 
-/// The initial balance of each account, in cents. It is so large that accounts do not run out of money in a normal run.
-const OPENING: i64 = 1_000_000_000;
-
 /// How long after healing nodes may take to settle transfers and to finish moving partitions, in milliseconds.
 pub const SETTLED_MS: u64 = 3_000;
 
-/// The name of an account.
-fn account_name(n: u64) -> String {
-    format!("a{n}")
-}
-
-/// The most accounts per request, by the contract.
-const ACCOUNTS_MAX: u64 = 1_000;
-
-/// The number of accounts. A transfer needs two, and a snapshot requests all of them at once; `--keys` outside these
-/// limits is clamped.
-fn account_count(plan: &Plan) -> u64 {
-    plan.keys.clamp(2, ACCOUNTS_MAX)
-}
-
-/// All accounts.
-fn all_accounts(plan: &Plan) -> Vec<String> {
-    (0..account_count(plan)).map(account_name).collect()
-}
-
-/// An operation.
-#[derive(Clone, Debug, PartialEq)]
-pub enum AccountOp {
-    /// Open an account.
-    Open(String, Opening),
-    /// Transfer money.
-    Transfer(Transfer),
-    /// Read the balance of an account.
-    Read(String),
-    /// Read the balances of some accounts at one moment.
-    Balances(Vec<String>),
-    /// Read the balances of all accounts at one moment.
-    Snapshot(Vec<String>),
-    /// Read the owners of all partitions, and the partitions of these accounts.
-    Partitions(Vec<String>),
-}
-
-impl From<AccountOp> for Op {
-    fn from(op: AccountOp) -> Op {
-        let (f, value) = match op {
-            AccountOp::Open(id, opening) => return Op::new("open", Key::Text(id), json!(opening)),
-            AccountOp::Read(id) => return Op::new("read", Key::Text(id), Value::Null),
-            AccountOp::Transfer(transfer) => ("transfer", json!(transfer)),
-            AccountOp::Balances(ids) => ("balances", json!(ids)),
-            AccountOp::Snapshot(ids) => ("snapshot", json!(ids)),
-            AccountOp::Partitions(ids) => ("partitions", json!(ids)),
-        };
-        Op { f: f.into(), key: None, value }
-    }
-}
-
-impl TryFrom<&Op> for AccountOp {
-    type Error = NotMine;
-
-    fn try_from(op: &Op) -> Result<Self, NotMine> {
-        match (&*op.f, &op.key) {
-            ("open", Some(Key::Text(id))) => Ok(AccountOp::Open(id.clone(), argument(op)?)),
-            ("read", Some(Key::Text(id))) => Ok(AccountOp::Read(id.clone())),
-            ("transfer", None) => Ok(AccountOp::Transfer(argument(op)?)),
-            ("balances", None) => Ok(AccountOp::Balances(argument(op)?)),
-            ("snapshot", None) => Ok(AccountOp::Snapshot(argument(op)?)),
-            ("partitions", None) => Ok(AccountOp::Partitions(argument(op)?)),
-            _ => Err(NotMine::new(NAME, op)),
-        }
-    }
-}
-
-fn argument<T: for<'de> Deserialize<'de>>(op: &Op) -> Result<T, NotMine> {
-    T::deserialize(&op.value).map_err(|_| NotMine::new(NAME, op))
-}
-
 /// Turns a snapshot into a read as the checker of banks expects it: a map from accounts to balances. Nothing else is a
 /// read for that checker. A snapshot with missing accounts counts as failed, because they may not be open yet; if they
-/// were, [`Effects`] reports it.
+/// were, the checker `effects` reports it.
 fn as_bank_read(event: &Event) -> Event {
     let mut event = event.clone();
     match &*event.f {
@@ -165,8 +89,7 @@ impl Workload for Accounts {
         let all = all_accounts(plan);
         let whole = [AccountOp::Partitions(all.clone()), AccountOp::Snapshot(all.clone())];
         let reads = all.into_iter().map(AccountOp::Read);
-        let ops: Vec<Op> = whole.into_iter().chain(reads).map(Op::from).collect();
-        Box::new(EachThread::new(move || Sequence::new(ops.clone())))
+        on_every_node(whole.into_iter().chain(reads))
     }
 
     fn settle_ms(&self, _plan: &Plan) -> u64 {
@@ -188,8 +111,8 @@ impl Workload for Accounts {
         let bank = bank::checker(Value::Object(opened.collect()));
         let own: Vec<Box<dyn Checker>> = vec![
             Box::new(Adapter { checker: bank, adapt: as_bank_read }),
-            Box::new(Effects { accounts }),
-            Box::new(Order),
+            Box::new(effects_checker(accounts)),
+            Box::new(ORDER),
             Box::new(PartitionMoves { initial_members: plan.nodes }),
         ];
         with_shared_checkers(own, &[], |_, _| Vec::new())

@@ -11,12 +11,14 @@ mod tests;
 use std::net::SocketAddr;
 
 use ordeal_checkers::SetDurability;
-use ordeal_core::{Checker, Client, EachThread, Generator, Op, Plan, Sequence, Workload};
+use ordeal_core::{Checker, Client, Generator, Op, Plan, Workload};
 
 use super::load::Load;
-use super::{ABOUT, ClaimOp, Claims, MERGED, NAME, RETRIES, checkers, final_reads};
-use crate::business::{PATTERN, scope};
+use super::op::ClaimOp;
+use super::{ABOUT, Claims, MERGED, NAME, RETRIES, checkers, final_reads};
 use crate::draw::{MIX, SKEW};
+use crate::final_reads::on_every_node;
+use crate::promises::{PATTERN, scope};
 use crate::responses::with_shared_checkers;
 
 /// The workload.
@@ -35,9 +37,7 @@ impl Workload for Business {
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let reads = final_reads(plan).filter(|op| !matches!(op, ClaimOp::ReadCopy(..)));
-        let reads: Vec<Op> = reads.map(Op::from).collect();
-        Box::new(EachThread::new(move || Sequence::new(reads.clone())))
+        on_every_node(final_reads(plan).filter(|op| !matches!(op, ClaimOp::ReadCopy(..))))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -46,9 +46,9 @@ impl Workload for Business {
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own: Vec<Box<dyn Checker>> = vec![
-            Box::new(checkers::Decisions),
-            Box::new(checkers::Premiums),
-            Box::new(checkers::Documents),
+            Box::new(checkers::DECISIONS),
+            Box::new(checkers::PREMIUMS),
+            Box::new(checkers::DOCUMENTS),
             Box::new(SetDurability::new("add-document", "read-documents").in_field("documents")),
         ];
         let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);

@@ -7,10 +7,12 @@ use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{ClaimOp, Document, requests};
+use super::op::{ClaimOp, Document};
+use super::requests;
 use crate::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, HttpError, Method, Reply, kept, outcome};
+use crate::http::{Effect, HttpClient, Method, found, kept, outcome};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// The length of a document, in bytes.
 const DOCUMENT_BYTES: usize = 400;
@@ -141,17 +143,6 @@ pub(super) fn seen(document: String, version: u64, text: &str) -> Value {
     }
 }
 
-/// The outcome of a read whose object may not exist: the output is then null.
-pub(super) fn found(
-    answer: Result<Reply, HttpError>,
-    read: impl FnOnce(&[u8]) -> Result<Value, serde_json::Error>,
-) -> Outcome {
-    match answer {
-        Ok(reply) if reply.status == 404 => Outcome::Ok(Value::Null),
-        answer => outcome(Effect::Read, answer, read),
-    }
-}
-
 impl ClaimsClient {
     async fn ask(&mut self, op: &ClaimOp) -> Outcome {
         let http = &mut self.http;
@@ -224,12 +215,7 @@ impl ClaimsClient {
 
 impl Client for ClaimsClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match ClaimOp::try_from(op) {
-                Ok(op) => self.ask(&op).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(ClaimOp::try_from(op), |op| async move { self.ask(&op).await })
     }
 }
 

@@ -8,36 +8,36 @@ use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Adjustment, ClaimOp, Confirmation, Document, NewClaim, claim_name, policy_name};
+use super::op::{Adjustment, ClaimOp, Confirmation, Document, NewClaim, claim_name, policy_name};
 use crate::draw::{Keys, Readers, SIMULTANEOUS};
 
 /// The number of operations on a claim before its policy gets the next one.
 const CLAIM_OPS: u32 = 14;
-/// The same in the business core, where [`AT_ONCE`] adds confirmations.
+/// The same in the business core, where [`ALL_CONFIRM_PROBABILITY`] adds confirmations.
 const CLAIM_OPS_OF_BUSINESS: u32 = 4;
 /// How often a read of a claim chooses an earlier one.
-const EARLIER: f64 = 0.25;
+const EARLIER_CLAIM_PROBABILITY: f64 = 0.25;
 /// How often an operation on a claim is a confirmation.
-const CONFIRMS: f64 = 0.6;
+const CONFIRM_PROBABILITY: f64 = 0.6;
 /// How often a department approves a claim: for claims that tend to be approved, and for those that tend to be
 /// rejected.
-const AGREES: [f64; 2] = [0.85, 0.15];
+const APPROVAL_PROBABILITIES: [f64; 2] = [0.85, 0.15];
 /// How often a read at a data node requires the newest version that any client has seen.
-const NEWEST: f64 = 0.7;
+const NEWEST_VERSION_PROBABILITY: f64 = 0.7;
 /// How many of the newest documents are read individually.
 const DOCUMENTS: usize = 64;
 /// Only one in this many policies is ever adjusted. If a data node misses a change of one of the others, no later
 /// adjustment replaces its old copy.
 const ADJUSTED_ONE_IN: u64 = 2;
 /// The share of these policies in one adjustment.
-const ADJUSTED: f64 = 0.8;
+const ADJUSTED_SHARE: f64 = 0.8;
 /// How often an adjustment is sent again after it succeeded, as after a lost response.
-const AGAIN: f64 = 0.1;
+const RESEND_PROBABILITY: f64 = 0.1;
 /// The largest adjustment, in cents. It is large, so that no two sums are equal by chance.
 const AMOUNT_MAX: u64 = 1_000_000_000;
 
 /// In the business core, how often all departments answer a new claim at once. No version reveals a lost verdict there.
-const AT_ONCE: f64 = 0.5;
+const ALL_CONFIRM_PROBABILITY: f64 = 0.5;
 
 /// An operation to draw. The weights are for clients that also write.
 #[derive(Clone, Copy)]
@@ -71,7 +71,7 @@ const READS: [(u64, Draw); 5] = [
 struct Current {
     number: u64,
     asked: u32,
-    /// The index into [`AGREES`].
+    /// The index into [`APPROVAL_PROBABILITIES`].
     mood: usize,
 }
 
@@ -160,7 +160,7 @@ impl Load {
                 ClaimOp::AddDocument(policy, document)
             }
             Draw::ReadCopy if !self.is_business => {
-                let version = if self.rng.chance(NEWEST) { self.version } else { 0 };
+                let version = if self.rng.chance(NEWEST_VERSION_PROBABILITY) { self.version } else { 0 };
                 ClaimOp::ReadCopy(policy, version)
             }
             Draw::ReadClaim => self.read_claim(n),
@@ -192,11 +192,11 @@ impl Load {
             let amount = self.rng.between(1, 100_000);
             return ClaimOp::Submit(claim, NewClaim { request_id: self.request('r'), policy, amount });
         }
-        if !self.rng.chance(CONFIRMS) {
+        if !self.rng.chance(CONFIRM_PROBABILITY) {
             return ClaimOp::ReadClaim(claim);
         }
         let department = *self.rng.pick(&DEPARTMENTS);
-        self.confirm(claim, department, AGREES[current.mood])
+        self.confirm(claim, department, APPROVAL_PROBABILITIES[current.mood])
     }
 
     /// A verdict, which is an approval with this probability.
@@ -208,7 +208,7 @@ impl Load {
 
     fn read_claim(&mut self, n: u64) -> ClaimOp {
         let mut number = self.claims[n as usize].number;
-        if self.rng.chance(EARLIER) {
+        if self.rng.chance(EARLIER_CLAIM_PROBABILITY) {
             number = self.rng.below(number + 1);
         }
         ClaimOp::ReadClaim(claim_name(n, number))
@@ -227,7 +227,7 @@ impl Load {
         let (open, rng) = (&self.open, &mut self.rng);
         let adjustable = (0..self.claims.len() as u64).step_by(ADJUSTED_ONE_IN as usize).map(policy_name);
         let policies =
-            adjustable.filter(|p| open.contains(p) && (*p == policy || rng.chance(ADJUSTED))).collect();
+            adjustable.filter(|p| open.contains(p) && (*p == policy || rng.chance(ADJUSTED_SHARE))).collect();
         let amount = self.rng.between(1, AMOUNT_MAX) as i64;
         ClaimOp::Adjust(Adjustment { id: self.request('a'), amount, policies })
     }
@@ -251,7 +251,7 @@ impl Generator for Load {
         if let Some(adjust) = event.process.client().and_then(|process| self.adjusting.remove(&process))
             && event.kind == EventKind::Ok
             && (self.is_business || event.value["version"].is_u64())
-            && self.rng.chance(AGAIN)
+            && self.rng.chance(RESEND_PROBABILITY)
         {
             self.retries.push_back(adjust);
         }
@@ -265,8 +265,8 @@ impl Generator for Load {
         match &*event.f {
             "put-policy" => drop(self.open.insert(name.clone())),
             "add-document" => self.remember(name, &event.value),
-            "submit" if self.is_business && self.rng.chance(AT_ONCE) => {
-                let agrees = *self.rng.pick(&AGREES);
+            "submit" if self.is_business && self.rng.chance(ALL_CONFIRM_PROBABILITY) => {
+                let agrees = *self.rng.pick(&APPROVAL_PROBABILITIES);
                 self.confirmations =
                     DEPARTMENTS.map(|department| self.confirm(name.clone(), department, agrees)).into();
             }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{Adjustment, Confirmation, FIRST_PREMIUM, NewClaim};
+use super::op::{Adjustment, Confirmation, FIRST_PREMIUM, NewClaim};
 use crate::http::{HttpClient, HttpError, Method, Reply};
 
 type Answer = Result<Reply, HttpError>;

@@ -1,6 +1,7 @@
 //! The table `[operations]` of a manifest.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use ordeal_core::Rng;
 use serde::Deserialize;
@@ -10,6 +11,9 @@ use crate::attempts::REQUEST_ID;
 
 /// The user's operations, by name.
 pub type Operations = BTreeMap<String, Declared>;
+
+/// The same, with static names.
+pub(super) type Functions = Arc<[(&'static str, Fields)]>;
 
 /// One of the user's operations.
 #[derive(Clone, Debug, Deserialize)]

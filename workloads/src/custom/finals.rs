@@ -2,10 +2,10 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use ordeal_core::{EachThread, EndState, Event, EventKind, Generator, Key, Op, Plan, Rng, Sequence};
+use ordeal_core::{EndState, Event, EventKind, Generator, Key, Op, Plan, Rng};
 
-use super::Functions;
-use super::declared::Values;
+use super::declared::{Functions, Values};
+use crate::final_reads::on_every_node;
 
 /// Of more keys than this, only the newest are read.
 const KEYS_MAX: usize = 10_000;
@@ -62,7 +62,7 @@ impl EndState for Finals {
             all.dedup();
             reads.extend(all);
         }
-        Box::new(EachThread::new(move || Sequence::new(reads.clone())))
+        on_every_node(reads)
     }
 
     /// Only the model knows what the reads must show.

@@ -11,9 +11,9 @@ use ordeal_core::{Ask, Event, Key, names};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::Functions;
+use super::declared::Functions;
 use crate::attempts::REQUEST_ID;
-use crate::program::{Program, Running};
+use crate::program::{Program, RunningProgram};
 
 /// An operation. What it lacks is drawn.
 pub(super) struct Choice {
@@ -35,7 +35,7 @@ pub(super) struct GeneratorProgram {
     program: Program,
     seed: u64,
     /// The program once it is needed, or why it has failed.
-    running: Option<Result<Running, String>>,
+    running: Option<Result<RunningProgram, String>>,
     /// The worker of each client whose operation the program has chosen.
     workers: HashMap<u64, usize>,
     /// The completion that the program has not seen yet, by worker.

@@ -4,14 +4,14 @@ use std::collections::HashMap;
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
-use super::declared::{Fields, Values};
+use super::declared::{Fields, Functions, Values};
 use super::generator::{Choice, GeneratorProgram};
-use super::{Custom, Functions};
+use crate::Program;
 use crate::attempts::REQUEST_ID;
 use crate::draw::{Keys, Readers, SIMULTANEOUS};
 
 /// How often a request with an id is sent again after it succeeded, as after a lost response.
-const AGAIN: f64 = 0.05;
+const RESEND_PROBABILITY: f64 = 0.05;
 
 /// The keys in use. Each is replaced by a new one after a number of operations.
 struct Rotation {
@@ -46,20 +46,25 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(super) fn new(custom: &Custom, plan: &Plan) -> Self {
+    pub(super) fn new(
+        functions: Functions,
+        operations_per_key: Option<u64>,
+        generator: Option<Program>,
+        plan: &Plan,
+    ) -> Self {
         let count = plan.keys.max(1);
         Load {
-            functions: custom.functions.clone(),
+            functions,
             values: Values { rng: Rng::fork(plan.seed, "operations"), unique: 0 },
             rotation: Rotation {
                 slots: Keys::new(plan, count),
                 keys: (0..count as i64).collect(),
                 uses: vec![0; count as usize],
-                uses_max: custom.operations_per_key.unwrap_or(u64::MAX),
+                uses_max: operations_per_key.unwrap_or(u64::MAX),
                 next: count as i64,
             },
             readers: Readers::new(plan, plan.nodes),
-            program: custom.generator.clone().map(|program| GeneratorProgram::new(program, plan.seed)),
+            program: generator.map(|program| GeneratorProgram::new(program, plan.seed)),
             open: HashMap::new(),
             again: None,
         }
@@ -109,7 +114,7 @@ impl Generator for Load {
         let Some(process) = event.process.client() else { return };
         if let Some(op) = self.open.remove(&process)
             && event.kind == EventKind::Ok
-            && self.values.rng.chance(AGAIN)
+            && self.values.rng.chance(RESEND_PROBABILITY)
         {
             self.again = Some(op);
         }

@@ -12,33 +12,23 @@ mod totals;
 use std::net::SocketAddr;
 
 use ordeal_checkers::{Convergence, Linearizable};
-use ordeal_core::{
-    BoxFuture, Checker, Client, EachThread, EndState, Generator, Op, Operation, Outcome, Plan, Sequence,
-    Workload, names,
-};
+use ordeal_core::{BoxFuture, Checker, Client, EndState, Generator, Op, Operation, Outcome, Plan, Workload};
 use serde::Deserialize;
 
 use super::http::send;
 use super::load::Load;
-use super::{ABOUT, CONVERGENCE_MS, Inventory, InventoryOp, NAME, RETRIES, asked, checkers};
+use super::op::{InventoryOp, asked, business_sku, warehouse};
+use super::{ABOUT, CONVERGENCE_MS, Inventory, NAME, RETRIES, checkers};
 use crate::amount::{Amount, Change};
 use crate::body::parse;
-use crate::business::{PATTERN, scope};
 use crate::draw::{MIX, SKEW};
+use crate::final_reads::on_every_node;
 use crate::http::{Effect, HttpClient, outcome};
 use crate::objects::convergence;
 use crate::objects::end_state::{Contents, replicas};
+use crate::promises::{PATTERN, scope};
 use crate::responses::with_shared_checkers;
-
-/// The name of a SKU: a shared one, or one of the warehouse at this place.
-pub(super) fn sku(n: u64, warehouse: Option<usize>) -> String {
-    warehouse.map_or_else(|| format!("m{n}"), |place| format!("p{n}-{}", names::node(place)))
-}
-
-/// The node at which a SKU is updated; `None` for a shared one.
-fn warehouse(op: &Operation<'_>) -> Option<String> {
-    Some(op.key()?.to_string().split_once('-')?.1.to_owned())
-}
+use crate::typed_op::perform;
 
 /// What an operation does to a SKU of one warehouse. Reads at other nodes may be stale.
 fn change(op: &Operation<'_>) -> Option<Change> {
@@ -67,9 +57,8 @@ impl Workload for Business {
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
         let warehouses = || (0..plan.all_nodes()).map(Some).chain([None]);
-        let skus = (0..plan.keys).flat_map(|n| warehouses().map(move |warehouse| sku(n, warehouse)));
-        let reads: Vec<Op> = skus.map(|sku| InventoryOp::Read { sku }.into()).collect();
-        Box::new(EachThread::new(move || Sequence::new(reads.clone())))
+        let skus = (0..plan.keys).flat_map(|n| warehouses().map(move |warehouse| business_sku(n, warehouse)));
+        on_every_node(skus.map(|sku| InventoryOp::Read { sku }))
     }
 
     fn settle_ms(&self, _plan: &Plan) -> u64 {
@@ -86,7 +75,7 @@ impl Workload for Business {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let mut own: Vec<Box<dyn Checker>> = vec![
-            Box::new(totals::Totals),
+            Box::new(totals::TOTALS),
             Box::new(Linearizable::new(Amount { name: "level", initial: 0, change })),
         ];
         own.extend(convergence(plan, Convergence::new(["read"]).of_computed()));
@@ -119,14 +108,10 @@ impl Client for BusinessClient {
         struct Stock {
             level: i64,
         }
-        Box::pin(async move {
-            let effect = if Business.mutates(&op.f) { Effect::Mutation } else { Effect::Read };
-            match InventoryOp::try_from(op) {
-                Ok(op) => outcome(effect, send(&mut self.http, &op).await, |body| {
-                    Ok(parse::<Stock>(body)?.level.into())
-                }),
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
+        let effect = if Business.mutates(&op.f) { Effect::Mutation } else { Effect::Read };
+        perform(InventoryOp::try_from(op), |op| async move {
+            let answer = send(&mut self.http, &op).await;
+            outcome(effect, answer, |body| Ok(parse::<Stock>(body)?.level.into()))
         })
     }
 }

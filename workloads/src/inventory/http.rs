@@ -7,11 +7,12 @@ use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::InventoryOp;
 use super::answers::{Done, Stock, number_of, request_id};
+use super::op::InventoryOp;
 use crate::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, outcome};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// The most pages of conflicts that are read.
 const PAGES_MAX: usize = 1_000;
@@ -98,8 +99,7 @@ impl InventoryClient {
         let mut found: BTreeMap<String, Vec<Value>> = BTreeMap::new();
         let mut from = 0;
         for _ in 0..PAGES_MAX {
-            let answer = self.http.get(&format!("/conflicts?from={from}")).await;
-            let page: Conflicts = result(Effect::Read, judge(answer), parse)?;
+            let page: Conflicts = self.http.page(&format!("/conflicts?from={from}")).await?;
             for Conflict { sku, stock_takes } in page.conflicts {
                 let pair = stock_takes.map(|Dot { warehouse, number }| json!([warehouse, number]));
                 found.entry(sku).or_default().push(json!(pair));
@@ -115,12 +115,7 @@ impl InventoryClient {
 
 impl Client for InventoryClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match InventoryOp::try_from(op) {
-                Ok(op) => self.ask(op).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(InventoryOp::try_from(op), |op| self.ask(op))
     }
 }
 

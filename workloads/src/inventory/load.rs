@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
 
-use super::{InventoryOp, business, sku};
+use super::op::{InventoryOp, business_sku, sku};
 use crate::draw::{Keys, Readers, SIMULTANEOUS};
 
 /// How often each operation is drawn, in percent, by clients that also write.
@@ -16,7 +16,7 @@ const COUNTED_MAX: u64 = 500;
 /// In the business core, movements are larger, so that few sums of them are equal.
 const MOVED_MAX_OF_BUSINESS: u64 = 10_000;
 /// How often an update is sent again after it succeeded, as after a lost response.
-const AGAIN: f64 = 0.08;
+const RESEND_PROBABILITY: f64 = 0.08;
 
 /// The load.
 pub(super) struct Load {
@@ -56,7 +56,7 @@ impl Load {
         let (sku, may_count, moved_max) = match self.is_business {
             true => {
                 let is_own = self.rng.chance(0.5);
-                (business::sku(n, is_own.then_some(node)), is_own, MOVED_MAX_OF_BUSINESS)
+                (business_sku(n, is_own.then_some(node)), is_own, MOVED_MAX_OF_BUSINESS)
             }
             false => (sku(n), true, MOVED_MAX),
         };
@@ -97,7 +97,7 @@ impl Generator for Load {
         let Some((node, op)) = self.open.remove(&process) else { return };
         let is_done =
             event.kind == EventKind::Ok && (self.is_business || event.value.get("vector").is_some());
-        if is_done && self.rng.chance(AGAIN) {
+        if is_done && self.rng.chance(RESEND_PROBABILITY) {
             self.again.insert(node, op);
         }
     }

@@ -10,14 +10,15 @@ use super::IotOp;
 use crate::body::{or_empty, parse, parse_untyped, without_byte_order_mark};
 use crate::http::{Effect, Failure, HttpClient, Method, Reply, endless, judge, outcome, result};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// The page size when a whole list is read; the largest that the contract allows.
 const PAGE: usize = 1_000;
 /// The most pages of a whole read.
 const PAGES_MAX: usize = 10_000;
 /// When a consumer stops following the stream: after this time, or this many events.
-const LISTENS_MS: u64 = 100;
-const LISTENS_TO: u64 = 50;
+const FOLLOW_MS_MAX: u64 = 100;
+const FOLLOW_EVENTS_MAX: u64 = 50;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
@@ -40,7 +41,7 @@ struct Done {
 
 /// The current state of a machine.
 #[derive(Serialize, Deserialize)]
-struct Standing {
+struct MachineStatus {
     #[serde(skip_serializing)]
     machine: String,
     state: String,
@@ -87,8 +88,8 @@ impl IotClient {
             IotOp::Read { machine } => {
                 let answer = self.http.get(&format!("/machines/{machine}")).await;
                 outcome(Effect::Read, answer, |body| {
-                    let standing: Standing = parse(body)?;
-                    Ok(Fields::default().equal("machine", &standing.machine, machine).output(&standing))
+                    let status: MachineStatus = parse(body)?;
+                    Ok(Fields::default().equal("machine", &status.machine, machine).output(&status))
                 })
             }
             IotOp::PollEvents { consumer, from } => self.poll("/events", *consumer, *from).await,
@@ -145,7 +146,7 @@ impl IotClient {
 
     /// Follows the stream for a while.
     async fn follow(&mut self, consumer: usize, from: u64) -> Outcome {
-        let path = format!("/events/stream?from={from}&limit={LISTENS_TO}&for_ms={LISTENS_MS}");
+        let path = format!("/events/stream?from={from}&limit={FOLLOW_EVENTS_MAX}&for_ms={FOLLOW_MS_MAX}");
         let answer = self.http.get(&path).await;
         outcome(Effect::Read, answer, |body| {
             let mut fields = Fields::default();
@@ -208,12 +209,7 @@ fn messages(body: &[u8], fields: &mut Fields) -> Result<Vec<Value>, serde_json::
 
 impl Client for IotClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match IotOp::try_from(op) {
-                Ok(op) => self.ask(&op).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(IotOp::try_from(op), |op| async move { self.ask(&op).await })
     }
 }
 

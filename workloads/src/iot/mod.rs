@@ -13,21 +13,17 @@ mod http;
 mod op;
 
 pub use http::client;
-pub use op::IotOp;
+pub use op::{IotOp, NAME};
 
 use ordeal_checkers::models::machine::Threshold;
 use ordeal_checkers::{Linearizable, Machine};
-use ordeal_core::{
-    Ask, Checker, EachThread, Event, EventKind, Generator, Next, Op, Plan, Rng, Sequence, Workload,
-};
+use ordeal_core::{Ask, Checker, Event, EventKind, Generator, Next, Op, Plan, Rng, Workload};
 use serde_json::Value;
 
 use crate::draw::{Keys, MIX, Readers, SKEW, fresh_id};
+use crate::final_reads::on_every_node;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-
-/// The workload's name.
-pub const NAME: &str = "iot";
 
 /// A one-line description.
 pub const ABOUT: &str =
@@ -51,7 +47,7 @@ const SENSORS: u64 = 3;
 const CALM_OF_TEN: u64 = 3;
 const HALT_OF_TEN: u64 = 2;
 /// How often a request is sent again after it succeeded.
-const AGAIN: f64 = 0.1;
+const RESEND_PROBABILITY: f64 = 0.1;
 
 /// The requests that the load retries.
 const RETRIES: Retries = Retries::at_any_node(&[op::READING, op::RESET]);
@@ -85,12 +81,8 @@ impl Workload for Iot {
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let machines = plan.keys;
-        Box::new(EachThread::new(move || {
-            let reads = (0..machines).map(|n| IotOp::Read { machine: machine(n) });
-            let whole = [IotOp::ReadLog, IotOp::ReadEvents];
-            Sequence::new(reads.chain(whole).map(Into::into).collect())
-        }))
+        let reads = (0..plan.keys).map(|n| IotOp::Read { machine: machine(n) });
+        on_every_node(reads.chain([IotOp::ReadLog, IotOp::ReadEvents]))
     }
 
     fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
@@ -103,9 +95,9 @@ impl Workload for Iot {
             Box::new(
                 Linearizable::new(Machine::default()).only(|f| matches!(f, "reading" | "reset" | "read")),
             ),
-            Box::new(checkers::TransitionLog),
-            Box::new(checkers::EventStream),
-            Box::new(checkers::Answers),
+            Box::new(checkers::TRANSITION_LOG),
+            Box::new(checkers::EVENT_STREAM),
+            Box::new(checkers::ANSWERS),
         ];
         with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }
@@ -159,7 +151,7 @@ impl Load {
         let machine = machine(self.machines.next(&mut self.rng));
         self.requests += 1;
         let request = format!("r{}", self.requests);
-        let again = self.rng.chance(AGAIN);
+        let again = self.rng.chance(RESEND_PROBABILITY);
         if draw < RESETS {
             return IotOp::Reset { machine, request, again };
         }

@@ -3,8 +3,10 @@
 use ordeal_core::{Key, Op};
 use serde_json::{Value, json};
 
-use super::NAME;
 use crate::NotMine;
+
+/// The workload's name.
+pub const NAME: &str = "iot";
 
 pub(super) const READING: &str = "reading";
 pub(super) const RESET: &str = "reset";

@@ -16,7 +16,7 @@ use ordeal_checkers::format::quoted;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::program::{Program, Running};
+use crate::program::{Program, RunningProgram};
 
 /// When the remembered answers take this much memory, they are forgotten.
 const MEMORY_BYTES_MAX: usize = 256 << 20;
@@ -86,7 +86,7 @@ pub(super) struct Outcome {
 /// A model's program during one check.
 pub(super) struct Oracle {
     /// The program, or why it has failed.
-    running: Result<Running, String>,
+    running: Result<RunningProgram, String>,
     pub(super) declared: Declared,
     pub(super) initial: Json,
     answers: HashMap<(Json, Question), Vec<Outcome>>,

@@ -2,7 +2,7 @@
 
 use ordeal_core::{Plan, Promise};
 
-use super::one_of;
+use crate::promises::one_of;
 
 /// The operations without which their objects can still be checked.
 const OPTIONAL: [&str; 6] = ["cas", "poll", "dequeue", "drain", "open", "delete"];
@@ -37,7 +37,7 @@ macro_rules! omit {
                 name: $crate::objects::abilities::OMIT,
                 about: concat!("`", $f, "`: the load leaves this operation out"),
                 default: "none",
-                check: |text| $crate::objects::one_of(text, &["none", $f]),
+                check: |text| $crate::promises::one_of(text, &["none", $f]),
             },
             values: &["none", $f],
         }

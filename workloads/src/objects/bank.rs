@@ -4,13 +4,14 @@
 //! isolation is sufficient, so a replica may at first show a snapshot from before `open`.
 
 use ordeal_checkers::{Bank, Convergence, Options, Stats};
-use ordeal_core::{Ask, Checker, EachThread, EndState, Generator, Next, Op, Plan, Rng, Sequence, Workload};
+use ordeal_core::{Ask, Checker, EndState, Generator, Next, Op, Plan, Rng, Workload};
 use serde_json::{Map, Value, json};
 
 use super::abilities::supports;
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer};
 use crate::draw::{Keys, MIX, Readers, SKEW};
+use crate::final_reads::on_every_node;
 
 /// The workload's name.
 pub const NAME: &str = "bank";
@@ -96,7 +97,7 @@ impl Workload for Accounts {
     }
 
     fn final_generator(&self, _plan: &Plan) -> Box<dyn Generator> {
-        Box::new(EachThread::new(|| Sequence::new(vec![op("read", Value::Null)])))
+        on_every_node([op("read", Value::Null)])
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {

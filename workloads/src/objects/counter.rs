@@ -8,8 +8,9 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 use serde_json::json;
 
 use super::end_state::{Contents, replicas};
-use super::{Answer, Call, DONE, Missing, convergence, is_integer, one_of, read_all, reads_and_writes};
+use super::{Answer, Call, DONE, Missing, convergence, is_integer, read_all, reads_and_writes};
 use crate::draw::{MIX, SKEW};
+use crate::promises::one_of;
 
 /// The workload's name.
 pub const NAME: &str = "counter";

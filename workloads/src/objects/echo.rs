@@ -8,10 +8,10 @@ use ordeal_core::{
     Anomaly, Ask, Checker, EventKind, Finding, Generator, Intake, Next, Op, Operation, Plan, Sequence,
     Verdict, Workload,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{Answer, Call, Missing};
-use crate::report::answered;
+use crate::report::{anomaly, answered};
 
 /// The workload's name.
 pub const NAME: &str = "echo";
@@ -100,25 +100,9 @@ impl Intake for EchoTally {
         }
         self.wrong += 1;
         if self.reported.len() < REPORTED_MAX {
-            self.reported.push(
-                Anomaly {
-                    name: "wrong-echo".to_owned(),
-                    message: format!(
-                        "{} with {} instead of {}.",
-                        answered(op),
-                        quoted(answer),
-                        quoted(op.input())
-                    ),
-                    key: None,
-                    events: [Some(op.invoke), op.complete]
-                        .into_iter()
-                        .flatten()
-                        .map(|event| event.index)
-                        .collect(),
-                    details: Value::Null,
-                }
-                .blaming(op.index()),
-            );
+            let message =
+                format!("{} with {} instead of {}.", answered(op), quoted(answer), quoted(op.input()));
+            self.reported.push(anomaly("wrong-echo", None, &[op], message));
         }
     }
 

@@ -12,11 +12,12 @@ mod tests;
 use ordeal_checkers::Stats;
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 
-use self::completion::Completion;
+use self::completion::completion_checker;
 use self::drain::Unfinished;
 use self::load::Load;
-use super::{Call, DONE, TAKEN, YES_OR_NO, one_of};
+use super::{Call, DONE, TAKEN, YES_OR_NO};
 use crate::draw::SKEW;
+use crate::promises::one_of;
 
 /// The workload's name.
 pub const NAME: &str = "jobs";
@@ -66,15 +67,15 @@ impl Workload for Jobs {
     described_by_constants!(ACKS; SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Load::new(plan))
+        Box::new(Load::new(plan, queues(plan)))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Unfinished::new(plan).next_round()
+        Unfinished::new(queues(plan)).next_round()
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(Box::new(Unfinished::new(plan)))
+        Some(Box::new(Unfinished::new(queues(plan))))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -83,6 +84,6 @@ impl Workload for Jobs {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let acks_are_final = plan.promise.get(ACKS.name).is_none_or(|acks| acks == "final");
-        vec![Box::new(Completion { acks_are_final }), Box::new(Stats)]
+        vec![Box::new(completion_checker(acks_are_final)), Box::new(Stats)]
     }
 }

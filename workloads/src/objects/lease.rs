@@ -12,10 +12,11 @@ use ordeal_checkers::Stats;
 use ordeal_core::{Checker, Generator, Key, Op, Plan, Promise, Workload};
 use serde_json::Value;
 
-use self::lifetimes::Lifetimes;
+use self::lifetimes::LIFETIMES;
 use self::load::Load;
-use super::{Call, DONE, UNUSED, YES_OR_NO, number, positive, read_all};
+use super::{Call, DONE, UNUSED, YES_OR_NO, read_all};
 use crate::draw::MIX;
+use crate::promises::{number, positive};
 
 /// The workload's name.
 pub const NAME: &str = "lease";
@@ -76,6 +77,6 @@ impl Workload for Leases {
     }
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
-        vec![Box::new(Lifetimes), Box::new(Stats)]
+        vec![Box::new(LIFETIMES), Box::new(Stats)]
     }
 }

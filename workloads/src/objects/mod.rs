@@ -44,10 +44,11 @@ pub mod wire;
 pub mod wr;
 
 use ordeal_checkers::Convergence;
-use ordeal_core::{Ask, Checker, EachThread, Generator, Key, Next, Op, Plan, Promise, Rng, Sequence};
+use ordeal_core::{Ask, Checker, Generator, Key, Next, Op, Plan, Rng};
 use serde_json::Value;
 
 use crate::draw::{Keys, Readers};
+use crate::final_reads::on_every_node;
 
 pub(crate) use abilities::ANSWERS;
 pub use http::client;
@@ -120,10 +121,7 @@ fn mutates(calls: &[Call], f: &str) -> bool {
 
 /// Every node runs `f` once for each key.
 fn read_all(plan: &Plan, f: &'static str) -> Box<dyn Generator> {
-    let keys = plan.keys as i64;
-    Box::new(EachThread::new(move || {
-        Sequence::new((0..keys).map(|key| Op::new(f, Key::Int(key), Value::Null)).collect())
-    }))
+    on_every_node((0..plan.keys as i64).map(|key| Op::new(f, Key::Int(key), Value::Null)))
 }
 
 /// Above every key and value of a load, and within 32 bits.
@@ -191,26 +189,4 @@ fn is_integer_or_null(value: &Value) -> bool {
 
 fn are_integers(value: &Value) -> bool {
     value.as_array().is_some_and(|all| all.iter().all(is_integer))
-}
-
-/// Validates that the text is a whole number above 0.
-fn positive(text: &str) -> Result<(), String> {
-    match text.parse::<u32>() {
-        Ok(1..) => Ok(()),
-        _ => Err(format!("expected a whole number above 0, not `{text}`")),
-    }
-}
-
-/// The value of a promise that is [`positive`].
-fn number(plan: &Plan, promise: &Promise) -> u64 {
-    let given = plan.promise.get(promise.name).and_then(|text| text.parse().ok());
-    given.or(promise.default.parse().ok()).unwrap_or(1)
-}
-
-/// Validates that the text is one of these words.
-pub(crate) fn one_of(text: &str, words: &[&str]) -> Result<(), String> {
-    match words.contains(&text) {
-        true => Ok(()),
-        false => Err(format!("expected {}, not `{text}`", words.join(" or "))),
-    }
 }

@@ -11,8 +11,9 @@ use serde_json::{Value, json};
 
 use self::backlog::Backlog;
 use super::abilities::{is_in_load, omit};
-use super::{Answer, Call, DONE, Missing, TAKEN, are_integers, one_of};
+use super::{Answer, Call, DONE, Missing, TAKEN, are_integers};
 use crate::draw::{Keys, SKEW};
+use crate::promises::one_of;
 
 /// The workload's name.
 pub const NAME: &str = "queue";

@@ -10,8 +10,9 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 use serde_json::json;
 
 use super::end_state::{Contents, replicas};
-use super::{Answer, Call, DONE, Missing, are_integers, convergence, one_of, read_all, reads_and_writes};
+use super::{Answer, Call, DONE, Missing, are_integers, convergence, read_all, reads_and_writes};
 use crate::draw::{MIX, SKEW};
+use crate::promises::one_of;
 
 /// The workload's name.
 pub const NAME: &str = "set";
@@ -99,7 +100,7 @@ impl Workload for Set {
             _ => Box::new(SetFull::default()),
         };
         let mut checkers: Vec<Box<dyn Checker>> = match may_lose(plan) {
-            true => vec![Box::new(latest::OnlyLatestLost)],
+            true => vec![Box::new(latest::ONLY_LATEST_LOST)],
             false => vec![reads, Box::new(SetDurability::new("add", "read"))],
         };
         checkers.push(Box::new(Stats));

@@ -9,8 +9,9 @@ use ordeal_checkers::{Level, Stats};
 use ordeal_core::{Ask, Checker, Generator, Key, Next, Op, Plan, Promise, Rng};
 use serde_json::{Value, json};
 
-pub(super) use self::durability::FinalReads;
+use self::durability::{Durability, FinalReads};
 use crate::draw::{Keys, Readers, Setting};
+use crate::promises::{number, one_of, positive};
 
 const LEVEL: &str = "level";
 /// The isolation that both workloads promise.
@@ -26,7 +27,7 @@ pub(super) const DURABILITY: Promise = Promise {
     name: "durability",
     about: "at which levels all nodes show the committed writes in the end: all, from-snapshot-isolation or none",
     default: "all",
-    check: |text| super::one_of(text, &["all", "from-snapshot-isolation", "none"]),
+    check: |text| one_of(text, &["all", "from-snapshot-isolation", "none"]),
 };
 
 /// The lifetime of keys.
@@ -35,7 +36,7 @@ pub(super) const KEY_WRITES: Setting = Setting {
         name: "key-writes",
         about: "how often a key is written before a new one replaces it",
         default: "32",
-        check: super::positive,
+        check: positive,
     },
     values: &["32", "4", "16", "128"],
 };
@@ -74,7 +75,7 @@ impl Load {
             write,
             keys: (0..keys).map(|key| (key, 0)).collect(),
             places: Keys::new(plan, keys),
-            key_writes: super::number(plan, &KEY_WRITES.promise),
+            key_writes: number(plan, &KEY_WRITES.promise),
             next_key: keys,
             written: 0,
         }
@@ -110,7 +111,13 @@ fn transaction(steps: Vec<Value>) -> Op {
 
 /// The checkers of a workload, given that of its isolation level.
 pub(super) fn checkers(plan: &Plan, isolation: Box<dyn Checker>) -> Vec<Box<dyn Checker>> {
-    vec![isolation, Box::new(durability::Durability::of(plan)), Box::new(Stats)]
+    let durability =
+        Durability { is_promised: keeps_writes(plan), allows_lost_updates: allows_lost_updates(plan) };
+    vec![isolation, Box::new(durability), Box::new(Stats)]
+}
+
+pub(super) fn final_reads(plan: &Plan) -> FinalReads {
+    FinalReads::new(keeps_writes(plan))
 }
 
 /// Whether committed writes must show in the end.

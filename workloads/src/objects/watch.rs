@@ -17,14 +17,15 @@ mod tests;
 use ordeal_checkers::Stats;
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 
-use self::deliveries::Deliveries;
+use self::deliveries::DELIVERIES;
 use self::delivery::Delivery;
 use self::load::Load;
-use self::revisions::Revisions;
+use self::revisions::revisions_checker;
 use self::tails::Tails;
 use super::abilities::omit;
-use super::{Answer, Call, Missing, one_of};
+use super::{Answer, Call, Missing};
 use crate::draw::{MIX, SKEW};
+use crate::promises::one_of;
 
 /// The workload's name.
 pub const NAME: &str = "watch";
@@ -95,15 +96,15 @@ impl Workload for Watches {
     described_by_constants!(REVISIONS; MIX, SKEW, omit!("delete"));
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Load::new(plan))
+        Box::new(Load::new(plan, entries(plan)))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Tails::new(plan).next_round()
+        Tails::new(entries(plan)).next_round()
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(Box::new(Tails::new(plan)))
+        Some(Box::new(Tails::new(entries(plan))))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -112,6 +113,6 @@ impl Workload for Watches {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let per_key = plan.promise.get(REVISIONS.name).is_some_and(|revisions| revisions == "per-key");
-        vec![Box::new(Revisions { per_key }), Box::new(Deliveries), Box::new(Stats)]
+        vec![Box::new(revisions_checker(per_key)), Box::new(DELIVERIES), Box::new(Stats)]
     }
 }

@@ -23,12 +23,12 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::{Call, Missing};
+pub use crate::body::quote;
+use crate::body::without_byte_order_mark;
 use crate::http::{Effect, Failure};
 
 /// The prefix of errors that are the client's fault, not the system's.
 pub const CLIENT_ERROR: &str = ordeal_core::CLIENT_ERROR;
-/// The most characters of a result that are quoted.
-const QUOTE_CHARS_MAX: usize = 200;
 /// The fields of a Jepsen operation that cannot hold its output.
 const OTHER_FIELDS: [&str; 7] = ["type", "f", "key", "process", "time", "index", "node"];
 
@@ -87,8 +87,7 @@ fn present<'de, D: serde::Deserializer<'de>>(value: D) -> Result<Option<&'de Raw
 
 /// A line without its byte order mark and the white space around it.
 pub fn trimmed(line: &[u8]) -> &[u8] {
-    let line = line.trim_ascii();
-    line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii()
+    without_byte_order_mark(line.trim_ascii()).trim_ascii()
 }
 
 /// Whether a line has the form of a result, of whatever operation.
@@ -176,11 +175,4 @@ pub fn client_error(calls: &[Call], op: &Op, why: &str) -> Outcome {
 /// Whether the operation can change anything.
 pub(super) fn effect(calls: &[Call], op: &Op) -> Effect {
     if super::mutates(calls, &op.f) { Effect::Mutation } else { Effect::Read }
-}
-
-/// The beginning of an invalid result, for an error message.
-pub fn quote(bytes: &[u8]) -> String {
-    // A character has at most four bytes.
-    let head = &bytes[..bytes.len().min(QUOTE_CHARS_MAX * 4)];
-    String::from_utf8_lossy(head).trim().chars().take(QUOTE_CHARS_MAX).collect()
 }

@@ -47,11 +47,11 @@ impl Workload for WriteRead {
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        transactions::FinalReads::new(plan).next_round()
+        transactions::final_reads(plan).next_round()
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(Box::new(transactions::FinalReads::new(plan)))
+        Some(Box::new(transactions::final_reads(plan)))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {

@@ -5,14 +5,15 @@ use std::net::SocketAddr;
 use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use serde::Deserialize;
 
-use super::OrderOp;
 use super::event::{Answer, NodeStatus, Order, Step, Steps, Stock};
+use super::op::OrderOp;
 use crate::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, Method, endless, judge, kept, outcome, result};
+use crate::http::{Effect, HttpClient, Method, endless, kept, outcome};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// The page size of polls.
-const POLLED: u64 = 100;
+const POLL_PAGE_SIZE: u64 = 100;
 /// The most pages of a sequence that are read.
 const PAGES_MAX: usize = 1_000;
 
@@ -62,7 +63,7 @@ impl OrdersClient {
                 outcome(Effect::Read, http.get(&format!("/stock/{sku}")).await, kept::<Stock>)
             }
             OrderOp::Processed(from) => {
-                let answer = http.get(&format!("/processed?from={from}&limit={POLLED}")).await;
+                let answer = http.get(&format!("/processed?from={from}&limit={POLL_PAGE_SIZE}")).await;
                 outcome(Effect::Read, answer, |body| {
                     let page: Page = parse(body)?;
                     let mut fields = Fields::default();
@@ -81,8 +82,7 @@ impl OrdersClient {
         let mut from = 0;
         let mut events = Vec::new();
         for _ in 0..PAGES_MAX {
-            let answer = self.http.get(&format!("/processed?from={from}")).await;
-            let page: Page = result(Effect::Read, judge(answer), parse)?;
+            let page: Page = self.http.page(&format!("/processed?from={from}")).await?;
             page.check(from, &mut fields);
             events.extend(page.events);
             match page.next {
@@ -96,12 +96,7 @@ impl OrdersClient {
 
 impl Client for OrdersClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match OrderOp::try_from(op) {
-                Ok(op) => self.ask(op).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(OrderOp::try_from(op), |op| self.ask(op))
     }
 }
 

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use ordeal_core::{Ask, Event as Happened, EventKind, Generator, Next, Op, Plan, Rng};
 
-use super::{Event, OrderOp, What, sku_name, window_ms};
+use super::op::{OrderOp, sku_name, window_ms};
+use super::{Event, What};
+use crate::final_reads::ByThread;
 use crate::http::ended_with_status;
 
 /// The start of event time; above zero, because some clocks are behind.
@@ -38,13 +40,13 @@ const AT_AN_EDGE: f64 = 0.2;
 const DEPENDENT: f64 = 0.3;
 const ORPHANED: f64 = 0.03;
 /// How often an event is sent again: after it succeeded, and after it was refused.
-const AGAIN: f64 = 0.1;
-const AGAIN_IF_REFUSED: f64 = 0.4;
+const RESEND_PROBABILITY: f64 = 0.1;
+const REFUSED_RESEND_PROBABILITY: f64 = 0.4;
 /// How many promotions per SKU, and how many orders, are remembered.
 const PROMOTIONS_KEPT: usize = 4;
 const ORDERS_KEPT: usize = 100;
 /// Consumers continue this many positions before the last known one.
-const READ_BACK: u64 = 5;
+const REREAD_POSITIONS: u64 = 5;
 
 /// A promotion that orders can depend on.
 struct Promotion {
@@ -123,7 +125,7 @@ impl Load {
                 OrderOp::Order(sku, id)
             }
             0..7 => OrderOp::Stock(self.sku()),
-            7..9 => OrderOp::Processed(self.seen.saturating_sub(READ_BACK)),
+            7..9 => OrderOp::Processed(self.seen.saturating_sub(REREAD_POSITIONS)),
             _ => OrderOp::Status,
         }
     }
@@ -229,9 +231,9 @@ impl Load {
         let refused = ended_with_status(how, 429);
         self.refusals += u64::from(refused);
         let (chance, delay_ms) = match (how.kind, how.value["status"].as_str()) {
-            (EventKind::Ok, Some("accepted" | "late")) => (AGAIN, self.window_ms * 3),
-            (EventKind::Fail, _) if refused => (AGAIN_IF_REFUSED, self.window_ms / 4),
-            (EventKind::Fail, _) => (AGAIN_IF_REFUSED, self.window_ms / 2),
+            (EventKind::Ok, Some("accepted" | "late")) => (RESEND_PROBABILITY, self.window_ms * 3),
+            (EventKind::Fail, _) if refused => (REFUSED_RESEND_PROBABILITY, self.window_ms / 4),
+            (EventKind::Fail, _) => (REFUSED_RESEND_PROBABILITY, self.window_ms / 2),
             _ => return,
         };
         if self.rng.chance(chance) {
@@ -272,22 +274,9 @@ impl Generator for Load {
 }
 
 /// The final reads: one client per node reads all that the node has processed, and the stock.
-pub(super) struct Finals {
-    left: Vec<VecDeque<Op>>,
-}
-
-impl Finals {
-    pub(super) fn new(plan: &Plan) -> Self {
-        let stock = (0..plan.keys.max(1)).map(|n| OrderOp::Stock(sku_name(n)));
-        let whole = [OrderOp::Status, OrderOp::Sequence];
-        let all: VecDeque<Op> = whole.into_iter().chain(stock).map(Into::into).collect();
-        Finals { left: vec![all; plan.nodes] }
-    }
-}
-
-impl Generator for Finals {
-    fn next(&mut self, ask: Ask) -> Next {
-        let next = self.left.get_mut(ask.thread).and_then(VecDeque::pop_front);
-        next.map_or(Next::Exhausted, Next::Op)
-    }
+pub(super) fn final_reads(plan: &Plan) -> ByThread {
+    let stock = (0..plan.keys.max(1)).map(|n| OrderOp::Stock(sku_name(n)));
+    let whole = [OrderOp::Status, OrderOp::Sequence];
+    let all: VecDeque<Op> = whole.into_iter().chain(stock).map(Into::into).collect();
+    ByThread(vec![all; plan.nodes])
 }

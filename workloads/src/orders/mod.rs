@@ -14,96 +14,25 @@ mod checkers;
 mod event;
 mod http;
 mod load;
+mod op;
 
 pub use event::{Event, What};
 pub use http::client;
+pub use op::{NAME, OrderOp, USUAL_WINDOW_MS, WINDOW_MS};
 
-use ordeal_core::{Checker, EndState, Generator, Key, Op, Plan, Workload};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use serde_json::Value;
 
-use crate::NotMine;
 use crate::catching_up::{Progress, end_state};
 use crate::draw::fresh_id;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{Delays, Outcomes, Promises, Sequences};
-
-/// The workload's name.
-pub const NAME: &str = "orders";
+use checkers::{OUTCOMES, PROMISES, delays_checker, sequences_checker};
+use op::window_ms;
 
 /// A one-line description.
 pub const ABOUT: &str =
     "flash sale: events that are sent out of order and processed in the order of their timestamps";
-
-/// The option of a target that sets how late events may arrive, in milliseconds.
-pub const WINDOW_MS: &str = "window-ms";
-/// The default of this option.
-pub const USUAL_WINDOW_MS: u64 = 1_000;
-
-/// The window of the plan, in milliseconds.
-fn window_ms(plan: &Plan) -> u64 {
-    plan.options.get(WINDOW_MS).and_then(|text| text.parse().ok()).unwrap_or(USUAL_WINDOW_MS)
-}
-
-/// An operation.
-#[derive(Clone, Debug, PartialEq)]
-pub enum OrderOp {
-    /// Send an event.
-    Send(Event),
-    /// Read the status of the order with this SKU and id.
-    Order(String, String),
-    /// Read the stock of a SKU.
-    Stock(String),
-    /// Read the node's sequence from this position on.
-    Processed(u64),
-    /// Read the node's whole sequence.
-    Sequence,
-    /// Read the status of the node's buffer and event time.
-    Status,
-}
-
-impl From<OrderOp> for Op {
-    fn from(op: OrderOp) -> Op {
-        let (f, value) = match op {
-            OrderOp::Send(event) => return Op::new("send", Key::Text(event.sku().to_owned()), json!(event)),
-            OrderOp::Order(sku, id) => return Op::new("order", Key::Text(sku), json!(id)),
-            OrderOp::Stock(sku) => return Op::new("stock", Key::Text(sku), Value::Null),
-            OrderOp::Processed(from) => ("processed", json!(from)),
-            OrderOp::Sequence => ("sequence", Value::Null),
-            OrderOp::Status => ("status", Value::Null),
-        };
-        Op { f: f.into(), key: None, value }
-    }
-}
-
-impl TryFrom<&Op> for OrderOp {
-    type Error = NotMine;
-
-    fn try_from(op: &Op) -> Result<Self, NotMine> {
-        let not_mine = || NotMine::new(NAME, op);
-        match (&*op.f, &op.key) {
-            ("send", Some(Key::Text(sku))) => {
-                let event = Event::deserialize(&op.value).ok().filter(|event| event.sku() == sku);
-                event.map(OrderOp::Send).ok_or_else(not_mine)
-            }
-            ("order", Some(Key::Text(sku))) => {
-                let id = op.value.as_str().ok_or_else(not_mine)?;
-                Ok(OrderOp::Order(sku.clone(), id.to_owned()))
-            }
-            ("stock", Some(Key::Text(sku))) => Ok(OrderOp::Stock(sku.clone())),
-            ("processed", None) => op.value.as_u64().map(OrderOp::Processed).ok_or_else(not_mine),
-            ("sequence", None) => Ok(OrderOp::Sequence),
-            ("status", None) => Ok(OrderOp::Status),
-            _ => Err(not_mine()),
-        }
-    }
-}
-
-/// The name of a SKU.
-fn sku_name(n: u64) -> String {
-    format!("p{n}")
-}
 
 /// The requests that the load retries.
 const RETRIES: Retries = Retries::at_any_node(&["send"]);
@@ -124,7 +53,7 @@ impl Workload for Orders {
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(load::Finals::new(plan))
+        Box::new(load::final_reads(plan))
     }
 
     /// Without new events, event time advances only with real time. The settling period must be long enough for the
@@ -156,10 +85,10 @@ impl Workload for Orders {
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let nodes = plan.nodes;
         let own: Vec<Box<dyn Checker>> = vec![
-            Box::new(Sequences { nodes }),
-            Box::new(Promises),
-            Box::new(Outcomes),
-            Box::new(Delays { nodes }),
+            Box::new(sequences_checker(nodes)),
+            Box::new(PROMISES),
+            Box::new(OUTCOMES),
+            Box::new(delays_checker(nodes)),
         ];
         with_shared_checkers(own, &[], checkers::constants)
     }

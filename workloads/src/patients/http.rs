@@ -13,6 +13,7 @@ use super::PatientOp;
 use crate::body::{or_empty, parse, parse_nullable};
 use crate::http::{Effect, HttpClient, Method, outcome};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// All kinds of entries in the contract.
 const KINDS: [&str; 3] = ["history", "lab", "prescription"];
@@ -190,12 +191,7 @@ impl PatientsClient {
 
 impl Client for PatientsClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match PatientOp::try_from(op) {
-                Ok(op) => self.ask(&op).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(PatientOp::try_from(op), |op| async move { self.ask(&op).await })
     }
 }
 

@@ -12,11 +12,12 @@ mod http;
 pub use http::client;
 
 use ordeal_checkers::{Convergence, SetDurability};
-use ordeal_core::{Ask, Checker, EachThread, Generator, Key, Next, Op, Plan, Rng, Sequence, Workload};
+use ordeal_core::{Ask, Checker, Generator, Key, Next, Op, Plan, Rng, Workload};
 use serde_json::Value;
 
 use crate::NotMine;
 use crate::draw::{Keys, MIX, Readers, SKEW, fresh_id};
+use crate::final_reads::on_every_node;
 use crate::objects::{convergence, register, set};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
@@ -116,16 +117,9 @@ impl Workload for Patients {
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let patients = plan.keys;
-        Box::new(EachThread::new(move || {
-            let reads = (0..patients).flat_map(|n| {
-                let patient = format!("p{n}");
-                [
-                    PatientOp::ReadEntries { patient: patient.clone() }.into(),
-                    PatientOp::ReadSummary { patient }.into(),
-                ]
-            });
-            Sequence::new(reads.collect())
+        let patients = (0..plan.keys).map(|n| format!("p{n}"));
+        on_every_node(patients.flat_map(|patient| {
+            [PatientOp::ReadEntries { patient: patient.clone() }, PatientOp::ReadSummary { patient }]
         }))
     }
 

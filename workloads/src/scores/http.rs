@@ -6,10 +6,11 @@ use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Score, ScoreOp};
+use super::op::{Score, ScoreOp};
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, Failure, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// The most pages of one stream that are read.
 const PAGES_MAX: usize = 10_000;
@@ -54,7 +55,7 @@ struct Written {
 }
 
 #[derive(Deserialize)]
-struct Standing {
+struct CurrentScore {
     sequence: u64,
     /// Null before the first goal.
     score: Option<ScoreBody>,
@@ -79,10 +80,10 @@ struct Event {
 impl ScoresClient {
     async fn ask(&mut self, of: &str, op: ScoreOp) -> Outcome {
         match op {
-            ScoreOp::Goal(score) => self.tell(of, &score).await,
-            ScoreOp::Read => standing(self.http.get(&format!("/matches/{of}")).await, true),
+            ScoreOp::Goal(score) => self.send_goal(of, &score).await,
+            ScoreOp::Read => read_outcome(self.http.get(&format!("/matches/{of}")).await, true),
             ScoreOp::ReadDatabase => {
-                standing(self.http.get(&format!("/matches/{of}?from=database")).await, false)
+                read_outcome(self.http.get(&format!("/matches/{of}?from=database")).await, false)
             }
             ScoreOp::Events(from) => self.events(of, from).await.map_or_else(|failed| failed, Outcome::Ok),
         }
@@ -90,7 +91,7 @@ impl ScoresClient {
 
     /// Sends a goal. If the outcome is unknown, it is sent once more; sometimes also if it succeeded. The request id
     /// prevents a second effect.
-    async fn tell(&mut self, of: &str, score: &Score) -> Outcome {
+    async fn send_goal(&mut self, of: &str, score: &Score) -> Outcome {
         let path = format!("/matches/{of}/score");
         let body = NewScore { request_id: &score.2, home: score.0, away: score.1, event: &score.2 };
         let classified = match self.send(&path, &body).await {
@@ -128,8 +129,7 @@ impl ScoresClient {
         let mut events = Vec::new();
         let mut from = first;
         for _ in 0..PAGES_MAX {
-            let answer = self.http.get(&format!("/matches/{of}/events?from={from}")).await;
-            let page: Page = result(Effect::Read, judge(answer), parse)?;
+            let page: Page = self.http.page(&format!("/matches/{of}/events?from={from}")).await?;
             for Event { sequence, request_id, score } in page.events {
                 events.push(json!([sequence, Score::from(score), request_id]));
             }
@@ -147,9 +147,9 @@ fn number(goal: &str) -> Option<usize> {
     goal.strip_prefix('g')?.parse().ok()
 }
 
-fn standing(answer: Result<Reply, HttpError>, may_hit: bool) -> Outcome {
+fn read_outcome(answer: Result<Reply, HttpError>, may_hit: bool) -> Outcome {
     outcome(Effect::Read, answer, |body| {
-        let Standing { sequence, score, hit } = parse(body)?;
+        let CurrentScore { sequence, score, hit } = parse(body)?;
         let mut fields = Fields::default();
         fields.require(may_hit || !hit, "hit", hit, "false for a read of the database");
         fields.require(
@@ -164,12 +164,7 @@ fn standing(answer: Result<Reply, HttpError>, may_hit: bool) -> Outcome {
 
 impl Client for ScoresClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match ScoreOp::read(op) {
-                Ok((of, asked)) => self.ask(of, asked).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(ScoreOp::read(op), |(of, asked)| self.ask(of, asked))
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Plan, Rng};
 
-use super::{Score, ScoreOp, goal, match_name};
+use super::op::{Score, ScoreOp, goal, match_name};
 use crate::draw::{Keys, Readers};
 
 /// How often a goal is drawn, in percent, by clients that also write.
@@ -14,9 +14,9 @@ const GOALS: u64 = 40;
 const EVENTS: u64 = 8;
 const DATABASE_READS: u64 = 8;
 /// How many known events are read again before the new ones.
-const EVENTS_AGAIN: u64 = 5;
+const REREAD_EVENTS: u64 = 5;
 /// How often a client that only reads chooses the match of the last acknowledged goal, whose copies must be gone.
-const READ_BACK: f64 = 0.4;
+const READ_BACK_PROBABILITY: f64 = 0.4;
 
 /// What the load knows about a match.
 #[derive(Clone, Copy, Default)]
@@ -66,13 +66,13 @@ impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let of = match_name(self.keys.next(&mut self.rng));
         if self.readers.must_read(ask) {
-            let scored = self.scored.as_ref().filter(|_| self.rng.chance(READ_BACK));
+            let scored = self.scored.as_ref().filter(|_| self.rng.chance(READ_BACK_PROBABILITY));
             return Next::Op(ScoreOp::Read.on(scored.cloned().unwrap_or(of)));
         }
         let draw = self.rng.below(100);
         let op = if draw < EVENTS {
             let known = self.matches.get(&Key::Text(of.clone())).map_or(0, |known| known.sequence);
-            ScoreOp::Events(known.saturating_sub(EVENTS_AGAIN))
+            ScoreOp::Events(known.saturating_sub(REREAD_EVENTS))
         } else if draw < EVENTS + DATABASE_READS {
             ScoreOp::ReadDatabase
         } else if draw < EVENTS + DATABASE_READS + GOALS {

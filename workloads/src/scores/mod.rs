@@ -10,90 +10,25 @@
 mod checkers;
 mod http;
 mod load;
+mod op;
 
 pub use http::client;
+pub use op::{NAME, Score, ScoreOp};
 
 use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Convergence, Linearizable, VersionedRegister};
-use ordeal_core::{Checker, EachThread, Generator, Key, Op, Plan, Sequence, Workload};
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use ordeal_core::{Checker, Generator, Op, Plan, Workload};
 
-use crate::NotMine;
 use crate::draw::{MIX, SKEW, fresh_id};
+use crate::final_reads::on_every_node;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{Feeds, Hits, Viewers, answered};
+use checkers::{FEEDS, HITS, VIEWERS, answered};
 use load::Load;
-
-/// The workload's name.
-pub const NAME: &str = "scores";
+use op::match_name;
 
 /// A one-line description.
 pub const ABOUT: &str = "live scores of matches: goals and scores through any cache, streams of events";
-
-/// A score: home, away, and the goal that led to it, which is unique in a run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Score(pub u32, pub u32, pub String);
-
-/// The name of a goal, which is also its request id.
-fn goal(n: u64) -> String {
-    format!("g{n}")
-}
-
-/// An operation on a match.
-#[derive(Clone, Debug, PartialEq)]
-pub enum ScoreOp {
-    /// Report a goal; returns `[sequence, [home, away, goal]]`.
-    Goal(Score),
-    /// Read the score; returns `[sequence, [home, away, goal], whether a copy answered]`. The score is null before the
-    /// first goal.
-    Read,
-    /// Read the score from the database; returns the same as `Read`.
-    ReadDatabase,
-    /// Read the events from this number on; returns `[[sequence, [home, away, goal], request id], …]`.
-    Events(u64),
-}
-
-impl ScoreOp {
-    /// The operation on this match, as an [`Op`].
-    pub fn on(self, of: String) -> Op {
-        let (f, value) = match self {
-            ScoreOp::Goal(score) => ("goal", json!(score)),
-            ScoreOp::Read => ("read", Value::Null),
-            ScoreOp::ReadDatabase => ("read-database", Value::Null),
-            ScoreOp::Events(from) => ("events", json!(from)),
-        };
-        Op::new(f, Key::Text(of), value)
-    }
-
-    /// Parses an operation; returns the match and what to do with it.
-    ///
-    /// # Errors
-    /// If it does not belong to this workload.
-    pub fn read(op: &Op) -> Result<(&str, ScoreOp), NotMine> {
-        match (&op.key, ScoreOp::parts(&op.f, &op.value)) {
-            (Some(Key::Text(of)), Some(asked)) => Ok((of, asked)),
-            _ => Err(NotMine::new(NAME, op)),
-        }
-    }
-
-    /// The operation with this function and this input.
-    fn parts(f: &str, value: &Value) -> Option<ScoreOp> {
-        match f {
-            "goal" => Score::deserialize(value).ok().map(ScoreOp::Goal),
-            "read" => Some(ScoreOp::Read),
-            "read-database" => Some(ScoreOp::ReadDatabase),
-            "events" => value.as_u64().map(ScoreOp::Events),
-            _ => None,
-        }
-    }
-}
-
-/// The name of a match.
-fn match_name(n: u64) -> String {
-    format!("m{n}")
-}
 
 /// The requests that the load retries.
 const RETRIES: Retries = Retries::at_any_node(&["goal"]);
@@ -115,13 +50,9 @@ impl Workload for Scores {
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let matches = plan.keys;
-        Box::new(EachThread::new(move || {
-            // Twice, so that the second read is answered from the copy that the first one left in the cache.
-            let reads = [ScoreOp::Read, ScoreOp::Read, ScoreOp::ReadDatabase, ScoreOp::Events(0)];
-            let all = (0..matches).flat_map(move |n| reads.clone().map(|read| read.on(match_name(n))));
-            Sequence::new(all.collect())
-        }))
+        // Twice, so that the second read is answered from the copy that the first one left in the cache.
+        let reads = [ScoreOp::Read, ScoreOp::Read, ScoreOp::ReadDatabase, ScoreOp::Events(0)];
+        on_every_node((0..plan.keys).flat_map(|n| reads.clone().map(|read| read.on(match_name(n)))))
     }
 
     fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
@@ -135,9 +66,9 @@ impl Workload for Scores {
         let own: Vec<Box<dyn Checker>> = vec![
             Box::new(answered(Linearizable::new(register).only(|f| matches!(f, "goal" | "read")))),
             Box::new(answered(Convergence::new(["read", "read-database", "events"]))),
-            Box::new(Feeds),
-            Box::new(Viewers),
-            Box::new(Hits),
+            Box::new(FEEDS),
+            Box::new(VIEWERS),
+            Box::new(HITS),
         ];
         with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }

@@ -7,13 +7,14 @@ use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::StockOp;
+use super::op::StockOp;
 use crate::body::{or_empty, parse, parse_nullable};
-use crate::http::{Effect, HttpClient, Method, endless, judge, outcome, result};
+use crate::http::{Effect, HttpClient, Method, endless, outcome};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// The most pages of an audit feed that are read.
-const PIECES_MAX: usize = 10_000;
+const PAGES_MAX: usize = 10_000;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
@@ -149,24 +150,19 @@ impl StocksClient {
                     Ok(json!(price))
                 })
             }
-            StockOp::Audit => self.audit(symbol).await,
+            StockOp::Audit => self.audit(symbol).await.map_or_else(|failed| failed, Outcome::Ok),
         }
     }
 
     /// Reads the whole feed, page by page.
-    async fn audit(&mut self, symbol: &str) -> Outcome {
+    async fn audit(&mut self, symbol: &str) -> Result<Value, Outcome> {
         let mut fields = Fields::default();
         let mut feed: Vec<(u64, u64)> = Vec::new();
-        for _ in 0..PIECES_MAX {
+        for _ in 0..PAGES_MAX {
             let from = feed.len() as u64;
-            let classified = judge(self.http.get(&format!("/audit/{symbol}?from={from}")).await);
-            let piece = result(Effect::Read, classified, parse::<Feed>);
-            let entries = match piece {
-                Ok(Feed { entries }) => entries,
-                Err(failed) => return failed,
-            };
+            let Feed { entries } = self.http.page(&format!("/audit/{symbol}?from={from}")).await?;
             if entries.is_empty() {
-                return Outcome::Ok(fields.output(feed));
+                return Ok(fields.output(feed));
             }
             for (entry, position) in entries.into_iter().zip(from..) {
                 fields.equal("position", entry.position, position);
@@ -174,18 +170,13 @@ impl StocksClient {
                 feed.push((entry.token, entry.price));
             }
         }
-        endless(PIECES_MAX)
+        Err(endless(PAGES_MAX))
     }
 }
 
 impl Client for StocksClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match StockOp::read(op) {
-                Ok((symbol, asked)) => self.ask(symbol, asked).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(StockOp::read(op), |(symbol, asked)| self.ask(symbol, asked))
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Plan, Rng};
 
-use super::{StockOp, coordinators, two_numbers};
+use super::op::{StockOp, coordinators, two_numbers};
 use crate::draw::{Keys, Readers};
 
 /// How often a client of a coordinator runs an operation instead of pausing. This is rare, because most of the load is

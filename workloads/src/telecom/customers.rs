@@ -2,8 +2,8 @@
 
 use ordeal_core::{Plan, Rng};
 
-use super::REGIONS;
-
+/// The regions in alphabetical order. The first one gets most of the load.
+pub const REGIONS: [&str; 4] = ["r1", "r2", "r3", "r4"];
 /// The number of customers per key of the plan.
 const CUSTOMERS_PER_KEY: u64 = 4;
 /// The share of the load for the first region.

@@ -14,12 +14,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use super::TelecomOp;
 use super::answers::{Customer, Done, Load, Routing, Visited, in_order, plan_of, request_id, request_of};
 use super::load::VISIT_EVERY_MS;
+use super::op::TelecomOp;
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, Failure, HttpClient, HttpError, Method, Reply, judge, kept, outcome, result};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// The most requests for one operation, including redirects and retries after temporary errors.
 const ATTEMPTS_MAX: usize = 10;
@@ -294,12 +295,7 @@ impl TelecomClient {
 
 impl Client for TelecomClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match TelecomOp::try_from(op) {
-                Ok(op) => self.ask(op).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(TelecomOp::try_from(op), |op| self.ask(op))
     }
 }
 

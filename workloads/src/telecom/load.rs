@@ -6,20 +6,21 @@ use std::collections::{HashMap, VecDeque};
 use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
 
 use super::customers::Customers;
-use super::{TelecomOp, balance_ms};
+use super::op::TelecomOp;
 use crate::draw::only_reads;
+use crate::final_reads::ByThread;
 
 /// How often each operation is drawn, in percent; the rest are reads.
 const PUTS: u64 = 66;
-const AGAIN: u64 = 5;
+const RESENDS: u64 = 5;
 const ROUTING: u64 = 4;
 const LOADS: u64 = 2;
 /// The highest cost of a call.
 const COST_MAX: u64 = 500;
 /// How many other retries must be queued before one is sent, so that its customer may have moved in the meantime.
-const WAITING: usize = 25;
+const QUEUED_RESENDS_MIN: usize = 25;
 /// How often a request is sent again after it succeeded.
-const AGAIN_IF_DONE: f64 = 0.1;
+const RESEND_PROBABILITY: f64 = 0.1;
 
 /// The load.
 pub(super) struct Load {
@@ -52,7 +53,10 @@ impl Load {
             _ if draw < ROUTING => TelecomOp::Routing,
             _ if draw < ROUTING + LOADS => TelecomOp::Load,
             _ if writes && draw < ROUTING + LOADS + PUTS => self.put(),
-            _ if writes && draw < ROUTING + LOADS + PUTS + AGAIN && self.again.len() > WAITING => {
+            _ if writes
+                && draw < ROUTING + LOADS + PUTS + RESENDS
+                && self.again.len() > QUEUED_RESENDS_MIN =>
+            {
                 self.again.pop_front().unwrap_or(TelecomOp::Routing)
             }
             _ => TelecomOp::Read(self.customers.draw(&mut self.rng)),
@@ -81,13 +85,25 @@ impl Generator for Load {
         };
         let Some(op) = self.open.remove(&process) else { return };
         if event.kind == EventKind::Ok
-            && self.rng.chance(AGAIN_IF_DONE)
+            && self.rng.chance(RESEND_PROBABILITY)
             && let Ok(TelecomOp::Put { customer, request, cost }) = TelecomOp::try_from(&op)
         {
             self.again.push_back(TelecomOp::Again { customer, request, cost });
         }
     }
 }
+
+/// How long a steady load without faults may take to be balanced, in milliseconds. More than four data nodes take
+/// longer, because shards are moved one after another.
+pub fn balance_ms(plan: &Plan) -> u64 {
+    let data_nodes = plan.all_nodes().saturating_sub(METADATA_NODES) as u64;
+    MS_PER_DATA_NODE * data_nodes.max(4)
+}
+
+/// The contribution of each data node to [`balance_ms`].
+const MS_PER_DATA_NODE: u64 = 2_250;
+/// The number of metadata nodes, which are the first ones.
+const METADATA_NODES: usize = 3;
 
 /// The interval between two visits of one client.
 pub(super) const VISIT_EVERY_MS: u64 = 25;
@@ -107,38 +123,25 @@ pub(super) fn parts(plan: &Plan) -> u64 {
 
 /// The final reads: visits by one client per node, of which the first also reads the routing table and the load of the
 /// nodes after each part; then every customer is read by one client.
-pub(super) struct Finals {
-    left: Vec<VecDeque<Op>>,
-}
-
-impl Finals {
-    pub(super) fn new(plan: &Plan) -> Self {
-        let customers = Customers::of(plan);
-        let in_part = (part_ms(plan) / VISIT_EVERY_MS).max(1) as usize;
-        let threads = plan.all_nodes().max(1);
-        let parts = parts(plan) as usize;
-        let visits = customers.evenly(parts * in_part * threads);
-        let of_thread = |thread: usize| {
-            let own: Vec<&String> = visits.iter().skip(thread).step_by(threads).collect();
-            let mut all = VecDeque::new();
-            for (part, visits) in own.chunks(in_part).enumerate() {
-                let customers = visits.iter().map(|name| (*name).clone()).collect();
-                all.push_back(TelecomOp::Visit(part as u64, customers));
-                if thread == 0 {
-                    all.extend([TelecomOp::Routing, TelecomOp::Load]);
-                }
+pub(super) fn final_reads(plan: &Plan) -> ByThread {
+    let customers = Customers::of(plan);
+    let in_part = (part_ms(plan) / VISIT_EVERY_MS).max(1) as usize;
+    let threads = plan.all_nodes().max(1);
+    let parts = parts(plan) as usize;
+    let visits = customers.evenly(parts * in_part * threads);
+    let of_thread = |thread: usize| {
+        let own: Vec<&String> = visits.iter().skip(thread).step_by(threads).collect();
+        let mut all = VecDeque::new();
+        for (part, visits) in own.chunks(in_part).enumerate() {
+            let customers = visits.iter().map(|name| (*name).clone()).collect();
+            all.push_back(TelecomOp::Visit(part as u64, customers));
+            if thread == 0 {
+                all.extend([TelecomOp::Routing, TelecomOp::Load]);
             }
-            let names = customers.0.iter().map(|(name, _)| name.clone());
-            all.extend(names.skip(thread).step_by(threads).map(TelecomOp::FinalRead));
-            all.into_iter().map(Op::from).collect()
-        };
-        Finals { left: (0..threads).map(of_thread).collect() }
-    }
-}
-
-impl Generator for Finals {
-    fn next(&mut self, ask: Ask) -> Next {
-        let next = self.left.get_mut(ask.thread).and_then(VecDeque::pop_front);
-        next.map_or(Next::Exhausted, Next::Op)
-    }
+        }
+        let names = customers.0.iter().map(|(name, _)| name.clone());
+        all.extend(names.skip(thread).step_by(threads).map(TelecomOp::FinalRead));
+        all.into_iter().map(Op::from).collect()
+    };
+    ByThread((0..threads).map(of_thread).collect())
 }

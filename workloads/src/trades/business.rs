@@ -12,10 +12,10 @@ use std::net::SocketAddr;
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Plan, Workload};
 
 use self::finals::Finals;
-use super::checkers::{Answers, Decisions, Executions};
+use super::checkers::{ANSWERS, DECISIONS, EXECUTIONS};
 use super::load::Load;
 use super::{ABOUT, CONVERGENCE_MS, NAME, RETRIES, Trades, http};
-use crate::business::{PATTERN, scope};
+use crate::promises::{PATTERN, scope};
 use crate::responses::with_shared_checkers;
 
 /// The workload.
@@ -50,7 +50,7 @@ impl Workload for Business {
     }
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let own: Vec<Box<dyn Checker>> = vec![Box::new(Decisions), Box::new(Answers), Box::new(Executions)];
+        let own: Vec<Box<dyn Checker>> = vec![Box::new(DECISIONS), Box::new(ANSWERS), Box::new(EXECUTIONS)];
         let mut checkers = with_shared_checkers(own, &[], |_, _| Vec::new());
         checkers.push(scope("votes, roles, the copies of each node and waiting lists"));
         checkers

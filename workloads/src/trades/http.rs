@@ -7,13 +7,14 @@ use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::TradeOp;
 use super::answers::{
     Answer, Booking, Bookings, Copies, Copy, Details, Ledger, OwnCopy, Status, WaitingList,
 };
+use super::op::TradeOp;
 use crate::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, outcome};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 /// The most pages of a list that are read.
 const PAGES_MAX: usize = 1_000;
@@ -67,14 +68,14 @@ struct LedgerPage<O> {
     next: Option<u64>,
 }
 
-/// The owner of a ledger: a node, or nobody in the business core.
+/// The owner of a ledger: a node. In the business core, it has none.
 #[derive(Deserialize)]
 struct Node {
     node: String,
 }
 
 #[derive(Deserialize)]
-struct Nobody {}
+struct NoOwner {}
 
 /// The outcome of a change, which is pending if the HTTP status is 202, and otherwise has at least the status `done`.
 fn changed(response: Result<Reply, HttpError>, done: Status) -> Outcome {
@@ -160,7 +161,7 @@ impl TradesClient {
             TradeOp::Copies => self.copies().await.map_or_else(|failed| failed, Outcome::Ok),
             TradeOp::Ledger => {
                 let ledger = match self.is_business {
-                    true => self.ledger().await.map(|(Nobody {}, bookings)| json!(Bookings { bookings })),
+                    true => self.ledger().await.map(|(NoOwner {}, bookings)| json!(Bookings { bookings })),
                     false => {
                         self.ledger().await.map(|(Node { node }, bookings)| json!(Ledger { node, bookings }))
                     }
@@ -170,17 +171,13 @@ impl TradesClient {
         }
     }
 
-    async fn page<T: for<'d> Deserialize<'d>>(&mut self, path: &str) -> Result<T, Outcome> {
-        result(Effect::Read, judge(self.http.get(path).await), parse)
-    }
-
     /// Reads all copies, page by page.
     async fn copies(&mut self) -> Result<Value, Outcome> {
         let mut path = "/copies".to_owned();
         let mut fields = Fields::default();
         let mut copies = BTreeMap::new();
         for _ in 0..PAGES_MAX {
-            let page: CopiesPage = self.page(&path).await?;
+            let page: CopiesPage = self.http.page(&path).await?;
             fields.sorted("copies", page.copies.iter().map(|of| &of.correlation_id));
             for CopyOf { copy, .. } in &page.copies {
                 check_details(copy.status, copy.details.as_ref(), &mut fields);
@@ -199,7 +196,7 @@ impl TradesClient {
         let mut from = 0;
         let mut bookings = Vec::new();
         for _ in 0..PAGES_MAX {
-            let page: LedgerPage<O> = self.page(&format!("/ledger?from={from}")).await?;
+            let page: LedgerPage<O> = self.http.page(&format!("/ledger?from={from}")).await?;
             bookings.extend(page.bookings);
             match page.next {
                 Some(next) => from = next,
@@ -212,12 +209,7 @@ impl TradesClient {
 
 impl Client for TradesClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match TradeOp::try_from(op) {
-                Ok(op) => self.ask(op).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(TradeOp::try_from(op), |op| self.ask(op))
     }
 }
 

@@ -4,8 +4,10 @@ use std::collections::{HashMap, VecDeque};
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
-use super::{Details, TradeOp, trade_name};
+use super::Details;
+use super::op::{TradeOp, trade_name};
 use crate::draw::SIMULTANEOUS;
+use crate::final_reads::ByThread;
 
 /// How often each operation is drawn, in percent; the rest are reads.
 const NEW: u64 = 34;
@@ -17,16 +19,16 @@ const VOLUME_MAX: u64 = 1_000;
 const CONTESTED: f64 = 0.12;
 const RIVALS_MAX: u64 = 3;
 /// How often a request is sent again after it succeeded, and while it is pending.
-const AGAIN: f64 = 0.08;
-const AGAIN_IF_UNDECIDED: f64 = 0.5;
+const RESEND_PROBABILITY: f64 = 0.08;
+const PENDING_RESEND_PROBABILITY: f64 = 0.5;
 /// How often any trade is settled, instead of a confirmed one.
-const ANY_SETTLED: f64 = 0.1;
+const SETTLE_ANY_PROBABILITY: f64 = 0.1;
 /// How often all nodes are asked for their copies of a trade that was just reported as confirmed or settled, and the
 /// most such reads queued per node.
-const LOOKED_AT: f64 = 0.05;
-const LOOKS_MAX: usize = 64;
+const COPY_READ_PROBABILITY: f64 = 0.05;
+const COPY_READS_MAX: usize = 64;
 /// How often the next client reads such a trade, while other nodes may not have learned of it yet.
-const READ_BACK: f64 = 0.3;
+const READ_BACK_PROBABILITY: f64 = 0.3;
 /// Reads and settlements choose among this many of the newest trades.
 const RECENT: u64 = 40;
 /// The most confirmed trades that are queued for settlement.
@@ -105,7 +107,8 @@ impl Load {
     }
 
     fn settlement(&mut self) -> TradeOp {
-        let confirmed = if self.rng.chance(ANY_SETTLED) { None } else { self.confirmed.pop_front() };
+        let confirmed =
+            if self.rng.chance(SETTLE_ANY_PROBABILITY) { None } else { self.confirmed.pop_front() };
         TradeOp::Settle(confirmed.unwrap_or_else(|| self.recent()))
     }
 
@@ -114,11 +117,11 @@ impl Load {
         if !settled && self.confirmed.len() < CONFIRMED_MAX {
             self.confirmed.push_back(trade.to_owned());
         }
-        if self.rng.chance(READ_BACK) {
+        if self.rng.chance(READ_BACK_PROBABILITY) {
             self.next_up.push_front(TradeOp::Read(trade.to_owned()));
         }
-        if !self.is_business && self.rng.chance(LOOKED_AT) {
-            for looks in self.looks.iter_mut().filter(|looks| looks.len() < LOOKS_MAX) {
+        if !self.is_business && self.rng.chance(COPY_READ_PROBABILITY) {
+            for looks in self.looks.iter_mut().filter(|looks| looks.len() < COPY_READS_MAX) {
                 looks.push_back(trade.to_owned());
             }
         }
@@ -151,8 +154,8 @@ impl Generator for Load {
             return;
         };
         let chance = match (event.kind, event.value["status"].as_str()) {
-            (EventKind::Ok, Some("pending")) => AGAIN_IF_UNDECIDED,
-            (EventKind::Ok, Some(_)) => AGAIN,
+            (EventKind::Ok, Some("pending")) => PENDING_RESEND_PROBABILITY,
+            (EventKind::Ok, Some(_)) => RESEND_PROBABILITY,
             _ => 0.0,
         };
         if let (Some("confirmed" | "settled"), Some(Key::Text(trade))) =
@@ -172,22 +175,9 @@ impl Generator for Load {
 const FINAL_TRADES: u64 = 30;
 
 /// The final reads: one client per node reads all that the node has, and some trades.
-pub(super) struct Finals {
-    left: Vec<VecDeque<Op>>,
-}
-
-impl Finals {
-    pub(super) fn new(plan: &Plan) -> Self {
-        let whole = [TradeOp::WaitingList, TradeOp::Copies, TradeOp::Ledger];
-        let reads = (1..=FINAL_TRADES).map(|n| TradeOp::Read(trade_name(n)));
-        let all: VecDeque<Op> = whole.into_iter().chain(reads).map(Into::into).collect();
-        Finals { left: vec![all; plan.nodes] }
-    }
-}
-
-impl Generator for Finals {
-    fn next(&mut self, ask: Ask) -> Next {
-        let next = self.left.get_mut(ask.thread).and_then(VecDeque::pop_front);
-        next.map_or(Next::Exhausted, Next::Op)
-    }
+pub(super) fn final_reads(plan: &Plan) -> ByThread {
+    let whole = [TradeOp::WaitingList, TradeOp::Copies, TradeOp::Ledger];
+    let reads = (1..=FINAL_TRADES).map(|n| TradeOp::Read(trade_name(n)));
+    let all: VecDeque<Op> = whole.into_iter().chain(reads).map(Into::into).collect();
+    ByThread(vec![all; plan.nodes])
 }

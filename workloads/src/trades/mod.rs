@@ -17,25 +17,22 @@ mod business;
 mod checkers;
 mod http;
 mod load;
+mod op;
 
 pub use answers::Details;
 pub(crate) use business::Business;
 pub use http::client;
+pub use op::{NAME, TradeOp};
 
-use ordeal_core::{Checker, EndState, Generator, Key, Op, Plan, Workload};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use serde_json::Value;
 
-use crate::NotMine;
-use crate::business::PATTERN;
 use crate::catching_up::{Progress, end_state};
 use crate::draw::fresh_id;
+use crate::promises::PATTERN;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{Answers, Copies, Decisions, Ledgers, WaitingLists};
-
-/// The workload's name.
-pub const NAME: &str = "trades";
+use checkers::{ANSWERS, DECISIONS, WAITING_LISTS, copies_checker, ledgers_checker};
 
 /// A one-line description.
 pub const ABOUT: &str =
@@ -43,66 +40,6 @@ pub const ABOUT: &str =
 
 /// How long after healing nodes may take to finish accepted requests and to inform each other, in milliseconds.
 pub const CONVERGENCE_MS: u64 = 3_000;
-
-/// The correlation id of a trade.
-fn trade_name(n: u64) -> String {
-    format!("t{n}")
-}
-
-/// An operation.
-#[derive(Clone, Debug, PartialEq)]
-pub enum TradeOp {
-    /// Submit a trade with this correlation id and these details.
-    Submit(String, Details),
-    /// Settle a trade.
-    Settle(String),
-    /// Read the status and the details of a trade.
-    Read(String),
-    /// Read the node's own copy of a trade.
-    Copy(String),
-    /// Read the node's waiting list.
-    WaitingList,
-    /// Read the node's own copies of all trades.
-    Copies,
-    /// Read the node's ledger.
-    Ledger,
-}
-
-impl From<TradeOp> for Op {
-    fn from(op: TradeOp) -> Op {
-        let (f, value) = match op {
-            TradeOp::Submit(trade, details) => return Op::new("submit", Key::Text(trade), json!(details)),
-            TradeOp::Settle(trade) => return Op::new("settle", Key::Text(trade), Value::Null),
-            TradeOp::Read(trade) => return Op::new("read", Key::Text(trade), Value::Null),
-            TradeOp::Copy(trade) => return Op::new("copy", Key::Text(trade), Value::Null),
-            TradeOp::WaitingList => ("waiting-list", Value::Null),
-            TradeOp::Copies => ("copies", Value::Null),
-            TradeOp::Ledger => ("ledger", Value::Null),
-        };
-        Op { f: f.into(), key: None, value }
-    }
-}
-
-impl TryFrom<&Op> for TradeOp {
-    type Error = NotMine;
-
-    fn try_from(op: &Op) -> Result<Self, NotMine> {
-        let not_mine = || NotMine::new(NAME, op);
-        match (&*op.f, &op.key) {
-            ("submit", Some(Key::Text(trade))) => {
-                let details = Details::deserialize(&op.value).map_err(|_| not_mine())?;
-                Ok(TradeOp::Submit(trade.clone(), details))
-            }
-            ("settle", Some(Key::Text(trade))) => Ok(TradeOp::Settle(trade.clone())),
-            ("read", Some(Key::Text(trade))) => Ok(TradeOp::Read(trade.clone())),
-            ("copy", Some(Key::Text(trade))) => Ok(TradeOp::Copy(trade.clone())),
-            ("waiting-list", None) => Ok(TradeOp::WaitingList),
-            ("copies", None) => Ok(TradeOp::Copies),
-            ("ledger", None) => Ok(TradeOp::Ledger),
-            _ => Err(not_mine()),
-        }
-    }
-}
 
 /// The requests that the load retries.
 const RETRIES: Retries = Retries::at_any_node(&["submit", "settle"]);
@@ -124,7 +61,7 @@ impl Workload for Trades {
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(load::Finals::new(plan))
+        Box::new(load::final_reads(plan))
     }
 
     fn settle_ms(&self, _plan: &Plan) -> u64 {
@@ -142,11 +79,11 @@ impl Workload for Trades {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own: Vec<Box<dyn Checker>> = vec![
-            Box::new(Decisions),
-            Box::new(Answers),
-            Box::new(Copies { nodes: plan.nodes }),
-            Box::new(Ledgers { nodes: plan.nodes }),
-            Box::new(WaitingLists),
+            Box::new(DECISIONS),
+            Box::new(ANSWERS),
+            Box::new(copies_checker(plan.nodes)),
+            Box::new(ledgers_checker(plan.nodes)),
+            Box::new(WAITING_LISTS),
         ];
         with_shared_checkers(own, &[], checkers::constants)
     }

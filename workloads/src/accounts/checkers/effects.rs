@@ -16,64 +16,52 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::{Anomaly, Checker, Finding, History, Operation, judge_operations};
+use ordeal_core::{Anomaly, Checker, Finding, History, Operation};
 
 use super::{Facts, Versions, change_of};
+use crate::batch::Batch;
 use crate::report::{Report, acknowledged, anomaly_of, answered, place_at, which};
-
-#[derive(Clone, Copy, Debug)]
-pub(in crate::accounts) struct Effects {
-    /// The number of accounts.
-    pub(in crate::accounts) accounts: u64,
-}
 
 const NAME: &str = "effects";
 
-impl Checker for Effects {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| self.check_operations(history, &operations))
-    }
+/// The checker for this many accounts.
+pub(in crate::accounts) fn effects_checker(accounts: u64) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, accounts))
 }
 
-impl Effects {
-    fn check_operations(self, history: &History, operations: &[Operation<'_>]) -> Finding {
-        let facts = Facts::of(operations);
-        let versions_of = facts.versions_of();
-        let mut anomalies = facts.others.clone();
-        anomalies.extend(two_tellings(&facts));
-        anomalies.extend(repeated(&facts));
-        anomalies.extend(unexplained(&facts, &versions_of));
-        anomalies.extend(skipped(&facts));
-        anomalies.extend(missing(&facts));
-        let finals = final_versions(history, &facts);
-        anomalies.extend(lost(&facts, &finals));
-        anomalies.extend(halves(&facts, &versions_of, &finals));
-        let made = facts.requests.values().filter(|request| !request.receipts.is_empty()).count();
-        let snapshots = facts.seen.iter().filter(|seen| seen.op.f() == "snapshot").count();
-        let mut report = Report::of(anomalies, &facts.unread);
-        let unseen = self.accounts.saturating_sub(finals.len() as u64);
-        if unseen > 0 {
-            report.undecided(format!("{} missing from the final reads", count(unseen as usize, "account")));
-        }
-        let checked = format!(
-            "{} with one effect each, {}, {} at the end",
-            count(made, "transfer"),
-            count(snapshots, "snapshot"),
-            count(finals.len(), "account")
-        );
-        report
-            .finding(NAME, checked, made == 0 || snapshots == 0)
-            .with("transfers", made)
-            .with("snapshots", snapshots)
+fn check(history: &History, operations: &[Operation<'_>], accounts: u64) -> Finding {
+    let facts = Facts::of(operations);
+    let versions_of = facts.versions_of();
+    let mut anomalies = facts.others.clone();
+    anomalies.extend(conflicting_versions(&facts));
+    anomalies.extend(repeated(&facts));
+    anomalies.extend(unexplained(&facts, &versions_of));
+    anomalies.extend(skipped(&facts));
+    anomalies.extend(missing(&facts));
+    let finals = final_versions(history, &facts);
+    anomalies.extend(lost(&facts, &finals));
+    anomalies.extend(halves(&facts, &versions_of, &finals));
+    let made = facts.requests.values().filter(|request| !request.receipts.is_empty()).count();
+    let snapshots = facts.seen.iter().filter(|seen| seen.op.f() == "snapshot").count();
+    let mut report = Report::of(anomalies, &facts.unread);
+    let unseen = accounts.saturating_sub(finals.len() as u64);
+    if unseen > 0 {
+        report.undecided(format!("{} missing from the final reads", count(unseen as usize, "account")));
     }
+    let checked = format!(
+        "{} with one effect each, {}, {} at the end",
+        count(made, "transfer"),
+        count(snapshots, "snapshot"),
+        count(finals.len(), "account")
+    );
+    report
+        .finding(NAME, checked, made == 0 || snapshots == 0)
+        .with("transfers", made)
+        .with("snapshots", snapshots)
 }
 
 /// Versions with two balances, or made by two transfers.
-fn two_tellings(facts: &Facts<'_>) -> Vec<Anomaly> {
+fn conflicting_versions(facts: &Facts<'_>) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
     let mut balances = BTreeMap::new();
     let mut makers = BTreeMap::new();

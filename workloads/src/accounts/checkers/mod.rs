@@ -6,9 +6,9 @@ mod partition_moves;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) use effects::Effects;
+pub(super) use effects::effects_checker;
 use ordeal_core::{Anomaly, EventKind, Key, Operation};
-pub(super) use order::Order;
+pub(super) use order::ORDER;
 pub(super) use partition_moves::PartitionMoves;
 use serde::Deserialize;
 use serde_json::Value;

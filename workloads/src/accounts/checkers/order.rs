@@ -11,32 +11,22 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use ordeal_checkers::format::{count, listed};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Checker, Finding, History, Operation, judge_operations};
+use ordeal_core::{Finding, History, Operation};
 
 use super::super::answers::Transfer;
 use super::Facts;
+use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, place_at, which};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::accounts) struct Order;
 
 const NAME: &str = "order";
 /// The most members of a cycle that the first sentence of the message names.
 const IN_SENTENCE: usize = 3;
 /// The most nodes of the graph for which a shortest cycle is searched.
-const TRIED: usize = 64;
+const CYCLE_STARTS_MAX: usize = 64;
 
-impl Checker for Order {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::accounts) const ORDER: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let facts = Facts::of(operations);
     let graph = Graph::of(&facts);
     let mut anomalies = Vec::new();
@@ -192,7 +182,7 @@ impl<'a> Graph<'a> {
         let start = left.iter().position(|&is_left| is_left)?;
         let is_real = |&point: &usize| !self.points[point].about.is_empty();
         let shortest_of = |points: &[usize]| {
-            let tried = points.iter().copied().filter(is_real).take(TRIED);
+            let tried = points.iter().copied().filter(is_real).take(CYCLE_STARTS_MAX);
             tried.filter_map(|point| self.shortest(point, &left)).min_by_key(Vec::len)
         };
         let mut earliest: Vec<usize> = (0..left.len()).filter(|&point| left[point]).collect();

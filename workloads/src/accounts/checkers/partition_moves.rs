@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use ordeal_checkers::Phases;
-use ordeal_checkers::format::quoted;
+use ordeal_checkers::format::{count, quoted};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Anomaly, Checker, Effect, Effects, Event, FaultReport, Finding, HarnessEvent, History, Operation,
@@ -85,13 +85,12 @@ impl PartitionMoves {
             }
             None => unread.push("the final reads include no partition map".to_owned()),
         }
-        anomalies.into_iter().for_each(|anomaly| report.add(anomaly));
+        report.add_all(anomalies);
         if let Some(why) = unread.first() {
             report.undecided(why.as_str());
         }
         let partitions = last.map_or(0, |(map, _)| map.partitions.len());
-        let nodes = if joined == 1 { "node" } else { "nodes" };
-        let checked = format!("{partitions} partitions, {joined} {nodes} joined, {moved} moves");
+        let checked = format!("{partitions} partitions, {} joined, {moved} moves", count(joined, "node"));
         report.finding(NAME, checked, joined > 0 && moved == 0).with("moves", moved).with("joined", joined)
     }
 

@@ -4,8 +4,9 @@ use ordeal_checkers::Bank;
 use ordeal_core::{Checker, History, Plan, Verdict};
 use serde_json::{Value, json};
 
-use super::super::{ACCOUNTS_MAX, NAME, account_count, as_bank_read};
+use super::super::{NAME, as_bank_read};
 use super::*;
+use crate::accounts::op::{ACCOUNTS_MAX, account_count};
 use crate::adapter::Adapter;
 use crate::by_hand::{self, CheckResult, VALID, Written, found, phase, verdict_of};
 
@@ -30,7 +31,6 @@ fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
     verdict_of(checker, &history(lines))
 }
 
-const EFFECTS: Effects = Effects { accounts: 2 };
 const MOVES: PartitionMoves = PartitionMoves { initial_members: 2 };
 
 fn account(id: &str, version: u64, balance: i64) -> Value {
@@ -85,34 +85,34 @@ fn with(more: Line) -> Vec<Line> {
 #[test]
 fn correct_runs_are_valid() {
     for lines in [good(), with(read(44, 3, 97)), with(snapshot(44, (4, 94), (4, 106)))] {
-        assert_eq!(check(&EFFECTS, &lines), VALID);
-        assert_eq!(check(&Order, &lines), VALID);
+        assert_eq!(check(&effects_checker(2), &lines), VALID);
+        assert_eq!(check(&ORDER, &lines), VALID);
     }
 }
 
 #[test]
 fn runs_without_transfers_or_final_reads_are_not_valid() {
     let without_transfers = [snapshot(5, (1, 100), (1, 100)), snapshot(910, (1, 100), (1, 100))];
-    assert_eq!(check(&EFFECTS, &without_transfers).0, Verdict::Vacuous);
-    assert_eq!(check(&Order, &without_transfers).0, Verdict::Vacuous);
-    assert_eq!(check(&EFFECTS, &good()[..7]).0, Verdict::Unknown, "there are no final reads");
-    assert_eq!(check(&EFFECTS, &[]).0, Verdict::Unknown);
+    assert_eq!(check(&effects_checker(2), &without_transfers).0, Verdict::Vacuous);
+    assert_eq!(check(&ORDER, &without_transfers).0, Verdict::Vacuous);
+    assert_eq!(check(&effects_checker(2), &good()[..7]).0, Verdict::Unknown, "there are no final reads");
+    assert_eq!(check(&effects_checker(2), &[]).0, Verdict::Unknown);
     assert_eq!(check(&MOVES, &[]).0, Verdict::Unknown);
     let garbled = with((99, "read", Value::Null, 70, 75, "ok", json!({"balance": 1})));
-    assert_eq!(check(&EFFECTS, &garbled).0, Verdict::Unknown);
-    assert_eq!(check(&Order, &garbled).0, Verdict::Unknown);
+    assert_eq!(check(&effects_checker(2), &garbled).0, Verdict::Unknown);
+    assert_eq!(check(&ORDER, &garbled).0, Verdict::Unknown);
 }
 
 #[test]
 fn contradictory_versions_and_receipts_are_found() {
-    assert!(check(&EFFECTS, &with(read(55, 3, 98))).1.contains(&"two-balances".to_owned()));
-    let again = check(&EFFECTS, &with(transfer(55, 2, (5, 92), (5, 108))));
+    assert!(check(&effects_checker(2), &with(read(55, 3, 98))).1.contains(&"two-balances".to_owned()));
+    let again = check(&effects_checker(2), &with(transfer(55, 2, (5, 92), (5, 108))));
     assert!(again.1.contains(&"repeated-transfer".to_owned()), "{again:?}");
-    let same_version = check(&EFFECTS, &with(transfer(55, 5, (3, 97), (3, 103))));
+    let same_version = check(&effects_checker(2), &with(transfer(55, 5, (3, 97), (3, 103))));
     assert!(same_version.1.contains(&"version-made-twice".to_owned()), "{same_version:?}");
     let mut other = good();
     other[1].6["amount"] = json!(7);
-    assert!(check(&EFFECTS, &other).1.contains(&"other-receipt".to_owned()));
+    assert!(check(&effects_checker(2), &other).1.contains(&"other-receipt".to_owned()));
 }
 
 #[test]
@@ -120,34 +120,34 @@ fn a_balance_that_no_transfer_explains_is_found() {
     let mut made_up = good();
     made_up[7] = snapshot(910, (5, 90), (4, 106));
     // The balance falls by 4, but the transfer of 4 had failed.
-    assert!(check(&EFFECTS, &made_up).1.contains(&"unexplained-balance".to_owned()));
+    assert!(check(&effects_checker(2), &made_up).1.contains(&"unexplained-balance".to_owned()));
     let mut twice = good();
     twice.push(read(70, 5, 91));
-    assert!(check(&EFFECTS, &twice).1.contains(&"repeated-transfer".to_owned()));
+    assert!(check(&effects_checker(2), &twice).1.contains(&"repeated-transfer".to_owned()));
 }
 
 #[test]
 fn more_versions_than_transfers_are_found() {
     let mut skipped = good();
     skipped[7] = snapshot(910, (4, 94), (9, 106));
-    assert_eq!(check(&EFFECTS, &skipped), found("version-skipped"));
+    assert_eq!(check(&effects_checker(2), &skipped), found("version-skipped"));
     // Version 4 before the third transfer was requested, though it is possible after that.
-    assert!(check(&EFFECTS, &with(read(34, 4, 94))).1.contains(&"version-skipped".to_owned()));
+    assert!(check(&effects_checker(2), &with(read(34, 4, 94))).1.contains(&"version-skipped".to_owned()));
 }
 
 #[test]
 fn responses_about_other_accounts_are_found_and_incomplete_ones_are_not_checked() {
     let mut other = read(70, 4, 106);
     other.6["id"] = json!("b");
-    assert_eq!(check(&EFFECTS, &with(other)), found("other-account"));
+    assert_eq!(check(&effects_checker(2), &with(other)), found("other-account"));
     let mut swapped = snapshot(70, (4, 94), (4, 106));
     swapped.6["balances"]["a"] = account("b", 4, 106);
-    assert_eq!(check(&EFFECTS, &with(swapped)), found("other-account"));
+    assert_eq!(check(&effects_checker(2), &with(swapped)), found("other-account"));
     let (mut more, mut less) = (snapshot(70, (4, 94), (4, 106)), snapshot(70, (4, 94), (4, 106)));
     more.2 = json!(["a"]);
-    assert_eq!(check(&EFFECTS, &with(more)), found("other-account"));
+    assert_eq!(check(&effects_checker(2), &with(more)), found("other-account"));
     less.2 = json!(["a", "b", "c"]);
-    assert_eq!(check(&EFFECTS, &with(less)).0, Verdict::Unknown);
+    assert_eq!(check(&effects_checker(2), &with(less)).0, Verdict::Unknown);
 }
 
 #[test]
@@ -169,26 +169,26 @@ fn there_are_no_more_accounts_than_fit_into_one_request() {
 fn lost_accounts_and_transfers_are_found() {
     let mut lost = good();
     lost[7] = snapshot(910, (4, 94), (2, 101));
-    assert!(check(&EFFECTS, &lost).1.contains(&"lost-transfer".to_owned()));
+    assert!(check(&effects_checker(2), &lost).1.contains(&"lost-transfer".to_owned()));
     let mut half = good();
     half[7] = snapshot(910, (4, 94), (3, 103));
-    assert_eq!(check(&EFFECTS, &half), found("half-transfer"));
+    assert_eq!(check(&effects_checker(2), &half), found("half-transfer"));
     let gone = (99, "read", Value::Null, 70, 75, "ok", Value::Null);
-    assert_eq!(check(&EFFECTS, &with(gone)), found("missing-account"));
+    assert_eq!(check(&effects_checker(2), &with(gone)), found("missing-account"));
     let mut not_yet = good();
     not_yet.insert(0, (99, "read", Value::Null, 1, 4, "ok", Value::Null));
-    assert_eq!(check(&EFFECTS, &not_yet), VALID);
+    assert_eq!(check(&effects_checker(2), &not_yet), VALID);
 }
 
 #[test]
 fn responses_without_a_serial_order_are_found() {
     // A stale read: version 3 already existed.
-    assert_eq!(check(&Order, &with(read(31, 2, 99))), found("not-serializable"));
+    assert_eq!(check(&ORDER, &with(read(31, 2, 99))), found("not-serializable"));
     // Half a transfer: `a` after it, `b` before it.
-    assert_eq!(check(&Order, &with(snapshot(44, (4, 94), (3, 103)))), found("not-serializable"));
-    assert_eq!(check(&Order, &with(snapshot(11, (2, 99), (1, 100)))), found("not-serializable"));
+    assert_eq!(check(&ORDER, &with(snapshot(44, (4, 94), (3, 103)))), found("not-serializable"));
+    assert_eq!(check(&ORDER, &with(snapshot(11, (2, 99), (1, 100)))), found("not-serializable"));
     // A read from the future.
-    assert_eq!(check(&Order, &with(read(1, 2, 99))), found("not-serializable"));
+    assert_eq!(check(&ORDER, &with(read(1, 2, 99))), found("not-serializable"));
 }
 
 /// The partition map: the owners of four partitions (1 means `n1`), each with its epoch.
@@ -340,8 +340,8 @@ fn simulated(seed: u64) -> Vec<Line> {
 fn a_correct_bank_causes_no_false_positives() {
     for seed in 0..30 {
         let lines = simulated(seed);
-        assert_eq!(check(&EFFECTS, &lines), VALID, "seed {seed}");
-        assert_eq!(check(&Order, &lines), VALID, "seed {seed}");
+        assert_eq!(check(&effects_checker(2), &lines), VALID, "seed {seed}");
+        assert_eq!(check(&ORDER, &lines), VALID, "seed {seed}");
         // A snapshot with an old balance of `b` has no place in a serial order, unless `b` never changed.
         let last = lines.last().unwrap();
         let older = &lines[0].6["balances"]["b"];
@@ -349,7 +349,7 @@ fn a_correct_bank_causes_no_false_positives() {
         let place = mixed.len() - 1;
         mixed[place].6["balances"]["b"] = older.clone();
         if last.6["balances"]["b"] != *older {
-            assert_eq!(check(&Order, &mixed).0, Verdict::Invalid, "seed {seed}");
+            assert_eq!(check(&ORDER, &mixed).0, Verdict::Invalid, "seed {seed}");
         }
     }
 }

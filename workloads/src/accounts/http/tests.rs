@@ -4,22 +4,17 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use tokio::net::TcpListener;
+use serde_json::Value;
 
 use super::super::{Opening, Transfer};
 use super::*;
-
-type Answered = (StatusCode, Json<Value>);
+use crate::mock::{JsonResponse, refused, spawn};
 
 fn account(id: &str, balance: i64) -> Value {
     json!({"id": id, "balance": balance, "version": 1})
 }
 
-fn refused(status: StatusCode, definite: bool) -> Answered {
-    (status, Json(json!({"error": "no", "definite": definite})))
-}
-
-async fn open(Json(body): Json<Value>) -> Answered {
+async fn open(Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body, json!({"request_id": "o1", "id": body["id"], "balance": 5}));
     match body["id"].as_str().unwrap() {
         "taken" => refused(StatusCode::CONFLICT, true),
@@ -27,7 +22,7 @@ async fn open(Json(body): Json<Value>) -> Answered {
     }
 }
 
-async fn transfer(Json(body): Json<Value>) -> Answered {
+async fn transfer(Json(body): Json<Value>) -> JsonResponse {
     let request = body["request_id"].as_str().unwrap().to_owned();
     assert_eq!(body, json!({"request_id": request, "from": "a1", "to": "a2", "amount": 7}));
     match &*request {
@@ -43,7 +38,7 @@ fn receipt(request: &str) -> Value {
     json!({"request_id": request, "amount": 7, "from": account("a1", 3), "to": account("a2", 17)})
 }
 
-async fn read(Path(id): Path<String>) -> Answered {
+async fn read(Path(id): Path<String>) -> JsonResponse {
     match &*id {
         "nobody" => refused(StatusCode::NOT_FOUND, true),
         "locked" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
@@ -69,16 +64,13 @@ fn map() -> Value {
 }
 
 async fn client_of_script() -> Box<dyn Client> {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
     let router = Router::new()
         .route("/accounts", post(open))
         .route("/accounts/{id}", get(read))
         .route("/transfers", post(transfer))
         .route("/balances", get(balances))
         .route("/partitions", get(partitions));
-    tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
-    client(address)
+    client(spawn(router).await)
 }
 
 fn moved(request: &str) -> AccountOp {

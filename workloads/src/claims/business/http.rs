@@ -8,10 +8,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::body::{or_empty, parse, parse_nullable};
-use crate::claims::http::{ClaimState, claim_state, found, seen, text_of};
-use crate::claims::{ClaimOp, Document, requests};
-use crate::http::{Effect, HttpClient, Method, kept, outcome};
+use crate::claims::http::{ClaimState, claim_state, seen, text_of};
+use crate::claims::op::{ClaimOp, Document};
+use crate::claims::requests;
+use crate::http::{Effect, HttpClient, Method, found, kept, outcome};
 use crate::mismatch::Fields;
+use crate::typed_op::perform;
 
 pub(super) fn client(base: SocketAddr) -> Box<dyn Client> {
     Box::new(BusinessClient { http: HttpClient::new(base) })
@@ -123,11 +125,6 @@ impl BusinessClient {
 
 impl Client for BusinessClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            match ClaimOp::try_from(op) {
-                Ok(op) => self.ask(&op).await,
-                Err(e) => Outcome::Fail(e.to_string()),
-            }
-        })
+        perform(ClaimOp::try_from(op), |op| async move { self.ask(&op).await })
     }
 }

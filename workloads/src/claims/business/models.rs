@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::amount::{Amount, Change};
 use crate::attempts::{Merged, Requests};
-use crate::claims::FIRST_PREMIUM;
+use crate::claims::op::FIRST_PREMIUM;
 use crate::projected::{Part, Projected};
 
 /// The checkers. They see the attempts of the functions `merged` as one operation.

@@ -97,6 +97,6 @@ fn the_checkers_of_the_pattern_accuse_no_response_without_versions() {
         kind: "ok",
         output: &output,
     };
-    let finding = checkers::CoreVersions.check(&history([0, 1].map(put), Vec::new()));
+    let finding = checkers::CORE_VERSIONS.check(&history([0, 1].map(put), Vec::new()));
     assert!(finding.anomalies.is_empty() && finding.summary.contains("lacks a core version"), "{finding:?}");
 }

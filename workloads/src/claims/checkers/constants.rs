@@ -3,7 +3,7 @@
 use ordeal_core::{EventKind, Operation};
 use serde_json::Value;
 
-use super::name_of;
+use crate::report::name_of;
 use crate::responses::{Constant, response_to};
 
 pub(in crate::claims) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {

@@ -12,19 +12,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, judge_operations};
+use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 use serde::Deserialize;
 
-use super::{argument, conclude, name_of};
-use crate::claims::Confirmation;
-use crate::report::{anomaly_of, answered, result, which};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::claims) struct Decisions;
+use super::argument;
+use crate::batch::Batch;
+use crate::claims::op::Confirmation;
+use crate::report::{Report, anomaly_of, answered, name_of, result, which};
 
 const NAME: &str = "decisions";
 /// The verdict of two departments, and the resulting decision.
-const DECISIONS: [(&str, &str); 2] = [("approve", "approved"), ("reject", "rejected")];
+const VERDICTS: [(&str, &str); 2] = [("approve", "approved"), ("reject", "rejected")];
+
+pub(in crate::claims) const DECISIONS: Batch = Batch::new(NAME, check);
 
 /// What the history reveals about a claim.
 #[derive(Default)]
@@ -39,17 +39,7 @@ struct ClaimFacts<'a> {
 /// The verdict of each department that has given one.
 type Verdicts = BTreeMap<String, String>;
 
-impl Checker for Decisions {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut by_claim: BTreeMap<String, ClaimFacts<'_>> = BTreeMap::new();
     let mut unread = Vec::new();
     for op in operations.iter().filter(|op| matches!(op.f(), "submit" | "confirm" | "read")) {
@@ -59,8 +49,8 @@ fn check_operations(operations: &[Operation<'_>]) -> Finding {
     }
     let decided = by_claim.values().filter(|facts| facts.seen.iter().any(|(s, _)| s != "submitted")).count();
     let anomalies = by_claim.iter().flat_map(|(claim, facts)| check_claim(claim, facts)).collect();
-    let fine = format!("{decided} of {} were decided", count(by_claim.len(), "claim"));
-    conclude(NAME, anomalies, &unread, fine, decided)
+    let summary = format!("{decided} of {} were decided", count(by_claim.len(), "claim"));
+    Report::of(anomalies, &unread).finding(NAME, summary, decided == 0)
 }
 
 fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), String> {
@@ -84,7 +74,7 @@ fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), Str
 
 fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
-    for (verdict, decision) in DECISIONS {
+    for (verdict, decision) in VERDICTS {
         let votes: Vec<_> = facts.confirmations.iter().filter(|(c, _)| c.verdict == verdict).collect();
         let departments = |counts: &dyn Fn(&Operation<'_>) -> bool| -> BTreeSet<&str> {
             votes.iter().filter(|(_, op)| counts(op)).map(|(c, _)| c.department.as_str()).collect()

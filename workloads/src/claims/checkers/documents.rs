@@ -7,18 +7,18 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, judge_operations};
+use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{argument, conclude, name_of};
-use crate::claims::Document;
-use crate::report::{acknowledged, anomaly_of, answered, result};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::claims) struct Documents;
+use super::argument;
+use crate::batch::Batch;
+use crate::claims::op::Document;
+use crate::report::{Report, acknowledged, anomaly_of, answered, name_of, result};
 
 const NAME: &str = "documents";
+
+pub(in crate::claims) const DOCUMENTS: Batch = Batch::new(NAME, check);
 
 /// A document that was acknowledged.
 struct Added<'a> {
@@ -29,17 +29,7 @@ struct Added<'a> {
 /// The acknowledged documents of each policy.
 type Acknowledged<'a> = BTreeMap<String, Vec<Added<'a>>>;
 
-impl Checker for Documents {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut added = Acknowledged::new();
     let mut unread = Vec::new();
     for op in operations.iter().filter(|op| op.f() == "add-document" && op.kind() == EventKind::Ok) {
@@ -62,9 +52,9 @@ fn check_operations(operations: &[Operation<'_>]) -> Finding {
         }
     }
     let documents: usize = added.values().map(Vec::len).sum();
-    let fine =
+    let summary =
         format!("{} acknowledged, and found in {}", count(documents, "document"), count(found, "answer"));
-    conclude(NAME, anomalies, &unread, fine, found)
+    Report::of(anomalies, &unread).finding(NAME, summary, found == 0)
 }
 
 /// Checks a read of one document; returns how many documents it had to return.

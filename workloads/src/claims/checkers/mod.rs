@@ -10,15 +10,15 @@ mod versions;
 use std::collections::BTreeMap;
 
 pub(super) use constants::constants;
-pub(super) use decisions::Decisions;
-pub(super) use documents::Documents;
+pub(super) use decisions::DECISIONS;
+pub(super) use documents::DOCUMENTS;
 use ordeal_checkers::{FINAL_READS, Phases};
-use ordeal_core::{Anomaly, Finding, History, Key, Operation};
-pub(super) use premiums::Premiums;
+use ordeal_core::{History, Operation};
+pub(super) use premiums::PREMIUMS;
 use serde::Deserialize;
-pub(super) use versions::CoreVersions;
+pub(super) use versions::CORE_VERSIONS;
 
-use crate::report::{Report, which};
+use crate::report::which;
 
 /// A policy in a response. The business core has no versions, so there all are 0.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -52,16 +52,6 @@ struct Adjusted {
 /// If it cannot be parsed.
 fn argument<'h, T: Deserialize<'h>>(op: &Operation<'h>) -> Result<T, String> {
     T::deserialize(op.input()).map_err(|e| format!("the input of {} cannot be parsed: {e}", which(op)))
-}
-
-/// The name of the policy or claim that the operation is about.
-fn name_of(op: &Operation<'_>) -> String {
-    op.key().map(Key::to_string).unwrap_or_default()
-}
-
-/// The finding; outputs that cannot be parsed make it `Unknown` if there is no anomaly.
-fn conclude(name: &str, anomalies: Vec<Anomaly>, unread: &[String], fine: String, checked: usize) -> Finding {
-    Report::of(anomalies, unread).finding(name, fine, checked == 0)
 }
 
 /// When the final reads began, if they did.

@@ -6,18 +6,18 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, Verdict, judge_operations};
+use ordeal_core::{Anomaly, EventKind, Finding, History, Operation, Verdict};
 
-use super::{Adjusted, Policy, PolicyAt, argument, conclude, final_reads_begin, name_of};
-use crate::claims::{Adjustment, FIRST_PREMIUM};
-use crate::report::{anomaly_of, answered, place_at, result, which};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::claims) struct Premiums;
+use super::{Adjusted, Policy, PolicyAt, argument, final_reads_begin};
+use crate::batch::Batch;
+use crate::claims::op::{Adjustment, FIRST_PREMIUM};
+use crate::report::{Report, anomaly_of, answered, name_of, place_at, result, which};
 
 const NAME: &str = "premiums";
 /// The most steps of the search for a subset of adjustments that explains the premiums.
 const STEPS_MAX: u64 = 5_000_000;
+
+pub(in crate::claims) const PREMIUMS: Batch = Batch::new(NAME, check);
 
 /// All attempts at one adjustment.
 struct Attempts<'a> {
@@ -38,20 +38,8 @@ struct FinalRead<'a> {
     op: &'a Operation<'a>,
 }
 
-impl Checker for Premiums {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| {
-            check_operations(&operations, final_reads_begin(history))
-        })
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>], final_reads_ns: Option<u64>) -> Finding {
-    let began = final_reads_ns.unwrap_or(u64::MAX);
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+    let began = final_reads_begin(history).unwrap_or(u64::MAX);
     let mut adjustments: BTreeMap<String, Attempts<'_>> = BTreeMap::new();
     let mut seen: BTreeMap<String, Vec<FinalRead<'_>>> = BTreeMap::new();
     let (mut unread, mut before) = (Vec::new(), BTreeMap::new());
@@ -77,7 +65,7 @@ fn check_operations(operations: &[Operation<'_>], final_reads_ns: Option<u64>) -
         let nothing = Finding::new(NAME, Verdict::Vacuous, why);
         return match anomalies.is_empty() {
             true => nothing,
-            false => conclude(NAME, anomalies, &unread, why.to_owned(), 1),
+            false => Report::of(anomalies, &unread).finding(NAME, why.to_owned(), false),
         };
     };
     match sums(&adjustments, &seen, cut) {
@@ -85,9 +73,9 @@ fn check_operations(operations: &[Operation<'_>], final_reads_ns: Option<u64>) -
         Err(why) => unread.push(why),
     }
     let open = adjustments.values().filter(|a| a.done.is_empty() && a.possible).count();
-    let fine =
+    let summary =
         format!("{done} acknowledged adjustments of {}, and {open} of unknown outcome", policies(seen.len()));
-    conclude(NAME, anomalies, &unread, fine, done)
+    Report::of(anomalies, &unread).finding(NAME, summary, done == 0)
 }
 
 fn take_attempt<'a>(

@@ -1,7 +1,7 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
 use ordeal_core::EventKind::{Fail, Info, Ok as Done};
-use ordeal_core::{Checker, Event, EventKind, Process, Verdict};
+use ordeal_core::{Checker, Event, EventKind, Key, Process, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
@@ -104,7 +104,7 @@ fn two_of_three_departments_decide() {
         .confirm("approval", "reject", Done, "submitted")
         .confirm("policyholder", "approve", Done, "approved")
         .reads("approved");
-    accepts(&Decisions, &approved);
+    accepts(&DECISIONS, &approved);
     // A verdict with an unknown outcome may count or not.
     for seen in ["submitted", "rejected"] {
         let open = Script::default()
@@ -112,24 +112,24 @@ fn two_of_three_departments_decide() {
             .confirm("approval", "reject", Info, "")
             .reads(seen)
             .confirm("policyholder", "reject", Done, "rejected");
-        accepts(&Decisions, &open);
+        accepts(&DECISIONS, &open);
     }
-    assert_eq!(check(&Decisions, &Script::default()).0, Verdict::Vacuous);
+    assert_eq!(check(&DECISIONS, &Script::default()).0, Verdict::Vacuous);
 }
 
 #[test]
 fn a_decision_without_two_departments_is_found() {
     let one = Script::default().confirm("finance", "approve", Done, "approved");
-    finds(&Decisions, &one, "approved-without-two");
+    finds(&DECISIONS, &one, "approved-without-two");
     let twice = Script::default()
         .confirm("finance", "reject", Done, "submitted")
         .confirm("finance", "reject", Done, "rejected");
-    finds(&Decisions, &twice, "rejected-without-two");
+    finds(&DECISIONS, &twice, "rejected-without-two");
     let failed = Script::default()
         .confirm("finance", "approve", Done, "submitted")
         .confirm("approval", "approve", Fail, "")
         .reads("approved");
-    finds(&Decisions, &failed, "approved-without-two");
+    finds(&DECISIONS, &failed, "approved-without-two");
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn a_decision_that_was_forgotten_is_found() {
         .confirm("finance", "approve", Done, "submitted")
         .confirm("approval", "approve", Done, "approved")
         .reads("submitted");
-    finds(&Decisions, &forgotten, "decision-forgotten");
+    finds(&DECISIONS, &forgotten, "decision-forgotten");
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn a_claim_that_is_approved_and_rejected_is_found() {
         .confirm("policyholder", "reject", Info, "")
         .confirm("finance", "reject", Info, "")
         .reads("rejected");
-    finds(&Decisions, &both, "approved-and-rejected");
+    finds(&DECISIONS, &both, "approved-and-rejected");
 }
 
 /// A policy that changed at versions 1 and 3, as returned by the core and by a data node.
@@ -177,32 +177,32 @@ fn responses_that_fit_into_the_order_of_versions_are_valid() {
         .ok("read", "c9", Value::Null, Value::Null)
         .final_reads()
         .ok("read-copy", "p1", json!(0), terms(7, 6, "h3", 105));
-    accepts(&CoreVersions, &script);
+    accepts(&CORE_VERSIONS, &script);
 }
 
 #[test]
 fn a_copy_that_misses_a_change_contradicts_the_core() {
     let gap = told().ok("read-copy", "p1", json!(0), terms(4, 1, "h1", 100));
-    finds(&CoreVersions, &gap, "contradicts-core");
+    finds(&CORE_VERSIONS, &gap, "contradicts-core");
     let absent =
         told().ok("read-copy", "p1", json!(0), json!({ "version": 4, "policy": null, "node": "n4" }));
-    finds(&CoreVersions, &absent, "contradicts-core");
+    finds(&CORE_VERSIONS, &absent, "contradicts-core");
 }
 
 #[test]
 fn one_change_with_two_contents_contradicts_the_core() {
     let other = told().ok("read-copy", "p1", json!(0), terms(4, 3, "h3", 101));
-    finds(&CoreVersions, &other, "contradicts-core");
+    finds(&CORE_VERSIONS, &other, "contradicts-core");
     let early = told().ok("read-copy", "p1", json!(0), terms(4, 5, "h5", 100));
-    assert_eq!(check(&CoreVersions, &early).0, Verdict::Invalid);
+    assert_eq!(check(&CORE_VERSIONS, &early).0, Verdict::Invalid);
 }
 
 #[test]
 fn a_core_that_goes_back_is_found() {
     let stale = told().ok("read-policy", "p1", Value::Null, at(4, 3, "h3", 100));
-    finds(&CoreVersions, &stale, "stale-core");
+    finds(&CORE_VERSIONS, &stale, "stale-core");
     let claim = told().ok("read", "c1", Value::Null, json!({ "version": 4, "status": "submitted" }));
-    finds(&CoreVersions, &claim, "stale-core");
+    finds(&CORE_VERSIONS, &claim, "stale-core");
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn overlapping_responses_may_have_any_order() {
     read(&mut script, 101, EventKind::Invoke, Value::Null);
     read(&mut script, 101, Done, at(9, 3, "h3", 100));
     read(&mut script, 100, Done, at(8, 3, "h3", 100));
-    accepts(&CoreVersions, &script);
+    accepts(&CORE_VERSIONS, &script);
 }
 
 #[test]
@@ -226,21 +226,21 @@ fn a_version_created_by_two_changes_is_found() {
         json!("h8"),
         at(5, 5, "h8", 100),
     );
-    finds(&CoreVersions, &reused, "version-reused");
+    finds(&CORE_VERSIONS, &reused, "version-reused");
 }
 
 #[test]
 fn a_data_node_that_has_not_reached_the_required_version_is_found() {
     let copy = told().ok("read-copy", "p1", json!(3), terms(2, 1, "h1", 100));
-    finds(&CoreVersions, &copy, "version-not-reached");
+    finds(&CORE_VERSIONS, &copy, "version-not-reached");
     let answer = json!({ "version": 3, "terms": terms(2, 1, "h1", 100) });
     let one = told().ok("read-document", "p1", json!("d1"), answer.clone());
-    finds(&CoreVersions, &one, "version-not-reached");
+    finds(&CORE_VERSIONS, &one, "version-not-reached");
     let added = told().ok("add-document", "p1", json!({ "document": "d1", "version": 3 }), answer);
-    finds(&CoreVersions, &added, "version-not-reached");
+    finds(&CORE_VERSIONS, &added, "version-not-reached");
     let list = json!({ "documents": [document("d1", 3)], "terms": terms(2, 1, "h1", 100) });
     let listed = told().ok("read-documents", "p1", Value::Null, list);
-    finds(&CoreVersions, &listed, "version-not-reached");
+    finds(&CORE_VERSIONS, &listed, "version-not-reached");
 }
 
 #[test]
@@ -251,15 +251,15 @@ fn a_data_node_that_goes_back_or_never_catches_up_is_found() {
         json!(0),
         terms(3, 3, "h3", 100),
     );
-    finds(&CoreVersions, &back, "version-went-back");
+    finds(&CORE_VERSIONS, &back, "version-went-back");
     let behind = told().final_reads().ok("read-copy", "p1", json!(0), terms(4, 3, "h3", 100));
-    finds(&CoreVersions, &behind, "never-caught-up");
+    finds(&CORE_VERSIONS, &behind, "never-caught-up");
 }
 
 #[test]
 fn an_output_that_cannot_be_parsed_is_not_ignored() {
     let odd = told().ok("read-copy", "p1", json!(0), json!({ "version": "four" }));
-    assert_eq!(check(&CoreVersions, &odd).0, Verdict::Unknown);
+    assert_eq!(check(&CORE_VERSIONS, &odd).0, Verdict::Unknown);
 }
 
 #[test]
@@ -273,15 +273,15 @@ fn premiums_are_the_sum_of_acknowledged_and_some_unknown_adjustments() {
             .adjust("a4", 9_000, &["p2"], Done, 6)
             .final_reads()
     };
-    accepts(&Premiums, &asked().costs("p1", 9, 5, 10_003).costs("p2", 9, 6, 19_003));
-    accepts(&Premiums, &asked().costs("p1", 9, 7, 10_053).costs("p2", 9, 7, 19_053));
+    accepts(&PREMIUMS, &asked().costs("p1", 9, 5, 10_003).costs("p2", 9, 6, 19_003));
+    accepts(&PREMIUMS, &asked().costs("p1", 9, 7, 10_053).costs("p2", 9, 7, 19_053));
     // An adjustment between two final reads: only the premiums at one common version are compared.
     let between = asked()
         .costs("p1", 9, 5, 10_003)
         .costs("p2", 11, 10, 19_053)
         .costs("p1", 12, 10, 10_053)
         .costs("p2", 13, 10, 19_053);
-    accepts(&Premiums, &between);
+    accepts(&PREMIUMS, &between);
 }
 
 #[test]
@@ -292,17 +292,17 @@ fn lost_repeated_partial_and_unexplained_adjustments_are_found() {
             .adjust("a2", 50, &["p1", "p2"], Info, 0)
             .final_reads()
     };
-    finds(&Premiums, &asked().costs("p1", 9, 5, 10_000).costs("p2", 9, 5, 10_003), "lost-adjustment");
-    finds(&Premiums, &asked().costs("p1", 9, 5, 10_006).costs("p2", 9, 5, 10_003), "repeated-adjustment");
+    finds(&PREMIUMS, &asked().costs("p1", 9, 5, 10_000).costs("p2", 9, 5, 10_003), "lost-adjustment");
+    finds(&PREMIUMS, &asked().costs("p1", 9, 5, 10_006).costs("p2", 9, 5, 10_003), "repeated-adjustment");
     let retried = Script::default()
         .adjust("a1", 3, &["p1"], Info, 0)
         .adjust("a1", 3, &["p1"], Done, 5)
         .adjust("a2", 50, &["p1"], Info, 0)
         .adjust("a2", 50, &["p1"], Info, 0)
         .final_reads();
-    finds(&Premiums, &retried.costs("p1", 9, 5, 10_106), "repeated-adjustment");
-    finds(&Premiums, &asked().costs("p1", 9, 5, 10_004).costs("p2", 9, 5, 10_003), "unexplained-premium");
-    finds(&Premiums, &asked().costs("p1", 9, 7, 10_053).costs("p2", 9, 5, 10_003), "partial-adjustment");
+    finds(&PREMIUMS, &retried.costs("p1", 9, 5, 10_106), "repeated-adjustment");
+    finds(&PREMIUMS, &asked().costs("p1", 9, 5, 10_004).costs("p2", 9, 5, 10_003), "unexplained-premium");
+    finds(&PREMIUMS, &asked().costs("p1", 9, 7, 10_053).costs("p2", 9, 5, 10_003), "partial-adjustment");
 }
 
 #[test]
@@ -314,19 +314,19 @@ fn responses_to_adjustments_must_be_complete_and_consistent() {
         .final_reads()
         .costs("p1", 9, 5, 10_003)
         .costs("p2", 9, 5, 10_003);
-    finds(&Premiums, &part, "partial-adjustment");
+    finds(&PREMIUMS, &part, "partial-adjustment");
     let again = Script::default()
         .adjust("a1", 3, &["p1"], Done, 5)
         .adjust("a1", 3, &["p1"], Done, 6)
         .final_reads()
         .costs("p1", 9, 6, 10_003);
-    finds(&Premiums, &again, "repeated-adjustment");
+    finds(&PREMIUMS, &again, "repeated-adjustment");
 }
 
 #[test]
 fn without_final_reads_premiums_are_not_checked() {
     let script = Script::default().adjust("a1", 3, &["p1"], Done, 5);
-    assert_eq!(check(&Premiums, &script).0, Verdict::Vacuous);
+    assert_eq!(check(&PREMIUMS, &script).0, Verdict::Vacuous);
 }
 
 fn document(name: &str, version: u64) -> Value {
@@ -354,17 +354,17 @@ fn documents_that_are_returned_unchanged_are_valid() {
         .ok("read-document", "p1", json!("d1"), document("d1", 3))
         .ok("read-document", "p1", json!("d2"), Value::Null)
         .op("read-document", "p1", json!("d1"), Fail, Value::Null);
-    accepts(&Documents, &listed(script, &[document("d1", 3), document("d2", 3)]));
-    assert_eq!(check(&Documents, &added()).0, Verdict::Vacuous);
+    accepts(&DOCUMENTS, &listed(script, &[document("d1", 3), document("d2", 3)]));
+    assert_eq!(check(&DOCUMENTS, &added()).0, Verdict::Vacuous);
 }
 
 #[test]
 fn a_document_that_is_lost_or_changed_is_found() {
-    finds(&Documents, &listed(added(), &[]), "lost-document");
-    finds(&Documents, &added().ok("read-document", "p1", json!("d1"), Value::Null), "lost-document");
-    finds(&Documents, &listed(added(), &[document("d1", 4)]), "changed-document");
+    finds(&DOCUMENTS, &listed(added(), &[]), "lost-document");
+    finds(&DOCUMENTS, &added().ok("read-document", "p1", json!("d1"), Value::Null), "lost-document");
+    finds(&DOCUMENTS, &listed(added(), &[document("d1", 4)]), "changed-document");
     let other = json!({ "document": "d1", "version": 3, "other_text": "x" });
-    finds(&Documents, &added().ok("read-document", "p1", json!("d1"), other), "changed-document");
+    finds(&DOCUMENTS, &added().ok("read-document", "p1", json!("d1"), other), "changed-document");
 }
 
 #[test]
@@ -384,7 +384,7 @@ fn confirmations_are_neither_lost_nor_invented() {
             output: &confirmed,
         };
         let read = Written { f: "read", input: &Value::Null, ms: (10, 15), output: &read, ..confirm };
-        by_hand::verdict_of(&Decisions, &by_hand::history([confirm, read], vec![])).1
+        by_hand::verdict_of(&DECISIONS, &by_hand::history([confirm, read], vec![])).1
     };
     assert!(names(json!({"finance": "approve"})).is_empty());
     assert_eq!(names(json!({})), ["lost-confirmation"]);

@@ -13,19 +13,19 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::{Anomaly, Checker, Finding, History, Operation, judge_operations};
+use ordeal_core::{Anomaly, Finding, History, Operation};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Adjusted, Policy, PolicyAt, argument, conclude, final_reads_begin, name_of};
-use crate::claims::{Adjustment, Document};
+use super::{Adjusted, Policy, PolicyAt, argument, final_reads_begin};
+use crate::batch::Batch;
+use crate::claims::op::{Adjustment, Document};
 use crate::real_time::went_back;
-use crate::report::{anomaly_of, answered, result, which};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::claims) struct CoreVersions;
+use crate::report::{Report, anomaly_of, answered, name_of, result, which};
 
 const NAME: &str = "core-versions";
+
+pub(in crate::claims) const CORE_VERSIONS: Batch = Batch::new(NAME, check);
 
 /// The policy in a response.
 struct ObservedPolicy<'a> {
@@ -56,19 +56,7 @@ struct Facts<'a> {
     anomalies: Vec<Anomaly>,
 }
 
-impl Checker for CoreVersions {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| {
-            check_operations(&operations, final_reads_begin(history))
-        })
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>], final_reads_ns: Option<u64>) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let mut facts = Facts::default();
     let mut unread = Vec::new();
     for op in operations {
@@ -79,14 +67,15 @@ fn check_operations(operations: &[Operation<'_>], final_reads_ns: Option<u64>) -
     facts.misses();
     facts.real_time();
     facts.backwards();
-    if let Some(began) = final_reads_ns {
+    if let Some(began) = final_reads_begin(history) {
         facts.caught_up(began);
     }
     let (core, copies) = (facts.core.len(), facts.copies.len());
     let changes: usize = facts.changes.values().map(BTreeMap::len).sum();
-    let fine =
+    let summary =
         format!("{core} answers of the core and {copies} of data nodes, {changes} changes of policies");
-    conclude(NAME, facts.anomalies, &unread, fine, core.min(copies))
+    Report::of(facts.anomalies, &unread)
+        .finding(NAME, summary, core.min(copies) == 0)
         .with("core_answers", core)
         .with("copy_answers", copies)
 }

@@ -5,18 +5,13 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use ordeal_core::Key;
-use tokio::net::TcpListener;
 
 use super::*;
-use crate::claims::{Adjustment, Confirmation, FIRST_PREMIUM, NewClaim};
+use crate::claims::op::FIRST_PREMIUM;
+use crate::claims::{Adjustment, Confirmation, NewClaim};
+use crate::mock::{JsonResponse, ok, spawn};
 
-type Answer = (StatusCode, Json<Value>);
-
-fn ok(value: Value) -> Answer {
-    (StatusCode::OK, Json(value))
-}
-
-fn absent() -> Answer {
+fn absent() -> JsonResponse {
     (StatusCode::NOT_FOUND, Json(json!({ "error": "there is none", "definite": true })))
 }
 
@@ -24,13 +19,13 @@ fn policy(holder: &str) -> Value {
     json!({ "holder": holder, "premium": 10_000, "changed": 4 })
 }
 
-async fn put(Json(body): Json<Value>) -> Answer {
+async fn put(Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body["request_id"], body["holder"]);
     assert_eq!(body["premium"], FIRST_PREMIUM);
     ok(json!({ "version": 4, "policy": policy(body["holder"].as_str().unwrap()) }))
 }
 
-async fn read(Query(query): Query<serde_json::Map<String, Value>>) -> Answer {
+async fn read(Query(query): Query<serde_json::Map<String, Value>>) -> JsonResponse {
     match query["from"].as_str().unwrap() {
         "core" => ok(json!({ "version": 5, "policy": null })),
         _ => {
@@ -40,7 +35,7 @@ async fn read(Query(query): Query<serde_json::Map<String, Value>>) -> Answer {
     }
 }
 
-async fn add(Json(body): Json<Value>) -> Answer {
+async fn add(Json(body): Json<Value>) -> JsonResponse {
     let (document, version) = (&body["request_id"], &body["version"]);
     assert_eq!(body["text"].as_str().unwrap().len(), DOCUMENT_BYTES);
     ok(json!({
@@ -49,7 +44,7 @@ async fn add(Json(body): Json<Value>) -> Answer {
     }))
 }
 
-async fn list() -> Answer {
+async fn list() -> JsonResponse {
     let document = |id: &str, text: String| json!({ "document": id, "version": 3, "text": text });
     ok(json!({
         "documents": [document("d1", text_of("d1")), document("d2", "other".to_owned())],
@@ -57,7 +52,7 @@ async fn list() -> Answer {
     }))
 }
 
-async fn document(Path((_, id)): Path<(String, String)>) -> Answer {
+async fn document(Path((_, id)): Path<(String, String)>) -> JsonResponse {
     match id.as_str() {
         "d9" => absent(),
         _ => ok(json!({
@@ -71,39 +66,37 @@ fn recorded_claim() -> Value {
     json!({ "version": 6, "status": "submitted", "policy": "p1", "amount": 5, "confirmations": {} })
 }
 
-fn claim_response(claim: &str) -> Answer {
+fn claim_response(claim: &str) -> JsonResponse {
     let mut body = recorded_claim();
     body["claim"] = json!(claim);
     ok(body)
 }
 
-async fn submit(Json(body): Json<Value>) -> Answer {
+async fn submit(Json(body): Json<Value>) -> JsonResponse {
     match body["claim"].as_str().unwrap() {
         "c9" => (StatusCode::CONFLICT, Json(json!({ "error": "there is one", "definite": true }))),
         claim => claim_response(claim),
     }
 }
 
-async fn claim(Path(id): Path<String>) -> Answer {
+async fn claim(Path(id): Path<String>) -> JsonResponse {
     match id.as_str() {
         "c9" => absent(),
         _ => claim_response(&id),
     }
 }
 
-async fn confirm(Json(body): Json<Value>) -> Answer {
+async fn confirm(Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body.as_object().unwrap().len(), 3);
     (StatusCode::GATEWAY_TIMEOUT, Json(json!({ "error": "late", "definite": false })))
 }
 
-async fn adjust(Json(body): Json<Value>) -> Answer {
+async fn adjust(Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body["policies"], json!(["p1"]));
     ok(json!({ "version": 8, "premiums": { "p1": 10_007 } }))
 }
 
 async fn serve() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
     let router = Router::new()
         .route("/policies/{id}", get(read).put(put))
         .route("/policies/{id}/documents", get(list).post(add))
@@ -112,8 +105,7 @@ async fn serve() -> SocketAddr {
         .route("/claims/{id}", get(claim))
         .route("/claims/{id}/confirmations", post(confirm))
         .route("/premium-adjustments", post(adjust));
-    tokio::spawn(async move { axum::serve(listener, router).await });
-    address
+    spawn(router).await
 }
 
 async fn ask(client: &mut Box<dyn Client>, op: ClaimOp) -> Outcome {

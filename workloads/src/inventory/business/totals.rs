@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, HashSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, judge_operations};
+use ordeal_core::{EventKind, Finding, History, Key, Operation};
 
-use super::warehouse;
-use crate::inventory::asked;
+use crate::batch::Batch;
+use crate::inventory::op::{asked, warehouse};
 use crate::report::{Report, answered, place_at};
 
 const NAME: &str = "totals";
 /// With more possible sums than this, only their bounds are checked.
 const SUMS_MAX: usize = 100_000;
 
-pub(super) struct Totals;
+pub(super) const TOTALS: Batch = Batch::new(NAME, check);
 
 /// The movements of a SKU, each with its quantity, and its final reads with their levels.
 #[derive(Default)]
@@ -27,17 +27,8 @@ struct Sku<'a> {
     is_counted: bool,
 }
 
-impl Checker for Totals {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check(&operations, &Phases::of(history)))
-    }
-}
-
-fn check(operations: &[Operation<'_>], phases: &Phases<'_>) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+    let phases = Phases::of(history);
     let mut skus: BTreeMap<Option<&Key>, Sku<'_>> = BTreeMap::new();
     for op in operations.iter().filter(|op| op.kind() != EventKind::Fail && warehouse(op).is_none()) {
         let sku = skus.entry(op.key()).or_default();

@@ -11,11 +11,10 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
 use ordeal_core::internal::TimeBound;
-use ordeal_core::{
-    CLIENT_ERROR, Checker, Effect, Finding, History, Injection, Operation, Timeline, judge_operations,
-};
+use ordeal_core::{CLIENT_ERROR, Effect, Finding, History, Injection, Operation, Timeline};
 
-use crate::report::{Report, anomaly, node, with_input};
+use crate::batch::Batch;
+use crate::report::{Report, anomaly, ended_ns, node, with_input};
 
 const NAME: &str = "availability";
 /// Shorter times without an accepted update are ignored.
@@ -24,8 +23,7 @@ const UNAVAILABLE_NS_MIN: u64 = 1_000_000_000;
 const REFUSED_MIN: usize = 4;
 const WAITED_NS_MIN: u64 = 3_000_000_000;
 
-#[derive(Clone, Copy, Debug)]
-pub(in super::super) struct Availability;
+pub(in super::super) const AVAILABILITY: Batch = Batch::new(NAME, check);
 
 fn is_partition(injection: &Injection) -> bool {
     injection.proved && injection.effects.has(Effect::LinkCut)
@@ -43,22 +41,11 @@ fn affects(injection: &Injection, node: &str) -> bool {
         .any(|link| link == ("clients", node) || link == (node, "clients"))
 }
 
-impl Checker for Availability {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| {
-            check_operations(operations, &Timeline::of(&history.events).injections)
-        })
-    }
-}
-
-fn check_operations(operations: Vec<Operation<'_>>, injections: &[Injection]) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+    let injections = Timeline::of(&history.events).injections;
     let mut by_node: BTreeMap<&str, Vec<Operation<'_>>> = BTreeMap::new();
-    for op in operations.into_iter().filter(|op| op.complete.is_some()) {
-        by_node.entry(node(&op)).or_default().push(op);
+    for op in operations.iter().filter(|op| op.complete.is_some()) {
+        by_node.entry(node(op)).or_default().push(*op);
     }
     let partitions: Vec<&Injection> = injections.iter().filter(|injection| is_partition(injection)).collect();
     let (mut checked, mut accepted, mut report) = (0, 0, Report::default());
@@ -66,7 +53,7 @@ fn check_operations(operations: Vec<Operation<'_>>, injections: &[Injection]) ->
         // The end of the last partition in which clients waited until the healing.
         let mut hung_until_ns = None;
         for partition in &partitions {
-            let Some(from_ns) = checked_from_ns(node, operations, partition, injections) else { continue };
+            let Some(from_ns) = checked_from_ns(node, operations, partition, &injections) else { continue };
             let during = from_ns..partition.healing_ns;
             let updates = operations
                 .iter()
@@ -108,10 +95,6 @@ fn check_operations(operations: Vec<Operation<'_>>, injections: &[Injection]) ->
         .with("partitions", partitions.len())
         .with("warehouses_judged", checked)
         .with("accepted_during_partitions", accepted)
-}
-
-fn ended_ns(op: &Operation<'_>) -> u64 {
-    op.complete.map_or(u64::MAX, |end| end.time)
 }
 
 /// From when on the node must be available in this partition, if at all.

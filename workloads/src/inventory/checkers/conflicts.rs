@@ -7,17 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::{Checker, Finding, History, Key, Operation, judge_operations};
+use ordeal_core::{Finding, History, Key, Operation};
 use serde::Deserialize;
 
 use super::updates::{AllUpdates, Update};
+use crate::batch::Batch;
 use crate::inventory::answers::{Done, Dot, contains};
 use crate::report::{Report, answered, node, with_input};
 
 const NAME: &str = "conflicts";
 
-#[derive(Clone, Copy, Debug)]
-pub(in super::super) struct Conflicts;
+pub(in super::super) const CONFLICTS: Batch = Batch::new(NAME, check);
 
 /// Two stock-takes in ascending order.
 type Pair = [Dot; 2];
@@ -37,17 +37,8 @@ fn concurrent(one: &Done, other: &Done) -> bool {
     !contains(&one.vector, &other.dot()) && !contains(&other.vector, &one.dot())
 }
 
-impl Checker for Conflicts {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations, &Phases::of(history)))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>], phases: &Phases<'_>) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+    let phases = Phases::of(history);
     // Updates that were applied twice are reported by another checker.
     let gathered = AllUpdates::of(operations, &mut Report::default());
     let mut answers: BTreeMap<&str, (Operation<'_>, Conflicting)> = BTreeMap::new();

@@ -14,18 +14,18 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::Phases;
-use ordeal_core::{Checker, Finding, History, Key, Operation, judge_operations};
+use ordeal_core::{Finding, History, Key, Operation};
 use serde::Deserialize;
 
 use super::updates::{AllUpdates, Update, Updates};
+use crate::batch::Batch;
 use crate::inventory::answers::{Done, Dot, Rule, Sibling, Stock, Vector, contains, number_of, request_id};
-use crate::inventory::rule;
+use crate::inventory::op::rule;
 use crate::report::{Report, answered, which, with_input};
 
 const NAME: &str = "levels";
 
-#[derive(Clone, Copy, Debug)]
-pub(in super::super) struct Levels;
+pub(in super::super) const LEVELS: Batch = Batch::new(NAME, check);
 
 /// The updates of one warehouse.
 #[derive(Default)]
@@ -73,17 +73,8 @@ struct Sku<'g, 'h> {
     warehouses: BTreeMap<String, WarehouseUpdates>,
 }
 
-impl Checker for Levels {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations, &Phases::of(history)))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>], phases: &Phases<'_>) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+    let phases = Phases::of(history);
     let mut report = Report::default();
     let gathered = AllUpdates::of(operations, &mut report);
     let mut reads: BTreeMap<&Key, Vec<(Operation<'_>, Stock)>> = BTreeMap::new();
@@ -102,7 +93,7 @@ fn check_operations(operations: &[Operation<'_>], phases: &Phases<'_>) -> Findin
         reads_checked += reads.len();
         sku.counted_levels(&mut report);
         sku.check_updates(&mut report);
-        ambiguous += sku.check_reads(&reads, phases, &mut report);
+        ambiguous += sku.check_reads(&reads, &phases, &mut report);
     }
     if unread > 0 && acknowledged > 0 && reads_checked > 0 {
         report.undecided(format!("{unread} SKUs were not read at the end"));

@@ -7,11 +7,11 @@ mod levels;
 mod sessions;
 mod updates;
 
-pub(super) use availability::Availability;
-pub(super) use conflicts::Conflicts;
+pub(super) use availability::AVAILABILITY;
+pub(super) use conflicts::CONFLICTS;
 pub(super) use constants::constants;
-pub(super) use levels::Levels;
-pub(super) use sessions::Sessions;
+pub(super) use levels::LEVELS;
+pub(super) use sessions::SESSIONS;
 
 #[cfg(test)]
 mod tests;

@@ -7,18 +7,18 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_core::sorting::sort_by_numbers;
-use ordeal_core::{Checker, Finding, History, Key, Operation, judge_operations};
+use ordeal_core::{Finding, History, Key, Operation};
 use serde::Deserialize;
 
+use crate::batch::Batch;
 use crate::inventory::answers::{Vector, number_of};
-use crate::inventory::asked;
+use crate::inventory::op::asked;
 use crate::real_time::{Step, in_real_time};
 use crate::report::{Report, answered, node, with_input};
 
 const NAME: &str = "sessions";
 
-#[derive(Clone, Copy, Debug)]
-pub(in super::super) struct Sessions;
+pub(in super::super) const SESSIONS: Batch = Batch::new(NAME, check);
 
 /// An operation that returned a vector.
 struct Shown<'h> {
@@ -64,17 +64,8 @@ impl<'s, 'h> HighWaterMarks<'s, 'h> {
     }
 }
 
-impl Checker for Sessions {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, check_operations)
-    }
-}
-
-fn check_operations(mut operations: Vec<Operation<'_>>) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
+    let mut operations = operations.to_vec();
     sort_by_numbers(&mut operations, |op| (op.call, op.index()));
     let mut requests = HashSet::new();
     let mut places: BTreeMap<(&str, Option<&Key>), Vec<Shown<'_>>> = BTreeMap::new();

@@ -1,10 +1,10 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::{Checker, History, Key, Verdict};
+use ordeal_core::{History, Key, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{self, CheckResult, VALID, Written, event, found, phase, verdict_of};
+use crate::by_hand::{self, VALID, Written, event, found, phase, verdict_of};
 
 /// `(process, node, f, input, from ms, kind, output)` of operations on one SKU, each of 5 ms.
 type Line = (u64, &'static str, &'static str, Value, u64, &'static str, Value);
@@ -21,10 +21,6 @@ fn history_with(lines: &[Line], others: Vec<Value>) -> History {
 /// The final reads begin after 900 ms.
 fn history(lines: &[Line]) -> History {
     history_with(lines, vec![phase(900, "final-reads")])
-}
-
-fn check(checker: &impl Checker, history: &History) -> CheckResult {
-    verdict_of(checker, history)
 }
 
 /// An update at this node, by its own client. Its number is the node's entry in the vector.
@@ -82,7 +78,7 @@ fn levels_that_follow_from_the_updates_are_valid() {
     let lines = counted_on_both_sides();
     // From n1's count: 7 - 4 + 1; from n2's: 9 + 10 + 1.
     let whole = read("n1", 950, 4, json!({"n1": 2, "n2": 3}), &both());
-    assert_eq!(check(&Levels, &with(lines.clone(), [whole.clone()])), VALID);
+    assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [whole.clone()])), VALID);
     // n1 has priority, although n2 counted less.
     let lines_of_p = {
         let mut lines = lines.clone();
@@ -101,23 +97,23 @@ fn levels_that_follow_from_the_updates_are_valid() {
         });
         history
     };
-    assert_eq!(check(&Levels, &of_p(27)), VALID);
+    assert_eq!(verdict_of(&LEVELS, &of_p(27)), VALID);
     assert_eq!(
-        check(&Levels, &of_p(13)),
+        verdict_of(&LEVELS, &of_p(13)),
         found("wrong-level"),
         "13 follows from n2's count, as by the rule `merge`"
     );
     let mut other_rule = whole.clone();
     other_rule.6["rule"] = json!({"kind": "priority", "warehouse": "n1"});
-    assert_eq!(check(&Levels, &with(lines.clone(), [other_rule])), found("wrong-rule"));
+    assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [other_rule])), found("wrong-rule"));
     let mut miscounted = lines.clone();
     miscounted[1].6["level"] = json!(8);
-    assert_eq!(check(&Levels, &with(miscounted, [whole.clone()])), found("wrong-level"));
+    assert_eq!(verdict_of(&LEVELS, &with(miscounted, [whole.clone()])), found("wrong-level"));
     let early = read("n2", 25, 9, json!({"n2": 2}), &both()[1..]);
-    assert_eq!(check(&Levels, &with(lines.clone(), [whole, early])), VALID);
-    assert_eq!(check(&Levels, &history(&lines)).0, Verdict::Vacuous, "nothing was read");
+    assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [whole, early])), VALID);
+    assert_eq!(verdict_of(&LEVELS, &history(&lines)).0, Verdict::Vacuous, "nothing was read");
     let before_the_end = read("n1", 50, 4, json!({"n1": 2, "n2": 3}), &both());
-    assert_eq!(check(&Levels, &with(lines, [before_the_end])).0, Verdict::Unknown);
+    assert_eq!(verdict_of(&LEVELS, &with(lines, [before_the_end])).0, Verdict::Unknown);
 }
 
 #[test]
@@ -131,23 +127,23 @@ fn updates_of_unknown_outcome_permit_a_range_of_levels() {
     // Number 2 is one of the two updates of unknown outcome.
     for (level, verdict) in [(16, Verdict::Valid), (8, Verdict::Valid), (7, Verdict::Invalid)] {
         let shown = read("n1", 950, level, json!({"n1": 3}), &[]);
-        assert_eq!(check(&Levels, &with(lines.clone(), [shown])).0, verdict, "{level}");
+        assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [shown])).0, verdict, "{level}");
     }
     let both_done = read("n1", 950, 13, json!({"n1": 4}), &[]);
-    assert_eq!(check(&Levels, &with(lines.clone(), [both_done])), VALID);
+    assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [both_done])), VALID);
     let one_more = read("n1", 950, 13, json!({"n1": 5}), &[]);
-    assert_eq!(check(&Levels, &with(lines, [one_more])), found("unasked-update"));
+    assert_eq!(verdict_of(&LEVELS, &with(lines, [one_more])), found("unasked-update"));
     let take = sibling("n1", 2, 7, &json!({"n1": 1}));
     let counted = read("n1", 950, 7, json!({"n1": 1}), &[take]);
     assert_eq!(
-        check(&Levels, &history(&[unknown("count", "n1", 20, [7, 2]), counted.clone()])).0,
+        verdict_of(&LEVELS, &history(&[unknown("count", "n1", 20, [7, 2]), counted.clone()])).0,
         Verdict::Vacuous
     );
     let later = update("move", "n2", 30, [0, 3], json!({"n2": 1}));
     let mut counted_and_moved = counted;
     counted_and_moved.6["vector"]["n2"] = json!(1);
     let lines = [unknown("count", "n1", 20, [7, 2]), later, counted_and_moved];
-    assert_eq!(check(&Levels, &history(&lines)), VALID);
+    assert_eq!(verdict_of(&LEVELS, &history(&lines)), VALID);
 }
 
 #[test]
@@ -156,14 +152,14 @@ fn a_retry_belongs_to_the_original_request() {
     let mut again = first.clone();
     (again.0, again.4) = (99, 20);
     let shown = read("n1", 950, 10, json!({"n1": 1}), &[]);
-    assert_eq!(check(&Levels, &history(&[first.clone(), again.clone(), shown])), VALID);
+    assert_eq!(verdict_of(&LEVELS, &history(&[first.clone(), again.clone(), shown])), VALID);
     // The outcome of the first attempt was unknown.
     let lost = (10, "n1", "move", json!([10, 1]), 10, "info", Value::Null);
     let shown = read("n1", 950, 10, json!({"n1": 1}), &[]);
-    assert_eq!(check(&Levels, &history(&[lost, again.clone(), shown])), VALID);
+    assert_eq!(verdict_of(&LEVELS, &history(&[lost, again.clone(), shown])), VALID);
     again.6["number"] = json!(2);
     let twice = read("n1", 950, 20, json!({"n1": 2}), &[]);
-    let (verdict, names) = check(&Levels, &history(&[first, again, twice]));
+    let (verdict, names) = verdict_of(&LEVELS, &history(&[first, again, twice]));
     assert_eq!((verdict, &*names[0], &*names[1]), (Verdict::Invalid, "applied-twice", "unasked-update"));
 }
 
@@ -180,7 +176,7 @@ fn states_that_contradict_the_updates_are_found() {
         (read("n1", 950, 0, json!({"n1": 2, "n2": 1}), &both()[..1]), "lost-update"),
     ];
     for (shown, name) in cases {
-        let (verdict, names) = check(&Levels, &with(counted_on_both_sides(), [shown]));
+        let (verdict, names) = verdict_of(&LEVELS, &with(counted_on_both_sides(), [shown]));
         assert_eq!(
             (verdict, names.contains(&name.to_owned())),
             (Verdict::Invalid, true),
@@ -190,7 +186,7 @@ fn states_that_contradict_the_updates_are_found() {
     let shown = read("n1", 940, 4, vector(), &both());
     let turned = read("n2", 950, 4, vector(), &[other.clone(), one.clone()]);
     assert_eq!(
-        check(&Levels, &with(counted_on_both_sides(), [shown, turned])),
+        verdict_of(&LEVELS, &with(counted_on_both_sides(), [shown, turned])),
         found("one-vector-two-states")
     );
     // n2 counts again and has seen both stock-takes.
@@ -198,13 +194,16 @@ fn states_that_contradict_the_updates_are_found() {
     let settled = sibling("n2", 6, 8, &json!({"n1": 2, "n2": 4}));
     let right = read("n1", 950, 8, json!({"n1": 2, "n2": 4}), std::slice::from_ref(&settled));
     let wrong = read("n1", 950, 4, json!({"n1": 2, "n2": 4}), &[one, settled]);
-    assert_eq!(check(&Levels, &with(counted_on_both_sides(), [settling.clone(), right])), VALID);
-    assert_eq!(check(&Levels, &with(counted_on_both_sides(), [settling, wrong])), found("sibling-outlived"));
+    assert_eq!(verdict_of(&LEVELS, &with(counted_on_both_sides(), [settling.clone(), right])), VALID);
+    assert_eq!(
+        verdict_of(&LEVELS, &with(counted_on_both_sides(), [settling, wrong])),
+        found("sibling-outlived")
+    );
     // The sibling has seen an update that the vector does not include.
     let ahead = read("n1", 950, 7, json!({"n2": 1}), &both()[..1]);
-    assert_eq!(check(&Levels, &with(counted_on_both_sides(), [ahead])).0, Verdict::Invalid);
+    assert_eq!(verdict_of(&LEVELS, &with(counted_on_both_sides(), [ahead])).0, Verdict::Invalid);
     let reused = update("move", "n1", 40, [1, 6], json!({"n1": 2}));
-    assert_eq!(check(&Levels, &with(counted_on_both_sides(), [reused])).1, ["number-used-twice"]);
+    assert_eq!(verdict_of(&LEVELS, &with(counted_on_both_sides(), [reused])).1, ["number-used-twice"]);
 }
 
 fn report(node: &'static str, pairs: &Value) -> Line {
@@ -226,16 +225,16 @@ fn exactly_the_real_conflicts_must_be_reported() {
     lines.push(update("count", "n1", 60, [5, 6], json!({"n1": 3, "n2": 3})));
     let right = json!([[["n2", 2], ["n1", 2]]]);
     let reports = |pairs: &Value| [report("n1", &right), report("n2", pairs)];
-    assert_eq!(check(&Conflicts, &with(lines.clone(), reports(&right))), VALID);
-    assert_eq!(check(&Conflicts, &with(lines.clone(), [report("n1", &right)])).0, Verdict::Unknown);
-    assert_eq!(check(&Conflicts, &history(&lines)).0, Verdict::Vacuous);
+    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), reports(&right))), VALID);
+    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), [report("n1", &right)])).0, Verdict::Unknown);
+    assert_eq!(verdict_of(&CONFLICTS, &history(&lines)).0, Verdict::Vacuous);
     let both = json!([[["n1", 2], ["n2", 2]], [["n1", 3], ["n2", 2]]]);
-    assert_eq!(check(&Conflicts, &with(lines.clone(), reports(&json!([])))), found("conflict-missed"));
-    assert_eq!(check(&Conflicts, &with(lines.clone(), reports(&both))), found("false-conflict"));
+    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), reports(&json!([])))), found("conflict-missed"));
+    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), reports(&both))), found("false-conflict"));
     let beyond = json!([[["n1", 2], ["n2", 2]], [["n1", 2], ["n2", 7]]]);
-    assert_eq!(check(&Conflicts, &with(lines.clone(), reports(&beyond))), found("invented-conflict"));
+    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), reports(&beyond))), found("invented-conflict"));
     lines.push(unknown("count", "n2", 70, [5, 7]));
-    assert_eq!(check(&Conflicts, &with(lines, reports(&beyond))), VALID, "its vector is unknown");
+    assert_eq!(verdict_of(&CONFLICTS, &with(lines, reports(&beyond))), VALID, "its vector is unknown");
 }
 
 #[test]
@@ -251,8 +250,8 @@ fn a_node_never_forgets_what_it_has_seen() {
         line
     };
     let fine = [move_by(1, 10, 1, 3), read_by(1, 20, 3), read_by(2, 22, 4), move_by(1, 30, 2, 5)];
-    assert_eq!(check(&Sessions, &history(&fine)), VALID);
-    assert_eq!(check(&Sessions, &history(&[])).0, Verdict::Vacuous);
+    assert_eq!(verdict_of(&SESSIONS, &history(&fine)), VALID);
+    assert_eq!(verdict_of(&SESSIONS, &history(&[])).0, Verdict::Vacuous);
     let cases = [
         ([move_by(1, 10, 1, 3), read_by(1, 20, 2)], "read-your-writes"),
         ([move_by(1, 10, 1, 3), move_by(1, 20, 2, 2)], "monotonic-writes"),
@@ -261,15 +260,15 @@ fn a_node_never_forgets_what_it_has_seen() {
         ([read_by(1, 10, 3), read_by(2, 20, 2)], "vector-went-back"),
     ];
     for (lines, name) in cases {
-        assert_eq!(check(&Sessions, &history(&lines)), found(name));
+        assert_eq!(verdict_of(&SESSIONS, &history(&lines)), found(name));
     }
     // Operations at other nodes, concurrent operations and retries prove nothing.
     let mut elsewhere = read_by(1, 20, 2);
     elsewhere.1 = "n2";
-    assert_eq!(check(&Sessions, &history(&[read_by(1, 10, 3), elsewhere])), VALID);
-    assert_eq!(check(&Sessions, &history(&[read_by(1, 10, 3), read_by(2, 14, 2)])), VALID);
+    assert_eq!(verdict_of(&SESSIONS, &history(&[read_by(1, 10, 3), elsewhere])), VALID);
+    assert_eq!(verdict_of(&SESSIONS, &history(&[read_by(1, 10, 3), read_by(2, 14, 2)])), VALID);
     let retried = [move_by(1, 10, 1, 3), read_by(1, 20, 4), move_by(1, 30, 1, 3)];
-    assert_eq!(check(&Sessions, &history(&retried)), VALID);
+    assert_eq!(verdict_of(&SESSIONS, &history(&retried)), VALID);
 }
 
 fn fault(fault: &str, installed: &Value, from: u64, to: u64) -> Vec<Value> {
@@ -293,7 +292,7 @@ fn a_warehouse_that_stops_accepting_in_a_partition_is_found() {
     };
     let refused: Vec<Line> = (0..6).map(|n| ask("fail", 1_000 + n * 250)).collect();
     let partition = || fault("partition", &cut, 500, 3_000);
-    let all = |lines: &[Line], faults| check(&Availability, &history_with(lines, faults));
+    let all = |lines: &[Line], faults| verdict_of(&AVAILABILITY, &history_with(lines, faults));
     assert_eq!(all(&refused, partition()), found("stopped-accepting"));
     let hung: Vec<Line> = (0..6).map(|n| ask("info", 1_000 + n * 250)).collect();
     assert_eq!(all(&hung, partition()), found("stopped-accepting"));
@@ -335,7 +334,7 @@ fn a_warehouse_that_hangs_is_as_unavailable_as_one_that_refuses() {
         let faults = partitions
             .iter()
             .flat_map(|(from, to)| fault("partition", &json!({"cut": [[0, 1]]}), *from, *to));
-        check(&Availability, &by_hand::history(written, faults.collect())).0
+        verdict_of(&AVAILABILITY, &by_hand::history(written, faults.collect())).0
     };
     assert_eq!(verdict("info", &[(600, 2_600), (2_610, 4_610)], &[(500, 4_000)]), Verdict::Invalid);
     assert_eq!(

@@ -6,7 +6,7 @@ use ordeal_core::{EventKind, Key, Operation};
 use serde::Deserialize;
 
 use crate::inventory::answers::{Done, Dot};
-use crate::inventory::asked;
+use crate::inventory::op::asked;
 use crate::report::{Report, node, place_at, with_input};
 
 /// An update with all its attempts.

@@ -4,19 +4,9 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post, put};
 use axum::{Json, Router};
-use tokio::net::TcpListener;
 
 use super::*;
-
-type Answer = (StatusCode, Json<Value>);
-
-fn ok(body: Value) -> Answer {
-    (StatusCode::OK, Json(body))
-}
-
-fn refused(status: StatusCode, definite: bool) -> Answer {
-    (status, Json(json!({"error": "no", "definite": definite})))
-}
+use crate::mock::{JsonResponse, ok, refused, spawn};
 
 fn done() -> Value {
     json!({"warehouse": "n1", "number": 3, "vector": {"n1": 3, "n2": 1}, "level": -4})
@@ -26,7 +16,7 @@ fn sibling() -> Value {
     json!({"warehouse": "n1", "number": 2, "request_id": "r7", "counted": 9, "vector": {"n1": 2}})
 }
 
-async fn move_stock(Path(sku): Path<String>, Json(body): Json<Value>) -> Answer {
+async fn move_stock(Path(sku): Path<String>, Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body, json!({"request_id": "r12", "delta": -4}));
     match &*sku {
         "stopping" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
@@ -36,12 +26,12 @@ async fn move_stock(Path(sku): Path<String>, Json(body): Json<Value>) -> Answer 
     }
 }
 
-async fn count(Json(body): Json<Value>) -> Answer {
+async fn count(Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body, json!({"request_id": "r13", "level": 9}));
     ok(done())
 }
 
-async fn stock(Path(sku): Path<String>) -> Answer {
+async fn stock(Path(sku): Path<String>) -> JsonResponse {
     let mut shown = sibling();
     // This field is not kept in the history.
     shown["counted_at_ms"] = json!(5);
@@ -55,7 +45,7 @@ async fn stock(Path(sku): Path<String>) -> Answer {
     }
 }
 
-async fn conflicts(Query(query): Query<Vec<(String, u64)>>) -> Answer {
+async fn conflicts(Query(query): Query<Vec<(String, u64)>>) -> JsonResponse {
     let takes = |a: u64, b: u64| json!([{"warehouse": "n1", "number": a}, {"warehouse": "n2", "number": b}]);
     match query[0].1 {
         0 => ok(json!({"conflicts": [{"sku": "m0", "stock_takes": takes(1, 2)}], "next": 1})),
@@ -64,15 +54,12 @@ async fn conflicts(Query(query): Query<Vec<(String, u64)>>) -> Answer {
 }
 
 async fn client_of_script() -> Box<dyn Client> {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
     let router = Router::new()
         .route("/stock/{sku}", get(stock))
         .route("/stock/{sku}/movements", post(move_stock))
         .route("/stock/{sku}/count", put(count))
         .route("/conflicts", get(conflicts));
-    tokio::spawn(async move { axum::serve(listener, router).await });
-    client(address)
+    client(spawn(router).await)
 }
 
 fn movement(sku: &str) -> Op {

@@ -11,17 +11,17 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, Verdict};
+use ordeal_core::{EventKind, Finding, History, Key, Operation, Verdict};
 
 use super::observed::Observed;
+use crate::batch::Batch;
 use crate::iot::op::RESET;
 use crate::real_time::{Step, in_real_time};
 use crate::report::{Report, answered, which};
 
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::iot) struct Answers;
-
 const NAME: &str = "machine-answers";
+
+pub(in crate::iot) const ANSWERS: Batch = Batch::new(NAME, check);
 
 /// A response about a machine.
 struct Answered<'o> {
@@ -32,58 +32,53 @@ struct Answered<'o> {
     changed: bool,
 }
 
-impl Checker for Answers {
-    fn name(&self) -> String {
-        NAME.to_owned()
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
+    let seen = match Observed::of(operations) {
+        Ok(seen) => seen,
+        Err(why) => return Finding::new(NAME, Verdict::Unknown, why),
+    };
+    let mut report = Report::default();
+    let mut machines: BTreeMap<&Key, Vec<Answered<'_>>> = BTreeMap::new();
+    let mut resets: HashMap<&Key, Vec<&Operation<'_>>> = HashMap::new();
+    for request in &seen.requests {
+        if request.op.f() == RESET && request.op.kind() != EventKind::Fail {
+            resets.entry(&request.machine).or_default().push(&request.op);
+        }
+        let Some(answer) = &request.answer else { continue };
+        if answer.again.as_ref().is_some_and(|again| *again != answer.done) {
+            report.note("retry-answered-differently", Some(&request.machine), &[&request.op], || {
+                let again = answer.again.as_ref().unwrap_or(&answer.done);
+                format!(
+                    "{} with {}, but with {} when it was sent again.",
+                    answered(&request.op),
+                    state_at(&answer.done.state, answer.done.index),
+                    state_at(&again.state, again.index)
+                )
+            });
+        }
+        let state = &*answer.done.state;
+        let index = answer.done.index;
+        let answered = Answered { op: &request.op, state, index, changed: true };
+        machines.entry(&request.machine).or_default().push(answered);
     }
-
-    fn check(&self, history: &History) -> Finding {
-        let seen = match Observed::of(history) {
-            Ok(seen) => seen,
-            Err(why) => return Finding::new(NAME, Verdict::Unknown, why),
-        };
-        let mut report = Report::default();
-        let mut machines: BTreeMap<&Key, Vec<Answered<'_>>> = BTreeMap::new();
-        let mut resets: HashMap<&Key, Vec<&Operation<'_>>> = HashMap::new();
-        for request in &seen.requests {
-            if request.op.f() == RESET && request.op.kind() != EventKind::Fail {
-                resets.entry(&request.machine).or_default().push(&request.op);
-            }
-            let Some(answer) = &request.answer else { continue };
-            if answer.again.as_ref().is_some_and(|again| *again != answer.done) {
-                report.note("retry-answered-differently", Some(&request.machine), &[&request.op], || {
-                    let again = answer.again.as_ref().unwrap_or(&answer.done);
-                    format!(
-                        "{} with {}, but with {} when it was sent again.",
-                        answered(&request.op),
-                        standing(&answer.done.state, answer.done.index),
-                        standing(&again.state, again.index)
-                    )
-                });
-            }
-            let (state, index) = (&*answer.done.state, answer.done.index);
-            let answered = Answered { op: &request.op, state, index, changed: true };
-            machines.entry(&request.machine).or_default().push(answered);
-        }
-        for (op, machine, standing) in &seen.reads {
-            let answered = Answered { op, state: &standing.state, index: standing.index, changed: false };
-            machines.entry(machine).or_default().push(answered);
-        }
-        let count: usize = machines.values().map(Vec::len).sum();
-        for (machine, answers) in &mut machines {
-            sort_by_number(answers, |answer| answer.op.call);
-            conflicts(machine, answers, &mut report);
-            stale(machine, answers, &mut report);
-            let resets = resets.remove(machine).unwrap_or_default();
-            forgotten(machine, answers, resets, &mut report);
-        }
-        let checked = format!("{count} answers about {} machines", machines.len());
-        report.finding(NAME, checked, count == 0)
+    for (op, machine, status) in &seen.reads {
+        let answered = Answered { op, state: &status.state, index: status.index, changed: false };
+        machines.entry(machine).or_default().push(answered);
     }
+    let count: usize = machines.values().map(Vec::len).sum();
+    for (machine, answers) in &mut machines {
+        sort_by_number(answers, |answer| answer.op.call);
+        conflicts(machine, answers, &mut report);
+        stale(machine, answers, &mut report);
+        let resets = resets.remove(machine).unwrap_or_default();
+        forgotten(machine, answers, resets, &mut report);
+    }
+    let checked = format!("{count} answers about {} machines", machines.len());
+    report.finding(NAME, checked, count == 0)
 }
 
 /// `` `alert` at transition 7 ``.
-fn standing(state: &str, index: u64) -> String {
+fn state_at(state: &str, index: u64) -> String {
     format!("`{state}` at transition {index}")
 }
 
@@ -96,7 +91,7 @@ fn conflicts(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
                 format!(
                     "{} with {}, but {} has `{}` there.",
                     answered(answer.op),
-                    standing(answer.state, answer.index),
+                    state_at(answer.state, answer.index),
                     which(first.op),
                     first.state
                 )
@@ -136,7 +131,7 @@ fn stale(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
                     format!(
                         "{} with {}, after {} had shown transition {}.",
                         answered(answer.op),
-                        standing(answer.state, answer.index),
+                        state_at(answer.state, answer.index),
                         which(before.op),
                         before.index
                     )
@@ -166,7 +161,7 @@ fn forgotten(machine: &Key, answers: &[Answered<'_>], mut resets: Vec<&Operation
                     format!(
                         "{} with {}, after {} had shown `shutdown` and nobody had reset the machine.",
                         answered(answer.op),
-                        standing(answer.state, answer.index),
+                        state_at(answer.state, answer.index),
                         which(shut.op)
                     )
                 });

@@ -9,61 +9,55 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, Finding, History, Operation, Verdict};
+use ordeal_core::{Finding, History, Operation, Verdict};
 
 use super::agreed::Agreed;
 use super::observed::{Change, Observed, Page};
+use crate::batch::Batch;
 use crate::report::{Report, answered, which};
 
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::iot) struct EventStream;
-
 const NAME: &str = "event-stream";
+
+pub(in crate::iot) const EVENT_STREAM: Batch = Batch::new(NAME, check);
 
 /// An event with the first operation that returned it.
 type ObservedEvent<'o> = (&'o Change, &'o Operation<'o>);
 
-impl Checker for EventStream {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        let seen = match Observed::of(history) {
-            Ok(seen) => seen,
-            Err(why) => return Finding::new(NAME, Verdict::Unknown, why),
-        };
-        let agreed = Agreed::of(&seen.log);
-        let mut report = Report::default();
-        let mut events: BTreeMap<u64, ObservedEvent<'_>> = BTreeMap::new();
-        for page in &seen.events {
-            numbers(page, &mut report);
-            for event in &page.items {
-                let (first, op) = *events.entry(event.number).or_insert((event, &page.op));
-                if first != event {
-                    report.note("event-fork", Some(&event.machine), &[op, &page.op], || {
-                        format!(
-                            "{} with another event {} than {}. They are {} and {}.",
-                            answered(&page.op),
-                            event.number,
-                            which(op),
-                            described(event),
-                            described(first)
-                        )
-                    });
-                }
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
+    let seen = match Observed::of(operations) {
+        Ok(seen) => seen,
+        Err(why) => return Finding::new(NAME, Verdict::Unknown, why),
+    };
+    let agreed = Agreed::of(&seen.log);
+    let mut report = Report::default();
+    let mut events: BTreeMap<u64, ObservedEvent<'_>> = BTreeMap::new();
+    for page in &seen.events {
+        numbers(page, &mut report);
+        for event in &page.items {
+            let (first, op) = *events.entry(event.number).or_insert((event, &page.op));
+            if first != event {
+                report.note("event-fork", Some(&event.machine), &[op, &page.op], || {
+                    format!(
+                        "{} with another event {} than {}. They are {} and {}.",
+                        answered(&page.op),
+                        event.number,
+                        which(op),
+                        described(event),
+                        described(first)
+                    )
+                });
             }
         }
-        against_log(&events, &agreed, &mut report);
-        for page in seen.events.iter().filter(|page| page.whole) {
-            end(page, &agreed, &mut report);
-        }
-        if !events.is_empty() && !seen.events.iter().any(|page| page.whole) {
-            report.undecided("no read returned all events");
-        }
-        let checked = format!("{} events on {} pages", events.len(), seen.events.len());
-        report.finding(NAME, checked, events.is_empty())
     }
+    against_log(&events, &agreed, &mut report);
+    for page in seen.events.iter().filter(|page| page.whole) {
+        end(page, &agreed, &mut report);
+    }
+    if !events.is_empty() && !seen.events.iter().any(|page| page.whole) {
+        report.undecided("no read returned all events");
+    }
+    let checked = format!("{} events on {} pages", events.len(), seen.events.len());
+    report.finding(NAME, checked, events.is_empty())
 }
 
 /// The numbers on a page must be consecutive, starting with the requested one.

@@ -18,52 +18,46 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Machine;
 use ordeal_checkers::models::machine::{MachineAction, MachineCall, MachineState};
-use ordeal_core::{Checker, EventKind, Finding, History, Key, Model, Verdict};
+use ordeal_core::{EventKind, Finding, History, Key, Model, Operation, Verdict};
 use serde_json::json;
 
 use super::agreed::Agreed;
 use super::observed::{Observed, Page, Request, Transition};
+use crate::batch::Batch;
 use crate::iot::op::{READING, RESET};
 use crate::real_time::went_back;
 use crate::report::{Report, acknowledged, answered, node, which};
 
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::iot) struct TransitionLog;
-
 const NAME: &str = "transition-log";
 
-impl Checker for TransitionLog {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::iot) const TRANSITION_LOG: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        let seen = match Observed::of(history) {
-            Ok(seen) => seen,
-            Err(why) => return Finding::new(NAME, Verdict::Unknown, why),
-        };
-        let agreed = Agreed::of(&seen.log);
-        let evidence = LogEvidence { seen: &seen, agreed: &agreed };
-        let mut report = Report::default();
-        evidence.order(&mut report);
-        evidence.forks(&mut report);
-        evidence.shrunk(&mut report);
-        evidence.requests(&mut report);
-        evidence.whole_logs(&mut report);
-        evidence.dropped(&mut report);
-        evidence.rules(&mut report);
-        evidence.unequal_end(&mut report);
-        let acknowledged = seen.requests.iter().filter(|request| request.answer.is_some()).count();
-        if acknowledged > 0 && !seen.log.iter().any(|page| page.whole) {
-            report.undecided("no whole log was read");
-        }
-        let checked = format!(
-            "{} transitions on {} pages, {acknowledged} requests acknowledged",
-            agreed.entries.len(),
-            seen.log.len()
-        );
-        report.finding(NAME, checked, agreed.entries.is_empty())
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
+    let seen = match Observed::of(operations) {
+        Ok(seen) => seen,
+        Err(why) => return Finding::new(NAME, Verdict::Unknown, why),
+    };
+    let agreed = Agreed::of(&seen.log);
+    let evidence = LogEvidence { seen: &seen, agreed: &agreed };
+    let mut report = Report::default();
+    evidence.order(&mut report);
+    evidence.forks(&mut report);
+    evidence.shrunk(&mut report);
+    evidence.requests(&mut report);
+    evidence.whole_logs(&mut report);
+    evidence.dropped(&mut report);
+    evidence.rules(&mut report);
+    evidence.unequal_end(&mut report);
+    let acknowledged = seen.requests.iter().filter(|request| request.answer.is_some()).count();
+    if acknowledged > 0 && !seen.log.iter().any(|page| page.whole) {
+        report.undecided("no whole log was read");
     }
+    let checked = format!(
+        "{} transitions on {} pages, {acknowledged} requests acknowledged",
+        agreed.entries.len(),
+        seen.log.len()
+    );
+    report.finding(NAME, checked, agreed.entries.is_empty())
 }
 
 struct LogEvidence<'o> {

@@ -1,10 +1,10 @@
 //! The checkers of `iot`.
 //!
-//! - [`TransitionLog`]: all nodes have the same log, every acknowledged request is in it exactly once and as
+//! - [`TRANSITION_LOG`]: all nodes have the same log, every acknowledged request is in it exactly once and as
 //!   acknowledged, and its transitions follow the rules.
-//! - [`EventStream`]: consumers see each change of state in that log once, in order and without gaps, at any node and
+//! - [`EVENT_STREAM`]: consumers see each change of state in that log once, in order and without gaps, at any node and
 //!   after any restart.
-//! - [`Answers`]: no two responses contradict each other, none is older than an earlier one, and no shutdown is
+//! - [`ANSWERS`]: no two responses contradict each other, none is older than an earlier one, and no shutdown is
 //!   forgotten.
 
 mod agreed;
@@ -14,10 +14,10 @@ mod events;
 mod log;
 mod observed;
 
-pub(super) use answers::Answers;
+pub(super) use answers::ANSWERS;
 pub(super) use constants::constants;
-pub(super) use events::EventStream;
-pub(super) use log::TransitionLog;
+pub(super) use events::EVENT_STREAM;
+pub(super) use log::TRANSITION_LOG;
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,6 @@
 //! The parsed history of `iot`, which all its checkers share.
 
-use ordeal_core::{EventKind, History, Key, Operation};
+use ordeal_core::{EventKind, Key, Operation};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -35,7 +35,7 @@ pub(super) struct Request<'h> {
 
 /// The response to a read of a machine.
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct Standing {
+pub(super) struct MachineStatus {
     pub(super) state: String,
     pub(super) index: u64,
 }
@@ -81,7 +81,7 @@ pub(super) struct Page<'h, T> {
 /// Everything that the checkers use.
 pub(super) struct Observed<'h> {
     pub(super) requests: Vec<Request<'h>>,
-    pub(super) reads: Vec<(Operation<'h>, Key, Standing)>,
+    pub(super) reads: Vec<(Operation<'h>, Key, MachineStatus)>,
     pub(super) log: Vec<Page<'h, Transition>>,
     pub(super) events: Vec<Page<'h, Change>>,
 }
@@ -94,13 +94,13 @@ impl Request<'_> {
 }
 
 impl<'h> Observed<'h> {
-    /// Parses a history.
+    /// Parses the operations of a history.
     ///
     /// # Errors
     /// If an operation cannot be parsed.
-    pub(super) fn of(history: &'h History) -> Result<Observed<'h>, String> {
+    pub(super) fn of(operations: &[Operation<'h>]) -> Result<Observed<'h>, String> {
         let mut seen = Observed { requests: vec![], reads: vec![], log: vec![], events: vec![] };
-        for op in history.operations().map_err(|e| e.to_string())? {
+        for &op in operations {
             seen.take(op).map_err(|why| format!("operation {}: {why}", op.index()))?;
         }
         Ok(seen)

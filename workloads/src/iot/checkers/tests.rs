@@ -1,14 +1,14 @@
 use ordeal_core::{Checker, Event, EventKind, Finding, History, Key, Process, Verdict};
 use serde_json::{Value, json};
 
-use super::{Answers, EventStream, TransitionLog};
+use super::{ANSWERS, EVENT_STREAM, TRANSITION_LOG};
 use crate::by_hand::checked;
 
 /// A history built from operations with their times.
 #[derive(Default)]
-struct Told(Vec<Event>);
+struct Script(Vec<Event>);
 
-impl Told {
+impl Script {
     fn op(
         mut self,
         f: &'static str,
@@ -113,7 +113,7 @@ fn sent(request: &str) -> Value {
     json!({ "request": request, "sensor": "s1", "kind": "temperature", "value": 90.0, "again": false })
 }
 
-/// The reading of [`Told::reading`] as it appears in the log.
+/// The reading of [`Script::reading`] as it appears in the log.
 fn logged(request: &str, index: u64, before: &str, after: &str) -> Value {
     json!({
         "index": index, "term": 1, "request_id": request, "machine": "m1", "action": "reading", "sensor": "s1",
@@ -130,8 +130,8 @@ fn second() -> Value {
 }
 
 /// Two acknowledged readings.
-fn two() -> Told {
-    Told::default().reading("r1", 0, 3, "alert").reading("r2", 10, 5, "slowed")
+fn two() -> Script {
+    Script::default().reading("r1", 0, 3, "alert").reading("r2", 10, 5, "slowed")
 }
 
 fn event(number: u64, index: u64, before: &str, after: &str) -> Value {
@@ -143,7 +143,7 @@ fn both_events() -> Vec<Value> {
 }
 
 /// Two readings and the whole log.
-fn with_log() -> Told {
+fn with_log() -> Script {
     two().whole_log("n1", 50, vec![first(), second()])
 }
 
@@ -155,54 +155,56 @@ fn logs_that_agree_are_valid_even_if_one_lags() {
         .page("poll-log", "n2", 24, (9, 9), 5, vec![])
         .whole_log("n1", 50, vec![first(), second()])
         .whole_log("n2", 51, vec![first(), second()])
-        .passes(&TransitionLog);
+        .passes(&TRANSITION_LOG);
 }
 
 #[test]
 fn a_request_with_an_unknown_outcome_may_be_applied_late_or_never() {
     let late = || logged("r3", 6, "slowed", "shutdown");
     let open = || two().unanswered("r3", 20, EventKind::Info);
-    open().whole_log("n1", 50, vec![first(), second()]).passes(&TransitionLog);
+    open().whole_log("n1", 50, vec![first(), second()]).passes(&TRANSITION_LOG);
     open()
         .whole_log("n1", 50, vec![first(), second()])
         .whole_log("n2", 60, vec![first(), second(), late()])
-        .passes(&TransitionLog);
+        .passes(&TRANSITION_LOG);
 }
 
 #[test]
 fn without_reads_the_verdict_is_not_valid() {
-    two().page("poll-log", "n1", 20, (0, 6), 5, vec![first(), second()]).is(&TransitionLog, Verdict::Unknown);
-    Told::default().whole_log("n1", 5, vec![]).is(&TransitionLog, Verdict::Vacuous);
-    Told::default().is(&EventStream, Verdict::Vacuous);
-    Told::default().is(&Answers, Verdict::Vacuous);
-    Told::default()
+    two()
+        .page("poll-log", "n1", 20, (0, 6), 5, vec![first(), second()])
+        .is(&TRANSITION_LOG, Verdict::Unknown);
+    Script::default().whole_log("n1", 5, vec![]).is(&TRANSITION_LOG, Verdict::Vacuous);
+    Script::default().is(&EVENT_STREAM, Verdict::Vacuous);
+    Script::default().is(&ANSWERS, Verdict::Vacuous);
+    Script::default()
         .op("read", "m1", "n1", (0, 1), Value::Null, (EventKind::Ok, json!(7)))
-        .is(&Answers, Verdict::Unknown);
+        .is(&ANSWERS, Verdict::Unknown);
 }
 
 #[test]
 fn a_log_out_of_order_is_found() {
     two()
         .page("read-log", "n1", 50, (0, 6), 5, vec![second(), first()])
-        .shows(&TransitionLog, "log-disorder");
+        .shows(&TRANSITION_LOG, "log-disorder");
 }
 
 #[test]
 fn a_fork_is_found_whether_an_entry_differs_or_is_missing() {
     let other = logged("r2", 3, "running", "alert");
-    with_log().page("poll-log", "n2", 20, (0, 4), 3, vec![other]).shows(&TransitionLog, "log-fork");
-    with_log().page("poll-log", "n2", 20, (0, 6), 5, vec![second()]).shows(&TransitionLog, "log-fork");
+    with_log().page("poll-log", "n2", 20, (0, 4), 3, vec![other]).shows(&TRANSITION_LOG, "log-fork");
+    with_log().page("poll-log", "n2", 20, (0, 6), 5, vec![second()]).shows(&TRANSITION_LOG, "log-fork");
 }
 
 #[test]
 fn a_log_that_shrinks_is_found() {
-    with_log().page("poll-log", "n1", 60, (0, 4), 3, vec![first()]).shows(&TransitionLog, "log-shrunk");
+    with_log().page("poll-log", "n1", 60, (0, 4), 3, vec![first()]).shows(&TRANSITION_LOG, "log-shrunk");
 }
 
 #[test]
 fn a_retry_that_was_applied_twice_is_found() {
     let twice = logged("r2", 6, "slowed", "shutdown");
-    two().whole_log("n1", 50, vec![first(), second(), twice]).shows(&TransitionLog, "applied-twice");
+    two().whole_log("n1", 50, vec![first(), second(), twice]).shows(&TRANSITION_LOG, "applied-twice");
 }
 
 #[test]
@@ -210,53 +212,53 @@ fn the_log_must_not_contain_requests_that_failed_or_were_never_sent() {
     let foreign = logged("r9", 6, "slowed", "shutdown");
     two()
         .whole_log("n1", 50, vec![first(), second(), foreign.clone()])
-        .shows(&TransitionLog, "invented-transition");
+        .shows(&TRANSITION_LOG, "invented-transition");
     two()
         .unanswered("r9", 20, EventKind::Fail)
         .whole_log("n1", 50, vec![first(), second(), foreign])
-        .shows(&TransitionLog, "invented-transition");
+        .shows(&TRANSITION_LOG, "invented-transition");
     let mut altered = second();
     altered["value"] = json!(91.0);
-    two().whole_log("n1", 50, vec![first(), altered]).shows(&TransitionLog, "invented-transition");
+    two().whole_log("n1", 50, vec![first(), altered]).shows(&TRANSITION_LOG, "invented-transition");
 }
 
 #[test]
 fn a_response_that_differs_from_the_log_is_found() {
-    Told::default()
+    Script::default()
         .reading("r1", 0, 4, "alert")
         .whole_log("n1", 50, vec![first()])
-        .shows(&TransitionLog, "contradicted-answer");
+        .shows(&TRANSITION_LOG, "contradicted-answer");
 }
 
 #[test]
 fn an_acknowledged_request_that_is_in_no_log_is_lost() {
-    two().whole_log("n1", 50, vec![first()]).shows(&TransitionLog, "lost-transition");
+    two().whole_log("n1", 50, vec![first()]).shows(&TRANSITION_LOG, "lost-transition");
     let stale = || two().whole_log("n2", 50, vec![first(), second()]);
-    stale().whole_log("n1", 20, vec![first()]).shows(&TransitionLog, "stale-log");
-    stale().whole_log("n1", 10, vec![first()]).passes(&TransitionLog);
+    stale().whole_log("n1", 20, vec![first()]).shows(&TRANSITION_LOG, "stale-log");
+    stale().whole_log("n1", 10, vec![first()]).passes(&TRANSITION_LOG);
 }
 
 #[test]
 fn entries_that_are_no_longer_kept_are_checked_by_earlier_polls() {
     let trimmed = || two().page("read-log", "n1", 50, (4, 6), 5, vec![second()]);
-    trimmed().page("poll-log", "n1", 20, (0, 4), 3, vec![first()]).passes(&TransitionLog);
-    trimmed().page("poll-log", "n1", 20, (0, 4), 3, vec![]).shows(&TransitionLog, "lost-transition");
-    trimmed().is(&TransitionLog, Verdict::Unknown);
+    trimmed().page("poll-log", "n1", 20, (0, 4), 3, vec![first()]).passes(&TRANSITION_LOG);
+    trimmed().page("poll-log", "n1", 20, (0, 4), 3, vec![]).shows(&TRANSITION_LOG, "lost-transition");
+    trimmed().is(&TRANSITION_LOG, Verdict::Unknown);
 }
 
 #[test]
 fn a_transition_that_breaks_the_rules_is_found() {
     let wrong = logged("r2", 5, "alert", "alert");
-    Told::default()
+    Script::default()
         .reading("r1", 0, 3, "alert")
         .reading("r2", 10, 5, "alert")
         .whole_log("n1", 50, vec![first(), wrong])
-        .shows(&TransitionLog, "wrong-transition");
+        .shows(&TRANSITION_LOG, "wrong-transition");
     let unfounded = logged("r1", 3, "alert", "slowed");
-    Told::default()
+    Script::default()
         .reading("r1", 0, 3, "slowed")
         .whole_log("n1", 50, vec![unfounded])
-        .shows(&TransitionLog, "wrong-transition");
+        .shows(&TRANSITION_LOG, "wrong-transition");
 }
 
 #[test]
@@ -264,7 +266,7 @@ fn final_logs_that_differ_are_found() {
     two()
         .whole_log("n1", 50, vec![first(), second()])
         .whole_log("n2", 50, vec![first()])
-        .shows(&TransitionLog, "unequal-end");
+        .shows(&TRANSITION_LOG, "unequal-end");
 }
 
 #[test]
@@ -274,7 +276,7 @@ fn consumers_that_move_between_nodes_see_every_event_once() {
         .page("poll-events", "n2", 14, (2, 2), 3, vec![])
         .page("follow-events", "n3", 16, (2, 3), 5, vec![event(2, 5, "alert", "slowed")])
         .all_events("n1", 60, 5, both_events())
-        .passes(&EventStream);
+        .passes(&EVENT_STREAM);
 }
 
 #[test]
@@ -282,17 +284,17 @@ fn gaps_in_the_stream_are_found() {
     let events = || with_log().all_events("n1", 60, 5, both_events());
     // Pages without the first event: one begins with the second, one is empty although its `next` is 3.
     let second = || event(2, 5, "alert", "slowed");
-    events().page("poll-events", "n2", 20, (1, 3), 5, vec![second()]).shows(&EventStream, "event-gap");
-    events().page("poll-events", "n2", 20, (1, 3), 5, vec![]).shows(&EventStream, "event-gap");
+    events().page("poll-events", "n2", 20, (1, 3), 5, vec![second()]).shows(&EVENT_STREAM, "event-gap");
+    events().page("poll-events", "n2", 20, (1, 3), 5, vec![]).shows(&EVENT_STREAM, "event-gap");
     // Consecutive numbers, although the log has more changes before, between or after them.
     let renumbered = event(1, 5, "alert", "slowed");
-    with_log().all_events("n1", 60, 5, vec![renumbered]).shows(&EventStream, "event-gap");
+    with_log().all_events("n1", 60, 5, vec![renumbered]).shows(&EVENT_STREAM, "event-gap");
     with_log()
         .all_events("n1", 60, 5, vec![event(1, 3, "running", "alert")])
-        .shows(&EventStream, "event-gap");
-    events().all_events("n2", 61, 5, vec![]).shows(&EventStream, "event-gap");
+        .shows(&EVENT_STREAM, "event-gap");
+    events().all_events("n2", 61, 5, vec![]).shows(&EVENT_STREAM, "event-gap");
     // The node had not applied the second one yet, so it could not return it.
-    with_log().all_events("n1", 60, 4, vec![event(1, 3, "running", "alert")]).passes(&EventStream);
+    with_log().all_events("n1", 60, 4, vec![event(1, 3, "running", "alert")]).passes(&EVENT_STREAM);
 }
 
 #[test]
@@ -301,57 +303,58 @@ fn repeats_disorder_and_forks_in_the_stream_are_found() {
         with_log().all_events("n1", 60, 5, both_events()).page("poll-events", "n2", 20, (2, 3), 5, items)
     };
     let [one, two] = [both_events().remove(0), both_events().remove(1)];
-    page(vec![one.clone(), two.clone()]).shows(&EventStream, "event-repeated");
-    page(vec![two.clone(), two]).shows(&EventStream, "event-repeated");
+    page(vec![one.clone(), two.clone()]).shows(&EVENT_STREAM, "event-repeated");
+    page(vec![two.clone(), two]).shows(&EVENT_STREAM, "event-repeated");
     let early = event(2, 3, "alert", "slowed");
-    with_log().all_events("n1", 60, 5, vec![one, early.clone()]).shows(&EventStream, "event-disorder");
-    page(vec![early]).shows(&EventStream, "event-fork");
+    with_log().all_events("n1", 60, 5, vec![one, early.clone()]).shows(&EVENT_STREAM, "event-disorder");
+    page(vec![early]).shows(&EVENT_STREAM, "event-fork");
 }
 
 #[test]
 fn events_that_are_not_in_the_log_are_found() {
     let invented = event(3, 6, "slowed", "running");
     let with = |invented| with_log().all_events("n1", 60, 5, [both_events(), vec![invented]].concat());
-    with(event(3, 5, "slowed", "running")).shows(&EventStream, "event-invented");
+    with(event(3, 5, "slowed", "running")).shows(&EVENT_STREAM, "event-invented");
     // That part of the log is unknown.
-    with(invented).passes(&EventStream);
+    with(invented).passes(&EVENT_STREAM);
 }
 
 #[test]
 fn consistent_responses_are_valid() {
-    two().read(20, 5, "slowed").reset("r3", 30, 7).read(40, 7, "running").passes(&Answers);
+    two().read(20, 5, "slowed").reset("r3", 30, 7).read(40, 7, "running").passes(&ANSWERS);
     // During a reset, the machine may be in either state.
-    Told::default().read(0, 3, "shutdown").reset("r3", 10, 7).read(10, 7, "running").passes(&Answers);
-    Told::default().read(0, 0, "running").passes(&Answers);
+    Script::default().read(0, 3, "shutdown").reset("r3", 10, 7).read(10, 7, "running").passes(&ANSWERS);
+    Script::default().read(0, 0, "running").passes(&ANSWERS);
 }
 
 #[test]
 fn two_states_of_one_transition_conflict() {
-    two().read(20, 5, "shutdown").shows(&Answers, "conflicting-action");
+    two().read(20, 5, "shutdown").shows(&ANSWERS, "conflicting-action");
 }
 
 #[test]
 fn a_stale_response_is_found() {
-    two().read(20, 3, "alert").shows(&Answers, "stale-answer");
-    two().reading("r3", 20, 5, "slowed").shows(&Answers, "stale-answer");
+    two().read(20, 3, "alert").shows(&ANSWERS, "stale-answer");
+    two().reading("r3", 20, 5, "slowed").shows(&ANSWERS, "stale-answer");
     // The two overlap.
-    two().read(10, 3, "alert").passes(&Answers);
+    two().read(10, 3, "alert").passes(&ANSWERS);
 }
 
 #[test]
 fn a_retry_must_return_the_first_response() {
     let answer = |index| json!({ "state": "alert", "index": 3, "term": 1, "again": { "state": "alert", "index": index, "term": 1 } });
-    let told =
-        |index| Told::default().op("reading", "m1", "n1", (0, 1), sent("r1"), (EventKind::Ok, answer(index)));
-    told(3).passes(&Answers);
-    told(4).shows(&Answers, "retry-answered-differently");
+    let told = |index| {
+        Script::default().op("reading", "m1", "n1", (0, 1), sent("r1"), (EventKind::Ok, answer(index)))
+    };
+    told(3).passes(&ANSWERS);
+    told(4).shows(&ANSWERS, "retry-answered-differently");
 }
 
 #[test]
 fn a_shutdown_is_never_forgotten() {
-    let shut = || Told::default().reading("r1", 0, 3, "shutdown");
-    shut().read(20, 4, "running").shows(&Answers, "shutdown-forgotten");
-    shut().reset("r2", 10, 4).read(20, 4, "running").passes(&Answers);
+    let shut = || Script::default().reading("r1", 0, 3, "shutdown");
+    shut().read(20, 4, "running").shows(&ANSWERS, "shutdown-forgotten");
+    shut().reset("r2", 10, 4).read(20, 4, "running").passes(&ANSWERS);
     let asked = |kind| {
         shut().op(
             "reset",
@@ -362,12 +365,12 @@ fn a_shutdown_is_never_forgotten() {
             (kind, Value::Null),
         )
     };
-    asked(EventKind::Info).read(20, 4, "running").passes(&Answers);
-    asked(EventKind::Fail).read(20, 4, "running").shows(&Answers, "shutdown-forgotten");
+    asked(EventKind::Info).read(20, 4, "running").passes(&ANSWERS);
+    asked(EventKind::Fail).read(20, 4, "running").shows(&ANSWERS, "shutdown-forgotten");
     // A reset before the shutdown does not explain it.
-    Told::default()
+    Script::default()
         .reset("r0", 0, 2)
         .reading("r1", 10, 3, "shutdown")
         .read(20, 4, "alert")
-        .shows(&Answers, "shutdown-forgotten");
+        .shows(&ANSWERS, "shutdown-forgotten");
 }

@@ -6,13 +6,12 @@ use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use tokio::net::TcpListener;
 
 use super::*;
+use crate::mock::{JsonResponse, spawn};
 
 /// Request ids in order of arrival.
 type Asked = Arc<Mutex<Vec<String>>>;
-type JsonResponse = (StatusCode, Json<Value>);
 
 async fn reading(
     State(asked): State<Asked>,
@@ -63,10 +62,7 @@ async fn serve() -> (Box<dyn Client>, Asked) {
         .route("/events/stream", get(stream))
         .route("/log", get(log))
         .with_state(Arc::clone(&asked));
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move { axum::serve(listener, routes).await.unwrap() });
-    (client(address), asked)
+    (client(spawn(routes).await), asked)
 }
 
 /// The outcome of a reading, and how often it was sent.

@@ -5,9 +5,10 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{Asked, count};
-use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, Phases, judge_operations};
+use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, Phases};
 
 use super::drain::may_finish;
+use crate::batch::Batch;
 use crate::objects::end_state::rounds;
 use crate::report::{Report, acknowledged, answered, place_at, which};
 
@@ -15,10 +16,9 @@ const NAME: &str = "job-completion";
 /// If the final reads were repeated, a queue must have delivered nothing for this long.
 const QUIET_NS: u64 = 5_000_000_000;
 
-/// The checker.
-pub(super) struct Completion {
-    /// Whether an acknowledged job must not be delivered again.
-    pub(super) acks_are_final: bool,
+/// The checker. With `acks_are_final`, an acknowledged job must not be delivered again.
+pub(super) fn completion_checker(acks_are_final: bool) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, acks_are_final))
 }
 
 type OpRef<'a> = &'a Operation<'a>;
@@ -41,33 +41,27 @@ struct Job<'a> {
     acks: Vec<OpRef<'a>>,
 }
 
-impl Checker for Completion {
-    fn name(&self) -> String {
-        NAME.to_owned()
+fn check(history: &History, operations: &[Operation<'_>], acks_are_final: bool) -> Finding {
+    let mut report = Report::default();
+    let mut queues = BTreeMap::<Option<&Key>, Queue<'_>>::new();
+    for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
+        if queues.entry(op.key()).or_default().take(op).is_none() {
+            report.undecided(format!("{} cannot be parsed", which(op)));
+        }
     }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| {
-            let (mut report, mut queues) = (Report::default(), BTreeMap::<Option<&Key>, Queue<'_>>::new());
-            for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
-                if queues.entry(op.key()).or_default().take(op).is_none() {
-                    report.undecided(format!("{} cannot be parsed", which(op)));
-                }
-            }
-            let (phases, rounds) = (Phases::of(history), rounds(history));
-            for queue in queues.values() {
-                let end = rounds.and_then(|rounds| queue.found_empty(&phases, rounds));
-                for (&number, job) in &queue.jobs {
-                    job.check_takes(number, self.acks_are_final, &mut report);
-                    job.check_end(number, end, &mut report);
-                }
-            }
-            let jobs = || queues.values().flat_map(|queue| queue.jobs.values());
-            let taken = jobs().filter(|job| !job.takes.is_empty()).count();
-            let again = jobs().filter(|job| job.takes.len() > 1).count();
-            report.finding(NAME, format!("{} taken, {again} more than once", count(taken, "job")), taken == 0)
-        })
+    let phases = Phases::of(history);
+    let rounds = rounds(history);
+    for queue in queues.values() {
+        let end = rounds.and_then(|rounds| queue.found_empty(&phases, rounds));
+        for (&number, job) in &queue.jobs {
+            job.check_takes(number, acks_are_final, &mut report);
+            job.check_end(number, end, &mut report);
+        }
     }
+    let jobs = || queues.values().flat_map(|queue| queue.jobs.values());
+    let taken = jobs().filter(|job| !job.takes.is_empty()).count();
+    let again = jobs().filter(|job| job.takes.len() > 1).count();
+    report.finding(NAME, format!("{} taken, {again} more than once", count(taken, "job")), taken == 0)
 }
 
 impl<'a> Queue<'a> {

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::{Ask, EndState, Event, EventKind, Generator, Key, Next, Op, Plan};
+use ordeal_core::{Ask, EndState, Event, EventKind, Generator, Key, Next, Op};
 use serde_json::Value;
 
 /// How often in a row a queue must have no job to count as empty. One `take` may miss a job that is on its way.
@@ -24,8 +24,8 @@ pub(super) struct Unfinished {
 }
 
 impl Unfinished {
-    pub(super) fn new(plan: &Plan) -> Self {
-        Unfinished { queues: super::queues(plan), known: HashSet::new(), finished: HashSet::new() }
+    pub(super) fn new(queues: u64) -> Self {
+        Unfinished { queues, known: HashSet::new(), finished: HashSet::new() }
     }
 }
 

@@ -28,9 +28,9 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(super) fn new(plan: &Plan) -> Self {
-        let (rng, keys) = (Rng::fork(plan.seed, "operations"), Keys::new(plan, super::queues(plan)));
-        Load { rng, keys, put: 0, taken: 0, backlog: 0, acks: HashMap::new() }
+    pub(super) fn new(plan: &Plan, queues: u64) -> Self {
+        let rng = Rng::fork(plan.seed, "operations");
+        Load { rng, keys: Keys::new(plan, queues), put: 0, taken: 0, backlog: 0, acks: HashMap::new() }
     }
 }
 

@@ -11,7 +11,7 @@ fn verdict(operations: &Value, acks_are_final: bool, others: Vec<Value>) -> Chec
         vec![json!([1, 2, "put", 1, 1]), json!([3, 4, "take", null, 1]), json!([5, 6, "ack", 1, true])];
     all.extend(operations.as_array().unwrap().iter().cloned());
     all.push(json!([FINAL_MS + 8, FINAL_MS + 9, "take", null, null]));
-    verdict_of(&Completion { acks_are_final }, &script(&all.into(), others))
+    verdict_of(&completion_checker(acks_are_final), &script(&all.into(), others))
 }
 
 #[test]

@@ -6,18 +6,16 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::{
-    Checker, Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline, judge_operations,
-};
+use ordeal_core::{Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline};
 
-use crate::report::{Report, acknowledged, anomaly, answered, place_at, which};
+use crate::batch::Batch;
+use crate::report::{Report, acknowledged, anomaly, answered, ended_ns, place_at, which};
 
 const NAME: &str = "lifetimes";
 /// How much of its time a lease must last. The rest allows for coarse timers.
 const PROMISED_PERCENT: u64 = 90;
 
-/// The checker.
-pub(super) struct Lifetimes;
+pub(super) const LIFETIMES: Batch = Batch::new(NAME, check);
 
 type OpRef<'a> = &'a Operation<'a>;
 
@@ -32,42 +30,36 @@ struct Lease<'a> {
     gone: Vec<OpRef<'a>>,
 }
 
-impl Checker for Lifetimes {
-    fn name(&self) -> String {
-        NAME.to_owned()
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+    let mut report = Report::default();
+    let mut leases = BTreeMap::<Option<&Key>, Lease<'_>>::new();
+    for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
+        let lease = leases.entry(op.key()).or_default();
+        match (op.f(), op.output().map(|answer| answer.as_bool())) {
+            ("grant", _) => lease.grant = Some(op),
+            (_, Some(Some(true))) => lease.found.push(op),
+            (_, Some(Some(false))) => lease.gone.push(op),
+            (_, Some(None)) => report.undecided(format!("{} cannot be parsed", which(op))),
+            (_, None) => {}
+        }
     }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| {
-            let (mut report, mut leases) = (Report::default(), BTreeMap::<Option<&Key>, Lease<'_>>::new());
-            for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
-                let lease = leases.entry(op.key()).or_default();
-                match (op.f(), op.output().map(|answer| answer.as_bool())) {
-                    ("grant", _) => lease.grant = Some(op),
-                    (_, Some(Some(true))) => lease.found.push(op),
-                    (_, Some(Some(false))) => lease.gone.push(op),
-                    (_, Some(None)) => report.undecided(format!("{} cannot be parsed", which(op))),
-                    (_, None) => {}
-                }
-            }
-            let mut clocks = Clocks::of(history);
-            let (mut found, mut ended) = (0, 0);
-            for lease in leases.values() {
-                lease.check_origin(&mut report);
-                found += usize::from(!lease.found.is_empty());
-                if let Some((grant, end)) = lease.end() {
-                    ended += 1;
-                    lease.check_duration(grant, end, &mut clocks, &mut report);
-                    lease.check_finality(grant, end, &mut clocks, &mut report);
-                }
-            }
-            let mut checked = format!("{} renewed or observed, {ended} seen to end", count(found, "lease"));
-            if clocks.excused > 0 {
-                checked += &format!("; {} excused by a wrong clock", count(clocks.excused, "violation"));
-            }
-            report.finding(NAME, checked, found == 0)
-        })
+    let mut clocks = Clocks::of(history);
+    let mut found = 0;
+    let mut ended = 0;
+    for lease in leases.values() {
+        lease.check_origin(&mut report);
+        found += usize::from(!lease.found.is_empty());
+        if let Some((grant, end)) = lease.end() {
+            ended += 1;
+            lease.check_duration(grant, end, &mut clocks, &mut report);
+            lease.check_finality(grant, end, &mut clocks, &mut report);
+        }
     }
+    let mut checked = format!("{} renewed or observed, {ended} seen to end", count(found, "lease"));
+    if clocks.excused > 0 {
+        checked += &format!("; {} excused by a wrong clock", count(clocks.excused, "violation"));
+    }
+    report.finding(NAME, checked, found == 0)
 }
 
 /// When the clock of any node was wrong.
@@ -90,10 +82,6 @@ impl Clocks {
         self.excused += usize::from(was_wrong);
         was_wrong
     }
-}
-
-fn ended_ns(op: &Operation<'_>) -> u64 {
-    op.complete.map_or(u64::MAX, |completion| completion.time)
 }
 
 impl<'a> Lease<'a> {

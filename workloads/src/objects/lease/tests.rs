@@ -9,7 +9,7 @@ use crate::objects::tests::script::script;
 fn after_renewal(operations: &Value, others: Vec<Value>) -> CheckResult {
     let mut all = vec![json!([1, 2, "grant", 1000, 1000]), json!([500, 900, "renew", 1000, true])];
     all.extend(operations.as_array().unwrap().iter().cloned());
-    verdict_of(&Lifetimes, &script(&all.into(), others))
+    verdict_of(&LIFETIMES, &script(&all.into(), others))
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_grant_of_unknown_outcome_may_take_effect_at_any_time() {
             [3, 4, "observe", null, false],
             [5, 6, "observe", null, true]
         ]);
-        verdict_of(&Lifetimes, &script(&operations, Vec::new()))
+        verdict_of(&LIFETIMES, &script(&operations, Vec::new()))
     };
     assert_eq!(verdict("info"), VALID);
     assert_eq!(verdict("fail"), found("unexpected-lease"));

@@ -8,13 +8,14 @@ use std::collections::HashMap;
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::{Checker, EventKind, Finding, HarnessEvent, History, Key, Operation, judge_operations};
+use ordeal_core::{EventKind, Finding, HarnessEvent, History, Key, Operation};
 
+use crate::batch::Batch;
 use crate::report::{Report, answered, which, with_input};
 
 const NAME: &str = "only-latest-lost";
 
-pub(super) struct OnlyLatestLost;
+pub(super) const ONLY_LATEST_LOST: Batch = Batch::new(NAME, check);
 
 struct Element<'a> {
     add: &'a Operation<'a>,
@@ -28,16 +29,6 @@ impl Element<'_> {
     /// When it was acknowledged.
     fn acknowledged_ns(&self) -> Option<u64> {
         self.add.complete.filter(|end| end.kind == EventKind::Ok).map(|end| end.time)
-    }
-}
-
-impl Checker for OnlyLatestLost {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check(history, &operations))
     }
 }
 

@@ -8,12 +8,12 @@ use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::format::{Asked, count, seconds};
 use ordeal_core::{
-    Anomaly, Checker, EachThread, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation,
-    Phases, Plan, RunEvent, Sequence, Verdict,
+    Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation, Phases,
+    RunEvent, Verdict,
 };
 use serde_json::{Value, json};
 
-use super::{allows_lost_updates, keeps_writes, transaction};
+use crate::final_reads::on_every_node;
 
 /// The keys that one final transaction reads.
 const BATCH: usize = 64;
@@ -70,13 +70,8 @@ pub(crate) struct FinalReads {
 }
 
 impl FinalReads {
-    pub(crate) fn new(plan: &Plan) -> Self {
-        FinalReads {
-            keeps_writes: keeps_writes(plan),
-            highest_key: 0,
-            committed: Committed::default(),
-            missing: None,
-        }
+    pub(crate) fn new(keeps_writes: bool) -> Self {
+        FinalReads { keeps_writes, highest_key: 0, committed: Committed::default(), missing: None }
     }
 }
 
@@ -95,8 +90,7 @@ impl EndState for FinalReads {
     fn next_round(&mut self) -> Box<dyn Generator> {
         self.missing = Some(0);
         let steps: Vec<Value> = (0..=self.highest_key).map(|key| json!(["r", key, null])).collect();
-        let reads: Vec<Op> = steps.chunks(BATCH).map(|steps| transaction(steps.to_vec())).collect();
-        Box::new(EachThread::new(move || Sequence::new(reads.clone())))
+        on_every_node(steps.chunks(BATCH).map(|steps| Op { f: "txn".into(), key: None, value: steps.into() }))
     }
 
     fn outstanding(&self) -> u64 {
@@ -107,14 +101,8 @@ impl EndState for FinalReads {
 /// Checks that the final reads show every committed write.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Durability {
-    is_promised: bool,
-    allows_lost_updates: bool,
-}
-
-impl Durability {
-    pub(super) fn of(plan: &Plan) -> Self {
-        Durability { is_promised: keeps_writes(plan), allows_lost_updates: allows_lost_updates(plan) }
-    }
+    pub(super) is_promised: bool,
+    pub(super) allows_lost_updates: bool,
 }
 
 impl Checker for Durability {

@@ -5,17 +5,17 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, Phase, Phases, judge_operations};
+use ordeal_core::{EventKind, Finding, History, Key, Operation, Phase, Phases};
 
 use super::delivery::{Change, Delivery};
 use super::revisions::revision;
+use crate::batch::Batch;
 use crate::objects::end_state::rounds;
 use crate::report::{Report, acknowledged, anomaly, answered, place_at, which};
 
 const NAME: &str = "deliveries";
 
-/// The checker.
-pub(super) struct Deliveries;
+pub(super) const DELIVERIES: Batch = Batch::new(NAME, check);
 
 type OpRef<'a> = &'a Operation<'a>;
 
@@ -38,46 +38,38 @@ struct Entry<'a> {
     watches: Vec<Watch<'a>>,
 }
 
-impl Checker for Deliveries {
-    fn name(&self) -> String {
-        NAME.to_owned()
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+    let mut report = Report::default();
+    let mut entries = BTreeMap::<Option<&Key>, Entry<'_>>::new();
+    for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
+        entries.entry(op.key()).or_default().take(op, &mut report);
     }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| {
-            let (mut report, mut entries) = (Report::default(), BTreeMap::<Option<&Key>, Entry<'_>>::new());
-            for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
-                entries.entry(op.key()).or_default().take(op, &mut report);
-            }
-            for entry in entries.values_mut() {
-                entry.learn_delivered(&mut report);
-                for watch in &entry.watches {
-                    check_order(watch, &mut report);
-                    entry.check_gaps(watch, &mut report);
-                }
-            }
-            let watches = || entries.values().flat_map(|entry| &entry.watches);
-            if rounds(history).is_some() {
-                let phases = Phases::of(history);
-                let is_final = |watch: &Watch<'_>| phases.at(watch.op.invoke) >= Some(Phase::Settle);
-                match watches().any(|watch| is_final(watch) && watch.delivery.end() > 0) {
-                    true => entries.values().for_each(|entry| entry.check_tails(is_final, &mut report)),
-                    false => report.undecided(
-                        "no subscription delivered anything after the healing; does the client wait for a change?",
-                    ),
-                }
-            }
-            let delivered: usize = watches().map(|watch| watch.changes().len()).sum();
-            let compacted =
-                watches().filter(|watch| matches!(watch.delivery, Delivery::Compacted(_))).count();
-            let checked = format!(
-                "{} delivered in {}, {compacted} ended by compaction",
-                count(delivered, "change"),
-                count(watches().count(), "call")
-            );
-            report.finding(NAME, checked, delivered == 0)
-        })
+    for entry in entries.values_mut() {
+        entry.learn_delivered(&mut report);
+        for watch in &entry.watches {
+            check_order(watch, &mut report);
+            entry.check_gaps(watch, &mut report);
+        }
     }
+    let watches = || entries.values().flat_map(|entry| &entry.watches);
+    if rounds(history).is_some() {
+        let phases = Phases::of(history);
+        let is_final = |watch: &Watch<'_>| phases.at(watch.op.invoke) >= Some(Phase::Settle);
+        match watches().any(|watch| is_final(watch) && watch.delivery.end() > 0) {
+            true => entries.values().for_each(|entry| entry.check_tails(is_final, &mut report)),
+            false => report.undecided(
+                "no subscription delivered anything after the healing; does the client wait for a change?",
+            ),
+        }
+    }
+    let delivered: usize = watches().map(|watch| watch.changes().len()).sum();
+    let compacted = watches().filter(|watch| matches!(watch.delivery, Delivery::Compacted(_))).count();
+    let checked = format!(
+        "{} delivered in {}, {compacted} ended by compaction",
+        count(delivered, "change"),
+        count(watches().count(), "call")
+    );
+    report.finding(NAME, checked, delivered == 0)
 }
 
 impl Watch<'_> {

@@ -14,7 +14,7 @@ const WATCHES_ONE_IN: u64 = 32;
 /// One in this many writes is a deletion.
 const DELETIONS_ONE_IN: u64 = 3;
 /// The probability that a short subscription ends after a call that returned changes.
-const END: f64 = 0.5;
+const END_PROBABILITY: f64 = 0.5;
 /// A subscription begins at most 2 to the power of this many changes back.
 const BACK_LOG2: u64 = 8;
 
@@ -39,10 +39,10 @@ struct Subscription {
 }
 
 impl Load {
-    pub(super) fn new(plan: &Plan) -> Self {
+    pub(super) fn new(plan: &Plan, entries: u64) -> Self {
         Load {
             rng: Rng::fork(plan.seed, "operations"),
-            keys: Keys::new(plan, super::entries(plan)),
+            keys: Keys::new(plan, entries),
             readers: Readers::new(plan, plan.nodes),
             nodes: plan.nodes.max(1),
             has_delete: is_in_load(plan, "delete"),
@@ -67,7 +67,7 @@ impl Load {
         let Some(subscription) = self.subscriptions.get_mut(&process) else { return };
         subscription.next = subscription.next.max(delivery.end());
         let has_changes = matches!(delivery, Delivery::Changes(changes) if !changes.is_empty());
-        if has_changes && !subscription.is_lasting && self.rng.chance(END) {
+        if has_changes && !subscription.is_lasting && self.rng.chance(END_PROBABILITY) {
             self.subscriptions.remove(&process);
         }
     }

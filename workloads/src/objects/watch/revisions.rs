@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Checker, Finding, History, Operation, judge_operations};
+use ordeal_core::{Checker, Finding, History, Operation};
 
+use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
 use crate::report::{Report, acknowledged};
 
 const NAME: &str = "revisions";
 
-/// The checker.
-pub(super) struct Revisions {
-    /// Whether only the revisions of one entry can be compared.
-    pub(super) per_key: bool,
+/// The checker. With `per_key`, only the revisions of one entry can be compared.
+pub(super) fn revisions_checker(per_key: bool) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, per_key))
 }
 
 /// The revision of an acknowledged change.
@@ -21,37 +21,30 @@ pub(super) fn revision(op: &Operation<'_>) -> Option<u64> {
     op.output().filter(|_| op.f() != "watch")?.as_u64()
 }
 
-impl Checker for Revisions {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| {
-            let changes: Vec<_> = operations.iter().filter_map(|op| Some((revision(op)?, op))).collect();
-            let (mut report, mut highest) = (Report::default(), BTreeMap::new());
-            let sequence = |op: &Operation<'_>| op.key().filter(|_| self.per_key).cloned();
-            for step in in_real_time(changes.iter().copied(), |(_, op)| op) {
-                match step {
-                    Step::Ended(change) => {
-                        let highest = highest.entry(sequence(change.1)).or_insert(change);
-                        *highest = if change.0 > highest.0 { change } else { *highest };
-                    }
-                    Step::Begun((revision, op)) => {
-                        let Some(&(before, earlier)) = highest.get(&sequence(op)) else { continue };
-                        if revision <= before {
-                            report.note("revision-went-back", op.key(), &[earlier, op], || {
-                                format!(
-                                    "{} with revision {revision}, but {} with revision {before}, before it began.",
-                                    acknowledged(op),
-                                    acknowledged(earlier)
-                                )
-                            });
-                        }
-                    }
+fn check(_: &History, operations: &[Operation<'_>], per_key: bool) -> Finding {
+    let changes: Vec<_> = operations.iter().filter_map(|op| Some((revision(op)?, op))).collect();
+    let mut report = Report::default();
+    let mut highest = BTreeMap::new();
+    let sequence = |op: &Operation<'_>| op.key().filter(|_| per_key).cloned();
+    for step in in_real_time(changes.iter().copied(), |(_, op)| op) {
+        match step {
+            Step::Ended(change) => {
+                let highest = highest.entry(sequence(change.1)).or_insert(change);
+                *highest = if change.0 > highest.0 { change } else { *highest };
+            }
+            Step::Begun((revision, op)) => {
+                let Some(&(before, earlier)) = highest.get(&sequence(op)) else { continue };
+                if revision <= before {
+                    report.note("revision-went-back", op.key(), &[earlier, op], || {
+                        format!(
+                            "{} with revision {revision}, but {} with revision {before}, before it began.",
+                            acknowledged(op),
+                            acknowledged(earlier)
+                        )
+                    });
                 }
             }
-            report.finding(NAME, count(changes.len(), "acknowledged change"), changes.is_empty())
-        })
+        }
     }
+    report.finding(NAME, count(changes.len(), "acknowledged change"), changes.is_empty())
 }

@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use ordeal_core::{EachThread, EndState, Event, EventKind, Generator, Key, Op, Plan, Sequence};
+use ordeal_core::{EndState, Event, EventKind, Generator, Key, Op};
 
 use super::delivery::Delivery;
+use crate::final_reads::on_every_node;
 
 /// How far the nodes have delivered the changes since the healing.
 pub(super) struct Tails {
@@ -18,8 +19,8 @@ pub(super) struct Tails {
 }
 
 impl Tails {
-    pub(super) fn new(plan: &Plan) -> Self {
-        Tails { entries: super::entries(plan), healed: false, newest: HashMap::new(), ends: HashMap::new() }
+    pub(super) fn new(entries: u64) -> Self {
+        Tails { entries, healed: false, newest: HashMap::new(), ends: HashMap::new() }
     }
 }
 
@@ -45,7 +46,7 @@ impl EndState for Tails {
             let starts = std::iter::once(1).chain(self.newest.get(&key).copied());
             watches.extend(starts.map(|from| Op::new("watch", key.clone(), from.into())));
         }
-        Box::new(EachThread::new(move || Sequence::new(watches.clone())))
+        on_every_node(watches)
     }
 
     fn outstanding(&self) -> u64 {

@@ -10,7 +10,7 @@ fn after_three_changes(operations: &Value, others: Vec<Value>) -> CheckResult {
     let mut all =
         vec![json!([1, 2, "put", 7, 2]), json!([3, 4, "delete", null, 4]), json!([5, 6, "put", 8, 5])];
     all.extend(operations.as_array().unwrap().iter().cloned());
-    verdict_of(&Deliveries, &script(&all.into(), others))
+    verdict_of(&DELIVERIES, &script(&all.into(), others))
 }
 
 fn watching(from: u64, answer: &Value) -> CheckResult {
@@ -99,6 +99,6 @@ fn revisions_increase_in_real_time() {
         (json!([3, 4, "put", 8, 4]), true, found("revision-went-back")),
     ] {
         let history = script(&json!([[1, 2, "delete", null, 5], second]), Vec::new());
-        assert_eq!(verdict_of(&Revisions { per_key }, &history), expected, "{second}");
+        assert_eq!(verdict_of(&revisions_checker(per_key), &history), expected, "{second}");
     }
 }

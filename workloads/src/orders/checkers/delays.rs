@@ -8,62 +8,51 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Checker, EventKind, Finding, History, judge_operations};
+use ordeal_core::{Checker, EventKind, Finding, History, Operation};
 use serde_json::json;
 
 use super::super::event::{Status, Taken};
 use super::drain::Drain;
 use super::marks::Marks;
-use super::observed::{Observed, ended_ns};
+use super::observed::Observed;
+use crate::batch::Batch;
 use crate::http::ended_with_status;
-use crate::report::{Report, anomaly_of, answered, node};
-
-#[derive(Clone, Copy, Debug)]
-pub(in crate::orders) struct Delays {
-    /// The number of nodes.
-    pub(in crate::orders) nodes: usize,
-}
+use crate::report::{Report, anomaly_of, answered, ended_ns, node};
 
 const NAME: &str = "delays";
 
-impl Checker for Delays {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| self.check_observed(&Observed::of(history, &operations)))
-    }
+/// The checker for this many nodes.
+pub(in crate::orders) fn delays_checker(nodes: usize) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, nodes))
 }
 
-impl Delays {
-    fn check_observed(self, observed: &Observed<'_>) -> Finding {
-        let mut report = Report::of(Vec::new(), &observed.unread);
-        overdue(observed, &mut report);
-        over_capacity(observed, &mut report);
-        let drained = drained(observed, &mut report);
-        if drained < self.nodes {
-            report.undecided(format!("{drained} of {} nodes reported their final buffer", self.nodes));
-        }
-        let delays_ms = delays_ms(observed);
-        let full = observed.sent.values().flat_map(|sent| &sent.attempts).filter(|attempt| {
-            let end = attempt.op.complete.filter(|end| end.kind == EventKind::Fail);
-            end.is_some_and(|end| ended_with_status(end, 429))
-        });
-        let fullest = observed.statuses.iter().map(|(status, ..)| status.buffered).max().unwrap_or(0);
-        let at = |percent: usize| delays_ms.get(delays_ms.len() * percent / 100).copied();
-        let checked = match (at(50), at(99)) {
-            (Some(p50), Some(p99)) => {
-                format!("{} events waited {p50} ms at the median, {p99} ms at 99 %", delays_ms.len())
-            }
-            _ => "no processed event was observed".to_owned(),
-        };
-        report
-            .finding(NAME, checked, delays_ms.is_empty() || fullest == 0)
-            .with("delay_ms", json!({ "p50": at(50), "p99": at(99), "max": delays_ms.last() }))
-            .with("buffered_max", fullest)
-            .with("refused_as_full", full.count())
+fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
+    let observed = &Observed::of(history, operations);
+    let mut report = Report::of(Vec::new(), &observed.unread);
+    overdue(observed, &mut report);
+    over_capacity(observed, &mut report);
+    let drained = drained(observed, &mut report);
+    if drained < nodes {
+        report.undecided(format!("{drained} of {nodes} nodes reported their final buffer"));
     }
+    let delays_ms = delays_ms(observed);
+    let full = observed.sent.values().flat_map(|sent| &sent.attempts).filter(|attempt| {
+        let end = attempt.op.complete.filter(|end| end.kind == EventKind::Fail);
+        end.is_some_and(|end| ended_with_status(end, 429))
+    });
+    let fullest = observed.statuses.iter().map(|(status, ..)| status.buffered).max().unwrap_or(0);
+    let at = |percent: usize| delays_ms.get(delays_ms.len() * percent / 100).copied();
+    let checked = match (at(50), at(99)) {
+        (Some(p50), Some(p99)) => {
+            format!("{} events waited {p50} ms at the median, {p99} ms at 99 %", delays_ms.len())
+        }
+        _ => "no processed event was observed".to_owned(),
+    };
+    report
+        .finding(NAME, checked, delays_ms.is_empty() || fullest == 0)
+        .with("delay_ms", json!({ "p50": at(50), "p99": at(99), "max": delays_ms.last() }))
+        .with("buffered_max", fullest)
+        .with("refused_as_full", full.count())
 }
 
 fn overdue(observed: &Observed<'_>, report: &mut Report) {

@@ -15,11 +15,11 @@ mod rules;
 mod sequences;
 
 pub(super) use constants::constants;
-pub(super) use delays::Delays;
+pub(super) use delays::delays_checker;
 pub(super) use drain::quiet_ms;
-pub(super) use outcomes::Outcomes;
-pub(super) use promises::Promises;
-pub(super) use sequences::Sequences;
+pub(super) use outcomes::OUTCOMES;
+pub(super) use promises::PROMISES;
+pub(super) use sequences::sequences_checker;
 
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::super::Event;
 use super::super::event::{Answer, NodeStatus, Order, Step, Steps, Stock, Taken};
-use crate::report::{node, result, which};
+use crate::report::{ended_ns, node, result, which};
 
 /// One attempt to send an event.
 pub(super) struct Attempt<'a> {
@@ -78,11 +78,6 @@ impl<'a> Sent<'a> {
     pub(super) fn accepted_ns(&self) -> Option<u64> {
         self.answered(Taken::Accepted).map(|attempt| ended_ns(attempt.op))
     }
-}
-
-/// When an operation ended, in nanoseconds.
-pub(super) fn ended_ns(op: &Operation<'_>) -> u64 {
-    op.complete.map_or(u64::MAX, |event| event.time)
 }
 
 impl<'a> Observed<'a> {

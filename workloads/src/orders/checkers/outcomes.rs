@@ -10,29 +10,20 @@ use std::collections::HashMap;
 
 use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Checker, Finding, History, Operation, judge_operations};
+use ordeal_core::{Finding, History, Operation};
 
 use super::super::event::{Outcome, Reason, Status, Step, Stock, Taken};
-use super::observed::{Final, Observed, ended_ns};
+use super::observed::{Final, Observed};
 use super::rules::Shop;
-use crate::report::{Report, anomaly_of, answered, which};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::orders) struct Outcomes;
+use crate::batch::Batch;
+use crate::report::{Report, anomaly_of, answered, ended_ns, which};
 
 const NAME: &str = "outcomes";
 
-impl Checker for Outcomes {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::orders) const OUTCOMES: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_observed(&Observed::of(history, &operations)))
-    }
-}
-
-fn check_observed(observed: &Observed<'_>) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+    let observed = &Observed::of(history, operations);
     let mut report = Report::of(Vec::new(), &observed.unread);
     for (other, op) in &observed.foreign {
         let message = format!("{} about {other}, which was not asked for.", answered(op));

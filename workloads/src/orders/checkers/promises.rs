@@ -5,29 +5,20 @@
 //! - No watermark is higher than the accepted events, and the periods without any, permit (`watermark-too-high`).
 //! - No event at or before the watermark, or its lower bound, is accepted (`accepted-too-late`).
 
-use ordeal_core::{Anomaly, Checker, Finding, History, Operation, judge_operations, sorting};
+use ordeal_core::{Anomaly, Finding, History, Operation, sorting};
 
 use super::super::event::{Answer, Taken};
 use super::marks::Marks;
-use super::observed::{Observed, Sent, ended_ns};
-use crate::report::{Report, anomaly_of, answered, which};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::orders) struct Promises;
+use super::observed::{Observed, Sent};
+use crate::batch::Batch;
+use crate::report::{Report, anomaly_of, answered, ended_ns, which};
 
 const NAME: &str = "promises";
 
-impl Checker for Promises {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::orders) const PROMISES: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_observed(&Observed::of(history, &operations)))
-    }
-}
-
-fn check_observed(observed: &Observed<'_>) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+    let observed = &Observed::of(history, operations);
     let Some(window_ms) = observed.window_ms() else {
         let mut report = Report::of(Vec::new(), &observed.unread);
         report.undecided("no node reported its window");

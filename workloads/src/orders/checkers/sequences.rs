@@ -10,63 +10,50 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::{Checker, Finding, History, judge_operations};
+use ordeal_core::{Checker, Finding, History, Operation};
 
 use super::super::Event;
 use super::super::event::{Step, Taken};
 use super::drain::Drain;
 use super::observed::{Final, Observed};
 use super::rules::in_order;
+use crate::batch::Batch;
 use crate::report::{Report, acknowledged, anomaly_of, answered, node, which};
-
-#[derive(Clone, Copy, Debug)]
-pub(in crate::orders) struct Sequences {
-    /// The number of nodes.
-    pub(in crate::orders) nodes: usize,
-}
 
 const NAME: &str = "sequences";
 
-impl Checker for Sequences {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| self.check_observed(&Observed::of(history, &operations)))
-    }
+/// The checker for this many nodes.
+pub(in crate::orders) fn sequences_checker(nodes: usize) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, nodes))
 }
 
-impl Sequences {
-    fn check_observed(self, observed: &Observed<'_>) -> Finding {
-        let mut report = Report::of(Vec::new(), &observed.unread);
-        if observed.finals.len() < self.nodes {
-            let heard = observed.finals.len();
-            report.undecided(format!("{heard} of {} nodes returned their final sequence", self.nodes));
-        }
-        if observed.window_ms().is_none() {
-            report.undecided("no node reported its window");
-        }
-        let Some(reference) = observed.reference() else {
-            return report.finding(NAME, "no sequence was read".to_owned(), true);
-        };
-        agreement(observed, reference, &mut report);
-        let drain = Drain::of(observed);
-        for (place, of) in observed.finals.iter().enumerate() {
-            if !observed.finals[..place].iter().any(|longer| longer.steps.starts_with(&of.steps)) {
-                order(observed, of, &mut report);
-                origin(observed, of, &mut report);
-            }
-            completeness(observed, of, drain.as_ref(), &mut report);
-        }
-        let steps = reference.steps.len();
-        let moved = moved(observed, &reference.steps);
-        let checked = format!(
-            "{steps} events in the same order on {} nodes; {moved} had arrived after later ones",
-            self.nodes
-        );
-        report.finding(NAME, checked, steps == 0 || moved == 0).with("processed", steps).with("moved", moved)
+fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
+    let observed = &Observed::of(history, operations);
+    let mut report = Report::of(Vec::new(), &observed.unread);
+    if observed.finals.len() < nodes {
+        let heard = observed.finals.len();
+        report.undecided(format!("{heard} of {nodes} nodes returned their final sequence"));
     }
+    if observed.window_ms().is_none() {
+        report.undecided("no node reported its window");
+    }
+    let Some(reference) = observed.reference() else {
+        return report.finding(NAME, "no sequence was read".to_owned(), true);
+    };
+    agreement(observed, reference, &mut report);
+    let drain = Drain::of(observed);
+    for (place, of) in observed.finals.iter().enumerate() {
+        if !observed.finals[..place].iter().any(|longer| longer.steps.starts_with(&of.steps)) {
+            order(observed, of, &mut report);
+            origin(observed, of, &mut report);
+        }
+        completeness(observed, of, drain.as_ref(), &mut report);
+    }
+    let steps = reference.steps.len();
+    let moved = moved(observed, &reference.steps);
+    let checked =
+        format!("{steps} events in the same order on {nodes} nodes; {moved} had arrived after later ones");
+    report.finding(NAME, checked, steps == 0 || moved == 0).with("processed", steps).with("moved", moved)
 }
 
 /// The first difference between two sequences, up to the end of the shorter one.

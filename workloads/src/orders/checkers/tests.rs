@@ -29,9 +29,6 @@ fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
     verdict_of(checker, &history(lines))
 }
 
-const SEQUENCES: Sequences = Sequences { nodes: 2 };
-const DELAYS: Delays = Delays { nodes: 2 };
-
 fn stock(id: &str, source: &str, timestamp: u64, delta: i64) -> Event {
     let what = What::Stock { sku: "p1".to_owned(), delta };
     Event { id: id.to_owned(), source: source.to_owned(), timestamp, depends_on: Vec::new(), what }
@@ -150,21 +147,25 @@ fn correct_runs_are_valid_and_missing_reads_are_not() {
         ("n2", "processed", None, json!(1), 420, "ok", json!({"node": "n2", "events": [steps(&story())[1]]})),
     ];
     let lines = whole(read);
-    assert_eq!(check(&SEQUENCES, &lines), VALID);
-    assert_eq!(check(&Promises, &lines), VALID);
-    assert_eq!(check(&Outcomes, &lines), VALID);
-    assert_eq!(check(&DELAYS, &lines), VALID);
-    assert_eq!(check(&SEQUENCES, &with(&[])).0, Verdict::Invalid, "no accepted event was processed");
-    assert_eq!(check(&SEQUENCES, &ends(&[])).0, Verdict::Vacuous);
-    assert_eq!(check(&Promises, &ends(&[])).0, Verdict::Vacuous);
-    assert_eq!(check(&Outcomes, &ends(&[])).0, Verdict::Vacuous);
-    assert_eq!(check(&DELAYS, &ends(&[])).0, Verdict::Vacuous);
+    assert_eq!(check(&sequences_checker(2), &lines), VALID);
+    assert_eq!(check(&PROMISES, &lines), VALID);
+    assert_eq!(check(&OUTCOMES, &lines), VALID);
+    assert_eq!(check(&delays_checker(2), &lines), VALID);
+    assert_eq!(
+        check(&sequences_checker(2), &with(&[])).0,
+        Verdict::Invalid,
+        "no accepted event was processed"
+    );
+    assert_eq!(check(&sequences_checker(2), &ends(&[])).0, Verdict::Vacuous);
+    assert_eq!(check(&PROMISES, &ends(&[])).0, Verdict::Vacuous);
+    assert_eq!(check(&OUTCOMES, &ends(&[])).0, Verdict::Vacuous);
+    assert_eq!(check(&delays_checker(2), &ends(&[])).0, Verdict::Vacuous);
     let nobody = sent();
-    assert_eq!(check(&SEQUENCES, &nobody).0, Verdict::Unknown);
-    assert_eq!(check(&Outcomes, &nobody).0, Verdict::Unknown);
-    assert_eq!(check(&DELAYS, &nobody).0, Verdict::Unknown);
+    assert_eq!(check(&sequences_checker(2), &nobody).0, Verdict::Unknown);
+    assert_eq!(check(&OUTCOMES, &nobody).0, Verdict::Unknown);
+    assert_eq!(check(&delays_checker(2), &nobody).0, Verdict::Unknown);
     let not_late: Vec<Line> = lines.into_iter().filter(|line| line.6["status"] != "late").collect();
-    assert_eq!(check(&Promises, &not_late).0, Verdict::Vacuous, "no event was late");
+    assert_eq!(check(&PROMISES, &not_late).0, Verdict::Vacuous, "no event was late");
 }
 
 #[test]
@@ -172,40 +173,40 @@ fn wrong_sequences_are_found() {
     let all = story();
     let step = |n: usize| all[n].clone();
     let in_another_order = [step(0), step(2), step(1), step(3), step(4)];
-    assert_eq!(check(&SEQUENCES, &with(&in_another_order)), found("out-of-order"));
+    assert_eq!(check(&sequences_checker(2), &with(&in_another_order)), found("out-of-order"));
     let twice = [all.clone(), vec![step(4)]].concat();
-    assert_eq!(check(&SEQUENCES, &with(&twice)), found("processed-twice"));
-    assert_eq!(check(&SEQUENCES, &with(&all[..4])), found("accepted-not-processed"));
+    assert_eq!(check(&sequences_checker(2), &with(&twice)), found("processed-twice"));
+    assert_eq!(check(&sequences_checker(2), &with(&all[..4])), found("accepted-not-processed"));
     let strange = |event: Event| {
         let strange = [all.clone(), vec![(event, outcome("applied", None, None, None))]].concat();
         with(&strange)
     };
-    assert_eq!(check(&SEQUENCES, &strange(stock("k7", "s1", 1_040, 1))), found("unknown-event"));
+    assert_eq!(check(&sequences_checker(2), &strange(stock("k7", "s1", 1_040, 1))), found("unknown-event"));
     let of = |line: Line, event: Event| [vec![line], strange(event)].concat();
     let k7 = stock("k7", "s1", 1_040, 1);
     assert_eq!(
-        check(&SEQUENCES, &of(ended("fail", send(150, &k7, "", 0)), k7.clone())),
+        check(&sequences_checker(2), &of(ended("fail", send(150, &k7, "", 0)), k7.clone())),
         found("refused-yet-processed")
     );
-    assert_eq!(check(&SEQUENCES, &of(ended("info", send(150, &k7, "", 0)), k7.clone())), VALID);
+    assert_eq!(check(&sequences_checker(2), &of(ended("info", send(150, &k7, "", 0)), k7.clone())), VALID);
     assert_eq!(
-        check(&SEQUENCES, &of(send(150, &k7, "late", 1_050), k7.clone())),
+        check(&sequences_checker(2), &of(send(150, &k7, "late", 1_050), k7.clone())),
         found("late-yet-processed")
     );
     let otherwise = stock("k7", "s1", 1_040, 2);
-    let altered = check(&SEQUENCES, &of(send(150, &k7, "accepted", 0), otherwise));
+    let altered = check(&sequences_checker(2), &of(send(150, &k7, "accepted", 0), otherwise));
     assert!(altered.1.contains(&"unknown-event".to_owned()), "{altered:?}");
     let mut differ = with(&all);
     let other =
         [all[..4].to_vec(), vec![(all[4].0.clone(), outcome("confirmed", Some(90), None, None))]].concat();
     differ.retain(|line| (line.0, line.1) != ("n2", "sequence"));
     differ.push(sequence("n2", 9_020, &other));
-    assert_eq!(check(&SEQUENCES, &differ), found("sequences-differ"));
+    assert_eq!(check(&sequences_checker(2), &differ), found("sequences-differ"));
     let mut gap = with(&all);
     for line in gap.iter_mut().filter(|line| line.1 == "sequence") {
         line.6["events"][4]["position"] = json!(5);
     }
-    assert_eq!(check(&SEQUENCES, &gap), found("sequence-gap"));
+    assert_eq!(check(&sequences_checker(2), &gap), found("sequence-gap"));
     let changed = (
         "n2",
         "processed",
@@ -216,7 +217,7 @@ fn wrong_sequences_are_found() {
         json!({"node": "n2", "events": [
         {"position": 1, "event": all[3].0, "outcome": all[3].1}]}),
     );
-    assert_eq!(check(&SEQUENCES, &whole(vec![changed])), found("sequence-changed"));
+    assert_eq!(check(&sequences_checker(2), &whole(vec![changed])), found("sequence-changed"));
 }
 
 #[test]
@@ -241,11 +242,11 @@ fn broken_promises_are_found() {
         ),
     ];
     for (more, name) in cases {
-        assert_eq!(check(&Promises, &whole(more)), found(name), "{name}");
+        assert_eq!(check(&PROMISES, &whole(more)), found(name), "{name}");
     }
     let mut foreign = send(300, &k8, "accepted", 0);
     foreign.6["id"] = json!("k1");
-    assert_eq!(check(&Promises, &whole(vec![foreign])), found("answered-otherwise"));
+    assert_eq!(check(&PROMISES, &whole(vec![foreign])), found("answered-otherwise"));
 }
 
 #[test]
@@ -253,14 +254,14 @@ fn event_time_only_advances_with_real_time_while_no_event_is_accepted() {
     let after_quiet = |watermark| whole(vec![send(600, &stock("k8", "s1", 950, 1), "late", watermark)]);
     // The agreed time is 1010 at 145 ms. The last event was accepted at 140 ms or later, so at most 465 ms may have
     // passed.
-    assert_eq!(check(&Promises, &after_quiet(1_010 + 450 - 100)), VALID);
-    assert_eq!(check(&Promises, &after_quiet(1_010 + 480 - 100)), found("watermark-too-high"));
+    assert_eq!(check(&PROMISES, &after_quiet(1_010 + 450 - 100)), VALID);
+    assert_eq!(check(&PROMISES, &after_quiet(1_010 + 480 - 100)), found("watermark-too-high"));
     let mut busy = after_quiet(1_010 + 450 - 100);
     for n in 0..9 {
         let n_th = ["a0", "a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8"][n as usize];
         busy.push(send(150 + 50 * n, &stock(n_th, "s1", 1_015, 1), "accepted", 0));
     }
-    assert_eq!(check(&Promises, &busy), found("watermark-too-high"));
+    assert_eq!(check(&PROMISES, &busy), found("watermark-too-high"));
 }
 
 #[test]
@@ -277,7 +278,7 @@ fn wrong_outcomes_are_found() {
         (but(2, outcome("rejected", None, None, Some("missing-dependency"))), "wrong-outcome"),
     ];
     for (story, name) in cases {
-        assert!(check(&Outcomes, &with(&story)).1.contains(&name.to_owned()), "{name}");
+        assert!(check(&OUTCOMES, &with(&story)).1.contains(&name.to_owned()), "{name}");
     }
     let confirmed = all[2].1.clone();
     let nothing = outcome("none", None, None, None);
@@ -293,7 +294,7 @@ fn wrong_outcomes_are_found() {
         (vec![read_order(400, "o2", nothing, None)], "went-back"),
     ];
     for (more, name) in cases {
-        assert_eq!(check(&Outcomes, &whole(more)), found(name), "{name}");
+        assert_eq!(check(&OUTCOMES, &whole(more)), found(name), "{name}");
     }
 }
 
@@ -305,12 +306,16 @@ fn overdue_orders_are_found_by_event_time() {
     };
     let seen = || read_order(500, "o1", story()[2].1.clone(), Some(2));
     let lines = |at, id| whole([later(300), vec![buffered(at, id), seen()]].concat());
-    assert_eq!(check(&DELAYS, &lines(310, "o2")), found("overdue"));
-    assert_eq!(check(&DELAYS, &lines(302, "o2")), VALID, "the later events were not acknowledged yet");
-    assert_eq!(check(&DELAYS, &lines(310, "o1")), VALID, "o1 may wait for two windows");
-    assert_eq!(check(&DELAYS, &lines(310, "o3")), VALID);
+    assert_eq!(check(&delays_checker(2), &lines(310, "o2")), found("overdue"));
     assert_eq!(
-        check(&DELAYS, &whole(vec![seen(), status("n1", 9_100, 1_100, 1)])),
+        check(&delays_checker(2), &lines(302, "o2")),
+        VALID,
+        "the later events were not acknowledged yet"
+    );
+    assert_eq!(check(&delays_checker(2), &lines(310, "o1")), VALID, "o1 may wait for two windows");
+    assert_eq!(check(&delays_checker(2), &lines(310, "o3")), VALID);
+    assert_eq!(
+        check(&delays_checker(2), &whole(vec![seen(), status("n1", 9_100, 1_100, 1)])),
         found("buffer-not-drained")
     );
 }

@@ -7,12 +7,10 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
 
 use super::*;
+use crate::mock::{JsonResponse, refused, spawn};
 use crate::orders::{Event, What};
-
-type Answered = (StatusCode, Json<Value>);
 
 fn event(id: &str) -> Event {
     let what = What::Order { sku: "p1".to_owned(), quantity: 2, price: 100 };
@@ -25,11 +23,7 @@ fn event(id: &str) -> Event {
     }
 }
 
-fn refused(status: StatusCode, definite: bool) -> Answered {
-    (status, Json(json!({"error": "no", "definite": definite})))
-}
-
-async fn send(Json(body): Json<Value>) -> Answered {
+async fn send(Json(body): Json<Value>) -> JsonResponse {
     let id = body["id"].as_str().unwrap().to_owned();
     let expected = json!({"id": id, "source": "s1", "timestamp": 7, "depends_on": ["m1"], "kind": "order",
         "sku": "p1", "quantity": 2, "price": 100});
@@ -68,7 +62,7 @@ fn step(position: u64) -> Value {
 async fn processed(Query(query): Query<BTreeMap<String, u64>>) -> Json<Value> {
     let from = query["from"];
     let next = if from == 0 { json!(1) } else { Value::Null };
-    assert!(query.get("limit").is_none_or(|limit| *limit == POLLED));
+    assert!(query.get("limit").is_none_or(|limit| *limit == POLL_PAGE_SIZE));
     Json(json!({"node": "n1", "from": from, "next": next, "events": [step(from)]}))
 }
 
@@ -79,16 +73,13 @@ async fn status() -> Json<Value> {
 }
 
 async fn client_of_script() -> Box<dyn Client> {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
     let router = Router::new()
         .route("/events", post(send))
         .route("/orders/{id}", get(order))
         .route("/stock/{sku}", get(stock))
         .route("/processed", get(processed))
         .route("/status", get(status));
-    tokio::spawn(async move { axum::serve(listener, router).await });
-    client(address)
+    client(spawn(router).await)
 }
 
 #[tokio::test]

@@ -9,9 +9,9 @@ use axum::routing::get;
 use axum::{Json, Router};
 use ordeal_core::Key;
 use serde_json::json;
-use tokio::net::TcpListener;
 
 use super::*;
+use crate::mock::{JsonResponse, spawn};
 
 #[derive(Default)]
 struct Record {
@@ -20,13 +20,12 @@ struct Record {
 }
 
 type Records = Arc<Mutex<BTreeMap<String, Record>>>;
-type Answer = (StatusCode, Json<Value>);
 
 fn text(body: &Value, field: &str) -> String {
     body[field].as_str().unwrap().to_owned()
 }
 
-async fn append(State(all): State<Records>, Path(id): Path<String>, Json(body): Json<Value>) -> Answer {
+async fn append(State(all): State<Records>, Path(id): Path<String>, Json(body): Json<Value>) -> JsonResponse {
     match id.as_str() {
         "absent" => return (StatusCode::NOT_FOUND, Json(json!({"error": "no such patient"}))),
         "no-quorum" => return (StatusCode::SERVICE_UNAVAILABLE, Json(json!({"definite": true}))),
@@ -64,14 +63,11 @@ async fn summary(State(all): State<Records>, Path(id): Path<String>) -> Json<Val
 }
 
 async fn serve() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
     let router = Router::new()
         .route("/patients/{id}/entries", get(entries).post(append))
         .route("/patients/{id}/summary", get(summary).put(put))
         .with_state(Records::default());
-    tokio::spawn(async move { axum::serve(listener, router).await });
-    address
+    spawn(router).await
 }
 
 async fn ask(client: &mut Box<dyn Client>, f: &'static str, patient: &str, value: Value) -> Outcome {

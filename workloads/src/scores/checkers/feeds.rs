@@ -5,17 +5,17 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::{Asked, count};
-use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, judge_operations};
+use ordeal_core::{EventKind, Finding, History, Key, Operation};
 use serde::Deserialize;
 
 use super::seen;
+use crate::batch::Batch;
 use crate::report::{Report, answered, which};
-use crate::scores::{Score, ScoreOp};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::scores) struct Feeds;
+use crate::scores::op::{Score, ScoreOp};
 
 const NAME: &str = "feeds";
+
+pub(in crate::scores) const FEEDS: Batch = Batch::new(NAME, check);
 
 /// An event in a stream: number, score, request id.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -38,17 +38,7 @@ struct Match<'h, 'o> {
     shown: Vec<super::ObservedScore<'h, 'o>>,
 }
 
-impl Checker for Feeds {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut report = Report::default();
     let mut matches: BTreeMap<&Key, Match<'_, '_>> = BTreeMap::new();
     for op in operations {

@@ -1,27 +1,17 @@
 //! The cache hits: how often caches answer reads on their own, and how much faster. Without any hit, the verdict is
 //! vacuous.
 
-use ordeal_core::{Checker, Finding, History, Operation, Verdict, judge_operations};
+use ordeal_core::{Finding, History, Operation, Verdict};
 use serde_json::{Value, json};
 
+use crate::batch::Batch;
 use crate::report::which;
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::scores) struct Hits;
 
 const NAME: &str = "hits";
 
-impl Checker for Hits {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::scores) const HITS: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let (mut hits, mut misses) = (Vec::new(), Vec::new());
     for op in operations.iter().filter(|op| op.f() == "read") {
         let (Some(answer), Some(complete)) = (op.output(), op.complete) else { continue };

@@ -10,13 +10,13 @@ use serde::Deserialize;
 use serde_json::Value;
 
 pub(super) use constants::constants;
-pub(super) use feeds::Feeds;
-pub(super) use hits::Hits;
-pub(super) use viewers::Viewers;
+pub(super) use feeds::FEEDS;
+pub(super) use hits::HITS;
+pub(super) use viewers::VIEWERS;
 
-use super::Score;
 use crate::adapter::Adapter;
 use crate::report::which;
+use crate::scores::op::Score;
 
 /// Hides from a checker whether a copy or the database answered, because both must return the same.
 pub(super) fn answered<C: Checker>(checker: C) -> Adapter<C> {

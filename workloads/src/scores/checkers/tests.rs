@@ -55,14 +55,14 @@ fn correct_streams_are_valid() {
         goal(1, 62, 5, 4, "ok"),
         read(1, 70, 3, true),
     ];
-    assert_eq!(check(&Feeds, &lines), VALID);
+    assert_eq!(check(&FEEDS, &lines), VALID);
 }
 
 #[test]
 fn without_goals_or_streams_the_verdict_is_vacuous() {
-    assert_eq!(check(&Feeds, &[events(0, 1, &[])]).0, Verdict::Vacuous);
-    assert_eq!(check(&Feeds, &[goal(1, 0, 1, 1, "ok"), events(10, 2, &[])]).0, Verdict::Vacuous);
-    assert_eq!(check(&Feeds, &[(1, "read", Value::Null, 0, "ok", json!(5))]).0, Verdict::Unknown);
+    assert_eq!(check(&FEEDS, &[events(0, 1, &[])]).0, Verdict::Vacuous);
+    assert_eq!(check(&FEEDS, &[goal(1, 0, 1, 1, "ok"), events(10, 2, &[])]).0, Verdict::Vacuous);
+    assert_eq!(check(&FEEDS, &[(1, "read", Value::Null, 0, "ok", json!(5))]).0, Verdict::Unknown);
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn wrong_streams_are_found() {
         ),
     ];
     for (name, lines) in cases {
-        let (verdict, names) = check(&Feeds, &lines);
+        let (verdict, names) = check(&FEEDS, &lines);
         assert!(verdict == Verdict::Invalid && names.iter().any(|found| found == name), "{name}: {names:?}");
     }
 }
@@ -109,25 +109,25 @@ fn scores_that_never_go_back_are_valid() {
         events(40, 2, &[2]),
         events(50, 3, &[]),
     ];
-    assert_eq!(check(&Viewers, &lines), VALID);
-    assert_eq!(check(&Viewers, &[]).0, Verdict::Vacuous);
-    assert_eq!(check(&Viewers, &[(1, "read", Value::Null, 0, "ok", json!([1]))]).0, Verdict::Unknown);
+    assert_eq!(check(&VIEWERS, &lines), VALID);
+    assert_eq!(check(&VIEWERS, &[]).0, Verdict::Vacuous);
+    assert_eq!(check(&VIEWERS, &[(1, "read", Value::Null, 0, "ok", json!([1]))]).0, Verdict::Unknown);
 }
 
 #[test]
 fn a_score_that_goes_back_is_found_for_one_client_and_for_all() {
-    assert_eq!(check(&Viewers, &[goal(2, 0, 2, 2, "ok"), read(1, 10, 1, true)]), found("stale-score"));
-    let (verdict, mut names) = check(&Viewers, &[read(1, 0, 2, false), read(1, 10, 1, true)]);
+    assert_eq!(check(&VIEWERS, &[goal(2, 0, 2, 2, "ok"), read(1, 10, 1, true)]), found("stale-score"));
+    let (verdict, mut names) = check(&VIEWERS, &[read(1, 0, 2, false), read(1, 10, 1, true)]);
     names.sort_unstable();
     assert_eq!((verdict, names), (Verdict::Invalid, vec!["score-went-back".into(), "stale-score".into()]));
-    assert_eq!(check(&Viewers, &[goal(2, 0, 2, 2, "ok"), events(10, 2, &[])]), found("stale-score"));
+    assert_eq!(check(&VIEWERS, &[goal(2, 0, 2, 2, "ok"), events(10, 2, &[])]), found("stale-score"));
 }
 
 #[test]
 fn without_cache_hits_the_verdict_is_vacuous() {
-    assert_eq!(check(&Hits, &[read(1, 0, 0, false)]).0, Verdict::Vacuous);
-    assert_eq!(check(&Hits, &[(1, "read", Value::Null, 0, "ok", json!([0, null]))]).0, Verdict::Unknown);
-    let finding = Hits.check(&history(&[read(1, 0, 0, false), read(1, 10, 0, true), read(1, 20, 0, true)]));
+    assert_eq!(check(&HITS, &[read(1, 0, 0, false)]).0, Verdict::Vacuous);
+    assert_eq!(check(&HITS, &[(1, "read", Value::Null, 0, "ok", json!([0, null]))]).0, Verdict::Unknown);
+    let finding = HITS.check(&history(&[read(1, 0, 0, false), read(1, 10, 0, true), read(1, 20, 0, true)]));
     assert_eq!((finding.verdict, &finding.measurements["hit_ratio"]), (Verdict::Valid, &json!(0.667)));
     assert_eq!(finding.measurements["miss_latency_ms"], json!({ "p50": 5.0, "p99": 5.0 }));
 }

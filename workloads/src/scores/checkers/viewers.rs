@@ -7,28 +7,18 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, Finding, History, Key, Operation, judge_operations};
+use ordeal_core::{Finding, History, Key, Operation};
 
 use super::{ObservedScore, seen};
+use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
 use crate::report::{Report, answered, which};
 
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::scores) struct Viewers;
-
 const NAME: &str = "viewers";
 
-impl Checker for Viewers {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::scores) const VIEWERS: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut report = Report::default();
     let mut matches: BTreeMap<&Key, Vec<ObservedScore<'_, '_>>> = BTreeMap::new();
     for op in operations {

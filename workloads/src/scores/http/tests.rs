@@ -7,13 +7,12 @@ use axum::http::StatusCode;
 use axum::routing::{get, put};
 use axum::{Json, Router};
 use ordeal_core::Key;
-use tokio::net::TcpListener;
 
 use super::*;
+use crate::mock::{JsonResponse, spawn};
 
 /// Request ids in order of arrival.
 type Asked = Arc<Mutex<Vec<String>>>;
-type JsonResponse = (StatusCode, Json<Value>);
 
 async fn tell(State(asked): State<Asked>, Path(of): Path<String>, Json(body): Json<Value>) -> JsonResponse {
     let mut asked = asked.lock().unwrap();
@@ -59,10 +58,7 @@ async fn serve() -> (Box<dyn Client>, Asked) {
         .route("/matches/{id}", get(show))
         .route("/matches/{id}/events", get(events))
         .with_state(Arc::clone(&asked));
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move { axum::serve(listener, routes).await });
-    (client(address), asked)
+    (client(spawn(routes).await), asked)
 }
 
 async fn ask(of: &str, op: ScoreOp) -> (Outcome, usize) {

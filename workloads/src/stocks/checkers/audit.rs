@@ -10,7 +10,7 @@ use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, judge_op
 use serde_json::Value;
 
 use crate::report::{Report, answered, node, with_input};
-use crate::stocks::two_numbers;
+use crate::stocks::op::two_numbers;
 
 const NAME: &str = "audit-feeds";
 

@@ -10,7 +10,7 @@ use ordeal_core::{Checker, Event, EventKind};
 pub(super) use audit::AuditFeeds;
 pub(super) use constants::constants;
 pub(super) use takeover::Takeover;
-pub(super) use tokens::FencingTokens;
+pub(super) use tokens::FENCING_TOKENS;
 
 use crate::adapter::Adapter;
 

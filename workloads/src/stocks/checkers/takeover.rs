@@ -13,8 +13,8 @@ use ordeal_core::{
     Anomaly, Checker, Effect, Finding, History, Injection, Key, Operation, Timeline, judge_operations,
 };
 
-use crate::report::{Report, anomaly, answered, node};
-use crate::stocks::two_numbers;
+use crate::report::{Report, anomaly, answered, ended_ns, node};
+use crate::stocks::op::two_numbers;
 
 const NAME: &str = "takeover";
 /// Extra time for a busy machine, an election, and recovery.
@@ -36,12 +36,6 @@ struct Act<'h> {
     token: Option<u64>,
     /// Whether it shows that the node held the lease.
     holds: bool,
-}
-
-impl Act<'_> {
-    fn ended_ns(&self) -> u64 {
-        self.op.complete.map_or(u64::MAX, |e| e.time)
-    }
 }
 
 fn act<'h>(op: Operation<'h>) -> Option<Act<'h>> {
@@ -90,7 +84,7 @@ impl Takeover {
                 if let Some(holding) = holding(acts, window) {
                     took_ms.extend(next_holder(acts, holding, window.from_ns));
                     if alone {
-                        self.late(*key, acts, holding, window).into_iter().for_each(|late| report.add(late));
+                        report.add_all(self.late(*key, acts, holding, window));
                     }
                 }
             }
@@ -101,7 +95,7 @@ impl Takeover {
 
 /// The operation with the newest token before the fault, if it shows that a node affected by the fault held the lease.
 fn holding<'a, 'h>(acts: &'a [Act<'h>], window: &Injection) -> Option<&'a Act<'h>> {
-    let before = acts.iter().filter(|act| act.ended_ns() < window.from_ns);
+    let before = acts.iter().filter(|act| ended_ns(&act.op) < window.from_ns);
     let last = before.filter(|act| act.token.is_some()).max_by_key(|act| (act.token, act.holds))?;
     (last.holds && window.effects.all_nodes().contains(node(&last.op))).then_some(last)
 }
@@ -109,7 +103,7 @@ fn holding<'a, 'h>(acts: &'a [Act<'h>], window: &Injection) -> Option<&'a Act<'h
 /// How long after this time, in milliseconds, a newer token was first used.
 fn next_holder(acts: &[Act<'_>], holding: &Act<'_>, from_ns: u64) -> Option<f64> {
     let newer = acts.iter().filter(|act| act.token > holding.token);
-    let after = newer.map(Act::ended_ns).filter(|ended_ns| *ended_ns >= from_ns);
+    let after = newer.map(|act| ended_ns(&act.op)).filter(|ended_ns| *ended_ns >= from_ns);
     after.min().map(|ended_ns| (ended_ns - from_ns) as f64 / 1e6)
 }
 
@@ -131,13 +125,13 @@ impl Takeover {
         let newer = acts.iter().filter(|act| act.token > holding.token);
         let taken_ns = newer.map(|act| act.op.invoke.time).min().unwrap_or(u64::MAX);
         let lookups = acts.iter().filter(|act| {
-            act.op.f() == "lookup" && act.op.invoke.time > late_ns && act.ended_ns() < taken_ns
+            act.op.f() == "lookup" && act.op.invoke.time > late_ns && ended_ns(&act.op) < taken_ns
         });
         // A lease is free for a moment between two holders, and no node can take it without a majority.
         let stays_free = || {
             let mut free =
-                lookups.clone().filter(|act| act.token.is_none() && act.ended_ns() < window.healing_ns);
-            let since_ns = free.next().filter(|_| self.price_nodes > 2)?.ended_ns();
+                lookups.clone().filter(|act| act.token.is_none() && ended_ns(&act.op) < window.healing_ns);
+            let since_ns = ended_ns(&free.next().filter(|_| self.price_nodes > 2)?.op);
             free.find(|act| act.op.invoke.time > since_ns + promised_ms * 1_000_000)
         };
         let lookup = lookups.clone().find(|act| act.token == holding.token).or_else(stays_free)?;

@@ -6,7 +6,7 @@ use ordeal_core::{History, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{self, CheckResult, Written, event, found, verdict_of};
+use crate::by_hand::{self, Written, event, found, verdict_of};
 
 /// `(node, f, input, from ms, to ms, kind, output)` of operations on one symbol, each by its own client.
 type Line = (&'static str, &'static str, Value, u64, u64, &'static str, Value);
@@ -17,10 +17,6 @@ fn history(lines: &[Line], others: Vec<Value>) -> History {
         Written { process, node, f, key, input, ms: (*from, *to), kind, output }
     });
     by_hand::history(written, others)
-}
-
-fn check(checker: &impl Checker, history: &History) -> CheckResult {
-    verdict_of(checker, history)
 }
 
 fn acquire(node: &'static str, from: u64, token: u64) -> Line {
@@ -50,8 +46,8 @@ fn increasing_tokens_are_valid() {
         ("n1", "lookup", Value::Null, 60, 65, "ok", json!([9, "n5"])),
         ("n1", "lookup", Value::Null, 70, 75, "ok", Value::Null),
     ];
-    assert_eq!(check(&FencingTokens, &history(&lines, vec![])), (Verdict::Valid, vec![]));
-    assert_eq!(check(&FencingTokens, &history(&[], vec![])).0, Verdict::Vacuous);
+    assert_eq!(verdict_of(&FENCING_TOKENS, &history(&lines, vec![])), (Verdict::Valid, vec![]));
+    assert_eq!(verdict_of(&FENCING_TOKENS, &history(&[], vec![])).0, Verdict::Vacuous);
 }
 
 #[test]
@@ -65,7 +61,7 @@ fn the_use_of_an_older_token_is_found() {
         (acquire("n4", 20, 9), "token-of-two"),
     ];
     for (line, name) in cases {
-        let found = check(&FencingTokens, &history(&[acquire("n5", 10, 9), line], vec![]));
+        let found = verdict_of(&FENCING_TOKENS, &history(&[acquire("n5", 10, 9), line], vec![]));
         assert_eq!(found, (Verdict::Invalid, vec![name.to_owned()]));
     }
 }
@@ -89,10 +85,10 @@ fn incomplete_feeds_are_valid_if_together_they_are_complete() {
         feed("n5", json!([[7, 1], [9, 3]])),
         feed("n6", json!([])),
     ];
-    assert_eq!(check(&FEEDS, &history(&lines, vec![])), (Verdict::Valid, vec![]));
-    assert_eq!(check(&FEEDS, &history(&lines[..6], vec![])).0, Verdict::Unknown, "one feed is too few");
-    assert_eq!(check(&FEEDS, &history(&lines[..7], vec![])).0, Verdict::Valid, "two are enough");
-    assert_eq!(check(&FEEDS, &history(&[], vec![])).0, Verdict::Vacuous);
+    assert_eq!(verdict_of(&FEEDS, &history(&lines, vec![])), (Verdict::Valid, vec![]));
+    assert_eq!(verdict_of(&FEEDS, &history(&lines[..6], vec![])).0, Verdict::Unknown, "one feed is too few");
+    assert_eq!(verdict_of(&FEEDS, &history(&lines[..7], vec![])).0, Verdict::Valid, "two are enough");
+    assert_eq!(verdict_of(&FEEDS, &history(&[], vec![])).0, Verdict::Vacuous);
 }
 
 #[test]
@@ -112,7 +108,7 @@ fn feeds_that_contradict_the_updates_are_found() {
             feed("n4", entries),
             feed("n5", json!([])),
         ];
-        let found = check(&FEEDS, &history(&lines, vec![]));
+        let found = verdict_of(&FEEDS, &history(&lines, vec![]));
         assert_eq!(found, (Verdict::Invalid, vec![name.to_owned()]));
     }
 }
@@ -142,7 +138,7 @@ fn lookup(from: u64, lease: Value) -> Line {
 fn only_lookups_prove_that_no_node_took_over() {
     let verdict = |takeover: Takeover, later: &[Line]| {
         let lines = [&[acquire("n4", 10, 7)], later].concat();
-        check(&takeover, &history(&lines, fault("kill", &json!([3]), 100, 20_000))).0
+        verdict_of(&takeover, &history(&lines, fault("kill", &json!([3]), 100, 20_000))).0
     };
     assert_eq!(verdict(TAKEOVER, &[refused("n6", 9_500), lookup(12_000, json!([9, "n5"]))]), Verdict::Valid);
     let free = [lookup(9_500, Value::Null), lookup(9_600, Value::Null), lookup(12_000, Value::Null)];
@@ -164,7 +160,7 @@ fn a_takeover_is_measured() {
 fn a_late_takeover_with_another_explanation_is_no_violation() {
     let lines = [acquire("n4", 10, 7), lookup(9_500, json!([7, "n4"]))];
     let hit = |from, to| fault("pause", &json!([3]), from, to);
-    let late = check(&TAKEOVER, &history(&lines, hit(100, 20_000)));
+    let late = verdict_of(&TAKEOVER, &history(&lines, hit(100, 20_000)));
     assert_eq!(late, (Verdict::Invalid, vec!["no-takeover".to_owned()]));
     let fine = [
         hit(100, 5_000),
@@ -174,10 +170,10 @@ fn a_late_takeover_with_another_explanation_is_no_violation() {
         fault("pause", &json!([0]), 100, 20_000),
     ];
     for faults in fine {
-        assert_eq!(check(&TAKEOVER, &history(&lines, faults)), (Verdict::Valid, vec![]));
+        assert_eq!(verdict_of(&TAKEOVER, &history(&lines, faults)), (Verdict::Valid, vec![]));
     }
     let taken = [lines[0].clone(), lines[1].clone(), acquire("n6", 3_000, 9)];
-    assert_eq!(check(&TAKEOVER, &history(&taken, hit(100, 20_000))).0, Verdict::Valid);
+    assert_eq!(verdict_of(&TAKEOVER, &history(&taken, hit(100, 20_000))).0, Verdict::Valid);
 }
 
 #[test]
@@ -189,9 +185,9 @@ fn register_checkers_see_prices_without_tokens() {
     let unread = ("n4", "read", Value::Null, 0, 5, "ok", json!([7, null]));
     let mut lines =
         vec![unread, update("n4", 10, 7, 1, "ok"), update("n4", 20, 7, 2, "fail"), read("n4", 30, 7, 1)];
-    assert_eq!(check(&checker(), &history(&lines, vec![])), (Verdict::Valid, vec![]));
+    assert_eq!(verdict_of(&checker(), &history(&lines, vec![])), (Verdict::Valid, vec![]));
     lines.extend([update("n5", 40, 9, 3, "ok"), read("n4", 50, 7, 1)]);
-    let (verdict, names) = check(&checker(), &history(&lines, vec![]));
+    let (verdict, names) = verdict_of(&checker(), &history(&lines, vec![]));
     assert_eq!((verdict, &*names[0]), (Verdict::Invalid, "nonlinearizable"));
 }
 
@@ -200,7 +196,7 @@ fn local_reads_of_old_prices_are_found() {
     let names = RegisterNames { read: "read-local".into(), write: "update".into(), cas: None };
     let bounded = prices(Staleness::new(names).max_ms(Some(1_000)));
     let read = |from, price: u64| ("n6", "read-local", Value::Null, from, from + 5, "ok", json!(price));
-    let checked = |lines: &[Line]| check(&bounded, &history(lines, vec![]));
+    let checked = |lines: &[Line]| verdict_of(&bounded, &history(lines, vec![]));
     let (first, then) = (update("n4", 10, 7, 1, "ok"), update("n4", 20, 7, 2, "ok"));
     assert_eq!(checked(&[first.clone(), then.clone(), read(900, 1)]).0, Verdict::Valid);
     assert_eq!(checked(&[first.clone(), then, read(1_100, 1)]), found("stale-too-long"));

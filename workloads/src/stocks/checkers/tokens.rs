@@ -8,15 +8,15 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_numbers;
-use ordeal_core::{Checker, Finding, History, Key, Operation, judge_operations, names};
+use ordeal_core::{Finding, History, Key, Operation, names};
 
+use crate::batch::Batch;
 use crate::real_time::went_back;
 use crate::report::{Report, answered, node, with_input};
 
 const NAME: &str = "fencing-tokens";
 
-#[derive(Clone, Copy, Debug)]
-pub(in super::super) struct FencingTokens;
+pub(in super::super) const FENCING_TOKENS: Batch = Batch::new(NAME, check);
 
 /// An operation and the token that it used.
 struct Act<'h> {
@@ -44,19 +44,9 @@ fn anomaly_of(f: &str) -> &'static str {
     }
 }
 
-impl Checker for FencingTokens {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, check_operations)
-    }
-}
-
-fn check_operations(operations: Vec<Operation<'_>>) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut symbols: BTreeMap<Option<&Key>, Vec<Act<'_>>> = BTreeMap::new();
-    for op in operations {
+    for &op in operations {
         if let Some(token) = token(&op) {
             symbols.entry(op.key()).or_default().push(Act { op, token });
         }

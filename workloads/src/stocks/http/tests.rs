@@ -4,21 +4,11 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use tokio::net::TcpListener;
 
 use super::*;
+use crate::mock::{JsonResponse, ok, refused, spawn};
 
-type Answer = (StatusCode, Json<Value>);
-
-fn ok(body: Value) -> Answer {
-    (StatusCode::OK, Json(body))
-}
-
-fn refused(status: StatusCode, definite: bool) -> Answer {
-    (status, Json(json!({"error": "no", "definite": definite})))
-}
-
-async fn acquire(Path(symbol): Path<String>) -> Answer {
+async fn acquire(Path(symbol): Path<String>) -> JsonResponse {
     match &*symbol {
         "held" => refused(StatusCode::CONFLICT, true),
         "slow" => refused(StatusCode::GATEWAY_TIMEOUT, false),
@@ -26,16 +16,16 @@ async fn acquire(Path(symbol): Path<String>) -> Answer {
     }
 }
 
-async fn renew(Json(body): Json<Value>) -> Answer {
+async fn renew(Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body, json!({"token": 7}));
     ok(json!({"holder": "n4", "token": 7, "expires_in_ms": 900}))
 }
 
-async fn release(Json(body): Json<Value>) -> Answer {
+async fn release(Json(body): Json<Value>) -> JsonResponse {
     ok(json!({"released": body["token"]}))
 }
 
-async fn lookup(Path(symbol): Path<String>) -> Answer {
+async fn lookup(Path(symbol): Path<String>) -> JsonResponse {
     match &*symbol {
         "free" => ok(json!({"holder": null, "token": null})),
         "garbled" => ok(json!({"lease": 7})),
@@ -43,12 +33,12 @@ async fn lookup(Path(symbol): Path<String>) -> Answer {
     }
 }
 
-async fn update(Json(body): Json<Value>) -> Answer {
+async fn update(Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body, json!({"request_id": "u12", "price": 12, "token": 7}));
     ok(json!({"token": 7}))
 }
 
-async fn read(Query(query): Query<Vec<(String, String)>>) -> Answer {
+async fn read(Query(query): Query<Vec<(String, String)>>) -> JsonResponse {
     assert_eq!(query.len(), 1);
     match &*query[0].1 {
         "strong" => ok(json!({"token": 7, "price": 12})),
@@ -56,7 +46,7 @@ async fn read(Query(query): Query<Vec<(String, String)>>) -> Answer {
     }
 }
 
-async fn audit(Path(symbol): Path<String>, Query(query): Query<Vec<(String, u64)>>) -> Answer {
+async fn audit(Path(symbol): Path<String>, Query(query): Query<Vec<(String, u64)>>) -> JsonResponse {
     let entry = |n: u64| json!({"position": n, "token": 7, "price": n + 1, "request_id": request_id(n + 1)});
     let from = query[0].1;
     match (&*symbol, from) {
@@ -68,14 +58,11 @@ async fn audit(Path(symbol): Path<String>, Query(query): Query<Vec<(String, u64)
 }
 
 async fn client_of_script() -> Box<dyn Client> {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
     let router = Router::new()
         .route("/leases/{symbol}", post(acquire).put(renew).delete(release).get(lookup))
         .route("/prices/{symbol}", get(read).put(update))
         .route("/audit/{symbol}", get(audit));
-    tokio::spawn(async move { axum::serve(listener, router).await });
-    client(address)
+    client(spawn(router).await)
 }
 
 #[tokio::test]

@@ -11,17 +11,12 @@ use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
 use ordeal_core::internal::TimeBound;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Checker, Finding, History, Operation, judge_operations};
+use ordeal_core::{Checker, Finding, History, Operation};
 
 use super::super::answers::{Routing, Visited, in_order};
 use super::Answers;
+use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, result};
-
-#[derive(Clone, Copy, Debug)]
-pub(in crate::telecom) struct Balance {
-    /// The number of parts of each client's visits.
-    pub(in crate::telecom) parts: u64,
-}
 
 const NAME: &str = "balance";
 /// The highest permitted ratio of a data node's load to the mean.
@@ -29,68 +24,60 @@ const MAX_TO_MEAN: f64 = 1.25;
 /// The highest share of visits without a response for which the rest is still checked.
 const UNSERVED_MAX: f64 = 0.05;
 
-impl Checker for Balance {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| self.check_operations(history, &operations))
-    }
+/// The checker for this many parts of each client's visits.
+pub(in crate::telecom) fn balance_checker(parts: u64) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, parts))
 }
 
-impl Balance {
-    fn check_operations(self, history: &History, operations: &[Operation<'_>]) -> Finding {
-        let phases = Phases::of(history);
-        let answers = Answers::of(operations);
-        let mut report = Report::of(Vec::new(), &answers.unread);
-        let moved = moved(&answers);
-        let nodes = answers.routings.iter().max_by_key(|(_, op)| op.ret).map(|(routing, _)| &routing.nodes);
-        let mut served: BTreeMap<&str, u64> =
-            nodes.into_iter().flatten().map(|node| (node.as_str(), 0)).collect();
-        let (mut visits, mut unserved) = (Vec::new(), 0);
-        for op in operations.iter().filter(|op| op.f() == "visit" && phases.is_final(op.invoke)) {
-            if op.input()[0].as_u64().is_none_or(|part| part < self.parts / 2) {
-                continue;
-            }
-            match result::<Visited>(op) {
-                Ok(Some(visited)) => visits.push((visited, op)),
-                Ok(None) => {}
-                Err(why) => report.undecided(why),
-            }
+fn check(history: &History, operations: &[Operation<'_>], parts: u64) -> Finding {
+    let phases = Phases::of(history);
+    let answers = Answers::of(operations);
+    let mut report = Report::of(Vec::new(), &answers.unread);
+    let moved = moved(&answers);
+    let nodes = answers.routings.iter().max_by_key(|(_, op)| op.ret).map(|(routing, _)| &routing.nodes);
+    let mut served: BTreeMap<&str, u64> =
+        nodes.into_iter().flatten().map(|node| (node.as_str(), 0)).collect();
+    let mut visits = Vec::new();
+    let mut unserved = 0;
+    for op in operations.iter().filter(|op| op.f() == "visit" && phases.is_final(op.invoke)) {
+        if op.input()[0].as_u64().is_none_or(|part| part < parts / 2) {
+            continue;
         }
-        for (visited, _) in &visits {
-            unserved += visited.unserved;
-            for (node, count) in &visited.served {
-                *served.entry(node).or_default() += count;
-            }
+        match result::<Visited>(op) {
+            Ok(Some(visited)) => visits.push((visited, op)),
+            Ok(None) => {}
+            Err(why) => report.undecided(why),
         }
-        let wanted = most_wanted(&visits);
-        let total: u64 = served.values().sum();
-        let mean = total as f64 / served.len().max(1) as f64;
-        let (hot, most) = served.iter().max_by_key(|(_, count)| **count).map_or(("?", 0), |(n, c)| (*n, *c));
-        let ratio = if total == 0 { 0.0 } else { most as f64 / mean };
-        let listed: Vec<String> = served.iter().map(|(node, count)| format!("{node} {count}")).collect();
-        let checked = format!("{} moved; visits at the end: {}", count(moved, "customer"), listed.join(", "));
-        if total == 0 || unserved as f64 > UNSERVED_MAX * (total + unserved) as f64 {
-            report.undecided(format!("{unserved} of {} visits at the end were not served", total + unserved));
-        } else if ratio > MAX_TO_MEAN && wanted * served.len() as f64 > MAX_TO_MEAN {
-            report.undecided(format!(
-                "one customer alone is {wanted:.2} of the load, which cannot be balanced"
-            ));
-        } else if ratio > MAX_TO_MEAN && still_moving(&answers, &visits) {
-            report.undecided(format!("{hot} serves {ratio:.2} times the mean, but shards still moved"));
-        } else if ratio > MAX_TO_MEAN {
-            let shown: Vec<&Operation<'_>> = visits.last().map(|(_, op)| *op).into_iter().collect();
-            let message = format!(
-                "{hot} served {most} visits at the end, {ratio:.2} times the mean, though {MAX_TO_MEAN} \
-                 times is the limit. All: {}.",
-                listed.join(", ")
-            );
-            report.add(anomaly_of("uneven-load", None, message, &shown).time_bound());
-        }
-        report.finding(NAME, checked, moved == 0).with("max_to_mean", ratio).with("customers_moved", moved)
     }
+    for (visited, _) in &visits {
+        unserved += visited.unserved;
+        for (node, count) in &visited.served {
+            *served.entry(node).or_default() += count;
+        }
+    }
+    let wanted = most_wanted(&visits);
+    let total: u64 = served.values().sum();
+    let mean = total as f64 / served.len().max(1) as f64;
+    let (hot, most) = served.iter().max_by_key(|(_, count)| **count).map_or(("?", 0), |(n, c)| (*n, *c));
+    let ratio = if total == 0 { 0.0 } else { most as f64 / mean };
+    let listed: Vec<String> = served.iter().map(|(node, count)| format!("{node} {count}")).collect();
+    let checked = format!("{} moved; visits at the end: {}", count(moved, "customer"), listed.join(", "));
+    if total == 0 || unserved as f64 > UNSERVED_MAX * (total + unserved) as f64 {
+        report.undecided(format!("{unserved} of {} visits at the end were not served", total + unserved));
+    } else if ratio > MAX_TO_MEAN && wanted * served.len() as f64 > MAX_TO_MEAN {
+        report.undecided(format!("one customer alone is {wanted:.2} of the load, which cannot be balanced"));
+    } else if ratio > MAX_TO_MEAN && still_moving(&answers, &visits) {
+        report.undecided(format!("{hot} serves {ratio:.2} times the mean, but shards still moved"));
+    } else if ratio > MAX_TO_MEAN {
+        let shown: Vec<&Operation<'_>> = visits.last().map(|(_, op)| *op).into_iter().collect();
+        let message = format!(
+            "{hot} served {most} visits at the end, {ratio:.2} times the mean, though {MAX_TO_MEAN} \
+                 times is the limit. All: {}.",
+            listed.join(", ")
+        );
+        report.add(anomaly_of("uneven-load", None, message, &shown).time_bound());
+    }
+    report.finding(NAME, checked, moved == 0).with("max_to_mean", ratio).with("customers_moved", moved)
 }
 
 /// The largest share of the visits that goes to a single customer.

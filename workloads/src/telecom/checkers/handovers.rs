@@ -5,25 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Checker, FaultWindow, Finding, History, Operation, Timeline, Verdict, judge_operations};
+use ordeal_core::{FaultWindow, Finding, History, Operation, Timeline, Verdict};
 use serde_json::json;
 
 use super::{Answers, customer_of};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::telecom) struct Handovers;
+use crate::batch::Batch;
 
 const NAME: &str = "handovers";
 
-impl Checker for Handovers {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(history, &operations))
-    }
-}
+pub(in crate::telecom) const HANDOVERS: Batch = Batch::new(NAME, check);
 
 /// A handover of a customer, and when a client was waiting.
 struct Handover<'a> {
@@ -38,7 +28,7 @@ impl Handover<'_> {
     }
 }
 
-fn check_operations(history: &History, operations: &[Operation<'_>]) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let faults = Timeline::of(&history.events).faults;
     let handovers = handovers(operations);
     let disturbed = |handover: &&Handover<'_>| {

@@ -11,14 +11,12 @@ use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, seconds};
 use ordeal_core::internal::TimeBound;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, judge_operations};
+use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 
 use super::super::answers::{Load, Routing};
 use super::{Answers, customer_of};
+use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, which};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::telecom) struct Leftovers;
 
 const NAME: &str = "leftovers";
 /// How long a difference must last, in nanoseconds.
@@ -28,24 +26,16 @@ const GRACE_NS: u64 = 5_000_000_000;
 /// Older reports of nodes are ignored.
 const AGE_MS_MAX: u64 = 1_000;
 
-impl Checker for Leftovers {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::telecom) const LEFTOVERS: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(history, &operations))
-    }
-}
-
-fn check_operations(history: &History, operations: &[Operation<'_>]) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let phases = Phases::of(history);
     let answers = Answers::of(operations);
     let mut report = Report::of(Vec::new(), &answers.unread);
     if let Some(customer) = unasked(operations) {
         report.undecided(format!("the final reads did not include {customer}"));
     }
-    unreachable(operations).into_iter().for_each(|anomaly| report.add(anomaly));
+    report.add_all(unreachable(operations));
     let healed_ns = phases.began("settle").map_or(u64::MAX, |(time, _)| time.saturating_add(GRACE_NS));
     let snapshots = snapshots(&answers, healed_ns);
     let span_ns = match (snapshots.first(), snapshots.last()) {
@@ -58,7 +48,7 @@ fn check_operations(history: &History, operations: &[Operation<'_>]) -> Finding 
             span_ns / 1_000_000
         ));
     } else {
-        lasting(&snapshots).into_iter().for_each(|anomaly| report.add(anomaly));
+        report.add_all(lasting(&snapshots));
     }
     let checked =
         format!("{} of all nodes compared with the routing table", count(snapshots.len(), "answer"));

@@ -8,14 +8,14 @@ mod owners;
 mod records;
 mod routings;
 
-pub(super) use balance::Balance;
+pub(super) use balance::balance_checker;
 pub(super) use constants::constants;
-pub(super) use handovers::Handovers;
-pub(super) use leftovers::Leftovers;
+pub(super) use handovers::HANDOVERS;
+pub(super) use leftovers::LEFTOVERS;
 use ordeal_core::{Checker, Event, EventKind, Key, Operation};
-pub(super) use owners::Owners;
-pub(super) use records::Records;
-pub(super) use routings::Routings;
+pub(super) use owners::OWNERS;
+pub(super) use records::RECORDS;
+pub(super) use routings::ROUTINGS;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -6,29 +6,19 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Checker, Finding, History, Operation, judge_operations};
+use ordeal_core::{Finding, History, Operation};
 
 use super::super::answers::By;
 use super::Answers;
+use crate::batch::Batch;
 use crate::real_time::went_back;
 use crate::report::{Report, anomaly_of, which};
 
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::telecom) struct Owners;
-
 const NAME: &str = "owners";
 
-impl Checker for Owners {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::telecom) const OWNERS: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let answers = Answers::of(operations);
     let mut by_customer: BTreeMap<&str, Vec<(&By, &Operation<'_>)>> = BTreeMap::new();
     let mut owners: HashMap<(u64, u64), (&By, &Operation<'_>)> = HashMap::new();

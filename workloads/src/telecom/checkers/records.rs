@@ -10,26 +10,16 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, judge_operations};
+use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 
 use super::super::answers::{Customer, Done, plan_of};
 use super::{Answers, asked, customer_of};
+use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, answered, place_at, which};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::telecom) struct Records;
 
 const NAME: &str = "records";
 
-impl Checker for Records {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
+pub(in crate::telecom) const RECORDS: Batch = Batch::new(NAME, check);
 
 /// A request, with the earliest time at which it may have taken effect.
 struct Request<'a> {
@@ -38,7 +28,7 @@ struct Request<'a> {
     call: u64,
 }
 
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let answers = Answers::of(operations);
     let mut requests: HashMap<u64, Request<'_>> = HashMap::new();
     for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
@@ -51,23 +41,17 @@ fn check_operations(operations: &[Operation<'_>]) -> Finding {
     let acknowledged = acknowledged(&answers);
     for (customer, read, op) in &answers.reads {
         let known = |request: &u64| requests.get(request).filter(|known| known.customer == *customer);
-        for anomaly in [
-            twice(customer, read, op),
-            unasked(customer, read, op, &known),
-            wrong(customer, read, op, &known),
-            lost(customer, read, op, acknowledged.get(customer)),
-        ] {
-            anomaly.into_iter().for_each(|anomaly| report.add(anomaly));
-        }
+        report.add_all(twice(customer, read, op));
+        report.add_all(unasked(customer, read, op, &known));
+        report.add_all(wrong(customer, read, op, &known));
+        report.add_all(lost(customer, read, op, acknowledged.get(customer)));
     }
     let longest = longest(&answers);
     for (customer, done, op) in &answers.puts {
         let read = longest.get(customer).copied();
-        wrong_receipt(customer, done, op, read, &requests)
-            .into_iter()
-            .for_each(|anomaly| report.add(anomaly));
+        report.add_all(wrong_receipt(customer, done, op, read, &requests));
     }
-    retries(&answers).into_iter().for_each(|anomaly| report.add(anomaly));
+    report.add_all(retries(&answers));
     let calls: usize = acknowledged.values().map(Vec::len).sum();
     let checked = format!("{} acknowledged, {}", count(calls, "call"), count(answers.reads.len(), "read"));
     report.finding(NAME, checked, calls == 0 || answers.reads.is_empty())

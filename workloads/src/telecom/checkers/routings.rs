@@ -2,29 +2,19 @@
 //! and its epoch is not older than one that any client had received before the request (`routing-went-back`).
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Anomaly, Checker, Finding, History, Operation, judge_operations};
+use ordeal_core::{Anomaly, Finding, History, Operation};
 
 use super::super::answers::{Routing, in_order};
 use super::Answers;
+use crate::batch::Batch;
 use crate::real_time::went_back;
 use crate::report::{Report, anomaly_of, answered, which};
 
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::telecom) struct Routings;
-
 const NAME: &str = "routing";
 
-impl Checker for Routings {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::telecom) const ROUTINGS: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let answers = Answers::of(operations);
     let mut anomalies: Vec<Anomaly> =
         answers.routings.iter().filter_map(|(routing, op)| uncovered(routing, op)).collect();

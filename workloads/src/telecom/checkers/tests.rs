@@ -81,34 +81,34 @@ fn life() -> Vec<Line> {
 
 #[test]
 fn every_call_is_recorded_once_and_adds_up() {
-    assert_eq!(check(&Records, &life()), VALID);
-    assert_eq!(check(&Records, &[]).0, Verdict::Vacuous);
+    assert_eq!(check(&RECORDS, &life()), VALID);
+    assert_eq!(check(&RECORDS, &[]).0, Verdict::Vacuous);
     let and = |line: Line| [life(), vec![line]].concat();
-    assert_eq!(check(&Records, &and(read(60, &[1, 2, 1], by("n5", 2)))), found("call-recorded-twice"));
-    assert_eq!(check(&Records, &and(read(60, &[1], by("n5", 2)))), found("lost-call"));
-    assert_eq!(check(&Records, &and(read(60, &[1, 2, 9], by("n5", 2)))), found("unasked-call"));
+    assert_eq!(check(&RECORDS, &and(read(60, &[1, 2, 1], by("n5", 2)))), found("call-recorded-twice"));
+    assert_eq!(check(&RECORDS, &and(read(60, &[1], by("n5", 2)))), found("lost-call"));
+    assert_eq!(check(&RECORDS, &and(read(60, &[1, 2, 9], by("n5", 2)))), found("unasked-call"));
     let early = [put(100, 3, 3, by("n5", 2)), read(60, &[1, 2, 3], by("n5", 2))];
-    assert_eq!(check(&Records, &[life(), early.to_vec()].concat()), found("unasked-call"));
+    assert_eq!(check(&RECORDS, &[life(), early.to_vec()].concat()), found("unasked-call"));
     let failed = [ended("fail", put(55, 3, 3, by("n5", 2))), read(60, &[1, 2, 3], by("n5", 2))];
-    assert_eq!(check(&Records, &[life(), failed.to_vec()].concat()), found("unasked-call"));
+    assert_eq!(check(&RECORDS, &[life(), failed.to_vec()].concat()), found("unasked-call"));
     let unknown = [ended("info", put(55, 3, 3, by("n5", 2))), read(60, &[1, 2, 3], by("n5", 2))];
-    assert_eq!(check(&Records, &[life(), unknown.to_vec()].concat()), VALID);
+    assert_eq!(check(&RECORDS, &[life(), unknown.to_vec()].concat()), VALID);
     let mut wrong = read(60, &[1, 2], by("n5", 2));
     wrong.6["balance"] = json!(-10);
-    assert_eq!(check(&Records, &and(wrong)), found("wrong-record"));
+    assert_eq!(check(&RECORDS, &and(wrong)), found("wrong-record"));
     let mut miscounted = read(60, &[1, 2], by("n5", 2));
     miscounted.6["version"] = json!(3);
-    assert_eq!(check(&Records, &and(miscounted)), found("wrong-record"));
+    assert_eq!(check(&RECORDS, &and(miscounted)), found("wrong-record"));
     for (field, told) in [("balance", json!(-10)), ("plan", json!("p1"))] {
         let mut mistold = life();
         mistold[3].6[field] = told;
-        assert_eq!(check(&Records, &mistold), found("wrong-record"), "in the response to a call");
+        assert_eq!(check(&RECORDS, &mistold), found("wrong-record"), "in the response to a call");
     }
     let again = called("put-again", put(60, 1, 3, by("n5", 2)));
-    assert_eq!(check(&Records, &and(again)), found("retry-done-again"));
+    assert_eq!(check(&RECORDS, &and(again)), found("retry-done-again"));
     let mut unreadable = read(60, &[], by("n5", 2));
     unreadable.6 = json!({"calls": "?"});
-    assert_eq!(check(&Records, &and(unreadable)).0, Verdict::Unknown);
+    assert_eq!(check(&RECORDS, &and(unreadable)).0, Verdict::Unknown);
 }
 
 #[test]
@@ -124,14 +124,14 @@ fn the_calls_of_a_customer_are_checked_as_a_list() {
 
 #[test]
 fn one_node_owns_a_customer_at_an_epoch_that_does_not_go_back() {
-    assert_eq!(check(&Owners, &life()), VALID);
-    assert_eq!(check(&Owners, &[]).0, Verdict::Vacuous);
+    assert_eq!(check(&OWNERS, &life()), VALID);
+    assert_eq!(check(&OWNERS, &[]).0, Verdict::Vacuous);
     let two = vec![read(0, &[], by("n4", 1)), read(10, &[], by("n5", 1))];
-    assert_eq!(check(&Owners, &two), found("two-owners"));
+    assert_eq!(check(&OWNERS, &two), found("two-owners"));
     let back = vec![read(0, &[], by("n5", 2)), read(10, &[], by("n4", 1))];
-    assert_eq!(check(&Owners, &back), found("old-epoch-served"));
+    assert_eq!(check(&OWNERS, &back), found("old-epoch-served"));
     let at_once = vec![read(0, &[], by("n5", 2)), read(3, &[], by("n4", 1))];
-    assert_eq!(check(&Owners, &at_once), VALID, "they overlap");
+    assert_eq!(check(&OWNERS, &at_once), VALID, "they overlap");
 }
 
 fn shard(n: u64, from: Option<&str>, to: Option<&str>, node: &str) -> Value {
@@ -149,11 +149,11 @@ fn halves() -> Vec<Value> {
 
 #[test]
 fn a_routing_table_has_each_customer_once_and_never_goes_back() {
-    assert_eq!(check(&Routings, &[routing(0, 4, &halves()), routing(10, 5, &halves())]), VALID);
-    assert_eq!(check(&Routings, &[]).0, Verdict::Vacuous);
+    assert_eq!(check(&ROUTINGS, &[routing(0, 4, &halves()), routing(10, 5, &halves())]), VALID);
+    assert_eq!(check(&ROUTINGS, &[]).0, Verdict::Vacuous);
     let back = [routing(0, 5, &halves()), routing(10, 4, &halves())];
-    assert_eq!(check(&Routings, &back), found("routing-went-back"));
-    let with = |shards: Vec<Value>| check(&Routings, &[routing(0, 4, &shards)]);
+    assert_eq!(check(&ROUTINGS, &back), found("routing-went-back"));
+    let with = |shards: Vec<Value>| check(&ROUTINGS, &[routing(0, 4, &shards)]);
     assert_eq!(with(Vec::new()), found("customers-without-owner"));
     let gap = vec![shard(1, None, Some("r2/-"), "n4"), shard(2, Some("r2/a"), None, "n5")];
     assert_eq!(with(gap), found("customers-without-owner"));
@@ -172,7 +172,7 @@ const LATE: u64 = 1_000;
 
 #[test]
 fn the_load_is_balanced_at_the_end_after_a_move() {
-    let check_parts = |lines: &[Line]| check(&Balance { parts: 4 }, lines);
+    let check_parts = |lines: &[Line]| check(&balance_checker(4), lines);
     let run = |visits: Vec<Line>| [life(), vec![routing(60, 4, &halves())], visits].concat();
     // Only the second half of the second round counts.
     let early = || vec![visit(12_000, 3, &json!({"n4": 100}), 0), visit(21_000, 1, &json!({"n4": 100}), 0)];
@@ -215,7 +215,7 @@ fn load(from: u64, d1: Vec<Value>, d2: Vec<Value>, age_ms: Option<u64>) -> Line 
 fn interrupted_moves_leave_nothing_behind() {
     let told = || vec![routing(15_500, 4, &halves())];
     let read_at_end = || vec![called("final-read", read(30_000, &[], by("n4", 1)))];
-    let run = |looks: Vec<Line>| check(&Leftovers, &[told(), looks, read_at_end()].concat());
+    let run = |looks: Vec<Line>| check(&LEFTOVERS, &[told(), looks, read_at_end()].concat());
     let clean = |from| load(from, vec![held(1, "owned")], vec![held(2, "owned")], Some(1));
     let moving =
         |from| load(from, vec![held(1, "owned")], vec![held(2, "owned"), held(1, "incoming")], Some(1));
@@ -232,11 +232,11 @@ fn interrupted_moves_leave_nothing_behind() {
     assert_eq!(run(vec![unheard(16_000), unheard(22_000)]).0, Verdict::Unknown);
     let unread = (9, "final-read", A, Value::Null, 21_000, "ok", Value::Null);
     let lines = [told(), vec![clean(16_000), clean(22_000), unread]].concat();
-    assert_eq!(check(&Leftovers, &lines), found("customer-unreachable"));
+    assert_eq!(check(&LEFTOVERS, &lines), found("customer-unreachable"));
     let then = called("final-read", read(21_010, &[], by("n4", 1)));
-    assert_eq!(check(&Leftovers, &[lines, vec![then]].concat()), VALID, "the second read was served");
+    assert_eq!(check(&LEFTOVERS, &[lines, vec![then]].concat()), VALID, "the second read was served");
     let nobody = [told(), vec![clean(16_000), clean(22_000)]].concat();
-    assert_eq!(check(&Leftovers, &nobody).0, Verdict::Unknown, "there are no final reads");
+    assert_eq!(check(&LEFTOVERS, &nobody).0, Verdict::Unknown, "there are no final reads");
     let mut other = read(30, &[], by("n5", 1));
     other.2 = Some("r2/b");
     assert_eq!(run(vec![clean(16_000), clean(22_000), other]).0, Verdict::Unknown, "r2/b was not read");
@@ -247,9 +247,9 @@ fn the_unavailability_of_customers_is_measured() {
     let mut lines = life();
     lines.insert(3, ended("fail", read(22, &[], by("n4", 1))));
     lines.insert(4, ended("fail", read(26, &[], by("n4", 1))));
-    let finding = look(&Handovers, &lines);
+    let finding = look(&HANDOVERS, &lines);
     assert_eq!((finding.verdict, &finding.measurements["changes"]), (Verdict::Valid, &json!(1)));
     // From the first request after the last response of the old node until the first response of the new one.
     assert_eq!(finding.measurements["unavailable_ms_max"], json!(9.0));
-    assert_eq!(check(&Handovers, &lines[..3]).0, Verdict::Vacuous);
+    assert_eq!(check(&HANDOVERS, &lines[..3]).0, Verdict::Vacuous);
 }

@@ -11,8 +11,7 @@ use serde_json::json;
 use tokio::net::TcpListener;
 
 use super::*;
-
-type Answered = (StatusCode, Json<Value>);
+use crate::mock::{JsonResponse, refused};
 
 /// A node: its name, the node to which it redirects, if any, the owner in its routing table, and the number of requests
 /// for customers that it received.
@@ -23,12 +22,8 @@ struct Script {
     asked: AtomicUsize,
 }
 
-fn refused(status: StatusCode, definite: bool) -> Answered {
-    (status, Json(json!({"error": "no", "definite": definite})))
-}
-
 impl Script {
-    fn answer(&self, id: &str, epoch: Option<u64>, done: Value) -> Answered {
+    fn answer(&self, id: &str, epoch: Option<u64>, done: Value) -> JsonResponse {
         let times = self.asked.fetch_add(1, Ordering::Relaxed);
         if let Some(other) = self.other {
             let location = format!("http://{other}/customers/r1/{id}?epoch=7");
@@ -57,7 +52,7 @@ async fn read(
     State(script): State<Arc<Script>>,
     Path((_, id)): Path<(String, String)>,
     Query(query): Epoch,
-) -> Answered {
+) -> JsonResponse {
     let mut customer = script.by();
     customer["calls"] = json!([{"id": "c4", "cost": 2}, {"id": "c5", "cost": 7}]);
     script.answer(&id, query.get("epoch").copied(), customer)
@@ -68,7 +63,7 @@ async fn put(
     Path((_, id)): Path<(String, String)>,
     Query(query): Epoch,
     Json(body): Json<Value>,
-) -> Answered {
+) -> JsonResponse {
     assert_eq!(body, json!({"request_id": "c5", "plan": "p5", "cost": 7}));
     script.answer(&id, query.get("epoch").copied(), script.by())
 }

@@ -6,8 +6,8 @@ use std::collections::{HashMap, HashSet};
 use ordeal_core::{Ask, EndState, Event, EventKind, Generator, Key, Next, Op};
 use serde::Deserialize;
 
-use crate::trades::TradeOp;
 use crate::trades::answers::{Answer, Bookings, Status};
+use crate::trades::op::TradeOp;
 
 /// Of more trades than this, only the newest are read.
 const TRADES_MAX: usize = 5_000;

@@ -1,30 +1,20 @@
 //! Every client gets the response to its own request, with the same correlation id and details.
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Checker, Finding, History, Operation, Verdict, judge_operations};
+use ordeal_core::{Finding, History, Operation, Verdict};
 use serde::Deserialize;
 
 use super::super::Details;
 use super::super::answers::{Answer, Status};
 use super::{conclude, trade_of};
+use crate::batch::Batch;
 use crate::report::{anomaly_of, answered, result};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::trades) struct Answers;
 
 const NAME: &str = "answers";
 
-impl Checker for Answers {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::trades) const ANSWERS: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let (mut anomalies, mut unread, mut replies) = (Vec::new(), Vec::new(), 0);
     for op in operations {
         let Some(trade) = trade_of(op) else { continue };

@@ -12,31 +12,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::Asked;
-use ordeal_core::{Anomaly, Checker, Finding, History, Key, Operation, Verdict, judge_operations};
+use ordeal_core::{Anomaly, Checker, Finding, History, Key, Operation, Verdict};
 
 use super::super::Details;
-use super::super::answers::{Copies as OfNode, Copy, OwnCopy, Status};
+use super::super::answers::{Copies, Copy, OwnCopy, Status};
 use super::{TradeFacts, conclude, facts_by_trade, finals};
+use crate::batch::Batch;
 use crate::report::{acknowledged, anomaly_of, answered, node, result};
-
-#[derive(Clone, Copy, Debug)]
-pub(in crate::trades) struct Copies {
-    /// The number of nodes.
-    pub(in crate::trades) nodes: usize,
-}
 
 const NAME: &str = "copies";
 /// The role whose nodes must all confirm a settlement.
 const SETTLEMENT: &str = "settlement";
 
-impl Checker for Copies {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| self.check_operations(history, &operations))
-    }
+/// The checker for this many nodes.
+pub(in crate::trades) fn copies_checker(nodes: usize) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, nodes))
 }
 
 /// What the history reveals about one trade.
@@ -60,59 +50,54 @@ struct ObservedCopy<'a> {
     op: &'a Operation<'a>,
 }
 
-impl Copies {
-    fn check_operations(self, history: &History, operations: &[Operation<'_>]) -> Finding {
-        let (facts_by_trade, mut unread) = facts_by_trade(operations);
-        let (nodes, also_unread) = finals::<OfNode>(history, operations, "copies");
-        unread.extend(also_unread);
-        let names: BTreeSet<&str> = nodes
-            .values()
-            .flat_map(|(of, _)| of.copies.keys().map(String::as_str))
-            .chain(facts_by_trade.keys().copied())
-            .collect();
-        let (owned, also_unread) = own_copies(operations);
-        unread.extend(also_unread);
-        let mut early: BTreeMap<&str, Vec<ObservedCopy<'_>>> = BTreeMap::new();
-        for (trade, op, own) in &owned {
-            early.entry(*trade).or_default().push(ObservedCopy {
-                node: node(op),
-                role: &own.role,
-                copy: Some(&own.copy),
-                op,
-            });
-        }
-        let (nothing, mut anomalies, mut settled) = (TradeFacts::default(), Vec::new(), 0);
-        for name in names {
-            let finals = nodes
-                .iter()
-                .map(|(node, (of, op))| ObservedCopy { node, role: &of.role, copy: of.copies.get(name), op })
-                .collect();
-            let facts = facts_by_trade.get(name).unwrap_or(&nothing);
-            let early = early.remove(name).unwrap_or_default();
-            let trade = Trade { name, facts, finals, early, nodes: self.nodes };
-            settled += usize::from(trade.settled().is_some());
-            anomalies.extend(trade.anomalies());
-        }
-        let otherwise = if nodes.len() < self.nodes {
-            let heard: Vec<&str> = nodes.keys().copied().collect();
-            (
-                Verdict::Unknown,
-                format!(
-                    "only {} of {} nodes returned their copies: {}",
-                    heard.len(),
-                    self.nodes,
-                    heard.join(", ")
-                ),
-            )
-        } else if !nodes.values().any(|(of, _)| of.role == SETTLEMENT) {
-            (Verdict::Unknown, "no node is a settlement node".to_owned())
-        } else if settled == 0 {
-            (Verdict::Vacuous, "no trade was settled".to_owned())
-        } else {
-            (Verdict::Valid, format!("{} nodes have the same trades, {settled} of them settled", self.nodes))
-        };
-        conclude(NAME, anomalies, &unread, otherwise)
+fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
+    let (facts_by_trade, mut unread) = facts_by_trade(operations);
+    let (copies, also_unread) = finals::<Copies>(history, operations, "copies");
+    unread.extend(also_unread);
+    let names: BTreeSet<&str> = copies
+        .values()
+        .flat_map(|(of, _)| of.copies.keys().map(String::as_str))
+        .chain(facts_by_trade.keys().copied())
+        .collect();
+    let (owned, also_unread) = own_copies(operations);
+    unread.extend(also_unread);
+    let mut early: BTreeMap<&str, Vec<ObservedCopy<'_>>> = BTreeMap::new();
+    for (trade, op, own) in &owned {
+        early.entry(*trade).or_default().push(ObservedCopy {
+            node: node(op),
+            role: &own.role,
+            copy: Some(&own.copy),
+            op,
+        });
     }
+    let nothing = TradeFacts::default();
+    let mut anomalies = Vec::new();
+    let mut settled = 0;
+    for name in names {
+        let finals = copies
+            .iter()
+            .map(|(node, (of, op))| ObservedCopy { node, role: &of.role, copy: of.copies.get(name), op })
+            .collect();
+        let facts = facts_by_trade.get(name).unwrap_or(&nothing);
+        let early = early.remove(name).unwrap_or_default();
+        let trade = Trade { name, facts, finals, early, nodes };
+        settled += usize::from(trade.settled().is_some());
+        anomalies.extend(trade.anomalies());
+    }
+    let otherwise = if copies.len() < nodes {
+        let heard: Vec<&str> = copies.keys().copied().collect();
+        (
+            Verdict::Unknown,
+            format!("only {} of {} nodes returned their copies: {}", heard.len(), nodes, heard.join(", ")),
+        )
+    } else if !copies.values().any(|(of, _)| of.role == SETTLEMENT) {
+        (Verdict::Unknown, "no node is a settlement node".to_owned())
+    } else if settled == 0 {
+        (Verdict::Vacuous, "no trade was settled".to_owned())
+    } else {
+        (Verdict::Valid, format!("{nodes} nodes have the same trades, {settled} of them settled"))
+    };
+    conclude(NAME, anomalies, &unread, otherwise)
 }
 
 /// The copies that were read individually, and why others could not be parsed.

@@ -5,28 +5,18 @@
 //! - Once a client was told that a trade is decided or settled, no later read returns an earlier status (`went-back`).
 //!   The status `pending` in the response to a submission or a settlement only means that the request was accepted.
 
-use ordeal_core::{Anomaly, Checker, Finding, History, Operation, Verdict, judge_operations};
+use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 
 use super::super::answers::{Answer, Status};
 use super::{TradeFacts, conclude, facts_by_trade};
+use crate::batch::Batch;
 use crate::report::{anomaly_of, answered, which};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::trades) struct Decisions;
 
 const NAME: &str = "decisions";
 
-impl Checker for Decisions {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::trades) const DECISIONS: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(&operations))
-    }
-}
-
-fn check_operations(operations: &[Operation<'_>]) -> Finding {
+fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let (facts_by_trade, unread) = facts_by_trade(operations);
     let mut anomalies = Vec::new();
     for (trade, facts) in &facts_by_trade {

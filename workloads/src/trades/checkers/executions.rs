@@ -8,28 +8,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::{Anomaly, Checker, Finding, History, Operation, Verdict, judge_operations};
+use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 
 use super::ledgers::repeated;
 use super::{TradeFacts, conclude, facts_by_trade, finals};
+use crate::batch::Batch;
 use crate::report::{anomaly_of, answered, result, which};
 use crate::trades::Details;
 use crate::trades::answers::{Booking, Bookings, Status};
 
 const NAME: &str = "executions";
 
-#[derive(Clone, Copy, Debug)]
-pub(in crate::trades) struct Executions;
-
-impl Checker for Executions {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check(history, &operations))
-    }
-}
+pub(in crate::trades) const EXECUTIONS: Batch = Batch::new(NAME, check);
 
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let (phases, (trades, _)) = (Phases::of(history), facts_by_trade(operations));

@@ -8,56 +8,45 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, Verdict, judge_operations};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, Verdict};
 
 use super::super::Details;
 use super::super::answers::{Booking, Copies, Ledger, Status};
 use super::{conclude, finals, trade_of};
+use crate::batch::Batch;
 use crate::report::{anomaly_of, answered};
-
-#[derive(Clone, Copy, Debug)]
-pub(in crate::trades) struct Ledgers {
-    /// The number of nodes.
-    pub(in crate::trades) nodes: usize,
-}
 
 const NAME: &str = "ledgers";
 
-impl Checker for Ledgers {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| self.check_operations(history, &operations))
-    }
+/// The checker for this many nodes.
+pub(in crate::trades) fn ledgers_checker(nodes: usize) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, nodes))
 }
 
-impl Ledgers {
-    fn check_operations(self, history: &History, operations: &[Operation<'_>]) -> Finding {
-        let (ledgers, mut unread) = finals::<Ledger>(history, operations, "ledger");
-        let (copies, also_unread) = finals::<Copies>(history, operations, "copies");
-        unread.extend(also_unread);
-        let (mut anomalies, mut lines) = (Vec::new(), 0);
-        // A request with an unknown outcome may take effect between the reads of a node's copies and its ledger.
-        let open: BTreeSet<&str> =
-            operations.iter().filter(|op| op.kind() == EventKind::Info).filter_map(trade_of).collect();
-        for (node, (ledger, op)) in &ledgers {
-            lines += ledger.bookings.len();
-            anomalies.extend(repeated(&ledger.bookings, op));
-            if let Some((copies, _)) = copies.get(node) {
-                anomalies.extend(compared(ledger, copies, &open, op));
-            }
+fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
+    let (ledgers, mut unread) = finals::<Ledger>(history, operations, "ledger");
+    let (copies, also_unread) = finals::<Copies>(history, operations, "copies");
+    unread.extend(also_unread);
+    let mut anomalies = Vec::new();
+    let mut lines = 0;
+    // A request with an unknown outcome may take effect between the reads of a node's copies and its ledger.
+    let open: BTreeSet<&str> =
+        operations.iter().filter(|op| op.kind() == EventKind::Info).filter_map(trade_of).collect();
+    for (node, (ledger, op)) in &ledgers {
+        lines += ledger.bookings.len();
+        anomalies.extend(repeated(&ledger.bookings, op));
+        if let Some((copies, _)) = copies.get(node) {
+            anomalies.extend(compared(ledger, copies, &open, op));
         }
-        let otherwise = if ledgers.len() < self.nodes || copies.len() < self.nodes {
-            (Verdict::Unknown, format!("{} of {} nodes returned their ledgers", ledgers.len(), self.nodes))
-        } else if lines == 0 {
-            (Verdict::Vacuous, "nothing was executed".to_owned())
-        } else {
-            (Verdict::Valid, format!("{} at {} nodes", count(lines, "execution"), self.nodes))
-        };
-        conclude(NAME, anomalies, &unread, otherwise)
     }
+    let otherwise = if ledgers.len() < nodes || copies.len() < nodes {
+        (Verdict::Unknown, format!("{} of {} nodes returned their ledgers", ledgers.len(), nodes))
+    } else if lines == 0 {
+        (Verdict::Vacuous, "nothing was executed".to_owned())
+    } else {
+        (Verdict::Valid, format!("{} at {} nodes", count(lines, "execution"), nodes))
+    };
+    conclude(NAME, anomalies, &unread, otherwise)
 }
 
 /// Checks that no trade appears twice and that positions add up.

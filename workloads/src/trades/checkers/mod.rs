@@ -10,16 +10,16 @@ mod waiting_lists;
 
 use std::collections::BTreeMap;
 
-pub(super) use answers::Answers;
+pub(super) use answers::ANSWERS;
 pub(super) use constants::constants;
-pub(super) use copies::Copies;
-pub(super) use decisions::Decisions;
-pub(super) use executions::Executions;
-pub(super) use ledgers::Ledgers;
+pub(super) use copies::copies_checker;
+pub(super) use decisions::DECISIONS;
+pub(super) use executions::EXECUTIONS;
+pub(super) use ledgers::ledgers_checker;
 use ordeal_checkers::Phases;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Verdict};
 use serde::Deserialize;
-pub(super) use waiting_lists::WaitingLists;
+pub(super) use waiting_lists::WAITING_LISTS;
 
 use super::Details;
 use super::answers::{Answer, Status};
@@ -61,7 +61,7 @@ fn facts_by_trade<'a>(operations: &'a [Operation<'a>]) -> (BTreeMap<&'a str, Tra
             }
         }
         match result::<Answer>(op) {
-            // Responses about another trade are reported by [`Answers`].
+            // Responses about another trade are reported by [`ANSWERS`].
             Ok(answer) => {
                 facts.responses.extend(answer.filter(|a| a.correlation_id == trade).map(|a| (a, op)));
             }

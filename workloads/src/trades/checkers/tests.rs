@@ -4,28 +4,10 @@ use ordeal_core::{Checker, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{self, CheckResult, VALID, Written, found, phase, verdict_of};
-
-/// `(process, node, f, trade, input, from ms, kind, output)` of operations of 5 ms each.
-type Line = (u64, &'static str, &'static str, Option<&'static str>, Value, u64, &'static str, Value);
-
-/// The final reads begin after 900 ms.
-fn history(lines: &[Line]) -> History {
-    let written = lines.iter().map(|(process, node, f, key, input, from, kind, output)| Written {
-        process: *process,
-        node,
-        f,
-        key: *key,
-        input,
-        ms: (*from, from + 5),
-        kind,
-        output,
-    });
-    by_hand::history(written, vec![phase(900, "final-reads")])
-}
+use crate::by_hand::{CheckResult, Line, VALID, found, of_lines, verdict_of};
 
 fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
-    verdict_of(checker, &history(lines))
+    verdict_of(checker, &of_lines(lines, Vec::new()))
 }
 
 fn details(price: u64) -> Value {
@@ -41,20 +23,20 @@ fn answer(trade: &str, status: &str, price: u64) -> Value {
 /// Submits the trade `t1` with this price at this time; the response has this status.
 fn submit(from: u64, price: u64, status: &str) -> Line {
     let response = answer("t1", status, price);
-    (from, "n1", "submit", Some("t1"), details(price), from, "ok", response)
+    (from, "n1", "submit", Some("t1"), details(price), "ok", response)
 }
 
 fn ended(kind: &'static str, mut line: Line) -> Line {
-    line.6 = kind;
+    line.5 = kind;
     line
 }
 
 fn read(from: u64, status: &str, price: u64) -> Line {
-    (from, "n2", "read", Some("t1"), Value::Null, from, "ok", answer("t1", status, price))
+    (from, "n2", "read", Some("t1"), Value::Null, "ok", answer("t1", status, price))
 }
 
 fn settle(from: u64, status: &str) -> Line {
-    (from, "n2", "settle", Some("t1"), Value::Null, from, "ok", answer("t1", status, 1))
+    (from, "n2", "settle", Some("t1"), Value::Null, "ok", answer("t1", status, 1))
 }
 
 #[test]
@@ -63,16 +45,16 @@ fn decisions_about_trades_are_final() {
         vec![read(5, "none", 0), submit(10, 1, "confirmed"), read(20, "confirmed", 1), settle(30, "settled")]
     };
     let with = |more: Vec<Line>| [facts(), more].concat();
-    assert_eq!(check(&Decisions, &facts()), VALID);
-    assert_eq!(check(&Decisions, &with(vec![read(40, "settled", 1), submit(50, 1, "confirmed")])), VALID);
-    assert_eq!(check(&Decisions, &facts()[..3]).0, Verdict::Vacuous, "nothing was settled");
-    assert_eq!(check(&Decisions, &facts()[..1]).0, Verdict::Vacuous, "nothing was confirmed");
+    assert_eq!(check(&DECISIONS, &facts()), VALID);
+    assert_eq!(check(&DECISIONS, &with(vec![read(40, "settled", 1), submit(50, 1, "confirmed")])), VALID);
+    assert_eq!(check(&DECISIONS, &facts()[..3]).0, Verdict::Vacuous, "nothing was settled");
+    assert_eq!(check(&DECISIONS, &facts()[..1]).0, Verdict::Vacuous, "nothing was confirmed");
     // Accepting a request again says nothing about the decision, and the outcome of the last request is unknown.
     let pending =
         with(vec![submit(50, 1, "pending"), settle(60, "pending"), ended("info", submit(70, 1, ""))]);
-    assert_eq!(check(&Decisions, &pending), VALID);
+    assert_eq!(check(&DECISIONS, &pending), VALID);
     // This read overlaps with the confirmation.
-    assert_eq!(check(&Decisions, &with(vec![read(12, "pending", 0)])), VALID);
+    assert_eq!(check(&DECISIONS, &with(vec![read(12, "pending", 0)])), VALID);
     let cases = [
         (read(27, "pending", 0), "went-back"),
         (read(27, "none", 0), "went-back"),
@@ -81,7 +63,7 @@ fn decisions_about_trades_are_final() {
         (submit(12, 2, "confirmed"), "two-details-confirmed"),
     ];
     for (line, name) in cases {
-        assert_eq!(check(&Decisions, &with(vec![line])), found(name));
+        assert_eq!(check(&DECISIONS, &with(vec![line])), found(name));
     }
     let unasked = [
         ended("fail", submit(8, 2, "")),
@@ -89,15 +71,15 @@ fn decisions_about_trades_are_final() {
         read(20, "confirmed", 2),
         settle(30, "settled"),
     ];
-    let names = check(&Decisions, &unasked).1;
+    let names = check(&DECISIONS, &unasked).1;
     assert!(names.contains(&"confirmed-unasked".to_owned()), "{names:?}");
     let later = [read(20, "confirmed", 1), submit(40, 1, "confirmed"), settle(50, "settled")];
-    assert_eq!(check(&Decisions, &later), found("confirmed-unasked"));
+    assert_eq!(check(&DECISIONS, &later), found("confirmed-unasked"));
     let rejected = [submit(10, 1, "rejected"), read(20, "pending", 0)];
-    assert_eq!(check(&Decisions, &rejected), found("went-back"));
+    assert_eq!(check(&DECISIONS, &rejected), found("went-back"));
     let mut garbled = settle(60, "settled");
-    garbled.7 = json!("done");
-    assert_eq!(check(&Decisions, &with(vec![garbled])).0, Verdict::Unknown);
+    garbled.6 = json!("done");
+    assert_eq!(check(&DECISIONS, &with(vec![garbled])).0, Verdict::Unknown);
 }
 
 #[test]
@@ -108,17 +90,17 @@ fn every_client_gets_the_response_to_its_own_request() {
         submit(30, 1, "pending"),
         read(40, "none", 0),
     ];
-    assert_eq!(check(&Answers, &lines), VALID);
-    assert_eq!(check(&Answers, &[]).0, Verdict::Vacuous);
+    assert_eq!(check(&ANSWERS, &lines), VALID);
+    assert_eq!(check(&ANSWERS, &[]).0, Verdict::Vacuous);
     let mut of_another = lines.clone();
-    of_another[0].7 = answer("t2", "confirmed", 1);
-    assert_eq!(check(&Answers, &of_another), found("swapped-reply"));
+    of_another[0].6 = answer("t2", "confirmed", 1);
+    assert_eq!(check(&ANSWERS, &of_another), found("swapped-reply"));
     // The other checkers ignore this response.
-    assert_eq!(check(&Decisions, &of_another[..1]).0, Verdict::Vacuous);
+    assert_eq!(check(&DECISIONS, &of_another[..1]).0, Verdict::Vacuous);
     for response in [answer("t1", "confirmed", 2), answer("t1", "confirmed", 0), answer("t1", "pending", 2)] {
         let mut other_details = lines.clone();
-        other_details[0].7 = response;
-        assert_eq!(check(&Answers, &other_details), found("swapped-reply"));
+        other_details[0].6 = response;
+        assert_eq!(check(&ANSWERS, &other_details), found("swapped-reply"));
     }
 }
 
@@ -130,18 +112,15 @@ fn copy(status: &str, price: u64, vote: u64, settlement_confirmed: bool) -> Valu
 }
 
 /// The final copies of `t1` at three nodes, of which the last is a settlement node. Null means no copy.
-fn copies(of: [Value; 3]) -> Vec<Line> {
+fn final_copies(of: [Value; 3]) -> Vec<Line> {
     let nodes = ["n1", "n2", "n3"].into_iter().zip(["trading", "clearing", "settlement"]);
     let line = |((node, role), copy): ((&'static str, &str), Value)| {
         let all = if copy.is_null() { json!({}) } else { json!({"t1": copy}) };
         let answer = json!({"node": node, "role": role, "copies": all});
-        (990, node, "copies", None, Value::Null, 950, "ok", answer)
+        (950, node, "copies", None, Value::Null, "ok", answer)
     };
-    let lines = nodes.zip(of).map(line).enumerate();
-    lines.map(|(n, mut line)| (line.0 += n as u64, line).1).collect()
+    nodes.zip(of).map(line).collect()
 }
-
-const COPIES: Copies = Copies { nodes: 3 };
 
 fn settled(vote: u64, settlement_confirmed: bool) -> Value {
     copy("settled", 1, vote, settlement_confirmed)
@@ -150,17 +129,18 @@ fn settled(vote: u64, settlement_confirmed: bool) -> Value {
 #[test]
 fn copies_agree_with_responses() {
     let told = [submit(10, 1, "confirmed"), settle(20, "settled")];
-    let with = |of: [Value; 3]| [told.to_vec(), copies(of)].concat();
+    let with = |of: [Value; 3]| [told.to_vec(), final_copies(of)].concat();
     let right = || [settled(1, false), settled(1, false), settled(0, true)];
-    assert_eq!(check(&COPIES, &with(right())), VALID);
-    assert_eq!(check(&COPIES, &copies(right())), VALID, "no client was informed");
+    assert_eq!(check(&copies_checker(3), &with(right())), VALID);
+    assert_eq!(check(&copies_checker(3), &final_copies(right())), VALID, "no client was informed");
     let missing_one = || with(right())[..4].to_vec();
-    assert_eq!(check(&COPIES, &missing_one()).0, Verdict::Unknown);
-    assert_eq!(check(&COPIES, &told).0, Verdict::Unknown);
+    assert_eq!(check(&copies_checker(3), &missing_one()).0, Verdict::Unknown);
+    assert_eq!(check(&copies_checker(3), &told).0, Verdict::Unknown);
     let only_confirmed = || copy("confirmed", 1, 1, false);
     let nothing_settled =
-        [vec![told[0].clone()], copies([only_confirmed(), only_confirmed(), only_confirmed()])].concat();
-    assert_eq!(check(&COPIES, &nothing_settled).0, Verdict::Vacuous);
+        [vec![told[0].clone()], final_copies([only_confirmed(), only_confirmed(), only_confirmed()])]
+            .concat();
+    assert_eq!(check(&copies_checker(3), &nothing_settled).0, Verdict::Vacuous);
     let cases = [
         ([settled(1, false), settled(2, false), settled(0, true)], "confirmed-without-majority"),
         ([settled(1, false), copy("pending", 0, 1, false), settled(0, true)], "confirmed-trade-missing"),
@@ -170,7 +150,7 @@ fn copies_agree_with_responses() {
         ([settled(1, false), settled(1, false), copy("settled", 2, 2, true)], "copies-disagree"),
     ];
     for (of, name) in cases {
-        let (verdict, names) = check(&COPIES, &with(of));
+        let (verdict, names) = check(&copies_checker(3), &with(of));
         assert_eq!(
             (verdict, names.contains(&name.to_owned())),
             (Verdict::Invalid, true),
@@ -180,20 +160,21 @@ fn copies_agree_with_responses() {
     // The node that did not respond may have confirmed it.
     let mut unheard = missing_one();
     unheard.pop();
-    assert_eq!(check(&COPIES, &unheard).0, Verdict::Unknown);
+    assert_eq!(check(&copies_checker(3), &unheard).0, Verdict::Unknown);
 }
 
 /// A node's own copy of `t1` at this time.
 fn own_copy(from: u64, node: &'static str, role: &str, mut copy: Value) -> Line {
     copy["role"] = json!(role);
-    (2_000 + from, node, "copy", Some("t1"), Value::Null, from, "ok", copy)
+    (from, node, "copy", Some("t1"), Value::Null, "ok", copy)
 }
 
 #[test]
 fn copies_count_from_the_moment_a_client_was_informed() {
     let told = [submit(10, 1, "confirmed"), settle(20, "settled")];
     let right = [settled(1, false), settled(1, false), settled(1, true)];
-    let with = |early: &[Line]| check(&COPIES, &[&told, &*copies(right.clone()), early].concat());
+    let with =
+        |early: &[Line]| check(&copies_checker(3), &[&told, &*final_copies(right.clone()), early].concat());
     let nothing = || copy("none", 0, 0, false);
     let confirmed = |vote| copy("confirmed", 1, vote, false);
     // These are valid: no client had been informed yet; only one node lacks the trade; or the node that has not
@@ -221,31 +202,31 @@ fn copies_count_from_the_moment_a_client_was_informed() {
         found("copies-disagree")
     );
     let mut garbled = own_copy(30, "n1", "trading", confirmed(1));
-    garbled.7 = json!("all");
+    garbled.6 = json!("all");
     assert_eq!(with(&[garbled]).0, Verdict::Unknown);
 }
 
 #[test]
 fn accepted_requests_are_decided_in_the_end() {
     let pending = || copy("pending", 1, 1, false);
-    let undecided = || copies([pending(), pending(), pending()]);
-    let with = |told: Line, of: Vec<Line>| check(&COPIES, &[vec![told], of].concat());
+    let undecided = || final_copies([pending(), pending(), pending()]);
+    let with = |told: Line, of: Vec<Line>| check(&copies_checker(3), &[vec![told], of].concat());
     assert_eq!(with(submit(10, 1, "pending"), undecided()), found("accepted-then-forgotten"));
     assert_eq!(with(ended("info", submit(10, 1, "")), undecided()).0, Verdict::Vacuous, "not acknowledged");
     let rejected = || copy("rejected", 0, 1, false);
-    let decided = || copies([rejected(), pending(), pending()]);
+    let decided = || final_copies([rejected(), pending(), pending()]);
     assert_eq!(with(submit(10, 1, "pending"), decided()).0, Verdict::Vacuous);
     let confirmed = || copy("confirmed", 1, 1, true);
-    let not_settled = copies([confirmed(), confirmed(), confirmed()]);
+    let not_settled = final_copies([confirmed(), confirmed(), confirmed()]);
     assert_eq!(with(settle(10, "pending"), not_settled), found("accepted-then-forgotten"));
-    let is_settled = copies([settled(1, false), settled(1, false), settled(1, true)]);
+    let is_settled = final_copies([settled(1, false), settled(1, false), settled(1, true)]);
     assert_eq!(with(settle(10, "pending"), is_settled), VALID);
 }
 
 fn ledger(lines: &[(&str, u64, u64)]) -> Line {
     let booking = |(trade, volume, position): &(&str, u64, u64)| json!({"correlation_id": trade, "counterparty": "p1", "volume": volume, "position": position});
     let bookings: Vec<Value> = lines.iter().map(booking).collect();
-    (980, "n1", "ledger", None, Value::Null, 960, "ok", json!({"node": "n1", "bookings": bookings}))
+    (960, "n1", "ledger", None, Value::Null, "ok", json!({"node": "n1", "bookings": bookings}))
 }
 
 #[test]
@@ -253,7 +234,7 @@ fn every_node_executes_a_confirmed_trade_once() {
     let at_one = |ledger: Line| {
         let copies = json!({"t1": copy("confirmed", 1, 1, false), "t2": copy("rejected", 0, 1, false)});
         let copies = json!({"node": "n1", "role": "trading", "copies": copies});
-        check(&Ledgers { nodes: 1 }, &[(970, "n1", "copies", None, Value::Null, 950, "ok", copies), ledger])
+        check(&ledgers_checker(1), &[(950, "n1", "copies", None, Value::Null, "ok", copies), ledger])
     };
     assert_eq!(at_one(ledger(&[("t1", 10, 10)])), VALID);
     assert_eq!(at_one(ledger(&[("t1", 10, 10), ("t1", 10, 20)])), found("executed-twice"));
@@ -261,25 +242,25 @@ fn every_node_executes_a_confirmed_trade_once() {
     assert_eq!(at_one(ledger(&[])), found("not-executed"));
     assert_eq!(at_one(ledger(&[("t1", 10, 10), ("t2", 5, 15)])), found("executed-otherwise"));
     assert_eq!(at_one(ledger(&[("t1", 11, 11)])), found("executed-otherwise"));
-    let other = (1, "n1", "read", Some("t1"), Value::Null, 10, "ok", answer("t1", "none", 0));
-    assert_eq!(check(&Ledgers { nodes: 1 }, &[other]).0, Verdict::Unknown);
+    let other = (10, "n1", "read", Some("t1"), Value::Null, "ok", answer("t1", "none", 0));
+    assert_eq!(check(&ledgers_checker(1), &[other]).0, Verdict::Unknown);
 }
 
 fn waiting(from: u64, ages_ms: &[u64]) -> Line {
     let entry = |age_ms: &u64| json!({"correlation_id": "t1", "waits_for": "confirmation", "age_ms": age_ms});
     let pending: Vec<Value> = ages_ms.iter().map(entry).collect();
     let answer = json!({"expiry_ms": 800, "pending": pending});
-    (from, "n1", "waiting-list", None, Value::Null, from, "ok", answer)
+    (from, "n1", "waiting-list", None, Value::Null, "ok", answer)
 }
 
 #[test]
 fn no_request_waits_too_long_or_at_the_end() {
-    assert_eq!(check(&WaitingLists, &[waiting(10, &[3]), waiting(950, &[])]), found("invented-entry"));
-    let request: [Line; 1] = [(1, "n1", "settle", Some("t1"), Value::Null, 1, "info", Value::Null)];
-    let check = |checker: &WaitingLists, lines: &[Line]| check(checker, &[&request[..], lines].concat());
-    assert_eq!(check(&WaitingLists, &[waiting(10, &[3, 800]), waiting(950, &[])]), VALID);
-    assert_eq!(check(&WaitingLists, &[waiting(10, &[1_301]), waiting(950, &[])]), found("entry-too-old"));
-    assert_eq!(check(&WaitingLists, &[waiting(10, &[]), waiting(950, &[5])]), found("entry-leaked"));
-    assert_eq!(check(&WaitingLists, &[waiting(10, &[3])]).0, Verdict::Unknown, "there are no final reads");
-    assert_eq!(check(&WaitingLists, &[waiting(10, &[]), waiting(950, &[])]).0, Verdict::Vacuous);
+    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[3]), waiting(950, &[])]), found("invented-entry"));
+    let request: [Line; 1] = [(1, "n1", "settle", Some("t1"), Value::Null, "info", Value::Null)];
+    let check = |checker: &_, lines: &[Line]| check(checker, &[&request[..], lines].concat());
+    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[3, 800]), waiting(950, &[])]), VALID);
+    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[1_301]), waiting(950, &[])]), found("entry-too-old"));
+    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[]), waiting(950, &[5])]), found("entry-leaked"));
+    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[3])]).0, Verdict::Unknown, "there are no final reads");
+    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[]), waiting(950, &[])]).0, Verdict::Vacuous);
 }

@@ -5,30 +5,20 @@ use std::collections::HashSet;
 
 use ordeal_checkers::Phases;
 use ordeal_core::internal::TimeBound;
-use ordeal_core::{Checker, Finding, History, Operation, Verdict, judge_operations};
+use ordeal_core::{Finding, History, Operation, Verdict};
 
 use super::super::answers::WaitingList;
 use super::{conclude, trade_of};
+use crate::batch::Batch;
 use crate::report::{anomaly_of, answered, result};
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::trades) struct WaitingLists;
 
 const NAME: &str = "waiting-lists";
 /// The tolerance for measurement errors, in milliseconds.
 const SLACK_MS: u64 = 500;
 
-impl Checker for WaitingLists {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
+pub(in crate::trades) const WAITING_LISTS: Batch = Batch::new(NAME, check);
 
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| check_operations(history, &operations))
-    }
-}
-
-fn check_operations(history: &History, operations: &[Operation<'_>]) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let phases = Phases::of(history);
     let requested: HashSet<&str> = operations.iter().filter_map(trade_of).collect();
     let (mut anomalies, mut unread, mut entries, mut finals) = (Vec::new(), Vec::new(), 0, 0);

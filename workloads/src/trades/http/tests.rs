@@ -4,11 +4,9 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use tokio::net::TcpListener;
 
 use super::*;
-
-type Answered = (StatusCode, Json<Value>);
+use crate::mock::{JsonResponse, refused, spawn};
 
 fn details() -> Details {
     Details { price: 7, volume: 10, counterparty: "p1".to_owned() }
@@ -18,11 +16,7 @@ fn trade(name: &str, status: &str, details: Option<&Details>) -> Value {
     json!({"correlation_id": name, "status": status, "details": details})
 }
 
-fn refused(status: StatusCode, definite: bool) -> Answered {
-    (status, Json(json!({"error": "no", "definite": definite})))
-}
-
-fn answered(name: &str) -> Answered {
+fn answered(name: &str) -> JsonResponse {
     match name {
         "other-details" => refused(StatusCode::CONFLICT, true),
         "no-majority" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
@@ -34,20 +28,20 @@ fn answered(name: &str) -> Answered {
     }
 }
 
-async fn submit(Json(body): Json<Value>) -> Answered {
+async fn submit(Json(body): Json<Value>) -> JsonResponse {
     let name = body["correlation_id"].as_str().unwrap().to_owned();
     assert_eq!(body, json!({"correlation_id": name, "price": 7, "volume": 10, "counterparty": "p1"}));
     answered(&name)
 }
 
-async fn read(Path(name): Path<String>, Query(query): Query<BTreeMap<String, String>>) -> Answered {
+async fn read(Path(name): Path<String>, Query(query): Query<BTreeMap<String, String>>) -> JsonResponse {
     if query.get("from").is_some_and(|from| from == "local") {
         return (StatusCode::OK, Json(own_copy(&name, Some("settlement"))));
     }
     if name == "unheard-of" { (StatusCode::OK, Json(trade(&name, "none", None))) } else { answered(&name) }
 }
 
-async fn settle(Path(name): Path<String>, body: String) -> Answered {
+async fn settle(Path(name): Path<String>, body: String) -> JsonResponse {
     assert_eq!(body, "");
     answered(&name)
 }
@@ -87,8 +81,6 @@ async fn ledger(Query(query): Query<BTreeMap<String, u64>>) -> Json<Value> {
 }
 
 async fn client_of_script() -> Box<dyn Client> {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
     let router = Router::new()
         .route("/trades", post(submit))
         .route("/trades/{id}", get(read))
@@ -96,8 +88,7 @@ async fn client_of_script() -> Box<dyn Client> {
         .route("/waiting-list", get(waiting_list))
         .route("/copies", get(copies))
         .route("/ledger", get(ledger));
-    tokio::spawn(async move { axum::serve(listener, router).await });
-    client(address)
+    client(spawn(router).await)
 }
 
 #[tokio::test]

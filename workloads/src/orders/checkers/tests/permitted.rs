@@ -30,7 +30,7 @@ fn waiting_events_are_only_reported_after_the_quiet_period() {
         (ending(&near, 9_005 + 2_980, false), false),
         (ending(&far, 20_000, false), false),
     ] {
-        let (sequences, delays) = (check(&SEQUENCES, &lines), check(&DELAYS, &lines));
+        let (sequences, delays) = (check(&sequences_checker(2), &lines), check(&delays_checker(2), &lines));
         if decided {
             assert_eq!(sequences, found("accepted-not-processed"));
             assert_eq!(delays, found("buffer-not-drained"));
@@ -38,35 +38,40 @@ fn waiting_events_are_only_reported_after_the_quiet_period() {
             assert_eq!((sequences, delays), (UNDECIDED, UNDECIDED));
         }
     }
-    assert_eq!(check(&SEQUENCES, &ending(&near, 9_010, true)), VALID);
-    assert_eq!(check(&DELAYS, &ending(&near, 9_010, true)), VALID);
+    assert_eq!(check(&sequences_checker(2), &ending(&near, 9_010, true)), VALID);
+    assert_eq!(check(&delays_checker(2), &ending(&near, 9_010, true)), VALID);
     let mut longer = ending(&near, 9_005 + 3_000, false);
     for line in longer.iter_mut().filter(|line| line.1 == "status") {
         line.6["window_ms"] = json!(501);
     }
-    assert_eq!(check(&DELAYS, &longer), UNDECIDED, "the quiet period is six windows, which are longer");
+    assert_eq!(
+        check(&delays_checker(2), &longer),
+        UNDECIDED,
+        "the quiet period is six windows, which are longer"
+    );
     let settling = by_hand::history([], vec![phase(9_500, "settle")]);
     let mut settled = history(&ending(&near, 9_005 + 3_000, false));
     settled.events.extend(settling.events);
     settled.events.sort_by_key(|event| event.time);
     (0..).zip(&mut settled.events).for_each(|(index, event)| event.index = index);
-    assert_eq!(verdict_of(&DELAYS, &settled), UNDECIDED, "the faults were only healed at 9500 ms");
+    assert_eq!(verdict_of(&delays_checker(2), &settled), UNDECIDED, "the faults were only healed at 9500 ms");
 }
 
 #[test]
 fn any_event_may_wait_before_there_are_two_sources() {
     let alone = stock("k1", "s1", 1_000, 5);
     let lines = [vec![send(100, &alone, "accepted", 0)], ends(&[]), vec![status("n1", 9_015, 0, 1)]].concat();
-    assert_eq!(check(&SEQUENCES, &lines), UNDECIDED);
-    assert_eq!(check(&DELAYS, &lines), UNDECIDED);
+    assert_eq!(check(&sequences_checker(2), &lines), UNDECIDED);
+    assert_eq!(check(&delays_checker(2), &lines), UNDECIDED);
 }
 
 #[test]
 fn node_names_in_responses_are_ignored_and_buffers_may_be_full() {
     let mut anonymous = whole(seen());
     anonymous.iter_mut().filter(|line| line.1 == "status").for_each(|line| line.6["node"] = json!("me"));
-    assert_eq!(check(&DELAYS, &anonymous), VALID);
-    let full = |buffered| check(&DELAYS, &whole([seen(), vec![status("n1", 170, 0, buffered)]].concat()));
+    assert_eq!(check(&delays_checker(2), &anonymous), VALID);
+    let full =
+        |buffered| check(&delays_checker(2), &whole([seen(), vec![status("n1", 170, 0, buffered)]].concat()));
     assert_eq!((full(9), full(10)), (VALID, found("buffer-over-capacity")));
 }
 
@@ -92,13 +97,13 @@ fn the_status_of_an_unprocessed_order_agrees_with_earlier_responses() {
     ];
     for (more, name) in cases {
         let lines = whole([seen(), more].concat());
-        assert_eq!(check(&Outcomes, &lines), name.map_or(VALID, found), "{lines:?}");
+        assert_eq!(check(&OUTCOMES, &lines), name.map_or(VALID, found), "{lines:?}");
     }
     // Two sources have advanced one window past o2.
     let further = ["s1", "s3"].map(|source| send(300, &stock(source, source, 1_120, 1), "accepted", 0));
     for status in ["none", "late", "buffered"] {
         let lines = whole([seen(), further.to_vec(), vec![read_as(310, "o2", status)]].concat());
-        assert!(check(&DELAYS, &lines).1.contains(&"overdue".to_owned()), "{status}");
+        assert!(check(&delays_checker(2), &lines).1.contains(&"overdue".to_owned()), "{status}");
     }
 }
 
@@ -108,7 +113,7 @@ fn a_read_is_about_the_requested_object() {
     swapped[0].6["order"] = json!("o2");
     swapped[1].6["sku"] = json!("p2");
     for line in swapped {
-        assert_eq!(check(&Outcomes, &whole(vec![line, read_stock(410, 3, 3)])), found("answered-otherwise"));
+        assert_eq!(check(&OUTCOMES, &whole(vec![line, read_stock(410, 3, 3)])), found("answered-otherwise"));
     }
 }
 
@@ -121,14 +126,14 @@ fn event_time_advances_after_the_idle_time_even_before_any_response() {
         for line in lines.iter_mut().filter(|line| line.1 == "status") {
             line.6["idle_ms"] = json!(idle_ms);
         }
-        check(&Promises, &lines)
+        check(&PROMISES, &lines)
     };
     assert_eq!((at(50), at(500)), (VALID, found("watermark-too-high")));
     // No response confirmed that these were accepted.
     let unheard = ["s1", "s2"].map(|source| ended("info", send(10, &stock(source, source, 2_000, 1), "", 0)));
     let start = [unheard.to_vec(), vec![status("n1", 90, 2_000 + 80 - WINDOW_MS, 2)]].concat();
     let lines: Vec<Line> = [start, vec![send(100, &stock("k4", "s1", 3_000, 1), "accepted", 1_980)]].concat();
-    assert_eq!(check(&Promises, &lines).1, Vec::<String>::new());
+    assert_eq!(check(&PROMISES, &lines).1, Vec::<String>::new());
 }
 
 #[test]

@@ -1,0 +1,80 @@
+//! The operations of `orders`, and the window in which events may arrive.
+
+use ordeal_core::{Key, Op, Plan};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::event::Event;
+use crate::typed_op::NotMine;
+
+/// The workload's name.
+pub const NAME: &str = "orders";
+
+/// The option of a target that sets how late events may arrive, in milliseconds.
+pub const WINDOW_MS: &str = "window-ms";
+/// The default of this option.
+pub const USUAL_WINDOW_MS: u64 = 1_000;
+
+/// The window of the plan, in milliseconds.
+pub(super) fn window_ms(plan: &Plan) -> u64 {
+    plan.options.get(WINDOW_MS).and_then(|text| text.parse().ok()).unwrap_or(USUAL_WINDOW_MS)
+}
+
+/// An operation.
+#[derive(Clone, Debug, PartialEq)]
+pub enum OrderOp {
+    /// Send an event.
+    Send(Event),
+    /// Read the status of the order with this SKU and id.
+    Order(String, String),
+    /// Read the stock of a SKU.
+    Stock(String),
+    /// Read the node's sequence from this position on.
+    Processed(u64),
+    /// Read the node's whole sequence.
+    Sequence,
+    /// Read the status of the node's buffer and event time.
+    Status,
+}
+
+impl From<OrderOp> for Op {
+    fn from(op: OrderOp) -> Op {
+        let (f, value) = match op {
+            OrderOp::Send(event) => return Op::new("send", Key::Text(event.sku().to_owned()), json!(event)),
+            OrderOp::Order(sku, id) => return Op::new("order", Key::Text(sku), json!(id)),
+            OrderOp::Stock(sku) => return Op::new("stock", Key::Text(sku), Value::Null),
+            OrderOp::Processed(from) => ("processed", json!(from)),
+            OrderOp::Sequence => ("sequence", Value::Null),
+            OrderOp::Status => ("status", Value::Null),
+        };
+        Op { f: f.into(), key: None, value }
+    }
+}
+
+impl TryFrom<&Op> for OrderOp {
+    type Error = NotMine;
+
+    fn try_from(op: &Op) -> Result<Self, NotMine> {
+        let not_mine = || NotMine::new(NAME, op);
+        match (&*op.f, &op.key) {
+            ("send", Some(Key::Text(sku))) => {
+                let event = Event::deserialize(&op.value).ok().filter(|event| event.sku() == sku);
+                event.map(OrderOp::Send).ok_or_else(not_mine)
+            }
+            ("order", Some(Key::Text(sku))) => {
+                let id = op.value.as_str().ok_or_else(not_mine)?;
+                Ok(OrderOp::Order(sku.clone(), id.to_owned()))
+            }
+            ("stock", Some(Key::Text(sku))) => Ok(OrderOp::Stock(sku.clone())),
+            ("processed", None) => op.value.as_u64().map(OrderOp::Processed).ok_or_else(not_mine),
+            ("sequence", None) => Ok(OrderOp::Sequence),
+            ("status", None) => Ok(OrderOp::Status),
+            _ => Err(not_mine()),
+        }
+    }
+}
+
+/// The name of a SKU.
+pub(super) fn sku_name(n: u64) -> String {
+    format!("p{n}")
+}

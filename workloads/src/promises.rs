@@ -1,0 +1,41 @@
+//! What the promises of several workloads share.
+
+use ordeal_core::{Checker, Finding, Plan, Promise, Verdict};
+
+use crate::fixed::Fixed;
+
+/// The promise that selects the whole contract, or its [business core](crate::business).
+pub(crate) const PATTERN: Promise = Promise {
+    name: "pattern",
+    about: "`true`: the system implements the pattern; `false`: only the business rules, in any architecture",
+    default: "true",
+    check: |text| one_of(text, &["true", "false"]),
+};
+
+/// The finding that says what a business core leaves out.
+pub(crate) fn scope(omitted: &str) -> Box<dyn Checker> {
+    let summary = format!("only the business rules were checked (pattern=false), not {omitted}");
+    Box::new(Fixed(Finding::new("scope", Verdict::Valid, summary)))
+}
+
+/// Validates that the text is a whole number above 0.
+pub(crate) fn positive(text: &str) -> Result<(), String> {
+    match text.parse::<u32>() {
+        Ok(1..) => Ok(()),
+        _ => Err(format!("expected a whole number above 0, not `{text}`")),
+    }
+}
+
+/// The value of a promise that is [`positive`].
+pub(crate) fn number(plan: &Plan, promise: &Promise) -> u64 {
+    let given = plan.promise.get(promise.name).and_then(|text| text.parse().ok());
+    given.or(promise.default.parse().ok()).unwrap_or(1)
+}
+
+/// Validates that the text is one of these words.
+pub(crate) fn one_of(text: &str, words: &[&str]) -> Result<(), String> {
+    match words.contains(&text) {
+        true => Ok(()),
+        false => Err(format!("expected {}, not `{text}`", words.join(" or "))),
+    }
+}
