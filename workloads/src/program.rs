@@ -5,12 +5,13 @@
 use std::io::{ErrorKind, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::PathBuf;
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use ordeal_os::tail;
 use serde_json::Value;
 
 use crate::body::parse_untyped;
@@ -48,16 +49,11 @@ impl Program {
 
     /// Starts it with these further environment variables.
     pub(crate) fn start(&self, env: &[(&str, String)]) -> Result<RunningProgram, String> {
-        let cannot = |e: std::io::Error| match e.kind() {
-            ErrorKind::NotFound if self.path.is_file() => {
-                "cannot be started: the interpreter in its first line does not exist".to_owned()
-            }
-            _ => format!("cannot be started: {e}"),
-        };
-        let mut command = Command::new(&self.path);
+        let cannot = |e: std::io::Error| format!("cannot be started: {e}");
+        let mut command = ordeal_os::program::command(&self.path);
         command.args(&self.args).envs(env.iter().cloned()).current_dir(&self.folder);
         let pipes = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = pipes.spawn().map_err(cannot)?;
+        let mut child = ordeal_os::program::spawn(pipes).map_err(cannot)?;
         let (Some(stdin), Some(stdout), Some(stderr)) =
             (child.stdin.take(), child.stdout.take(), child.stderr.take())
         else {
@@ -67,19 +63,11 @@ impl Program {
         let running =
             RunningProgram { child, stdin, stdout, errors, timeout: self.timeout, line: Vec::new() };
         fcntl(&running.stdin, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).map_err(|e| cannot(e.into()))?;
-        std::thread::Builder::new().spawn(move || send.send(tail(stderr))).map_err(cannot)?;
+        std::thread::Builder::new()
+            .spawn(move || send.send(tail::of_stream(stderr, TAIL_BYTES)))
+            .map_err(cannot)?;
         Ok(running)
     }
-}
-
-/// Reads a stream, and returns its end.
-fn tail(mut stream: impl Read) -> Vec<u8> {
-    let (mut tail, mut part) = (Vec::new(), [0; TAIL_BYTES]);
-    while let Ok(read @ 1..) = stream.read(&mut part) {
-        tail.extend(&part[..read]);
-        tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
-    }
-    tail
 }
 
 /// A running program. It is killed when this is dropped.
@@ -88,7 +76,7 @@ pub(crate) struct RunningProgram {
     stdin: ChildStdin,
     stdout: ChildStdout,
     /// Gets the end of the standard error when that is closed.
-    errors: Receiver<Vec<u8>>,
+    errors: Receiver<String>,
     timeout: Duration,
     line: Vec<u8>,
 }
@@ -156,7 +144,6 @@ impl RunningProgram {
         // A process that is already exiting keeps its own status.
         let _ = self.child.kill();
         let status = self.child.wait().map_or_else(|e| e.to_string(), |status| status.to_string());
-        let errors = String::from_utf8_lossy(&errors);
         let mut lines = errors.lines().rev().map(str::trim).filter(|line| !line.is_empty());
         let Some(last) = lines.next() else { return format!("ended ({status})") };
         // The innermost frame of a Python traceback.

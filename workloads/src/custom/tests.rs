@@ -126,3 +126,22 @@ fn a_broken_generator_ends_the_load_with_its_error() {
         assert_eq!(custom.try_programs(&plan()).err(), load.failure());
     }
 }
+
+#[test]
+fn models_and_generators_inherit_no_proxy() {
+    // A test cannot safely change its own environment, so it starts itself with the variable.
+    if std::env::var_os("http_proxy").is_none() {
+        let mut this_test = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = this_test.arg("inherit_no_proxy").env("http_proxy", "unused").output().unwrap();
+        let output = String::from_utf8_lossy(&output.stdout);
+        assert!(output.contains(" 1 passed"), "{output}");
+        return;
+    }
+    let tell = "*) echo ${http_proxy:+with proxy} >&2; exit 3 ;;";
+    let generator = with_generator(tell);
+    let model = custom(json!({ "open": {} })).with_model(generator.generator.clone());
+    for workload in [generator, model] {
+        let why = workload.try_programs(&plan()).unwrap_err();
+        assert!(why.contains("ended (exit status: 3); the request was"), "{why}");
+    }
+}
