@@ -175,7 +175,7 @@ impl Oracle {
         outcomes.map_err(|why| self.running = Err(why)).ok()
     }
 
-    /// Repeats up to this many requests within this time, those of overwrites in another state, and fails if an answer
+    /// Repeats up to this many requests within this time, those of overwrites in two other states, and fails if an answer
     /// differs.
     pub(super) fn verify(&mut self, most: usize, time: Duration) {
         let (began, mut other) = (Instant::now(), self.initial.clone());
@@ -184,17 +184,24 @@ impl Oracle {
             if let Some(outcome) = before.first().filter(|_| other == self.initial) {
                 other = outcome.state.clone();
             }
-            let now_in = if question.kind == Kind::Overwrites { &other } else { &state };
-            let Some(now) = self.ask(now_in, &question) else { return };
-            if now.iter().any(|one| !before.contains(one)) || before.iter().any(|one| !now.contains(one)) {
-                let (first, again) = (request(&state, &question), request(now_in, &question));
-                let again = if again == first { "the same again" } else { &again };
-                let (before, now) = (in_words(&before), in_words(&now));
-                self.running = Err(format!(
-                    "contradicts itself: it answered {first} with {before}, but {again} with {now}. An answer may \
+            let states = match question.kind {
+                // `other` depends on the order of the answers; the overwrite's own state does not.
+                Kind::Overwrites => [Some(&other), before.first().map(|outcome| &outcome.state)],
+                _ => [Some(&state), None],
+            };
+            for now_in in states.into_iter().flatten() {
+                let Some(now) = self.ask(now_in, &question) else { return };
+                if now.iter().any(|one| !before.contains(one)) || before.iter().any(|one| !now.contains(one))
+                {
+                    let (first, again) = (request(&state, &question), request(now_in, &question));
+                    let again = if again == first { "the same again" } else { &again };
+                    let (before, now) = (in_words(&before), in_words(&now));
+                    self.running = Err(format!(
+                        "contradicts itself: it answered {first} with {before}, but {again} with {now}. An answer may \
                      only depend on its request, and for `overwrites` not on the state"
-                ));
-                return;
+                    ));
+                    return;
+                }
             }
             other = before.into_iter().next().map_or(other, |outcome| outcome.state);
         }
