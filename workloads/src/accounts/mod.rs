@@ -27,7 +27,7 @@ use crate::final_reads::on_every_node;
 use crate::objects::bank;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{ORDER, PartitionMoves, effects_checker};
+use checkers::{ORDER, effects_checker, moves_checker};
 use op::{OPENING, account_count, all_accounts};
 
 /// A one-line description.
@@ -113,7 +113,7 @@ impl Workload for Accounts {
             Box::new(Adapter { checker: bank, adapt: as_bank_read }),
             Box::new(effects_checker(accounts)),
             Box::new(ORDER),
-            Box::new(PartitionMoves { initial_members: plan.nodes }),
+            Box::new(moves_checker(plan.nodes)),
         ];
         with_shared_checkers(own, &[], |_, _| Vec::new())
     }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::IotOp;
 use crate::body::{or_empty, parse, parse_untyped, without_byte_order_mark};
-use crate::http::{Effect, Failure, HttpClient, Method, Reply, endless, judge, outcome, result};
+use crate::http::{Effect, HttpClient, Method, endless, judge, outcome, result};
 use crate::mismatch::Fields;
 use crate::typed_op::perform;
 
@@ -79,11 +79,13 @@ impl IotClient {
             IotOp::Reading { machine, request, sensor, kind, value, again } => {
                 let path = format!("/machines/{machine}/readings");
                 let body = json!({ "request_id": request, "sensor": sensor, "kind": kind, "value": value });
-                self.change(machine, &path, &body, *again).await
+                self.change(machine, &path, &body, *again).await.map_or_else(|failed| failed, Outcome::Ok)
             }
             IotOp::Reset { machine, request, again } => {
                 let path = format!("/machines/{machine}/reset");
-                self.change(machine, &path, &json!({ "request_id": request }), *again).await
+                self.change(machine, &path, &json!({ "request_id": request }), *again)
+                    .await
+                    .map_or_else(|failed| failed, Outcome::Ok)
             }
             IotOp::Read { machine } => {
                 let answer = self.http.get(&format!("/machines/{machine}")).await;
@@ -102,33 +104,24 @@ impl IotClient {
 
     /// Sends a change. If the outcome is unknown, it is sent once more; with `again`, also if it succeeded. The request
     /// id prevents a second effect.
-    async fn change(&mut self, machine: &str, path: &str, body: &Value, again: bool) -> Outcome {
-        let classified = match self.send(path, body).await {
-            // If the retry certainly had no effect, the outcome of the first attempt is still unknown.
-            Err(unknown @ Failure::Unknown(_)) => self.send(path, body).await.map_err(|_| unknown),
-            known => known,
-        };
-        let done: Done = match result(Effect::Mutation, classified, parse) {
-            Ok(done) => done,
-            Err(outcome) => return outcome,
-        };
+    async fn change(
+        &mut self,
+        machine: &str,
+        path: &str,
+        body: &Value,
+        again: bool,
+    ) -> Result<Value, Outcome> {
+        let classified = self.http.json_with_retry(Method::POST, path, body).await;
+        let done: Done = result(Effect::Mutation, classified, parse)?;
         let mut answer = json!(done);
         let mut fields = Fields::default();
         fields.equal("machine", &*done.machine, machine);
-        if again && let Ok(reply) = self.send(path, body).await {
-            match result(Effect::Mutation, Ok(reply), parse::<Done>) {
-                Ok(again) => {
-                    fields.equal("machine", &*again.machine, machine);
-                    answer["again"] = json!(again);
-                }
-                Err(outcome) => return outcome,
-            }
+        if again && let Ok(reply) = judge(self.http.json(Method::POST, path, body).await) {
+            let again: Done = result(Effect::Mutation, Ok(reply), parse)?;
+            fields.equal("machine", &*again.machine, machine);
+            answer["again"] = json!(again);
         }
-        Outcome::Ok(fields.output(answer))
-    }
-
-    async fn send(&mut self, path: &str, body: &Value) -> Result<Reply, Failure> {
-        judge(self.http.json(Method::POST, path, body).await)
+        Ok(fields.output(answer))
     }
 
     /// Reads one page of the node's own copy.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::op::{Score, ScoreOp};
 use crate::body::{or_empty, parse};
-use crate::http::{Effect, Failure, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
 use crate::mismatch::Fields;
 use crate::typed_op::perform;
 
@@ -80,7 +80,9 @@ struct Event {
 impl ScoresClient {
     async fn ask(&mut self, of: &str, op: ScoreOp) -> Outcome {
         match op {
-            ScoreOp::Goal(score) => self.send_goal(of, &score).await,
+            ScoreOp::Goal(score) => {
+                self.send_goal(of, &score).await.map_or_else(|failed| failed, Outcome::Ok)
+            }
             ScoreOp::Read => read_outcome(self.http.get(&format!("/matches/{of}")).await, true),
             ScoreOp::ReadDatabase => {
                 read_outcome(self.http.get(&format!("/matches/{of}?from=database")).await, false)
@@ -91,37 +93,22 @@ impl ScoresClient {
 
     /// Sends a goal. If the outcome is unknown, it is sent once more; sometimes also if it succeeded. The request id
     /// prevents a second effect.
-    async fn send_goal(&mut self, of: &str, score: &Score) -> Outcome {
+    async fn send_goal(&mut self, of: &str, score: &Score) -> Result<Value, Outcome> {
         let path = format!("/matches/{of}/score");
         let body = NewScore { request_id: &score.2, home: score.0, away: score.1, event: &score.2 };
-        let classified = match self.send(&path, &body).await {
-            // If the retry certainly had no effect, the outcome of the first attempt is still unknown.
-            Err(unknown @ Failure::Unknown(_)) => self.send(&path, &body).await.map_err(|_| unknown),
-            known => known,
-        };
-        let written = result(Effect::Mutation, classified, parse);
-        let Written { sequence, score: stored } = match written {
-            Ok(written) => written,
-            Err(outcome) => return outcome,
-        };
+        let classified = self.http.json_with_retry(Method::PUT, &path, &body).await;
+        let Written { sequence, score: stored } = result(Effect::Mutation, classified, parse)?;
         let mut fields = Fields::default();
         fields.equal("score", json!(Score::from(stored)), json!(score));
         if number(&score.2).is_some_and(|n| n % SENT_AGAIN_ONE_IN == 0)
-            && let Ok(reply) = self.send(&path, &body).await
+            && let Ok(reply) = judge(self.http.json(Method::PUT, &path, &body).await)
         {
-            let again: Written = match result(Effect::Mutation, Ok(reply), parse) {
-                Ok(again) => again,
-                Err(outcome) => return outcome,
-            };
+            let again: Written = result(Effect::Mutation, Ok(reply), parse)?;
             let expected = format_args!("{sequence}, as before the goal was sent again");
             fields.require(again.sequence == sequence, "sequence", again.sequence, expected);
             fields.equal("score", json!(Score::from(again.score)), json!(score));
         }
-        Outcome::Ok(fields.output((sequence, score)))
-    }
-
-    async fn send(&mut self, path: &str, body: &NewScore<'_>) -> Result<Reply, Failure> {
-        judge(self.http.json(Method::PUT, path, body).await)
+        Ok(fields.output((sequence, score)))
     }
 
     /// Reads the stream from this number on, page by page.

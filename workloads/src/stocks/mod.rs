@@ -25,7 +25,7 @@ use ordeal_core::{Checker, Generator, Op, Plan, Workload};
 use crate::draw::{MIX, SKEW, Setting, fresh_id};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{AuditFeeds, FENCING_TOKENS, Takeover, prices};
+use checkers::{FENCING_TOKENS, Takeover, audit_checker, prices};
 use load::{Finals, Load};
 use op::{coordinators, option};
 
@@ -79,7 +79,7 @@ impl Workload for Stocks {
             Box::new(FENCING_TOKENS),
             Box::new(prices(Linearizable::new(register).only(|f| matches!(f, "read" | "update")))),
             Box::new(prices(Staleness::new(names("read-local")).max_ms(Some(staleness)))),
-            Box::new(AuditFeeds { price_nodes }),
+            Box::new(audit_checker(price_nodes)),
             Box::new(Takeover { lease_ms: lease, price_nodes }),
         ];
         with_shared_checkers(own, RETRIES.functions, checkers::constants)

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) use effects::effects_checker;
 use ordeal_core::{Anomaly, EventKind, Key, Operation};
 pub(super) use order::ORDER;
-pub(super) use partition_moves::PartitionMoves;
+pub(super) use partition_moves::moves_checker;
 use serde::Deserialize;
 use serde_json::Value;
 

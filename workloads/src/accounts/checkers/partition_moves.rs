@@ -18,131 +18,120 @@ use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, quoted};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
-    Anomaly, Checker, Effect, Effects, Event, FaultReport, Finding, HarnessEvent, History, Operation,
-    judge_operations, names,
+    Anomaly, Checker, Effect, Effects, Event, FaultReport, Finding, HarnessEvent, History, Operation, names,
 };
 
 use super::super::answers::{Owned, Partitions};
 use super::{all_answered, not_asked_for};
+use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
 use crate::report::{Report, anomaly_of, answered, result, which};
-
-#[derive(Clone, Copy, Debug)]
-pub(in crate::accounts) struct PartitionMoves {
-    /// The number of initial members.
-    pub(in crate::accounts) initial_members: usize,
-}
 
 const NAME: &str = "partitions";
 
 type Answer<'a> = (Partitions, &'a Operation<'a>);
 
-impl Checker for PartitionMoves {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| self.check_operations(history, &operations))
-    }
+/// The checker for a cluster that began with this many members.
+pub(in crate::accounts) fn moves_checker(initial_members: usize) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, initial_members))
 }
 
-impl PartitionMoves {
-    fn check_operations(self, history: &History, operations: &[Operation<'_>]) -> Finding {
-        let (mut answers, mut unread): (Vec<Answer<'_>>, _) = (Vec::new(), Vec::new());
-        let mut anomalies = Vec::new();
-        for op in operations.iter().filter(|op| op.f() == "partitions") {
-            match result::<Partitions>(op) {
-                Ok(None) => {}
-                Ok(Some(answer)) => {
-                    anomalies.extend(not_asked_for(op, &answer.accounts));
-                    unread.extend(all_answered(op, &answer.accounts).err());
-                    answers.push((answer, op));
-                }
-                Err(why) => unread.push(why),
+fn check(history: &History, operations: &[Operation<'_>], initial_members: usize) -> Finding {
+    let (mut answers, mut unread): (Vec<Answer<'_>>, _) = (Vec::new(), Vec::new());
+    let mut anomalies = Vec::new();
+    for op in operations.iter().filter(|op| op.f() == "partitions") {
+        match result::<Partitions>(op) {
+            Ok(None) => {}
+            Ok(Some(answer)) => {
+                anomalies.extend(not_asked_for(op, &answer.accounts));
+                unread.extend(all_answered(op, &answer.accounts).err());
+                answers.push((answer, op));
             }
+            Err(why) => unread.push(why),
         }
-        sort_by_number(&mut answers, |(_, op)| op.call);
-        let phases = Phases::of(history);
-        // The first of the final reads may still see unfinished moves, so the last one counts.
-        let last = answers.iter().rfind(|(_, op)| phases.is_final(op.invoke));
-        anomalies.extend(whole(&answers));
-        anomalies.extend(unknown_owners(&answers));
-        anomalies.extend(self.members_lost(history, &answers));
-        anomalies.extend(one_partition_each(&answers));
-        anomalies.extend(one_owner_each(&answers));
-        anomalies.extend(forwards(&answers));
-        let mut report = Report::default();
-        let mut moved = 0;
-        // Those that have left again are not in the last map.
-        let mut joined = history.events.iter().filter(|event| has_joined(event)).count();
-        match last {
-            Some((map, op)) => {
-                joined = joined.max(map.nodes.len().saturating_sub(self.initial_members));
-                moved = map.partitions.iter().map(|owned| owned.epoch.saturating_sub(1)).sum();
-                anomalies.extend(self.needless(map, moved, departures(history).count() as u64, op));
-                anomalies.extend(unbalanced(map, op));
-            }
-            None => unread.push("the final reads include no partition map".to_owned()),
-        }
-        report.add_all(anomalies);
-        if let Some(why) = unread.first() {
-            report.undecided(why.as_str());
-        }
-        let partitions = last.map_or(0, |(map, _)| map.partitions.len());
-        let checked = format!("{partitions} partitions, {} joined, {moved} moves", count(joined, "node"));
-        report.finding(NAME, checked, joined > 0 && moved == 0).with("moves", moved).with("joined", joined)
     }
-
-    /// Responses that omit a member; each names the first that is missing.
-    fn members_lost(self, history: &History, answers: &[Answer<'_>]) -> Vec<Anomaly> {
-        let left_ns = departures(history).map(|event| event.time).min().unwrap_or(u64::MAX);
-        let mut members: BTreeMap<usize, u64> =
-            (0..self.initial_members).map(|initial| (initial, 0)).collect();
-        for event in &history.events {
-            for node in taken_in(event) {
-                let since = members.entry(node).or_insert(event.time);
-                *since = event.time.min(*since);
-            }
+    sort_by_number(&mut answers, |(_, op)| op.call);
+    let phases = Phases::of(history);
+    // The first of the final reads may still see unfinished moves, so the last one counts.
+    let last = answers.iter().rfind(|(_, op)| phases.is_final(op.invoke));
+    anomalies.extend(whole(&answers));
+    anomalies.extend(unknown_owners(&answers));
+    anomalies.extend(members_lost(initial_members, history, &answers));
+    anomalies.extend(one_partition_each(&answers));
+    anomalies.extend(one_owner_each(&answers));
+    anomalies.extend(forwards(&answers));
+    let mut moved = 0;
+    // Those that have left again are not in the last map.
+    let mut joined = history.events.iter().filter(|event| has_joined(event)).count();
+    match last {
+        Some((map, op)) => {
+            joined = joined.max(map.nodes.len().saturating_sub(initial_members));
+            moved = map.partitions.iter().map(|owned| owned.epoch.saturating_sub(1)).sum();
+            anomalies.extend(needless(initial_members, map, moved, departures(history).count() as u64, op));
+            anomalies.extend(unbalanced(map, op));
         }
-        let lost = |(map, op): &Answer<'_>| {
-            let is_lost = |node: usize, since: u64| {
-                let before_leaving = op.complete.is_some_and(|end| end.time < left_ns);
-                let stays = node < self.initial_members || (since < op.invoke.time && before_leaving);
-                stays && !map.nodes.contains(&names::node(node))
-            };
-            let name = names::node(
-                members.iter().find(|(node, since)| is_lost(**node, **since)).map(|(node, _)| *node)?,
-            );
-            let message = format!(
-                "{} without {name} among the members, though that had become one and never left. The \
+        None => unread.push("the final reads include no partition map".to_owned()),
+    }
+    let mut report = Report::of(anomalies, &[]);
+    if let Some(why) = unread.first() {
+        report.undecided(why.as_str());
+    }
+    let partitions = last.map_or(0, |(map, _)| map.partitions.len());
+    let checked = format!("{partitions} partitions, {} joined, {moved} moves", count(joined, "node"));
+    report.finding(NAME, checked, joined > 0 && moved == 0).with("moves", moved).with("joined", joined)
+}
+
+/// Responses that omit a member; each names the first that is missing.
+fn members_lost(initial_members: usize, history: &History, answers: &[Answer<'_>]) -> Vec<Anomaly> {
+    let left_ns = departures(history).map(|event| event.time).min().unwrap_or(u64::MAX);
+    let mut members: BTreeMap<usize, u64> = (0..initial_members).map(|initial| (initial, 0)).collect();
+    for event in &history.events {
+        for node in taken_in(event) {
+            let since = members.entry(node).or_insert(event.time);
+            *since = event.time.min(*since);
+        }
+    }
+    let lost = |(map, op): &Answer<'_>| {
+        let is_lost = |node: usize, since: u64| {
+            let before_leaving = op.complete.is_some_and(|end| end.time < left_ns);
+            let stays = node < initial_members || (since < op.invoke.time && before_leaving);
+            stays && !map.nodes.contains(&names::node(node))
+        };
+        let name = names::node(
+            members.iter().find(|(node, since)| is_lost(**node, **since)).map(|(node, _)| *node)?,
+        );
+        let message = format!(
+            "{} without {name} among the members, though that had become one and never left. The \
                  members: {}.",
-                answered(op),
-                map.nodes.join(", ")
-            );
-            Some(anomaly_of("member-lost", None, message, &[op]))
-        };
-        answers.iter().filter_map(lost).collect()
-    }
+            answered(op),
+            map.nodes.join(", ")
+        );
+        Some(anomaly_of("member-lost", None, message, &[op]))
+    };
+    answers.iter().filter_map(lost).collect()
+}
 
-    /// Each node that joins receives its share, rounded down, and nothing else moves. A node that leaves gives its
-    /// share away, and may join again.
-    fn needless(self, map: &Partitions, moved: u64, left: u64, op: &Operation<'_>) -> Option<Anomaly> {
-        let shares =
-            (self.initial_members + 1..=map.nodes.len()).map(|nodes| (map.partitions.len() / nodes) as u64);
-        let share_of_leaver = map.partitions.len().div_ceil(self.initial_members) as u64;
-        let needed: u64 = shares.sum::<u64>() + 2 * left * share_of_leaver;
-        let message = || {
-            format!(
-                "{} with epochs after {moved} moves of partitions, though {needed} would do to grow from {} \
+/// Each node that joins receives its share, rounded down, and nothing else moves. A node that leaves gives its
+/// share away, and may join again.
+fn needless(
+    initial_members: usize,
+    map: &Partitions,
+    moved: u64,
+    left: u64,
+    op: &Operation<'_>,
+) -> Option<Anomaly> {
+    let shares = (initial_members + 1..=map.nodes.len()).map(|nodes| (map.partitions.len() / nodes) as u64);
+    let share_of_leaver = map.partitions.len().div_ceil(initial_members) as u64;
+    let needed: u64 = shares.sum::<u64>() + 2 * left * share_of_leaver;
+    let message = || {
+        format!(
+            "{} with epochs after {moved} moves of partitions, though {needed} would do to grow from {initial_members} \
                  to {} nodes.",
-                answered(op),
-                self.initial_members,
-                map.nodes.len()
-            )
-        };
-        (moved > needed).then(|| anomaly_of("moved-needlessly", None, message(), &[op]))
-    }
+            answered(op),
+            map.nodes.len()
+        )
+    };
+    (moved > needed).then(|| anomaly_of("moved-needlessly", None, message(), &[op]))
 }
 
 /// The events of the harness that make nodes leave.

@@ -31,8 +31,6 @@ fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
     verdict_of(checker, &history(lines))
 }
 
-const MOVES: PartitionMoves = PartitionMoves { initial_members: 2 };
-
 fn account(id: &str, version: u64, balance: i64) -> Value {
     json!({"id": id, "version": version, "balance": balance})
 }
@@ -97,7 +95,7 @@ fn runs_without_transfers_or_final_reads_are_not_valid() {
     assert_eq!(check(&ORDER, &without_transfers).0, Verdict::Vacuous);
     assert_eq!(check(&effects_checker(2), &good()[..7]).0, Verdict::Unknown, "there are no final reads");
     assert_eq!(check(&effects_checker(2), &[]).0, Verdict::Unknown);
-    assert_eq!(check(&MOVES, &[]).0, Verdict::Unknown);
+    assert_eq!(check(&moves_checker(2), &[]).0, Verdict::Unknown);
     let garbled = with((99, "read", Value::Null, 70, 75, "ok", json!({"balance": 1})));
     assert_eq!(check(&effects_checker(2), &garbled).0, Verdict::Unknown);
     assert_eq!(check(&ORDER, &garbled).0, Verdict::Unknown);
@@ -209,18 +207,18 @@ const JOINED: [(u64, u64); 4] = [(3, 2), (2, 1), (1, 1), (2, 1)];
 #[test]
 fn necessary_moves_of_partitions_are_valid() {
     let moved = [map(5, FIRST, 2, 1), map(10, JOINED, 3, 1), map(910, JOINED, 3, 1)];
-    assert_eq!(check(&MOVES, &moved), VALID);
+    assert_eq!(check(&moves_checker(2), &moved), VALID);
     let alone = [map(5, FIRST, 2, 1), map(910, FIRST, 2, 1)];
-    assert_eq!(check(&MOVES, &alone), VALID);
-    let four = PartitionMoves { initial_members: 4 };
+    assert_eq!(check(&moves_checker(2), &alone), VALID);
+    let four = moves_checker(4);
     let nothing_to_take = [map(910, [(1, 1), (2, 1), (3, 1), (4, 1)], 5, 1)];
     assert_eq!(check(&four, &nothing_to_take).0, Verdict::Vacuous, "a node has joined, and nothing moved");
-    assert_eq!(check(&MOVES, &moved[..2]).0, Verdict::Unknown, "there are no final reads");
+    assert_eq!(check(&moves_checker(2), &moved[..2]).0, Verdict::Unknown, "there are no final reads");
 }
 
 #[test]
 fn wrong_moves_of_partitions_are_found() {
-    let checked = |lines: &[Line]| check(&MOVES, lines);
+    let checked = |lines: &[Line]| check(&moves_checker(2), lines);
     let end = || map(910, JOINED, 3, 1);
     assert_eq!(checked(&[map(5, FIRST, 2, 0), end()]), found("partition-changed"));
     assert_eq!(checked(&[map(5, [(3, 2), (1, 1), (1, 1), (2, 1)], 3, 1), end()]), found("two-owners"));
@@ -234,7 +232,7 @@ fn wrong_moves_of_partitions_are_found() {
 
 #[test]
 fn incomplete_partition_maps_are_found() {
-    let names = |lines: &[Line]| check(&MOVES, lines).1;
+    let names = |lines: &[Line]| check(&moves_checker(2), lines).1;
     let end = || map(910, FIRST, 2, 1);
     let with_map = |change: fn(&mut Value)| {
         let mut line = map(5, FIRST, 2, 1);
@@ -258,14 +256,14 @@ fn incomplete_partition_maps_are_found() {
     assert_eq!(names(&[nothing]), ["partition-missing", "member-lost"]);
     let mut left_out = end();
     left_out.6["accounts"] = json!({});
-    assert_eq!(check(&MOVES, &[left_out]).0, Verdict::Unknown);
+    assert_eq!(check(&moves_checker(2), &[left_out]).0, Verdict::Unknown);
 }
 
 #[test]
 fn a_member_that_is_lost_is_found() {
     let checked = |f: &str, value: Value, lines: &[Line]| {
         let noted = by_hand::event(20, &json!("nemesis"), "info", f, &value);
-        verdict_of(&MOVES, &history_with(lines, vec![noted]))
+        verdict_of(&moves_checker(2), &history_with(lines, vec![noted]))
     };
     let join = |proved: bool| json!({"fault": "join", "installed": {"node": 2}, "proved": proved});
     let heal = json!({"fault": "join", "seen": {"nodes": 3}, "proved": true});
@@ -288,7 +286,7 @@ fn nodes_that_left_again_are_counted_as_joined() {
     let there_and_back = [(1, 3), (2, 1), (1, 1), (2, 1)];
     let lines = [map(5, FIRST, 2, 1), map(910, there_and_back, 2, 1)];
     let leave = by_hand::event(30, &json!("nemesis"), "invoke", "inject", &json!({"fault": "leave"}));
-    let finding = MOVES.check(&history_with(&lines, vec![join(20), leave, join(40)]));
+    let finding = moves_checker(2).check(&history_with(&lines, vec![join(20), leave, join(40)]));
     assert_eq!(finding.summary, "4 partitions, 2 nodes joined, 2 moves");
 }
 

@@ -42,12 +42,6 @@ struct ObservedScore<'h, 'o> {
     op: &'o Operation<'h>,
 }
 
-impl<'h, 'o> ObservedScore<'h, 'o> {
-    fn of(sequence: u64, score: Option<Score>, op: &'o Operation<'h>) -> Self {
-        ObservedScore { sequence, score, op }
-    }
-}
-
 /// The score that an operation returned; of several events, the last one. `None` if it returned none.
 ///
 /// # Errors
@@ -57,7 +51,11 @@ fn seen<'h, 'o>(op: &'o Operation<'h>) -> Result<Option<ObservedScore<'h, 'o>>, 
     let shown = match (op.f(), answer.as_array().map(Vec::as_slice)) {
         // There are no events from that number on.
         ("events", Some([])) => {
-            return Ok(op.input().as_u64().map(|from| ObservedScore::of(from.saturating_sub(1), None, op)));
+            return Ok(op.input().as_u64().map(|from| ObservedScore {
+                sequence: from.saturating_sub(1),
+                score: None,
+                op,
+            }));
         }
         ("events", Some([.., last])) => last,
         _ => answer,
@@ -65,7 +63,7 @@ fn seen<'h, 'o>(op: &'o Operation<'h>) -> Result<Option<ObservedScore<'h, 'o>>, 
     let sequence = shown.get(0).and_then(Value::as_u64);
     let score = shown.get(1).and_then(|score| Option::deserialize(score).ok());
     match (sequence, score) {
-        (Some(sequence), Some(score)) => Ok(Some(ObservedScore::of(sequence, score, op))),
+        (Some(sequence), Some(score)) => Ok(Some(ObservedScore { sequence, score, op })),
         _ => Err(format!("{} was not answered with a number and a score, but with {shown}", which(op))),
     }
 }

@@ -6,19 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use ordeal_checkers::format::count;
-use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, judge_operations};
+use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation};
 use serde_json::Value;
 
+use crate::batch::Batch;
 use crate::report::{Report, answered, node, with_input};
 use crate::stocks::op::two_numbers;
 
 const NAME: &str = "audit-feeds";
-
-#[derive(Clone, Copy, Debug)]
-pub(in super::super) struct AuditFeeds {
-    /// The number of nodes with audit feeds.
-    pub(in super::super) price_nodes: usize,
-}
 
 /// What the history reveals about a symbol.
 #[derive(Default)]
@@ -38,34 +33,27 @@ struct Total {
     report: Report,
 }
 
-impl Checker for AuditFeeds {
-    fn name(&self) -> String {
-        NAME.to_owned()
-    }
-
-    fn check(&self, history: &History) -> Finding {
-        judge_operations(NAME, history, |operations| self.check_operations(operations))
-    }
+/// The checker for this many nodes with audit feeds.
+pub(in crate::stocks) fn audit_checker(price_nodes: usize) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, price_nodes))
 }
 
-impl AuditFeeds {
-    fn check_operations(&self, operations: Vec<Operation<'_>>) -> Finding {
-        let mut symbols: BTreeMap<Option<&Key>, Symbol<'_>> = BTreeMap::new();
-        for op in operations {
-            match op.f() {
-                "update" => symbols.entry(op.key()).or_default().updates.push(op),
-                "audit" if op.output().is_some() => {
-                    symbols.entry(op.key()).or_default().feeds.insert(node(&op), op);
-                }
-                _ => {}
+fn check(_: &History, operations: &[Operation<'_>], price_nodes: usize) -> Finding {
+    let mut symbols: BTreeMap<Option<&Key>, Symbol<'_>> = BTreeMap::new();
+    for &op in operations {
+        match op.f() {
+            "update" => symbols.entry(op.key()).or_default().updates.push(op),
+            "audit" if op.output().is_some() => {
+                symbols.entry(op.key()).or_default().feeds.insert(node(&op), op);
             }
+            _ => {}
         }
-        let mut total = Total::default();
-        for (key, symbol) in &symbols {
-            self.check_symbol(*key, symbol, &mut total);
-        }
-        total.conclude()
     }
+    let mut total = Total::default();
+    for (key, symbol) in &symbols {
+        check_symbol(price_nodes, *key, symbol, &mut total);
+    }
+    total.conclude()
 }
 
 /// Parses a feed.
@@ -73,40 +61,38 @@ fn entries(feed: &Value) -> Option<Vec<(u64, u64)>> {
     feed.as_array()?.iter().map(two_numbers).collect()
 }
 
-impl AuditFeeds {
-    fn check_symbol(&self, key: Option<&Key>, symbol: &Symbol<'_>, total: &mut Total) {
-        let asked: HashMap<(u64, u64), &Operation<'_>> =
-            symbol.updates.iter().filter_map(|op| Some((two_numbers(op.input())?, op))).collect();
-        let mut audited: BTreeSet<(u64, u64)> = BTreeSet::new();
-        for feed in symbol.feeds.values() {
-            let Some(entries) = feed.output().and_then(entries) else {
-                total.unread += 1;
-                continue;
-            };
-            total.feeds += 1;
-            total.entries += entries.len();
-            check_feed(key, feed, &entries, &asked, &mut total.report);
-            audited.extend(entries);
-        }
-        let majority = self.price_nodes / 2 + 1;
-        if symbol.feeds.len() + majority <= self.price_nodes {
+fn check_symbol(price_nodes: usize, key: Option<&Key>, symbol: &Symbol<'_>, total: &mut Total) {
+    let asked: HashMap<(u64, u64), &Operation<'_>> =
+        symbol.updates.iter().filter_map(|op| Some((two_numbers(op.input())?, op))).collect();
+    let mut audited: BTreeSet<(u64, u64)> = BTreeSet::new();
+    for feed in symbol.feeds.values() {
+        let Some(entries) = feed.output().and_then(entries) else {
             total.unread += 1;
-            return;
+            continue;
+        };
+        total.feeds += 1;
+        total.entries += entries.len();
+        check_feed(key, feed, &entries, &asked, &mut total.report);
+        audited.extend(entries);
+    }
+    let majority = price_nodes / 2 + 1;
+    if symbol.feeds.len() + majority <= price_nodes {
+        total.unread += 1;
+        return;
+    }
+    let first_read = symbol.feeds.values().map(|feed| feed.call).min().unwrap_or(0);
+    for (what, update) in &asked {
+        if update.kind() != EventKind::Ok || update.ret >= first_read {
+            continue;
         }
-        let first_read = symbol.feeds.values().map(|feed| feed.call).min().unwrap_or(0);
-        for (what, update) in &asked {
-            if update.kind() != EventKind::Ok || update.ret >= first_read {
-                continue;
-            }
-            total.acknowledged += 1;
-            if !audited.contains(what) {
-                total.report.note("lost-price", key, &[update], || {
-                    format!(
-                        "{} was acknowledged, but in the end no node has it in its audit feed.",
-                        with_input(update)
-                    )
-                });
-            }
+        total.acknowledged += 1;
+        if !audited.contains(what) {
+            total.report.note("lost-price", key, &[update], || {
+                format!(
+                    "{} was acknowledged, but in the end no node has it in its audit feed.",
+                    with_input(update)
+                )
+            });
         }
     }
 }

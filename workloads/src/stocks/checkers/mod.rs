@@ -7,7 +7,7 @@ mod tokens;
 
 use ordeal_core::{Checker, Event, EventKind};
 
-pub(super) use audit::AuditFeeds;
+pub(super) use audit::audit_checker;
 pub(super) use constants::constants;
 pub(super) use takeover::Takeover;
 pub(super) use tokens::FENCING_TOKENS;

@@ -70,8 +70,6 @@ fn feed(node: &'static str, entries: Value) -> Line {
     (node, "audit", Value::Null, 900, 905, "ok", entries)
 }
 
-const FEEDS: AuditFeeds = AuditFeeds { price_nodes: 3 };
-
 #[test]
 fn incomplete_feeds_are_valid_if_together_they_are_complete() {
     let lines = [
@@ -85,10 +83,18 @@ fn incomplete_feeds_are_valid_if_together_they_are_complete() {
         feed("n5", json!([[7, 1], [9, 3]])),
         feed("n6", json!([])),
     ];
-    assert_eq!(verdict_of(&FEEDS, &history(&lines, vec![])), (Verdict::Valid, vec![]));
-    assert_eq!(verdict_of(&FEEDS, &history(&lines[..6], vec![])).0, Verdict::Unknown, "one feed is too few");
-    assert_eq!(verdict_of(&FEEDS, &history(&lines[..7], vec![])).0, Verdict::Valid, "two are enough");
-    assert_eq!(verdict_of(&FEEDS, &history(&[], vec![])).0, Verdict::Vacuous);
+    assert_eq!(verdict_of(&audit_checker(3), &history(&lines, vec![])), (Verdict::Valid, vec![]));
+    assert_eq!(
+        verdict_of(&audit_checker(3), &history(&lines[..6], vec![])).0,
+        Verdict::Unknown,
+        "one feed is too few"
+    );
+    assert_eq!(
+        verdict_of(&audit_checker(3), &history(&lines[..7], vec![])).0,
+        Verdict::Valid,
+        "two are enough"
+    );
+    assert_eq!(verdict_of(&audit_checker(3), &history(&[], vec![])).0, Verdict::Vacuous);
 }
 
 #[test]
@@ -108,7 +114,7 @@ fn feeds_that_contradict_the_updates_are_found() {
             feed("n4", entries),
             feed("n5", json!([])),
         ];
-        let found = verdict_of(&FEEDS, &history(&lines, vec![]));
+        let found = verdict_of(&audit_checker(3), &history(&lines, vec![]));
         assert_eq!(found, (Verdict::Invalid, vec![name.to_owned()]));
     }
 }
