@@ -24,6 +24,7 @@ use hyper::client::conn::http1;
 use hyper::header::{CONTENT_TYPE, HOST, HeaderValue};
 use hyper_util::rt::TokioIo;
 use ordeal_core::Outcome;
+use ordeal_core::internal::HttpStatus;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
@@ -216,7 +217,7 @@ impl Connection {
         let body = Limited::new(response.into_body(), BODY_BYTES_MAX).collect();
         match drive(&mut self.driver, body).await {
             Ok(body) => Ok(Reply { status, body: body.to_bytes() }),
-            Err(e) => Err(HttpError::NoAnswer(format!("HTTP {status}, body cut off: {e}"))),
+            Err(e) => Err(HttpError::NoAnswer(format!("{}, body cut off: {e}", HttpStatus(status)))),
         }
     }
 }

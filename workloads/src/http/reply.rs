@@ -1,6 +1,7 @@
 //! Responses, and the table that classifies them.
 
 use hyper::body::Bytes;
+use ordeal_core::internal::HttpStatus;
 use ordeal_core::{CLIENT_ERROR, Event, Outcome};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -127,8 +128,7 @@ pub(crate) fn endless(pages: usize) -> Outcome {
 
 /// Whether the operation ended with this HTTP status, as [`Reply::quote`] records it.
 pub(crate) fn ended_with_status(completion: &Event, status: u16) -> bool {
-    let quote = Reply { status, body: Bytes::new() }.quote();
-    completion.error.as_ref().is_some_and(|error| error.starts_with(&quote))
+    completion.error.as_deref().and_then(HttpStatus::of_error) == Some(HttpStatus(status))
 }
 
 impl Reply {
@@ -146,6 +146,6 @@ impl Reply {
 
     /// The status and the beginning of the body, for the history.
     pub fn quote(&self) -> String {
-        format!("HTTP {} {}", self.status, quote(&self.body)).trim_end().to_owned()
+        format!("{} {}", HttpStatus(self.status), quote(&self.body)).trim_end().to_owned()
     }
 }
