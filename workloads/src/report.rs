@@ -39,9 +39,9 @@ impl Report {
         name: &'static str,
         key: Option<&Key>,
         shown_by: &[&Operation<'_>],
-        message: impl FnOnce() -> String,
+        message: String,
     ) {
-        self.add(anomaly(name, key, shown_by, message()));
+        self.add(anomaly(name, key, shown_by, message));
     }
 
     /// Adds an anomaly.

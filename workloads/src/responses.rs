@@ -78,13 +78,12 @@ impl Intake for Comparison {
         self.responses += usize::from(op.output().is_some());
         let output = op.output().unwrap_or(&Value::Null);
         if let Some(Mismatch { field, actual, expected }) = Mismatch::of(output) {
-            self.report.note("wrong-field", op.key(), &[op], || {
-                format!(
-                    "{} with {} in `{field}`, though it had to be {expected}.",
-                    answered(op),
-                    quoted(actual)
-                )
-            });
+            let message = format!(
+                "{} with {} in `{field}`, though it had to be {expected}.",
+                answered(op),
+                quoted(actual)
+            );
+            self.report.note("wrong-field", op.key(), &[op], message);
         }
         let constants = (self.constants)(op, wrapped_result(output).unwrap_or(output));
         for (subject, value) in constants.into_iter().filter(|(_, value)| !value.is_null()) {

@@ -102,7 +102,7 @@ fn members_lost(initial_members: usize, history: &History, answers: &[Answer<'_>
         );
         let message = format!(
             "{} without {name} among the members, though that had become one and never left. The \
-                 members: {}.",
+             members: {}.",
             answered(op),
             map.nodes.join(", ")
         );
@@ -125,8 +125,8 @@ fn needless(
     let needed: u64 = shares.sum::<u64>() + 2 * left * share_of_leaver;
     let message = || {
         format!(
-            "{} with epochs after {moved} moves of partitions, though {needed} would do to grow from {initial_members} \
-                 to {} nodes.",
+            "{} with epochs after {moved} moves of partitions, though {needed} would do to grow from \
+             {initial_members} to {} nodes.",
             answered(op),
             map.nodes.len()
         )

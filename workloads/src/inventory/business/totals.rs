@@ -53,19 +53,18 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         let surplus = level.saturating_sub(sum);
         let alone = sku.acknowledged.iter().find(|(delta, _)| delta.unsigned_abs() == surplus.unsigned_abs());
         let cited: Vec<&Operation<'_>> = alone.map(|(_, op)| *op).into_iter().chain([read]).collect();
-        report.note("wrong-total", *key, &cited, || {
-            let cause = alone.map(|(delta, op)| {
-                let what = if *delta == surplus { "applied twice" } else { "lost" };
-                format!(", as if the movement of {delta:+} that {} acknowledged was {what}", place_at(op))
-            });
-            format!(
-                "{} with the level {level}, but the acknowledged movements add up to {sum}{}. Movements of unknown \
-                 outcome ({}) do not explain that.",
-                answered(read),
-                cause.unwrap_or_default(),
-                sku.unknown.len()
-            )
+        let cause = alone.map(|(delta, op)| {
+            let what = if *delta == surplus { "applied twice" } else { "lost" };
+            format!(", as if the movement of {delta:+} that {} acknowledged was {what}", place_at(op))
         });
+        let message = format!(
+            "{} with the level {level}, but the acknowledged movements add up to {sum}{}. Movements of unknown \
+             outcome ({}) do not explain that.",
+            answered(read),
+            cause.unwrap_or_default(),
+            sku.unknown.len()
+        );
+        report.note("wrong-total", *key, &cited, message);
     }
     let movements = skus.values().map(|sku| sku.acknowledged.len()).sum();
     report.finding(

@@ -103,29 +103,27 @@ impl<'h> Sku<'_, 'h> {
     fn check_report(&self, op: &Operation<'h>, reported: &[Pair], report: &mut Report) {
         let reported: BTreeSet<Pair> = reported.iter().cloned().map(pair).collect();
         for missing in self.pairs.difference(&reported) {
-            report.note("conflict-missed", Some(self.key), &self.shown_by(op, missing), || {
-                let (takes, vectors) = self.words(missing);
-                format!("{} without the conflict between {takes}. {vectors}", answered(op))
-            });
+            let (takes, vectors) = self.words(missing);
+            let message = format!("{} without the conflict between {takes}. {vectors}", answered(op));
+            report.note("conflict-missed", Some(self.key), &self.shown_by(op, missing), message);
         }
         for beyond in reported.difference(&self.pairs) {
             let unacknowledged = |dot: &&Dot| !self.counts.contains_key(*dot);
             match beyond.iter().find(unacknowledged) {
                 None => {
-                    report.note("false-conflict", Some(self.key), &self.shown_by(op, beyond), || {
-                        let (takes, vectors) = self.words(beyond);
-                        let seen = "though one had seen the other";
-                        format!("{} with a conflict between {takes}, {seen}. {vectors}", answered(op))
-                    });
+                    let (takes, vectors) = self.words(beyond);
+                    let seen = "though one had seen the other";
+                    let message =
+                        format!("{} with a conflict between {takes}, {seen}. {vectors}", answered(op));
+                    report.note("false-conflict", Some(self.key), &self.shown_by(op, beyond), message);
                 }
                 Some((warehouse, _)) if self.unknown.contains(warehouse.as_str()) => {}
                 Some((warehouse, number)) => {
-                    report.note("invented-conflict", Some(self.key), &[op], || {
-                        format!(
-                            "{} with a conflict of update {number} of {warehouse}, which was no stock-take.",
-                            answered(op)
-                        )
-                    });
+                    let message = format!(
+                        "{} with a conflict of update {number} of {warehouse}, which was no stock-take.",
+                        answered(op)
+                    );
+                    report.note("invented-conflict", Some(self.key), &[op], message);
                 }
             }
         }

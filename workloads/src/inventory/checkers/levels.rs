@@ -120,13 +120,12 @@ impl<'g, 'h> Sku<'g, 'h> {
             if let Some(other) = by_dot.insert(done.dot(), update) {
                 twice = true;
                 let (warehouse, number) = done.dot();
-                report.note("number-used-twice", Some(key), &[&other.op, &update.op], || {
-                    format!(
-                        "{} and {} were both acknowledged as update {number} of {warehouse}.",
-                        with_input(&other.op),
-                        with_input(&update.op)
-                    )
-                });
+                let message = format!(
+                    "{} and {} were both acknowledged as update {number} of {warehouse}.",
+                    with_input(&other.op),
+                    with_input(&update.op)
+                );
+                report.note("number-used-twice", Some(key), &[&other.op, &update.op], message);
             }
         }
         let mut warehouses: BTreeMap<String, WarehouseUpdates> = BTreeMap::new();
@@ -146,14 +145,13 @@ impl<'g, 'h> Sku<'g, 'h> {
     fn counted_levels(&self, report: &mut Report) {
         for (update, done) in self.counts.values().filter(|(update, done)| update.counted != Some(done.level))
         {
-            report.note("wrong-level", Some(self.key), &[&update.op], || {
-                format!(
-                    "{} counted {} pieces, but left a level of {}.",
-                    with_input(&update.op),
-                    update.counted.unwrap_or_default(),
-                    done.level
-                )
-            });
+            let message = format!(
+                "{} counted {} pieces, but left a level of {}.",
+                with_input(&update.op),
+                update.counted.unwrap_or_default(),
+                done.level
+            );
+            report.note("wrong-level", Some(self.key), &[&update.op], message);
         }
     }
 
@@ -170,24 +168,23 @@ impl<'g, 'h> Sku<'g, 'h> {
             let (op, stock) = read;
             let first = shown.entry(format!("{:?}", stock.vector)).or_insert(read);
             if first.1 != *stock {
-                report.note("one-vector-two-states", Some(self.key), &[&first.0, op], || {
-                    format!(
-                        "{} with another state than {} after the same updates. The levels are {} and {}.",
-                        answered(op),
-                        which(&first.0),
-                        stock.level,
-                        first.1.level
-                    )
-                });
+                let message = format!(
+                    "{} with another state than {} after the same updates. The levels are {} and {}.",
+                    answered(op),
+                    which(&first.0),
+                    stock.level,
+                    first.1.level
+                );
+                report.note("one-vector-two-states", Some(self.key), &[&first.0, op], message);
             }
             if stock.rule != rule(&self.key.to_string()) {
-                report.note("wrong-rule", Some(self.key), &[op], || {
-                    let rule = match &stock.rule {
-                        Rule::Merge => "the lowest level wins".to_owned(),
-                        Rule::Priority { warehouse } => format!("{warehouse} has priority"),
-                    };
-                    format!("{} with the rule that {rule}, which is not that of this SKU.", answered(op))
-                });
+                let rule = match &stock.rule {
+                    Rule::Merge => "the lowest level wins".to_owned(),
+                    Rule::Priority { warehouse } => format!("{warehouse} has priority"),
+                };
+                let message =
+                    format!("{} with the rule that {rule}, which is not that of this SKU.", answered(op));
+                report.note("wrong-rule", Some(self.key), &[op], message);
             }
             self.all_were_asked(op, stock, report);
             self.siblings(op, stock, report);
@@ -204,13 +201,12 @@ impl<'g, 'h> Sku<'g, 'h> {
         let (least, most) = self.level(stock);
         if !(least..=most).contains(&stock.level) {
             let due = if least == most { format!("{least}") } else { format!("{least} to {most}") };
-            report.note("wrong-level", Some(self.key), &[op], || {
-                format!(
-                    "{} with the level {}, but the updates that it counts make {due}.",
-                    answered(op),
-                    stock.level
-                )
-            });
+            let message = format!(
+                "{} with the level {}, but the updates that it counts make {due}.",
+                answered(op),
+                stock.level
+            );
+            report.note("wrong-level", Some(self.key), &[op], message);
         }
         least != most
     }
@@ -260,13 +256,12 @@ impl<'g, 'h> Sku<'g, 'h> {
             let of_warehouse = self.warehouses.get(warehouse).unwrap_or(&nothing);
             let gaps = of_warehouse.gaps(0, *number);
             if gaps > of_warehouse.unknown.len() as u64 {
-                report.note("unasked-update", Some(self.key), &[op], || {
-                    format!(
-                        "{} with {number} updates of {warehouse}, though clients can have made {} at most.",
-                        answered(op),
-                        number - gaps + of_warehouse.unknown.len() as u64
-                    )
-                });
+                let message = format!(
+                    "{} with {number} updates of {warehouse}, though clients can have made {} at most.",
+                    answered(op),
+                    number - gaps + of_warehouse.unknown.len() as u64
+                );
+                report.note("unasked-update", Some(self.key), &[op], message);
             }
         }
     }
@@ -275,38 +270,35 @@ impl<'g, 'h> Sku<'g, 'h> {
         let shown: Vec<Dot> = stock.siblings.iter().map(Sibling::dot).collect();
         for sibling in &stock.siblings {
             if !self.was_asked(sibling) {
-                report.note("invented-sibling", Some(self.key), &[op], || {
-                    format!(
-                        "{} with a stock-take of {} pieces that nobody asked for. It is update {} of {}.",
-                        answered(op),
-                        sibling.counted,
-                        sibling.number,
-                        sibling.warehouse
-                    )
-                });
+                let message = format!(
+                    "{} with a stock-take of {} pieces that nobody asked for. It is update {} of {}.",
+                    answered(op),
+                    sibling.counted,
+                    sibling.number,
+                    sibling.warehouse
+                );
+                report.note("invented-sibling", Some(self.key), &[op], message);
             }
         }
         let seen = self.counts.iter().filter(|(dot, _)| contains(&stock.vector, dot));
         for (dot, (update, done)) in seen {
             let knows_of = |sibling: &&Sibling| sibling.dot() != *dot && contains(&sibling.vector, dot);
             if !shown.contains(dot) && !stock.siblings.iter().any(|sibling| knows_of(&sibling)) {
-                report.note("sibling-missing", Some(self.key), &[op, &update.op], || {
-                    format!(
-                        "{} without the stock-take {}, which no other one had seen and replaced.",
-                        answered(op),
-                        with_input(&update.op)
-                    )
-                });
+                let message = format!(
+                    "{} without the stock-take {}, which no other one had seen and replaced.",
+                    answered(op),
+                    with_input(&update.op)
+                );
+                report.note("sibling-missing", Some(self.key), &[op, &update.op], message);
             }
             let outlived = shown.iter().find(|other| *other != dot && contains(&done.vector, other));
             if let Some((warehouse, number)) = outlived {
-                report.note("sibling-outlived", Some(self.key), &[op, &update.op], || {
-                    format!(
-                        "{} with stock-take {number} of {warehouse}, though {} had seen and replaced it.",
-                        answered(op),
-                        with_input(&update.op)
-                    )
-                });
+                let message = format!(
+                    "{} with stock-take {number} of {warehouse}, though {} had seen and replaced it.",
+                    answered(op),
+                    with_input(&update.op)
+                );
+                report.note("sibling-outlived", Some(self.key), &[op, &update.op], message);
             }
         }
     }
@@ -343,15 +335,14 @@ impl<'g, 'h> Sku<'g, 'h> {
     fn nothing_is_lost(&self, op: &Operation<'h>, stock: &Stock, report: &mut Report) {
         for (update, done) in self.updates.done() {
             if update.op.ret < op.call && !contains(&stock.vector, &done.dot()) {
-                report.note("lost-update", Some(self.key), &[op, &update.op], || {
-                    format!(
-                        "{}, in the end, without {}, which had been acknowledged. It was update {} of {}.",
-                        answered(op),
-                        with_input(&update.op),
-                        done.number,
-                        done.warehouse
-                    )
-                });
+                let message = format!(
+                    "{}, in the end, without {}, which had been acknowledged. It was update {} of {}.",
+                    answered(op),
+                    with_input(&update.op),
+                    done.number,
+                    done.warehouse
+                );
+                report.note("lost-update", Some(self.key), &[op, &update.op], message);
             }
         }
     }

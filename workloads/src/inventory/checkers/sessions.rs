@@ -112,13 +112,12 @@ fn in_order(key: Option<&Key>, all: &[Shown<'_>], report: &mut Report) {
             continue;
         };
         let (warehouse, number, before) = unseen;
-        report.note(name, key, &[&before.op, &shown.op], || {
-            format!(
-                "{} from {} updates of {warehouse}, after {} had counted {number}.",
-                answered(&shown.op),
-                number_of(&shown.vector, warehouse),
-                with_input(&before.op)
-            )
-        });
+        let message = format!(
+            "{} from {} updates of {warehouse}, after {} had counted {number}.",
+            answered(&shown.op),
+            number_of(&shown.vector, warehouse),
+            with_input(&before.op)
+        );
+        report.note(name, key, &[&before.op, &shown.op], message);
     }
 }

@@ -71,16 +71,15 @@ impl<'h> AllUpdates<'h> {
         update.unknown |= unknown;
         match (&update.done, done) {
             (Some(before), Some(again)) if before.dot() != again.dot() => {
-                report.note("applied-twice", Some(key), &[&update.op, &op], || {
-                    format!(
-                        "{} was done twice when it was sent again to {}: as updates {} and {} of {}.",
-                        with_input(&update.op),
-                        place_at(&op),
-                        before.number,
-                        again.number,
-                        again.warehouse
-                    )
-                });
+                let message = format!(
+                    "{} was done twice when it was sent again to {}: as updates {} and {} of {}.",
+                    with_input(&update.op),
+                    place_at(&op),
+                    before.number,
+                    again.number,
+                    again.warehouse
+                );
+                report.note("applied-twice", Some(key), &[&update.op, &op], message);
             }
             (None, Some(done)) => (update.op, update.done) = (op, Some(done)),
             _ => {}

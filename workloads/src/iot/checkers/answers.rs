@@ -46,15 +46,14 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         }
         let Some(answer) = &request.answer else { continue };
         if answer.again.as_ref().is_some_and(|again| *again != answer.done) {
-            report.note("retry-answered-differently", Some(&request.machine), &[&request.op], || {
-                let again = answer.again.as_ref().unwrap_or(&answer.done);
-                format!(
-                    "{} with {}, but with {} when it was sent again.",
-                    answered(&request.op),
-                    state_at(&answer.done.state, answer.done.index),
-                    state_at(&again.state, again.index)
-                )
-            });
+            let again = answer.again.as_ref().unwrap_or(&answer.done);
+            let message = format!(
+                "{} with {}, but with {} when it was sent again.",
+                answered(&request.op),
+                state_at(&answer.done.state, answer.done.index),
+                state_at(&again.state, again.index)
+            );
+            report.note("retry-answered-differently", Some(&request.machine), &[&request.op], message);
         }
         let state = &*answer.done.state;
         let index = answer.done.index;
@@ -87,15 +86,14 @@ fn conflicts(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
     for answer in answers {
         let first = by_index.entry(answer.index).or_insert(answer);
         if first.state != answer.state {
-            report.note("conflicting-action", Some(machine), &[first.op, answer.op], || {
-                format!(
-                    "{} with {}, but {} has `{}` there.",
-                    answered(answer.op),
-                    state_at(answer.state, answer.index),
-                    which(first.op),
-                    first.state
-                )
-            });
+            let message = format!(
+                "{} with {}, but {} has `{}` there.",
+                answered(answer.op),
+                state_at(answer.state, answer.index),
+                which(first.op),
+                first.state
+            );
+            report.note("conflicting-action", Some(machine), &[first.op, answer.op], message);
         }
     }
 }
@@ -127,15 +125,14 @@ fn stale(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
         |answer| answer.index,
         |before, answer| {
             if answer.index < before.index || (answer.changed && answer.index == before.index) {
-                report.note("stale-answer", Some(machine), &[before.op, answer.op], || {
-                    format!(
-                        "{} with {}, after {} had shown transition {}.",
-                        answered(answer.op),
-                        state_at(answer.state, answer.index),
-                        which(before.op),
-                        before.index
-                    )
-                });
+                let message = format!(
+                    "{} with {}, after {} had shown transition {}.",
+                    answered(answer.op),
+                    state_at(answer.state, answer.index),
+                    which(before.op),
+                    before.index
+                );
+                report.note("stale-answer", Some(machine), &[before.op, answer.op], message);
             }
         },
     );
@@ -157,14 +154,13 @@ fn forgotten(machine: &Key, answers: &[Answered<'_>], mut resets: Vec<&Operation
             let asked = resets.partition_point(|reset| reset.call < answer.op.ret);
             let may_be_reset = asked.checked_sub(1).is_some_and(|at| last_end[at] > shut.op.call);
             if answer.state != "shutdown" && !may_be_reset {
-                report.note("shutdown-forgotten", Some(machine), &[shut.op, answer.op], || {
-                    format!(
-                        "{} with {}, after {} had shown `shutdown` and nobody had reset the machine.",
-                        answered(answer.op),
-                        state_at(answer.state, answer.index),
-                        which(shut.op)
-                    )
-                });
+                let message = format!(
+                    "{} with {}, after {} had shown `shutdown` and nobody had reset the machine.",
+                    answered(answer.op),
+                    state_at(answer.state, answer.index),
+                    which(shut.op)
+                );
+                report.note("shutdown-forgotten", Some(machine), &[shut.op, answer.op], message);
             }
         },
     );

@@ -36,16 +36,15 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         for event in &page.items {
             let (first, op) = *events.entry(event.number).or_insert((event, &page.op));
             if first != event {
-                report.note("event-fork", Some(&event.machine), &[op, &page.op], || {
-                    format!(
-                        "{} with another event {} than {}. They are {} and {}.",
-                        answered(&page.op),
-                        event.number,
-                        which(op),
-                        described(event),
-                        described(first)
-                    )
-                });
+                let message = format!(
+                    "{} with another event {} than {}. They are {} and {}.",
+                    answered(&page.op),
+                    event.number,
+                    which(op),
+                    described(event),
+                    described(first)
+                );
+                report.note("event-fork", Some(&event.machine), &[op, &page.op], message);
             }
         }
     }
@@ -67,38 +66,35 @@ fn numbers(page: &Page<'_, Change>, report: &mut Report) {
     for event in &page.items {
         if event.number != expected {
             let name = if event.number > expected { "event-gap" } else { "event-repeated" };
-            report.note(name, Some(&event.machine), &[&page.op], || {
-                format!(
-                    "{} with event {} in the place of event {expected}. It is {}.",
-                    answered(&page.op),
-                    event.number,
-                    described(event)
-                )
-            });
+            let message = format!(
+                "{} with event {} in the place of event {expected}. It is {}.",
+                answered(&page.op),
+                event.number,
+                described(event)
+            );
+            report.note(name, Some(&event.machine), &[&page.op], message);
         }
         if let Some(before) = before.filter(|before| before.index >= event.index) {
-            report.note("event-disorder", Some(&event.machine), &[&page.op], || {
-                format!(
-                    "{} with event {} of index {} after event {} of index {}.",
-                    answered(&page.op),
-                    event.number,
-                    event.index,
-                    before.number,
-                    before.index
-                )
-            });
+            let message = format!(
+                "{} with event {} of index {} after event {} of index {}.",
+                answered(&page.op),
+                event.number,
+                event.index,
+                before.number,
+                before.index
+            );
+            report.note("event-disorder", Some(&event.machine), &[&page.op], message);
         }
         before = Some(event);
         expected = event.number + 1;
     }
     if page.next > expected {
-        report.note("event-gap", None, &[&page.op], || {
-            format!(
-                "{} without the events from {expected} on, though the next page begins with {}.",
-                answered(&page.op),
-                page.next
-            )
-        });
+        let message = format!(
+            "{} without the events from {expected} on, though the next page begins with {}.",
+            answered(&page.op),
+            page.next
+        );
+        report.note("event-gap", None, &[&page.op], message);
     }
 }
 
@@ -112,31 +108,29 @@ fn against_log(events: &BTreeMap<u64, ObservedEvent<'_>>, agreed: &Agreed<'_>, r
                 == (&event.machine, event.term, &event.before, &event.after)
         });
         if !same && (logged.is_some() || agreed.covers(event.index, event.index)) {
-            report.note("event-invented", Some(&event.machine), &[op], || {
-                format!(
-                    "{} with event {}, which the log does not have. It is {}.",
-                    answered(op),
-                    event.number,
-                    described(event)
-                )
-            });
+            let message = format!(
+                "{} with event {}, which the log does not have. It is {}.",
+                answered(op),
+                event.number,
+                described(event)
+            );
+            report.note("event-invented", Some(&event.machine), &[op], message);
         }
         // The event follows the previous one, or it is the first.
         let follows = before.map_or(event.number == 1, |before| before.number + 1 == event.number);
         let after = before.map_or(0, |before| before.index);
         if follows && let Some(missed) = agreed.change_between(after, event.index) {
             let t = missed.transition;
-            report.note("event-gap", Some(&t.machine), &[op], || {
-                format!(
-                    "{} with event {} right after index {after}, without the change from `{}` to `{}` at \
-                     index {} of the log.",
-                    answered(op),
-                    event.number,
-                    t.before,
-                    t.after,
-                    t.index
-                )
-            });
+            let message = format!(
+                "{} with event {} right after index {after}, without the change from `{}` to `{}` at \
+                 index {} of the log.",
+                answered(op),
+                event.number,
+                t.before,
+                t.after,
+                t.index
+            );
+            report.note("event-gap", Some(&t.machine), &[op], message);
         }
         before = Some(event);
     }
@@ -150,17 +144,16 @@ fn end(page: &Page<'_, Change>, agreed: &Agreed<'_>, report: &mut Report) {
     let (Some(after), Some(applied)) = (after, page.applied) else { return };
     if let Some(missed) = agreed.change_between(after, applied + 1) {
         let t = missed.transition;
-        report.note("event-gap", Some(&t.machine), &[&page.op], || {
-            format!(
-                "{} with all events, but without the change from `{}` to `{}` at index {} of the log. The \
-                 last one is {}.",
-                answered(&page.op),
-                t.before,
-                t.after,
-                t.index,
-                last.map_or("nothing".to_owned(), described)
-            )
-        });
+        let message = format!(
+            "{} with all events, but without the change from `{}` to `{}` at index {} of the log. The \
+             last one is {}.",
+            answered(&page.op),
+            t.before,
+            t.after,
+            t.index,
+            last.map_or("nothing".to_owned(), described)
+        );
+        report.note("event-gap", Some(&t.machine), &[&page.op], message);
     }
 }
 

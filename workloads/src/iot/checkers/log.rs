@@ -72,15 +72,14 @@ impl LogEvidence<'_> {
             for transition in &page.items {
                 let index = transition.index;
                 if index < least || index >= page.next {
-                    report.note("log-disorder", None, &[&page.op], || {
-                        format!(
-                            "{} with index {index} of the log where {least} or more must come. It was asked \
-                             for {} to {}.",
-                            answered(&page.op),
-                            page.from,
-                            page.next
-                        )
-                    });
+                    let message = format!(
+                        "{} with index {index} of the log where {least} or more must come. It was asked \
+                         for {} to {}.",
+                        answered(&page.op),
+                        page.from,
+                        page.next
+                    );
+                    report.note("log-disorder", None, &[&page.op], message);
                     break;
                 }
                 least = index + 1;
@@ -100,18 +99,17 @@ impl LogEvidence<'_> {
                 && let Some(other) = self.agreed.entries.get(&index)
             {
                 let first = &self.seen.log[other.page].op;
-                report.note("log-fork", None, &[first, &page.op], || {
-                    let here = held.get(&index).copied();
-                    format!(
-                        "{} with {} at index {index} of the log, where {} has {}. They are {} and {}.",
-                        answered(&page.op),
-                        here.map_or("nothing".to_owned(), request_of),
-                        which(first),
-                        request_of(other.transition),
-                        here.map_or("nothing".to_owned(), described),
-                        described(other.transition)
-                    )
-                });
+                let here = held.get(&index).copied();
+                let message = format!(
+                    "{} with {} at index {index} of the log, where {} has {}. They are {} and {}.",
+                    answered(&page.op),
+                    here.map_or("nothing".to_owned(), request_of),
+                    which(first),
+                    request_of(other.transition),
+                    here.map_or("nothing".to_owned(), described),
+                    described(other.transition)
+                );
+                report.note("log-fork", None, &[first, &page.op], message);
             }
         }
     }
@@ -125,13 +123,12 @@ impl LogEvidence<'_> {
         }
         for pages in nodes.into_values() {
             for ((before, more), (after, less)) in went_back(pages, |(op, _)| op, |(_, applied)| *applied) {
-                report.note("log-shrunk", None, &[before, after], || {
-                    format!(
-                        "{} with {less} transitions applied, after {} had shown {more}.",
-                        answered(after),
-                        which(before)
-                    )
-                });
+                let message = format!(
+                    "{} with {less} transitions applied, after {} had shown {more}.",
+                    answered(after),
+                    which(before)
+                );
+                report.note("log-shrunk", None, &[before, after], message);
             }
         }
     }
@@ -144,54 +141,50 @@ impl LogEvidence<'_> {
             let (transition, page) = (shown.transition, &self.seen.log[shown.page].op);
             let machine = Some(&transition.machine);
             if let Some(before) = first.insert(&transition.request_id, *index) {
-                report.note("applied-twice", machine, &[page], || {
-                    format!(
-                        "{} with {} twice in the log, at index {before} and at index {index}.",
-                        answered(page),
-                        request_of(transition)
-                    )
-                });
+                let message = format!(
+                    "{} with {} twice in the log, at index {before} and at index {index}.",
+                    answered(page),
+                    request_of(transition)
+                );
+                report.note("applied-twice", machine, &[page], message);
                 continue;
             }
             let Some(request) = sent.get(&*transition.request_id) else {
-                report.note("invented-transition", machine, &[page], || {
-                    format!(
-                        "{} with {} in the log, which nobody sent. It is {}.",
-                        answered(page),
-                        request_of(transition),
-                        described(transition)
-                    )
-                });
+                let message = format!(
+                    "{} with {} in the log, which nobody sent. It is {}.",
+                    answered(page),
+                    request_of(transition),
+                    described(transition)
+                );
+                report.note("invented-transition", machine, &[page], message);
                 continue;
             };
             let refused = request.op.kind() == EventKind::Fail;
             if refused || !is_what_was_sent(request, transition) {
-                report.note("invented-transition", machine, &[&request.op, page], || {
-                    let why = if refused { "had certainly failed" } else { "had been sent otherwise" };
-                    format!(
-                        "{} with {} in the log, which {why}. It is {}.",
-                        answered(page),
-                        request_of(transition),
-                        described(transition)
-                    )
-                });
+                let why = if refused { "had certainly failed" } else { "had been sent otherwise" };
+                let message = format!(
+                    "{} with {} in the log, which {why}. It is {}.",
+                    answered(page),
+                    request_of(transition),
+                    described(transition)
+                );
+                report.note("invented-transition", machine, &[&request.op, page], message);
             }
             if let Some(answer) = &request.answer {
                 let done = &answer.done;
                 if (done.index, done.term, &done.state) != (*index, transition.term, &transition.after) {
-                    report.note("contradicted-answer", machine, &[&request.op, page], || {
-                        format!(
-                            "{} with `{}` at index {} for {}, but the log has `{}` at index {index}. That is \
-                             {}; the answer named term {}.",
-                            answered(&request.op),
-                            done.state,
-                            done.index,
-                            request_of(transition),
-                            transition.after,
-                            described(transition),
-                            done.term
-                        )
-                    });
+                    let message = format!(
+                        "{} with `{}` at index {} for {}, but the log has `{}` at index {index}. That is \
+                         {}; the answer named term {}.",
+                        answered(&request.op),
+                        done.state,
+                        done.index,
+                        request_of(transition),
+                        transition.after,
+                        described(transition),
+                        done.term
+                    );
+                    report.note("contradicted-answer", machine, &[&request.op, page], message);
                 }
             }
         }
@@ -210,26 +203,24 @@ impl LogEvidence<'_> {
                     continue;
                 }
                 let name = if somewhere.contains(request.id) { "stale-log" } else { "lost-transition" };
-                report.note(name, Some(&request.machine), &[&request.op, &page.op], || {
-                    format!(
-                        "{} for request {}, but {} shows the whole log without it.",
-                        acknowledged(&request.op),
-                        request.id,
-                        which(&page.op)
-                    )
-                });
+                let message = format!(
+                    "{} for request {}, but {} shows the whole log without it.",
+                    acknowledged(&request.op),
+                    request.id,
+                    which(&page.op)
+                );
+                report.note(name, Some(&request.machine), &[&request.op, &page.op], message);
             }
         }
         for (before, after) in went_back(whole, |page| &page.op, |page| page.applied) {
-            report.note("stale-log", None, &[&before.op, &after.op], || {
-                format!(
-                    "{} with a whole log of {} transitions, after {} had shown {}.",
-                    answered(&after.op),
-                    after.applied.unwrap_or(0),
-                    which(&before.op),
-                    before.applied.unwrap_or(0)
-                )
-            });
+            let message = format!(
+                "{} with a whole log of {} transitions, after {} had shown {}.",
+                answered(&after.op),
+                after.applied.unwrap_or(0),
+                which(&before.op),
+                before.applied.unwrap_or(0)
+            );
+            report.note("stale-log", None, &[&before.op, &after.op], message);
         }
     }
 
@@ -246,13 +237,12 @@ impl LogEvidence<'_> {
             if !self.agreed.covers(index, index) {
                 report.undecided("no read covers a part of the log that nodes no longer keep");
             } else if !kept.contains(request.id) {
-                report.note("lost-transition", Some(&request.machine), &[&request.op], || {
-                    format!(
-                        "{} for request {}, but the log that all readers saw never had it.",
-                        acknowledged(&request.op),
-                        request.id
-                    )
-                });
+                let message = format!(
+                    "{} for request {}, but the log that all readers saw never had it.",
+                    acknowledged(&request.op),
+                    request.id
+                );
+                report.note("lost-transition", Some(&request.machine), &[&request.op], message);
             }
         }
     }
@@ -275,22 +265,21 @@ impl LogEvidence<'_> {
             let before = machines.remove(&transition.machine).unwrap_or_else(first);
             let after = after(&model, &before, transition);
             if before != transition.before || after.as_ref() != Ok(&transition.after) {
+                let after = after.unwrap_or_else(|why| why);
+                let message = format!(
+                    "{} that {} led from `{}` to `{}`, but the rules lead from `{before}` to \
+                     `{after}`. It is {}.",
+                    answered(&self.seen.log[shown.page].op),
+                    request_of(transition),
+                    transition.before,
+                    transition.after,
+                    described(transition)
+                );
                 report.note(
                     "wrong-transition",
                     Some(&transition.machine),
                     &[&self.seen.log[shown.page].op],
-                    || {
-                        let after = after.unwrap_or_else(|why| why);
-                        format!(
-                            "{} that {} led from `{}` to `{}`, but the rules lead from `{before}` to \
-                             `{after}`. It is {}.",
-                            answered(&self.seen.log[shown.page].op),
-                            request_of(transition),
-                            transition.before,
-                            transition.after,
-                            described(transition)
-                        )
-                    },
+                    message,
                 );
             }
             machines.insert(&transition.machine, transition.after.clone());
@@ -309,15 +298,14 @@ impl LogEvidence<'_> {
         for page in last.values() {
             let late = |t: &&Transition| t.index >= page.next && !open.contains(&*t.request_id);
             if let Some(lacks) = longest.items.iter().find(late) {
-                report.note("unequal-end", Some(&lacks.machine), &[&longest.op, &page.op], || {
-                    format!(
-                        "{}, in the end, without {} at index {} of the log, which {} has.",
-                        answered(&page.op),
-                        request_of(lacks),
-                        lacks.index,
-                        which(&longest.op)
-                    )
-                });
+                let message = format!(
+                    "{}, in the end, without {} at index {} of the log, which {} has.",
+                    answered(&page.op),
+                    request_of(lacks),
+                    lacks.index,
+                    which(&longest.op)
+                );
+                report.note("unequal-end", Some(&lacks.machine), &[&longest.op, &page.op], message);
             }
         }
     }

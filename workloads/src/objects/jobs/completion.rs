@@ -95,18 +95,18 @@ impl<'a> Queue<'a> {
 impl<'a> Job<'a> {
     fn check_takes(&self, number: i64, acks_are_final: bool, report: &mut Report) {
         if let Some(take) = self.takes.iter().find(|take| self.put.is_none_or(|put| take.ret < put.call)) {
-            report.note("unexpected-job", take.key(), &[take], || {
-                format!("{} with job {number}, which had not been put into this queue.", answered(take))
-            });
+            let message =
+                format!("{} with job {number}, which had not been put into this queue.", answered(take));
+            report.note("unexpected-job", take.key(), &[take], message);
         }
         // A put of unknown outcome may have been stored twice.
         let is_single = self.put.is_some_and(|put| put.kind() == EventKind::Ok);
         if let Some(ack) = self.acks.iter().min_by_key(|ack| ack.ret).filter(|_| acks_are_final && is_single)
             && let Some(take) = self.takes.iter().find(|take| ack.ret < take.call)
         {
-            report.note("finished-job-delivered", take.key(), &[ack, take], || {
-                format!("{} with job {number}, although {} for it.", answered(take), acknowledged(ack))
-            });
+            let message =
+                format!("{} with job {number}, although {} for it.", answered(take), acknowledged(ack));
+            report.note("finished-job-delivered", take.key(), &[ack, take], message);
         }
     }
 
@@ -132,7 +132,6 @@ impl<'a> Job<'a> {
                 )
             }
         };
-        report
-            .note(name, last.key(), &[last, end], || format!("{fate}. {} had no more jobs.", place_at(end)));
+        report.note(name, last.key(), &[last, end], format!("{fate}. {} had no more jobs.", place_at(end)));
     }
 }

@@ -94,9 +94,8 @@ impl<'a> Lease<'a> {
 
     fn check_origin(&self, report: &mut Report) {
         if let Some(op) = self.found.iter().find(|op| self.grant.is_none_or(|grant| op.ret < grant.call)) {
-            report.note("unexpected-lease", op.key(), &[op], || {
-                format!("{} that the lease exists, but it had not been granted.", answered(op))
-            });
+            let message = format!("{} that the lease exists, but it had not been granted.", answered(op));
+            report.note("unexpected-lease", op.key(), &[op], message);
         }
     }
 
@@ -126,9 +125,9 @@ impl<'a> Lease<'a> {
         if let Some(op) = self.found.iter().find(|op| end.ret < op.call)
             && !clocks.excuse(grant.invoke.time, op)
         {
-            report.note("revived-lease", op.key(), &[end, op], || {
-                format!("{} that the lease exists, but {} had found it gone.", answered(op), place_at(end))
-            });
+            let message =
+                format!("{} that the lease exists, but {} had found it gone.", answered(op), place_at(end));
+            report.note("revived-lease", op.key(), &[end, op], message);
         }
     }
 }

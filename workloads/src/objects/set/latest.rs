@@ -47,7 +47,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         for value in read.output().and_then(|all| all.as_array()).into_iter().flatten() {
             let element = places.get(&(read.key(), value.as_i64())).map(|at| &mut elements[*at]);
             let Some(element) = element.filter(|element| element.add.call < read.ret) else {
-                let message = || format!("{} with {value}, which nobody had added by then.", answered(read));
+                let message = format!("{} with {value}, which nobody had added by then.", answered(read));
                 report.note("unexpected-element", read.key(), &[read], message);
                 break;
             };
@@ -72,17 +72,17 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
             || format!("{} was acknowledged, but the final {} misses it", with_input(add), which(read));
         let crash_ns = crashes.iter().find(|ns| (element.seen_ns..read.invoke.time).contains(ns));
         match (crash_ns, survivors.first_after(acknowledged_ns)) {
-            (None, _) => report.note("lost-element", key, &[add, read], || {
-                format!("{}, though no node has crashed since it was last seen.", misses())
-            }),
+            (None, _) => {
+                let message = format!("{}, though no node has crashed since it was last seen.", misses());
+                report.note("lost-element", key, &[add, read], message);
+            }
             (Some(crash_ns), Some((later_ns, later))) if later_ns < *crash_ns => {
-                report.note("lost-earlier-element", key, &[add, later, read], || {
-                    format!(
-                        "{}, though the later {} has survived the same crash.",
-                        misses(),
-                        with_input(later)
-                    )
-                });
+                let message = format!(
+                    "{}, though the later {} has survived the same crash.",
+                    misses(),
+                    with_input(later)
+                );
+                report.note("lost-earlier-element", key, &[add, later, read], message);
             }
             _ => {}
         }

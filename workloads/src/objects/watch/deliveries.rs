@@ -103,8 +103,8 @@ fn check_order(watch: &Watch<'_>, report: &mut Report) {
             },
             _ => continue,
         };
-        return report
-            .note(name, op.key(), &[op], || format!("{} with {}, {wrong}.", answered(op), in_words(change)));
+        let message = format!("{} with {}, {wrong}.", answered(op), in_words(change));
+        return report.note(name, op.key(), &[op], message);
     }
 }
 
@@ -131,10 +131,9 @@ impl<'a> Entry<'a> {
             return true;
         };
         if known != change.1 {
-            report.note("conflicting-changes", op.key(), &[other, op], || {
-                let (own, others) = (in_words(change), in_words((change.0, known)));
-                format!("{} showed {own}, but {} showed {others}.", which(op), which(other))
-            });
+            let (own, others) = (in_words(change), in_words((change.0, known)));
+            let message = format!("{} showed {own}, but {} showed {others}.", which(op), which(other));
+            report.note("conflicting-changes", op.key(), &[other, op], message);
         }
         false
     }
@@ -160,13 +159,14 @@ impl<'a> Entry<'a> {
             Some(Some(Some(first))) => {
                 let shown_by: Vec<_> =
                     self.changes.get(first).map(|known| known.1).into_iter().chain([op]).collect();
-                report.note("duplicate-change", op.key(), &shown_by, || {
-                    format!("{}, but the only put of this value has revision {first}.", delivered())
-                });
+                let message =
+                    format!("{}, but the only put of this value has revision {first}.", delivered());
+                report.note("duplicate-change", op.key(), &shown_by, message);
             }
-            None | Some(None) => report.note("unexpected-change", op.key(), &[op], || {
-                format!("{}, which no write of a client explains.", delivered())
-            }),
+            None | Some(None) => {
+                let message = format!("{}, which no write of a client explains.", delivered());
+                report.note("unexpected-change", op.key(), &[op], message);
+            }
         }
     }
 
@@ -205,14 +205,13 @@ impl<'a> Entry<'a> {
             let Some(Watch { op, .. }) = watches.iter().rfind(|watch| watch.from == revision) else {
                 continue;
             };
-            report.note("undelivered-change", op.key(), &[write, op], || {
-                format!(
-                    "{} had still not delivered {}, although all faults were healed and {}.",
-                    place_at(op),
-                    in_words((revision, value)),
-                    acknowledged(write)
-                )
-            });
+            let message = format!(
+                "{} had still not delivered {}, although all faults were healed and {}.",
+                place_at(op),
+                in_words((revision, value)),
+                acknowledged(write)
+            );
+            report.note("undelivered-change", op.key(), &[write, op], message);
         }
     }
 }

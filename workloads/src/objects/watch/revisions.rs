@@ -35,13 +35,12 @@ fn check(_: &History, operations: &[Operation<'_>], per_key: bool) -> Finding {
             Step::Begun((revision, op)) => {
                 let Some(&(before, earlier)) = highest.get(&sequence(op)) else { continue };
                 if revision <= before {
-                    report.note("revision-went-back", op.key(), &[earlier, op], || {
-                        format!(
-                            "{} with revision {revision}, but {} with revision {before}, before it began.",
-                            acknowledged(op),
-                            acknowledged(earlier)
-                        )
-                    });
+                    let message = format!(
+                        "{} with revision {revision}, but {} with revision {before}, before it began.",
+                        acknowledged(op),
+                        acknowledged(earlier)
+                    );
+                    report.note("revision-went-back", op.key(), &[earlier, op], message);
                 }
             }
         }

@@ -88,13 +88,12 @@ fn check_page(of: &Key, page: &Page<'_, '_>, report: &mut Report) {
     let first = page.from.max(1);
     for (expected, StreamEvent(number, ..)) in (first..).zip(&page.events) {
         if expected != *number {
-            report.note("event-gap", Some(of), &[page.op], || {
-                format!(
-                    "{} with event {number} in the place of event {expected}. It was asked for the events \
-                     from {first} on.",
-                    answered(page.op)
-                )
-            });
+            let message = format!(
+                "{} with event {number} in the place of event {expected}. It was asked for the events \
+                 from {first} on.",
+                answered(page.op)
+            );
+            report.note("event-gap", Some(of), &[page.op], message);
             return;
         }
     }
@@ -113,31 +112,29 @@ fn check_agreement<'o>(
         for event in &page.events {
             let (before, earlier) = *stream.entry(event.0).or_insert((event, page.op));
             if before != event {
-                report.note("event-changed", Some(of), &[earlier, page.op], || {
-                    format!(
-                        "{} with goal {} as event {}, where {} had goal {}. The scores are {} and {}.",
-                        answered(page.op),
-                        event.2,
-                        event.0,
-                        which(earlier),
-                        before.2,
-                        in_words(&event.1),
-                        in_words(&before.1)
-                    )
-                });
+                let message = format!(
+                    "{} with goal {} as event {}, where {} had goal {}. The scores are {} and {}.",
+                    answered(page.op),
+                    event.2,
+                    event.0,
+                    which(earlier),
+                    before.2,
+                    in_words(&event.1),
+                    in_words(&before.1)
+                );
+                report.note("event-changed", Some(of), &[earlier, page.op], message);
                 stream.insert(event.0, (event, page.op));
             }
             let (place, earlier) = *places.entry(&event.2).or_insert((event.0, page.op));
             if place != event.0 {
-                report.note("repeated-goal", Some(of), &[earlier, page.op], || {
-                    format!(
-                        "{} with goal {} as event {}, though it is event {place} already, as {} shows.",
-                        answered(page.op),
-                        event.2,
-                        event.0,
-                        which(earlier)
-                    )
-                });
+                let message = format!(
+                    "{} with goal {} as event {}, though it is event {place} already, as {} shows.",
+                    answered(page.op),
+                    event.2,
+                    event.0,
+                    which(earlier)
+                );
+                report.note("repeated-goal", Some(of), &[earlier, page.op], message);
                 places.insert(&event.2, (event.0, page.op));
             }
         }
@@ -146,16 +143,15 @@ fn check_agreement<'o>(
         if let (Some((event, page)), Some(score)) = (stream.get(&shown.sequence), &shown.score)
             && event.1 != *score
         {
-            report.note("score-not-in-stream", Some(of), &[shown.op, page], || {
-                format!(
-                    "{} with the score {} as event {}, which is {} in {}.",
-                    answered(shown.op),
-                    in_words(score),
-                    shown.sequence,
-                    in_words(&event.1),
-                    which(page)
-                )
-            });
+            let message = format!(
+                "{} with the score {} as event {}, which is {} in {}.",
+                answered(shown.op),
+                in_words(score),
+                shown.sequence,
+                in_words(&event.1),
+                which(page)
+            );
+            report.note("score-not-in-stream", Some(of), &[shown.op, page], message);
         }
     }
     stream
@@ -171,19 +167,17 @@ fn check_origin(
     for (event, page) in stream.values() {
         match all.goals.get(&event.2) {
             None => {
-                report.note("unknown-goal", Some(of), &[page], || {
-                    format!("{} with goal {}, which nobody ever told.", answered(page), event.2)
-                });
+                let message = format!("{} with goal {}, which nobody ever told.", answered(page), event.2);
+                report.note("unknown-goal", Some(of), &[page], message);
             }
             Some(goal) if goal.kind() == EventKind::Fail => {
-                report.note("refused-goal", Some(of), &[goal, page], || {
-                    format!(
-                        "{} with goal {}, though {} had certainly failed.",
-                        answered(page),
-                        event.2,
-                        which(goal)
-                    )
-                });
+                let message = format!(
+                    "{} with goal {}, though {} had certainly failed.",
+                    answered(page),
+                    event.2,
+                    which(goal)
+                );
+                report.note("refused-goal", Some(of), &[goal, page], message);
             }
             Some(_) => {}
         }
@@ -201,25 +195,23 @@ fn check_acknowledged(of: &Key, all: &Match<'_, '_>, report: &mut Report) -> usi
         let Some(score) = &goal.score else { continue };
         match whole.events.iter().find(|event| event.2 == score.2) {
             None => {
-                report.note("lost-goal", Some(of), &[goal.op, whole.op], || {
-                    format!(
-                        "{} as event {}, but {} shows all events without it.",
-                        acknowledged(goal.op, &score.2),
-                        goal.sequence,
-                        which(whole.op)
-                    )
-                });
+                let message = format!(
+                    "{} as event {}, but {} shows all events without it.",
+                    acknowledged(goal.op, &score.2),
+                    goal.sequence,
+                    which(whole.op)
+                );
+                report.note("lost-goal", Some(of), &[goal.op, whole.op], message);
             }
             Some(event) if event.0 != goal.sequence => {
-                report.note("misplaced-goal", Some(of), &[goal.op, whole.op], || {
-                    format!(
-                        "{} as event {}, but {} shows it as event {}.",
-                        acknowledged(goal.op, &score.2),
-                        goal.sequence,
-                        which(whole.op),
-                        event.0
-                    )
-                });
+                let message = format!(
+                    "{} as event {}, but {} shows it as event {}.",
+                    acknowledged(goal.op, &score.2),
+                    goal.sequence,
+                    which(whole.op),
+                    event.0
+                );
+                report.note("misplaced-goal", Some(of), &[goal.op, whole.op], message);
             }
             Some(_) => {}
         }

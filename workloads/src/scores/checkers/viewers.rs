@@ -77,10 +77,10 @@ fn check_match(of: &Key, seen: &[ObservedScore<'_, '_>], report: &mut Report) {
             )
         };
         if let Some(&before) = by_viewer.get(&now.op.process()).filter(|before| older_than(before)) {
-            report.note("score-went-back", Some(of), &[before.op, now.op], || tell(before));
+            report.note("score-went-back", Some(of), &[before.op, now.op], tell(before));
         }
         if let Some(before) = newest.filter(older_than) {
-            report.note("stale-score", Some(of), &[before.op, now.op], || tell(before));
+            report.note("stale-score", Some(of), &[before.op, now.op], tell(before));
         }
     }
 }

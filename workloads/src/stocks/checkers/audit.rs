@@ -87,12 +87,11 @@ fn check_symbol(price_nodes: usize, key: Option<&Key>, symbol: &Symbol<'_>, tota
         }
         total.acknowledged += 1;
         if !audited.contains(what) {
-            total.report.note("lost-price", key, &[update], || {
-                format!(
-                    "{} was acknowledged, but in the end no node has it in its audit feed.",
-                    with_input(update)
-                )
-            });
+            let message = format!(
+                "{} was acknowledged, but in the end no node has it in its audit feed.",
+                with_input(update)
+            );
+            total.report.note("lost-price", key, &[update], message);
         }
     }
 }
@@ -116,21 +115,20 @@ fn check_feed(
         let before = place.checked_sub(1).map(|before| entries[before].0);
         if let Some(before) = before.filter(|before| *before > token) {
             let what = format!("comes after one by the newer token {before}");
-            report.note("token-decreased", key, &[feed], || name_it(&what));
+            report.note("token-decreased", key, &[feed], name_it(&what));
         }
         match asked.get(entry) {
             None => {
-                report.note("invented-price", key, &[feed], || name_it("nobody asked for"));
+                report.note("invented-price", key, &[feed], name_it("nobody asked for"));
             }
             Some(update) if update.kind() == EventKind::Fail => {
-                report.note("refused-yet-audited", key, &[update, feed], || {
-                    name_it("had certainly been refused")
-                });
+                let message = name_it("had certainly been refused");
+                report.note("refused-yet-audited", key, &[update, feed], message);
             }
             Some(_) => {}
         }
         if !seen.insert(price) {
-            report.note("doubled-price", key, &[feed], || name_it("is in that feed twice"));
+            report.note("doubled-price", key, &[feed], name_it("is in that feed twice"));
         }
     }
 }

@@ -65,15 +65,14 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
 /// Compares each token with the newest one of the operations that had ended before.
 fn in_order(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) {
     for (newer, act) in went_back(acts, |act| &act.op, |act| act.token) {
-        report.note(anomaly_of(act.op.f()), key, &[&newer.op, &act.op], || {
-            format!(
-                "{} by the old token {}, after {} had used the newer token {}.",
-                answered(&act.op),
-                act.token,
-                with_input(&newer.op),
-                newer.token
-            )
-        });
+        let message = format!(
+            "{} by the old token {}, after {} had used the newer token {}.",
+            answered(&act.op),
+            act.token,
+            with_input(&newer.op),
+            newer.token
+        );
+        report.note(anomaly_of(act.op.f()), key, &[&newer.op, &act.op], message);
     }
 }
 
@@ -84,14 +83,13 @@ fn holders(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) -> usize {
     for act in acts.iter().filter(|act| matches!(act.op.f(), "acquire" | "renew" | "update")) {
         let first = *holders.entry(act.token).or_insert(act);
         if node(&first.op) != node(&act.op) {
-            report.note("token-of-two", key, &[&first.op, &act.op], || {
-                format!(
-                    "two nodes used token {}: {} and {}.",
-                    act.token,
-                    with_input(&first.op),
-                    with_input(&act.op)
-                )
-            });
+            let message = format!(
+                "two nodes used token {}: {} and {}.",
+                act.token,
+                with_input(&first.op),
+                with_input(&act.op)
+            );
+            report.note("token-of-two", key, &[&first.op, &act.op], message);
         }
     }
     for lookup in acts.iter().filter(|act| act.op.f() == "lookup") {
@@ -104,14 +102,13 @@ fn holders(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) -> usize {
         if let (Some(named), Some(first)) = (named, holders.get(&lookup.token))
             && named != node(&first.op)
         {
-            report.note("token-of-two", key, &[&first.op, &lookup.op], || {
-                format!(
-                    "{} that {named} holds token {}, but {} used it.",
-                    answered(&lookup.op),
-                    lookup.token,
-                    with_input(&first.op)
-                )
-            });
+            let message = format!(
+                "{} that {named} holds token {}, but {} used it.",
+                answered(&lookup.op),
+                lookup.token,
+                with_input(&first.op)
+            );
+            report.note("token-of-two", key, &[&first.op, &lookup.op], message);
         }
     }
     holders.len()

@@ -72,7 +72,7 @@ fn check(history: &History, operations: &[Operation<'_>], parts: u64) -> Finding
         let shown: Vec<&Operation<'_>> = visits.last().map(|(_, op)| *op).into_iter().collect();
         let message = format!(
             "{hot} served {most} visits at the end, {ratio:.2} times the mean, though {MAX_TO_MEAN} \
-                 times is the limit. All: {}.",
+             times is the limit. All: {}.",
             listed.join(", ")
         );
         report.add(anomaly_of("uneven-load", None, message, &shown).time_bound());
