@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use ordeal_checkers::format::{Asked, count};
+use ordeal_checkers::internal::at_time;
 use ordeal_core::{Anomaly, Finding, Key, Operation, Verdict};
 use serde::Deserialize;
 use serde_json::Value;
@@ -153,10 +154,15 @@ pub(crate) fn acknowledged(op: &Operation<'_>) -> String {
     Asked::of(op).did("acknowledged", op.f())
 }
 
+/// ` at 20.775 s`: when the operation ended, or else began. Empty in a history without times.
+pub(crate) fn when(op: &Operation<'_>) -> String {
+    let asked = Asked::of(op);
+    at_time(asked.to_ns.unwrap_or(asked.from_ns))
+}
+
 /// `n2 at 20.775 s`.
 pub(crate) fn place_at(op: &Operation<'_>) -> String {
-    let asked = Asked::of(op);
-    format!("{} at {}", asked.place(), asked.at())
+    Asked::of(op).place() + &when(op)
 }
 
 /// An operation with its input: `` `move 3` on n2 at 20.775 s ``. If it has no input, with its output, if that is

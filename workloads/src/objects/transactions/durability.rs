@@ -6,7 +6,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_checkers::format::{Asked, count, seconds};
+use ordeal_checkers::format::{Asked, count};
+use ordeal_checkers::internal::at_time;
 use ordeal_core::{
     Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation, Phases,
     RunEvent, Verdict,
@@ -182,11 +183,12 @@ impl Intake for Check {
                 if self.may_be_overwritten(write, key, result) {
                     overwritten.insert(write.value);
                 } else if lost.insert(key) && anomalies.len() < REPORTED {
-                    let (value, at) = (write.value, seconds(write.committed_ns));
+                    let value = write.value;
+                    let when = at_time(write.committed_ns);
                     let anomaly = Anomaly {
                         name: "lost-write".to_owned(),
                         message: format!(
-                            "key {key}: `{value}` was committed at {at}, but the final {read} misses it."
+                            "key {key}: `{value}` was committed{when}, but the final {read} misses it."
                         ),
                         key: Some(Key::Int(key as i64)),
                         events: [write.events, *events].concat(),

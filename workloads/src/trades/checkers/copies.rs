@@ -18,7 +18,7 @@ use super::super::Details;
 use super::super::answers::{Copies, Copy, OwnCopy, Status};
 use super::{TradeFacts, conclude, facts_by_trade, finals};
 use crate::batch::Batch;
-use crate::report::{acknowledged, anomaly_of, answered, node, result};
+use crate::report::{acknowledged, anomaly_of, answered, node, result, when};
 
 const NAME: &str = "copies";
 /// The role whose nodes must all confirm a settlement.
@@ -157,13 +157,13 @@ impl<'a> Trade<'a> {
             None => "rejected".to_owned(),
         };
         let message = format!(
-            "{} had this trade {} at {}, but {} {} at {}.",
+            "{} had this trade {}{}, but {} {}{}.",
             Asked::of(op).place(),
             decision(other),
-            Asked::of(op).at(),
+            when(op),
             Asked::of(at).place(),
             decision(one),
-            Asked::of(at).at()
+            when(at)
         );
         Some(anomaly_of("copies-disagree", Some(self.name), message, &[at, op]))
     }
