@@ -39,7 +39,7 @@ const FINAL_CLAIMS: u64 = 2;
 /// The requests that the load retries.
 const RETRIES: Retries = Retries::at_any_node(&["put-policy", "add-document", "submit", "confirm", "adjust"]);
 
-/// Those whose attempts the checkers see as one operation. `Premiums` compares the attempts of an adjustment itself.
+/// Those whose attempts the checkers see as one operation. `PREMIUMS` compares the attempts of an adjustment itself.
 const MERGED: &[&str] = &["put-policy", "add-document", "submit", "confirm"];
 
 /// The final reads of one node.

@@ -175,8 +175,8 @@ impl Oracle {
         outcomes.map_err(|why| self.running = Err(why)).ok()
     }
 
-    /// Repeats up to this many requests within this time, those of overwrites in two other states, and fails if an answer
-    /// differs.
+    /// Repeats up to this many requests within this time, those of overwrites in two other states, and fails if an
+    /// answer differs.
     pub(super) fn verify(&mut self, most: usize, time: Duration) {
         let (began, mut other) = (Instant::now(), self.initial.clone());
         let answers = std::mem::take(&mut self.answers).into_iter().take(most);
