@@ -13,7 +13,7 @@ use ordeal_runner::RunDir;
 
 use crate::availability::Availability;
 use crate::client_exits::ClientExits;
-use crate::coverage::Coverage;
+use crate::coverage::{Coverage, note_untried};
 use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
 use crate::{assertions, end_state, logs, panics, session, speed, stalls, surplus};
@@ -88,6 +88,7 @@ pub(crate) fn conclude(
     speed::note(&mut judgement, &plan);
     stalls::excuse(&mut judgement, &file.history);
     ordeal_report::note_faults(&mut judgement, &file.history);
+    note_untried(&mut judgement, &ordeal_nemesis::groups_without(&plan.all_fault_kinds()));
     let logs = logs::shown(dir, &judgement, &file.history);
     RunJudged { plan, file, judgement, logs }
 }
