@@ -76,7 +76,7 @@ fn measure(row: &Row, checkers: Judges) -> Result<Measured, String> {
     };
     let mut measured = Measured { runs: 1, whole: checker.intake().is_none(), ..Measured::nothing(row, "") };
     let (finding, first) = check_once(row, &*checker)?;
-    measured.peak_bytes = peak_bytes();
+    measured.peak_bytes = peak_bytes().unwrap_or(0);
     (measured.verdict, measured.summary) = (Some(finding.verdict), finding.summary);
     let mut times = vec![first];
     while times.len() < RUNS_MAX && times.iter().sum::<Duration>() < TOTAL_TIME_MIN {
@@ -146,12 +146,12 @@ fn parse(row: &Row) -> Result<Duration, String> {
     }
 }
 
-/// The peak memory of this process, according to the kernel; 0 if it does not say.
-fn peak_bytes() -> u64 {
+/// The peak memory of this process, according to the kernel.
+pub fn peak_bytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let number = line.and_then(|line| line.trim().strip_suffix(" kB")?.trim().parse::<u64>().ok());
-    number.map_or(0, |kilobytes| kilobytes * 1_024)
+    number.map(|kilobytes| kilobytes * 1_024)
 }
 
 #[cfg(test)]

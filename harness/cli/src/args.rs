@@ -18,13 +18,10 @@ use ordeal_planner::NODES_MAX;
 
 pub(crate) use self::generate::{GenerateArgs, HistoryFormat, KeyDistribution};
 pub(crate) use self::history::{CheckArgs, ExportArgs, ExportFormat, ReportArgs, ShowArgs};
-pub(crate) use self::many::{
-    AuditArgs, CompareArgs, MergeArgs, RepeatArgs, SearchArgs, ShrinkArgs, run_arguments,
-};
-pub(crate) use self::run::{ClusterArgs, Expect, RunArgs, SkipFinalReads, Summaries};
+pub(crate) use self::many::{AuditArgs, CompareArgs, MergeArgs, RepeatArgs, SearchArgs, ShrinkArgs};
+pub(crate) use self::run::{Expect, RunArgs, Summaries};
 pub(crate) use self::session::{LoadAction, SessionCommand, UpArgs};
 use self::values::duration;
-pub(crate) use self::values::shard;
 
 /// Tests distributed systems: runs a system's real processes in a private sandbox, drives clients against it, injects
 /// faults, and checks what the clients saw.

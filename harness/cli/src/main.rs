@@ -1,35 +1,25 @@
 //! `ordeal`: tests distributed systems.
 //!
-//! Data flows one way: arguments, plan, run directory, findings, verdict, exit code and report. This is the only crate
-//! that depends on all others, and the only one that prints.
+//! It parses the arguments, passes a request to [`ordeal_executor`] or another library, and prints the events and the
+//! result. No other crate prints.
 
 mod args;
 mod commands;
+mod events;
 mod excerpt;
 mod exit;
-mod file;
-mod index;
-mod judge;
 mod memory;
 mod progress;
-mod recording;
-mod resolve;
-mod runs;
-mod signals;
-mod speed;
-mod stamp;
-mod store;
 mod summaries;
 mod terminal;
-mod tryout;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Parser;
+use ordeal_executor::Exit;
 
 use crate::args::{Args, BenchCommand, ClientCommand, Command, FaultCommand, NewCommand, TargetCommand};
-use crate::exit::Exit;
 
 fn main() -> ExitCode {
     let argv: Vec<OsString> = std::env::args_os().collect();
@@ -66,19 +56,19 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
     if args.quiet {
         terminal::be_quiet();
     }
-    ordeal_images::report_progress_to(|line| exit::eprint(&ordeal_report::plain(&format!("ordeal: {line}"))));
+    ordeal_images::report_progress_to(|line| terminal::eprint(&format!("ordeal: {line}")));
     let exit = match args.command {
         // These may end with other codes, such as that of the user's command.
         Command::Run(args) => return commands::run::main(&args).map(ExitCode::from),
-        Command::Up(args) => return commands::up::main(&args).map(ExitCode::from),
+        Command::Up(args) => return commands::run::up(&args).map(ExitCode::from),
         Command::Session(command) => return commands::session::main(&command).map(ExitCode::from),
         Command::Audit(args) => commands::audit::main(&args),
-        Command::Repeat(args) => commands::repeat::main(&args),
-        Command::Shrink(args) => commands::shrink::main(&args),
-        Command::Search(args) => commands::search::main(&args),
-        Command::Merge(args) => commands::merge::main(&args),
+        Command::Repeat(args) => commands::campaigns::repeat(&args),
+        Command::Shrink(args) => commands::campaigns::shrink(&args),
+        Command::Search(args) => commands::campaigns::search(&args),
+        Command::Merge(args) => commands::campaigns::merge(&args),
         Command::Check(args) => commands::check::main(&args),
-        Command::Compare(args) => commands::compare::main(&args),
+        Command::Compare(args) => commands::campaigns::compare(&args),
         Command::Show(args) => commands::show::main(&args),
         Command::Report(args) => commands::check::report(&args),
         Command::Export(args) => commands::export::main(&args),
@@ -87,7 +77,7 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         Command::Bench(BenchCommand::Runs(args)) => commands::bench_runs::main(&args),
         Command::Bench(BenchCommand::Row { id }) => commands::bench::row(&id),
         Command::Bench(BenchCommand::Clients) => commands::bench_clients::main(),
-        Command::Bench(BenchCommand::Search(args)) => commands::bench_search::main(&args),
+        Command::Bench(BenchCommand::Search(args)) => commands::campaigns::bench_search(&args),
         Command::EchoClient => commands::bench_clients::echo(),
         Command::New(NewCommand::Target { folder, from }) => commands::new::target(&folder, from.as_deref()),
         Command::Target(TargetCommand::Check(args)) => commands::target::check(&args),

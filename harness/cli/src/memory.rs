@@ -7,9 +7,8 @@ use std::process::Command;
 use anyhow::{Context, bail};
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
 use nix::sys::signal::Signal;
+use ordeal_executor::Exit;
 use ordeal_planner::this_program;
-
-use crate::exit::Exit;
 
 /// The environment variable that marks the child process.
 const WORKS: &str = "ORDEAL_WORKS_IN_LIMITED_MEMORY";

@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use ordeal_executor::Reading;
 use ordeal_report::{count, thousands};
 use ordeal_runner::{Progress, Totals};
 
@@ -25,31 +26,30 @@ pub(crate) struct Watcher {
 }
 
 impl Watcher {
-    /// Starts to show.
+    /// Starts to show the progress of a run.
     pub(crate) fn start(progress: Arc<Progress>) -> Self {
-        let done = Arc::new(AtomicBool::new(false));
-        let stop = Arc::clone(&done);
-        let thread = std::thread::spawn(move || match is_live() {
-            _ if is_quiet() => {}
+        Watcher::spawn(move |done| match is_live() {
             true => {
                 let mut rate = Rate::default();
                 let line = || live_line(&progress, &mut rate, columns().saturating_sub(MARGIN));
-                on_terminal("{spinner} {wide_msg}", line, &stop);
+                on_terminal("{spinner} {wide_msg}", line, done);
             }
-            false => in_lines(&progress, &stop),
-        });
-        Watcher { done, thread }
+            false => in_lines(&progress, done),
+        })
     }
 
     /// Starts to show how far a history is read.
     pub(crate) fn judging(reading: Reading) -> Self {
+        Watcher::spawn(move |done| match is_live() {
+            true => on_terminal("{spinner} {elapsed:>4} {wide_msg}", || reading_line(&reading), done),
+            false => in_intervals(&reading, done),
+        })
+    }
+
+    fn spawn(show: impl FnOnce(&AtomicBool) + Send + 'static) -> Self {
         let done = Arc::new(AtomicBool::new(false));
         let stop = Arc::clone(&done);
-        let thread = std::thread::spawn(move || match is_live() {
-            _ if is_quiet() => {}
-            true => on_terminal("{spinner} {elapsed:>4} {wide_msg}", || reading.line(), &stop),
-            false => in_intervals(&reading, &stop),
-        });
+        let thread = std::thread::spawn(move || _ = (!is_quiet()).then(|| show(&stop)));
         Watcher { done, thread }
     }
 
@@ -61,28 +61,16 @@ impl Watcher {
     }
 }
 
-/// How much of a history is read.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Reading {
-    /// Bytes read so far.
-    pub(crate) read: Arc<AtomicU64>,
-    /// All bytes; `None` if unknown.
-    pub(crate) all: Option<u64>,
-}
-
-impl Reading {
-    fn line(&self) -> String {
-        let read = self.read.load(Ordering::Relaxed);
-        match self.all {
-            Some(all) if read < all => format!("checking: read {} % of the history", read * 100 / all),
-            Some(_) => "checking: read the whole history".to_owned(),
-            None => format!("checking: read {} MB of the history", read / 1_000_000),
-        }
+fn reading_line(reading: &Reading) -> String {
+    let read = reading.read.load(Ordering::Relaxed);
+    match reading.all {
+        Some(all) if read < all => format!("checking: read {} % of the history", read * 100 / all),
+        Some(_) => "checking: read the whole history".to_owned(),
+        None => format!("checking: read {} MB of the history", read / 1_000_000),
     }
 }
 
 /// Progress over a known number of runs: a bar on a terminal, with plain lines above it.
-#[derive(Clone)]
 pub(crate) struct Counted {
     bar: ProgressBar,
     shown: bool,
@@ -100,19 +88,14 @@ impl Counted {
         Counted { bar, shown }
     }
 
-    /// Prints a line above the bar.
-    pub(crate) fn say(&self, line: &str) {
-        if self.shown { self.bar.println(line) } else { eprint(line) }
-    }
-
-    /// Counts one more as done.
-    pub(crate) fn advance(&self) {
-        self.bar.inc(1);
-    }
-
-    /// Sets how many are done.
-    pub(crate) fn set(&self, done: usize) {
-        self.bar.set_position(done as u64);
+    /// Prints a line above the bar, and sets how many are done; `None`: one more.
+    pub(crate) fn advance(&self, line: &str, done: Option<usize>) {
+        if self.shown {
+            self.bar.println(line);
+        } else {
+            eprint(line);
+        }
+        self.bar.set_position(done.map_or(self.bar.position() + 1, |done| done as u64));
     }
 
     /// Removes the bar.
@@ -145,7 +128,7 @@ fn in_intervals(reading: &Reading, done: &AtomicBool) {
     while !done.load(Ordering::Relaxed) {
         if last_shown.elapsed() >= LINE_INTERVAL {
             last_shown = Instant::now();
-            eprint(&format!("ordeal: {}", reading.line()));
+            eprint(&format!("ordeal: {}", reading_line(reading)));
         }
         std::thread::park_timeout(REFRESH);
     }
@@ -223,8 +206,8 @@ fn short(n: u64) -> String {
 fn faults_in(faults: &[(&str, String)], room: usize) -> String {
     let whole: Vec<&str> = faults.iter().map(|(_, what)| what.as_str()).collect();
     let names: Vec<&str> = faults.iter().map(|(name, _)| *name).collect();
-    let told = [whole.join(" · "), names.join(", ")].into_iter().find(|text| text.chars().count() <= room);
-    told.unwrap_or_else(|| count(faults.len() as u64, "fault"))
+    let fitting = [whole.join(" · "), names.join(", ")].into_iter().find(|text| text.chars().count() <= room);
+    fitting.unwrap_or_else(|| count(faults.len() as u64, "fault"))
 }
 
 /// The current rate of completed operations per second.

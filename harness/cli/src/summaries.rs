@@ -4,7 +4,8 @@ use std::fs::OpenOptions;
 use std::io::Write;
 
 use ordeal_core::Verdict;
-use ordeal_report::{Case, Judged, junit_suite, plain, plain_json};
+use ordeal_executor::quote::code_block;
+use ordeal_report::{Case, Judged, junit_suite, plain_json};
 use serde_json::{Value, json};
 
 use crate::args::{Expect, Summaries};
@@ -14,24 +15,24 @@ use crate::terminal::{is_quiet, style, warn};
 const ERROR_CHARS: usize = 8_000;
 
 /// The judgement as JSON.
-pub(crate) fn json(judged: &Judged<'_>) -> anyhow::Result<Value> {
-    let mut judgement = serde_json::to_value(judged.judgement)?;
+pub(crate) fn json(judged: &Judged<'_>) -> Value {
+    let mut judgement = json!(judged.judgement);
     if let Some(cut) = &judged.history.truncated {
         judgement["cut_off"] = json!(cut);
     }
     if let Some(why) = ordeal_report::headline(judged.judgement) {
         judgement["headline"] = json!(why);
     }
-    Ok(judgement)
+    judgement
 }
 
 /// The verdict as text or JSON, for standard output.
-pub(crate) fn printed(judged: &Judged<'_>, as_json: bool) -> anyhow::Result<String> {
-    Ok(match as_json {
-        true => plain_json(&serde_json::to_string_pretty(&json(judged)?)?).into_owned() + "\n",
+pub(crate) fn printed(judged: &Judged<'_>, as_json: bool) -> String {
+    match as_json {
+        true => plain_json(&format!("{:#}", json(judged))).into_owned() + "\n",
         false if is_quiet() => ordeal_report::verdict_line(judged.judgement),
         false => ordeal_report::text(judged, style()),
-    })
+    }
 }
 
 /// Writes the summary files. If a violation is expected, that is the only test, so that it agrees with the exit code.
@@ -61,11 +62,6 @@ pub(crate) fn write_error(summaries: &Summaries, error: &anyhow::Error) {
     let summary = details.lines().next().unwrap_or_default().to_owned();
     let case = Case { name: "a verdict is reached".to_owned(), verdict: Verdict::Unknown, summary, details };
     write_files(summaries, || junit_suite("ordeal", None, &[case]), || page);
-}
-
-/// A Markdown code block that the text cannot end.
-pub(crate) fn code_block(text: &str) -> String {
-    format!("```text\n{}\n```\n", plain(text.trim_end()).replace("```", "'''"))
 }
 
 /// Writes the summary files. A failure does not change the verdict, so it is only a warning.

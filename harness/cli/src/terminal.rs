@@ -1,10 +1,9 @@
 //! Output settings: `--quiet`, colours, width, and messages on standard error.
 
 use std::io::{IsTerminal, Write};
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ordeal_report::{Style, plain, shell_word};
+use ordeal_report::{Style, plain};
 
 /// Whether `--quiet` was given.
 static QUIET: AtomicBool = AtomicBool::new(false);
@@ -38,11 +37,6 @@ pub(crate) fn is_live() -> bool {
 
 fn is_dumb() -> bool {
     std::env::var_os("TERM").is_some_and(|name| name == "dumb")
-}
-
-/// A path as an argument of a command that the user may copy.
-pub(crate) fn argument(path: impl AsRef<Path>) -> String {
-    shell_word(&path.as_ref().to_string_lossy())
 }
 
 /// Prints a note on standard error, unless `--quiet` was given.

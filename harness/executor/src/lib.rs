@@ -1,5 +1,46 @@
-//! Carries out runs and campaigns: takes typed requests, and reports typed events.
+//! Carries out runs, checks and campaigns: takes typed requests, and reports typed events. It prints nothing.
 //!
-//! Only Ordeal's own crates use this one. It may change in any release.
+//! [`ordeal_campaign`] decides what a campaign runs next. The [`Executor`] starts each of its runs as a process, which
+//! calls [`run::run`]. Only Ordeal's own crates use this one. It may change in any release.
 
 #![doc(hidden)]
+
+pub mod audit;
+pub mod bench_search;
+mod budget;
+pub mod check;
+pub mod compare;
+mod confirm;
+mod error;
+mod event;
+mod exit;
+pub mod file;
+mod index;
+mod journal;
+mod judge;
+pub mod merge;
+mod outcome;
+pub mod quote;
+mod recording;
+pub mod repeat;
+pub mod resolve;
+pub mod run;
+mod runs;
+pub mod saved;
+pub mod search;
+pub mod session;
+pub mod shard;
+pub mod shrink;
+pub mod signals;
+mod source;
+pub mod speed;
+mod stamp;
+pub mod store;
+pub mod tryout;
+
+pub use error::Error;
+pub use event::{Event, Events, Reading};
+pub use exit::{Conclusion, Exit};
+pub use outcome::RunOutcome;
+pub use recording::RunFiles;
+pub use runs::{Executor, RunCommand};

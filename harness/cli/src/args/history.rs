@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use ordeal_checkers::Level;
+use ordeal_core::Limits;
+use ordeal_executor::check::{CheckRequest, Isolation};
 use ordeal_formats::Format;
 
 use super::values::{duration, format, json, size};
@@ -83,12 +85,29 @@ pub(crate) struct CheckArgs {
     pub(crate) expect: Expect,
 }
 
-/// The value of `--level`.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Isolation {
-    pub(crate) level: Level,
-    /// Whether lost updates are excluded in addition.
-    pub(crate) has_stable_cursors: bool,
+impl CheckArgs {
+    pub(crate) fn request(&self) -> CheckRequest {
+        let ms = |time: Option<Duration>| time.map(|time| time.as_millis() as u64);
+        CheckRequest {
+            path: self.path.clone(),
+            model: self.model.clone(),
+            workload: self.workload.clone(),
+            renamed: self.renamed.clone(),
+            format: self.format,
+            initial: self.initial.clone(),
+            independent: self.independent,
+            limits: Limits { time_ms: ms(self.time_limit), memory_bytes: self.memory_limit, all: self.all },
+            shrink_limit_ms: ms(self.shrink_limit),
+            level: self.level,
+            strict: self.strict,
+            overdraft: self.overdraft,
+            max_versions: self.max_versions,
+            max_staleness_ms: ms(self.max_staleness),
+            lease_ms: ms(self.lease),
+            order: self.order.clone(),
+            report: None,
+        }
+    }
 }
 
 fn isolation(name: &str) -> Result<Isolation, String> {

@@ -1,26 +1,13 @@
 //! Arguments of the commands that start many runs.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Parser;
 use ordeal_campaign::Shard;
+use ordeal_executor::shard;
 
-use super::values::{duration, failure_rate, shard};
-use super::{Args, Command, RunArgs, Summaries};
-use crate::exit::{UsageError, usage};
-
-/// Parses arguments of `ordeal run` that another command received or made.
-pub(crate) fn run_arguments(words: impl IntoIterator<Item = impl Into<OsString>>) -> anyhow::Result<RunArgs> {
-    let words = ["ordeal", "run"].map(OsString::from).into_iter().chain(words.into_iter().map(Into::into));
-    let parsed =
-        Args::try_parse_from(words).map_err(|e| UsageError(format!("arguments of `ordeal run`: {e}")))?;
-    match parsed.command {
-        Command::Run(run) => Ok(*run),
-        _ => usage("expected the arguments of `ordeal run`"),
-    }
-}
+use super::Summaries;
+use super::values::{duration, failure_rate};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct CompareArgs {
@@ -71,7 +58,7 @@ pub(crate) struct AuditArgs {
     #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
     pub(crate) speed: Option<u32>,
     /// Run one part of an audit split over several machines, e.g. 3/20; `ordeal merge` combines the tables
-    #[arg(long, value_name = "PART/PARTS", value_parser = shard)]
+    #[arg(long, value_name = "PART/PARTS", value_parser = shard::parse)]
     pub(crate) shard: Option<Shard>,
     /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]
@@ -84,13 +71,6 @@ pub(crate) struct AuditArgs {
     pub(crate) table: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) summaries: Summaries,
-}
-
-impl AuditArgs {
-    /// The duration of the load; `None`: that of a default run.
-    pub(crate) fn load_time(&self) -> Option<Duration> {
-        self.duration.or((!self.blind).then_some(Duration::from_secs(30)))
-    }
 }
 
 #[derive(Debug, clap::Args)]
@@ -170,7 +150,7 @@ pub(crate) struct SearchArgs {
     #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
     pub(crate) speed: Option<u32>,
     /// Run one part of a search split over several machines, e.g. 3/20; `ordeal merge` combines the results
-    #[arg(long, value_name = "PART/PARTS", value_parser = shard)]
+    #[arg(long, value_name = "PART/PARTS", value_parser = shard::parse)]
     pub(crate) shard: Option<Shard>,
     /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]

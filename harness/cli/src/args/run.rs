@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use ordeal_executor::RunFiles;
+use ordeal_executor::run::{EarlyStop, RunOptions};
 use ordeal_planner::{Concurrency, KEYS_MAX, NODES_MAX, RunRequest, Upgrade};
 
 use super::values::{Rate, concurrency, duration, load_time, rate, upgrade};
@@ -158,6 +160,16 @@ pub(crate) struct ClusterArgs {
 }
 
 impl RunArgs {
+    pub(crate) fn options(&self) -> RunOptions {
+        let skip_final_reads = match self.skip_final_reads {
+            None => ordeal_judge::SkipFinalReads::Never,
+            Some(SkipFinalReads::Found) => ordeal_judge::SkipFinalReads::AfterViolation,
+            Some(SkipFinalReads::Always) => ordeal_judge::SkipFinalReads::Always,
+        };
+        let stop = self.stop_at_violation.clone().map(|anomalies| EarlyStop { anomalies, skip_final_reads });
+        RunOptions { files: self.cluster.files(), stop, expect_invalid: self.expect == Expect::Invalid }
+    }
+
     pub(crate) fn request(&self) -> RunRequest {
         let mut request = self.cluster.request();
         request.workload = self.workload.clone();
@@ -180,6 +192,10 @@ impl RunArgs {
 }
 
 impl ClusterArgs {
+    pub(crate) fn files(&self) -> RunFiles {
+        RunFiles { out: self.out.clone(), pcap: self.pcap.clone(), keep_data: self.keep_data }
+    }
+
     pub(super) fn request(&self) -> RunRequest {
         let mut request = RunRequest::default();
         request.target = self.target.clone();

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use ordeal_campaign::Shard;
 use ordeal_formats::Format;
 use ordeal_planner::{CLIENTS_MAX, Concurrency, RATE_MAX, RATE_MIN, TIME_MS_MAX, Upgrade};
 
@@ -92,16 +91,6 @@ pub(super) fn share(text: &str) -> Result<u64, String> {
     }
 }
 
-/// Reads `3/20`.
-pub(crate) fn shard(text: &str) -> Result<Shard, String> {
-    let parts =
-        text.split_once('/').and_then(|(part, parts)| Some((part.parse().ok()?, parts.parse().ok()?)));
-    match parts {
-        Some((part, parts)) if (1..=parts).contains(&part) => Ok(Shard { part, parts }),
-        _ => Err(format!("expected a part and the number of parts, like 3/20, not `{text}`")),
-    }
-}
-
 /// Reads `80%`. The sequential test needs a rate strictly between never and always.
 pub(super) fn failure_rate(text: &str) -> Result<f64, String> {
     let millionths = share(text)?;
@@ -113,6 +102,9 @@ pub(super) fn failure_rate(text: &str) -> Result<f64, String> {
 
 #[cfg(test)]
 mod tests {
+    use ordeal_campaign::Shard;
+    use ordeal_executor::shard::parse as shard;
+
     use super::*;
 
     #[test]
@@ -131,7 +123,7 @@ mod tests {
         for bad in ["", "%", "1", "-1%", "101%", "nan%", "x%"] {
             assert!(share(bad).is_err(), "{bad}");
         }
-        assert_eq!(shard("3/20"), Ok(Shard { part: 3, parts: 20 }));
+        assert_eq!(shard("3/20").unwrap(), Shard { part: 3, parts: 20 });
         for bad in ["", "3", "0/20", "21/20", "3/", "/", "-1/2"] {
             assert!(shard(bad).is_err(), "{bad}");
         }

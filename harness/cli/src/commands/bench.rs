@@ -4,11 +4,13 @@ use std::process::Command;
 
 use ordeal_bench::{Judges, Tally, fits};
 use ordeal_checkers::{Budget, Options};
+use ordeal_executor::{Error, Exit};
 use ordeal_planner::this_program;
 use ordeal_simulator::suite::{Row, rows};
 
 use crate::args::BenchArgs;
-use crate::exit::{Exit, UsageError, eprint, print, usage};
+use crate::exit::{print, usage};
+use crate::terminal::eprint;
 
 /// Measures the time to the verdict, without the search for a minimal counterexample.
 const JUDGES: Judges = |name| {
@@ -50,7 +52,7 @@ pub(crate) fn main(args: &BenchArgs) -> anyhow::Result<Exit> {
 
 /// Measures one row; each runs in its own process.
 pub(crate) fn row(id: &str) -> anyhow::Result<Exit> {
-    let measured = ordeal_bench::child(id, JUDGES).map_err(UsageError)?;
+    let measured = ordeal_bench::child(id, JUDGES).map_err(Error::Usage)?;
     print(&(measured + "\n"));
     Ok(Exit::Valid)
 }

@@ -8,11 +8,12 @@ use std::time::Instant;
 
 use anyhow::{Context, bail};
 use ordeal_core::{Client, Key, Op, Outcome};
+use ordeal_executor::{Exit, signals};
 use ordeal_planner::this_program;
 use ordeal_targets::manifest::client::{CommandClient, Program};
 use serde_json::Value;
 
-use crate::exit::{Exit, print};
+use crate::exit::print;
 
 /// Operations per round, and rounds. The fastest round counts, because other load on the machine only slows it down.
 const OPERATIONS: u32 = 20_000;
@@ -80,7 +81,7 @@ fn as_in_a_run() -> anyhow::Result<f64> {
         complaints: None,
     };
     let calls = ordeal_workloads::find("register").context("registers are a workload")?.calls;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = signals::runtime()?;
     runtime.block_on(async {
         let mut client = CommandClient::new(Arc::new(program), calls);
         let op = Op::new("read", Key::Int(3), Value::Null);

@@ -6,13 +6,14 @@ use std::time::Instant;
 
 use anyhow::{Context, bail};
 use ordeal_core::Totals;
+use ordeal_executor::{Exit, saved};
 use ordeal_planner::this_program;
 use ordeal_runner::RunDir;
 use serde_json::Value;
 
 use crate::args::BenchRunsArgs;
-use crate::exit::{Exit, eprint, print};
-use crate::judge;
+use crate::exit::print;
+use crate::terminal::eprint;
 
 pub(crate) fn main(args: &BenchRunsArgs) -> anyhow::Result<Exit> {
     let dir = tempfile::tempdir().context("cannot create a directory for the runs")?;
@@ -21,7 +22,7 @@ pub(crate) fn main(args: &BenchRunsArgs) -> anyhow::Result<Exit> {
 
     eprint("ordeal: simulating a history");
     ordeal(&["generate", "register", "-n", &args.operations.to_string(), "-o", &history])?;
-    let (check_s, checked) = timed(&["check", &history, "--model", "register", "--timing"])?;
+    let (check_s, checked) = timed(&["check", &history, "--model", "register", "--timing", "--json"])?;
     row("check FILE", args.operations, check_s, peak_bytes(&checked));
 
     eprint("ordeal: loading the target in memory");
@@ -32,7 +33,7 @@ pub(crate) fn main(args: &BenchRunsArgs) -> anyhow::Result<Exit> {
     ])?;
     let operations = recorded(Path::new(&run))?;
     row("run, from the end of the load", operations, run_s - args.duration.as_secs_f64(), None);
-    let (check_s, checked) = timed(&["check", &run, "--timing"])?;
+    let (check_s, checked) = timed(&["check", &run, "--timing", "--json"])?;
     row("check DIR", operations, check_s, peak_bytes(&checked));
     let (show_s, _) = timed(&["show", &run])?;
     row("show DIR", operations, show_s, None);
@@ -64,14 +65,12 @@ fn timed(args: &[&str]) -> anyhow::Result<(f64, Output)> {
 
 /// The peak memory that `--timing` prints.
 fn peak_bytes(output: &Output) -> Option<u64> {
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let timing = printed.lines().find_map(|line| line.trim().strip_prefix("timing "))?;
-    let timing: Value = serde_json::from_str(timing).ok()?;
-    Some(timing["peak_memory_mb"].as_u64()? * 1_000_000)
+    let verdict: Value = serde_json::from_slice(&output.stdout).ok()?;
+    Some(verdict["timing"]["peak_memory_mb"].as_u64()? * 1_000_000)
 }
 
 /// How many operations the run recorded.
 fn recorded(run: &Path) -> anyhow::Result<u64> {
-    let Totals { ok, fail, info, .. } = judge::read_verdict(&RunDir::open(run))?.totals.unwrap_or_default();
+    let Totals { ok, fail, info, .. } = saved::read_verdict(&RunDir::open(run))?.totals.unwrap_or_default();
     Ok(ok + fail + info)
 }

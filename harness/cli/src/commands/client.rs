@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{Client, PROXY_VARIABLES, Plan};
+use ordeal_executor::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
+use ordeal_executor::{Error, Exit, signals};
 use ordeal_planner::{KEYS_MAX, OP_TIMEOUT_MS, check_promise, draw_seed};
 use ordeal_targets::manifest::client::{CommandClient, PROTOCOL, Program};
 use ordeal_workloads::Entry;
 
-use crate::exit::{Exit, UsageError, print, usage};
-use crate::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
+use crate::exit::{print, usage};
 
 pub(crate) fn check(command: &[String], without: &[String]) -> anyhow::Result<Exit> {
     let objects = || ordeal_workloads::WORKLOADS.iter().filter(|entry| !entry.calls.is_empty());
@@ -22,8 +23,8 @@ pub(crate) fn check(command: &[String], without: &[String]) -> anyhow::Result<Ex
     if !named.map_or_else(|| objects().any(|entry| has_all(&entry)), |entry| has_all(&entry)) {
         return usage("--without: the object has no such operation; see `ordeal list workloads`");
     }
-    let program = Program::found(command, &std::env::current_dir()?).map_err(UsageError)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let program = Program::found(command, &std::env::current_dir()?).map_err(Error::Usage)?;
+    let runtime = signals::runtime()?;
     let (entry, tried) = match named {
         Some(entry) => (entry, runtime.block_on(ask(entry, &program, without))?),
         None => runtime.block_on(async {
@@ -84,7 +85,7 @@ async fn ask(entry: &'static Entry, program: &Program, without: &[String]) -> an
     let connect = |_| Ok(Box::new(CommandClient::new(Arc::clone(&program), entry.calls)) as Box<dyn Client>);
     let workload = (entry.build)();
     check_promise(&*workload, &plan.promise)?;
-    Tryout { workload: &*workload, plan: &plan, first_key, settle: Duration::ZERO, connect: &connect }
-        .run()
-        .await
+    let tryout =
+        Tryout { workload: &*workload, plan: &plan, first_key, settle: Duration::ZERO, connect: &connect };
+    Ok(tryout.run().await?)
 }

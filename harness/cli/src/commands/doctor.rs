@@ -4,10 +4,12 @@ use std::fmt::Write;
 use std::process::Command;
 use std::time::Duration;
 
+use ordeal_executor::{Exit, speed};
 use ordeal_planner::{first_launch, this_program};
 use ordeal_runner::sandbox::{self, Entered, Network, Wiring};
 
-use crate::exit::{Exit, print};
+use crate::events::events;
+use crate::exit::print;
 
 /// The result of one check.
 struct Check {
@@ -52,7 +54,7 @@ pub(crate) fn probe_sandbox() -> anyhow::Result<Exit> {
 /// Makes time faster in a sandbox, and sleeps. `doctor` runs this as its own process.
 pub(crate) fn probe_speed() -> anyhow::Result<Exit> {
     let entered = match sandbox::enter()? {
-        Entered::Inside => crate::speed::enter(2)?,
+        Entered::Inside => speed::enter(2, &events())?,
         outside => outside,
     };
     std::thread::sleep(Duration::from_millis(1));

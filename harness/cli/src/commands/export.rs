@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use ordeal_core::{Event, EventKind, Process};
+use ordeal_executor::{Exit, file, store};
 use ordeal_formats::{Format, ReadOptions};
 use ordeal_report::plain_json;
 use ordeal_runner::RunDir;
 use ordeal_simulator::write_edn;
 
 use crate::args::{ExportArgs, ExportFormat};
-use crate::exit::{Exit, print, print_piece, usage};
-use crate::{file, store};
+use crate::events::events;
+use crate::exit::{print, print_piece, usage};
 
 const COLUMNS: &str = "index,time_ns,process,node,type,f,key,value,error\n";
 
@@ -24,7 +25,9 @@ pub(crate) fn main(args: &ExportArgs) -> anyhow::Result<Exit> {
             None => return usage(format!("{} has no history", args.path.display())),
         },
     };
-    let reader = file::open(&path, &ReadOptions { format: args.from, independent: false })?.keeping_floats();
+    let reader = file::open(&path, &ReadOptions { format: args.from, independent: false }, &events())?
+        .0
+        .keeping_floats();
     let mut text = if args.format == ExportFormat::Csv { COLUMNS.to_owned() } else { String::new() };
     let mut write = |event: &Event| {
         match args.format {

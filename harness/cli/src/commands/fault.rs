@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use anyhow::Context;
+use ordeal_executor::{Error, Exit, signals, speed};
 use ordeal_nemesis::Severity;
 use ordeal_planner::this_program;
 use ordeal_runner::RunDir;
@@ -10,11 +11,13 @@ use ordeal_runner::sandbox::{self, Entered};
 use ordeal_trial::{Settings, Trial, Try};
 
 use crate::args::FaultTestArgs;
-use crate::exit::{Exit, UsageError, eprint, print};
+use crate::events::events;
+use crate::exit::print;
+use crate::terminal::eprint;
 
 pub(crate) fn test(args: &FaultTestArgs) -> anyhow::Result<Exit> {
     let trials = ordeal_trial::choose(args.faults.as_deref(), args.nodes.into());
-    let trials = trials.map_err(|why| UsageError(format!("--faults: {why}")))?;
+    let trials = trials.map_err(|why| Error::Usage(format!("--faults: {why}")))?;
     // Created outside the sandbox, so that it is deleted whatever happens inside.
     let (temporary, dir) = match &args.out {
         Some(out) => (None, out.clone()),
@@ -25,12 +28,12 @@ pub(crate) fn test(args: &FaultTestArgs) -> anyhow::Result<Exit> {
         }
     };
     let dir =
-        RunDir::create(&dir).map_err(|e| UsageError(format!("cannot create {}: {e}", dir.display())))?;
+        RunDir::create(&dir).map_err(|e| Error::Usage(format!("cannot create {}: {e}", dir.display())))?;
     let entered = match sandbox::enter()? {
         Entered::Inside => {
             // The process outside deletes it.
             let _ = temporary.map(tempfile::TempDir::keep);
-            crate::speed::enter(args.speed.unwrap_or(1))?
+            speed::enter(args.speed.unwrap_or(1), &events())?
         }
         outside => outside,
     };
@@ -42,7 +45,7 @@ pub(crate) fn test(args: &FaultTestArgs) -> anyhow::Result<Exit> {
 }
 
 fn inside(args: &FaultTestArgs, mut trials: Vec<Trial>, dir: RunDir) -> anyhow::Result<Exit> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = signals::runtime()?;
     let settings =
         Settings { nodes: args.nodes.into(), rounds: args.rounds, pairs: args.pairs, seed: args.seed };
     let complain = |what: &str| eprint(&format!("ordeal: {what}"));

@@ -8,13 +8,15 @@ use anyhow::Context;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use ordeal_core::EventKind;
+use ordeal_executor::{Error, Exit};
 use ordeal_simulator::suite::Row;
 use ordeal_simulator::{
     Events, History, Object, Parameters, Planted, Spread, Violation, simulate, write_edn, write_interval,
 };
 
 use crate::args::{GenerateArgs, HistoryFormat, KeyDistribution};
-use crate::exit::{Exit, UsageError, eprint, usage};
+use crate::exit::usage;
+use crate::terminal::eprint;
 
 pub(crate) fn main(args: &GenerateArgs) -> anyhow::Result<Exit> {
     let parameters = parameters(args)?;
@@ -22,7 +24,7 @@ pub(crate) fn main(args: &GenerateArgs) -> anyhow::Result<Exit> {
     if args.format == HistoryFormat::Intervals && !object.has_intervals() {
         return usage(format!("the format `intervals` has no words for a `{}`", object.entry().name));
     }
-    let history = simulate(&parameters).map_err(|e| UsageError(e.to_string()))?;
+    let history = simulate(&parameters).map_err(|e| Error::Usage(e.to_string()))?;
     let planted = history.planted().cloned();
     let cited = match write(args, &parameters, history, planted.as_ref()) {
         Err(e) if is_broken_pipe(&e) => return Ok(Exit::Valid),
@@ -43,7 +45,7 @@ pub(crate) fn main(args: &GenerateArgs) -> anyhow::Result<Exit> {
 fn parameters(args: &GenerateArgs) -> anyhow::Result<Parameters> {
     if let Some(id) = &args.suite {
         let row = Row::named(id);
-        return Ok(row.ok_or_else(|| UsageError(format!("the suite has no row `{id}`")))?.parameters);
+        return Ok(row.ok_or_else(|| Error::Usage(format!("the suite has no row `{id}`")))?.parameters);
     }
     let name = args.model.as_deref().unwrap_or_default();
     let Some(object) = Object::named(name) else {
@@ -54,7 +56,7 @@ fn parameters(args: &GenerateArgs) -> anyhow::Result<Parameters> {
         None => None,
         Some(name) => Some(Violation::named(name).ok_or_else(|| {
             let known: Vec<_> = object.entry().violations.iter().map(|v| v.entry().name).collect();
-            UsageError(format!("there is no violation `{name}`; there are: {}", known.join(", ")))
+            Error::Usage(format!("there is no violation `{name}`; there are: {}", known.join(", ")))
         })?),
     };
     Ok(Parameters {
@@ -94,7 +96,7 @@ fn write(
         out.flush()?;
         return Ok(cited);
     }
-    let file = File::create_new(path).map_err(|e| UsageError(format!("{}: {e}", path.display())))?;
+    let file = File::create_new(path).map_err(|e| Error::Usage(format!("{}: {e}", path.display())))?;
     let mut out = BufWriter::with_capacity(1 << 20, file);
     let written = if path.extension().is_some_and(|extension| extension == "gz") {
         let mut packed = GzEncoder::new(&mut out, Compression::default());

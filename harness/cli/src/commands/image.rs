@@ -8,18 +8,20 @@ use std::process::Command;
 
 use anyhow::Context;
 use ordeal_core::Mount;
+use ordeal_executor::{Error, Exit};
 use ordeal_images::{Cache, Cached, ImageError};
+use ordeal_os::program::CANNOT_START;
 use ordeal_report::plain;
 
 use crate::args::ImageCommand;
-use crate::exit::{CANNOT_START, Exit, UsageError, print, usage};
+use crate::exit::{print, usage};
 use crate::terminal::warn;
 
 /// How the names of the variables begin that a command in an image gets from the harness.
 const PASSED: [&str; 2] = ["ORDEAL_", "ANTITHESIS_"];
 
 pub(crate) fn main(command: &ImageCommand) -> anyhow::Result<Exit> {
-    let refused = |e: ImageError| UsageError(e.to_string());
+    let refused = |e: ImageError| Error::Usage(e.to_string());
     let cache = Cache::open().map_err(refused)?;
     let folder = cache.folder().display().to_string();
     match command {

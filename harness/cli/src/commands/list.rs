@@ -1,11 +1,12 @@
 //! `ordeal list`: prints the registries, as text or as JSON.
 
 use ordeal_checkers::About;
+use ordeal_executor::Exit;
 use ordeal_nemesis::Severity;
 use serde_json::{Map, Value, json};
 
 use crate::args::{ListArgs, Listed};
-use crate::exit::{Exit, print};
+use crate::exit::print;
 
 const ALL: [Listed; 6] =
     [Listed::Targets, Listed::Workloads, Listed::Faults, Listed::Checkers, Listed::Bugs, Listed::Violations];

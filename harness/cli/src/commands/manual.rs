@@ -5,9 +5,10 @@ use std::path::Path;
 use anyhow::Context;
 use clap::CommandFactory;
 use clap_complete::Shell;
+use ordeal_executor::Exit;
 
 use crate::args::Args;
-use crate::exit::{Exit, print};
+use crate::exit::print;
 
 /// Prints the completion script of a shell.
 pub(crate) fn completions(shell: Shell) -> anyhow::Result<Exit> {

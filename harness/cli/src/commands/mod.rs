@@ -1,13 +1,12 @@
-//! One file per command.
+//! One file per command, or per family of commands.
 
 pub(crate) mod audit;
 pub(crate) mod bench;
 pub(crate) mod bench_clients;
 pub(crate) mod bench_runs;
-pub(crate) mod bench_search;
+pub(crate) mod campaigns;
 pub(crate) mod check;
 pub(crate) mod client;
-pub(crate) mod compare;
 pub(crate) mod doctor;
 pub(crate) mod export;
 pub(crate) mod fault;
@@ -15,15 +14,10 @@ pub(crate) mod generate;
 pub(crate) mod image;
 pub(crate) mod list;
 pub(crate) mod manual;
-pub(crate) mod merge;
 pub(crate) mod new;
 pub(crate) mod node;
-pub(crate) mod repeat;
 pub(crate) mod run;
 pub(crate) mod schema;
-pub(crate) mod search;
 pub(crate) mod session;
 pub(crate) mod show;
-pub(crate) mod shrink;
 pub(crate) mod target;
-pub(crate) mod up;

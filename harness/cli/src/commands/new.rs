@@ -3,11 +3,12 @@
 use std::path::Path;
 use std::{fs, io};
 
+use ordeal_executor::{Error, Exit};
 use ordeal_targets::compose;
 use ordeal_targets::manifest::plain_name;
 use ordeal_targets::shipped::{EXAMPLES, SYSTEMS, TEMPLATE};
 
-use crate::exit::{Exit, UsageError, print, usage};
+use crate::exit::{print, usage};
 
 pub(crate) fn target(folder: &Path, from: Option<&str>) -> anyhow::Result<Exit> {
     let system = match from {
@@ -35,7 +36,7 @@ pub(crate) fn target(folder: &Path, from: Option<&str>) -> anyhow::Result<Exit> 
 }
 
 fn from_compose(folder: &Path, file: &Path) -> anyhow::Result<Exit> {
-    let imported = compose::import(file, Some(folder)).map_err(|e| UsageError(e.to_string()))?;
+    let imported = compose::import(file, Some(folder)).map_err(|e| Error::Usage(e.to_string()))?;
     let at = create(folder, || fs::write(folder.join("target.toml"), &imported.manifest))?;
     let mut text = format!(
         "{at}/target.toml has a role for each service, with the values that the variables have now.\n"
@@ -56,12 +57,12 @@ fn from_compose(folder: &Path, file: &Path) -> anyhow::Result<Exit> {
 }
 
 /// Creates the folder and fills it. Returns how commands name it.
-fn create(folder: &Path, fill: impl FnOnce() -> io::Result<()>) -> Result<String, UsageError> {
+fn create(folder: &Path, fill: impl FnOnce() -> io::Result<()>) -> Result<String, Error> {
     // Fails if the folder exists: nothing is overwritten.
     let created = folder.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::create_dir(folder));
     created
         .and_then(|()| fill())
-        .map_err(|e| UsageError(format!("cannot create {}: {e}", folder.display())))?;
+        .map_err(|e| Error::Usage(format!("cannot create {}: {e}", folder.display())))?;
     let is_clear = folder.is_absolute() || folder.starts_with(".") || folder.starts_with("..");
     Ok(format!("{}{}", if is_clear { "" } else { "./" }, folder.display()))
 }

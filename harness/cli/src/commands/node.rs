@@ -1,12 +1,12 @@
 //! `ordeal node`: runs one node of a reference target as an ordinary process.
 
 use std::ffi::OsString;
-use std::os::unix::process::ExitStatusExt;
 
+use ordeal_executor::Exit;
 use ordeal_targets::maelstrom::relay;
 
 use crate::args::{NodeArgs, TrivialArgs};
-use crate::exit::{Exit, usage};
+use crate::exit::usage;
 
 pub(crate) fn main(args: &NodeArgs) -> anyhow::Result<Exit> {
     let reference = |entry: &&ordeal_targets::Entry| entry.node_command().is_some();
@@ -39,7 +39,7 @@ pub(crate) fn main(args: &NodeArgs) -> anyhow::Result<Exit> {
 pub(crate) fn maelstrom(settings: &str, command: &[OsString]) -> anyhow::Result<Exit> {
     let settings = serde_json::from_str(settings)?;
     let status = relay::run_with(&settings, command).map_err(anyhow::Error::msg)?;
-    std::process::exit(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)));
+    std::process::exit(ordeal_os::program::exit_code(status));
 }
 
 /// Runs a node of the trivial cluster that `ordeal fault test` uses.

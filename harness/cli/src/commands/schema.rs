@@ -1,9 +1,10 @@
 //! `ordeal schema`: prints the JSON Schema of a run's files.
 
 use ordeal_core::schema;
+use ordeal_executor::Exit;
 
 use crate::args::Described;
-use crate::exit::{Exit, print};
+use crate::exit::print;
 
 pub(crate) fn main(file: Described) -> anyhow::Result<Exit> {
     let schema = match file {

@@ -4,20 +4,22 @@ use std::ffi::OsString;
 use std::fmt::Write;
 
 use ordeal_client::{Control, Error, ErrorCode, Injection, NodeState, Operations, Outcome};
+use ordeal_executor::Exit;
+use ordeal_os::program::CANNOT_START;
 use ordeal_report::{plain, plain_json};
 use ordeal_runner::sandbox;
 use serde_json::{Value, json};
 
 use crate::args::{LoadAction, SessionCommand};
-use crate::exit::{CANNOT_START, Exit, UsageError, eprint, print};
-use crate::terminal::warn;
+use crate::exit::{print, usage};
+use crate::terminal::{eprint, warn};
 
 /// Returns the exit code, which may be that of a command.
 pub(crate) fn main(command: &SessionCommand) -> anyhow::Result<u8> {
     let ran = Control::from_env().and_then(|control| run(&control, command));
     ran.or_else(|error| match error {
         Error::NoCluster | Error::Refused { code: ErrorCode::Invalid | ErrorCode::Conflict, .. } => {
-            Err(UsageError(error.to_string()).into())
+            usage(error.to_string())
         }
         Error::Refused { code: ErrorCode::Unavailable | ErrorCode::NotProved, message } => {
             warn(&format!("ordeal: {message}"));

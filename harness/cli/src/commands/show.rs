@@ -1,14 +1,17 @@
 //! `ordeal show`: prints a recorded run as text.
 
 use ordeal_core::{History, Totals, VerdictFile};
+use ordeal_executor::{Exit, file, resolve, saved};
 use ordeal_judge::OPTIONS;
 use ordeal_report::Judged;
 use ordeal_runner::RunDir;
 
 use crate::args::ShowArgs;
+use crate::events::events;
 use crate::excerpt::{Chosen, Excerpt};
-use crate::exit::{Exit, eprint, print, print_piece};
-use crate::{file, judge, resolve, summaries};
+use crate::exit::{print, print_piece};
+use crate::summaries;
+use crate::terminal::eprint;
 
 pub(crate) fn main(args: &ShowArgs) -> anyhow::Result<Exit> {
     let dir = RunDir::open(&args.dir);
@@ -16,8 +19,8 @@ pub(crate) fn main(args: &ShowArgs) -> anyhow::Result<Exit> {
         show_history(&dir, &args.excerpt)?;
         return Ok(Exit::Valid);
     }
-    let plan = resolve::read_plan(&dir.plan())?;
-    let VerdictFile { judgement, totals, cut_off, .. } = judge::read_verdict(&dir)?;
+    let plan = resolve::read_plan(&dir.plan(), &events())?;
+    let VerdictFile { judgement, totals, cut_off, .. } = saved::read_verdict(&dir)?;
     let (totals, truncated) = match totals {
         Some(totals) => (totals, cut_off),
         None => count(&dir)?,
@@ -33,14 +36,14 @@ pub(crate) fn main(args: &ShowArgs) -> anyhow::Result<Exit> {
         judgement: &judgement,
         logs: &[],
     };
-    print(&summaries::printed(&judged, args.json)?);
+    print(&summaries::printed(&judged, args.json));
     Ok(Exit::Valid)
 }
 
 /// Counts the operations of an older run, whose verdict lacks the totals.
 fn count(dir: &RunDir) -> anyhow::Result<(Totals, Option<String>)> {
     let path = dir.history();
-    let summary = file::or_usage(&path, file::open(&path, &OPTIONS)?.events(&mut |_| {}))?;
+    let summary = file::or_usage(&path, file::open(&path, &OPTIONS, &events())?.0.events(&mut |_| {}))?;
     let totals =
         Totals { ok: summary.ok, fail: summary.fail, info: summary.info, time_ns_max: summary.time_ns_max };
     Ok((totals, summary.truncated))
@@ -49,7 +52,7 @@ fn count(dir: &RunDir) -> anyhow::Result<(Totals, Option<String>)> {
 fn show_history(dir: &RunDir, excerpt: &Excerpt) -> anyhow::Result<()> {
     let path = dir.history();
     let (mut text, mut chosen) = (String::new(), Chosen::new(excerpt));
-    let read = file::open(&path, &OPTIONS)?.events(&mut |event| {
+    let read = file::open(&path, &OPTIONS, &events())?.0.events(&mut |event| {
         chosen.add(event, &mut text);
         print_piece(&mut text);
     });

@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
+use ordeal_executor::tryout::{KEY_RANGE, KEYS, Tryout};
+use ordeal_executor::{Error, Exit, resolve, signals};
 use ordeal_planner::{Resolved, RunRequest, Scratch, workload_of};
 use ordeal_runner::sandbox::{self, Entered};
 use ordeal_runner::{LiveCluster, Progress, RunDir};
@@ -12,20 +14,20 @@ use ordeal_targets::manifest::Manifest;
 use tokio::sync::watch;
 
 use crate::args::TargetCheckArgs;
-use crate::exit::{Exit, UsageError, eprint, print};
+use crate::events::events;
+use crate::exit::print;
 use crate::progress::Watcher;
-use crate::resolve::resolve;
-use crate::tryout::{KEY_RANGE, KEYS, Tryout};
+use crate::terminal::eprint;
 
 /// How long to wait for a primary, and the pause between two polls.
 const ELECTION_MAX: Duration = Duration::from_secs(15);
 const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
-    let manifest = Manifest::read(&args.target).map_err(|e| UsageError(e.to_string()))?;
+    let manifest = Manifest::read(&args.target).map_err(|e| Error::Usage(e.to_string()))?;
     let workload = args.workload.as_deref();
     let resolved = resolved(args, workload.unwrap_or(&manifest.workload))?;
-    resolved.workload.try_programs(&resolved.plan).map_err(UsageError)?;
+    resolved.workload.try_programs(&resolved.plan).map_err(Error::Usage)?;
     // Created outside the sandbox, so that it is deleted whatever happens inside.
     let temporary = Scratch::new().context("cannot create a directory")?;
     let dir = RunDir::create(&temporary.path().join("try"))?;
@@ -37,7 +39,7 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
         }
     }
     let only = workload.map(|name| manifest.workload_named(name));
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = signals::runtime()?;
     let (_interrupt, interrupt) = watch::channel(false);
     let progress = Arc::new(Progress::default());
     let config = resolved.config(dir, Arc::clone(&progress), interrupt)?;
@@ -64,7 +66,7 @@ fn resolved(args: &TargetCheckArgs, workload: &str) -> anyhow::Result<Resolved> 
         Plan::COMMAND => request.load = Some("true".to_owned()),
         _ => request.workload = Some(workload.to_owned()),
     }
-    resolve(&request)
+    Ok(resolve::resolve(&request, &events())?)
 }
 
 /// Tries `primary`, and each workload or `only` this one.

@@ -1,6 +1,8 @@
 //! Commands that make many runs: `repeat`, `shrink`, `search`, `merge`, `audit`, `compare`. Against the in-memory target,
 //! whose planted bugs show in every run.
 
+mod library;
+
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};

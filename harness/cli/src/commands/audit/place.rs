@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context;
+use ordeal_executor::Error;
 
-use crate::exit::{UsageError, usage};
+use crate::exit::usage;
 
 /// These lines enclose the table in a file.
 const BEGIN: &str = "<!-- audit: begin -->";
@@ -23,7 +24,7 @@ pub(super) fn put(file: &Path, table: &str) -> anyhow::Result<()> {
 
 fn with_table(file: &Path, table: &str) -> anyhow::Result<String> {
     let text =
-        fs::read_to_string(file).map_err(|e| UsageError(format!("--table: {}: {e}", file.display())))?;
+        fs::read_to_string(file).map_err(|e| Error::Usage(format!("--table: {}: {e}", file.display())))?;
     match replaced(&text, table) {
         Some(text) => Ok(text),
         None => usage(format!("--table: {} has no lines `{BEGIN}` and `{END}`", file.display())),

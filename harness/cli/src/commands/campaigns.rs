@@ -1,0 +1,141 @@
+//! `repeat`, `shrink`, `search`, `merge`, `compare` and `bench search`.
+
+use std::path::PathBuf;
+
+use clap::Parser;
+use ordeal_executor::bench_search::{self, BenchSearchRequest};
+use ordeal_executor::compare::{self, BothRun};
+use ordeal_executor::quote::argument;
+use ordeal_executor::repeat::{self, RepeatRequest};
+use ordeal_executor::search::{self, SearchRequest, Searched};
+use ordeal_executor::shrink::{self, ShrinkRequest};
+use ordeal_executor::{Conclusion, Exit, RunCommand};
+use ordeal_report::plain;
+
+use crate::args::{
+    Args, BenchSearchArgs, Command, CompareArgs, MergeArgs, RepeatArgs, RunArgs, SearchArgs, ShrinkArgs,
+};
+use crate::events::{events, executor};
+use crate::exit::{print, usage};
+use crate::terminal::eprint;
+
+pub(crate) fn repeat(args: &RepeatArgs) -> anyhow::Result<Exit> {
+    let (run, changes) = changes(&args.run, args.speed)?;
+    let request = RepeatRequest {
+        source: args.source.clone(),
+        changes,
+        has_stop: run.stop_at_violation.is_some(),
+        runs: args.runs,
+        anomaly: args.anomaly.clone(),
+        out: args.out.clone(),
+    };
+    let counts = repeat::repeat(&executor(args.jobs)?, &request)?;
+    print(&plain(&counts.text()));
+    Ok(counts.exit())
+}
+
+pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<Exit> {
+    let request = ShrinkRequest {
+        run: args.dir.clone(),
+        changes: changes(&args.run, args.speed)?.1,
+        anomaly: args.anomaly.clone(),
+        failure_rate: args.failure_rate,
+        budget: args.budget,
+        out: args.out.clone(),
+    };
+    let smallest = shrink::shrink(&executor(args.jobs)?, &request)?;
+    print(&plain(&smallest.text));
+    Ok(if smallest.is_confirmed && !smallest.interrupted { Exit::Valid } else { Exit::Undecided })
+}
+
+pub(crate) fn search(args: &SearchArgs) -> anyhow::Result<Exit> {
+    let mut words: Vec<String> = args.workload.iter().cloned().collect();
+    for (name, value) in [("--target", &args.target), ("--faults", &args.faults)] {
+        words.extend(value.iter().flat_map(|value| [name.to_owned(), value.clone()]));
+    }
+    words.extend(args.run.iter().cloned());
+    let run = run_arguments(&words)?;
+    if sets_plan_or_seed(&run) || run.duration.is_some() || run.dry_run || run.stop_at_violation.is_some() {
+        return usage(
+            "`search` sets these itself: leave out --plan, --out, --seed, --for, --dry-run and --stop-at-violation",
+        );
+    }
+    if run.speed.is_some() && args.speed.is_some() {
+        return usage("--speed is given twice");
+    }
+    let mut run = RunCommand { request: run.request(), words };
+    run.request.speed = run.request.speed.or(args.speed);
+    let &SearchArgs { budget, seed, shard, no_shrink, .. } = args;
+    let request = SearchRequest { run, budget, seed, shard, shrinks: !no_shrink, out: args.out.clone() };
+    let Searched { found, dir, interrupted } = search::search(&executor(args.jobs)?, &request)?;
+    print(&plain(&found.text(&dir)));
+    if interrupted {
+        eprint(&format!("ordeal: interrupted; the same command with --out {} continues", argument(&dir)));
+    }
+    Ok(found.exit())
+}
+
+pub(crate) fn merge(args: &MergeArgs) -> anyhow::Result<Exit> {
+    Ok(conclude(&ordeal_executor::merge::merge(&args.dirs, &events())?))
+}
+
+pub(crate) fn compare(args: &CompareArgs) -> anyhow::Result<Exit> {
+    let names = [&*args.a, &*args.b];
+    let mut folders = names.map(PathBuf::from);
+    if !args.run.is_empty() {
+        let run = run_arguments(&args.run)?;
+        if sets_plan_or_seed(&run) || run.upgrade.is_some() {
+            return usage(
+                "`compare` sets version and seeds itself: leave out --plan, --out, --seed and --upgrade",
+            );
+        }
+        let run = RunCommand { request: run.request(), words: args.run.clone() };
+        match compare::run_both(&executor(None)?, names, &run, args.runs)? {
+            BothRun { folders: Some(made), .. } => folders = made,
+            BothRun { dir, .. } => {
+                eprint(&format!("ordeal: interrupted; the runs so far are in {}", dir.display()));
+                return Ok(Exit::Undecided);
+            }
+        }
+    }
+    Ok(conclude(&compare::compare(names, &folders, &events())?))
+}
+
+pub(crate) fn bench_search(args: &BenchSearchArgs) -> anyhow::Result<Exit> {
+    let &BenchSearchArgs { blind, only_search, runs, seed, jobs, .. } = args;
+    let request = BenchSearchRequest { bugs: args.bugs.clone(), blind, only_search, runs, seed };
+    Ok(conclude(&bench_search::bench_search(&executor(jobs)?, &request)?))
+}
+
+fn conclude(conclusion: &Conclusion) -> Exit {
+    print(&plain(&conclusion.text));
+    conclusion.exit
+}
+
+/// Parses arguments of `ordeal run` that another command has received.
+fn run_arguments(words: &[String]) -> anyhow::Result<RunArgs> {
+    match Args::try_parse_from(["ordeal", "run"].into_iter().chain(words.iter().map(String::as_str))) {
+        Ok(Args { command: Command::Run(run), .. }) => Ok(*run),
+        Ok(_) => usage("expected the arguments of `ordeal run`"),
+        Err(error) => usage(format!("arguments of `ordeal run`: {error}")),
+    }
+}
+
+/// Whether they set what a campaign chooses for each run: its plan, its directory or its seed.
+fn sets_plan_or_seed(run: &RunArgs) -> bool {
+    run.plan.is_some() || run.cluster.out.is_some() || run.cluster.seed.is_some()
+}
+
+/// Parses the arguments that change a stored plan. The executor finds its file.
+fn changes(words: &[String], speed: Option<u32>) -> anyhow::Result<(RunArgs, RunCommand)> {
+    let run = run_arguments(&[&["--plan=plan.json".to_owned()], words].concat())?;
+    if run.cluster.out.is_some() || run.dry_run {
+        return usage("arguments after `--` change the plan: leave out --out and --dry-run");
+    }
+    if run.speed.is_some() {
+        return usage("--speed belongs before `--`");
+    }
+    let mut request = run.request();
+    request.speed = speed;
+    Ok((run, RunCommand { request, words: words.to_vec() }))
+}

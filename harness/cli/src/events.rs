@@ -1,0 +1,196 @@
+//! Puts the events of the executor into words, on standard error.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use ordeal_campaign::Decided;
+use ordeal_core::{Plan, Verdict};
+use ordeal_executor::quote::argument;
+use ordeal_executor::{Event, Events, Executor, RunOutcome};
+use ordeal_planner::this_program;
+
+use crate::progress::{Counted, Watcher};
+use crate::terminal::{eprint, warn};
+
+/// The progress that is being shown.
+static WATCHER: Mutex<Option<Watcher>> = Mutex::new(None);
+static BAR: Mutex<Option<Counted>> = Mutex::new(None);
+
+pub(crate) fn events() -> Events {
+    Events::new(show)
+}
+
+pub(crate) fn executor(jobs: Option<u16>) -> anyhow::Result<Executor> {
+    Ok(Executor { program: this_program()?, jobs, events: events() })
+}
+
+pub(crate) fn show(event: Event<'_>) {
+    match event {
+        Event::Note(text) => note(text),
+        Event::WaitingForPipe(pipe) => note(format!("waiting for data on the pipe {}", pipe.display())),
+        Event::IndexNotWritten(page, error) => {
+            warn(&format!("ordeal: cannot write {}: {}", page.display(), error.with_causes()));
+        }
+        Event::VerdictNotSaved(error) => {
+            warn(&format!("ordeal: cannot save the verdict: {}", error.with_causes()));
+        }
+        Event::ClusterStarting(progress) => *lock(&WATCHER) = Some(Watcher::start(progress)),
+        Event::Judging(reading) => *lock(&WATCHER) = Some(Watcher::judging(reading)),
+        Event::ProgressEnded => {
+            lock(&WATCHER).take().into_iter().for_each(Watcher::finish);
+            lock(&BAR).take().inspect(Counted::finish);
+        }
+
+        Event::RunCreated { plan, target, dir } => announce(plan, target, dir),
+        Event::TooFewFiles { needed, allowed } => note(format!(
+            "this run needs about {needed} open files, but the limit is {allowed}: raise it (`ulimit -n`), or faults may fail"
+        )),
+        Event::ViolationSeen { anomaly, ends_load: true, .. } => {
+            note(format!("found `{anomaly}`; the load ends"));
+        }
+        Event::ViolationSeen { anomaly, wanted, .. } => {
+            note(format!("found `{anomaly}`; the load continues until there is {}", wanted.join(", ")));
+        }
+        Event::RunSlowed { from, to } => note(format!(
+            "the machine does not keep up with --speed {from}; starting again with --speed {to}"
+        )),
+        Event::RunInterrupted => note("interrupted; healing and stopping (again to stop at once)"),
+        Event::RunAborted { dir, is_recorded: true } => {
+            note(format!("interrupted; the run is saved, check it with `ordeal check {}`", argument(dir)));
+        }
+        Event::RunAborted { dir, .. } => {
+            note(format!("stopped at once; what was recorded is in {}", argument(dir)));
+        }
+        Event::DataNotDeleted(dir, error) => {
+            note(format!("cannot delete the nodes' data in {}: {error}", dir.display()));
+        }
+        Event::StartFailed(error) => warn(&format!("ordeal: {error}")),
+        // What these mean depends on the command.
+        Event::SessionReady(_) | Event::CheckBegan(_) => {}
+
+        Event::StoredHistoryChosen(history) => note(format!("checking {}", history.display())),
+        Event::ModelNotRun => {
+            note("a model's finding is the saved one; `--model PROGRAM` checks the run again");
+        }
+        Event::HistoryNote(history, text) => note(format!("{}: {text}", history.display())),
+        Event::OrderNotFound(file) => {
+            note(format!("did not write {}: no valid order was found", file.display()));
+        }
+        Event::ReportWritten(page) => note(format!("wrote the report {}", page.display())),
+
+        Event::CampaignInterrupted => note("interrupted; healing and stopping the runs"),
+        Event::CampaignSlowed { from, to } => {
+            note(format!("the machine does not keep up with --speed {from}; further runs have --speed {to}"));
+        }
+        Event::RepeatBegan { runs, plan, dir } => {
+            note(format!("{runs} runs of {}, in {}", plan.display(), dir.display()));
+            *lock(&BAR) = Some(Counted::start(runs as usize));
+        }
+        Event::RepeatTooFast(anomaly) => {
+            note(format!("`{anomaly}` is about time, so faster runs that show it are undecided"));
+        }
+        Event::Repeated { number, outcome } => {
+            let outcome = outcome.map_or_else(|why| format!("not carried out: {why}"), in_words);
+            lock(&BAR).iter().for_each(|bar| bar.advance(&format!("run {number}: {outcome}"), None));
+        }
+        Event::SearchBegan { sample: Plan { workload, target, .. }, left, dir } => {
+            note(format!("searching {workload} on {target} for {} s, in {}", left.as_secs(), dir.display()));
+        }
+        Event::SearchFound { after_s, anomaly, run } => {
+            timed(after_s, format!("found `{anomaly}`, in {}", run.display()));
+        }
+        Event::SearchRunFailed { after_s, seed, why } => {
+            timed(after_s, format!("run {seed} could not be carried out: {why}"));
+        }
+        Event::SearchSuspects { after_s, seed } => timed(
+            after_s,
+            format!("run {seed} may have a violation about time; repeating it at normal speed"),
+        ),
+        Event::Confirming { after_s, anomaly } => {
+            let what = anomaly.map_or("the result".to_owned(), |name| format!("`{name}`"));
+            timed(after_s, format!("repeating {what} at normal speed"));
+        }
+        Event::NotShrunk(anomaly, error) => {
+            note(format!("`{anomaly}` was not shrunk: {}", error.with_causes()));
+        }
+        Event::ShrinkBegan { run, dir } => note(format!("shrinking {} in {}", run.display(), dir.display())),
+        Event::ShrinkSlowed(anomaly) => {
+            note(format!("`{anomaly}` is about time, so all runs have the normal speed"));
+        }
+        Event::ShrinkDecided { after_s, decided, is_measurement } => {
+            timed(after_s, decision(decided, is_measurement));
+        }
+        Event::ShrinkOutOfTime { after_s } => {
+            timed(after_s, "time is running out; measuring the smallest plan so far");
+        }
+        Event::ShrinkInterrupted(again) => note(format!("interrupted; {again}")),
+        Event::AuditBegan { dir, subjects } => {
+            note(format!("audit in {}", dir.display()));
+            *lock(&BAR) = Some(Counted::start(subjects));
+        }
+        Event::Audited { subject, seed, run, subjects_done } => {
+            let line = format!("{subject}, seed {seed}: {}", run.words());
+            lock(&BAR).iter().for_each(|bar| bar.advance(&line, Some(subjects_done)));
+        }
+        Event::ComparedRunBegan { name, dir } => note(format!("{name}, in {}", dir.display())),
+        Event::BenchRunEnded { target, bug, found: Err(why), .. } => {
+            eprint(&format!("{target} with {bug}: a run could not be carried out: {why}"));
+        }
+        Event::BenchRunEnded { target, bug, is_search, runs, found: Ok(found) } => {
+            let side = if is_search { "search" } else { "default schedule" };
+            let found = if found { "found" } else { "not found" };
+            eprint(&format!("{target} with {bug}, {side}, run {runs}: {found}"));
+        }
+        Event::DuplicatePart { shard, used, ignored } => {
+            note(format!("duplicate part {shard}: using {}, ignoring {}", used.display(), ignored.display()));
+        }
+        Event::MissingParts { first, more } => {
+            let mut named: Vec<String> = first.iter().map(ToString::to_string).collect();
+            named.extend((more > 0).then(|| format!("and {more} more")));
+            warn(&format!("ordeal: missing parts: {}; the whole cannot pass without them", named.join(", ")));
+        }
+    }
+}
+
+fn lock<T>(shown: &Mutex<T>) -> MutexGuard<'_, T> {
+    shown.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn note(text: impl Display) {
+    eprint(&format!("ordeal: {text}"));
+}
+
+fn timed(after_s: u64, text: impl Display) {
+    eprint(&format!("{after_s:>5} s  {text}"));
+}
+
+fn announce(plan: &Plan, target: &str, dir: &Path) {
+    note(format!("{} on {target}, seed {}, in {}", plan.workload, plan.seed, dir.display()));
+    let mut without: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (fault, why) in &plan.faults_skipped {
+        without.entry(why).or_default().push(fault);
+    }
+    for (why, faults) in without {
+        note(format!("without {}: {why}", faults.join(", ")));
+    }
+}
+
+fn in_words(RunOutcome { judgement, anomalies, cut_short }: &RunOutcome) -> String {
+    match (judgement.verdict, cut_short) {
+        (Verdict::Unknown | Verdict::Vacuous, Some(why)) => why.clone(),
+        (Verdict::Invalid, _) if !anomalies.is_empty() => anomalies.join(", "),
+        (verdict, _) => verdict.as_str().to_owned(),
+    }
+}
+
+fn decision(Decided { reduction, taken, tally }: &Decided, is_measurement: bool) -> String {
+    let share = tally.share();
+    match (is_measurement, taken) {
+        (true, true) => format!("measured: {share} runs fail"),
+        (true, false) => format!("measured: only {share} runs fail; undone: {reduction}"),
+        (false, true) => format!("smaller: {reduction} ({share} runs fail)"),
+        (false, false) => format!("rejected: {reduction} ({share} runs fail)"),
+    }
+}

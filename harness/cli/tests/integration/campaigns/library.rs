@@ -1,0 +1,65 @@
+//! The libraries without the command line.
+
+use std::sync::mpsc;
+use std::time::Duration;
+
+use ordeal_core::Limits;
+use ordeal_executor::search::{SearchRequest, search};
+use ordeal_executor::shrink::{ShrinkRequest, shrink};
+use ordeal_executor::{Event, Events, Executor, RunCommand, file};
+use ordeal_runner::RunDir;
+use serde_json::{Value, json};
+
+use crate::common::{output, stdout};
+
+#[test]
+fn a_search_finds_a_violation_that_shrinks() {
+    let dir = tempfile::tempdir().unwrap();
+    let (sender, found) = mpsc::channel();
+    let events = Events::new(move |event| {
+        if let Event::SearchFound { anomaly, .. } = event {
+            sender.send(anomaly.to_owned()).unwrap();
+        }
+    });
+    let executor = Executor { program: env!("CARGO_BIN_EXE_ordeal").into(), jobs: Some(2), events };
+    let mut run = RunCommand::default();
+    run.request.workload = Some("register".to_owned());
+    run.request.target = Some("memory".to_owned());
+    run.request.bug = Some("stale-read".to_owned());
+    let out = Some(dir.path().join("search"));
+    let request =
+        SearchRequest { run, budget: Duration::from_secs(1), seed: 1, shard: None, shrinks: false, out };
+    let searched = search(&executor, &request).unwrap();
+    assert!(found.try_iter().any(|anomaly| anomaly == "nonlinearizable"));
+    let failing = &searched.found.violations.found[0].smallest;
+    let request = ShrinkRequest {
+        run: searched.dir.join(&failing.run),
+        changes: RunCommand::default(),
+        anomaly: None,
+        failure_rate: 0.5,
+        budget: Duration::from_secs(300),
+        out: Some(dir.path().join("small")),
+    };
+    let smallest = shrink(&executor, &request).unwrap();
+    assert!(smallest.is_confirmed && smallest.plan.duration_ms < failing.load_ms, "{}", smallest.text);
+}
+
+#[test]
+fn the_verdict_of_judge_run_is_that_of_ordeal_check() {
+    let temporary = tempfile::tempdir().unwrap();
+    let dir = RunDir::open(&super::run(temporary.path(), "run", "stale-read"));
+    // Only a plan with faults has a finding about its coverage.
+    let mut plan = ordeal_planner::read_plan(&dir.plan()).unwrap();
+    plan.fault_kinds.push("kill".to_owned());
+    std::fs::write(dir.plan(), plan.to_json()).unwrap();
+    let printed = stdout(&output(&["check", super::text(dir.path()), "--json"]));
+    assert!(printed.contains("faults not tried: "), "{printed}");
+    let workload = ordeal_planner::workload_of_run(&dir, &plan, None).unwrap();
+    let (reader, _) = file::open(&dir.history(), &ordeal_judge::OPTIONS, &Events::new(|_| {})).unwrap();
+    let judged = ordeal_judge::judge_run(&dir, plan, &*workload, reader, &Limits::default()).unwrap();
+    // Both are parsed, because that may change the last digit of a number.
+    let texts = [printed, json!(judged.judgement).to_string()];
+    let [checked, judged] = texts.map(|text| serde_json::from_str::<Value>(&text).unwrap());
+    assert_eq!(checked["verdict"], judged["verdict"]);
+    assert_eq!(checked["findings"], judged["findings"]);
+}

@@ -1,0 +1,24 @@
+//! The time that a campaign may take.
+
+use std::time::{Duration, Instant};
+
+pub(crate) struct Budget {
+    pub(crate) total: Duration,
+    /// What was used before the campaign was interrupted.
+    earlier: Duration,
+    began: Instant,
+}
+
+impl Budget {
+    pub(crate) fn start(total: Duration, earlier: Duration) -> Self {
+        Budget { total, earlier, began: Instant::now() }
+    }
+
+    pub(crate) fn used_s(&self) -> u64 {
+        (self.earlier + self.began.elapsed()).as_secs()
+    }
+
+    pub(crate) fn left(&self) -> Duration {
+        self.total.saturating_sub(self.earlier + self.began.elapsed())
+    }
+}

@@ -1,0 +1,85 @@
+//! Repeats a result of faster runs at normal speed.
+
+use std::path::{Path, PathBuf};
+
+use ordeal_campaign::Share;
+use ordeal_core::Plan;
+use ordeal_judge::SkipFinalReads;
+
+use crate::error::Result;
+use crate::outcome::{beside, discard, log};
+use crate::runs::{Campaign, Ended, Executor, Job};
+
+/// The number of runs. They mostly wait, so they run at the same time.
+const RUNS: u32 = 4;
+
+/// How a plan did at normal speed.
+pub(crate) struct Confirmed {
+    pub(crate) share: Share,
+    /// The directory of a failing run.
+    pub(crate) run: Option<PathBuf>,
+    pub(crate) interrupted: bool,
+}
+
+impl Confirmed {
+    /// The result in words.
+    pub(crate) fn words(&self) -> String {
+        match self.share {
+            Share { runs: 0, .. } => "not confirmed at normal speed: no run came to a verdict".to_owned(),
+            Share { hits: 0, runs } => format!(
+                "not reproduced in {runs} runs at normal speed; the violation is real, but may need a slower machine"
+            ),
+            share => format!("at normal speed, {share} runs fail"),
+        }
+    }
+}
+
+/// Runs the plan at normal speed, in directories whose paths begin with `prefix`.
+pub(crate) fn confirm(
+    executor: &Executor,
+    mut plan: Plan,
+    anomaly: &str,
+    prefix: &Path,
+) -> Result<Confirmed> {
+    plan.set_speed(1);
+    let confirmed = Confirmed { share: Share { hits: 0, runs: 0 }, run: None, interrupted: false };
+    let mut campaign = Confirmation { plan, anomaly, prefix, begun: 0, confirmed };
+    let executor = Executor { jobs: executor.jobs.or(Some(RUNS as u16)), ..executor.clone() };
+    let interrupted = executor.carry_out(&mut campaign)?;
+    Ok(Confirmed { interrupted, ..campaign.confirmed })
+}
+
+struct Confirmation<'a> {
+    plan: Plan,
+    anomaly: &'a str,
+    prefix: &'a Path,
+    begun: u32,
+    confirmed: Confirmed,
+}
+
+impl Campaign for Confirmation<'_> {
+    type Id = ();
+
+    fn next(&mut self) -> Result<Option<Job<()>>> {
+        if self.begun == RUNS {
+            return Ok(None);
+        }
+        self.begun += 1;
+        let out = beside(self.prefix, &format!("-normal-{}", self.begun));
+        Ok(Some(Job::of_plan((), &self.plan, out)?.stop_at(&[self.anomaly], SkipFinalReads::Never)))
+    }
+
+    fn ended(&mut self, (): (), Ended { out, outcome, interrupted, .. }: Ended<'_>) -> Result<()> {
+        let Confirmed { share, run, .. } = &mut self.confirmed;
+        let fails = outcome.map(|outcome| outcome.has(self.anomaly));
+        share.hits += u32::from(fails == Some(true));
+        share.runs += u32::from(fails.is_some_and(|fails| fails || !interrupted));
+        if fails == Some(true) && run.is_none() {
+            let _ = std::fs::remove_file(log(out));
+            *run = Some(out.to_owned());
+        } else {
+            discard(out);
+        }
+        Ok(())
+    }
+}

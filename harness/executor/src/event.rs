@@ -1,0 +1,101 @@
+//! What happens while a request is carried out.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use ordeal_campaign::audit::{Ran, Subject};
+use ordeal_campaign::{Decided, Shard};
+use ordeal_core::Plan;
+use ordeal_runner::{Progress, RunError};
+
+use crate::error::{Error, Result};
+use crate::outcome::RunOutcome;
+
+/// Receives the events, on any thread.
+#[derive(Clone)]
+pub struct Events(Arc<dyn Fn(Event<'_>) + Send + Sync>);
+
+impl Events {
+    pub fn new(receive: impl Fn(Event<'_>) + Send + Sync + 'static) -> Self {
+        Events(Arc::new(receive))
+    }
+
+    pub(crate) fn send(&self, event: Event<'_>) {
+        (self.0)(event);
+    }
+}
+
+/// `after_s` is the time since the start of the campaign.
+#[rustfmt::skip]
+pub enum Event<'a> {
+    /// A remark of the planner or the tracer.
+    Note(&'a str),
+    WaitingForPipe(&'a Path),
+    IndexNotWritten(&'a Path, Error),
+    VerdictNotSaved(Error),
+    /// This, `Judging`, `RepeatBegan` and `AuditBegan` last until `ProgressEnded`.
+    ClusterStarting(Arc<Progress>),
+    Judging(Reading),
+    ProgressEnded,
+
+    RunCreated { plan: &'a Plan, target: &'a str, dir: &'a Path },
+    TooFewFiles { needed: u64, allowed: u64 },
+    ViolationSeen { anomaly: &'a str, ends_load: bool, wanted: &'a [String] },
+    RunSlowed { from: u32, to: u32 },
+    RunInterrupted,
+    /// After a signal, the process ends without a verdict.
+    RunAborted { dir: &'a Path, is_recorded: bool },
+    DataNotDeleted(&'a Path, std::io::Error),
+    StartFailed(&'a RunError),
+    /// With the line by which a library finds the control socket.
+    SessionReady(&'a str),
+
+    /// With the directory, if a run is checked and not a file.
+    CheckBegan(Option<&'a Path>),
+    StoredHistoryChosen(&'a Path),
+    ModelNotRun,
+    HistoryNote(&'a Path, &'a str),
+    OrderNotFound(&'a Path),
+    ReportWritten(&'a Path),
+
+    CampaignInterrupted,
+    CampaignSlowed { from: u32, to: u32 },
+    RepeatBegan { runs: u32, plan: &'a Path, dir: &'a Path },
+    /// Faster runs cannot show this time-bound anomaly.
+    RepeatTooFast(&'a str),
+    /// With the outcome, or why there is none.
+    Repeated { number: u32, outcome: Result<&'a RunOutcome, &'a str> },
+    SearchBegan { sample: &'a Plan, left: Duration, dir: &'a Path },
+    SearchFound { after_s: u64, anomaly: &'a str, run: &'a Path },
+    SearchRunFailed { after_s: u64, seed: u64, why: &'a str },
+    /// A faster run may have a time-bound violation.
+    SearchSuspects { after_s: u64, seed: u64 },
+    /// An anomaly is repeated at normal speed; without a name, it is the result of shrinking.
+    Confirming { after_s: u64, anomaly: Option<&'a str> },
+    NotShrunk(&'a str, Error),
+    ShrinkBegan { run: &'a Path, dir: &'a Path },
+    /// All runs have the normal speed, because this anomaly is time-bound.
+    ShrinkSlowed(&'a str),
+    ShrinkDecided { after_s: u64, decided: &'a Decided, is_measurement: bool },
+    ShrinkOutOfTime { after_s: u64 },
+    /// With the command that continues it.
+    ShrinkInterrupted(&'a str),
+    AuditBegan { dir: &'a Path, subjects: usize },
+    Audited { subject: &'a Subject, seed: u64, run: &'a Ran, subjects_done: usize },
+    ComparedRunBegan { name: &'a str, dir: &'a Path },
+    /// With whether the run found the bug, or why it has no verdict.
+    BenchRunEnded { target: &'a str, bug: &'a str, is_search: bool, runs: u32, found: Result<bool, &'a str> },
+    DuplicatePart { shard: Shard, used: &'a Path, ignored: &'a Path },
+    MissingParts { first: &'a [Shard], more: usize },
+}
+
+/// How much of a history is read.
+#[derive(Clone, Debug, Default)]
+pub struct Reading {
+    /// Bytes read so far.
+    pub read: Arc<AtomicU64>,
+    /// All bytes; `None` if unknown.
+    pub all: Option<u64>,
+}

@@ -1,0 +1,133 @@
+//! `results/index.html`: the list of all runs, updated after each run.
+
+mod cache;
+
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use ordeal_report::{INDEX_MARK, Listed};
+use ordeal_runner::RunDir;
+
+use self::cache::Cache;
+use crate::error::Result;
+use crate::event::{Event, Events};
+use crate::{saved, stamp};
+
+/// The file name of the page.
+const NAME: &str = "index.html";
+/// The page's mark is within its first bytes.
+const HEAD_BYTES: u64 = 1_000;
+/// The depth of the deepest runs: `TARGET-WORKLOAD/RUN`, `audit/TIME/RUN`, `compare/TIME/BUILD/RUN`.
+const DEPTH: usize = 4;
+
+/// The directory of a campaign: the one requested, else a new one in `results/KIND`.
+pub(crate) fn campaign_dir(out: Option<&Path>, kind: &str) -> PathBuf {
+    out.map_or_else(|| Path::new("results").join(kind).join(stamp::now()), Path::to_owned)
+}
+
+/// Updates the page after a campaign in the directory that [`campaign_dir`] has returned.
+pub(crate) fn update_after(out: Option<&Path>, dir: &Path, events: &Events) {
+    if out.is_some() { update_around(dir, events) } else { update_above(dir, events) }
+}
+
+/// Updates the page for a directory in its usual place, `results/KIND/NAME`.
+pub(crate) fn update_above(dir: &Path, events: &Events) {
+    if let Some(results) = dir.ancestors().nth(2) {
+        update(results, events);
+    }
+}
+
+/// Updates the page for a directory anywhere, if a parent folder has one.
+pub(crate) fn update_around(dir: &Path, events: &Events) {
+    let Ok(dir) = fs::canonicalize(dir) else { return };
+    let is_ours = |dir: &&Path| page(dir) == Page::Ours;
+    if let Some(results) = dir.ancestors().skip(1).take(DEPTH).find(is_ours) {
+        update(results, events);
+    }
+}
+
+#[derive(PartialEq, Eq)]
+enum Page {
+    Ours,
+    /// Not written by Ordeal.
+    Foreign,
+    None,
+}
+
+fn page(dir: &Path) -> Page {
+    let Ok(file) = File::open(dir.join(NAME)) else { return Page::None };
+    let mut head = Vec::new();
+    let read = file.take(HEAD_BYTES).read_to_end(&mut head);
+    let is_ours = read.is_ok() && String::from_utf8_lossy(&head).contains(INDEX_MARK);
+    if is_ours { Page::Ours } else { Page::Foreign }
+}
+
+/// Rewrites the page. The runs do not need it, so a failure is only a warning.
+fn update(results: &Path, events: &Events) {
+    if page(results) == Page::Foreign {
+        return;
+    }
+    if let Err(error) = write(results) {
+        events.send(Event::IndexNotWritten(&results.join(NAME), error));
+    }
+}
+
+fn write(results: &Path) -> Result<()> {
+    // Locked, so that if several runs end at once, the last one to write the page lists them all.
+    let folder = File::open(results)?;
+    folder.lock()?;
+    let mut runs = Vec::new();
+    let mut cache = Cache::read(results);
+    collect(results, "", DEPTH, &mut cache, &mut runs);
+    runs.sort_by(|a: &Listed, b| (&b.began, &b.place).cmp(&(&a.began, &a.place)));
+    saved::replace(&results.join(NAME), ordeal_report::index(&runs).as_bytes())?;
+    cache.write(results)
+}
+
+fn collect(dir: &Path, place: &str, depth: usize, cache: &mut Cache, runs: &mut Vec<Listed>) {
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        // Symbolic links, such as `latest`, point to runs that are listed anyway.
+        if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            continue;
+        }
+        let path = entry.path();
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let place = if place.is_empty() { name } else { format!("{place}/{name}") };
+        match cache.row(&path, &place, || listed(&path, &place)) {
+            Some(run) => runs.push(run),
+            None if depth > 1 => collect(&path, &place, depth - 1, cache, runs),
+            None => {}
+        }
+    }
+}
+
+/// The row of a run; `None` if this is not a run directory.
+fn listed(path: &Path, place: &str) -> Option<Listed> {
+    let dir = RunDir::open(path);
+    let plan = ordeal_planner::read_plan(&dir.plan()).ok()?;
+    let judgement = saved::read_verdict(&dir).ok().map(|file| file.judgement);
+    Some(Listed {
+        place: place.to_owned(),
+        began: began(path, &dir.plan())?,
+        target: plan.target,
+        bug: plan.bug,
+        workload: plan.workload,
+        seed: plan.seed,
+        verdict: judgement.as_ref().map(|judgement| judgement.verdict),
+        found: judgement.as_ref().and_then(ordeal_report::headline).unwrap_or_default(),
+        has_logs: path.join("nodes").is_dir(),
+    })
+}
+
+/// When a run began: from its name, else from the time of its plan.
+fn began(run: &Path, plan: &PathBuf) -> Option<String> {
+    let name = run.file_name()?.to_string_lossy();
+    let stamp = name.split('-').next().filter(|stamp| stamp::is_one(stamp));
+    if let Some(stamp) = stamp {
+        return Some(stamp.to_owned());
+    }
+    let since = fs::metadata(plan).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(ordeal_formats::internal::compact_utc(since.as_secs()))
+}

@@ -1,0 +1,90 @@
+//! The rows of the list of runs, kept in a file, so that an update only reads the runs that have changed.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use ordeal_core::Verdict;
+use ordeal_report::Listed;
+use ordeal_runner::RunDir;
+
+use crate::error::Result;
+use crate::saved;
+
+const NAME: &str = ".index.json";
+
+/// Size and time of the last change of a run's directory, plan and verdict.
+type Stamps = [Option<(u64, i64, i64)>; 3];
+/// The fields of [`Listed`] after its place.
+type Fields = (String, String, Option<String>, String, u64, Option<Verdict>, String, bool);
+/// By place.
+type Rows = BTreeMap<String, (Stamps, Fields)>;
+
+pub(super) struct Cache {
+    stored: Rows,
+    /// The rows of the runs that still exist.
+    current: Rows,
+}
+
+impl Cache {
+    /// The cache of this folder; empty if it is missing or damaged.
+    pub(super) fn read(results: &Path) -> Cache {
+        let bytes = fs::read(results.join(NAME)).unwrap_or_default();
+        Cache { stored: serde_json::from_slice(&bytes).unwrap_or_default(), current: Rows::new() }
+    }
+
+    /// The row of a run. Calls `read` if the run is new or has changed.
+    pub(super) fn row(
+        &mut self,
+        run: &Path,
+        place: &str,
+        read: impl FnOnce() -> Option<Listed>,
+    ) -> Option<Listed> {
+        let dir = RunDir::open(run);
+        let stamps = [run, &dir.plan(), &dir.verdict()]
+            .map(|path| fs::metadata(path).ok().map(|file| (file.len(), file.ctime(), file.ctime_nsec())));
+        let fields = match self.stored.remove(place) {
+            Some((before, fields)) if before == stamps => fields,
+            _ => {
+                let Listed { began, target, bug, workload, seed, verdict, found, has_logs, .. } = read()?;
+                (began, target, bug, workload, seed, verdict, found, has_logs)
+            }
+        };
+        self.current.insert(place.to_owned(), (stamps, fields.clone()));
+        let (began, target, bug, workload, seed, verdict, found, has_logs) = fields;
+        Some(Listed { place: place.to_owned(), began, target, bug, workload, seed, verdict, found, has_logs })
+    }
+
+    pub(super) fn write(self, results: &Path) -> Result<()> {
+        saved::replace(&results.join(NAME), &serde_json::to_vec(&self.current)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_is_read_again_only_if_it_has_changed() {
+        let results = tempfile::tempdir().unwrap();
+        let run = RunDir::create(&results.path().join("run")).unwrap();
+        fs::write(run.plan(), ordeal_core::Plan::nothing("register", "memory").to_json()).unwrap();
+        let is_read = || {
+            let mut cache = Cache::read(results.path());
+            let mut read = false;
+            let row = cache.row(run.path(), "run", || {
+                read = true;
+                super::super::listed(run.path(), "run")
+            });
+            assert_eq!(row.unwrap().target, "memory");
+            cache.write(results.path()).unwrap();
+            read
+        };
+        assert_eq!([is_read(), is_read()], [true, false]);
+        for file in [run.verdict(), results.path().join(NAME)] {
+            fs::write(file, "changed").unwrap();
+            assert_eq!([is_read(), is_read()], [true, false]);
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! `runs.jsonl`: one line for each run of a campaign. Scripts follow it, and an interrupted campaign continues from it.
+
+use std::fs::{File, OpenOptions, TryLockError};
+use std::io::{Read, Write};
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::error::{Context, Result, usage};
+
+/// It is locked, so that only one campaign at a time writes in its folder.
+pub(crate) struct Journal {
+    path: PathBuf,
+    file: File,
+}
+
+impl Journal {
+    /// Opens the journal in this folder, and returns its entries. A line that a crash has cut off is ignored.
+    pub(crate) fn open<T: DeserializeOwned>(folder: &Path) -> Result<(Journal, Vec<T>)> {
+        let path = folder.join("runs.jsonl");
+        let mut file = OpenOptions::new().create(true).read(true).append(true).open(&path).at(&path)?;
+        // Other errors mean that the file system has no locks.
+        if let Err(TryLockError::WouldBlock) = file.try_lock() {
+            return usage(format!("another search is running in {}: use another --out", folder.display()));
+        }
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes).at(&path)?;
+        if bytes.last().is_some_and(|last| *last != b'\n') {
+            file.write_all(b"\n").at(&path)?;
+        }
+        let entries = bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok());
+        Ok((Journal { path, file }, entries.collect()))
+    }
+
+    pub(crate) fn append(&mut self, entry: &impl Serialize) -> Result<()> {
+        self.file.write_all((serde_json::to_string(entry)? + "\n").as_bytes()).at(&self.path)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_journal_has_one_writer_and_continues_after_a_cut_line() {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("runs.jsonl"), "[1]\n[2").unwrap();
+        let open = || Journal::open::<[u8; 1]>(folder.path());
+        let (mut journal, _) = open().unwrap();
+        assert!(open().is_err_and(|error| error.is_usage()));
+        journal.append(&[3]).unwrap();
+        drop(journal);
+        assert_eq!(open().unwrap().1, [[1], [3]]);
+    }
+}

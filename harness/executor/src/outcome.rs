@@ -1,0 +1,180 @@
+//! The outcome of a run.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use ordeal_campaign::Moment;
+use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Verdict};
+use ordeal_planner::workload_of_run;
+use ordeal_runner::RunDir;
+
+use crate::saved;
+
+/// A run with a verdict.
+#[derive(Clone, Debug)]
+pub struct RunOutcome {
+    pub judgement: Judgement,
+    /// The names of the anomalies, without duplicates, in the order of the findings. If the run is invalid, they
+    /// include the one that ended its load: the whole history may show its cause as another anomaly.
+    pub anomalies: Vec<String>,
+    /// Why the run did not reach its end; `None` if it did.
+    pub cut_short: Option<String>,
+}
+
+impl RunOutcome {
+    /// Reads a run directory; `None` if it has no verdict.
+    pub(crate) fn read(run: &Path) -> Option<RunOutcome> {
+        let judgement = saved::read_verdict(&RunDir::open(run)).ok()?.judgement;
+        let mut anomalies: Vec<String> = Vec::new();
+        for anomaly in violations(&judgement) {
+            if !anomalies.contains(&anomaly.name) {
+                anomalies.push(anomaly.name.clone());
+            }
+        }
+        if judgement.verdict == Verdict::Invalid {
+            anomalies.extend(stopped_at(run).filter(|anomaly| !anomalies.contains(anomaly)));
+        }
+        let is_cut_short = |finding: &&Finding| {
+            finding.checker == ordeal_judge::COMPLETE && finding.verdict != Verdict::Valid
+        };
+        let end = judgement.findings.iter().find(is_cut_short);
+        let cut_short = end.map(|finding| finding.summary.clone());
+        Some(RunOutcome { judgement, anomalies, cut_short })
+    }
+
+    /// Whether the harness did not get its turn in time.
+    pub(crate) fn has_stalled(&self) -> bool {
+        self.judgement.findings.iter().any(|finding| finding.checker == ordeal_judge::STALLS)
+    }
+
+    pub(crate) fn has(&self, anomaly: &str) -> bool {
+        self.anomalies.iter().any(|name| name == anomaly)
+    }
+
+    /// When each anomaly was first complete, by name, as far as the history tells. The history is read once, and only
+    /// if there is an anomaly.
+    pub(crate) fn detections(&self, run: &Path) -> BTreeMap<String, Detection> {
+        let events = violations(&self.judgement).flat_map(|anomaly| &anomaly.events);
+        let mut times: BTreeMap<u64, Option<u64>> = events.map(|index| (*index, None)).collect();
+        let Some(starts) = (!times.is_empty()).then(|| Starts::read(run, &mut times)).flatten() else {
+            return BTreeMap::new();
+        };
+        let mut seen: BTreeMap<String, u64> = BTreeMap::new();
+        for anomaly in violations(&self.judgement) {
+            let times = anomaly.events.iter().filter_map(|index| times.get(index).copied().flatten());
+            let Some(complete_ns) = times.max() else { continue };
+            let first = seen.entry(anomaly.name.clone()).or_insert(complete_ns);
+            *first = complete_ns.min(*first);
+        }
+        seen.into_iter().map(|(name, complete_ns)| (name, starts.until(complete_ns))).collect()
+    }
+}
+
+/// The anomaly that ended the load early. The verdict only names it if the final reads were skipped.
+fn stopped_at(run: &Path) -> Option<String> {
+    let mut found = None;
+    saved::read_events(&RunDir::open(run), |event| {
+        if let Some(HarnessEvent::StoppedAtViolation { anomaly }) = HarnessEvent::of(event) {
+            found = Some(anomaly);
+        }
+    })?;
+    found
+}
+
+fn violations(judgement: &Judgement) -> impl Iterator<Item = &Anomaly> {
+    let invalid = judgement.findings.iter().filter(|finding| finding.verdict == Verdict::Invalid);
+    invalid.flat_map(|finding| &finding.anomalies)
+}
+
+/// When a violation was complete.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Detection {
+    /// From the first operation, in seconds.
+    pub(crate) after_s: f64,
+    /// From the start of the load with faults, in the times of the plan.
+    pub(crate) load: Moment,
+}
+
+/// When the first operation and the load with faults started, if they did, and when writes were acknowledged during the
+/// load.
+#[derive(Default)]
+struct Starts {
+    first_ns: Option<u64>,
+    load_ns: Option<u64>,
+    writes_ns: Vec<u64>,
+    /// From when on the schedule was how far behind its plan, in nanoseconds.
+    delays_ns: Vec<(u64, u64)>,
+}
+
+impl Starts {
+    /// Reads a history, and notes the times of these events.
+    fn read(run: &Path, times: &mut BTreeMap<u64, Option<u64>>) -> Option<Starts> {
+        let mut starts = Starts::default();
+        let Starts { first_ns, load_ns, writes_ns, delays_ns } = &mut starts;
+        let run = RunDir::open(run);
+        let workload = ordeal_planner::read_plan(&run.plan())
+            .ok()
+            .and_then(|plan| workload_of_run(&run, &plan, None).ok());
+        let is_write =
+            |op: &ordeal_core::Event| workload.as_ref().is_some_and(|w| w.is_write(&op.f, &op.value));
+        saved::read_events(&run, |event| {
+            if first_ns.is_none() && event.process.client().is_some() {
+                *first_ns = Some(event.time);
+            }
+            if load_ns.is_none() && HarnessEvent::of(event) == Some(HarnessEvent::Phase(Phase::Load)) {
+                *load_ns = Some(event.time);
+            }
+            if load_ns.is_some() && event.kind == EventKind::Ok && is_write(event) {
+                writes_ns.push(event.time);
+            }
+            if let Some(RunEvent::Delayed { by_ms }) = RunEvent::of(event) {
+                delays_ns.push((event.time, by_ms.saturating_mul(1_000_000)));
+            }
+            if let Some(time) = times.get_mut(&event.index) {
+                *time = Some(event.time);
+            }
+        })?;
+        Some(starts)
+    }
+
+    fn until(&self, time_ns: u64) -> Detection {
+        let since = |from_ns: Option<u64>| time_ns.saturating_sub(from_ns.unwrap_or(0));
+        let writes = self.writes_ns.partition_point(|at_ns| *at_ns <= time_ns) as u64;
+        // The plan's clock stood still before each further delay was recorded.
+        let (earlier, later) =
+            self.delays_ns.split_at(self.delays_ns.partition_point(|(at, _)| *at <= time_ns));
+        let running_ns = time_ns.saturating_sub(earlier.last().map_or(0, |(_, by_ns)| *by_ns));
+        let planned_ns = later.first().map_or(running_ns, |(at, by)| running_ns.min(at.saturating_sub(*by)));
+        Detection {
+            after_s: since(self.first_ns) as f64 / 1e9,
+            load: Moment { ms: planned_ns.saturating_sub(self.load_ns.unwrap_or(0)) / 1_000_000, writes },
+        }
+    }
+}
+
+/// Why a run has no verdict: the last message of Ordeal in its output, else the last line.
+pub(crate) fn why_not_run(out: &Path) -> String {
+    let log = fs::read_to_string(log(out)).unwrap_or_default();
+    let own = log.lines().rev().find_map(|line| line.strip_prefix("ordeal: "));
+    let last = own.or_else(|| log.lines().rev().find(|line| !line.trim().is_empty()));
+    last.unwrap_or("it printed nothing").to_owned()
+}
+
+/// The file with the output of a run.
+pub(crate) fn log(out: &Path) -> PathBuf {
+    beside(out, ".log")
+}
+
+/// The path with a longer name.
+pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
+    let mut path = path.as_os_str().to_owned();
+    path.push(suffix);
+    path.into()
+}
+
+/// Deletes the files of a run. Failures only cost disk space.
+pub(crate) fn discard(out: &Path) {
+    let _ = fs::remove_dir_all(out);
+    let _ = fs::remove_file(log(out));
+}

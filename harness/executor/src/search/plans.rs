@@ -1,0 +1,113 @@
+//! Turns the proposals of an explorer into plans.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ordeal_campaign::Shard;
+use ordeal_campaign::explore::{Choices, Explorer, FaultKind, Proposal, Space};
+use ordeal_core::{Effect, Plan};
+use ordeal_nemesis::Excludes;
+use ordeal_planner::{RATE_MIN, Resolved, RunRequest};
+
+use crate::error::Result;
+use crate::event::Events;
+use crate::resolve;
+
+/// With fewer nodes, one of them is no minority.
+const REPLICAS_MIN: usize = 3;
+/// A load in which every kind of fault gets a step.
+const SAMPLE: Duration = Duration::from_secs(60);
+
+/// The plans of one search.
+pub(crate) struct Plans {
+    /// What all runs share, with all faults of the search.
+    request: RunRequest,
+    pub(crate) explorer: Explorer,
+    /// A plan with all these faults.
+    pub(super) sample: Plan,
+}
+
+impl Plans {
+    /// Finds out what a search with these settings may vary. Without faults, it takes those that the system survives.
+    pub(crate) fn new(mut request: RunRequest, shard: Option<Shard>, events: &Events) -> Result<Self> {
+        let usual = resolve::resolve(&request, events)?;
+        let is_explicit = request.faults.is_some();
+        request.faults = request.faults.or_else(|| usual.survived_faults());
+        request.faults_origin = (!is_explicit).then_some("`survives`");
+        let mut long = request.clone();
+        long.duration = Some(SAMPLE);
+        let all = ordeal_planner::resolve(&long)?;
+        let mut space = Space::default();
+        space.kinds = kinds(&all, &usual.plan, request.faults.as_deref().unwrap_or_default());
+        space
+            .kinds
+            .retain(|kind| is_explicit || all.plan.nodes >= REPLICAS_MIN || !kind.has(Effect::DataDamaged));
+        space.is_fixed = !all.plan.is_paced() && !space.kinds.is_empty()
+            || request.upgrade.is_some()
+            || request.join.is_some();
+        space.nodes = all.plan.nodes;
+        space.has_primary = all.target.primary().is_some();
+        space.failover_ms = all.target.failover_ms().filter(|_| all.plan.nodes >= REPLICAS_MIN);
+        space.options = without(all.target.free_options(), &all.plan.options);
+        let values = |values: &[&str]| values.iter().skip(1).map(|value| (*value).to_owned()).collect();
+        let load =
+            all.workload.load_settings().iter().map(|(name, choices)| ((*name).to_owned(), values(choices)));
+        space.load = without(load.collect(), &all.plan.promise);
+        Ok(Plans { request, explorer: Explorer::new(space, shard), sample: all.plan })
+    }
+
+    /// The faults of the search, in the syntax of `--faults`.
+    pub(super) fn faults(&self) -> &str {
+        self.request.faults.as_deref().unwrap_or("none")
+    }
+
+    /// The run with this seed.
+    pub(crate) fn next(&mut self, seed: u64) -> Result<(Proposal, Plan)> {
+        let proposal = self.explorer.propose(seed);
+        let given = &self.request;
+        let pairs = |settings: &BTreeMap<String, String>| -> Vec<String> {
+            settings.iter().map(|(name, value)| format!("{name}={value}")).collect()
+        };
+        let mut request = given.clone();
+        request.seed = Some(seed);
+        request.duration = Some(Duration::from_millis(proposal.drawn_ms));
+        request.only_kinds = Some(proposal.kinds());
+        // Settings of the user come last, and so stay.
+        request.options.splice(..0, pairs(&proposal.options));
+        request.promise.splice(..0, pairs(&proposal.promise));
+        let drawn = ordeal_planner::resolve(&request)?.plan;
+        let mut plan =
+            proposal.apply(drawn.clone(), |plan| ordeal_nemesis::once_at_a_time(&plan.faults).is_ok());
+        plan.keys = given.keys.map_or(plan.keys, |_| drawn.keys);
+        // The machine is no faster, so it gets as many operations in a real second as ever.
+        plan.rate =
+            given.rate.unwrap_or(plan.rate.map(|rate| (rate / f64::from(plan.speed())).max(RATE_MIN)));
+        plan.warmup_ms = given.warmup.map_or(plan.warmup_ms, |_| drawn.warmup_ms);
+        plan.concurrency = given.concurrency.map_or(plan.concurrency, |_| drawn.concurrency);
+        Ok((proposal, plan))
+    }
+}
+
+/// The kinds of fault in a plan for this schedule. `usual`: the plan of a run with the default faults.
+fn kinds(all: &Resolved, usual: &Plan, schedule: &str) -> Vec<FaultKind> {
+    let actions = all.target.actions().map(|actions| actions.names()).unwrap_or_default();
+    let clauses = ordeal_nemesis::parse_with(schedule, &actions).unwrap_or_default();
+    let kind = |name: &String| {
+        let mut kind = FaultKind::of(all.plan.faults.iter().find(|step| step.fault == *name)?);
+        let mut requests = clauses.iter().filter(|clause| clause.kind.name == name);
+        kind.is_free =
+            requests.all(|clause| clause.words.are_all(|word| actions.iter().any(|action| action == word)));
+        kind.can_overlap = ordeal_nemesis::class(name) != Excludes::LIFECYCLE.class();
+        kind.is_usual = usual.fault_kinds.contains(name);
+        // A single node only has links to its clients.
+        kind.is_minor =
+            all.plan.all_nodes() == 1 && (kind.has(Effect::LinkCut) || kind.has(Effect::LinkDegraded));
+        Some(kind)
+    };
+    all.plan.fault_kinds.iter().filter_map(kind).collect()
+}
+
+fn without(mut choices: Choices, given: &BTreeMap<String, String>) -> Choices {
+    choices.retain(|name, _| !given.contains_key(name));
+    choices
+}

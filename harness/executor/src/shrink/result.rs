@@ -1,0 +1,167 @@
+//! The result of a search: a run directory with the plan, a failing run, and the commands to repeat it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use ordeal_campaign::{Share, Shrinker};
+use ordeal_core::{Limits, Plan, Timeline};
+use ordeal_planner::workload_of_run;
+use ordeal_report::count;
+use ordeal_runner::RunDir;
+
+use super::sentence;
+use crate::confirm::Confirmed;
+use crate::error::{Context, Result};
+use crate::event::Events;
+use crate::quote::{argument, code_block};
+use crate::{judge, saved};
+
+/// Number of fresh runs that measure the result.
+pub(super) const MEASURING_RUNS: u32 = 10;
+/// The result is meant to be attached to bug reports.
+const BEFORE_SHARING: &str = "Before you share this directory, check it for secrets: it has the values of options, the \
+                              arguments of faults, and the nodes' logs and data.";
+
+/// The result of shrinking.
+pub struct Smallest {
+    pub plan: Plan,
+    /// The faults, and how often they fail.
+    pub summary: String,
+    pub text: String,
+    /// Whether the plan fails as often as requested.
+    pub is_confirmed: bool,
+    pub interrupted: bool,
+}
+
+/// A search that has ended.
+pub(super) struct Finished<'a> {
+    pub(super) shrinker: &'a Shrinker,
+    pub(super) original: &'a Path,
+    pub(super) dir: &'a Path,
+    pub(super) anomaly: &'a str,
+    /// A failing run of the smallest plan.
+    pub(super) failing: Option<&'a PathBuf>,
+    /// How the result of faster runs did at normal speed.
+    pub(super) confirmed: Option<&'a Confirmed>,
+    pub(super) interrupted: bool,
+}
+
+/// Turns the directory of the search into a run directory of the smallest plan.
+pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> {
+    let &Finished { original, anomaly, failing, confirmed, interrupted, .. } = search;
+    let best = search.shrinker.best();
+    let speed = best.candidate.plan.speed();
+    let dir = RunDir::open(search.dir);
+    let mut plan = best.candidate.plan.clone();
+    if let Some(run) = failing {
+        plan.set_speed(ordeal_planner::read_plan(&RunDir::open(run).plan())?.speed());
+    }
+    let json = plan.to_json();
+    match failing {
+        Some(run) => replace_with(search.dir, run)?,
+        // Delete the run of another plan that an earlier search left.
+        None if fs::read_to_string(dir.plan()).is_ok_and(|before| before != json) => {
+            for file in [dir.history(), dir.verdict(), search.dir.join("report.html")] {
+                fs::remove_file(&file).at(&file)?;
+            }
+        }
+        None => {}
+    }
+    saved::replace(&dir.plan(), json.as_bytes())?;
+    let share = if best.measured.share().runs > 0 { best.measured.share() } else { best.tally.share() };
+    let mut faults = Vec::new();
+    let mut report = String::new();
+    if dir.history().exists() {
+        let judged = judge::judge_run(&dir, &Limits::default(), events, |plan| {
+            Ok(workload_of_run(&dir, plan, None)?)
+        })?;
+        judge::save(&dir, &judged, events);
+        faults = Timeline::of(&judged.file.history.events).faults;
+        report = ordeal_report::markdown(&judged.judged(&dir));
+    }
+    let at = search.dir.display();
+    let speeds = match confirmed {
+        _ if speed == 1 => String::new(),
+        Some(confirmed) => format!(" at --speed {speed}; {}", confirmed.words()),
+        None => format!(" at --speed {speed}; not yet repeated at normal speed"),
+    };
+    let first = format!("{}: {share} runs fail with `{anomaly}`{speeds}.", sentence::faults(&plan, &faults));
+    let mut text = format!("{first}\n{}; {}\n", share.in_words(), size(&plan));
+    let bound = search.shrinker.settings().bound;
+    let shortfall = shortfall(best.measured.share(), bound);
+    if let Some(why) = &shortfall {
+        text += why;
+    } else if search.shrinker.steps().len() == 1 {
+        text += "No smaller plan was found that fails as often.\n";
+    }
+    let steps = search.shrinker.steps().iter().skip(1);
+    let steps: String =
+        steps.map(|step| format!("- {} ({} runs failed)\n", step.reduction, step.tally.share())).collect();
+    let summary = code_block(&format!(
+        "{text}\nRun again:     ordeal run --plan plan.json\nFailure rate:  ordeal repeat .\n\nReductions from {}:\n{steps}",
+        original.display(),
+    ));
+    let page = format!("{summary}\n{BEFORE_SHARING}\n\n{report}");
+    let readme = search.dir.join("README.md");
+    fs::write(&readme, page).at(&readme)?;
+    let text = format!(
+        "{text}Run again: ordeal run --plan {}\nReport: {at}/report.html\n{BEFORE_SHARING}\n",
+        argument(dir.plan())
+    );
+    Ok(Smallest { plan, summary: first, text, is_confirmed: shortfall.is_none(), interrupted })
+}
+
+/// Why the measuring runs do not show that the result fails often enough; `None` if they do, however the missing ones
+/// would end.
+fn shortfall(measured: Share, bound: f64) -> Option<String> {
+    let suffice = |hits| Share { hits, runs: MEASURING_RUNS }.rate() >= bound;
+    let missing = MEASURING_RUNS.saturating_sub(measured.runs);
+    (!suffice(measured.hits)).then(|| match suffice(measured.hits + missing) {
+        true => format!("Not confirmed: {missing} of the {MEASURING_RUNS} runs that measure the result are missing. Allow more time with --budget.\n"),
+        false => format!("That is below the required {:.0} %: allow more time with --budget, or lower --failure-rate.\n", bound * 100.0),
+    })
+}
+
+/// Describes the load of a plan.
+fn size(plan: &Plan) -> String {
+    let rate =
+        plan.rate.map_or("as fast as possible".to_owned(), |rate| format!("{rate} operations per second"));
+    format!(
+        "{:.1} s of load, {}, {}, {rate}",
+        plan.duration_ms as f64 / 1e3,
+        count(plan.concurrency as u64, "client"),
+        count(plan.keys, "key"),
+    )
+}
+
+/// Moves a run here, replacing the one of an earlier search.
+fn replace_with(dir: &Path, run: &Path) -> Result<()> {
+    let moved = || -> std::io::Result<()> {
+        for entry in fs::read_dir(run)? {
+            let entry = entry?;
+            let place = dir.join(entry.file_name());
+            if place.is_dir() {
+                fs::remove_dir_all(&place)?;
+            }
+            fs::rename(entry.path(), place)?;
+        }
+        Ok(())
+    };
+    moved().context(format!("cannot move {} to {}", run.display(), dir.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_few_failing_runs_do_not_confirm_the_result() {
+        let why = |hits, runs| shortfall(Share { hits, runs }, 0.8);
+        assert_eq!((why(8, 10), why(8, 8)), (None, None));
+        for (hits, runs, words) in
+            [(0, 0, "10 of the 10"), (2, 2, "8 of the 10"), (7, 10, "below"), (0, 3, "below")]
+        {
+            assert!(why(hits, runs).unwrap().contains(words), "{hits} of {runs}");
+        }
+    }
+}

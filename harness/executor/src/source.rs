@@ -1,0 +1,53 @@
+//! The run or plan that a campaign starts from.
+
+use std::path::{Path, PathBuf};
+
+use ordeal_core::Plan;
+use ordeal_core::internal::TimeBound;
+use ordeal_planner::RunRequest;
+
+use crate::error::{Result, usage};
+use crate::event::Events;
+use crate::outcome::RunOutcome;
+use crate::resolve;
+
+/// A plan, and its run if there was one.
+pub(crate) struct Source {
+    /// The plan's file.
+    pub(crate) file: PathBuf,
+    pub(crate) plan: Plan,
+    pub(crate) outcome: Option<RunOutcome>,
+}
+
+impl Source {
+    /// Reads the directory of a run, or its `plan.json`.
+    pub(crate) fn read(path: &Path, events: &Events) -> Result<Source> {
+        let file = if path.is_dir() { path.join("plan.json") } else { path.to_owned() };
+        if path.is_dir() && !file.exists() {
+            let latest = path.join("latest");
+            let hint = match latest.exists() {
+                true => format!("; name one of the runs in it, such as {}", latest.display()),
+                false => "; name the directory of a run, or a plan".to_owned(),
+            };
+            return usage(format!("{} has no plan.json{hint}", path.display()));
+        }
+        let plan = resolve::read_plan(&file, events)?;
+        let outcome = file.parent().filter(|_| file.ends_with("plan.json")).and_then(RunOutcome::read);
+        Ok(Source { file, plan, outcome })
+    }
+
+    /// Whether the anomaly of this name is time-bound. Only the name tells if the run lacks it, or is of an old version.
+    pub(crate) fn is_time_bound(&self, name: &str) -> bool {
+        let findings = self.outcome.iter().flat_map(|outcome| &outcome.judgement.findings);
+        let mut anomalies = findings.flat_map(|finding| &finding.anomalies);
+        anomalies.any(|anomaly| anomaly.name == name && anomaly.is_time_bound())
+            || ordeal_judge::is_time_bound(name)
+    }
+
+    /// The plan with these changes. So an impossible plan fails before anything is started.
+    pub(crate) fn changed(&self, changes: &RunRequest, events: &Events) -> Result<Plan> {
+        let mut request = changes.clone();
+        request.plan = Some(self.file.clone());
+        Ok(resolve::resolve(&request, events)?.plan)
+    }
+}
