@@ -1,6 +1,5 @@
 //! The user's programs: where they are on this machine, and how much they may print.
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 /// The longest answer of a client program, and the longest message of a Maelstrom node, in bytes.
@@ -10,9 +9,7 @@ const USUAL_PLACES: [&str; 4] = ["/usr/bin", "/usr/local/bin", "/usr/sbin", "/us
 
 /// The program with this name in PATH or in one of the usual folders.
 pub(crate) fn installed(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders = std::env::split_paths(&path).chain(USUAL_PLACES.map(PathBuf::from));
-    folders.map(|folder| folder.join(name)).find(|program| program.is_file())
+    ordeal_os::program::installed(name, &USUAL_PLACES).into_iter().next()
 }
 
 /// The path of a program. A name with a slash is relative to the folder; any other is looked up there first, then among
@@ -23,10 +20,6 @@ pub(crate) fn find(name: &str, folder: &Path) -> Option<PathBuf> {
         return Some(beside).filter(|path| path.is_file());
     }
     installed(name)
-}
-
-pub(crate) fn is_executable(path: &Path) -> bool {
-    path.metadata().is_ok_and(|metadata| metadata.permissions().mode() & 0o111 != 0)
 }
 
 /// A version as plans store it: a name, or the absolute path of a program.

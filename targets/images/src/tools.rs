@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
+use ordeal_os::program;
 
 use crate::error::at;
 use crate::progress::Progress;
@@ -92,10 +93,7 @@ fn save(engine: &str, image: &str, name: &Name, work: &Path) -> Result<PathBuf, 
 
 /// Those of skopeo, podman and docker that are installed.
 pub fn installed_tools() -> impl Iterator<Item = &'static str> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let is_installed =
-        move |tool: &&str| std::env::split_paths(&path).any(|folder| folder.join(tool).is_file());
-    [SKOPEO].into_iter().chain(ENGINES).filter(is_installed)
+    [SKOPEO].into_iter().chain(ENGINES).filter(|tool| !program::installed(tool, &[]).is_empty())
 }
 
 /// Runs a tool, and returns its output. Without `progress`, it is expected to end soon.
@@ -106,6 +104,7 @@ fn run(
     mut progress: Option<Progress>,
 ) -> Result<String, String> {
     let [output, errors] = ["stdout", "stderr"].map(|name| work.join(name));
+    // Not `program::command`: a tool needs the proxy.
     let mut command = Command::new(tool);
     command.args(arguments).stdin(Stdio::null());
     command
@@ -114,7 +113,8 @@ fn run(
     // SAFETY: makes one system call, which is allowed between fork and exec. The tool must end if Ordeal is killed.
     unsafe { command.pre_exec(|| Ok(set_pdeathsig(Signal::SIGKILL)?)) };
     let failed = |error: io::Error| format!("{tool}: {error}");
-    let (mut child, began) = (command.spawn().map_err(failed)?, Instant::now());
+    let mut child = program::spawn(&mut command).map_err(failed)?;
+    let began = Instant::now();
     let status = loop {
         match (child.try_wait().map_err(failed)?, &mut progress) {
             (Some(status), _) => break status,

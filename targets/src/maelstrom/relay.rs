@@ -81,12 +81,11 @@ pub fn run(settings: &Settings, command: &[OsString]) -> Result<ExitStatus, Stri
 /// If it cannot run.
 pub fn run_with(argument: &Argument, command: &[OsString]) -> Result<ExitStatus, String> {
     let (program, args) = command.split_first().ok_or("the node has no program")?;
-    let mut child = Command::new(program)
-        .args(args)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .map_err(|e| format!("cannot start {}: {e}", program.display()))?;
+    // Not `program::command`: the relay's environment is already the node's, with any proxy that its manifest sets.
+    let mut child = ordeal_os::program::spawn(
+        Command::new(program).args(args).stdin(Stdio::piped()).stdout(Stdio::piped()),
+    )
+    .map_err(|e| format!("cannot start {}: {e}", program.display()))?;
     let done = carry(argument, &mut child);
     if done.is_err() {
         let _ = child.kill();

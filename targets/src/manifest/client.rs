@@ -5,16 +5,14 @@
 //! prints anything else, the client has failed, and its last operation may have happened.
 
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ordeal_core::{
-    BoxFuture, CLIENT_EXITED, Client, Op, Outcome, PROXY_VARIABLES, assertions, program_in_image,
-};
+use ordeal_core::{BoxFuture, CLIENT_EXITED, Client, Op, Outcome, assertions, program_in_image};
+use ordeal_os::{program, tail};
 use ordeal_workloads::objects::{Call, wire};
 use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -259,13 +257,11 @@ impl Program {
         program_in_image(&self.args).map_or_else(|| self.path.display().to_string(), str::to_owned)
     }
 
-    pub(super) fn command(&self) -> Command {
-        let mut command = Command::new(&self.path);
-        for name in PROXY_VARIABLES {
-            command.env_remove(name);
-        }
+    /// Starts it with a pipe as its standard output. It is killed when the child is dropped.
+    pub(super) fn spawn(&self, stdin: Stdio, stderr: Stdio) -> std::io::Result<Child> {
+        let mut command = Command::from(program::command(&self.path));
         command.args(&self.args).envs(self.env.iter().cloned()).current_dir(&self.folder).kill_on_drop(true);
-        command
+        program::spawn_async(command.stdin(stdin).stdout(Stdio::piped()).stderr(stderr))
     }
 
     fn start(&self) -> Result<ClientProcess, String> {
@@ -274,13 +270,7 @@ impl Program {
             Some(file) => Stdio::from(File::options().create(true).append(true).open(file).map_err(cannot)?),
             None => Stdio::null(),
         };
-        let mut child = self
-            .command()
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(stderr)
-            .spawn()
-            .map_err(cannot)?;
+        let mut child = self.spawn(Stdio::piped(), stderr).map_err(cannot)?;
         match (child.stdin.take(), child.stdout.take()) {
             (Some(stdin), Some(stdout)) => {
                 Ok(ClientProcess { child, stdin, stdout: BufReader::new(stdout), busy: false })
@@ -290,13 +280,8 @@ impl Program {
     }
 
     fn last_error(&self) -> Option<String> {
-        let mut file = File::open(self.complaints.as_ref()?).ok()?;
         // Only the end is read: all clients of a node write to this file, so it can be long.
-        let length = file.metadata().ok()?.len();
-        file.seek(SeekFrom::Start(length.saturating_sub(TAIL_BYTES))).ok()?;
-        let mut bytes = Vec::new();
-        file.take(TAIL_BYTES).read_to_end(&mut bytes).ok()?;
-        let text = String::from_utf8_lossy(&bytes);
+        let text = tail::of_file(self.complaints.as_ref()?, TAIL_BYTES).ok()?;
         let last = text.lines().rev().map(str::trim).find(|line| !line.is_empty())?;
         Some(last.chars().take(QUOTE_CHARS_MAX).collect())
     }

@@ -45,6 +45,7 @@ use std::sync::{Arc, Mutex};
 
 use ordeal_core::{Restart, TargetError};
 use ordeal_images::Image;
+use ordeal_os::program::is_executable;
 use ordeal_workloads::custom::Operations;
 use serde::Deserialize;
 use serde_json::Value;
@@ -296,7 +297,7 @@ impl Manifest {
     /// The absolute path of a program.
     fn find(&self, name: &str) -> Result<PathBuf, TargetError> {
         let found = programs::find(name, &self.folder);
-        if let Some(path) = found.as_ref().filter(|path| !programs::is_executable(path)) {
+        if let Some(path) = found.as_ref().filter(|path| !is_executable(path)) {
             return Err(self.refuse(&format!("{0} is not executable: run `chmod +x {0}`", path.display())));
         }
         found.ok_or_else(|| TargetError::Missing {

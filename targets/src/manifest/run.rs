@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use tokio::io::{AsyncRead, AsyncReadExt};
+use ordeal_os::tail::Tail;
 
 use super::client::Program;
 use crate::programs;
@@ -37,51 +37,24 @@ impl Program {
     pub(super) async fn run(&self, timeout: Duration) -> Result<(), String> {
         let name = self.name();
         let cannot = |e: std::io::Error| format!("cannot start {name}: {e}");
-        let mut program = self
-            .command()
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .map_err(cannot)?;
-        let (stdout, stderr) = (program.stdout.take(), program.stderr.take());
+        let mut child = self.spawn(Stdio::null(), Stdio::piped()).map_err(cannot)?;
+        let stdout = child.stdout.take();
+        let stderr = child.stderr.take();
         // Outside the future, so that the output is still available after a timeout.
-        let (mut out, mut err) = (Vec::new(), Vec::new());
-        let running =
-            async { tokio::try_join!(program.wait(), read(stdout, &mut out), read(stderr, &mut err)) };
+        let mut out = Tail::new(TAIL_BYTES);
+        let mut err = Tail::new(TAIL_BYTES);
+        let running = async { tokio::join!(child.wait(), out.read(stdout), err.read(stderr)).0 };
         let how = match tokio::time::timeout(timeout, running).await {
-            Ok(ended) => match ended.map_err(cannot)?.0 {
+            Ok(ended) => match ended.map_err(cannot)? {
                 status if status.success() => return Ok(()),
                 status => format!("failed ({status})"),
             },
             Err(_) => format!("did not end within {} ms", timeout.as_millis()),
         };
-        let output = [err, out].map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
+        let output = [err, out].map(|tail| tail.text().trim().to_owned());
         let output =
             output.into_iter().find(|text| !text.is_empty()).unwrap_or_else(|| "it said nothing".to_owned());
         let from = output.char_indices().rev().nth(QUOTE_CHARS_MAX).map_or(0, |(at, _)| at);
         Err(format!("{name} {how}: {}", &output[from..]))
-    }
-}
-
-/// Reads the program's output until it ends, and keeps its end.
-async fn read(stream: Option<impl AsyncRead + Unpin>, tail: &mut Vec<u8>) -> std::io::Result<()> {
-    let Some(mut stream) = stream else { return Ok(()) };
-    tail.reserve(4 * TAIL_BYTES);
-    while stream.read_buf(tail).await? > 0 {
-        tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
-    }
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn only_the_end_of_the_output_is_kept() {
-        let (output, mut tail) = ("y\n".repeat(1 << 20) + "the end", Vec::new());
-        read(Some(output.as_bytes()), &mut tail).await.unwrap();
-        assert!(tail.ends_with(b"the end") && tail.capacity() < 1 << 16);
     }
 }

@@ -2,10 +2,11 @@
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use ordeal_core::TargetError;
+use ordeal_os::program::{command, is_executable, spawn};
 
 use crate::config::BINARY;
 use crate::programs;
@@ -29,7 +30,7 @@ pub(super) fn supported_etcd(given: Option<&str>) -> Result<PathBuf, TargetError
             "apt-get install etcd-server, or pass the path of its program, as in --{BINARY} PATH or --upgrade etcd..PATH"
         ),
     })?;
-    if !programs::is_executable(&found) {
+    if !is_executable(&found) {
         return Err(TargetError::Unsupported(format!("{} is not executable", found.display())));
     }
     match version_output(&found).as_deref().and_then(version) {
@@ -54,9 +55,9 @@ pub(super) fn for_processor(processor: &str) -> Option<(&'static str, &'static s
 
 /// The output of `--version`; `None` if the program does not end in time.
 fn version_output(program: &Path) -> Option<String> {
-    let mut command = Command::new(program);
+    let mut command = command(program);
     command.arg("--version").envs(for_processor(std::env::consts::ARCH));
-    let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().ok()?;
+    let mut child = spawn(command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null())).ok()?;
     let begun = Instant::now();
     while child.try_wait().ok()?.is_none() {
         if begun.elapsed() > VERSION_TIMEOUT {
