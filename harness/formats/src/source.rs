@@ -102,7 +102,10 @@ impl Source {
         }
         if self.buffer.len() < self.end + CHUNK_BYTES {
             // Doubled, so that a long line is not copied again for every chunk.
-            self.buffer.resize((2 * self.buffer.len()).max(2 * CHUNK_BYTES), 0);
+            // Not `resize`, which writes byte by byte in builds with little optimisation.
+            let mut larger = vec![0; (2 * self.buffer.len()).max(2 * CHUNK_BYTES)];
+            larger[..self.end].copy_from_slice(&self.buffer[..self.end]);
+            self.buffer = larger;
         }
         loop {
             match self.inner.read(&mut self.buffer[self.end..]) {
@@ -185,7 +188,7 @@ impl Source {
         let (from, to) = (self.at, self.at + length);
         let mut buffer = spare.buffer;
         if buffer.len() < self.buffer.len() {
-            buffer.resize(self.buffer.len(), 0);
+            buffer = vec![0; self.buffer.len()];
         }
         let rest = self.end - to;
         buffer[..rest].copy_from_slice(&self.buffer[to..self.end]);
