@@ -1,14 +1,13 @@
 //! The target that a manifest describes.
 
+mod members;
 mod programs;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
-use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     Actions, BoxFuture, Client, ClusterSpec, Container, Home, Launch, Membership, NodeSpec, Primary, Role,
     Target, TargetError, Topology, Versions, Workload, assertions,
@@ -16,7 +15,6 @@ use ordeal_core::{
 use ordeal_images::Image;
 use ordeal_workloads::forward::Contract;
 use ordeal_workloads::{Entry, objects};
-use tokio::task::JoinSet;
 
 use super::client::CommandClient;
 use super::commands::Values;
@@ -32,11 +30,6 @@ use crate::maelstrom::network::Network;
 use crate::maelstrom::{self, relay, services, traffic};
 use crate::membership::Requests;
 use crate::primaries::PrimaryPoll;
-
-/// The timeout of `setup`.
-const SETUP_TIMEOUT: Duration = Duration::from_secs(120);
-/// The timeout of `join` and `leave`.
-const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A system as its manifest describes it.
 pub(super) struct ManifestTarget {
@@ -134,19 +127,6 @@ impl ManifestTarget {
 
     fn values(&self, node: &NodeSpec, cluster: &ClusterSpec) -> Result<Values, TargetError> {
         Values::of(&self.layout, &self.options, node, cluster)
-    }
-
-    /// Runs a `setup` for a node. `owner`: the system or role that it belongs to.
-    async fn run_setup(
-        &self,
-        setup: Option<&[String]>,
-        owner: &str,
-        node: usize,
-        cluster: &ClusterSpec,
-    ) -> Result<(), String> {
-        let (Some(setup), Some(node)) = (setup, cluster.nodes.get(node)) else { return Ok(()) };
-        let program = self.harness_command(setup, node, cluster).map_err(|e| e.to_string())?;
-        program.run(in_real_time(SETUP_TIMEOUT)).await.map_err(|why| format!("`setup` of {owner}: {why}"))
     }
 
     /// The running cluster; without one, a cluster of this node alone.
@@ -406,48 +386,5 @@ impl Target for ManifestTarget {
 
     fn logs(&self, node: &NodeSpec) -> Vec<PathBuf> {
         self.of(node).logs.iter().map(|log| node.data_dir.join(log)).collect()
-    }
-}
-
-impl Membership for ManifestTarget {
-    fn join<'a>(&'a self, node: &'a NodeSpec, cluster: &'a ClusterSpec) -> BoxFuture<'a, Result<(), String>> {
-        let Some(command) = &self.of(node).join else {
-            return self.requests.join(node, cluster, |founder| self.address(founder));
-        };
-        Box::pin(async move {
-            let program = self.harness_command(command, node, cluster).map_err(|e| e.to_string())?;
-            program.run(MEMBERSHIP_TIMEOUT).await
-        })
-    }
-
-    fn can_leave(&self, node: &NodeSpec, cluster: &ClusterSpec) -> bool {
-        self.of(node).leave.is_some() && node.index >= cluster.founders
-    }
-
-    fn leave<'a>(
-        &'a self,
-        node: &'a NodeSpec,
-        cluster: &'a ClusterSpec,
-    ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async move {
-            let command = self.of(node).leave.as_ref().ok_or("the manifest has no `leave`")?;
-            let program = self.harness_command(command, node, cluster).map_err(|e| e.to_string())?;
-            program.run(MEMBERSHIP_TIMEOUT).await
-        })
-    }
-}
-
-impl Primary for ManifestTarget {
-    fn primaries<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Vec<usize>> {
-        Box::pin(async move {
-            let mut asked = JoinSet::new();
-            for node in &cluster.nodes {
-                let command = self.of(node).primary.as_ref();
-                let program = command.and_then(|command| self.harness_command(command, node, cluster).ok());
-                let index = node.index;
-                asked.spawn(async move { program?.run(NO_TIMEOUT).await.is_ok().then_some(index) });
-            }
-            self.primaries.ask(asked).await
-        })
     }
 }

@@ -1,7 +1,9 @@
 //! How the programs of a manifest are started: those of a node, and those that the harness runs for it.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{ClusterSpec, Launch, NodeSpec, TargetError};
 use ordeal_images::Image;
 
@@ -9,6 +11,9 @@ use super::ManifestTarget;
 use crate::manifest::client::{PROTOCOL, Program};
 use crate::manifest::commands::Values;
 use crate::manifest::contained::Contained;
+
+/// The timeout of `setup`.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl ManifestTarget {
     pub(super) fn image(&self, node: &NodeSpec) -> Option<&Image> {
@@ -60,6 +65,19 @@ impl ManifestTarget {
             Some(role) => self.manifest.refuse(&format!("[roles.{}]: {why}", role.name)),
             None => self.manifest.refuse(why),
         }
+    }
+
+    /// Runs a `setup` for a node. `owner`: the system or role that it belongs to.
+    pub(super) async fn run_setup(
+        &self,
+        setup: Option<&[String]>,
+        owner: &str,
+        node: usize,
+        cluster: &ClusterSpec,
+    ) -> Result<(), String> {
+        let (Some(setup), Some(node)) = (setup, cluster.nodes.get(node)) else { return Ok(()) };
+        let program = self.harness_command(setup, node, cluster).map_err(|e| e.to_string())?;
+        program.run(in_real_time(SETUP_TIMEOUT)).await.map_err(|why| format!("`setup` of {owner}: {why}"))
     }
 
     /// A command that the harness runs for a node.
