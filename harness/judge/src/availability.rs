@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::quoted;
 use ordeal_checkers::internal::at_time;
-use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::{self, Settings, TimeBound};
 use ordeal_core::{
     Anomaly, CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase,
     Phases, Plan, Promise, Timeline, Verdict,
@@ -15,12 +15,10 @@ use ordeal_core::{
 
 /// The promise, which every workload accepts.
 pub const AVAILABILITY: Promise = Promise {
-    name: "availability",
+    name: Settings::AVAILABILITY,
     about: "the share of operations that succeed: `total`, or a number from 0 to 1",
     default: "0",
-    check: |text| {
-        share(text).map(drop).ok_or_else(|| format!("expected `total` or a number from 0 to 1, not `{text}`"))
-    },
+    check: |text| internal::Availability::parse(text).map(drop),
 };
 
 /// The effects under which a node need not answer.
@@ -34,17 +32,13 @@ const DISABLING: [Effect; 7] = [
     Effect::Leaves,
 ];
 
-fn share(text: &str) -> Option<f64> {
-    if text == "total" { Some(1.0) } else { text.parse().ok().filter(|share| (0.0..=1.0).contains(share)) }
-}
-
 /// Checks that at least this share of the operations succeeded.
 pub(crate) struct Availability(f64);
 
 impl Availability {
     /// `None` if the plan promises none.
     pub(crate) fn of(plan: &Plan) -> Option<Self> {
-        share(plan.promise.get(AVAILABILITY.name)?).map(Availability)
+        Some(Availability(Settings::of(plan).availability?.share()))
     }
 }
 

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::Read;
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::{Damage, Settings};
 use ordeal_core::{Effect, Finding, History, Plan, Promise, Timeline, Verdict};
 use ordeal_runner::{LogTimes, RunDir};
 
@@ -15,16 +16,13 @@ pub(crate) const LOGS: &str = "logs";
 
 /// The promise about damaged files, which every workload accepts.
 pub const DAMAGE: Promise = Promise {
-    name: "damage",
+    name: Settings::DAMAGE,
     about: "what a node does with damaged files: `any`, or `handled`: it may refuse them, but has no runtime error",
-    default: "any",
-    check: |text| match text {
-        "any" | DAMAGE_HANDLED => Ok(()),
-        _ => Err(format!("expected `any` or `{DAMAGE_HANDLED}`, not `{text}`")),
-    },
+    default: Damage::Any.name(),
+    check: |text| Damage::parse(text).map(drop),
 };
 /// Its value for a system that claims to survive them.
-pub const DAMAGE_HANDLED: &str = "handled";
+pub const DAMAGE_HANDLED: &str = Damage::Handled.name();
 
 /// Searches the nodes' logs for panics, except those with which a fault may end a node.
 pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
@@ -72,6 +70,6 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
 fn must_handle(plan: &Plan, history: &History, node: &str, at_ns: u64) -> bool {
     let mut earlier =
         Timeline::of(&history.events).injections.into_iter().filter(|fault| fault.from_ns <= at_ns);
-    plan.promise.get(DAMAGE.name).is_some_and(|damage| damage == DAMAGE_HANDLED)
+    Settings::of(plan).damage == Some(Damage::Handled)
         && earlier.any(|fault| fault.effects.may_affect(Effect::DataDamaged, node))
 }

@@ -1,6 +1,8 @@
 //! Which faults were in force during given operations.
 
-use ordeal_core::{FaultWindow, History, Operation, Outage, Timeline, Topology, fault_in_words, names};
+use ordeal_core::internal::fault_in_words_with;
+use ordeal_core::{FaultWindow, History, Operation, Outage, Timeline, Topology, names};
+use serde_json::Value;
 
 /// The faults of a run, and when nodes were down.
 pub(crate) struct Faults {
@@ -33,7 +35,6 @@ impl Faults {
             let in_one = spans.iter().find_map(|span| self.words(fault, *span));
             let list = if in_one.is_some() { &mut during } else { &mut between };
             let Some(words) = in_one.or_else(|| self.words(fault, (from_ns, to_ns))) else { continue };
-            let words = with_roles(&words, &self.topology);
             // Each is listed once, such that the list begins and ends with the faults next to the evidence.
             if list.first() != Some(&words) {
                 list.retain(|listed| *listed != words);
@@ -47,7 +48,7 @@ impl Faults {
     /// What the fault did in this span, if anything. Once the healing has begun, nodes that were restarted are no
     /// longer affected.
     fn words(&self, fault: &FaultWindow, span: Span) -> Option<String> {
-        let whole = || fault_in_words(&fault.fault, &fault.installed);
+        let whole = || with_roles(&fault.fault, &fault.installed, &self.topology);
         if overlap(span, (fault.in_force_ns, fault.healing_ns)) {
             return Some(whole());
         }
@@ -62,7 +63,7 @@ impl Faults {
         down.dedup();
         let mut installed = fault.installed.clone();
         installed["nodes"] = down.clone().into();
-        (!down.is_empty()).then(|| fault_in_words(&fault.fault, &installed))
+        (!down.is_empty()).then(|| with_roles(&fault.fault, &installed, &self.topology))
     }
 
     /// The periods in which nodes were down because of the fault.
@@ -84,17 +85,18 @@ impl Faults {
     }
 }
 
-/// Puts the name of a role before its nodes, if there are several roles: `partition api n1 n2 | db n3`.
-fn with_roles(words: &str, topology: &Topology) -> String {
-    let (mut all, mut previous) = (Vec::new(), None);
-    for word in words.split(' ') {
-        let role = names::index(word.trim_end_matches(',')).and_then(|node| topology.role_of(node));
-        let role = role.filter(|_| topology.roles().len() > 1).map(|role| &*role.name);
-        all.extend(role.filter(|_| role != previous));
-        all.push(word);
-        previous = role;
-    }
-    all.join(" ")
+/// Describes an injection. If there are several roles, the name of each stands before its nodes:
+/// `partition api n1 n2 | db n3`.
+fn with_roles(fault: &str, installed: &Value, topology: &Topology) -> String {
+    let role = |node: &str| {
+        let role = topology.role_of(names::index(node)?).filter(|_| topology.roles().len() > 1)?;
+        Some(&role.name)
+    };
+    fault_in_words_with(fault, installed, &|nodes| {
+        let groups = nodes.chunk_by(|one, other| role(one) == role(other));
+        let words = groups.flat_map(|group| role(&group[0]).into_iter().chain(group));
+        Vec::from_iter(words.map(String::as_str)).join(" ")
+    })
 }
 
 /// The interval of an operation; only its start if its end is unknown.
@@ -105,7 +107,7 @@ pub(crate) fn span(op: &Operation<'_>) -> Span {
 #[cfg(test)]
 mod tests {
     use ordeal_core::{FaultReport, HarnessEvent};
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 
@@ -113,8 +115,12 @@ mod tests {
     fn nodes_of_faults_have_their_roles() {
         let topology =
             Topology::new(vec![ordeal_core::Role::new("api", 0..2), ordeal_core::Role::new("db", 2..4)]);
-        assert_eq!(with_roles("partition n1 n2 n3 | n4", &topology), "partition api n1 n2 db n3 | db n4");
-        assert_eq!(with_roles("kill n1", &Topology::default()), "kill n1");
+        let cut = ["n1", "n2", "n3"].map(|node| [[node, "n4"], ["n4", node]]).concat();
+        assert_eq!(
+            with_roles("partition", &json!({ "cut": cut }), &topology),
+            "partition api n1 n2 db n3 | db n4"
+        );
+        assert_eq!(with_roles("kill", &json!({ "node": "n1" }), &Topology::default()), "kill n1");
     }
 
     fn report(fault: &str, installed: Value) -> FaultReport {
