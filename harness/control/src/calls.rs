@@ -1,7 +1,5 @@
 //! What each call of the protocol does.
 
-use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -245,10 +243,7 @@ fn check_form(workload: &dyn Workload, op: &Op) -> Result<(), String> {
 
 /// The last lines of a log; `None` if it does not exist.
 fn log_tail(path: &Path, lines: usize) -> Option<Value> {
-    let (mut file, mut bytes) = (File::open(path).ok()?, Vec::new());
-    file.seek(SeekFrom::Start(file.metadata().ok()?.len().saturating_sub(LOG_BYTES_MAX))).ok()?;
-    file.take(LOG_BYTES_MAX).read_to_end(&mut bytes).ok()?;
-    let text = String::from_utf8_lossy(&bytes);
+    let text = ordeal_os::tail::of_file(path, LOG_BYTES_MAX).ok()?;
     let all: Vec<&str> = text.lines().collect();
     Some(json!({ "path": path.to_string_lossy(), "lines": all[all.len().saturating_sub(lines)..] }))
 }

@@ -4,7 +4,6 @@
 use std::ffi::OsString;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
-use ordeal_core::PROXY_VARIABLES;
+use ordeal_os::program;
 use ordeal_report::shell_word;
 use rustix::process::{PidfdFlags, getppid, pidfd_open};
 use tokio::process::{Child, Command};
@@ -92,12 +91,9 @@ impl Owner {
             return Ok(None);
         };
         let mut process = match command.split_first() {
-            Some((program, _)) => Command::new(program),
+            Some((name, _)) => program::command(name).into(),
             None => shell(context)?,
         };
-        for name in PROXY_VARIABLES {
-            process.env_remove(name);
-        }
         let (config, nodes) = (context.cluster.config(), context.cluster.spec().nodes.len());
         process
             .envs(ordeal_runner::checks::environment(&config.dir, nodes))
@@ -107,7 +103,8 @@ impl Owner {
             let program = command.first().map_or("the shell".into(), |program| program.to_string_lossy());
             io::Error::new(e.kind(), format!("cannot start {program}: {e}"))
         };
-        let child = process.args(command.iter().skip(1)).process_group(0).spawn().map_err(named)?;
+        let child =
+            program::spawn_async(process.args(command.iter().skip(1)).process_group(0)).map_err(named)?;
         let code = supervise(child, *terminal, end).await;
         terminal.inspect(|terminal| terminal.take());
         code
@@ -116,15 +113,15 @@ impl Owner {
 
 /// The user's shell, with a prompt that shows the cluster.
 fn shell(context: &Context) -> io::Result<Command> {
-    let program = PathBuf::from(
+    let path = PathBuf::from(
         std::env::var_os("SHELL").filter(|shell| !shell.is_empty()).unwrap_or_else(|| "/bin/sh".into()),
     );
-    let (mut shell, prompt) =
-        (Command::new(&program), format!("(ordeal {}) ", context.cluster.config().target.name()));
-    if program.file_name() == Some(Path::new("bash").as_os_str()) {
-        // The user's own file sets the prompt, and often the path.
-        let (file, bin) =
-            (context.endpoint.folder().join("bashrc"), shell_word(&context.endpoint.bin().to_string_lossy()));
+    let mut shell = Command::from(program::command(&path));
+    let prompt = format!("(ordeal {}) ", context.cluster.config().target.name());
+    if path.file_name() == Some(Path::new("bash").as_os_str()) {
+        // `~/.bashrc` would overwrite `PS1` and often `PATH`, so this file sets them after it.
+        let file = context.endpoint.folder().join("bashrc");
+        let bin = shell_word(&context.endpoint.bin().to_string_lossy());
         std::fs::write(
             &file,
             format!("[ ! -r ~/.bashrc ] || . ~/.bashrc\nPATH={bin}:$PATH\nPS1='{prompt}'$PS1\n"),
@@ -160,10 +157,7 @@ async fn supervise(
         }
     };
     tokio::select! {
-        status = child.wait() => {
-            let status = status?;
-            return Ok(Some(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0))));
-        }
+        status = child.wait() => return Ok(Some(program::exit_code(status?))),
         () = end => {}
         () = keep_running => {}
     }

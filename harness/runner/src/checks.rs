@@ -25,7 +25,8 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{Check, CheckTime, Finding, PROXY_VARIABLES, Plan, Verdict, assertions};
+use ordeal_core::{Check, CheckTime, Finding, Plan, Verdict, assertions};
+use ordeal_os::program::{command, spawn_async};
 use tokio::process::Command;
 use tokio::sync::watch;
 
@@ -87,10 +88,7 @@ async fn run_with(
     let complaints = dir.checks().join(format!("{}.log", check.name));
     let log = std::fs::create_dir_all(dir.checks()).and_then(|()| File::create(&complaints));
     let started = log.and_then(|log| {
-        let mut command = Command::new(program);
-        for name in PROXY_VARIABLES {
-            command.env_remove(name);
-        }
+        let mut command = Command::from(command(program));
         // After the run, nothing records them.
         if check.when != CheckTime::Run {
             crate::assertions::prepare(&dir.checks())?;
@@ -106,9 +104,8 @@ async fn run_with(
             .stderr(Stdio::piped())
             // Its child processes get the same signals.
             .process_group(0)
-            .kill_on_drop(true)
-            .spawn()
-            .map(|child| (child, log))
+            .kill_on_drop(true);
+        spawn_async(&mut command).map(|child| (child, log))
     });
     let (mut child, log) = match started {
         Ok(started) => started,

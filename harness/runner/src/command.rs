@@ -1,15 +1,14 @@
 //! Runs a command inside a node, or in the clients' network, and collects its output.
 
-use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use ordeal_core::PROXY_VARIABLES;
-use tokio::io::{AsyncRead, AsyncReadExt};
-use tokio::process::Command;
+use ordeal_os::program::{command, exit_code, spawn_async};
+use ordeal_os::tail::Tail;
+use tokio::io::AsyncRead;
 
 use crate::CallError;
 use crate::sandbox::EXEC_COMMAND;
@@ -43,25 +42,24 @@ impl Drop for Group {
 
 /// The command that runs a program in the node with this init process.
 pub(crate) fn in_node(harness: &Path, init_pid: i32, data_dir: &Path, program: &str) -> Command {
-    let mut command = Command::new(harness);
+    let mut command = command(harness);
     command.arg(EXEC_COMMAND).arg(init_pid.to_string()).arg(data_dir).arg(program);
     command
 }
 
 /// Runs the command of `program` with these arguments. What it leaves running is killed.
 pub(crate) async fn collect(
-    mut command: Command,
+    command: Command,
     (program, args): (&str, &[String]),
     timeout: Duration,
 ) -> Result<CommandOutput, CallError> {
-    for name in PROXY_VARIABLES {
-        command.env_remove(name);
-    }
+    let mut command = tokio::process::Command::from(command);
     command.args(args).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let failed = |error| CallError::Command { program: program.to_owned(), error };
-    let mut child = command.spawn().map_err(failed)?;
+    let mut child = spawn_async(&mut command).map_err(failed)?;
     let group = child.id().map(|pid| Group(Pid::from_raw(pid as i32)));
-    let readers = (tokio::spawn(tail(child.stdout.take())), tokio::spawn(tail(child.stderr.take())));
+    let stdout = tokio::spawn(tail(child.stdout.take()));
+    let stderr = tokio::spawn(tail(child.stderr.take()));
     let status = tokio::time::timeout(timeout, child.wait()).await;
     drop(group);
     let status =
@@ -69,21 +67,14 @@ pub(crate) async fn collect(
     // A daemon may have left the group with the pipes.
     let text = async |reader| tokio::time::timeout(DRAIN_TIMEOUT, reader).await.ok().and_then(Result::ok);
     Ok(CommandOutput {
-        exit_code: status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)),
-        stdout: text(readers.0).await.unwrap_or_default(),
-        stderr: text(readers.1).await.unwrap_or_default(),
+        exit_code: exit_code(status),
+        stdout: text(stdout).await.unwrap_or_default(),
+        stderr: text(stderr).await.unwrap_or_default(),
     })
 }
 
-/// Reads a stream until it ends, and returns its end.
-async fn tail(stream: Option<impl AsyncRead + Unpin>) -> String {
-    let mut bytes = Vec::new();
-    if let Some(mut stream) = stream {
-        while stream.read_buf(&mut bytes).await.is_ok_and(|read| read > 0) {
-            if bytes.len() > 2 * OUTPUT_BYTES_MAX {
-                bytes.drain(..bytes.len() - OUTPUT_BYTES_MAX);
-            }
-        }
-    }
-    String::from_utf8_lossy(&bytes[bytes.len().saturating_sub(OUTPUT_BYTES_MAX)..]).into_owned()
+async fn tail(pipe: Option<impl AsyncRead + Unpin>) -> String {
+    let mut tail = Tail::new(OUTPUT_BYTES_MAX);
+    tail.read(pipe).await;
+    tail.text()
 }

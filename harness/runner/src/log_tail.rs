@@ -1,7 +1,5 @@
 //! The state in which a node ended: the end of its log, and whether its disk was full.
 
-use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 
 use crate::RunDir;
@@ -26,20 +24,10 @@ pub(crate) fn last_output(home: &Path) -> Vec<String> {
 
 /// The last lines of a log.
 pub(crate) fn last_lines(log: &Path) -> Vec<String> {
-    let bytes = last_bytes(log).unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes);
+    let text = ordeal_os::tail::of_file(log, LAST_BYTES).unwrap_or_default();
     let mut lines: Vec<String> = text.lines().rev().take(LAST_LINES).map(str::to_owned).collect();
     lines.reverse();
     lines
-}
-
-/// The end of a file.
-fn last_bytes(path: &Path) -> std::io::Result<Vec<u8>> {
-    let mut file = File::open(path)?;
-    let length = file.metadata()?.len();
-    file.seek(SeekFrom::Start(length.saturating_sub(LAST_BYTES)))?;
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes).map(|_| bytes)
 }
 
 /// Whether the file system of this path is full. If its state is unknown, it counts as not full.

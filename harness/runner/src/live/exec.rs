@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use ordeal_core::BoxFuture;
-use tokio::process::Command;
 
 use super::{LiveCluster, NodeState};
 use crate::CallError;
@@ -23,7 +22,7 @@ impl LiveCluster {
     ) -> BoxFuture<'a, Result<CommandOutput, CallError>> {
         Box::pin(async move {
             let command = match node.map(|node| &self.spec().nodes[node]) {
-                None => Command::new(program),
+                None => ordeal_os::program::command(program),
                 Some(node) => {
                     let NodeState::Running { init_pid } = self.node_status(node.index)?.state else {
                         return Err(CallError::Down(node.id.clone()));

@@ -21,6 +21,7 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{getegid, geteuid, pivot_root};
 use ordeal_core::{Container, Mount};
+use ordeal_os::files::cannot;
 
 pub(super) use self::copy::seed;
 pub(super) use self::one_user::ignore_changes_of_user;
@@ -167,9 +168,4 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     let _ = fs::remove_file(path);
     fs::write(path, text)
-}
-
-fn cannot(action: &str, path: &Path) -> impl FnOnce(io::Error) -> io::Error + use<> {
-    let what = format!("cannot {action} {}", path.display());
-    move |error| io::Error::new(error.kind(), format!("{what}: {error}"))
 }

@@ -5,7 +5,6 @@ use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, Command};
 
@@ -13,6 +12,7 @@ use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::{Pid, getpgid, setpgid};
 use ordeal_core::Container;
+use ordeal_os::program::{exit_code, spawn};
 
 use super::container::{CONTAINER, ignore_changes_of_user, reveal};
 use super::init::{FOR_INIT, drop_capabilities};
@@ -30,10 +30,10 @@ const USER_NAMESPACE: &str = "user";
 /// # Errors
 /// If the node cannot be entered, or the program cannot be started.
 pub fn exec_in_node(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io::Result<i32> {
-    let child = start(init_pid, dir, program, args)?;
+    let mut child = start(init_pid, dir, program, args)?;
     // The terminal sends these to the program too, which decides whether they end it.
     SigSet::from_iter([Signal::SIGINT, Signal::SIGQUIT]).thread_block()?;
-    wait(child)
+    child.wait().map(exit_code)
 }
 
 /// The same for a caller whose process group the harness may kill. The caller leaves that group, because a node cannot
@@ -42,9 +42,9 @@ pub fn exec_in_node(init_pid: i32, dir: &Path, program: &OsString, args: &[OsStr
 /// # Errors
 /// As [`exec_in_node`].
 pub fn exec_for_harness(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io::Result<i32> {
-    let child = start(init_pid, dir, program, args)?;
+    let mut child = start(init_pid, dir, program, args)?;
     let _ = getpgid(Some(Pid::parent())).and_then(|group| setpgid(Pid::from_raw(0), group));
-    wait(child)
+    child.wait().map(exit_code)
 }
 
 fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io::Result<Child> {
@@ -70,7 +70,7 @@ fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io
     }
     let dir = container.as_ref().map_or(dir, |container| &container.workdir);
     reveal(command.args(args).current_dir(dir).envs(&variables).env("PWD", dir), variables.iter());
-    command.spawn().map_err(context(format!("start {}", program.display())))
+    spawn(&mut command).map_err(context(format!("start {}", program.display())))
 }
 
 fn enter(init_pid: i32, is_container: bool) -> io::Result<()> {
@@ -81,9 +81,4 @@ fn enter(init_pid: i32, is_container: bool) -> io::Result<()> {
     namespaces.into_iter().try_for_each(|namespace| setns(namespace, CloneFlags::empty()))?;
     drop_capabilities();
     if is_container { ignore_changes_of_user() } else { Ok(()) }
-}
-
-fn wait(mut child: Child) -> io::Result<i32> {
-    let status = child.wait()?;
-    Ok(status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0)))
 }

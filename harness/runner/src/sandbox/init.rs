@@ -18,7 +18,7 @@ use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command};
 
 use caps::CapSet;
 use nix::errno::Errno;
@@ -30,6 +30,7 @@ use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, User, chown, fork, geteuid, pause, sethostname, setsid};
 use ordeal_core::{Container, Home, Launch};
+use ordeal_os::program::{CANNOT_START, spawn};
 
 use super::container::{CONTAINER, Pipes, enter_container, reveal, seed};
 use super::disks::unmount_other_disks;
@@ -144,7 +145,7 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
         }
         Err(why) => {
             say(report, &format!("error {why}"));
-            CANNOT_START
+            CANNOT_START.into()
         }
     }
 }
@@ -225,19 +226,8 @@ fn start(program: &OsStr, args: &[OsString]) -> Result<Vec<Pid>, String> {
         command.args(&launch.args).env_clear().envs(launch.env.iter().map(|(name, value)| (name, value)));
         prepared(command)
     };
-    let unstarted = |program: &Path| {
-        let program = program.display().to_string();
-        // The kernel returns the same error for a missing program and for a missing interpreter in its `#!` line.
-        let there = Path::new(&program).is_file();
-        move |e: std::io::Error| match e.kind() {
-            std::io::ErrorKind::NotFound if there => {
-                format!("cannot start {program}: the file exists, but its interpreter does not")
-            }
-            _ => format!("cannot start {program}: {e}"),
-        }
-    };
     for launch in &home.before {
-        let status = other(launch).status().map_err(unstarted(&launch.program))?;
+        let status = launched(other(launch))?.wait().map_err(|e| e.to_string())?;
         if !status.success() {
             return Err(format!(
                 "{} failed, so the node was not started: {status}",
@@ -252,11 +242,15 @@ fn start(program: &OsStr, args: &[OsString]) -> Result<Vec<Pid>, String> {
     }
     reveal(main.args(args), std::env::vars_os());
     // Must be the first long-running child: faults identify the main program by that.
-    let mut processes = vec![prepared(main).spawn().map_err(unstarted(Path::new(program)))?];
+    let mut processes = vec![launched(prepared(main))?];
     for launch in &home.beside {
-        processes.push(other(launch).spawn().map_err(unstarted(&launch.program))?);
+        processes.push(launched(other(launch))?);
     }
     Ok(processes.iter().map(|process| Pid::from_raw(process.id() as i32)).collect())
+}
+
+fn launched(mut command: Command) -> Result<Child, String> {
+    spawn(&mut command).map_err(|e| format!("cannot start {}: {e}", command.get_program().display()))
 }
 
 /// Whether a directory's permissions let the user pass through it.
@@ -305,9 +299,6 @@ fn write_once(path: &Path, text: &str, user: Option<&User>) -> std::io::Result<(
 
 /// The harness's own executable, even if its file has been replaced by another build.
 pub const THIS_PROGRAM: &str = ordeal_core::THIS_PROGRAM;
-
-/// The exit code of a shell that cannot start a program.
-const CANNOT_START: i32 = 127;
 
 /// Reports a line to the harness, which may have exited, and closes the pipe. Both shims write to one pipe, so a line
 /// must be written at once.

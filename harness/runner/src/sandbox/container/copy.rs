@@ -1,13 +1,13 @@
 //! Gives volumes their first contents.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File, Metadata, Permissions};
 use std::io;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use ordeal_core::Mount;
+use ordeal_os::files::{cannot, copy_tree};
 
-use super::cannot;
 use crate::RunDir;
 
 /// Creates the source of a mount, unless it exists. `home`: the node's directory. `disks`: those on which it must
@@ -40,30 +40,16 @@ pub(super) fn copy_once(from: &Path, to: &Path, without: Option<&Path>, is_synce
     let mut partial = to.as_os_str().to_owned();
     partial.push(".partial");
     let _ = fs::remove_dir_all(&partial);
-    copy(from, partial.as_ref(), without, is_synced)?;
-    fs::rename(partial, to)
-}
-
-fn copy(from: &Path, to: &Path, without: Option<&Path>, is_synced: bool) -> io::Result<()> {
-    let metadata = from.symlink_metadata().map_err(cannot("read", from))?;
-    if metadata.is_symlink() {
-        return symlink(from.read_link()?, to);
-    } else if metadata.is_dir() {
-        fs::create_dir(to)?;
-        for child in fs::read_dir(from).map_err(cannot("read", from))? {
-            let child = child?;
-            if !without.is_some_and(|without| holds_runs(&child.path(), without)) {
-                copy(&child.path(), &to.join(child.file_name()), without, is_synced)?;
-            }
+    let skip = |path: &Path| without.is_some_and(|home| holds_runs(path, home));
+    let finish = |copy: &Path, original: &Metadata| {
+        match original.is_dir() {
+            true => fs::set_permissions(copy, Permissions::from_mode(original.permissions().mode() | 0o700))?,
+            false => File::open(copy)?.set_modified(original.modified()?)?,
         }
-        fs::set_permissions(to, Permissions::from_mode(metadata.permissions().mode() | 0o700))?;
-    } else if metadata.is_file() {
-        fs::copy(from, to).map_err(cannot("copy", from))?;
-        File::open(to)?.set_modified(metadata.modified()?)?;
-    } else {
-        return Ok(());
-    }
-    if is_synced { File::open(to)?.sync_all() } else { Ok(()) }
+        if is_synced { File::open(copy)?.sync_all() } else { Ok(()) }
+    };
+    copy_tree(from, partial.as_ref(), &skip, &finish)?;
+    fs::rename(partial, to)
 }
 
 /// Whether this folder is a run directory, or the usual folder of the run with the node at `home`.

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use nix::mount::{MsFlags, mount};
 use ordeal_core::Container;
+use ordeal_os::files::cannot;
 
-use super::cannot;
 use super::copy::copy_once;
 use crate::sandbox::places::{bind, reached};
 
