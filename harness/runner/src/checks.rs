@@ -16,6 +16,7 @@ mod eventually;
 mod finding;
 mod not_run;
 mod output;
+mod role;
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -31,6 +32,7 @@ use tokio::process::Command;
 use tokio::sync::watch;
 
 use self::output::Output;
+pub use self::role::Role;
 use crate::RunDir;
 use crate::sandbox::node_ip;
 
@@ -38,22 +40,6 @@ use crate::sandbox::node_ip;
 const LONGEST: Duration = Duration::from_secs(600);
 /// How long a check may take to exit after `SIGTERM`.
 const GRACE: Duration = Duration::from_secs(10);
-
-/// The role of a user's program in a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
-    /// It checks the system or its history.
-    Check,
-    /// It generates the load.
-    Load,
-}
-
-impl Role {
-    /// The role of a check in this plan.
-    pub fn of(check: &Check, plan: &Plan) -> Self {
-        if plan.load_command() == Some(check) { Role::Load } else { Role::Check }
-    }
-}
 
 /// The environment variables that tell a user's command about its run. `nodes`: the size of the cluster.
 pub fn environment(dir: &RunDir, nodes: usize) -> [(&'static str, OsString); 2] {

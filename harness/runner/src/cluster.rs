@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeSpec, Target, Topology,
-    assertions, names,
+    ClusterSpec, Container, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeSpec, Target,
+    Topology, assertions, names,
 };
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
@@ -89,7 +89,8 @@ struct State {
     restart_due: bool,
     /// The pause before the last such restart.
     restart_pause: Duration,
-    container: Option<container::Started>,
+    /// The container of its last start, and the time of that.
+    container: Option<(Arc<Container>, Instant)>,
 }
 
 impl LocalCluster {

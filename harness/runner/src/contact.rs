@@ -12,8 +12,9 @@ use ordeal_core::{CLIENT_ERROR, EventKind, Op};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::backoff::Backoff;
-use crate::load::{Clients, Ended, HOPELESS, LoadError, NO_ANSWER, Source, Worker};
+use crate::error::LoadError;
+use crate::load::{Clients, Ended, HOPELESS, NO_ANSWER, Source, Worker};
+use crate::pause::Backoff;
 
 /// The number of operations to try; only [`FEW`] if they take longer than [`SHORT`].
 const ASKED: usize = 24;

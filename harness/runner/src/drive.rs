@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use self::injections::{Injections, Permit};
 use self::locks::LockTable;
 use crate::cluster::Handle;
+use crate::pause::wait_until;
 use crate::{CallError, Journal, Progress, RecorderError, RunConfig, RunError, trigger};
 
 /// A fault that starts within this delay is injected even if the load has just ended.
@@ -289,14 +290,4 @@ impl Driver {
 
 fn since(start: Instant) -> u64 {
     start.elapsed().as_millis() as u64
-}
-
-/// Waits until `deadline`, or until `stop` is set; returns whether it was stopped. A deadline that has passed takes
-/// precedence.
-pub(crate) async fn wait_until(deadline: Instant, stop: &mut watch::Receiver<bool>) -> bool {
-    tokio::select! {
-        biased;
-        () = tokio::time::sleep_until(deadline) => false,
-        Ok(_) = stop.wait_for(|stopped| *stopped) => true,
-    }
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use ordeal_core::{InjectionId, TargetError};
 
 use crate::RecorderError;
-use crate::load::LoadError;
 use crate::sandbox::SandboxError;
 
 /// Why a run could not be completed. Never a verdict on the system.
@@ -143,6 +142,22 @@ pub enum CallError {
     /// The cluster itself has failed.
     #[error(transparent)]
     Run(#[from] RunError),
+}
+
+/// Why the load ended early.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LoadError {
+    #[error(transparent)]
+    Recorder(#[from] RecorderError),
+    #[error(transparent)]
+    Target(#[from] TargetError),
+    #[error("a client of the workload panicked: {0}")]
+    Panic(String),
+    /// Operations fail in a way that cannot be a state of the system.
+    #[error("{0}")]
+    NoContact(String),
+    #[error("{0}")]
+    Generator(String),
 }
 
 impl From<CallError> for RunError {

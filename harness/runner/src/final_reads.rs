@@ -8,8 +8,9 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::backoff::Backoff;
-use crate::load::{Clients, HOPELESS, LoadError, Source, Worker, join_workers};
+use crate::error::LoadError;
+use crate::load::{Clients, HOPELESS, Source, Worker, join_workers};
+use crate::pause::Backoff;
 
 /// After the deadline, a worker tries each remaining read once, and ends when failures have taken this long in all.
 const OVERTIME: Duration = Duration::from_secs(5);

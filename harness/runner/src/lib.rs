@@ -14,7 +14,6 @@
 //! ```
 
 mod assertions;
-mod backoff;
 pub mod checks;
 mod cluster;
 mod command;
@@ -31,6 +30,7 @@ mod load;
 mod log_tail;
 mod logs;
 mod operations;
+mod pause;
 mod progress;
 mod recorder;
 mod run;

@@ -8,8 +8,11 @@ mod exec;
 mod faults;
 mod lifecycle;
 mod load;
+mod requested;
 mod status;
 
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -17,16 +20,17 @@ use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     BoxFuture, Check, CheckTime, Cluster, ClusterSpec, HarnessEvent, Phase, Plan, RunEvent, Topology,
 };
-use tokio::sync::{RwLock, RwLockReadGuard, watch};
-use tokio::task::JoinSet;
+use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, watch};
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
-pub use self::faults::{Healed, Injected};
+pub use self::requested::{Healed, Injected};
 pub use self::status::{NodeState, NodeStatus};
 use crate::assertions::Follower;
 use crate::cluster::{Standing, cluster_spec};
 use crate::drive::Driver;
-use crate::load::{Clients, Source};
+use crate::error::LoadError;
+use crate::load::{Clients, Connection, Source};
 use crate::progress::Totals;
 use crate::{CallError, Journal, Recorder, RunConfig, RunError, checks, heartbeat, logs};
 
@@ -47,15 +51,32 @@ pub struct LiveCluster {
     pub(crate) driver: Option<Driver>,
     clients: Arc<Clients>,
     source: Arc<Source>,
-    load: load::LoadState,
+    load: LoadState,
     /// Set when all clients of the load have ended by themselves or were stopped: whether without an error.
     pub(crate) load_ended: watch::Sender<Option<bool>>,
-    injections: Mutex<faults::OnRequest>,
+    injections: Mutex<requested::OnRequest>,
     faults_begun: OnceLock<Instant>,
     /// Whether calls are accepted. Each holds the lock while it runs.
     is_open: RwLock<bool>,
     /// Further environment variables of the load command.
     command_env: OnceLock<Vec<(String, String)>>,
+}
+
+#[derive(Default)]
+struct LoadState {
+    /// Set when the workload's opening operations have succeeded.
+    opened: OnceCell<()>,
+    /// Set when clients and the system have understood each other.
+    contact: OnceCell<()>,
+    running: tokio::sync::Mutex<Option<LoadTask>>,
+    is_running: AtomicBool,
+    /// The idle client of operations on request, for each place among the serving nodes.
+    idle: Mutex<BTreeMap<usize, Connection>>,
+}
+
+struct LoadTask {
+    stop: watch::Sender<bool>,
+    workers: JoinHandle<Result<(), LoadError>>,
 }
 
 /// The result of a run, in addition to its directory.
@@ -111,7 +132,7 @@ impl LiveCluster {
                 recording: Mutex::new(Some((recorder, tasks))),
                 assertions,
                 driver,
-                load: load::LoadState::default(),
+                load: LoadState::default(),
                 load_ended: watch::Sender::new(None),
                 injections: Mutex::default(),
                 faults_begun: OnceLock::new(),
@@ -170,40 +191,6 @@ impl LiveCluster {
     pub async fn begin_faults(&self) -> Result<(), RunError> {
         self.faults_begun.get_or_init(Instant::now);
         self.enter(Phase::Load).await
-    }
-
-    /// Ends the load, heals all faults, waits for the nodes, and records the end state. Later calls are refused.
-    ///
-    /// # Errors
-    /// If the load or the final reads could not be carried out.
-    pub fn finish(&self) -> BoxFuture<'_, Result<(), RunError>> {
-        Box::pin(async move {
-            let RunConfig { interrupt, progress, .. } = &self.config;
-            *self.is_open.write().await = false;
-            self.disconnect().await?;
-            let violation = progress.violation().borrow().clone();
-            if let Some(anomaly) = violation {
-                self.journal.note(&HarnessEvent::StoppedAtViolation { anomaly }).await?;
-            }
-            self.enter(Phase::Heal).await?;
-            self.heal_everything().await?;
-            if !*interrupt.borrow() {
-                self.enter(Phase::Settle).await?;
-                let mut unready = Vec::new();
-                if let Some(driver) = &self.driver {
-                    unready = lifecycle::settle(&driver.cluster.0, &self.config, &self.journal).await?;
-                    // The history gets the last change of primary.
-                    driver.cluster.primaries().await;
-                }
-                let eventual = self.run_those(|check| self.config.plan.within_ms(check).is_some(), interrupt);
-                tokio::join!(end_state::observe(self, &unready), eventual).0?;
-            }
-            if *interrupt.borrow() {
-                return Ok(self.journal.note(&HarnessEvent::Interrupted).await?);
-            }
-            self.run_checks(CheckTime::Healed, interrupt).await;
-            end_state::write(self).await
-        })
     }
 
     /// Waits until the history can no longer be written; never returns otherwise.

@@ -12,17 +12,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{
-    Client, ClusterSpec, EndState, HarnessEvent, Op, Outcome, Target, TargetError, Topology, Workload,
-};
-use tokio::sync::watch;
-use tokio::task::JoinSet;
+use ordeal_core::{Client, ClusterSpec, EndState, Op, Outcome, Target, TargetError, Topology, Workload};
 use tokio::time::Instant;
 
 pub(crate) use self::source::Source;
-pub(crate) use self::worker::{Connection, Ended, Worker};
+pub(crate) use self::worker::{Ended, Worker, join_workers};
 use crate::cluster::Standing;
-use crate::{Journal, Progress, RecorderError, RunConfig};
+use crate::{Journal, Progress, RunConfig};
 
 /// Timeout for a client to start.
 const START: Duration = Duration::from_secs(30);
@@ -53,20 +49,19 @@ pub(crate) struct Clients {
     end_state: Option<Mutex<Box<dyn EndState>>>,
 }
 
-/// Why the load ended early.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum LoadError {
-    #[error(transparent)]
-    Recorder(#[from] RecorderError),
-    #[error(transparent)]
-    Target(#[from] TargetError),
-    #[error("a client of the workload panicked: {0}")]
-    Panic(String),
-    /// Operations fail in a way that cannot be a state of the system.
-    #[error("{0}")]
-    NoContact(String),
-    #[error("{0}")]
-    Generator(String),
+/// A client with its number in the history.
+pub(crate) struct Connection {
+    process: u64,
+    /// The place that it uses.
+    place: usize,
+    /// Made at the first operation.
+    client: Option<Box<dyn Client>>,
+}
+
+impl Connection {
+    fn new(clients: &Clients, place: usize) -> Self {
+        Connection { process: clients.next_process.fetch_add(1, Ordering::Relaxed), place, client: None }
+    }
 }
 
 impl Clients {
@@ -91,38 +86,6 @@ impl Clients {
             parked: Mutex::default(),
             end_state: config.workload.end_state(&topology.workload_plan(&config.plan)).map(Mutex::new),
             topology,
-        }
-    }
-
-    /// Runs workers until `stop` becomes true or the generator is exhausted for each.
-    pub(crate) async fn load(
-        self: &Arc<Self>,
-        source: &Arc<Source>,
-        workers: usize,
-        stop: &watch::Receiver<bool>,
-    ) -> Result<(), LoadError> {
-        source.begin();
-        let mut tasks = JoinSet::new();
-        for thread in 0..workers {
-            let (clients, source, stop) = (Arc::clone(self), Arc::clone(source), stop.clone());
-            tasks.spawn(async move {
-                let connection = clients.parked().remove(&thread);
-                let mut worker = Worker::resume(&clients, &source, thread, connection);
-                worker.run(stop).await?;
-                clients.parked().insert(thread, worker.into_connection());
-                Ok(())
-            });
-        }
-        let mut events = self.journal.subscribe(false);
-        loop {
-            tokio::select! {
-                ended = join_workers(&mut tasks) => return ended.and_then(|()| source.check()),
-                event = events.recv() => {
-                    if let Ok(event) = event && let Some(HarnessEvent::NodeStarted { .. }) = HarnessEvent::of(&event) {
-                        source.observe(&event);
-                    }
-                }
-            }
         }
     }
 
@@ -159,18 +122,6 @@ impl Clients {
             Err(_) => self.topology.node(host).filter(|&node| node < self.spec.nodes.len()),
         }
     }
-
-    fn new_process(&self) -> u64 {
-        self.next_process.fetch_add(1, Ordering::Relaxed)
-    }
-}
-
-/// Waits until all workers have ended, or one has failed.
-pub(crate) async fn join_workers(tasks: &mut JoinSet<Result<(), LoadError>>) -> Result<(), LoadError> {
-    while let Some(ended) = tasks.join_next().await {
-        ended.map_err(|e| LoadError::Panic(e.to_string()))??;
-    }
-    Ok(())
 }
 
 /// Cuts an error to the length that a history keeps.

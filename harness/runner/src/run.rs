@@ -9,7 +9,7 @@ use ordeal_core::{BoxFuture, CheckTime, Phase, Scheduler, scheduler_for};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::drive::wait_until;
+use crate::pause::wait_until;
 use crate::{LiveCluster, RunConfig, RunError, Summary};
 
 /// Runs the plan. Must be called inside the sandbox if the target has processes.

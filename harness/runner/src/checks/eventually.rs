@@ -6,7 +6,7 @@ use ordeal_core::{Finding, Verdict};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::drive::wait_until;
+use crate::pause::wait_until;
 
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(250);

@@ -190,23 +190,11 @@ fn all_skipped(output: &Output) -> Option<&str> {
     output.lines().find(|line| *line == expected).filter(|_| runs.next().is_none())
 }
 
-/// Whether a line of a test runner says that some test passed.
-pub(super) fn reports_passes(line: &str) -> bool {
-    let is_positive =
-        |word: Option<&str>| word.and_then(|word| word.parse::<u64>().ok()).is_some_and(|n| n > 0);
-    let before = |sign: &str| line.split_once(sign).and_then(|(head, _)| head.rsplit(' ').next());
-    let after = |sign: &str| line.split_once(sign).and_then(|(_, tail)| tail.split([' ', ',']).next());
-    let is_go_package = line.starts_with("ok  ") && !line.contains("[no tests to run]");
-    is_go_package
-        || line.starts_with("--- PASS: ")
-        || [" passed", " passing", " example"].into_iter().any(|sign| is_positive(before(sign)))
-        || ["Ran ", "Tests run: ", " pass "].into_iter().any(|sign| is_positive(after(sign)))
-}
-
 #[cfg(test)]
 mod tests {
     use std::os::unix::process::ExitStatusExt;
 
+    use super::super::output::reports_passes;
     use super::*;
 
     fn is_not_run((code, stdout, stderr): (i32, &str, &str)) -> bool {

@@ -12,7 +12,6 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 use tokio::process::{ChildStderr, ChildStdout};
 
 use super::Role;
-use super::not_run::reports_passes;
 
 const ANOMALIES_MAX: usize = 100;
 const LINE_BYTES_MAX: u64 = 64 << 10;
@@ -131,6 +130,19 @@ fn keep_last(lines: &mut VecDeque<String>, line: &str) {
     if lines.len() > LAST_LINES {
         lines.pop_front();
     }
+}
+
+/// Whether a line of a test runner says that some test passed.
+pub(super) fn reports_passes(line: &str) -> bool {
+    let is_positive =
+        |word: Option<&str>| word.and_then(|word| word.parse::<u64>().ok()).is_some_and(|n| n > 0);
+    let before = |sign: &str| line.split_once(sign).and_then(|(head, _)| head.rsplit(' ').next());
+    let after = |sign: &str| line.split_once(sign).and_then(|(_, tail)| tail.split([' ', ',']).next());
+    let is_go_package = line.starts_with("ok  ") && !line.contains("[no tests to run]");
+    is_go_package
+        || line.starts_with("--- PASS: ")
+        || [" passed", " passing", " example"].into_iter().any(|sign| is_positive(before(sign)))
+        || ["Ran ", "Tests run: ", " pass "].into_iter().any(|sign| is_positive(after(sign)))
 }
 
 /// Parses a line that describes an anomaly. A load may print other JSON, such as logs, so it must name the anomaly.

@@ -1,9 +1,7 @@
 //! Whether a node in a container image is ready, by what the image says.
 
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use ordeal_core::Container;
 use ordeal_core::speed::in_real_time;
 
 use super::LocalCluster;
@@ -12,9 +10,6 @@ use crate::listening::listening;
 
 /// How much of the output of a health check is quoted, in characters.
 const QUOTE_CHARS_MAX: usize = 300;
-
-/// A node's container, and when it was started.
-pub(super) type Started = (Arc<Container>, Instant);
 
 impl LocalCluster {
     /// Why the node's container is not ready; `Ok` also if it has none. The caller limits the time.

@@ -1,16 +1,15 @@
-//! Observes the healed system: reads until its replicas have caught up, records their end state, and tries a write.
+//! Heals and observes the system: reads until its replicas have caught up, records their end state, and tries a write.
 
 use std::time::Duration;
 
-use ordeal_core::{Ask, CheckTime, Next, Outcome, Phase, RunEvent};
+use ordeal_core::{Ask, BoxFuture, CheckTime, Cluster, HarnessEvent, Next, Outcome, Phase, RunEvent};
 use tokio::time::Instant;
 
-use super::LiveCluster;
-use crate::RunError;
-use crate::backoff::Backoff;
-use crate::drive::wait_until;
+use super::{LiveCluster, lifecycle};
 use crate::final_reads::Round;
 use crate::load::{Clients, NO_ANSWER, Source, answer, shortened};
+use crate::pause::{Backoff, wait_until};
+use crate::{RunConfig, RunError};
 
 /// How long replicas that are behind may make no progress.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -21,8 +20,44 @@ const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 /// The time for retries in the last round, if earlier ones have used all of it.
 const LAST_ROUND: Duration = Duration::from_secs(5);
 
+impl LiveCluster {
+    /// Ends the load, heals all faults, waits for the nodes, and records the end state. Later calls are refused.
+    ///
+    /// # Errors
+    /// If the load or the final reads could not be carried out.
+    pub fn finish(&self) -> BoxFuture<'_, Result<(), RunError>> {
+        Box::pin(async move {
+            let RunConfig { interrupt, progress, .. } = &self.config;
+            *self.is_open.write().await = false;
+            self.disconnect().await?;
+            let violation = progress.violation().borrow().clone();
+            if let Some(anomaly) = violation {
+                self.journal.note(&HarnessEvent::StoppedAtViolation { anomaly }).await?;
+            }
+            self.enter(Phase::Heal).await?;
+            self.heal_everything().await?;
+            if !*interrupt.borrow() {
+                self.enter(Phase::Settle).await?;
+                let mut unready = Vec::new();
+                if let Some(driver) = &self.driver {
+                    unready = lifecycle::settle(&driver.cluster.0, &self.config, &self.journal).await?;
+                    // The history gets the last change of primary.
+                    driver.cluster.primaries().await;
+                }
+                let eventual = self.run_those(|check| self.config.plan.within_ms(check).is_some(), interrupt);
+                tokio::join!(observe(self, &unready), eventual).0?;
+            }
+            if *interrupt.borrow() {
+                return Ok(self.journal.note(&HarnessEvent::Interrupted).await?);
+            }
+            self.run_checks(CheckTime::Healed, interrupt).await;
+            write(self).await
+        })
+    }
+}
+
 /// Waits for the replicas, and runs the final reads. `unready`: the nodes for which the run has already waited in vain.
-pub(super) async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunError> {
+async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunError> {
     let (config, plan, has_processes) = (&cluster.config, &cluster.workload_plan, cluster.driver.is_some());
     let asker = Ask { process: 0, thread: 0, node: 0 };
     let has_final_reads =
@@ -88,7 +123,7 @@ async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), RunError> {
 }
 
 /// Tries the workload's final write on one node after another, until it succeeds or the time is up.
-pub(super) async fn write(cluster: &LiveCluster) -> Result<(), RunError> {
+async fn write(cluster: &LiveCluster) -> Result<(), RunError> {
     let (config, plan, clients) = (&cluster.config, &cluster.workload_plan, &cluster.clients);
     let (begun, mut backoff) = (Instant::now(), Backoff::default());
     for (attempt, place) in (0..).zip((0..clients.serving.len()).cycle()) {

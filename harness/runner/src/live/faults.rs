@@ -1,56 +1,17 @@
 //! Faults on request: each is injected at once, and stays until it is healed by its id.
 
-use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, Effects, FaultReport, FaultStep, InjectionId};
-use serde_json::Value;
+use ordeal_core::{BoxFuture, FaultReport, FaultStep, InjectionId};
 
 use super::LiveCluster;
+use super::requested::{Healed, Injected, OnRequest, Requested};
 use crate::drive::Driver;
 use crate::{CallError, RunError};
 
 /// How long to search for the target of a fault, such as a primary.
 const AIM_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// A fault that has taken effect.
-#[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
-pub struct Injected {
-    /// Its id in the history.
-    pub id: InjectionId,
-    /// Its kind.
-    pub fault: String,
-    /// What was done, such as which nodes were killed.
-    pub installed: Value,
-    /// What that does to nodes and links.
-    pub effects: Effects,
-    /// The time that the fault took to inject.
-    pub inject_time: Duration,
-    /// The time that its probe took afterwards.
-    pub probe_time: Duration,
-}
-
-/// A fault that is gone.
-#[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
-pub struct Healed {
-    /// Its id in the history.
-    pub id: InjectionId,
-    /// The time that the fault took to heal, with its probe.
-    pub heal_time: Duration,
-}
-
-/// The injections on request that took effect.
-pub(super) type OnRequest = BTreeMap<InjectionId, Requested>;
-
-pub(super) struct Requested {
-    injected: Injected,
-    /// As a plan has it. Its duration is known once it is healed.
-    step: FaultStep,
-    is_active: bool,
-}
 
 impl LiveCluster {
     /// Injects a fault, and returns when its probe has proved it. `step.for_ms` only sets the pace of a fault that acts

@@ -1,34 +1,16 @@
 //! The clients of a live cluster: the workload's load, and single operations on request.
 
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 
 use ordeal_core::{BoxFuture, EventKind, Op, Outcome, Plan, names};
-use tokio::sync::{OnceCell, watch};
-use tokio::task::JoinHandle;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::LiveCluster;
-use crate::load::{Connection, LoadError, Source, Worker};
+use super::{LiveCluster, LoadTask};
+use crate::error::LoadError;
+use crate::load::{Source, Worker};
 use crate::{CallError, RunError};
-
-#[derive(Default)]
-pub(super) struct LoadState {
-    /// Set when the workload's opening operations have succeeded.
-    opened: OnceCell<()>,
-    /// Set when clients and the system have understood each other.
-    contact: OnceCell<()>,
-    running: tokio::sync::Mutex<Option<Running>>,
-    is_running: AtomicBool,
-    /// The idle client of operations on request, for each place among the serving nodes.
-    idle: Mutex<BTreeMap<usize, Connection>>,
-}
-
-struct Running {
-    stop: watch::Sender<bool>,
-    workers: JoinHandle<Result<(), LoadError>>,
-}
 
 impl LiveCluster {
     /// Starts the workload's load, unless it is running. After a stop it continues where it was.
@@ -50,7 +32,7 @@ impl LiveCluster {
                     ended.send_replace(Some(outcome.is_ok()));
                     outcome
                 });
-                Running { stop, workers }
+                LoadTask { stop, workers }
             });
             self.load.is_running.store(true, Ordering::Relaxed);
             Ok(())
@@ -63,7 +45,7 @@ impl LiveCluster {
     /// Why the load has failed.
     pub async fn stop_load(&self) -> Result<(), RunError> {
         let mut running = self.load.running.lock().await;
-        let Some(Running { stop, workers }) = running.take() else { return Ok(()) };
+        let Some(LoadTask { stop, workers }) = running.take() else { return Ok(()) };
         stop.send_replace(true);
         let ended = workers.await;
         self.load.is_running.store(false, Ordering::Relaxed);

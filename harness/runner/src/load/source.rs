@@ -6,7 +6,7 @@ use std::time::Duration;
 use ordeal_core::{Ask, Event, Generator, Next, Rng, Sequence};
 use tokio::time::Instant;
 
-use super::LoadError;
+use crate::error::LoadError;
 
 /// A generator that many workers share, with a common rate.
 pub(crate) struct Source {

@@ -1,13 +1,16 @@
 //! Workers take operations from the generator, run them, and record their invocations and completions.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Ask, Client, Event, EventKind, Next, Op, Outcome, Process};
+use ordeal_core::{Ask, Event, EventKind, HarnessEvent, Next, Op, Outcome, Process};
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
-use super::{Clients, LoadError, NO_ANSWER, Source, answer, shortened};
-use crate::drive::wait_until;
+use super::{Clients, Connection, NO_ANSWER, Source, answer, shortened};
+use crate::error::LoadError;
 use crate::operations::ObservedOperation;
+use crate::pause::wait_until;
 
 /// Pause before asking a generator that had no operation again.
 const AGAIN: Duration = Duration::from_millis(5);
@@ -17,15 +20,6 @@ pub(crate) struct Ended {
     pub(crate) kind: EventKind,
     /// Why it failed, or why its outcome is unknown.
     pub(crate) error: Option<String>,
-}
-
-/// A client with its number in the history.
-pub(crate) struct Connection {
-    process: u64,
-    /// The place that it uses.
-    place: usize,
-    /// Made at the first operation.
-    client: Option<Box<dyn Client>>,
 }
 
 /// A worker: a sequence of clients, all bound to one node. Until that node has joined, they use an initial member.
@@ -38,10 +32,46 @@ pub(crate) struct Worker<'a> {
     connection: Connection,
 }
 
-impl Connection {
-    fn new(clients: &Clients, place: usize) -> Self {
-        Connection { process: clients.new_process(), place, client: None }
+impl Clients {
+    /// Runs workers until `stop` becomes true or the generator is exhausted for each.
+    pub(crate) async fn load(
+        self: &Arc<Self>,
+        source: &Arc<Source>,
+        workers: usize,
+        stop: &watch::Receiver<bool>,
+    ) -> Result<(), LoadError> {
+        source.begin();
+        let mut tasks = JoinSet::new();
+        for thread in 0..workers {
+            let (clients, source, stop) = (Arc::clone(self), Arc::clone(source), stop.clone());
+            tasks.spawn(async move {
+                let connection = clients.parked().remove(&thread);
+                let mut worker = Worker::resume(&clients, &source, thread, connection);
+                worker.run(stop).await?;
+                clients.parked().insert(thread, worker.into_connection());
+                Ok(())
+            });
+        }
+        let mut events = self.journal.subscribe(false);
+        loop {
+            tokio::select! {
+                ended = join_workers(&mut tasks) => return ended.and_then(|()| source.check()),
+                event = events.recv() => {
+                    if let Ok(event) = event && let Some(HarnessEvent::NodeStarted { .. }) = HarnessEvent::of(&event) {
+                        source.observe(&event);
+                    }
+                }
+            }
+        }
     }
+}
+
+/// Waits until all workers have ended, or one has failed.
+pub(crate) async fn join_workers(tasks: &mut JoinSet<Result<(), LoadError>>) -> Result<(), LoadError> {
+    while let Some(ended) = tasks.join_next().await {
+        ended.map_err(|e| LoadError::Panic(e.to_string()))??;
+    }
+    Ok(())
 }
 
 impl<'a> Worker<'a> {
@@ -65,7 +95,7 @@ impl<'a> Worker<'a> {
         self.connection
     }
 
-    pub(super) async fn run(&mut self, mut stop: watch::Receiver<bool>) -> Result<(), LoadError> {
+    async fn run(&mut self, mut stop: watch::Receiver<bool>) -> Result<(), LoadError> {
         loop {
             // A client that answers at once would otherwise never let the others run.
             tokio::task::consume_budget().await;
