@@ -9,6 +9,7 @@ mod supervisor;
 use std::collections::BTreeMap;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
+use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -84,13 +85,20 @@ struct State {
     /// Every later exit is expected, too.
     exits_expected: bool,
     /// How its process ended the last time.
-    last_status: Option<String>,
+    last_exit: Option<Exit>,
     /// Whether its restart policy will start it again.
     restart_due: bool,
     /// The pause before the last such restart.
     restart_pause: Duration,
     /// The container of its last start, and the time of that.
     container: Option<(Arc<Container>, Instant)>,
+}
+
+#[derive(Clone)]
+struct Exit {
+    /// As a history has it.
+    status: String,
+    is_success: bool,
 }
 
 impl LocalCluster {
@@ -228,8 +236,7 @@ impl LocalCluster {
 
         let (cluster, started) = (Arc::clone(self), Instant::now());
         tokio::spawn(async move {
-            let status = child.wait().await.map_or_else(|e| e.to_string(), |s| s.to_string());
-            if cluster.ended(index, status).await {
+            if cluster.ended(index, child.wait().await).await {
                 cluster.restart(index, started.elapsed()).await;
             }
         });
@@ -238,11 +245,13 @@ impl LocalCluster {
 
     /// Records the end of a node, and returns whether to restart it. The outer shim only exits after the whole PID
     /// namespace.
-    async fn ended(&self, index: usize, status: String) -> bool {
+    async fn ended(&self, index: usize, status: std::io::Result<ExitStatus>) -> bool {
         let node = &self.spec.nodes[index];
+        let is_success = status.as_ref().is_ok_and(ExitStatus::success);
+        let status = status.map_or_else(|e| e.to_string(), |status| status.to_string());
         let (expected, restart_due) = {
             let mut state = self.state(index);
-            state.last_status = Some(status.clone());
+            state.last_exit = Some(Exit { status: status.clone(), is_success });
             state.restart_due = !state.death_expected && self.is_supervised(index, &status);
             state.death_expected |= state.exit_tolerated && !state.restart_due;
             (state.death_expected || state.exit_tolerated, state.restart_due)

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{CLIENT_ERROR, EventKind, Op};
+use ordeal_core::{EventKind, Op};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::error::LoadError;
-use crate::load::{Clients, Ended, HOPELESS, NO_ANSWER, Source, Worker};
+use crate::load::{Cause, Clients, Ended, HOPELESS, Source, Worker};
 use crate::pause::Backoff;
 
 /// The number of operations to try; only [`FEW`] if they take longer than [`SHORT`].
@@ -24,8 +24,6 @@ const SHORT: Duration = Duration::from_secs(2);
 const GIVE_UP_AFTER: Duration = Duration::from_secs(20);
 /// After this time, the progress shows what fails.
 const SAY_AFTER: Duration = Duration::from_secs(3);
-/// Prefixes of errors that mean that the path or method does not exist.
-const NOT_SERVED: [&str; 3] = ["HTTP 404", "HTTP 405", "HTTP 501"];
 
 /// The results of operations with one function.
 #[derive(Default)]
@@ -33,13 +31,14 @@ struct Tried {
     succeeded: usize,
     /// Failures that cannot be a temporary state of the system.
     hopeless: usize,
-    last: String,
+    last_error: String,
+    last_cause: Option<Cause>,
 }
 
 impl Tried {
     /// Whether the client and the system have only misunderstood each other so far.
     fn is_misfit(&self) -> bool {
-        self.succeeded == 0 && self.hopeless > 0 && self.last.contains(CLIENT_ERROR)
+        self.succeeded == 0 && self.hopeless > 0 && self.last_cause == Some(Cause::Client)
     }
 }
 
@@ -55,12 +54,12 @@ impl Clients {
         for op in ops {
             let mut backoff = Backoff::default();
             for place in (0..self.serving_founders).cycle() {
-                let Ended { kind, error } = Worker::new(self, &source, place).invoke(&op).await?;
+                let Ended { kind, error, cause } = Worker::new(self, &source, place).invoke(&op).await?;
                 if kind == EventKind::Ok || *stop.borrow() {
                     break;
                 }
                 let why = error.unwrap_or_default();
-                if Instant::now() >= deadline || why.starts_with(CLIENT_ERROR) {
+                if Instant::now() >= deadline || cause == Some(Cause::Client) {
                     return Err(LoadError::NoContact(format!(
                         "{} did not succeed: {why}",
                         self.name(&op, place)
@@ -89,17 +88,16 @@ impl Clients {
         for turn in 0.. {
             let at = turn % workers.len();
             let Some(op) = workers[at].next(stop).await else { break };
-            let Ended { kind, error } = workers[at].invoke(&op).await?;
+            let Ended { kind, error, cause } = workers[at].invoke(&op).await?;
             let of = tried.entry(op.f.to_string()).or_default();
             if let Some(why) = error {
-                let hopeless =
-                    why.starts_with(CLIENT_ERROR) || NOT_SERVED.iter().any(|no| why.starts_with(no));
-                of.hopeless += usize::from(hopeless);
-                of.last = format!("{}: {why}", self.name(&op, at));
+                of.hopeless += usize::from(matches!(cause, Some(Cause::Client | Cause::NotServed)));
+                of.last_cause = cause;
+                of.last_error = format!("{}: {why}", self.name(&op, at));
             }
             of.succeeded += usize::from(kind == EventKind::Ok);
             if let Some(misfit) = tried.values().find(|of| of.is_misfit() && of.hopeless >= HOPELESS) {
-                return Err(LoadError::NoContact(misfit.last.clone()));
+                return Err(LoadError::NoContact(misfit.last_error.clone()));
             }
             let succeeded = tried.values().any(|of| of.succeeded > 0);
             let over = Instant::now() >= deadline || begun.elapsed() >= in_real_time(GIVE_UP_AFTER);
@@ -111,8 +109,9 @@ impl Clients {
             let nobody_serves = tried.values().all(|of| of.hopeless >= HOPELESS);
             let deserted = !succeeded && all_exited();
             if !succeeded && (deserted || begun.elapsed() >= SAY_AFTER) {
-                let all: Vec<&str> = tried.values().map(|of| &*of.last).collect();
-                let silent = workers[at].asks_a_program() && all.iter().all(|why| why.contains(NO_ANSWER));
+                let all: Vec<&str> = tried.values().map(|of| &*of.last_error).collect();
+                let silent = workers[at].asks_a_program()
+                    && tried.values().all(|of| of.last_cause == Some(Cause::Timeout));
                 let hint = if silent { " (does the client flush its output after every line?)" } else { "" };
                 let why = format!("no operation succeeded: {}{hint}", all.join("; "));
                 if over || deserted || (turn >= ASKED && nobody_serves) {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{CLIENT_ERROR, EventKind};
+use ordeal_core::EventKind;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::error::LoadError;
-use crate::load::{Clients, HOPELESS, Source, Worker, join_workers};
+use crate::load::{Cause, Clients, HOPELESS, Source, Worker, join_workers};
 use crate::pause::Backoff;
 
 /// After the deadline, a worker tries each remaining read once, and ends when failures have taken this long in all.
@@ -59,7 +59,7 @@ impl Round {
                 if self.only_primary {
                     worker.move_on();
                 }
-                client_errors += usize::from(ended.error.is_some_and(|why| why.starts_with(CLIENT_ERROR)));
+                client_errors += usize::from(ended.cause == Some(Cause::Client));
                 if client_errors >= HOPELESS || Instant::now() >= self.deadline || *self.stop.borrow() {
                     overtime += begun.max(self.deadline).elapsed();
                     break;

@@ -16,14 +16,12 @@ use ordeal_core::{Client, ClusterSpec, EndState, Op, Outcome, Target, TargetErro
 use tokio::time::Instant;
 
 pub(crate) use self::source::Source;
-pub(crate) use self::worker::{Ended, Worker, join_workers};
+pub(crate) use self::worker::{Cause, Ended, Worker, join_workers};
 use crate::cluster::Standing;
 use crate::{Journal, Progress, RunConfig};
 
 /// Timeout for a client to start.
 const START: Duration = Duration::from_secs(30);
-/// Prefix of the error of an operation that timed out.
-pub(crate) const NO_ANSWER: &str = "no answer within";
 /// The longest error that a history keeps.
 const ERROR_BYTES_MAX: usize = 4096;
 /// An operation with this many client errors is given up, because it will never succeed.
@@ -122,6 +120,11 @@ impl Clients {
             Err(_) => self.topology.node(host).filter(|&node| node < self.spec.nodes.len()),
         }
     }
+}
+
+/// The error of an operation that timed out.
+pub(crate) fn no_answer(timeout: Duration) -> String {
+    format!("no answer within {} ms", timeout.as_millis())
 }
 
 /// Cuts an error to the length that a history keeps.

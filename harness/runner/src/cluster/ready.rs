@@ -37,14 +37,15 @@ pub(crate) enum Dead {
 impl LocalCluster {
     /// Describes a node that is not ready: whether it runs, and the end of its log.
     pub(crate) fn describe(&self, id: &str) -> String {
-        let ended = self.spec.nodes.iter().find(|n| n.id == id).and_then(|n| {
-            let down = self.init_pid(n.index).is_none();
-            self.state(n.index).last_status.clone().filter(|_| down)
-        });
-        let ended =
-            ended.map_or_else(|| format!("{id} is running"), |status| format!("{id} exited ({status})"));
-        let in_image = ordeal_core::names::index(id).is_some_and(|node| self.state(node).container.is_some());
-        let foreground = match ended.contains("exit status: 0") {
+        let node = self.spec.nodes.iter().find(|node| node.id == id);
+        let down = node.filter(|node| self.init_pid(node.index).is_none());
+        let exit = down.and_then(|node| self.state(node.index).last_exit.clone());
+        let ended = match &exit {
+            Some(exit) => format!("{id} exited ({})", exit.status),
+            None => format!("{id} is running"),
+        };
+        let in_image = node.is_some_and(|node| self.state(node.index).container.is_some());
+        let foreground = match exit.is_some_and(|exit| exit.is_success) {
             true if in_image => {
                 "; a node's program must run in the foreground, or as a job with `once = true`"
             }
@@ -52,7 +53,7 @@ impl LocalCluster {
             false => "",
         };
         let mut lines = last_output(&self.dir.node(id));
-        for log in self.spec.nodes.iter().filter(|n| n.id == id).flat_map(|n| self.target.logs(n)) {
+        for log in node.iter().flat_map(|node| self.target.logs(node)) {
             let end = last_lines(&log);
             if !end.is_empty() {
                 lines.push(format!("{}:", log.file_name().unwrap_or_default().to_string_lossy()));

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::{LiveCluster, lifecycle};
 use crate::final_reads::Round;
-use crate::load::{Clients, NO_ANSWER, Source, answer, shortened};
+use crate::load::{Clients, Source, answer, no_answer, shortened};
 use crate::pause::{Backoff, wait_until};
 use crate::{RunConfig, RunError};
 
@@ -135,7 +135,7 @@ async fn write(cluster: &LiveCluster) -> Result<(), RunError> {
         let error = match answer(&mut *client, &op, clients.op_timeout).await {
             Some(Outcome::Ok(_)) => None,
             Some(Outcome::Fail(why) | Outcome::Info(why)) => Some(shortened(why)),
-            None => Some(format!("{NO_ANSWER} {} ms", plan.op_timeout_ms)),
+            None => Some(no_answer(clients.op_timeout)),
         };
         let after_ms = begun.elapsed().as_millis() as u64;
         if error.is_none() || begun.elapsed() >= plan.ready_timeout() || *config.interrupt.borrow() {

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Ask, Event, EventKind, HarnessEvent, Next, Op, Outcome, Process};
+use ordeal_core::internal::HttpStatus;
+use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, HarnessEvent, Next, Op, Outcome, Process};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::{Clients, Connection, NO_ANSWER, Source, answer, shortened};
+use super::{Clients, Connection, Source, answer, no_answer, shortened};
 use crate::error::LoadError;
 use crate::operations::ObservedOperation;
 use crate::pause::wait_until;
@@ -20,6 +21,28 @@ pub(crate) struct Ended {
     pub(crate) kind: EventKind,
     /// Why it failed, or why its outcome is unknown.
     pub(crate) error: Option<String>,
+    pub(crate) cause: Option<Cause>,
+}
+
+/// Why an operation did not succeed, if it is not the state of the system.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The client, or an adapter in front of the system, is at fault.
+    Client,
+    /// The server has no such path or method.
+    NotServed,
+    /// The client gave no answer in time.
+    Timeout,
+}
+
+impl Cause {
+    /// The cause that a client has put at the beginning of its error.
+    fn of_error(error: &str) -> Option<Self> {
+        match HttpStatus::of_error(error) {
+            Some(HttpStatus(404 | 405 | 501)) => Some(Cause::NotServed),
+            _ => error.starts_with(CLIENT_ERROR).then_some(Cause::Client),
+        }
+    }
 }
 
 /// A worker: a sequence of clients, all bound to one node. Until that node has joined, they use an initial member.
@@ -155,23 +178,24 @@ impl<'a> Worker<'a> {
 
     /// Runs one operation, and records it.
     pub(crate) async fn invoke(&mut self, op: &Op) -> Result<Ended, LoadError> {
-        let completion = self.run_operation(op).await?;
-        let ended = Ended { kind: completion.kind, error: completion.error.clone() };
+        let (completion, cause) = self.run_operation(op).await?;
+        let ended = Ended { kind: completion.kind, error: completion.error.clone(), cause };
         self.clients.journal.record(completion).await?;
         Ok(ended)
     }
 
     /// The same, and returns a copy of its completion.
     pub(crate) async fn invoke_and_keep(&mut self, op: &Op) -> Result<Event, LoadError> {
-        let completion = self.run_operation(op).await?;
+        let (completion, _) = self.run_operation(op).await?;
         self.clients.journal.record(completion.clone()).await?;
         Ok(completion)
     }
 
     /// Records the invocation, runs the operation, and returns its completion. Timestamps are taken here, next to the
     /// client.
-    async fn run_operation(&mut self, op: &Op) -> Result<Event, LoadError> {
-        let (clients, place, process) = (self.clients, self.connection.place, self.connection.process);
+    async fn run_operation(&mut self, op: &Op) -> Result<(Event, Option<Cause>), LoadError> {
+        let clients = self.clients;
+        let Connection { place, process, .. } = self.connection;
         let client = match &mut self.connection.client {
             Some(client) => client,
             empty => empty.insert(clients.connect(place)?),
@@ -202,7 +226,7 @@ impl<'a> Worker<'a> {
         let timed_out = answered.is_none();
         let node = bound.or_else(|| clients.find_node(client.answered_by().filter(|_| !timed_out)?));
         let outcome = answered.unwrap_or_else(|| {
-            let why = format!("{NO_ANSWER} {} ms", clients.op_timeout.as_millis());
+            let why = no_answer(clients.op_timeout);
             match clients.workload.mutates(&op.f) {
                 true => Outcome::Info(why),
                 false => Outcome::Fail(why),
@@ -230,6 +254,11 @@ impl<'a> Worker<'a> {
         } else if timed_out {
             self.connection.client = None;
         }
-        Ok(completion)
+        let cause = if timed_out {
+            Some(Cause::Timeout)
+        } else {
+            completion.error.as_deref().and_then(Cause::of_error)
+        };
+        Ok((completion, cause))
     }
 }
