@@ -90,8 +90,14 @@ struct State {
     restart_due: bool,
     /// The pause before the last such restart.
     restart_pause: Duration,
-    /// The container of its last start, and the time of that.
-    container: Option<(Arc<Container>, Instant)>,
+    container: Option<Arc<StartedContainer>>,
+}
+
+/// The container in which a node was last started.
+struct StartedContainer {
+    container: Container,
+    version: Option<String>,
+    at: Instant,
 }
 
 #[derive(Clone)]
@@ -194,7 +200,7 @@ impl LocalCluster {
         let wrapped =
             wrap(self.harness.as_os_str(), &node.id, network, child_end.as_fd(), program, &launch.args);
         let mut command = tokio::process::Command::from(wrapped);
-        let mut container = target.container(node, &self.spec).map_err(|e| e.to_string())?;
+        let container = target.container(node, &self.spec).map_err(|e| e.to_string())?;
         let name = if container.is_some() { hidden } else { std::convert::identity };
         command
             .env_clear()
@@ -207,11 +213,11 @@ impl LocalCluster {
         if let Some(paths) = target.writable(node) {
             command.env(WRITABLE, serde_json::to_string(&paths).map_err(|e| format!("{}: {e}", node.id))?);
         }
-        if let Some(container) = &mut container {
+        if let Some(mut container) = container.clone() {
             // Faults and assertions use files there.
             container.mounts.push(Mount::new(&home, &home));
             command
-                .env(CONTAINER, serde_json::to_string(container).map_err(|e| format!("{}: {e}", node.id))?);
+                .env(CONTAINER, serde_json::to_string(&container).map_err(|e| format!("{}: {e}", node.id))?);
         }
         command.stdin(std::process::Stdio::null()).stdout(stdout).stderr(stderr);
         target.starting(node);
@@ -227,7 +233,9 @@ impl LocalCluster {
         {
             let mut state = self.state(index);
             (state.death_expected, state.exit_tolerated) = (state.exits_expected, false);
-            state.container = container.map(|container| (Arc::new(container), Instant::now()));
+            let version = version.clone();
+            state.container = container
+                .map(|container| Arc::new(StartedContainer { container, version, at: Instant::now() }));
         }
         self.nodes[index].init.send_replace(Some(init));
         // A failure of the journal ends the run elsewhere.

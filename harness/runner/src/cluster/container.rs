@@ -14,7 +14,8 @@ const QUOTE_CHARS_MAX: usize = 300;
 impl LocalCluster {
     /// Why the node's container is not ready; `Ok` also if it has none. The caller limits the time.
     pub(super) async fn container_is_ready(&self, node: usize) -> Result<(), String> {
-        let Some((container, started)) = self.state(node).container.clone() else { return Ok(()) };
+        let Some(started) = self.state(node).container.clone() else { return Ok(()) };
+        let container = &started.container;
         let init = self.init_pid(node).ok_or("it is not running")?;
         if let Some(done) = container.done() {
             return done
@@ -22,7 +23,7 @@ impl LocalCluster {
                 .then_some(())
                 .ok_or_else(|| "it runs `once`, and has not finished".to_owned());
         }
-        if started.elapsed() < in_real_time(Duration::from_millis(container.uptime_ms)) {
+        if started.at.elapsed() < in_real_time(Duration::from_millis(container.uptime_ms)) {
             return Err("it has only just started".to_owned());
         }
         if container.listens && listening(init).iter().all(|address| address.ip().is_loopback()) {

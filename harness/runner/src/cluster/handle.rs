@@ -61,7 +61,12 @@ impl Cluster for Handle {
     }
 
     fn container(&self, node: usize) -> Option<ordeal_core::Container> {
-        self.0.versions.target(node).container(&self.0.spec.nodes[node], &self.0.spec).ok()?
+        // The target would read the image's files again.
+        let started = self.0.state(node).container.clone();
+        match started.filter(|started| started.version == self.version(node)) {
+            Some(started) => Some(started.container.clone()),
+            None => self.0.versions.target(node).container(&self.0.spec.nodes[node], &self.0.spec).ok()?,
+        }
     }
 
     fn given_files(&self, node: usize) -> Vec<PathBuf> {

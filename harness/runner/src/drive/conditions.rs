@@ -6,9 +6,10 @@ use ordeal_core::{Condition, RunEvent, Wait};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::{Driver, wait_until};
+use super::Driver;
 use crate::cluster::Dead;
 use crate::operations::Awaited;
+use crate::pause::wait_until;
 use crate::{Progress, RecorderError, trigger};
 
 /// So many acknowledged writes show that writes succeed.
