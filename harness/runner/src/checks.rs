@@ -37,7 +37,7 @@ use crate::RunDir;
 use crate::sandbox::node_ip;
 
 /// Timeout of a check that does not run during the load.
-const LONGEST: Duration = Duration::from_secs(600);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a check may take to exit after `SIGTERM`.
 const GRACE: Duration = Duration::from_secs(10);
 
@@ -103,19 +103,19 @@ async fn run_with(
     let pid = child.id().map(|pid| Pid::from_raw(pid as i32));
     let ends = Output::collect(role, stdout, stderr, log, child.wait());
     tokio::pin!(ends);
-    let told = async {
+    let must_end = async {
         let stopped = stop.wait_for(|stopped| *stopped);
         match check.when {
             // The load has its own end.
             CheckTime::Load => drop(stopped.await),
             CheckTime::Healed | CheckTime::Run => {
-                drop(tokio::time::timeout(in_real_time(LONGEST), stopped).await);
+                drop(tokio::time::timeout(in_real_time(CHECK_TIMEOUT), stopped).await);
             }
         }
     };
-    let (ended, told) = tokio::select! {
+    let (ended, was_stopped) = tokio::select! {
         ended = &mut ends => (Some(ended), false),
-        () = told => {
+        () = must_end => {
             if let Some(pid) = pid {
                 // An error means that it has just exited.
                 let _ = killpg(pid, Signal::SIGTERM);
@@ -128,7 +128,7 @@ async fn run_with(
         let _ = killpg(pid, Signal::SIGKILL);
     }
     match ended {
-        Some(Ok((status, output))) => finding::of(&check.name, role, status, told, output),
+        Some(Ok((status, output))) => finding::of(&check.name, role, status, was_stopped, output),
         Some(Err(e)) => undecided(e.to_string()),
         None => undecided(format!("it did not exit within {} s after `SIGTERM`", GRACE.as_secs())),
     }

@@ -3,7 +3,7 @@
 mod container;
 mod handle;
 mod ready;
-mod standing;
+mod shared_state;
 mod supervisor;
 
 use std::collections::BTreeMap;
@@ -23,11 +23,11 @@ use tokio::net::unix::pipe;
 use tokio::sync::watch;
 
 pub(crate) use self::handle::Handle;
-pub(crate) use self::ready::Dead;
-pub(crate) use self::standing::Standing;
+pub(crate) use self::ready::OnExit;
+pub(crate) use self::shared_state::SharedState;
 use crate::log_tail::{disk_full, last_output, names_full_disk};
 use crate::operations::Operations;
-use crate::sandbox::{CONTAINER, HARNESS_IP, HOME, Named, Network, WRITABLE, hidden, node_ip, wrap};
+use crate::sandbox::{CONTAINER, HARNESS_IP, HOME, HostNames, Network, WRITABLE, hidden, node_ip, wrap};
 use crate::versions::NodeVersions;
 use crate::{Journal, RunConfig, RunDir};
 
@@ -62,11 +62,11 @@ pub(crate) struct LocalCluster {
     runtime: tokio::runtime::Handle,
     /// The faults' changes to how nodes are started, by node and fault.
     changes: Mutex<BTreeMap<(usize, &'static str), LaunchChange>>,
-    standing: Arc<Standing>,
+    shared: Arc<SharedState>,
     /// What the faults warned of.
     warnings: Mutex<Vec<String>>,
     /// While this is set, `/etc/hosts` has the nodes' names.
-    named: Mutex<Option<Named>>,
+    named: Mutex<Option<HostNames>>,
 }
 
 struct Node {
@@ -114,7 +114,7 @@ impl LocalCluster {
         spec: ClusterSpec,
         network: Network,
         journal: Journal,
-        standing: Arc<Standing>,
+        shared: Arc<SharedState>,
     ) -> Arc<Self> {
         let node = |_| Node {
             state: Mutex::default(),
@@ -135,14 +135,14 @@ impl LocalCluster {
             journal,
             runtime: tokio::runtime::Handle::current(),
             changes,
-            standing,
+            shared,
             warnings: Mutex::default(),
             named: Mutex::default(),
         })
     }
 
     /// Keeps the nodes' names in `/etc/hosts`; `None` removes them.
-    pub(crate) fn keep_names(&self, named: Option<Named>) {
+    pub(crate) fn keep_names(&self, named: Option<HostNames>) {
         *self.named.lock().unwrap_or_else(PoisonError::into_inner) = named;
     }
 
@@ -281,12 +281,12 @@ impl LocalCluster {
 
     /// The nodes that were started and have not left.
     pub(crate) fn started(&self) -> Vec<usize> {
-        (0..self.standing.started()).collect()
+        (0..self.shared.started()).collect()
     }
 
     /// The nodes that the system has confirmed as members.
     pub(crate) fn members(&self) -> Vec<usize> {
-        (0..self.standing.members()).collect()
+        (0..self.shared.members()).collect()
     }
 
     /// Starts those of these nodes that are down. If a fault left one down (e.g. with damaged files), its exit remains
@@ -304,13 +304,13 @@ impl LocalCluster {
 
     /// Starts the next node that has not joined, and returns its index.
     async fn start_next(self: &Arc<Self>) -> Result<usize, String> {
-        let index = self.standing.started();
+        let index = self.shared.started();
         if index >= self.nodes.len() {
             return Err("all nodes have joined".to_owned());
         }
         // Not a race: only one fault calls this, and its steps run one after another.
         self.spawn(index).await?;
-        self.standing.start(index);
+        self.shared.start(index);
         Ok(index)
     }
 
@@ -357,7 +357,7 @@ impl LocalCluster {
     }
 
     pub(crate) fn operations(&self) -> &Operations {
-        &self.standing.operations
+        &self.shared.operations
     }
 
     /// The node's log files; they may not exist yet.

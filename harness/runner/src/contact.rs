@@ -13,21 +13,21 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::error::LoadError;
-use crate::load::{Cause, Clients, Ended, HOPELESS, Source, Worker};
+use crate::load::{CLIENT_ERRORS_MAX, Cause, Clients, Ended, Source, Worker};
 use crate::pause::Backoff;
 
-/// The number of operations to try; only [`FEW`] if they take longer than [`SHORT`].
-const ASKED: usize = 24;
-const FEW: usize = 8;
-const SHORT: Duration = Duration::from_secs(2);
+/// The number of operations to try; only [`OPERATIONS_MIN`] if they take longer than [`SLOW_AFTER`].
+const OPERATIONS_MAX: usize = 24;
+const OPERATIONS_MIN: usize = 8;
+const SLOW_AFTER: Duration = Duration::from_secs(2);
 /// The run is given up if no operation succeeds within this time after all nodes were ready.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(20);
 /// After this time, the progress shows what fails.
-const SAY_AFTER: Duration = Duration::from_secs(3);
+const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 
 /// The results of operations with one function.
 #[derive(Default)]
-struct Tried {
+struct Attempts {
     succeeded: usize,
     /// Failures that cannot be a temporary state of the system.
     hopeless: usize,
@@ -35,7 +35,7 @@ struct Tried {
     last_cause: Option<Cause>,
 }
 
-impl Tried {
+impl Attempts {
     /// Whether the client and the system have only misunderstood each other so far.
     fn is_misfit(&self) -> bool {
         self.succeeded == 0 && self.hopeless > 0 && self.last_cause == Some(Cause::Client)
@@ -83,7 +83,7 @@ impl Clients {
         let begun = Instant::now();
         let mut workers: Vec<Worker<'_>> =
             (0..self.serving_founders).map(|thread| Worker::new(self, source, thread)).collect();
-        let mut tried: BTreeMap<String, Tried> = BTreeMap::new();
+        let mut tried: BTreeMap<String, Attempts> = BTreeMap::new();
         let (mut has_explained, mut backoff) = (false, Backoff::default());
         for turn in 0.. {
             let at = turn % workers.len();
@@ -96,25 +96,26 @@ impl Clients {
                 of.last_error = format!("{}: {why}", self.name(&op, at));
             }
             of.succeeded += usize::from(kind == EventKind::Ok);
-            if let Some(misfit) = tried.values().find(|of| of.is_misfit() && of.hopeless >= HOPELESS) {
+            if let Some(misfit) = tried.values().find(|of| of.is_misfit() && of.hopeless >= CLIENT_ERRORS_MAX)
+            {
                 return Err(LoadError::NoContact(misfit.last_error.clone()));
             }
             let succeeded = tried.values().any(|of| of.succeeded > 0);
             let over = Instant::now() >= deadline || begun.elapsed() >= in_real_time(GIVE_UP_AFTER);
-            let enough = turn >= ASKED || (turn >= FEW && begun.elapsed() >= SHORT);
+            let enough = turn >= OPERATIONS_MAX || (turn >= OPERATIONS_MIN && begun.elapsed() >= SLOW_AFTER);
             // A slow machine may have shown a misfit only once by now.
-            if succeeded && (over || (enough && !tried.values().any(Tried::is_misfit))) {
+            if succeeded && (over || (enough && !tried.values().any(Attempts::is_misfit))) {
                 break;
             }
-            let nobody_serves = tried.values().all(|of| of.hopeless >= HOPELESS);
+            let nobody_serves = tried.values().all(|of| of.hopeless >= CLIENT_ERRORS_MAX);
             let deserted = !succeeded && all_exited();
-            if !succeeded && (deserted || begun.elapsed() >= SAY_AFTER) {
+            if !succeeded && (deserted || begun.elapsed() >= EXPLAIN_AFTER) {
                 let all: Vec<&str> = tried.values().map(|of| &*of.last_error).collect();
                 let silent = workers[at].asks_a_program()
                     && tried.values().all(|of| of.last_cause == Some(Cause::Timeout));
                 let hint = if silent { " (does the client flush its output after every line?)" } else { "" };
                 let why = format!("no operation succeeded: {}{hint}", all.join("; "));
-                if over || deserted || (turn >= ASKED && nobody_serves) {
+                if over || deserted || (turn >= OPERATIONS_MAX && nobody_serves) {
                     return Err(LoadError::NoContact(why));
                 }
                 if !has_explained {
@@ -122,7 +123,7 @@ impl Clients {
                 }
                 has_explained = true;
             }
-            if !succeeded && turn >= ASKED {
+            if !succeeded && turn >= OPERATIONS_MAX {
                 backoff.wait().await;
             }
         }
@@ -151,7 +152,7 @@ mod tests {
     use ordeal_core::{BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Outcome, Plan, Target, TargetError};
 
     use super::*;
-    use crate::cluster::{Standing, cluster_spec};
+    use crate::cluster::{SharedState, cluster_spec};
     use crate::{Recorder, RunConfig, RunDir};
 
     /// A system that refuses all connections.
@@ -208,7 +209,7 @@ mod tests {
             progress: Arc::default(),
             interrupt: stopped.clone(),
         };
-        let clients = Arc::new(Clients::new(&config, spec.clone(), journal, Standing::of(&spec)));
+        let clients = Arc::new(Clients::new(&config, spec.clone(), journal, SharedState::of(&spec)));
         let (begun, deadline) = (Instant::now(), Instant::now() + GIVE_UP_AFTER);
         let met = clients.meet(&source, &stopped, deadline, || true).await;
         assert!(matches!(met, Err(LoadError::NoContact(why)) if why.contains("connection refused")));

@@ -23,7 +23,7 @@ use crate::pause::wait_until;
 use crate::{CallError, Journal, Progress, RecorderError, RunConfig, RunError, trigger};
 
 /// A fault that starts within this delay is injected even if the load has just ended.
-const PUNCTUAL: Duration = Duration::from_millis(200);
+const LATE_START_MAX: Duration = Duration::from_millis(200);
 /// The interval between searches for the target of a fault.
 const AIM_INTERVAL: Duration = Duration::from_millis(50);
 /// The shortest pause between two queries that only watch the primary.
@@ -206,7 +206,7 @@ impl Driver {
         stop: &mut watch::Receiver<bool>,
     ) -> Result<(Permit, Duration), String> {
         let (ticket, mut delay) = (self.locks.ticket(), due.elapsed());
-        while delay <= PUNCTUAL || !*stop.borrow() {
+        while delay <= LATE_START_MAX || !*stop.borrow() {
             // After waiting, another node may be the primary.
             let aim = self.aim(fault, step, &self.cluster, aim_timeout, stop).await?;
             if ticket.try_lock(&aim.locks) {

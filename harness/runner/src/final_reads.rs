@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::error::LoadError;
-use crate::load::{Cause, Clients, HOPELESS, Source, Worker, join_workers};
+use crate::load::{CLIENT_ERRORS_MAX, Cause, Clients, Source, Worker, join_workers};
 use crate::pause::Backoff;
 
 /// After the deadline, a worker tries each remaining read once, and ends when failures have taken this long in all.
@@ -60,7 +60,10 @@ impl Round {
                     worker.move_on();
                 }
                 client_errors += usize::from(ended.cause == Some(Cause::Client));
-                if client_errors >= HOPELESS || Instant::now() >= self.deadline || *self.stop.borrow() {
+                if client_errors >= CLIENT_ERRORS_MAX
+                    || Instant::now() >= self.deadline
+                    || *self.stop.borrow()
+                {
                     overtime += begun.max(self.deadline).elapsed();
                     break;
                 }

@@ -8,7 +8,7 @@ use ordeal_core::RunEvent;
 
 use crate::Journal;
 
-const BEAT: Duration = Duration::from_millis(50);
+const BEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// The shortest gap between two beats that counts as a stall.
 const STALL_MS: u64 = 500;
 
@@ -16,7 +16,7 @@ const STALL_MS: u64 = 500;
 pub(crate) async fn watch(journal: &Journal) -> Infallible {
     let mut last_ns = journal.now();
     loop {
-        tokio::time::sleep(BEAT).await;
+        tokio::time::sleep(BEAT_INTERVAL).await;
         let now_ns = journal.now();
         let for_ms = (now_ns - last_ns) / 1_000_000;
         if for_ms >= STALL_MS {

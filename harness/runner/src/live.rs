@@ -27,7 +27,7 @@ use tokio::time::Instant;
 pub use self::requested::{Healed, Injected};
 pub use self::status::{NodeState, NodeStatus};
 use crate::assertions::Follower;
-use crate::cluster::{Standing, cluster_spec};
+use crate::cluster::{SharedState, cluster_spec};
 use crate::drive::Driver;
 use crate::error::LoadError;
 use crate::load::{Clients, Connection, Source};
@@ -35,7 +35,7 @@ use crate::progress::Totals;
 use crate::{CallError, Journal, Recorder, RunConfig, RunError, checks, heartbeat, logs};
 
 /// Timeout for the recorder to finish.
-const FINISH: Duration = Duration::from_secs(10);
+const RECORDER_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A cluster with its clients and faults. If the target has processes, it must live inside the sandbox.
 pub struct LiveCluster {
@@ -107,8 +107,8 @@ impl LiveCluster {
                 journal.record(RunEvent::Workload(declaration).at(journal.now())).await?;
             }
             let spec = cluster_spec(config.plan.nodes, config.plan.joining, &config.dir);
-            let standing = Standing::of(&spec);
-            let driver = lifecycle::build(&config, &spec, &journal, &standing)?;
+            let shared = SharedState::of(&spec);
+            let driver = lifecycle::build(&config, &spec, &journal, &shared)?;
             let (mut tasks, stalls) = (JoinSet::new(), journal.clone());
             let nodes: Vec<String> = spec.nodes.iter().map(|node| node.id.clone()).collect();
             let assertions = Follower::new(journal.clone(), &config.dir, &nodes);
@@ -123,7 +123,7 @@ impl LiveCluster {
             let workload_plan = topology.workload_plan(&config.plan);
             let generator = config.workload.generator(&workload_plan);
             Ok(LiveCluster {
-                clients: Arc::new(Clients::new(&config, spec, journal.clone(), standing)),
+                clients: Arc::new(Clients::new(&config, spec, journal.clone(), shared)),
                 source: Arc::new(Source::new(generator, config.plan.rate, config.plan.seed)),
                 config,
                 topology,
@@ -233,7 +233,7 @@ impl LiveCluster {
         let (recorder, mut tasks) = recording.ok_or_else(|| RunError::Harness("stopped twice".to_owned()))?;
         tasks.shutdown().await;
         self.assertions.lock().await.tidy();
-        let closed = tokio::time::timeout(in_real_time(FINISH), recorder.close()).await;
+        let closed = tokio::time::timeout(in_real_time(RECORDER_CLOSE_TIMEOUT), recorder.close()).await;
         outcome?;
         let events = closed.map_err(|_| RunError::Harness("the recorder did not end".to_owned()))??;
         Ok((Summary { events, totals: self.config.progress.totals() }, left))

@@ -17,15 +17,15 @@ use tokio::time::Instant;
 
 pub(crate) use self::source::Source;
 pub(crate) use self::worker::{Cause, Ended, Worker, join_workers};
-use crate::cluster::Standing;
+use crate::cluster::SharedState;
 use crate::{Journal, Progress, RunConfig};
 
 /// Timeout for a client to start.
-const START: Duration = Duration::from_secs(30);
+const CLIENT_START_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest error that a history keeps.
 const ERROR_BYTES_MAX: usize = 4096;
 /// An operation with this many client errors is given up, because it will never succeed.
-pub(crate) const HOPELESS: usize = 3;
+pub(crate) const CLIENT_ERRORS_MAX: usize = 3;
 
 /// The state shared by all workers of a run.
 pub(crate) struct Clients {
@@ -42,7 +42,7 @@ pub(crate) struct Clients {
     pub(crate) progress: Arc<Progress>,
     /// The number of the next client. Numbers are unique in a run, and never reused after an unknown outcome.
     next_process: AtomicU64,
-    standing: Arc<Standing>,
+    shared: Arc<SharedState>,
     parked: Mutex<BTreeMap<usize, Connection>>,
     end_state: Option<Mutex<Box<dyn EndState>>>,
 }
@@ -67,7 +67,7 @@ impl Clients {
         config: &RunConfig,
         spec: ClusterSpec,
         journal: Journal,
-        standing: Arc<Standing>,
+        shared: Arc<SharedState>,
     ) -> Self {
         let topology = config.target.topology();
         Clients {
@@ -80,7 +80,7 @@ impl Clients {
             op_timeout: Duration::from_millis(config.plan.op_timeout_ms),
             progress: Arc::clone(&config.progress),
             next_process: AtomicU64::new(0),
-            standing,
+            shared,
             parked: Mutex::default(),
             end_state: config.workload.end_state(&topology.workload_plan(&config.plan)).map(Mutex::new),
             topology,
@@ -99,7 +99,7 @@ impl Clients {
 
     /// The place that clients assigned to this place use: itself once its node has joined, else an initial member's.
     pub(crate) fn stand_in(&self, place: usize) -> usize {
-        if self.serving[place] < self.standing.members() { place } else { place % self.serving_founders }
+        if self.serving[place] < self.shared.members() { place } else { place % self.serving_founders }
     }
 
     /// A new client for the node at this place.
@@ -144,7 +144,7 @@ pub async fn answer(client: &mut dyn Client, op: &Op, timeout: Duration) -> Opti
             Ok(outcome) => return Some(outcome),
             Err(_) => {
                 let starting = starting.as_ref().is_some_and(|starting| starting.load(Ordering::Relaxed));
-                if !starting || begun.elapsed() >= in_real_time(START) {
+                if !starting || begun.elapsed() >= in_real_time(CLIENT_START_TIMEOUT) {
                     return None;
                 }
             }

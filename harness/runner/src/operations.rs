@@ -38,7 +38,7 @@ impl Awaited {
 }
 
 /// A fault that waits.
-struct Waiting {
+struct WaitingFault {
     awaited: Awaited,
     /// The number of operations still to wait for.
     left: u64,
@@ -53,7 +53,7 @@ pub(crate) struct Operations {
     /// The length of `list`, readable without its lock.
     waiting: AtomicUsize,
     /// The last number that was given out, and the waiting faults.
-    list: Mutex<(u64, Vec<Waiting>)>,
+    list: Mutex<(u64, Vec<WaitingFault>)>,
 }
 
 impl Operations {
@@ -87,7 +87,7 @@ impl Operations {
         let number = {
             let list = &mut *self.lock();
             list.0 += 1;
-            list.1.push(Waiting { awaited, left: count.max(1), tell, number: list.0 });
+            list.1.push(WaitingFault { awaited, left: count.max(1), tell, number: list.0 });
             self.waiting.store(list.1.len(), Ordering::Relaxed);
             list.0
         };
@@ -107,7 +107,7 @@ impl Operations {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, (u64, Vec<Waiting>)> {
+    fn lock(&self) -> MutexGuard<'_, (u64, Vec<WaitingFault>)> {
         self.list.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -4,7 +4,7 @@
 //! - An invocation is recorded before its operation is sent, and events are written in the order of recording, sorted
 //!   by time within a batch. So every prefix of the file is causally closed, and a history that was cut off anywhere
 //!   can still be checked.
-//! - Recorded events are in the file within [`FLUSH`], and at the end of the run.
+//! - Recorded events are in the file within [`FLUSH_INTERVAL`], and at the end of the run.
 //! - Clients wait for a slow disk for at most [`WRITE_TIMEOUT`]. After that, as after any write error, the recorder
 //!   stops for good, keeps what was written, and reports the reason.
 
@@ -20,7 +20,7 @@ use ordeal_core::{Event, EventKind, HISTORY_VERSION, HarnessEvent};
 use tokio::sync::{broadcast, mpsc, watch};
 
 /// The longest time that an event stays in memory.
-const FLUSH: Duration = Duration::from_millis(50);
+const FLUSH_INTERVAL: Duration = Duration::from_millis(50);
 /// The longest time that a client waits for the recorder.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Capacity of the queue to the recorder.
@@ -30,7 +30,7 @@ const QUEUE_SUBSCRIBED: usize = 4_096;
 /// The most events in a batch.
 const BATCH_EVENTS: usize = 8_192;
 /// Interval at which the recorder polls the queue.
-const LOOK: Duration = Duration::from_millis(5);
+const QUEUE_POLL: Duration = Duration::from_millis(5);
 /// Size at which buffered text is written to the file.
 const CHUNK_BYTES: usize = 256 * 1024;
 
@@ -177,10 +177,10 @@ impl Recorder {
     /// nothing more.
     pub(crate) async fn close(self) -> Result<u64, RecorderError> {
         // Tasks that were spawned to record an event get their turn.
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(QUEUE_POLL).await;
         self.closing.store(true, Ordering::Relaxed);
         while !self.thread.is_finished() {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(QUEUE_POLL).await;
         }
         self.finish()
     }
@@ -226,7 +226,7 @@ fn write_all(
             }
             text.push(b'\n');
         }
-        if text.len() >= CHUNK_BYTES || ended || flushed.elapsed() >= FLUSH {
+        if text.len() >= CHUNK_BYTES || ended || flushed.elapsed() >= FLUSH_INTERVAL {
             file.write_all(&text)?;
             text.clear();
             flushed = Instant::now();
@@ -238,7 +238,7 @@ fn write_all(
             return Ok(index);
         }
         if !busy {
-            std::thread::sleep(in_real_time(LOOK));
+            std::thread::sleep(in_real_time(QUEUE_POLL));
         }
     }
 }

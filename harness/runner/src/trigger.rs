@@ -15,13 +15,13 @@ use crate::cluster::Handle;
 use crate::operations::Awaited;
 
 /// Interval between two reads of the logs.
-const LOOK: Duration = Duration::from_millis(1);
+const LOG_POLL: Duration = Duration::from_millis(1);
 /// Shortest interval between two queries for the primary.
-const ASK: Duration = Duration::from_millis(10);
+const QUERY_INTERVAL_MIN: Duration = Duration::from_millis(10);
 /// Queries for the primary may take one part in five of the time: a target may start a program for each.
-const ASK_SHARE: u32 = 5;
+const QUERY_SHARE: u32 = 5;
 /// Longest interval between two queries for the primary.
-const ASK_MAX: Duration = Duration::from_secs(1);
+const QUERY_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 /// Waits until the event occurs, and returns the node where it did.
 ///
@@ -53,8 +53,8 @@ pub(crate) async fn wait(
             let logs = watched.flat_map(|node| cluster.0.logs(node).into_iter().map(move |log| (node, log)));
             let logs: Vec<(usize, Log)> = logs.map(|(node, path)| (node, Log::at_end(path))).collect();
             let (text, stopped) = (text.clone(), Arc::new(AtomicBool::new(false)));
-            let told = Arc::clone(&stopped);
-            let mut reading = tokio::task::spawn_blocking(move || find(logs, &text, &told));
+            let is_stopped = Arc::clone(&stopped);
+            let mut reading = tokio::task::spawn_blocking(move || find(logs, &text, &is_stopped));
             let read = tokio::select! {
                 biased;
                 read = &mut reading => Some(read),
@@ -108,7 +108,10 @@ pub(crate) async fn other_primary(cluster: &Handle, nodes: &[usize]) -> bool {
 
 /// Waits after a query for the primary that began then.
 async fn pause_after(begun: Instant) {
-    tokio::time::sleep((begun.elapsed() * (ASK_SHARE - 1)).clamp(ASK, in_real_time(ASK_MAX))).await;
+    tokio::time::sleep(
+        (begun.elapsed() * (QUERY_SHARE - 1)).clamp(QUERY_INTERVAL_MIN, in_real_time(QUERY_INTERVAL_MAX)),
+    )
+    .await;
 }
 
 /// Follows the logs until a new line contains the text, and returns the node that logged it.
@@ -120,7 +123,7 @@ fn find(mut logs: Vec<(usize, Log)>, text: &str, stopped: &AtomicBool) -> Result
                 return Ok(Some(*node));
             }
         }
-        std::thread::sleep(LOOK);
+        std::thread::sleep(LOG_POLL);
     }
     Ok(None)
 }

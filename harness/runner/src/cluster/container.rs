@@ -38,12 +38,13 @@ impl LocalCluster {
         if ended.exit_code == 0 {
             return Ok(());
         }
-        let said = [&ended.stderr, &ended.stdout].into_iter().find_map(|text| text.trim().lines().last());
+        let last_line =
+            [&ended.stderr, &ended.stdout].into_iter().find_map(|text| text.trim().lines().last());
         Err(format!(
             "its health check `{:.QUOTE_CHARS_MAX$}` ended with {}: {:.QUOTE_CHARS_MAX$}",
             container.health.join(" "),
             ended.exit_code,
-            said.unwrap_or("it said nothing")
+            last_line.unwrap_or("it said nothing")
         ))
     }
 }

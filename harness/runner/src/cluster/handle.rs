@@ -122,7 +122,7 @@ impl Cluster for Handle {
         if let Some((Trigger::Acknowledged { f: None, .. }, node)) = self.1 {
             return Some(node);
         }
-        self.0.standing.last_acknowledged()
+        self.0.shared.last_acknowledged()
     }
 
     fn expect_death(&self, node: usize) {
@@ -157,7 +157,7 @@ impl Cluster for Handle {
                 return Some(vec![node]);
             }
             let primaries = self.0.target.primary()?.primaries(&self.0.spec).await;
-            if self.0.standing.set_primaries(&primaries) {
+            if self.0.shared.set_primaries(&primaries) {
                 let nodes = primaries.iter().copied().map(names::node).collect();
                 // A failure of the journal ends the run elsewhere.
                 let _ = self.0.journal.record(RunEvent::Primaries { nodes }.at(self.0.journal.now())).await;
@@ -191,7 +191,7 @@ impl Cluster for Handle {
                 return Err(format!("{id} is running"));
             }
             if stays_away {
-                self.0.standing.leave(node);
+                self.0.shared.leave(node);
             }
             // Its disk may be slow.
             let tmp = self.0.dir.node(&id).join(OWN_TMP);
@@ -234,7 +234,7 @@ impl Cluster for Handle {
     }
 
     fn joined(&self) -> usize {
-        self.0.standing.started()
+        self.0.shared.started()
     }
 
     fn start_next(&self) -> BoxFuture<'_, Result<usize, String>> {
@@ -246,7 +246,7 @@ impl Cluster for Handle {
             let membership = self.0.target.membership();
             let membership = membership.ok_or("the target does not support adding nodes at runtime")?;
             membership.join(&self.0.spec.nodes[node], &self.0.spec).await?;
-            self.0.standing.join(node);
+            self.0.shared.join(node);
             Ok(())
         })
     }

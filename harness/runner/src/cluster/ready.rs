@@ -15,7 +15,7 @@ use crate::log_tail::{last_lines, last_output};
 /// Interval between readiness checks.
 const READY_POLL: Duration = Duration::from_millis(20);
 /// After this time, the progress shows what the run is waiting for.
-const SAY_AFTER: Duration = Duration::from_secs(3);
+const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 /// The first timeout of a readiness check that is repeated: one that hangs must not delay the next for long.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The factor by which that timeout grows whenever it expires, because the check may just be slow.
@@ -27,7 +27,7 @@ const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What to do about a node that exits while the run waits for all nodes to be ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Dead {
+pub(crate) enum OnExit {
     /// Stop waiting, because it will not come back.
     GiveUp,
     /// Wait for the others.
@@ -95,13 +95,13 @@ impl LocalCluster {
 
     /// The members that are down and stay so.
     pub(crate) fn exited(&self) -> Vec<&str> {
-        let members = self.spec.nodes.iter().take(self.standing.members());
+        let members = self.spec.nodes.iter().take(self.shared.members());
         members.filter(|node| self.stays_down(node.index)).map(|node| &*node.id).collect()
     }
 
     /// Whether no member is running.
     pub(crate) fn all_exited(&self) -> bool {
-        self.exited().len() == self.standing.members()
+        self.exited().len() == self.shared.members()
     }
 
     /// Describes the addresses on which a running node listens.
@@ -118,7 +118,7 @@ impl LocalCluster {
         self: &Arc<Self>,
         mut waiting: Vec<usize>,
         timeout: Duration,
-        dead: Dead,
+        on_exit: OnExit,
         interrupt: &watch::Receiver<bool>,
         progress: &Progress,
     ) -> Vec<String> {
@@ -134,14 +134,14 @@ impl LocalCluster {
                 waiting.retain(|&node| node != ready);
             }
             let down = |&node: &usize| self.stays_down(node);
-            let hopeless = match dead {
-                Dead::GiveUp => waiting.iter().any(down),
-                Dead::WaitForOthers => waiting.iter().all(down),
+            let hopeless = match on_exit {
+                OnExit::GiveUp => waiting.iter().any(down),
+                OnExit::WaitForOthers => waiting.iter().all(down),
             };
             let over = *interrupt.borrow() || tokio::time::Instant::now() >= deadline;
             if let Some(&first) = waiting.first()
                 && !explained
-                && begun.elapsed() >= SAY_AFTER
+                && begun.elapsed() >= EXPLAIN_AFTER
             {
                 explained = true;
                 let cluster = Arc::clone(self);

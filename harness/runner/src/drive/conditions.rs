@@ -7,15 +7,15 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::Driver;
-use crate::cluster::Dead;
+use crate::cluster::OnExit;
 use crate::operations::Awaited;
 use crate::pause::wait_until;
 use crate::{Progress, RecorderError, trigger};
 
 /// So many acknowledged writes show that writes succeed.
-const WRITES: u64 = 5;
+const WRITES_MIN: u64 = 5;
 /// Shorter waits are neither shown nor recorded.
-const NOTABLE: Duration = Duration::from_secs(2);
+const NOTABLE_WAIT_MIN: Duration = Duration::from_secs(2);
 
 impl Driver {
     /// Waits until the condition is met, and returns whether it was. `hit`: the nodes of the fault that lasts until
@@ -30,7 +30,9 @@ impl Driver {
         let (begun, (give_up, given_up)) = (Instant::now(), watch::channel(false));
         let (deadline, mut stop) = (start + Duration::from_millis(until_ms), stop.clone());
         let limit = async {
-            if !wait_until(deadline.min(begun + NOTABLE), &mut stop).await && Instant::now() < deadline {
+            if !wait_until(deadline.min(begun + NOTABLE_WAIT_MIN), &mut stop).await
+                && Instant::now() < deadline
+            {
                 self.progress.wait(Some(format!("waiting for {condition}")));
                 wait_until(deadline, &mut stop).await;
             }
@@ -41,7 +43,7 @@ impl Driver {
             met = self.is_met(condition, hit, given_up) => met,
             never = limit => never,
         };
-        if begun.elapsed() >= NOTABLE {
+        if begun.elapsed() >= NOTABLE_WAIT_MIN {
             self.progress.wait(None);
             let waited = RunEvent::Waited { condition, for_ms: begun.elapsed().as_millis() as u64, met };
             self.journal.record(waited.at(self.journal.now())).await?;
@@ -59,12 +61,12 @@ impl Driver {
             Condition::Ready => {
                 // Only `stop` ends this wait, and the progress already says what it is for.
                 let (timeout, unshown) = (Duration::from_secs(u32::MAX.into()), Progress::default());
-                cluster.wait_ready(cluster.members(), timeout, Dead::WaitForOthers, &stop, &unshown).await;
+                cluster.wait_ready(cluster.members(), timeout, OnExit::WaitForOthers, &stop, &unshown).await;
                 true
             }
             _ => true,
         };
         let writes = Awaited { acknowledged: true, ..Awaited::default() };
-        first && cluster.operations().wait(writes, WRITES, &mut stop).await.is_ok()
+        first && cluster.operations().wait(writes, WRITES_MIN, &mut stop).await.is_ok()
     }
 }

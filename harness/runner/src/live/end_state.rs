@@ -12,7 +12,7 @@ use crate::pause::{Backoff, wait_until};
 use crate::{RunConfig, RunError};
 
 /// How long replicas that are behind may make no progress.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The shortest pause between two rounds of reads. Later it is a quarter of the time so far.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// After this time, the progress says what the run waits for.
@@ -72,7 +72,7 @@ async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunErro
         return Ok(());
     }
     let deadline = Instant::now() + plan.ready_timeout();
-    let patience = if has_processes { PATIENCE } else { Duration::ZERO };
+    let patience = if has_processes { CATCH_UP_TIMEOUT } else { Duration::ZERO };
     let (only_primary, stop) = (plan.only_primary_answers(), config.interrupt.clone());
     let round = Round { deadline, only_primary, unready: unready.to_vec(), stop };
     read_until_settled(cluster, patience, &round).await?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ordeal_core::{Cluster, ClusterSpec, Fabric, HarnessEvent, LinkRule, Regions, Rng};
 use tokio::time::Instant;
 
-use crate::cluster::{Dead, Handle, LocalCluster, Standing};
+use crate::cluster::{Handle, LocalCluster, OnExit, SharedState};
 use crate::drive::Driver;
 use crate::sandbox::{Network, Wiring, name_nodes};
 use crate::{Journal, RunConfig, RunError};
@@ -15,7 +15,7 @@ pub(super) fn build(
     config: &RunConfig,
     spec: &ClusterSpec,
     journal: &Journal,
-    standing: &Arc<Standing>,
+    shared: &Arc<SharedState>,
 ) -> Result<Option<Driver>, RunError> {
     let Some(first) = spec.nodes.first() else {
         return Err(RunError::Plan("a cluster needs at least one node".to_owned()));
@@ -39,7 +39,7 @@ pub(super) fn build(
     }
     let named = name_nodes(spec, &config.target.topology(), config.dir.path());
     let named = named.inspect_err(|error| tracing::warn!(%error, "nodes cannot find one another by name"));
-    let cluster = LocalCluster::new(config, spec.clone(), network, journal.clone(), Arc::clone(standing));
+    let cluster = LocalCluster::new(config, spec.clone(), network, journal.clone(), Arc::clone(shared));
     cluster.keep_names(named.ok().flatten());
     Ok(Some(Driver::new(config, journal.clone(), Handle::new(cluster))))
 }
@@ -83,7 +83,8 @@ async fn start_nodes(
 ) -> Result<(), RunError> {
     cluster.start_nodes(&nodes).await.map_err(RunError::Start)?;
     let timeout = config.plan.ready_timeout();
-    let unready = cluster.wait_ready(nodes, timeout, Dead::GiveUp, &config.interrupt, &config.progress).await;
+    let unready =
+        cluster.wait_ready(nodes, timeout, OnExit::GiveUp, &config.interrupt, &config.progress).await;
     cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(RunError::Start(why)))
 }
 
@@ -111,8 +112,9 @@ pub(super) async fn settle(
     let timeout = config.plan.ready_timeout();
     let begun = Instant::now();
     let members = cluster.members();
-    let unready =
-        cluster.wait_ready(members, timeout, Dead::WaitForOthers, &config.interrupt, &config.progress).await;
+    let unready = cluster
+        .wait_ready(members, timeout, OnExit::WaitForOthers, &config.interrupt, &config.progress)
+        .await;
     for id in &unready {
         let after_ms = begun.elapsed().as_millis() as u64;
         let late = HarnessEvent::NodeNotReady { node: id.clone(), after_ms: Some(after_ms) };

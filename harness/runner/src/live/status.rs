@@ -7,7 +7,7 @@ use ordeal_core::Cluster;
 
 use super::LiveCluster;
 use crate::CallError;
-use crate::cluster::Dead;
+use crate::cluster::OnExit;
 
 /// A node at this moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +58,7 @@ impl LiveCluster {
     pub async fn wait_ready(&self, nodes: Vec<usize>, timeout: Duration) -> Result<(), CallError> {
         let (cluster, config) = (&self.driver()?.cluster.0, &self.config);
         let mut unready =
-            cluster.wait_ready(nodes, timeout, Dead::GiveUp, &config.interrupt, &config.progress).await;
+            cluster.wait_ready(nodes, timeout, OnExit::GiveUp, &config.interrupt, &config.progress).await;
         // After an exit, the others may only not have answered yet.
         let exited = cluster.exited();
         if unready.iter().any(|id| exited.contains(&&**id)) {

@@ -14,7 +14,7 @@ use crate::operations::ObservedOperation;
 use crate::pause::wait_until;
 
 /// Pause before asking a generator that had no operation again.
-const AGAIN: Duration = Duration::from_millis(5);
+const GENERATOR_POLL: Duration = Duration::from_millis(5);
 
 /// The result of an operation.
 pub(crate) struct Ended {
@@ -145,7 +145,7 @@ impl<'a> Worker<'a> {
             }) {
                 Next::Op(op) => return Some(op),
                 Next::Exhausted => return None,
-                Next::Pending => tokio::time::sleep(AGAIN).await,
+                Next::Pending => tokio::time::sleep(GENERATOR_POLL).await,
             }
         }
         None
@@ -212,7 +212,7 @@ impl<'a> Worker<'a> {
             error,
         };
         let tell_triggers = |acknowledged, node: Option<usize>| {
-            let operations = &clients.standing.operations;
+            let operations = &clients.shared.operations;
             if operations.are_awaited() {
                 let (mutates, node) =
                     (clients.workload.is_write(&op.f, &op.value), node.unwrap_or(clients.serving[place]));
@@ -239,7 +239,7 @@ impl<'a> Worker<'a> {
         };
         if completion.kind == EventKind::Ok {
             if let Some(node) = node.filter(|_| clients.workload.is_write(&op.f, &op.value)) {
-                clients.standing.acknowledge(node);
+                clients.shared.acknowledge(node);
             }
             tell_triggers(true, node);
         }

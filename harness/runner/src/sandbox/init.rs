@@ -114,7 +114,7 @@ fn shim(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
     // SAFETY: the shim has one thread.
     match unsafe { fork() } {
         Ok(ForkResult::Parent { child }) => {
-            say(report, &format!("init {child}"));
+            send_report(report, &format!("init {child}"));
             let _ = pipes.map(Pipes::copy);
             wait_for(child)
         }
@@ -139,12 +139,12 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
     });
     match started {
         Ok((processes, done)) => {
-            say(report, "started ");
+            send_report(report, "started ");
             let code = if processes.is_empty() { 0 } else { wait_for_one_of(&processes) };
             done.filter(|_| code == 0).map_or(code, |done| idle(&done))
         }
         Err(why) => {
-            say(report, &format!("error {why}"));
+            send_report(report, &format!("error {why}"));
             CANNOT_START.into()
         }
     }
@@ -302,7 +302,7 @@ pub const THIS_PROGRAM: &str = ordeal_core::THIS_PROGRAM;
 
 /// Reports a line to the harness, which may have exited, and closes the pipe. Both shims write to one pipe, so a line
 /// must be written at once.
-fn say(report: OwnedFd, line: &str) {
+fn send_report(report: OwnedFd, line: &str) {
     let _ = std::fs::File::from(report).write_all(format!("{line}\n").as_bytes());
 }
 

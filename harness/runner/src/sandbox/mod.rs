@@ -27,5 +27,5 @@ pub use error::SandboxError;
 pub use exec::{EXEC_COMMAND, exec_for_harness, exec_in_node};
 pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};
 pub use net::{HARNESS_IP, Network, Wiring, node_ip};
-pub(crate) use places::{Named, OWN_TMP, name_nodes};
+pub(crate) use places::{HostNames, OWN_TMP, name_nodes};
 pub(crate) use read_only::WRITABLE;

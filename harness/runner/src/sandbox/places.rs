@@ -21,7 +21,7 @@ pub(super) const TMP: &str = "/tmp";
 pub(super) const SHARED_MEMORY: &str = "/dev/shm";
 pub(super) const HOSTS: &str = "/etc/hosts";
 /// Anyone may write, but only delete their own files.
-const OF_ALL: u32 = 0o1777;
+const STICKY_MODE: u32 = 0o1777;
 
 /// Gives the calling node its own `/dev/shm`, which is empty at every start, and its own `/tmp`, which lives as long as
 /// its data. Paths below the real `/tmp` that `texts` (the node's command line and environment) mention stay visible,
@@ -38,9 +38,9 @@ pub(super) fn separate(texts: &[OsString], mut disks: Vec<PathBuf>) -> Result<()
     let home = std::env::current_dir().map_err(failed)?;
     let own = home.join(OWN_TMP);
     if !own.is_dir() {
-        DirBuilder::new().mode(OF_ALL).create(&own).map_err(failed)?;
+        DirBuilder::new().mode(STICKY_MODE).create(&own).map_err(failed)?;
         // The harness's umask may have removed bits.
-        std::fs::set_permissions(&own, Permissions::from_mode(OF_ALL)).map_err(failed)?;
+        std::fs::set_permissions(&own, Permissions::from_mode(STICKY_MODE)).map_err(failed)?;
     }
     let needed = texts.iter().flat_map(|text| named(text)).chain(below_tmp(&home));
     let needed: BTreeSet<PathBuf> = needed.collect();
@@ -100,9 +100,9 @@ fn named(text: &OsStr) -> Vec<PathBuf> {
 
 /// Keeps the nodes' names in `/etc/hosts` until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Named(());
+pub(crate) struct HostNames(());
 
-impl Drop for Named {
+impl Drop for HostNames {
     fn drop(&mut self) {
         // At the latest, the mount ends with the sandbox.
         let _ = umount2(HOSTS, MntFlags::MNT_DETACH);
@@ -117,7 +117,7 @@ pub(crate) fn name_nodes(
     spec: &ClusterSpec,
     topology: &Topology,
     folder: &Path,
-) -> std::io::Result<Option<Named>> {
+) -> std::io::Result<Option<HostNames>> {
     let before = match std::fs::read_to_string(HOSTS) {
         Ok(text) => text,
         // A file that does not exist cannot be a mount point.
@@ -136,7 +136,7 @@ pub(crate) fn name_nodes(
     let bound = bind(&file, Path::new(HOSTS));
     // The mount keeps the file alive.
     std::fs::remove_file(&file)?;
-    bound.map(|()| Some(Named(())))
+    bound.map(|()| Some(HostNames(())))
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ const STOP: u64 = u64::MAX - 1;
 
 /// A delayed frame. Frames that are due at the same moment are sent in the order of their arrival.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Waiting {
+struct DelayedFrame {
     due: Instant,
     number: u64,
     link: usize,
@@ -41,7 +41,7 @@ struct Waiting {
 
 /// A directed link: its state, and its rules as of `version`.
 #[derive(Debug)]
-struct Known {
+struct LinkState {
     lane: Lane,
     version: u64,
     rule: Option<Effective>,
@@ -52,8 +52,8 @@ struct Known {
 pub(super) struct Forwarder {
     ports: Vec<Port>,
     links: Arc<Links>,
-    known: Vec<Known>,
-    waiting: BinaryHeap<Reverse<Waiting>>,
+    known: Vec<LinkState>,
+    waiting: BinaryHeap<Reverse<DelayedFrame>>,
     waiting_bytes: usize,
     number: u64,
     capture: Option<Capture>,
@@ -82,7 +82,7 @@ impl Forwarder {
         epoll.add(&timer, EpollEvent::new(EpollFlags::EPOLLIN | EpollFlags::EPOLLET, TIMER))?;
         epoll.add(stop, EpollEvent::new(EpollFlags::EPOLLIN, STOP))?;
         let pairs = (0..ports.len()).flat_map(|from| (0..ports.len()).map(move |to| (from, to)));
-        let known = pairs.map(|(from, to)| Known {
+        let known = pairs.map(|(from, to)| LinkState {
             lane: Lane::new(Rng::fork(seed, &format!("{from}-{to}"))),
             version: 0,
             rule: None,
@@ -229,7 +229,7 @@ impl Forwarder {
             self.waiting_bytes += frame.len();
             self.number += 1;
             let frame = frame.to_vec();
-            self.waiting.push(Reverse(Waiting { due, number: self.number, link, to, frame }));
+            self.waiting.push(Reverse(DelayedFrame { due, number: self.number, link, to, frame }));
         }
     }
 

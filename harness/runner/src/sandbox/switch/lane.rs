@@ -163,14 +163,14 @@ fn scattered(mean_us: u64, jitter_us: u64, distribution: Distribution, dice: &mu
 mod tests {
     use ordeal_core::LinkRule;
 
-    use super::super::rules::{Owners, Standing};
+    use super::super::rules::{ActiveRule, Owners};
     use super::*;
 
     const PLAIN: Carries = Carries { payload: false, stream: false };
     const STREAM: Carries = Carries { payload: true, stream: true };
 
     fn effective(rule: LinkRule, since: Instant) -> Effective {
-        Effective::of(&Owners::from([("test", Standing { rule, since })])).expect("there is a rule")
+        Effective::of(&Owners::from([("test", ActiveRule { rule, since })])).expect("there is a rule")
     }
 
     /// The fates of packets that arrive one per millisecond.

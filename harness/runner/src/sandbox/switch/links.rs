@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use ordeal_core::{End, LinkCounters, LinkRule};
 
-use super::rules::{Effective, Owners, Standing, check};
+use super::rules::{ActiveRule, Effective, Owners, check};
 
 /// The last byte of the MAC address of the clients' port. A node's is its index plus one.
 pub(crate) const CLIENTS_NUMBER: u8 = 0xfe;
@@ -122,7 +122,7 @@ impl Links {
             if rule == LinkRule::default() {
                 owners.remove(owner);
             } else {
-                owners.insert(owner, Standing { rule, since: Instant::now() });
+                owners.insert(owner, ActiveRule { rule, since: Instant::now() });
             }
         });
         Ok(())

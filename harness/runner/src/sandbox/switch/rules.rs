@@ -10,14 +10,14 @@ const RAMP_START: f64 = 0.01;
 
 /// A rule of one owner.
 #[derive(Clone, Debug)]
-pub(super) struct Standing {
+pub(super) struct ActiveRule {
     pub(super) rule: LinkRule,
     /// When it was set. Flapping and growing rates count from here, whatever other owners set later.
     pub(super) since: Instant,
 }
 
 /// The rules on one directed link, by owner.
-pub(super) type Owners = BTreeMap<&'static str, Standing>;
+pub(super) type Owners = BTreeMap<&'static str, ActiveRule>;
 
 /// A rate limit.
 #[derive(Clone, Debug)]
@@ -66,7 +66,7 @@ impl Effective {
     /// `None` if there are no rules.
     pub(super) fn of(owners: &Owners) -> Option<Self> {
         let mut sum = Effective::default();
-        for Standing { rule, since } in owners.values() {
+        for ActiveRule { rule, since } in owners.values() {
             let since = *since;
             sum.cut |= rule.cut;
             sum.delay_us = sum.delay_us.saturating_add(rule.delay_us);
@@ -164,8 +164,8 @@ mod tests {
 
     fn owners(rules: &[LinkRule], since: Instant) -> Owners {
         let names = ["a", "b", "c"];
-        let standing = |rule: &LinkRule| Standing { rule: rule.clone(), since };
-        names.into_iter().zip(rules.iter().map(standing)).collect()
+        let active = |rule: &LinkRule| ActiveRule { rule: rule.clone(), since };
+        names.into_iter().zip(rules.iter().map(active)).collect()
     }
 
     fn sum(rules: &[LinkRule]) -> Effective {

@@ -8,7 +8,7 @@ use ordeal_core::ClusterSpec;
 use crate::operations::Operations;
 
 /// State shared by the cluster and its clients. Nodes join in order, so the counts refer to the first nodes.
-pub(crate) struct Standing {
+pub(crate) struct SharedState {
     /// The number of nodes that were started.
     started: AtomicUsize,
     /// The number of nodes that the system has confirmed as members.
@@ -21,11 +21,11 @@ pub(crate) struct Standing {
     pub(crate) operations: Operations,
 }
 
-impl Standing {
+impl SharedState {
     /// The initial state.
     pub(crate) fn of(spec: &ClusterSpec) -> Arc<Self> {
         let founders = || AtomicUsize::new(spec.founders);
-        Arc::new(Standing {
+        Arc::new(SharedState {
             started: founders(),
             members: founders(),
             acknowledged: AtomicUsize::new(0),
