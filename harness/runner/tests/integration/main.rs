@@ -7,9 +7,12 @@
 extern crate ordeal_testing;
 
 mod common;
+mod nodes;
+mod played;
 mod sandbox;
 mod switch;
+mod triggers;
 
 fn main() -> std::process::ExitCode {
-    sandbox::play_part().unwrap_or_else(ordeal_testing::main)
+    played::play_part().unwrap_or_else(ordeal_testing::main)
 }
