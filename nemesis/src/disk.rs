@@ -40,17 +40,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use ordeal_core::{Cluster, DISK_FILES, RunEvent, names};
-use serde::{Deserialize, Serialize};
 
 use self::core::Core;
 pub(crate) use self::core::{Lost, Unsynced};
 use self::fs::Hazards;
 use self::mount::Mounted;
-pub(crate) use self::pattern::matches;
+pub(crate) use self::pattern::{Call, matches};
+pub(crate) use self::rules::{Action, Rule};
 use self::traps::Spring;
+pub(crate) use self::traps::{Trap, TrapHit};
 use crate::processes::blocking;
 
 /// All nodes' disks, shared by the disk faults of one run.
@@ -175,67 +175,6 @@ fn few_files(nodes: u64, limit: u64, now: u64) -> Option<String> {
              of {limit}: if one gets EMFILE, raise the hard limit to {needed} (`ulimit -Hn {needed}`)"
         )
     })
-}
-
-/// A kind of call, as programs make it. Creating anything but a directory is [`Call::Create`], including links;
-/// fallocate is a write, and removing a directory is an unlink.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Call {
-    Open,
-    Create,
-    Read,
-    Write,
-    Fsync,
-    Rename,
-    Unlink,
-    Truncate,
-    Mkdir,
-}
-
-/// Makes some calls misbehave.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Rule {
-    /// The kinds of calls; empty: all.
-    pub(crate) calls: Vec<Call>,
-    /// A pattern for the files' current paths below the mount point: `*` stands for any characters, `?` for one.
-    pub(crate) path: Option<String>,
-    /// The probability that a matching call is affected.
-    pub(crate) chance: f64,
-    pub(crate) action: Action,
-}
-
-/// What a rule does.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Action {
-    /// The call fails and has no effect, except that a failed sync can drop data.
-    Error(Errno),
-    /// The call is delayed by this many microseconds.
-    Delay { us: u64 },
-    /// A bit flips in the data that is read or written.
-    FlipBit,
-    /// The disk has no space left: calls that need some fail, and statfs reports none.
-    Full,
-}
-
-/// Kills a node at its n-th call of a kind.
-pub(crate) struct Trap {
-    pub(crate) call: Call,
-    /// As in [`Rule`].
-    pub(crate) path: Option<String>,
-    /// Counted from 1, starting when the trap is armed.
-    pub(crate) nth: u64,
-    /// Kills the node; the call is held back until it returns.
-    pub(crate) kill: Box<dyn Fn() + Send + Sync>,
-}
-
-/// Where a trap has killed its node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TrapHit {
-    pub(crate) call: Call,
-    pub(crate) path: String,
-    /// The call's number.
-    pub(crate) count: u64,
 }
 
 /// A trap that is set; dropping this removes it.

@@ -9,7 +9,6 @@
 
 use nix::sys::signal::Signal;
 
-use super::page::{Setting, Skew};
 use super::tracee;
 
 /// Where [`speed_up`] has returned.
@@ -40,27 +39,6 @@ impl std::error::Error for SpeedError {}
 /// # Errors
 /// If this machine cannot do it, or one of the programs that the child starts cannot be made faster.
 pub fn speed_up(factor: u32, warn: &dyn Fn(&str)) -> Result<SpedUp, SpeedError> {
-    tracee::start_tracer(Speed::from_now(factor), warn).map_err(SpeedError)
-}
-
-/// How the clocks of all traced processes differ from the kernel's.
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "clocks are only patched on x86_64"))]
-pub(super) struct Speed {
-    pub(super) factor: u32,
-    pub(super) realtime: Skew,
-    pub(super) monotonic: Skew,
-}
-
-#[cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "clocks are only patched on x86_64"))]
-impl Speed {
-    fn from_now(factor: u32) -> Self {
-        let Setting { realtime, monotonic } = Setting::from_now(0, (i64::from(factor) - 1) * 1_000_000, true);
-        Speed { factor, realtime: realtime.unwrap_or_default(), monotonic: monotonic.unwrap_or_default() }
-    }
-
-    /// As a setting of a control page.
-    pub(super) fn setting(&self) -> Setting {
-        Setting { realtime: Some(self.realtime), monotonic: Some(self.monotonic) }
-    }
+    let ended = tracee::start_tracer(factor, warn).map_err(SpeedError)?;
+    Ok(ended.map_or(SpedUp::Inside, SpedUp::Outside))
 }

@@ -12,14 +12,15 @@
 //! tracer (tracee/tracer.rs) then maps the node's control page, and reads the clocks.
 
 mod maps;
+mod requests;
 mod session;
 mod stub;
 mod sys;
 mod tracer;
+mod trouble;
 mod vdso;
 
 use std::fs::File;
-use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -28,51 +29,16 @@ use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::libc;
-use serde::{Deserialize, Serialize};
 
-use self::maps::Maps;
+use self::maps::{Maps, PAGE, PAGES, REACH};
+pub(crate) use self::requests::stopped_by_signal;
+use self::requests::{Request, ask, is_traced};
 use self::session::Session;
 pub(super) use self::tracer::start as start_tracer;
-use self::tracer::{Request, ask, is_traced};
+pub(super) use self::trouble::Trouble;
 use self::vdso::Plan;
-use super::page::{PAGE_BYTES, Setting, Skew};
+use super::page::{Setting, Skew};
 use super::reading::{Off, Reading};
-
-const PAGE: u64 = PAGE_BYTES as u64;
-/// Code, control, scratch.
-const PAGES: u64 = 3;
-/// A jump reaches 2 GiB.
-const REACH: u64 = 1 << 30;
-
-/// Why an operation on a process failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Trouble {
-    /// It has exited.
-    Gone,
-    /// It has no vDSO.
-    NoVdso,
-    /// It is not patched.
-    Unpatched,
-    /// Anything else.
-    Failed(String),
-}
-
-impl From<Errno> for Trouble {
-    fn from(e: Errno) -> Self {
-        if e == Errno::ESRCH { Trouble::Gone } else { Trouble::Failed(e.to_string()) }
-    }
-}
-
-impl From<io::Error> for Trouble {
-    fn from(e: io::Error) -> Self {
-        match e.kind() {
-            // The memory of a process that has exited reads as empty.
-            io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof => Trouble::Gone,
-            _ if e.raw_os_error() == Some(libc::ESRCH) => Trouble::Gone,
-            _ => Trouble::Failed(e.to_string()),
-        }
-    }
-}
 
 /// The cost of patching a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -307,9 +273,4 @@ fn read_in(mut session: Session, pid: i32, speed: Setting) -> Result<Reading, Tr
         realtime: off(speed.realtime, real_1, real, real_2),
         monotonic: off(speed.monotonic, mono_1, mono, mono_2),
     })
-}
-
-/// Those of these traced threads that a signal has stopped; the others only wait for their tracer.
-pub(crate) fn stopped_by_signal(tids: Vec<i32>) -> Option<Vec<i32>> {
-    is_traced().then(|| ask(&Request::Stopped { tids }).ok()).flatten()
 }

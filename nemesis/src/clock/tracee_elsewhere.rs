@@ -3,8 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
+
 use super::reading::Reading;
-use super::speed::{SpedUp, Speed};
 
 const WHY: &str = "clock faults need an x86_64 machine: run there, or without clock faults";
 
@@ -47,7 +48,7 @@ pub(super) fn read(_: i32) -> Result<Reading, Trouble> {
     Err(Trouble::Failed(WHY.to_owned()))
 }
 
-pub(super) fn start_tracer(_: Speed, _: &dyn Fn(&str)) -> Result<SpedUp, String> {
+pub(super) fn start_tracer(_: u32, _: &dyn Fn(&str)) -> Result<Option<Result<i32, Signal>>, String> {
     Err("that needs an x86_64 machine".to_owned())
 }
 

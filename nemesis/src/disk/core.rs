@@ -15,12 +15,15 @@ mod handles;
 mod names;
 
 use std::collections::{HashMap, HashSet};
+use std::ffi::OsString;
+use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU32, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
+use nix::dir::Type;
 use nix::errno::Errno;
 use nix::fcntl::{AT_FDCWD, AtFlags, readlinkat};
 use nix::libc::nlink_t;
@@ -31,7 +34,6 @@ use nix::unistd::{Gid, Uid, fchownat};
 
 pub(crate) use crash::{Lost, Unsynced};
 pub(super) use handles::Fsync;
-use handles::Handle;
 pub(super) use names::Caller;
 
 use super::journal::Store;
@@ -53,6 +55,36 @@ pub(super) struct Core {
     next_handle: AtomicU64,
     /// Set by a crash. Every operation holds it for reading, and fails once it is set.
     dead: RwLock<bool>,
+}
+
+/// An open file or directory.
+#[derive(Debug)]
+enum Handle {
+    /// A file.
+    File {
+        /// The underlying file.
+        file: File,
+        /// Its unsynced changes.
+        content: Arc<Content>,
+        /// The thread whose synchronous write is in progress, or 0.
+        writer: AtomicU32,
+    },
+    /// A directory, with its entries as of when it was last read from the beginning: a reader must get every entry that
+    /// isn't removed meanwhile exactly once.
+    Directory {
+        /// Its inode.
+        ino: u64,
+        /// Its entries.
+        entries: Mutex<Arc<Vec<Entry>>>,
+    },
+}
+
+/// An entry of a directory.
+#[derive(Clone, Debug)]
+pub(super) struct Entry {
+    pub(super) ino: u64,
+    pub(super) kind: Type,
+    pub(super) name: OsString,
 }
 
 impl Core {

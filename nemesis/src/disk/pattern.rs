@@ -1,6 +1,24 @@
-//! Patterns for the paths of files, by which rules and traps select calls.
+//! How rules and traps select calls: by their kind, and by a pattern for the paths of files.
 
 use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+/// A kind of call, as programs make it. Creating anything but a directory is [`Call::Create`], including links;
+/// fallocate is a write, and removing a directory is an unlink.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Call {
+    Open,
+    Create,
+    Read,
+    Write,
+    Fsync,
+    Rename,
+    Unlink,
+    Truncate,
+    Mkdir,
+}
 
 /// Whether any of the names matches the pattern, if there is one.
 pub(super) fn is_about(pattern: Option<&str>, names: &[PathBuf]) -> bool {

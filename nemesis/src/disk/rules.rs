@@ -12,12 +12,36 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use ordeal_core::Rng;
 
-use super::pattern::is_about;
+use super::pattern::{Call, is_about};
 use super::traps::is_doomed;
-use super::{Action, Call, Rule};
 
 /// Poll interval for whether a delayed caller has been killed.
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+const DOOM_POLL: Duration = Duration::from_millis(20);
+
+/// Makes some calls misbehave.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Rule {
+    /// The kinds of calls; empty: all.
+    pub(crate) calls: Vec<Call>,
+    /// A pattern for the files' current paths below the mount point: `*` stands for any characters, `?` for one.
+    pub(crate) path: Option<String>,
+    /// The probability that a matching call is affected.
+    pub(crate) chance: f64,
+    pub(crate) action: Action,
+}
+
+/// What a rule does.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Action {
+    /// The call fails and has no effect, except that a failed sync can drop data.
+    Error(Errno),
+    /// The call is delayed by this many microseconds.
+    Delay { us: u64 },
+    /// A bit flips in the data that is read or written.
+    FlipBit,
+    /// The disk has no space left: calls that need some fail, and statfs reports none.
+    Full,
+}
 
 /// The rules of one disk.
 #[derive(Debug, Default)]
@@ -162,10 +186,10 @@ impl Rules {
             let mut sets = self.sets();
             while sets.get(wait.owner).is_some_and(|set| set.generation == wait.generation) {
                 let left = end.saturating_duration_since(Instant::now());
-                if left.is_zero() || (wait.time > LOOK_INTERVAL && is_doomed(pid)) {
+                if left.is_zero() || (wait.time > DOOM_POLL && is_doomed(pid)) {
                     break;
                 }
-                let slept = self.changed.wait_timeout(sets, left.min(LOOK_INTERVAL));
+                let slept = self.changed.wait_timeout(sets, left.min(DOOM_POLL));
                 sets = slept.unwrap_or_else(PoisonError::into_inner).0;
             }
         }

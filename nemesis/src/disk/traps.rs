@@ -8,14 +8,33 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::pattern::is_about;
-use super::{Call, Trap, TrapHit};
+use super::pattern::{Call, is_about};
 
 /// The longest wait for the caller to be killed.
 const DOOM_TIMEOUT: Duration = Duration::from_secs(1);
 const DOOM_POLL: Duration = Duration::from_micros(100);
 /// `SIGKILL` in the signal masks of `/proc/P/status`.
 const SIGKILL_BIT: u64 = 1 << (nix::libc::SIGKILL - 1);
+
+/// Kills a node at its n-th call of a kind.
+pub(crate) struct Trap {
+    pub(crate) call: Call,
+    /// As in [`Rule`].
+    pub(crate) path: Option<String>,
+    /// Counted from 1, starting when the trap is armed.
+    pub(crate) nth: u64,
+    /// Kills the node; the call is held back until it returns.
+    pub(crate) kill: Box<dyn Fn() + Send + Sync>,
+}
+
+/// Where a trap has killed its node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TrapHit {
+    pub(crate) call: Call,
+    pub(crate) path: String,
+    /// The call's number.
+    pub(crate) count: u64,
+}
 
 /// The traps of one disk.
 #[derive(Debug, Default)]

@@ -23,10 +23,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use nix::fcntl::{FallocateFlags, fallocate};
 use ordeal_core::Rng;
 
-use super::writeback::{Extents, Writeback};
-
-/// Contents survive in units of this many bytes.
-pub(super) const PAGE: u64 = 4096;
+use super::writeback::{Extents, PAGE, Writeback};
 
 /// The contents of one file, shared by all its names and handles.
 #[derive(Debug)]

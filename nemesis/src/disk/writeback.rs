@@ -14,7 +14,8 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
-use super::undo::PAGE;
+/// Contents survive in units of this many bytes.
+pub(super) const PAGE: u64 = 4096;
 
 /// What is on the disk in some ranges of a file. The ranges don't overlap.
 #[derive(Debug, Default)]

@@ -1,6 +1,13 @@
 //! Finds the vDSO of a process, and room for our pages near it.
 
-use super::{PAGE, PAGES, REACH, Trouble};
+use super::Trouble;
+use crate::clock::page::PAGE_BYTES;
+
+pub(super) const PAGE: u64 = PAGE_BYTES as u64;
+/// Our pages: code, control, scratch.
+pub(super) const PAGES: u64 = 3;
+/// A jump reaches 2 GiB.
+pub(super) const REACH: u64 = 1 << 30;
 
 /// The stack hardly ever grows to the far end of a gap of this size; the kernel leaves it twice as much.
 const STACK_ROOM: u64 = 64 << 20;

@@ -1,7 +1,7 @@
 //! The tracer of a faster run: it follows every process and thread that the harness starts, and the harness itself.
 //!
 //! It patches each program before its first instruction, sends each system call with a timeout through the gate
-//! (tracer/gate.rs), and answers the harness (tracer/requests.rs). Signals and job control pass through unchanged.
+//! (tracer/gate.rs), and answers the harness (requests.rs). Signals and job control pass through unchanged.
 //!
 //! Invariant: it never waits for one thread that may depend on another. Every process needs the tracer to continue,
 //! including the harness, which serves the nodes' disks.
@@ -11,7 +11,7 @@ mod calls;
 mod filter;
 mod gate;
 mod jobs;
-mod requests;
+mod speed;
 
 use std::collections::HashSet;
 use std::io::{Read, Write};
@@ -22,13 +22,12 @@ use nix::libc;
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, kill};
 use nix::unistd::{ForkResult, fork};
 
-use self::jobs::Jobs;
-pub(super) use self::requests::{Request, ask, is_traced};
+use self::jobs::{Jobs, PendingRequest};
+use self::speed::Speed;
 use super::session::Session;
 use super::sys::{self, Request as Trace, trace};
-use super::{Trouble, own_plan, place_code};
+use super::{Trouble, own_plan, place_code, requests};
 use crate::clock::nodes::name_of;
-use crate::clock::speed::{SpedUp, Speed};
 
 const OPTIONS: i32 = libc::PTRACE_O_EXITKILL
     | libc::PTRACE_O_TRACESECCOMP
@@ -42,8 +41,12 @@ const AFTER_CALL: i32 = libc::SIGTRAP | 0x80;
 /// The longest wait for the first stop of the harness.
 const FIRST_STOP: Duration = Duration::from_secs(60);
 
-/// Forks. The parent traces the child until that ends.
-pub(in crate::clock) fn start(speed: Speed, warn: &dyn Fn(&str)) -> Result<SpedUp, String> {
+/// Forks. The parent traces the child until that ends, and returns its code or signal. The child returns `None`.
+pub(in crate::clock) fn start(
+    factor: u32,
+    warn: &dyn Fn(&str),
+) -> Result<Option<Result<i32, Signal>>, String> {
+    let speed = Speed::from_now(factor);
     // Before the fork, while this process has the original vDSO.
     own_plan().map_err(|why| format!("this kernel's vDSO cannot be patched ({why})"))?;
     calls::supported()?;
@@ -59,7 +62,7 @@ pub(in crate::clock) fn start(speed: Speed, warn: &dyn Fn(&str)) -> Result<SpedU
             unblocked.thread_set_mask().map_err(|e| e.to_string())?;
             filter::install()?;
             ordeal_core::speed::note_factor(speed.factor);
-            return Ok(SpedUp::Inside);
+            return Ok(None);
         }
     };
     let forward = move || {
@@ -80,7 +83,7 @@ pub(in crate::clock) fn start(speed: Speed, warn: &dyn Fn(&str)) -> Result<SpedU
         patched.write_all(&[0]).map_err(|e| e.to_string())?;
         tracer.run()
     });
-    ended.map(SpedUp::Outside).inspect_err(|_| _ = kill(harness, Signal::SIGKILL))
+    ended.map(Some).inspect_err(|_| _ = kill(harness, Signal::SIGKILL))
 }
 
 struct Tracer<'w> {
@@ -150,9 +153,9 @@ impl Tracer<'_> {
     fn on_call(&mut self, tid: i32) -> Result<(), Errno> {
         let mut registers = sys::registers(tid)?;
         match registers.orig_rax as i64 {
-            requests::CALL if requests::is_from(self.harness, tid) => {
+            requests::CALL if jobs::is_from(self.harness, tid) => {
                 // It continues when it has its answer.
-                self.jobs.take(requests::Asked::read(tid, &registers), &self.stopped);
+                self.jobs.take(PendingRequest::read(tid, &registers), &self.stopped);
                 return Ok(());
             }
             libc::SYS_io_uring_setup => {

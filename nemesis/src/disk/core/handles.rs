@@ -16,38 +16,9 @@ use nix::libc::{S_IFBLK, S_IFCHR, S_IFDIR, S_IFIFO, S_IFLNK, S_IFMT, S_IFSOCK};
 use nix::sys::stat::fstatat;
 use nix::unistd::{Whence, lseek};
 
-use super::super::undo::{Content, PAGE};
-use super::Core;
-
-/// An open file or directory.
-#[derive(Debug)]
-pub(in super::super) enum Handle {
-    /// A file.
-    File {
-        /// The underlying file.
-        file: File,
-        /// Its unsynced changes.
-        content: Arc<Content>,
-        /// The thread whose synchronous write is in progress, or 0.
-        writer: AtomicU32,
-    },
-    /// A directory, with its entries as of when it was last read from the beginning: a reader must get every entry that
-    /// isn't removed meanwhile exactly once.
-    Directory {
-        /// Its inode.
-        ino: u64,
-        /// Its entries.
-        entries: Mutex<Arc<Vec<Entry>>>,
-    },
-}
-
-/// An entry of a directory.
-#[derive(Clone, Debug)]
-pub(in super::super) struct Entry {
-    pub(in super::super) ino: u64,
-    pub(in super::super) kind: Type,
-    pub(in super::super) name: OsString,
-}
+use super::super::undo::Content;
+use super::super::writeback::PAGE;
+use super::{Core, Entry, Handle};
 
 /// What a call syncs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

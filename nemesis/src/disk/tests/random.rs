@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use ordeal_core::Rng;
 
 use super::super::core::Core;
-use super::super::undo::PAGE;
+use super::super::writeback::PAGE;
 use super::model::{Contents, Entry, Model, tree_of};
 use super::ops::{Direct, Mounted, Ops};
 use super::{Home, sandboxed};

@@ -6,7 +6,8 @@ use nix::errno::Errno;
 use nix::libc::{self, sock_filter};
 
 use super::calls::{CALLS, Call, Format};
-use super::{gate, requests};
+use super::gate;
+use crate::clock::tracee::requests;
 
 /// Offsets in `struct seccomp_data`. The high half of a 64-bit field follows its low half.
 const NUMBER: u32 = 0;

@@ -9,10 +9,11 @@
 use nix::libc;
 
 use super::calls::{CALLS, Call, Format, IsDeadline};
-use crate::clock::speed::Speed;
+use super::speed::Speed;
+use crate::clock::tracee::Trouble;
+use crate::clock::tracee::maps::PAGE;
 use crate::clock::tracee::session::Session;
 use crate::clock::tracee::sys::Registers;
-use crate::clock::tracee::{PAGE, Trouble};
 
 /// Its page is at the same address in all processes, so that the filter recognises it. Programs leave this one free,
 /// and sanitizers permit it.

@@ -2,12 +2,17 @@
 //! other work, and carries out the request when that thread has stopped.
 
 use std::collections::HashSet;
+use std::fs::OpenOptions;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::time::Instant;
 
-use super::requests::{Asked, Request};
-use crate::clock::speed::Speed;
+use serde::Serialize;
+
+use super::speed::Speed;
+use crate::clock::tracee::requests::Request;
 use crate::clock::tracee::session::{STOP_TIMEOUT, Session, sleeping_first};
-use crate::clock::tracee::sys::{self, trace};
+use crate::clock::tracee::sys::{self, Registers, trace};
 use crate::clock::tracee::{Trouble, attach_in, read_in};
 
 /// The requests that wait.
@@ -15,7 +20,7 @@ use crate::clock::tracee::{Trouble, attach_in, read_in};
 pub(super) struct Jobs(Vec<Job>);
 
 struct Job {
-    asked: Asked,
+    pending: PendingRequest,
     /// The process, and its thread that was interrupted.
     pid: i32,
     tid: i32,
@@ -24,24 +29,24 @@ struct Job {
 
 impl Jobs {
     /// Answers a request, or begins to. `stopped`: the threads that a signal has stopped.
-    pub(super) fn take(&mut self, asked: Asked, stopped: &HashSet<i32>) {
-        match &asked.request {
+    pub(super) fn take(&mut self, pending: PendingRequest, stopped: &HashSet<i32>) {
+        match &pending.request {
             None => {
-                asked.answer::<()>(&Err(Trouble::Failed("the tracer cannot read the request".to_owned())));
+                pending.answer::<()>(&Err(Trouble::Failed("the tracer cannot read the request".to_owned())));
             }
             Some(Request::Stopped { tids }) => {
                 let tids: Vec<i32> = tids.iter().copied().filter(|tid| stopped.contains(tid)).collect();
-                asked.answer(&Ok(tids));
+                pending.answer(&Ok(tids));
             }
-            &Some(Request::Attach { pid, .. } | Request::Read { pid }) => self.begin(asked, pid),
+            &Some(Request::Attach { pid, .. } | Request::Read { pid }) => self.begin(pending, pid),
         }
     }
 
-    fn begin(&mut self, asked: Asked, pid: i32) {
+    fn begin(&mut self, pending: PendingRequest, pid: i32) {
         let threads = sleeping_first(pid).unwrap_or_default();
         match threads.into_iter().find(|&tid| trace(sys::Request::Interrupt, tid, 0).is_ok()) {
-            Some(tid) => self.0.push(Job { asked, pid, tid, deadline: Instant::now() + STOP_TIMEOUT }),
-            None => asked.answer::<()>(&Err(Trouble::Gone)),
+            Some(tid) => self.0.push(Job { pending, pid, tid, deadline: Instant::now() + STOP_TIMEOUT }),
+            None => pending.answer::<()>(&Err(Trouble::Gone)),
         }
     }
 
@@ -49,14 +54,14 @@ impl Jobs {
     /// one.
     pub(super) fn run_in(&mut self, tid: i32, speed: &Speed) -> bool {
         let Some(place) = self.0.iter().position(|job| job.tid == tid) else { return false };
-        let Job { asked, pid, .. } = self.0.remove(place);
+        let Job { pending, pid, .. } = self.0.remove(place);
         let session = Session::of_tracer(tid);
-        match &asked.request {
+        match &pending.request {
             Some(Request::Attach { file, .. }) => {
                 let attached = session.and_then(|mut session| attach_in(&mut session, pid, file));
-                asked.answer(&attached);
+                pending.answer(&attached);
             }
-            _ => asked.answer(&session.and_then(|session| read_in(session, pid, speed.setting()))),
+            _ => pending.answer(&session.and_then(|session| read_in(session, pid, speed.setting()))),
         }
         true
     }
@@ -72,14 +77,55 @@ impl Jobs {
     /// Chooses another thread for the requests that have waited for this one.
     pub(super) fn on_exit(&mut self, tid: i32) {
         let orphans: Vec<Job> = self.0.extract_if(.., |job| job.tid == tid).collect();
-        orphans.into_iter().for_each(|job| self.begin(job.asked, job.pid));
+        orphans.into_iter().for_each(|job| self.begin(job.pending, job.pid));
     }
 
     /// Gives up on threads that do not stop.
     pub(super) fn expire(&mut self) {
-        for Job { asked, tid, .. } in self.0.extract_if(.., |job| job.deadline < Instant::now()) {
+        for Job { pending, tid, .. } in self.0.extract_if(.., |job| job.deadline < Instant::now()) {
             let why = format!("its thread {tid} did not stop within {STOP_TIMEOUT:?}");
-            asked.answer::<()>(&Err(Trouble::Failed(why)));
+            pending.answer::<()>(&Err(Trouble::Failed(why)));
         }
     }
+}
+
+/// Whether the thread belongs to this process.
+pub(super) fn is_from(pid: i32, tid: i32) -> bool {
+    Path::new(&format!("/proc/{pid}/task/{tid}")).exists()
+}
+
+/// A thread of the harness that waits for an answer.
+pub(super) struct PendingRequest {
+    tid: i32,
+    registers: Registers,
+    /// `None` if it cannot be read.
+    request: Option<Request>,
+}
+
+impl PendingRequest {
+    /// Reads the request of a thread that has these registers.
+    pub(super) fn read(tid: i32, registers: &Registers) -> Self {
+        let mut text = vec![0; registers.rsi as usize];
+        let read = memory(tid).and_then(|memory| memory.read_exact_at(&mut text, registers.rdi));
+        PendingRequest {
+            tid,
+            registers: *registers,
+            request: read.ok().and_then(|()| serde_json::from_slice(&text).ok()),
+        }
+    }
+
+    /// Lets the thread continue with this answer. If that cannot be written, it reads none.
+    fn answer<T: Serialize>(mut self, answer: &Result<T, Trouble>) {
+        let mut text = serde_json::to_vec(answer).unwrap_or_default();
+        text.truncate(self.registers.rdx as usize);
+        let written = memory(self.tid).and_then(|memory| memory.write_all_at(&text, self.registers.rdi));
+        (self.registers.orig_rax, self.registers.rax) = (u64::MAX, written.map_or(0, |()| text.len() as u64));
+        // This only fails if the harness was killed.
+        _ = sys::set_registers(self.tid, &self.registers)
+            .and_then(|()| trace(sys::Request::Continue, self.tid, 0));
+    }
+}
+
+fn memory(tid: i32) -> std::io::Result<std::fs::File> {
+    OpenOptions::new().read(true).write(true).open(format!("/proc/{tid}/mem"))
 }
