@@ -18,7 +18,6 @@ use ordeal_core::{
     ClusterSpec, Container, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeSpec, Target,
     Topology, assertions, names,
 };
-use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
 use tokio::sync::watch;
 
@@ -27,7 +26,9 @@ pub(crate) use self::ready::OnExit;
 pub(crate) use self::shared_state::SharedState;
 use crate::log_tail::{disk_full, last_output, names_full_disk};
 use crate::operations::Operations;
-use crate::sandbox::{CONTAINER, HARNESS_IP, HOME, HostNames, Network, WRITABLE, hidden, node_ip, wrap};
+use crate::sandbox::{
+    CONTAINER, HARNESS_IP, HOME, HostNames, Network, WRITABLE, hidden, node_ip, read_report, wrap,
+};
 use crate::versions::NodeVersions;
 use crate::{Journal, RunConfig, RunDir};
 
@@ -226,8 +227,7 @@ impl LocalCluster {
         let mut child = command.spawn().map_err(|e| fail("start its process", e))?;
         drop(child_end);
         let report = pipe::Receiver::from_owned_fd(report.into()).map_err(|e| fail("read a pipe", e))?;
-        let reported =
-            tokio::time::timeout(in_real_time(REPORT_TIMEOUT), read_report(BufReader::new(report))).await;
+        let reported = tokio::time::timeout(in_real_time(REPORT_TIMEOUT), read_report(report)).await;
         let reported = reported.map_err(|_| format!("{}: its init process did not report", node.id))?;
         let init = reported.map_err(|why| format!("{}: {why}", node.id))?;
         {
@@ -389,20 +389,4 @@ impl LocalCluster {
         // The sender lives as long as the cluster, so waiting cannot fail.
         let _ = self.nodes[node].init.subscribe().wait_for(Option::is_none).await;
     }
-}
-
-/// Reads the reports of a node's shims, in either order: the process id of its init process, and that its program was
-/// started.
-async fn read_report(report: BufReader<pipe::Receiver>) -> Result<i32, String> {
-    let (mut init, mut started) = (None, false);
-    let mut lines = report.lines();
-    while let Some(line) = lines.next_line().await.map_err(|e| e.to_string())? {
-        match line.split_once(' ') {
-            Some(("init", pid)) => init = pid.parse().ok(),
-            Some(("started", _)) => started = true,
-            Some(("error", why)) => return Err(why.to_owned()),
-            _ => {}
-        }
-    }
-    init.filter(|_| started).ok_or_else(|| "its init process did not start".to_owned())
 }

@@ -31,6 +31,8 @@ use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, User, chown, fork, geteuid, pause, sethostname, setsid};
 use ordeal_core::{Container, Home, Launch};
 use ordeal_os::program::{CANNOT_START, spawn};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::net::unix::pipe;
 
 use super::container::{CONTAINER, Pipes, enter_container, reveal, seed};
 use super::disks::unmount_other_disks;
@@ -304,6 +306,23 @@ pub const THIS_PROGRAM: &str = ordeal_core::THIS_PROGRAM;
 /// must be written at once.
 fn send_report(report: OwnedFd, line: &str) {
     let _ = std::fs::File::from(report).write_all(format!("{line}\n").as_bytes());
+}
+
+/// Reads the reports of a node's shims, in either order: the process id of its init process, and that its program was
+/// started.
+pub(crate) async fn read_report(report: pipe::Receiver) -> Result<i32, String> {
+    let mut init = None;
+    let mut started = false;
+    let mut lines = BufReader::new(report).lines();
+    while let Some(line) = lines.next_line().await.map_err(|e| e.to_string())? {
+        match line.split_once(' ') {
+            Some(("init", pid)) => init = pid.parse().ok(),
+            Some(("started", _)) => started = true,
+            Some(("error", why)) => return Err(why.to_owned()),
+            _ => {}
+        }
+    }
+    init.filter(|_| started).ok_or_else(|| "its init process did not start".to_owned())
 }
 
 fn wait_for(child: Pid) -> i32 {

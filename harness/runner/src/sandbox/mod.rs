@@ -25,6 +25,7 @@ pub(crate) use container::{CONTAINER, hidden};
 pub use enter::{Entered, enter, fork_supervised};
 pub use error::SandboxError;
 pub use exec::{EXEC_COMMAND, exec_for_harness, exec_in_node};
+pub(crate) use init::read_report;
 pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};
 pub use net::{HARNESS_IP, Network, Wiring, node_ip};
 pub(crate) use places::{HostNames, OWN_TMP, name_nodes};
