@@ -126,7 +126,7 @@ impl From<CallError> for Refusal {
             _ => Code::Failed,
         };
         match error {
-            // Its own message speaks of a run that was stopped.
+            // The message of `RunError` would say that a run was stopped, but the cluster goes on.
             Run(RunError::NoContact(why)) => code.because(why),
             other => code.because(other),
         }
