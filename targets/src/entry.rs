@@ -87,7 +87,7 @@ impl Entry {
             Kind::Own(build) => build(config),
             #[cfg(feature = "reference-systems")]
             Kind::Reference(reference) => {
-                (reference.check)(config)?;
+                (reference.flags)(config)?;
                 Ok(Box::new(ReferenceTarget {
                     name,
                     workload: [self.default_workload],

@@ -31,25 +31,23 @@ pub(crate) const ENTRY: Entry = Entry {
         },
     ],
     kind: Kind::Reference(Reference {
-        check: |config| settings(config).map(drop),
         roles: |config| {
-            let core = settings(config).unwrap_or(DEFAULT_SETTINGS).core;
+            let core = core_nodes(config).unwrap_or_default();
             vec![
                 Role::new("core", 0..core).with_quorum(),
                 Role::new("data", core..config.nodes).with_quorum(),
             ]
         },
-        flags: |config, _, _| {
-            // Validated by `check`.
-            let Settings { core, lease_ms } = settings(config).unwrap_or(DEFAULT_SETTINGS);
-            vec![
+        flags: |config| {
+            let core = core_nodes(config)?;
+            let lease_ms = config.number(LEASE_MS, &(1..=60_000))?.unwrap_or(500);
+            Ok(vec![
                 (CORE, core.to_string()),
                 (LEASE_MS, lease_ms.to_string()),
                 ("request-timeout-ms", REQUEST_TIMEOUT_MS.to_string()),
                 ("snapshot-every", SNAPSHOT_EVERY.to_string()),
-            ]
+            ])
         },
-        client: |_, node| claims::client(reference::address(node)),
         leads: Some("/raft/status"),
         permanent: |_| None,
         known_bugs: KNOWN,
@@ -92,16 +90,8 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "one-home-suffices", &["lost-document", "lost-element"], "partition,kill"),
 ];
 
-#[derive(Clone, Copy)]
-struct Settings {
-    core: usize,
-    lease_ms: usize,
-}
-
-const DEFAULT_SETTINGS: Settings = Settings { core: 3, lease_ms: 500 };
-
-fn settings(config: &Config) -> Result<Settings, TargetError> {
-    let core = config.number(CORE, &(3..=5))?.unwrap_or(DEFAULT_SETTINGS.core);
+fn core_nodes(config: &Config) -> Result<usize, TargetError> {
+    let core = config.number(CORE, &(3..=5))?.unwrap_or(3);
     if core == 4 {
         return Err(TargetError::Unsupported("a core has 3 or 5 nodes: a fourth adds no safety".to_owned()));
     }
@@ -113,6 +103,5 @@ fn settings(config: &Config) -> Result<Settings, TargetError> {
             DATA_NODES.end()
         )));
     }
-    let lease_ms = config.number(LEASE_MS, &(1..=60_000))?.unwrap_or(DEFAULT_SETTINGS.lease_ms);
-    Ok(Settings { core, lease_ms })
+    Ok(core)
 }

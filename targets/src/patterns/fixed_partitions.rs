@@ -3,12 +3,12 @@
 //! The initial members replicate the map of partitions; nodes that join take over whole partitions.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, TargetError};
+use ordeal_core::Bug;
 use ordeal_fixed_partitions::{Args, BUGS as KNOWN, PARTITIONS_MAX, run};
 use ordeal_workloads::accounts;
 
 use super::reference::{self, Reference, bug};
-use crate::{Config, Entry, Kind, OptionSpec};
+use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
 pub(crate) const ENTRY: Entry = Entry {
@@ -25,18 +25,16 @@ pub(crate) const ENTRY: Entry = Entry {
         default: "8",
     }],
     kind: Kind::Reference(Reference {
-        check: |config| partitions(config).map(drop),
         roles: |_| Vec::new(),
-        flags: |config, _, _| {
-            // Validated by `check`.
-            let partitions = partitions(config).unwrap_or(PARTITIONS_USUAL);
-            vec![
+        flags: |config| {
+            let partitions =
+                config.number(PARTITIONS, &(1..=usize::from(PARTITIONS_MAX)))?.unwrap_or(PARTITIONS_USUAL);
+            Ok(vec![
                 (PARTITIONS, partitions.to_string()),
                 ("request-timeout-ms", REQUEST_TIMEOUT_MS.to_string()),
                 ("snapshot-every", SNAPSHOT_EVERY.to_string()),
-            ]
+            ])
         },
-        client: |_, node| accounts::client(reference::address(node)),
         leads: Some("/raft/status"),
         permanent: |cluster| Some(cluster.founders),
         known_bugs: KNOWN,
@@ -100,7 +98,3 @@ const MONEY_NOT_CONSERVED: &[&str] = &[
     "two-balances",
     "unexplained-balance",
 ];
-
-fn partitions(config: &Config) -> Result<usize, TargetError> {
-    Ok(config.number(PARTITIONS, &(1..=usize::from(PARTITIONS_MAX)))?.unwrap_or(PARTITIONS_USUAL))
-}

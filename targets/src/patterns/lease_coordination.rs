@@ -38,26 +38,25 @@ pub(crate) const ENTRY: Entry = Entry {
         },
     ],
     kind: Kind::Reference(Reference {
-        check: |config| settings(config).map(drop),
         roles: |config| {
-            let coordinators = settings(config).unwrap_or_default()[0];
+            let coordinators = coordinators(config).unwrap_or_default();
             vec![
                 Role::new("coordinator", 0..coordinators).with_quorum(),
                 Role::new("price", coordinators..config.nodes).with_quorum(),
             ]
         },
-        flags: |config, _, _| {
-            // Validated by `check`.
-            let [coordinators, lease, staleness] = settings(config).unwrap_or_default();
-            vec![
+        flags: |config| {
+            let coordinators = coordinators(config)?;
+            let lease = config.number(stocks::LEASE_MS, &(300..=600_000))?;
+            let staleness = config.number(stocks::STALENESS_MS, &(50..=600_000))?;
+            Ok(vec![
                 (stocks::COORDINATORS, coordinators.to_string()),
-                (stocks::LEASE_MS, lease.to_string()),
-                (stocks::STALENESS_MS, staleness.to_string()),
+                (stocks::LEASE_MS, lease.unwrap_or(stocks::USUAL_LEASE_MS as usize).to_string()),
+                (stocks::STALENESS_MS, staleness.unwrap_or(stocks::USUAL_STALENESS_MS as usize).to_string()),
                 // Elections are shorter than a lease, so leases outlast the death of a leader.
                 ("heartbeat-ms", "50".to_owned()),
-            ]
+            ])
         },
-        client: |_, node| stocks::client(reference::address(node)),
         leads: Some("/raft/status"),
         permanent: |_| None,
         known_bugs: KNOWN,
@@ -88,15 +87,7 @@ const BY_WRONG_CLOCKS: &[&str] = &["nonlinearizable", "older-holder-served", "st
 const CUT_OFF_THEN_ASKED: &str =
     "partition(n4) every 6s for 3s from 1s; kill(last-acknowledged) every 6s for 2.5s from 4.1s";
 
-/// The number of coordinators, the duration of a lease, and the maximum staleness.
-fn settings(config: &Config) -> Result<[usize; 3], TargetError> {
+fn coordinators(config: &Config) -> Result<usize, TargetError> {
     let usual = stocks::usual_coordinators(config.nodes);
-    let coordinators = config.number(stocks::COORDINATORS, &(1..=config.nodes - 1))?.unwrap_or(usual);
-    let lease = config.number(stocks::LEASE_MS, &(300..=600_000))?;
-    let staleness = config.number(stocks::STALENESS_MS, &(50..=600_000))?;
-    Ok([
-        coordinators,
-        lease.unwrap_or(stocks::USUAL_LEASE_MS as usize),
-        staleness.unwrap_or(stocks::USUAL_STALENESS_MS as usize),
-    ])
+    Ok(config.number(stocks::COORDINATORS, &(1..=config.nodes - 1))?.unwrap_or(usual))
 }

@@ -31,16 +31,14 @@ pub(crate) const ENTRY: Entry = Entry {
         },
     ],
     kind: Kind::Reference(Reference {
-        check: |config| quorums(config).and_then(|_| version(config)).map(drop),
         roles: |_| Vec::new(),
-        flags: |config, _, _| {
-            // Validated by `check`.
-            let (read, write) = quorums(config).unwrap_or_default();
+        flags: |config| {
+            let (read, write) = quorums(config)?;
+            let version = config.number(VERSION, &(1..=2))?;
             let mut flags = vec![(READ_QUORUM, read.to_string()), (WRITE_QUORUM, write.to_string())];
-            flags.extend(version(config).ok().flatten().map(|version| ("node-version", version.to_string())));
-            flags
+            flags.extend(version.map(|version| ("node-version", version.to_string())));
+            Ok(flags)
         },
-        client: |_, node| patients::client(reference::address(node)),
         leads: None,
         permanent: |_| None,
         known_bugs: KNOWN,
@@ -68,11 +66,6 @@ const BUGS: &[Bug] = &[
     ),
     bug(KNOWN, "ack-before-sync", &["lost-element", "nonlinearizable"], "power-loss"),
 ];
-
-/// The version of the nodes, if one was chosen.
-fn version(config: &Config) -> Result<Option<usize>, TargetError> {
-    config.number(VERSION, &(1..=2))
-}
 
 /// R and W.
 fn quorums(config: &Config) -> Result<(usize, usize), TargetError> {

@@ -33,18 +33,16 @@ pub(crate) const PORT: u16 = 8080;
 /// The timeout of asking a node whether it leads.
 const LEADS_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Names without dashes, and values.
+type Flags = Vec<(&'static str, String)>;
+
 /// What a pattern adds to its entry in the registry: data and stateless functions, so that an entry is a constant.
 #[derive(Clone, Copy)]
 pub(crate) struct Reference {
-    /// Refuses contradictory settings, before anything is started.
-    pub(crate) check: fn(&Config) -> Result<(), TargetError>,
     /// The roles of the nodes; none if all are alike.
     pub(crate) roles: fn(&Config) -> Vec<Role>,
-    /// The flags of one node in addition to those of all nodes: name without dashes, value. A node's role can depend on
-    /// its position, `NodeSpec::index`.
-    pub(crate) flags: fn(&Config, &NodeSpec, &ClusterSpec) -> Vec<(&'static str, String)>,
-    /// A client of the default workload for this node.
-    pub(crate) client: fn(&Config, &NodeSpec) -> Box<dyn Client>,
+    /// The pattern's own flags. It refuses wrong options, before anything is started.
+    pub(crate) flags: fn(&Config) -> Result<Flags, TargetError>,
     /// The path at which a node says whether it leads; `None` if there are no leaders.
     pub(crate) leads: Option<&'static str>,
     /// How many of the first nodes can never leave; `None`: no node can leave.
@@ -116,7 +114,7 @@ fn exit_without_threads() -> ! {
 }
 
 /// The address of a node.
-pub(crate) fn address(node: &NodeSpec) -> SocketAddr {
+fn address(node: &NodeSpec) -> SocketAddr {
     SocketAddr::from((node.ip, PORT))
 }
 
@@ -178,7 +176,7 @@ impl Target for ReferenceTarget {
             flags.push(("founders", cluster.founders.to_string()));
         }
         flags.extend(self.config.bug.clone().map(|bug| ("bug", bug)));
-        flags.extend((self.reference.flags)(&self.config, node, cluster));
+        flags.extend((self.reference.flags)(&self.config)?);
         let mut args = vec!["node".to_owned(), self.name.to_owned()];
         args.extend(flags.into_iter().flat_map(|(name, value)| [format!("--{name}"), value]));
         Ok(Some(Launch { program: self.config.ordeal.clone(), args, env: Vec::new() }))
@@ -195,10 +193,11 @@ impl Target for ReferenceTarget {
     }
 
     fn client(&self, workload: &str, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
-        match self.workload.contains(&workload) {
-            true => Ok((self.reference.client)(&self.config, node)),
-            false => Err(not_served(self.name, workload, &self.workload)),
-        }
+        let served = ordeal_workloads::find(workload).filter(|_| self.workload.contains(&workload));
+        let client = served.and_then(|entry| entry.client);
+        client
+            .map(|client| client(address(node)))
+            .ok_or_else(|| not_served(self.name, workload, &self.workload))
     }
 
     fn client_for(&self, workload: &dyn Workload, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
@@ -231,7 +230,7 @@ impl Versions for ReferenceTarget {
     fn upgraded(&self, version: &str) -> Result<Arc<dyn Target>, TargetError> {
         let mut other = self.clone();
         other.config.options.insert(VERSION.to_owned(), version.to_owned());
-        (other.reference.check)(&other.config)?;
+        (other.reference.flags)(&other.config)?;
         Ok(Arc::new(other))
     }
 }

@@ -4,12 +4,12 @@
 //! majority of all nodes, a settlement for every settlement node.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, Role, TargetError};
+use ordeal_core::{Bug, Role};
 use ordeal_request_waiting_list::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::trades;
 
 use super::reference::{self, Reference, bug};
-use crate::{Config, Entry, Kind, OptionSpec};
+use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
 pub(crate) const ENTRY: Entry = Entry {
@@ -26,7 +26,6 @@ pub(crate) const ENTRY: Entry = Entry {
         default: "800",
     }],
     kind: Kind::Reference(Reference {
-        check: |config| expiry_ms(config).map(drop),
         roles: |config| {
             let mut first = 0;
             let role = |(name, count)| {
@@ -36,11 +35,10 @@ pub(crate) const ENTRY: Entry = Entry {
             };
             ordeal_request_waiting_list::role_sizes(config.nodes).map(role).into()
         },
-        flags: |config, _, _| {
-            // Validated by `check`.
-            vec![(EXPIRY_MS, expiry_ms(config).unwrap_or_default().to_string())]
+        flags: |config| {
+            let expiry_ms = config.number(EXPIRY_MS, &(50..=60_000))?.unwrap_or(800);
+            Ok(vec![(EXPIRY_MS, expiry_ms.to_string())])
         },
-        client: |_, node| trades::client(reference::address(node)),
         leads: None,
         permanent: |_| None,
         known_bugs: KNOWN,
@@ -80,8 +78,3 @@ const BUGS: &[Bug] = &[
 
 /// A trade is reported as confirmed without a majority.
 const CONFIRMED_BY_MINORITY: &[&str] = &["confirmed-without-majority", "went-back"];
-
-/// How long a request waits.
-fn expiry_ms(config: &Config) -> Result<usize, TargetError> {
-    Ok(config.number(EXPIRY_MS, &(50..=60_000))?.unwrap_or(800))
-}

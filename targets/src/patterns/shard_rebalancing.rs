@@ -4,12 +4,12 @@
 //! The others are data nodes, which store the customers.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, Role, TargetError};
+use ordeal_core::{Bug, Role};
 use ordeal_shard_rebalancing::{Args, BUGS as KNOWN, METADATA_NODES, STEPS, run};
 use ordeal_workloads::telecom;
 
 use super::reference::{self, Reference, bug};
-use crate::{Config, Entry, Kind, OptionSpec};
+use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
 pub(crate) const ENTRY: Entry = Entry {
@@ -26,22 +26,19 @@ pub(crate) const ENTRY: Entry = Entry {
         default: "150",
     }],
     kind: Kind::Reference(Reference {
-        check: |config| capacity(config).map(drop),
         roles: |config| {
             let data = Role::new("data", METADATA_NODES..config.nodes + config.joining).with_quorum();
             vec![Role::new("metadata", 0..METADATA_NODES).with_quorum(), data]
         },
-        flags: |config, _, _| {
-            // Validated by `check`.
-            let capacity = capacity(config).unwrap_or(USUAL_CAPACITY);
-            vec![
+        flags: |config| {
+            let capacity = config.number(CAPACITY, &(1..=1_000_000))?.unwrap_or(USUAL_CAPACITY);
+            Ok(vec![
                 (CAPACITY, capacity.to_string()),
                 ("regions", telecom::REGIONS.join(",")),
                 ("request-timeout-ms", REQUEST_TIMEOUT_MS.to_string()),
                 ("snapshot-every", SNAPSHOT_EVERY.to_string()),
-            ]
+            ])
         },
-        client: |_, node| telecom::client(reference::address(node)),
         leads: Some("/raft/status"),
         permanent: |_| Some(METADATA_NODES),
         known_bugs: KNOWN,
@@ -101,9 +98,4 @@ fn steps() -> String {
     let step = |(name, by, about): &(&str, &str, &str)| format!("\n  {name} ({by}): {about}");
     let steps: String = STEPS.iter().map(step).collect();
     format!("Steps of splits and moves, each logged as `step NAME: shard N`:{steps}")
-}
-
-/// Requests per second that a data node can serve.
-fn capacity(config: &Config) -> Result<usize, TargetError> {
-    Ok(config.number(CAPACITY, &(1..=1_000_000))?.unwrap_or(USUAL_CAPACITY))
 }

@@ -21,11 +21,9 @@ pub(crate) const ENTRY: Entry = Entry {
     bugs: BUGS,
     options: &[],
     kind: Kind::Reference(Reference {
-        check: |_| Ok(()),
         roles: |_| Vec::new(),
         // Below the clients' default timeout, so that they learn that the outcome is unknown, and retry.
-        flags: |_, _, _| vec![("request-timeout-ms", "800".to_owned())],
-        client: |_, node| iot::client(reference::address(node)),
+        flags: |_| Ok(vec![("request-timeout-ms", "800".to_owned())]),
         leads: Some("/raft/status"),
         permanent: |_| None,
         known_bugs: KNOWN,

@@ -4,12 +4,12 @@
 //! order of their timestamps.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, TargetError};
+use ordeal_core::Bug;
 use ordeal_temporal_decoupling::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::orders;
 
 use super::reference::{self, Reference, bug};
-use crate::{Config, Entry, Kind, OptionSpec};
+use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
 pub(crate) const ENTRY: Entry = Entry {
@@ -29,19 +29,18 @@ pub(crate) const ENTRY: Entry = Entry {
         OptionSpec { name: BUFFER, about: "how many events the buffer holds", default: "150" },
     ],
     kind: Kind::Reference(Reference {
-        check: |config| settings(config).map(drop),
         roles: |_| Vec::new(),
-        flags: |config, _, _| {
-            // Validated by `check`.
-            let Settings { window_ms, buffer } = settings(config).unwrap_or(DEFAULT_SETTINGS);
-            vec![
+        flags: |config| {
+            let window_ms =
+                config.number(orders::WINDOW_MS, &(1..=60_000))?.unwrap_or(orders::USUAL_WINDOW_MS as usize);
+            let buffer = config.number(BUFFER, &(1..=100_000))?.unwrap_or(150);
+            Ok(vec![
                 (orders::WINDOW_MS, window_ms.to_string()),
                 (BUFFER, buffer.to_string()),
                 ("request-timeout-ms", REQUEST_TIMEOUT_MS.to_string()),
                 ("snapshot-every", SNAPSHOT_EVERY.to_string()),
-            ]
+            ])
         },
-        client: |_, node| orders::client(reference::address(node)),
         leads: Some("/raft/status"),
         permanent: |_| None,
         known_bugs: KNOWN,
@@ -78,17 +77,3 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "ack-before-quorum", &["accepted-not-processed", "answered-otherwise"], "partition,kill"),
     bug(KNOWN, "stale-read", &["went-back"], "partition,pause"),
 ];
-
-#[derive(Clone, Copy)]
-struct Settings {
-    window_ms: usize,
-    buffer: usize,
-}
-
-const DEFAULT_SETTINGS: Settings = Settings { window_ms: orders::USUAL_WINDOW_MS as usize, buffer: 150 };
-
-fn settings(config: &Config) -> Result<Settings, TargetError> {
-    let window_ms = config.number(orders::WINDOW_MS, &(1..=60_000))?.unwrap_or(DEFAULT_SETTINGS.window_ms);
-    let buffer = config.number(BUFFER, &(1..=100_000))?.unwrap_or(DEFAULT_SETTINGS.buffer);
-    Ok(Settings { window_ms, buffer })
-}

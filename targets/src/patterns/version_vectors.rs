@@ -4,12 +4,12 @@
 //! merges the states; version vectors say which updates are concurrent.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, TargetError};
+use ordeal_core::Bug;
 use ordeal_version_vectors::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::inventory;
 
 use super::reference::{self, Reference, bug};
-use crate::{Config, Entry, Kind, OptionSpec};
+use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
 pub(crate) const ENTRY: Entry = Entry {
@@ -26,15 +26,12 @@ pub(crate) const ENTRY: Entry = Entry {
         default: "200",
     }],
     kind: Kind::Reference(Reference {
-        check: |config| exchange_ms(config).map(drop),
         roles: |_| Vec::new(),
-        flags: |config, _, _| {
-            // Validated by `check`.
-            let exchange_ms = exchange_ms(config).unwrap_or_default();
+        flags: |config| {
+            let exchange_ms = config.number(EXCHANGE_MS, &(1..=2_000))?.unwrap_or(200);
             let priority = format!("{}={}", inventory::PRIORITY_PREFIX, inventory::PRIORITY_WAREHOUSE);
-            vec![(EXCHANGE_MS, exchange_ms.to_string()), ("priority", priority)]
+            Ok(vec![(EXCHANGE_MS, exchange_ms.to_string()), ("priority", priority)])
         },
-        client: |_, node| inventory::client(reference::address(node)),
         leads: None,
         permanent: |_| None,
         known_bugs: KNOWN,
@@ -61,8 +58,3 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "majority-needed", &["stopped-accepting"], "partition"),
     bug(KNOWN, "ack-before-sync", &["number-used-twice", "vector-went-back", "lost-update"], "kill"),
 ];
-
-/// How often the nodes exchange.
-fn exchange_ms(config: &Config) -> Result<usize, TargetError> {
-    Ok(config.number(EXCHANGE_MS, &(1..=2_000))?.unwrap_or(200))
-}

@@ -3,12 +3,12 @@
 //! The first node is the database, the others are caches, which serve copies under leases.
 
 use clap::{Args as _, FromArgMatches};
-use ordeal_core::{Bug, Role, TargetError};
+use ordeal_core::{Bug, Role};
 use ordeal_workloads::scores;
 use ordeal_write_through_cache::{Args, BUGS as KNOWN, run};
 
 use super::reference::{self, Reference, bug};
-use crate::{Config, Entry, Kind, OptionSpec};
+use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
 pub(crate) const ENTRY: Entry = Entry {
@@ -25,14 +25,11 @@ pub(crate) const ENTRY: Entry = Entry {
         default: "1000",
     }],
     kind: Kind::Reference(Reference {
-        check: |config| lease_ms(config).map(drop),
         roles: |config| vec![Role::new("db", [0]), Role::new("cache", 1..config.nodes)],
-        flags: |config, _, _| {
-            // Validated by `check`.
-            let lease_ms = lease_ms(config).unwrap_or(USUAL_LEASE_MS);
-            vec![(LEASE_MS, lease_ms.to_string()), ("request-timeout-ms", REQUEST_TIMEOUT_MS.to_string())]
+        flags: |config| {
+            let lease_ms = config.number(LEASE_MS, &(50..=600_000))?.unwrap_or(USUAL_LEASE_MS);
+            Ok(vec![(LEASE_MS, lease_ms.to_string()), ("request-timeout-ms", REQUEST_TIMEOUT_MS.to_string())])
         },
-        client: |_, node| scores::client(reference::address(node)),
         // The database is the leader.
         leads: Some("/health"),
         permanent: |_| None,
@@ -69,7 +66,7 @@ const OLD_SCORE: &[&str] = &["nonlinearizable", "stale-score", "score-went-back"
 
 /// Partitions one cache after another from the database, while clients still use it.
 const CACHES_CUT_OFF: &str = "partition(n2) every 9s for 2s from 1s; partition(n3) every 9s for 2s from 4s; \
-                       partition(n4) every 9s for 2s from 7s";
+                              partition(n4) every 9s for 2s from 7s";
 
 /// The same, with the clock of the cache set back meanwhile.
 const CUT_OFF_IN_THE_PAST: &str = "partition(n2) every 9s for 2s from 1s; clock-step(-1m, n2) every 9s for 1500ms from 1300ms; \
@@ -85,8 +82,3 @@ const SLOW_THEN_CUT_OFF: &str = "delay(400ms, n1>n2) every 6s for 1s from 1s; pa
 /// Restarts the database while a cache is partitioned, so that the cache keeps its lease.
 const RESTARTED_UNNOTICED: &str =
     "kill(n1, at-once) every 2s for 1s; partition(n2) every 2s for 800ms from 900ms";
-
-/// The duration of a lease.
-fn lease_ms(config: &Config) -> Result<usize, TargetError> {
-    Ok(config.number(LEASE_MS, &(50..=600_000))?.unwrap_or(USUAL_LEASE_MS))
-}
