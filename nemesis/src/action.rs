@@ -5,71 +5,125 @@
 //! Proof: its `verify` command succeeds; without one, that `run` did. Heal: its `undo` command succeeds on every node
 //! where the action was started, even if it failed there, since it may have had a partial effect; without one, the
 //! effect stays.
-//! Args: [`selection`], and `"action": "compact"`.
+//! Args: [`crate::selection`], and `"action": "compact"`.
 
-use std::sync::Arc;
-
-use ordeal_core::{
-    ActionPart, Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultStep, Machine, Probe, Rng, Words, names,
-};
-use serde::Deserialize;
+use ordeal_core::{ActionPart, Cluster, Effect, Probe, Words, names};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
-use crate::{FaultContext, args, locks, selection};
+use crate::FaultContext;
+use crate::args::{ArgsError, parse};
+use crate::kinds::{Excludes, Group, Severity, Spec};
+use crate::selection::Selection;
+use crate::typed::{Change, Draw, FaultError, Injection, Need, Request, Site, TypedFault};
 
 pub(crate) const NAME: &str = "action";
-pub(crate) const ABOUT: &str =
-    "run an operator action from the target's manifest, such as a failover, a compaction or a backup";
-
 const EXPECTED: &str = r#"{"nodes": ["n2"], "action": "compact"}"#;
 
-pub(crate) fn build(context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    Box::new(Action { known: context.actions.clone(), done: Mutex::default() })
-}
+pub(crate) struct Action;
 
-struct Action {
-    /// The names of the target's actions.
-    known: Vec<String>,
-    /// The action that was started and not undone yet, and its nodes.
-    done: Mutex<Option<(String, Vec<usize>)>>,
-}
-
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    /// Read by [`selection::resolve`].
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+pub(crate) struct Args {
+    nodes: Selection,
     action: String,
 }
 
-impl Action {
-    /// Runs a part of the action on this node. Returns whether the action has this part.
-    async fn act(cluster: &dyn Cluster, action: &str, part: ActionPart, node: usize) -> Result<bool, String> {
-        let acted = cluster.act(action, part, node).await;
-        acted.map_err(|why| format!("{action} at {}: {why}", names::node(node)))
+/// An action, and the nodes on which it was started and not undone yet.
+#[derive(Default)]
+pub(crate) struct StartedAction {
+    action: String,
+    nodes: Vec<usize>,
+}
+
+/// Runs a part of the action on this node. Returns whether the action has this part.
+async fn act(cluster: &dyn Cluster, action: &str, part: ActionPart, node: usize) -> Result<bool, String> {
+    let acted = cluster.act(action, part, node).await;
+    acted.map_err(|why| format!("{action} at {}: {why}", names::node(node)))
+}
+
+impl TypedFault for Action {
+    type Args = Args;
+    type Injection = StartedAction;
+
+    fn spec(&self) -> Spec {
+        let about =
+            "run an operator action from the target's manifest, such as a failover, a compaction or a backup";
+        let spec = Spec::new(NAME, about, Group::Process, &[Effect::Operated]);
+        Spec { excludes: Excludes::Nothing, severity: Severity::OnRequest, ..spec }
     }
 
-    async fn begin(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let Args { action, .. } = args::parse(&step.args, EXPECTED)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let mut done = self.done.lock().await;
-        let (_, begun) = done.insert((action.clone(), Vec::new()));
-        for &node in &nodes {
-            begun.push(node);
-            Self::act(cluster, &action, ActionPart::Run, node).await?;
+    fn unavailable(&self, context: &FaultContext, _: usize) -> Option<&'static str> {
+        context.actions.is_empty().then_some("the target's manifest has no `[actions]`")
+    }
+
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        let known = &draw.context.actions;
+        let action = if known.is_empty() { String::new() } else { draw.rng.pick(known).clone() };
+        Args { nodes: draw.one_node(), action }
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        let known = &draw.context.actions;
+        let named: Vec<&String> =
+            std::iter::from_fn(|| words.take(|word| known.iter().find(|known| *known == word))).collect();
+        if !named.is_empty() {
+            args.action = draw.rng.pick(&named).to_string();
         }
-        Ok(json!({ "action": action, "nodes": nodes }))
+        draw.finish(words, &mut args.nodes, &format!("actions ({})", known.join(", "))).map(|()| args)
     }
 
-    async fn look(&self, cluster: &dyn Cluster) -> Probe {
-        let Some((action, nodes)) = self.done.lock().await.clone() else {
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        parse(json, EXPECTED)
+    }
+
+    fn check(&self, Args { action, .. }: &Args, context: &FaultContext, _: usize) -> Result<(), ArgsError> {
+        match context.actions.contains(action) {
+            true => Ok(()),
+            false => {
+                Err(format!("there is no action `{action}`; there are {}", context.actions.join(", ")).into())
+            }
+        }
+    }
+
+    fn need(&self, args: Args) -> Option<Need> {
+        Some(Need::Action(args.action))
+    }
+
+    fn change(&self, args: &mut Args, change: Change<'_>) {
+        if let Change::Action(action) = change {
+            args.action = action.to_owned();
+        }
+    }
+
+    fn variant(&self, args: Args) -> Option<String> {
+        Some(args.action)
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        started: &mut StartedAction,
+    ) -> Result<Value, FaultError> {
+        *started = StartedAction { action: request.args.action, nodes: Vec::new() };
+        for &node in &request.nodes {
+            started.nodes.push(node);
+            act(site.cluster, &started.action, ActionPart::Run, node).await?;
+        }
+        Ok(json!({ "action": started.action, "nodes": request.nodes }))
+    }
+}
+
+impl Injection for StartedAction {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        if self.nodes.is_empty() {
             return Probe::failed("no action was run");
-        };
+        }
         let mut verified = false;
-        for node in nodes {
-            match Self::act(cluster, &action, ActionPart::Verify, node).await {
+        for &node in &self.nodes {
+            match act(site.cluster, &self.action, ActionPart::Verify, node).await {
                 Ok(there) => verified = there,
                 Err(why) => return Probe::failed(&why),
             }
@@ -77,117 +131,25 @@ impl Action {
         Probe { proved: true, seen: json!({ "verified": verified }) }
     }
 
-    async fn take_back(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let mut done = self.done.lock().await;
-        let Some((action, nodes)) = &mut *done else {
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        if self.nodes.is_empty() {
             return Ok(Probe { proved: true, seen: json!("no action was run") });
-        };
-        let (mut undone, mut left, mut errors) = (false, Vec::new(), Vec::new());
-        for &node in &*nodes {
-            match Self::act(cluster, action, ActionPart::Undo, node).await {
+        }
+        let mut undone = false;
+        let mut errors = Vec::new();
+        for node in std::mem::take(&mut self.nodes) {
+            match act(site.cluster, &self.action, ActionPart::Undo, node).await {
                 Ok(there) => undone = there,
                 Err(why) => {
-                    left.push(node);
+                    // The next attempt only includes these.
+                    self.nodes.push(node);
                     errors.push(why);
                 }
             }
         }
-        if !left.is_empty() {
-            // The next attempt only includes these.
-            *nodes = left;
-            return Err(errors.join("; "));
+        match errors.is_empty() {
+            true => Ok(Probe { proved: true, seen: json!({ "undone": undone }) }),
+            false => Err(errors.join("; ").into()),
         }
-        *done = None;
-        Ok(Probe { proved: true, seen: json!({ "undone": undone }) })
-    }
-}
-
-impl Fault for Action {
-    fn name(&self) -> &'static str {
-        NAME
-    }
-
-    fn about(&self) -> &'static str {
-        ABOUT
-    }
-
-    fn applies(&self, _: &Machine, _: usize) -> Applies {
-        match self.known.is_empty() {
-            true => Applies::No("the target's manifest has no `[actions]`".to_owned()),
-            false => Applies::Yes,
-        }
-    }
-
-    fn draw(&self, rng: &mut Rng, nodes: usize, _: bool) -> Value {
-        let action = if self.known.is_empty() { "" } else { rng.pick(&self.known) };
-        json!({ "nodes": selection::some(rng, nodes, 1), "action": action })
-    }
-
-    fn read(
-        &self,
-        mut words: Words,
-        rng: &mut Rng,
-        nodes: usize,
-        has_primary: bool,
-    ) -> Result<Value, String> {
-        let mut args = self.draw(rng, nodes, has_primary);
-        let known = |word: &str| self.known.iter().find(|known| *known == word).cloned();
-        let mut named = Vec::new();
-        while let Some(action) = words.take(known) {
-            named.push(action);
-        }
-        if !named.is_empty() {
-            args["action"] = json!(rng.pick(&named));
-        }
-        selection::finish(
-            words,
-            rng,
-            nodes,
-            has_primary,
-            args,
-            &format!("actions ({})", self.known.join(", ")),
-        )
-    }
-
-    fn check(&self, args: &Value, nodes: usize) -> Result<(), String> {
-        let Args { action, .. } = args::parse(args, EXPECTED)?;
-        if !self.known.contains(&action) {
-            return Err(format!("there is no action `{action}`; there are {}", self.known.join(", ")));
-        }
-        selection::check(args, nodes)
-    }
-
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Operated]
-    }
-
-    fn aim<'a>(
-        &'a self,
-        cluster: &'a dyn Cluster,
-        args: &'a Value,
-    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
-        Box::pin(
-            async move { Ok(Some(locks::aim_at(NAME, args, &selection::resolve(args, cluster).await?))) },
-        )
-    }
-
-    fn another(&self) -> Option<Box<dyn Fault>> {
-        Some(Box::new(Action { known: self.known.clone(), done: Mutex::default() }))
-    }
-
-    fn inject<'a>(
-        &'a self,
-        cluster: &'a dyn Cluster,
-        step: &'a FaultStep,
-    ) -> BoxFuture<'a, Result<Value, String>> {
-        Box::pin(self.begin(cluster, step))
-    }
-
-    fn probe<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Probe> {
-        Box::pin(self.look(cluster))
-    }
-
-    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<Probe, String>> {
-        Box::pin(self.take_back(cluster))
     }
 }

@@ -2,19 +2,69 @@
 
 use nix::sys::signal::Signal;
 use ordeal_core::{Effect, Words, names};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
+/// Why the arguments of a fault are refused.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages show what the fields are")]
+pub enum ArgsError {
+    /// Those in a plan are wrong, for this reason.
+    #[error("{why}; expected {expected}, found {}", names::named(found))]
+    Invalid { why: String, expected: &'static str, found: Value },
+    /// Those in a plan are not as expected, which needs no explanation.
+    #[error("expected {expected}, found {}", names::named(found))]
+    Unexpected { expected: String, found: Value },
+    /// A word or a selection is not understood, or does not fit the cluster.
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl From<String> for ArgsError {
+    fn from(why: String) -> Self {
+        ArgsError::Refused(why)
+    }
+}
+
+/// For the methods of [`ordeal_core::Fault`].
+impl From<ArgsError> for String {
+    fn from(error: ArgsError) -> Self {
+        error.to_string()
+    }
+}
+
 /// Parses a fault's arguments; errors quote `expected`.
-pub(crate) fn parse<T: DeserializeOwned>(args: &Value, expected: &str) -> Result<T, String> {
+pub(crate) fn parse<T: DeserializeOwned>(args: &Value, expected: &'static str) -> Result<T, ArgsError> {
     T::deserialize(args).map_err(|why| wrong(&why.to_string(), expected, args))
 }
 
 /// The error for arguments that parse but are invalid.
-pub(crate) fn wrong(why: &str, expected: &str, args: &Value) -> String {
-    format!("{why}; expected {expected}, found {}", names::named(args))
+pub(crate) fn wrong(why: &str, expected: &'static str, args: &Value) -> ArgsError {
+    ArgsError::Invalid { why: why.to_owned(), expected, found: args.clone() }
 }
+
+/// The same without a reason.
+pub(crate) fn unexpected(expected: &str, args: &Value) -> ArgsError {
+    ArgsError::Unexpected { expected: expected.to_owned(), found: args.clone() }
+}
+
+/// The first and the last item of a list, and its halves; nothing if it cannot be shortened.
+pub(crate) fn parts<T: Clone + PartialEq>(items: &[T]) -> Vec<Vec<T>> {
+    let [first, .., last] = items else { return Vec::new() };
+    let (front, back) = items.split_at(items.len().div_ceil(2));
+    let mut parts = Vec::new();
+    for part in [vec![first.clone()], vec![last.clone()], front.to_vec(), back.to_vec()] {
+        if !parts.contains(&part) {
+            parts.push(part);
+        }
+    }
+    parts
+}
+
+/// The arguments of a fault that has none: `{}`.
+#[derive(Serialize)]
+pub(crate) struct NoArgs {}
 
 /// The signals that end a node.
 const FATAL: [Signal; 6] =
@@ -28,11 +78,12 @@ pub(crate) const FATAL_WORDS: &str = "SIGKILL, SIGTERM, SIGINT, SIGQUIT, SIGHUP 
 pub(crate) struct Fatal(pub(crate) Signal);
 
 impl Fatal {
-    /// The effects of ending nodes with the `signal` in these arguments.
-    pub(crate) fn effects(args: &Value, restarted: bool) -> Vec<Effect> {
+    pub(crate) const TERM: Fatal = Fatal(Signal::SIGTERM);
+
+    /// The effects of ending nodes with it.
+    pub(crate) fn effects(self, restarted: bool) -> Vec<Effect> {
         // These ask for a crash dump, which looks like a panic.
-        let dumps =
-            matches!(Fatal::deserialize(&args["signal"]), Ok(Fatal(Signal::SIGABRT | Signal::SIGQUIT)));
+        let dumps = matches!(self.0, Signal::SIGABRT | Signal::SIGQUIT);
         let mut effects = vec![Effect::Stopped];
         effects.extend(restarted.then_some(Effect::Restarted));
         effects.extend(dumps.then_some(Effect::MayExit));
@@ -40,8 +91,14 @@ impl Fatal {
     }
 
     /// Takes a signal's name from the words, if there is one.
-    pub(crate) fn read(words: &mut Words) -> Option<&'static str> {
-        words.take(|word| Some(Fatal::try_from(word.to_owned()).ok()?.0.as_str()))
+    pub(crate) fn read(words: &mut Words) -> Option<Fatal> {
+        words.take(|word| Fatal::try_from(word.to_owned()).ok())
+    }
+}
+
+impl Serialize for Fatal {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.0.as_str())
     }
 }
 
@@ -70,10 +127,10 @@ mod tests {
     fn only_fatal_signals_are_accepted() {
         assert_eq!(parse(&json!("SIGTERM"), "a signal"), Ok(Fatal(Signal::SIGTERM)));
         for bad in [json!("SIGSTOP"), json!("TERM"), json!(15)] {
-            let error = parse::<Fatal>(&bad, "a signal").unwrap_err();
+            let error = parse::<Fatal>(&bad, "a signal").unwrap_err().to_string();
             assert!(error.contains("expected a signal") && error.contains(&bad.to_string()), "{error}");
         }
         let mut words = Words::parse("n1, SIGINT");
-        assert_eq!((Fatal::read(&mut words), Fatal::read(&mut words)), (Some("SIGINT"), None));
+        assert_eq!((Fatal::read(&mut words), Fatal::read(&mut words)), (Some(Fatal(Signal::SIGINT)), None));
     }
 }

@@ -28,99 +28,89 @@ mod watch;
 
 use std::sync::Arc;
 
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, HarnessEvent, Probe, Rng, Words};
+use ordeal_core::{Effect, HarnessEvent, Probe, Words};
 use serde_json::{Value, json};
 
-use self::args::ClockFault;
+use self::args::Args;
+pub(crate) use self::args::ClockFault;
 pub use self::skew::Clocks;
 pub(crate) use self::skew::supported;
 pub use self::speed::{SpedUp, SpeedError, speed_up};
 pub(crate) use self::tracee::stopped_by_signal;
-use crate::node_fault::{NodeFault, Setup, on_nodes};
+use crate::args::ArgsError;
+use crate::kinds::{Excludes, Feature, Group, Spec};
 use crate::nodes::some_running;
 use crate::processes::blocking;
-use crate::{FaultContext, selection};
+use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
 
-pub(crate) const STEP: &str = "clock-step";
-pub(crate) const STROBE: &str = "clock-strobe";
-pub(crate) const DRIFT: &str = "clock-drift";
-pub(crate) const STEP_ABOUT: &str = "set the clocks of some nodes forward or back, by milliseconds to hours";
-pub(crate) const STROBE_ABOUT: &str = "make the clocks of some nodes jump back and forth";
-pub(crate) const DRIFT_ABOUT: &str = "make the clocks of some nodes run too fast or too slow";
+/// The owner of a skew, once there is one.
+#[derive(Default)]
+pub(crate) struct Skewed(Option<skew::Owner>);
 
-pub(crate) fn build_step(context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    build((STEP, STEP_ABOUT), ClockFault::Step, context)
-}
+impl TypedFault for ClockFault {
+    type Args = Args;
+    type Injection = Skewed;
 
-pub(crate) fn build_strobe(context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    build((STROBE, STROBE_ABOUT), ClockFault::Strobe, context)
-}
-
-pub(crate) fn build_drift(context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    build((DRIFT, DRIFT_ABOUT), ClockFault::Drift, context)
-}
-
-fn build(
-    title: (&'static str, &'static str),
-    kind: ClockFault,
-    context: &Arc<FaultContext>,
-) -> Box<dyn Fault> {
-    let fault = Clock { owner: context.clocks.owner(title.0), kind, context: Arc::clone(context) };
-    on_nodes(title, Setup::Clocks(Arc::clone(context)), fault)
-}
-
-struct Clock {
-    owner: skew::Owner,
-    kind: ClockFault,
-    context: Arc<FaultContext>,
-}
-
-impl NodeFault for Clock {
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        self.kind.draw(rng, nodes, has_primary, self.context.clock_monotonic)
+    fn spec(&self) -> Spec {
+        let (name, about) = match self {
+            ClockFault::Step => {
+                ("clock-step", "set the clocks of some nodes forward or back, by milliseconds to hours")
+            }
+            ClockFault::Strobe => ("clock-strobe", "make the clocks of some nodes jump back and forth"),
+            ClockFault::Drift => ("clock-drift", "make the clocks of some nodes run too fast or too slow"),
+        };
+        let features: &[Feature] = if *self == ClockFault::Drift { &[] } else { &[Feature::Frequent] };
+        let spec = Spec::new(name, about, Group::Clock, &[Effect::ClockWrong, Effect::MayExit]);
+        Spec { excludes: Excludes::Clocks, features, ..spec }
     }
 
-    fn words(&self) -> String {
-        self.kind.words().to_owned()
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        self.draw_args(draw.rng, draw.nodes, draw.has_primary, draw.context.clock_monotonic)
     }
 
-    fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        self.kind.read(words, args)
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        self.take_words(&mut words, &mut args)?;
+        draw.finish(words, &mut args.nodes, self.words()).map(|()| args)
     }
 
-    fn check(&self, args: &Value) -> Result<(), String> {
-        self.kind.parse(args).map(drop)
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        self.parse_args(json)
     }
 
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::ClockWrong, Effect::MayExit]
-    }
-
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let order = self.kind.parse(&step.args)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        self.context.clocks.pages(cluster)?;
-        let (up, down) = some_running(cluster, &nodes, step.for_ms / 2).await?;
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        skewed: &mut Skewed,
+    ) -> Result<Value, FaultError> {
+        let context = Arc::clone(site.context);
+        context.clocks.pages(site.cluster)?;
+        let (up, down) = some_running(site.cluster, &request.nodes, request.half()).await?;
         // Some systems rightly exit when they find that their clock is wrong.
-        up.iter().for_each(|node| cluster.tolerate_exit(node.node));
-        let (owner, context) = (self.owner, Arc::clone(&self.context));
-        let mut installed = blocking(move || context.clocks.begin(owner, &nodes, order)).await??;
+        up.iter().for_each(|node| site.cluster.tolerate_exit(node.node));
+        let owner = *skewed.0.get_or_insert_with(|| context.clocks.owner(self.spec().name));
+        let mut installed =
+            blocking(move || context.clocks.begin(owner, &request.nodes, request.args.order)).await??;
         if !down.is_empty() {
             installed["down"] = json!(down);
         }
         Ok(installed)
     }
+}
 
-    async fn probe(&self, _: &dyn Cluster) -> Probe {
-        let (owner, context) = (self.owner, Arc::clone(&self.context));
-        let looked = blocking(move || context.clocks.look(owner)).await;
-        looked.unwrap_or_else(|why| Probe::failed(&why))
+impl Injection for Skewed {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        let Some(owner) = self.0 else { return Probe { proved: false, seen: json!([]) } };
+        let context = Arc::clone(site.context);
+        blocking(move || context.clocks.look(owner)).await.unwrap_or_else(|why| Probe::failed(&why))
     }
 
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let (owner, context) = (self.owner, Arc::clone(&self.context));
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        let Some(owner) = self.0 else { return Ok(skew::nothing_skewed()) };
+        let context = Arc::clone(site.context);
         let (probe, samples) = blocking(move || context.clocks.end(owner)).await??;
-        samples.into_iter().for_each(|sample| cluster.record(&HarnessEvent::ClockOffset(sample)));
+        samples.into_iter().for_each(|sample| site.cluster.record(&HarnessEvent::ClockOffset(sample)));
         Ok(probe)
     }
 }

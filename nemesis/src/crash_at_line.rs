@@ -12,21 +12,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Lines, Probe, Rng, Words, names};
+use ordeal_core::arguments::time_us;
+use ordeal_core::{Effect, Lines, Words, names};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::args::ArgsError;
+use crate::kinds::{Group, Severity, Spec};
 use crate::lifecycle::KilledNodes;
 use crate::lifecycle::trigger::{Trigger, triggers};
-use crate::node_fault::{NodeFault, Setup, on_nodes};
 use crate::nodes::some_running;
-use crate::{FaultContext, selection};
+use crate::selection::Selection;
+use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
 
-pub(crate) const NAME: &str = "crash-at-line";
-pub(crate) const ABOUT: &str = "kill a node right after it logs a line that contains the given text";
-/// Arguments for the nodes of `ordeal fault test`, which log this line.
-pub(crate) const EXAMPLE: &str = "n1, line=replaced the state";
-
+const NAME: &str = "crash-at-line";
 /// Poll interval for new lines.
 const POLL: Duration = Duration::from_millis(1);
 const WORDS: &str = "line=text (part of the line, without commas), stdout or stderr, within=time";
@@ -34,8 +33,8 @@ const EXPECTED: &str = r#"expected {"nodes": …, "line": "part of a line", "str
 
 #[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    nodes: Value,
+pub(crate) struct Args {
+    nodes: Selection,
     /// The text that the line must contain. It cannot be drawn.
     line: Option<String>,
     stream: Stream,
@@ -61,14 +60,7 @@ impl Stream {
     }
 }
 
-pub(crate) fn build(_: &Arc<FaultContext>) -> Box<dyn Fault> {
-    on_nodes((NAME, ABOUT), Setup::Nothing, CrashAtLine::default())
-}
-
-#[derive(Default)]
-struct CrashAtLine {
-    killed_nodes: KilledNodes,
-}
+pub(crate) struct CrashAtLine;
 
 /// The line, and when it was seen.
 struct Found {
@@ -78,22 +70,6 @@ struct Found {
     after: Duration,
     /// From the moment it was read to the moment `SIGKILL` was pending everywhere.
     to_kill: Duration,
-}
-
-impl Args {
-    /// Parses the arguments. Also returns the text that the line must contain.
-    fn read(args: &Value) -> Result<(Self, String), String> {
-        let read =
-            Args::deserialize(args).map_err(|e| format!("{EXPECTED}, found {}: {e}", names::named(args)))?;
-        let text = read.line.clone().filter(|line| !line.is_empty());
-        let text = text.ok_or_else(|| {
-            format!(
-                "no text to wait for; write {NAME}(line=text), or {EXPECTED}, found {}",
-                names::named(args)
-            )
-        })?;
-        Ok((read, text))
-    }
 }
 
 /// A node's trigger, and its logs by stream.
@@ -157,53 +133,63 @@ impl Tail {
     }
 }
 
-impl NodeFault for CrashAtLine {
-    /// Draws no text: the user must provide it.
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        let mut args = selection::draw(rng, nodes, has_primary);
-        args["line"] = Value::Null;
-        args["stream"] = json!("any");
-        args["within_ms"] = Value::Null;
-        args
-    }
+impl TypedFault for CrashAtLine {
+    type Args = Args;
+    type Injection = KilledNodes;
 
-    fn words(&self) -> String {
-        WORDS.to_owned()
-    }
-
-    fn complete(&self, args: &Value) -> Result<(), String> {
-        if args["line"].is_null() { Err(format!("`line` is missing; expected {WORDS}")) } else { Ok(()) }
-    }
-
-    fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        let text = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        let line = words.value("line", "part of the line", text)?;
-        args["line"] = json!(line);
-        if let Some(stream) = ["stdout", "stderr"].into_iter().find(|stream| words.flag(stream)) {
-            args["stream"] = json!(stream);
+    fn spec(&self) -> Spec {
+        let about = "kill a node right after it logs a line that contains the given text";
+        // The nodes of `ordeal fault test` log this line.
+        let example = "n1, line=replaced the state";
+        Spec {
+            severity: Severity::OnRequest,
+            example,
+            ..Spec::new(NAME, about, Group::Process, &[Effect::Stopped])
         }
-        if let Some(within_us) =
-            words.value("within", "a time such as 500ms", ordeal_core::arguments::time_us)?
-        {
-            args["within_ms"] = json!(within_us.div_ceil(1_000));
+    }
+
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        Args { nodes: draw.selection(), line: None, stream: Stream::Any, within_ms: None }
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.line =
+            words.value("line", "part of the line", |text| (!text.is_empty()).then(|| text.to_owned()))?;
+        let mut streams = [Stream::Stdout, Stream::Stderr].into_iter();
+        args.stream = streams.find(|stream| words.flag(stream.names()[0])).unwrap_or(Stream::Any);
+        args.within_ms = words.value("within", "a time such as 500ms", time_us)?.map(|us| us.div_ceil(1_000));
+        draw.finish(words, &mut args.nodes, WORDS)?;
+        if args.line.is_none() {
+            Err(format!("`line` is missing; expected {WORDS}").into())
+        } else {
+            Ok(args)
         }
-        Ok(())
     }
 
-    fn check(&self, args: &Value) -> Result<(), String> {
-        Args::read(args).map(drop)
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let expected = format!("{EXPECTED}, found {}", names::named(json));
+        let args = Args::deserialize(json).map_err(|e| format!("{expected}: {e}"))?;
+        match args.line.as_deref() {
+            None | Some("") => {
+                Err(format!("no text to wait for; write {NAME}(line=text), or {expected}").into())
+            }
+            Some(_) => Ok(args),
+        }
     }
 
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Stopped]
-    }
-
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let (args, text) = Args::read(&step.args)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let (alive, down) = some_running(cluster, &nodes, 0).await?;
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        killed_nodes: &mut KilledNodes,
+    ) -> Result<Value, FaultError> {
+        let cluster = site.cluster;
+        let half = request.half();
+        let Request { args, nodes, .. } = request;
+        let text = args.line.unwrap_or_default();
+        let (alive, down) = some_running(cluster, &nodes, Duration::ZERO).await?;
         let streams = args.stream.names();
-        let half = Duration::from_millis(step.for_ms / 2);
         let limit = args.within_ms.map_or(half, |ms| half.min(Duration::from_millis(ms)));
         let (triggers, watch) = triggers(alive);
         let file = |node: usize, stream: &'static str| (stream, cluster.log_file(node, stream));
@@ -215,10 +201,11 @@ impl NodeFault for CrashAtLine {
             })
             .collect();
         let stop = Arc::new(AtomicBool::new(false));
-        let (stopped, wanted) = (Arc::clone(&stop), text.clone());
+        let stopped = Arc::clone(&stop);
+        let wanted = text.clone();
         let reading = tokio::task::spawn_blocking(move || read_logs(&watched, &wanted, limit, &stopped));
         let disarm = |_: Option<usize>| stop.store(true, Ordering::Relaxed);
-        watch.first(cluster, &self.killed_nodes, limit, disarm).await?;
+        watch.first(cluster, killed_nodes, limit, disarm).await?;
         let found = reading.await.map_err(|e| e.to_string())??;
         let found = found.ok_or_else(|| {
             format!(
@@ -231,13 +218,5 @@ impl NodeFault for CrashAtLine {
             "node": found.node, "stream": found.stream, "line": found.line, "down": down,
             "after_ms": found.after.as_millis() as u64, "line_to_kill_us": found.to_kill.as_micros() as u64,
         }))
-    }
-
-    async fn probe(&self, cluster: &dyn Cluster) -> Probe {
-        self.killed_nodes.look(cluster).await
-    }
-
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        self.killed_nodes.revive(cluster).await
     }
 }

@@ -6,117 +6,99 @@
 //! rounds than asked for, but never fewer than two.
 //! Proof: no process is left of any incarnation, each of which had its own init process and namespace,
 //! and each node died in every round.
-//! Args: [`selection`], `"times": 5` (deaths) and `"up_ms": 50` (from each start to the next death).
+//! Args: [`crate::selection`], `"times": 5` (deaths) and `"up_ms": 50` (from each start to the next death).
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::arguments::{log_between, time_us};
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
-use serde::Deserialize;
+use ordeal_core::{Effect, Probe, Words};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
+use crate::args::{ArgsError, parse, wrong};
+use crate::kinds::{Group, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
-use crate::node_fault::{NodeFault, Setup, on_nodes};
-use crate::{FaultContext, args, selection};
-
-pub(crate) const NAME: &str = "crash-loop";
-pub(crate) const ABOUT: &str = "kill nodes repeatedly, each time shortly after they restart";
+use crate::selection::Selection;
+use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
 
 const EXPECTED: &str = r#"{"nodes": …, "times": 2 to 100, "up_ms": 0 to 60000}"#;
 /// Deaths.
 const TIMES: (u64, u64) = (2, 100);
 const UP_MS_MAX: u64 = 60_000;
 
-pub(crate) fn build(_: &Arc<FaultContext>) -> Box<dyn Fault> {
-    on_nodes((NAME, ABOUT), Setup::Nothing, CrashLoop::default())
-}
+pub(crate) struct CrashLoop;
 
-#[derive(Default)]
-struct CrashLoop {
-    killed_nodes: KilledNodes,
-    /// How often each node must have died.
-    rounds: Mutex<usize>,
-}
-
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    /// Read by [`selection::resolve`].
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+pub(crate) struct Args {
+    nodes: Selection,
     times: u64,
     up_ms: u64,
 }
 
-impl Args {
-    fn read(args: &Value) -> Result<Self, String> {
-        let read: Args = args::parse(args, EXPECTED)?;
-        match (TIMES.0..=TIMES.1).contains(&read.times) && read.up_ms <= UP_MS_MAX {
-            true => Ok(read),
-            false => Err(args::wrong("out of bounds", EXPECTED, args)),
-        }
-    }
+#[derive(Default)]
+pub(crate) struct Crashes {
+    killed_nodes: KilledNodes,
+    /// How often each node must have died.
+    rounds: usize,
 }
 
-impl NodeFault for CrashLoop {
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
+impl TypedFault for CrashLoop {
+    type Args = Args;
+    type Injection = Crashes;
+
+    fn spec(&self) -> Spec {
+        let about = "kill nodes repeatedly, each time shortly after they restart";
+        Spec::new("crash-loop", about, Group::Process, &[Effect::Stopped])
+    }
+
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
         // Mostly one node, sometimes more, up to the whole cluster.
-        let mut args = match rng.chance(0.7) {
-            true => json!({ "nodes": selection::some(rng, nodes, 1) }),
-            false => selection::draw(rng, nodes, has_primary),
-        };
-        args["times"] = json!(rng.between(2, 8));
-        args["up_ms"] = json!(log_between(rng, 5, 300));
-        args
+        let nodes = if draw.rng.chance(0.7) { draw.one_node() } else { draw.selection() };
+        Args { nodes, times: draw.rng.between(2, 8), up_ms: log_between(draw.rng, 5, 300) }
     }
 
-    fn words(&self) -> String {
-        "times=5, up=50ms".to_owned()
-    }
-
-    fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
         let times = |text: &str| text.parse().ok().filter(|n| (TIMES.0..=TIMES.1).contains(n));
-        if let Some(times) = words.value("times", "2 to 100", times)? {
-            args["times"] = json!(times);
-        }
+        args.times = words.value("times", "2 to 100", times)?.unwrap_or(args.times);
         let up_ms = |text: &str| Some(time_us(text)? / 1_000).filter(|&ms| ms <= UP_MS_MAX);
-        if let Some(up_ms) = words.value("up", "a time up to 60s, e.g. 50ms", up_ms)? {
-            args["up_ms"] = json!(up_ms);
-        }
-        Ok(())
+        args.up_ms = words.value("up", "a time up to 60s, e.g. 50ms", up_ms)?.unwrap_or(args.up_ms);
+        draw.finish(words, &mut args.nodes, "times=5, up=50ms").map(|()| args)
     }
 
-    fn check(&self, args: &Value) -> Result<(), String> {
-        Args::read(args).map(drop)
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let args: Args = parse(json, EXPECTED)?;
+        let in_bounds = (TIMES.0..=TIMES.1).contains(&args.times) && args.up_ms <= UP_MS_MAX;
+        if in_bounds { Ok(args) } else { Err(wrong("out of bounds", EXPECTED, json)) }
     }
 
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Stopped]
-    }
-
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let Args { times, up_ms, .. } = Args::read(&step.args)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        crashes: &mut Crashes,
+    ) -> Result<Value, FaultError> {
+        let cluster = site.cluster;
+        let Args { times, up_ms, .. } = request.args;
         let begun = Instant::now();
-        let deadline = begun + Duration::from_millis(step.for_ms / 2);
-        let first = self.killed_nodes.kill(cluster, &nodes, Termination::KILL).await?;
+        let deadline = begun + request.half();
+        let first = crashes.killed_nodes.kill(cluster, &request.nodes, Termination::KILL).await?;
         let mut rounds = 1;
         while rounds < times as usize {
-            self.killed_nodes.restart(cluster, &first.nodes).await?;
+            crashes.killed_nodes.restart(cluster, &first.nodes).await?;
             let left = deadline.saturating_duration_since(Instant::now());
             tokio::time::sleep(Duration::from_millis(up_ms).min(left)).await;
             // A node may have exited before that.
             if first.nodes.iter().any(|&node| cluster.init_pid(node).is_some()) {
-                self.killed_nodes.kill(cluster, &first.nodes, Termination::KILL).await?;
+                crashes.killed_nodes.kill(cluster, &first.nodes, Termination::KILL).await?;
             }
             rounds += 1;
             if Instant::now() >= deadline {
                 break;
             }
         }
-        *self.rounds.lock().await = rounds;
+        crashes.rounds = rounds;
         Ok(json!({
             "nodes": first.nodes,
             "already_down": first.already_down,
@@ -124,16 +106,17 @@ impl NodeFault for CrashLoop {
             "took_ms": begun.elapsed().as_millis() as u64,
         }))
     }
+}
 
-    async fn probe(&self, cluster: &dyn Cluster) -> Probe {
-        let rounds = *self.rounds.lock().await;
-        let mut probe = self.killed_nodes.look(cluster).await;
-        probe.proved &= self.killed_nodes.deaths().await.into_values().all(|deaths| deaths == rounds);
+impl Injection for Crashes {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        let mut probe = self.killed_nodes.probe(site).await;
+        probe.proved &= self.killed_nodes.deaths().into_values().all(|deaths| deaths == self.rounds);
         probe
     }
 
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        *self.rounds.lock().await = 0;
-        self.killed_nodes.revive(cluster).await
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        self.rounds = 0;
+        self.killed_nodes.heal(site).await
     }
 }

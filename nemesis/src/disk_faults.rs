@@ -1,7 +1,7 @@
 //! Disk faults: each node keeps its data on a FUSE file system ([`crate::disk`]) that loses
 //! unsynced data, is slow, fails, or returns wrong data.
 //!
-//! This module has the arguments that they share, and how their nodes are drawn.
+//! This module has the arguments that they share.
 
 pub(crate) mod adaptive;
 pub(crate) mod crash_point;
@@ -12,51 +12,17 @@ pub(crate) mod rules;
 
 use std::sync::Arc;
 
-use ordeal_core::{Rng, Words, names};
-use serde::Deserialize;
+use ordeal_core::{Rng, Words};
 use serde_json::{Value, json};
 
-use crate::args::parse;
+use crate::args::{ArgsError, unexpected};
 use crate::disk::{Call, Disk, Disks};
-use crate::selection;
-
-/// How nodes are drawn if none are given.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum NodeChoice {
-    /// As for most faults.
-    Anyone,
-    /// The same, but more often all nodes.
-    OftenAll,
-    /// Always from the same few, the last ones: damage persists, in this run also for the
-    /// next fault, and no system survives the loss of most copies.
-    SameFew,
-}
-
-impl NodeChoice {
-    /// Draws the nodes, and adds them to the other arguments.
-    fn add_to(self, mut args: Value, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        args["nodes"] = match self {
-            NodeChoice::OftenAll if rng.chance(0.3) => json!("all"),
-            NodeChoice::Anyone | NodeChoice::OftenAll => {
-                selection::draw(rng, nodes, has_primary)["nodes"].take()
-            }
-            NodeChoice::SameFew => {
-                let few = (nodes.saturating_sub(1) / 2).max(1);
-                let count = rng.between(1, few as u64) as usize;
-                let first = nodes.saturating_sub(few);
-                let these = selection::some(rng, few, count).into_iter().map(|node| first + node);
-                json!(these.collect::<Vec<usize>>())
-            }
-        };
-        args
-    }
-}
 
 /// Checks that a share is between 0 and 1.
-fn checked_share(name: &str, share: f64, args: &Value) -> Result<f64, String> {
+fn check_share(name: &str, share: f64, args: &Value) -> Result<(), ArgsError> {
     match (0.0..=1.0).contains(&share) {
-        true => Ok(share),
-        false => Err(format!("expected a `{name}` between 0 and 1, found {}", names::named(args))),
+        true => Ok(()),
+        false => Err(unexpected(&format!("a `{name}` between 0 and 1"), args)),
     }
 }
 
@@ -65,56 +31,19 @@ fn disks_of(disks: &Disks, nodes: &[usize]) -> Result<Vec<(usize, Arc<Disk>)>, S
     nodes.iter().map(|&node| Ok((node, disks.of(node)?))).collect()
 }
 
-/// Takes the name of a kind of call.
-fn take_call(words: &mut Words) -> Option<Call> {
-    words.take(|word| serde_json::from_value(json!(word)).ok())
-}
-
-/// The arguments of faults that only take a path and a seed.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PathAndSeed {
-    /// Read by [`selection::resolve`].
-    #[serde(rename = "nodes")]
-    _nodes: Value,
-    path: Option<String>,
-    seed: u64,
-}
-
-impl PathAndSeed {
-    const EXPECTED: &str = r#"{"nodes": …, "path": "*.wal" or null, "seed": number}"#;
-    const WORDS: &str = "path=*.wal, seed=number";
-
-    fn draw(rng: &mut Rng) -> Value {
-        json!({ "path": null, "seed": draw_seed(rng) })
-    }
-
-    fn parse(args: &Value) -> Result<Self, String> {
-        parse(args, Self::EXPECTED)
-    }
-}
-
-/// Takes `path=glob` and `seed=number`.
-fn read_path_and_seed(words: &mut Words, args: &mut Value) -> Result<(), String> {
-    read_path(words, args)?;
-    read_seed(words, args)
+/// The kind of call with this name.
+fn call(name: &str) -> Option<Call> {
+    serde_json::from_value(json!(name)).ok()
 }
 
 /// Takes `path=glob`.
-fn read_path(words: &mut Words, args: &mut Value) -> Result<(), String> {
-    let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-    if let Some(path) = words.value("path", "a path pattern with * and ?", some)? {
-        args["path"] = json!(path);
-    }
-    Ok(())
+fn read_path(words: &mut Words) -> Result<Option<String>, String> {
+    words.value("path", "a path pattern with * and ?", |text| (!text.is_empty()).then(|| text.to_owned()))
 }
 
-/// Takes `seed=number`.
-fn read_seed(words: &mut Words, args: &mut Value) -> Result<(), String> {
-    if let Some(seed) = words.value("seed", "a number", |text| text.parse::<u64>().ok())? {
-        args["seed"] = json!(seed);
-    }
-    Ok(())
+/// Takes `seed=number`, if it is there.
+fn read_seed(words: &mut Words, drawn: u64) -> Result<u64, String> {
+    Ok(words.value("seed", "a number", |text| text.parse().ok())?.unwrap_or(drawn))
 }
 
 /// Draws a seed that every JSON reader represents exactly.

@@ -3,7 +3,7 @@
 //!
 //! Mechanism: a limit on the file descriptors of each process that leaves `spare` numbers free; proof: see
 //! [`crate::limits`]. Open files and connections keep working.
-//! Args: [`selection`] and `"spare": 2`.
+//! Args: [`crate::selection`] and `"spare": 2`.
 
 use ordeal_core::Words;
 

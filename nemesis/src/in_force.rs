@@ -15,6 +15,8 @@ use crate::ends::Link;
 /// Why a fault is not proved if others hide it.
 pub(crate) const MASKED: &str =
     "another fault on the same links hid its effect; run longer, or give it a time";
+/// The owner of the cuts of partitions.
+pub(crate) const PARTITION: &str = "partition";
 /// The owner of the permanent delays between regions.
 const DISTANCE: &str = "regions";
 

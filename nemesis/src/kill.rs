@@ -3,30 +3,21 @@
 //! Mechanism and proof: see [`crate::lifecycle`]. Mostly by `SIGKILL`; now
 //! and then by `SIGTERM`, as an operator would, followed by `SIGKILL` if they take over half of
 //! the fault's time.
-//! Args: [`selection`], and optionally `"restart": "at-once"` and `"signal": "SIGTERM"`.
-
-use std::sync::Arc;
-use std::time::Duration;
+//! Args: [`crate::selection`], and optionally `"restart": "at-once"` and `"signal": "SIGTERM"`.
 
 use nix::sys::signal::Signal;
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
-use serde::Deserialize;
+use ordeal_core::{Effect, Words};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::args::{self, Fatal};
+use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse};
+use crate::kinds::{Feature, Group, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
-use crate::node_fault::{NodeFault, Setup, on_nodes};
-use crate::{FaultContext, selection};
+use crate::selection::Selection;
+use crate::typed::{Change, Draw, FaultError, Request, Site, TypedFault};
 
 pub(crate) const NAME: &str = "kill";
-pub(crate) const ABOUT: &str =
-    "kill nodes, mostly with SIGKILL, and restart them with their data on heal or at once";
-
 const EXPECTED: &str = r#"{"nodes": …}, optionally with "restart": "at-once" or "on-heal", and "signal": "SIGTERM" or another that ends a node"#;
-
-pub(crate) fn build(_: &Arc<FaultContext>) -> Box<dyn Fault> {
-    on_nodes((NAME, ABOUT), Setup::Nothing, Kill::default())
-}
 
 /// These words, with the defaults for the restart and the signal if they name none.
 pub(crate) fn with_defaults(words: &Words) -> Words {
@@ -35,70 +26,78 @@ pub(crate) fn with_defaults(words: &Words) -> Words {
     restart.into_iter().chain(signal).fold(words.clone(), |words, default| words.and(Words::parse(default)))
 }
 
-#[derive(Default)]
-struct Kill {
-    killed_nodes: KilledNodes,
-}
+pub(crate) struct Kill;
 
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    /// Read by [`selection::resolve`].
-    #[serde(rename = "nodes")]
-    _nodes: Value,
-    #[serde(default)]
-    restart: Restart,
-    #[serde(default)]
-    signal: Fatal,
+pub(crate) struct Args {
+    nodes: Selection,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    restart: Option<Restart>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    signal: Option<Fatal>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Restart {
-    #[default]
     OnHeal,
     AtOnce,
 }
 
-impl NodeFault for Kill {
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        let mut args = selection::draw(rng, nodes, has_primary);
-        if rng.chance(0.25) {
-            args["restart"] = json!("at-once");
+impl TypedFault for Kill {
+    type Args = Args;
+    type Injection = KilledNodes;
+
+    fn spec(&self) -> Spec {
+        let about = "kill nodes, mostly with SIGKILL, and restart them with their data on heal or at once";
+        let features = &[Feature::Frequent, Feature::Crash, Feature::FailsOver];
+        Spec { features, ..Spec::new(NAME, about, Group::Process, &[Effect::Stopped]) }
+    }
+
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        Args {
+            nodes: draw.selection(),
+            restart: draw.rng.chance(0.25).then_some(Restart::AtOnce),
+            signal: draw.rng.chance(0.15).then_some(Fatal::TERM),
         }
-        if rng.chance(0.15) {
-            args["signal"] = json!("SIGTERM");
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        let restarts = [("at-once", Restart::AtOnce), ("on-heal", Restart::OnHeal)];
+        args.restart =
+            restarts.into_iter().find_map(|(word, when)| words.flag(word).then_some(when)).or(args.restart);
+        args.signal = Fatal::read(&mut words).or(args.signal);
+        draw.finish(words, &mut args.nodes, &format!("at-once or on-heal, a signal ({FATAL_WORDS})"))
+            .map(|()| args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        parse(json, EXPECTED)
+    }
+
+    fn effects(&self, args: &Args) -> Vec<Effect> {
+        args.signal.unwrap_or_default().effects(args.restart == Some(Restart::AtOnce))
+    }
+
+    fn change(&self, args: &mut Args, change: Change<'_>) {
+        match change {
+            Change::StayDown => args.restart = None,
+            Change::Abrupt => args.signal = None,
+            _ => {}
         }
-        args
     }
 
-    fn words(&self) -> String {
-        format!("at-once or on-heal, a signal ({})", args::FATAL_WORDS)
-    }
-
-    fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        if let Some(restart) = ["at-once", "on-heal"].into_iter().find(|word| words.flag(word)) {
-            args["restart"] = json!(restart);
-        }
-        if let Some(signal) = Fatal::read(words) {
-            args["signal"] = json!(signal);
-        }
-        Ok(())
-    }
-
-    fn check(&self, args: &Value) -> Result<(), String> {
-        args::parse::<Args>(args, EXPECTED).map(drop)
-    }
-
-    fn effects(&self, args: &Value) -> Vec<Effect> {
-        Fatal::effects(args, args["restart"] == "at-once")
-    }
-
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let Args { restart, signal: Fatal(signal), .. } = args::parse(&step.args, EXPECTED)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let timeout = Duration::from_millis(step.for_ms / 2);
-        let killed = self.killed_nodes.kill(cluster, &nodes, Termination { signal, timeout }).await?;
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        killed_nodes: &mut KilledNodes,
+    ) -> Result<Value, FaultError> {
+        let Fatal(signal) = request.args.signal.unwrap_or_default();
+        let termination = Termination { signal, timeout: request.half() };
+        let killed = killed_nodes.kill(site.cluster, &request.nodes, termination).await?;
         let mut done = json!({ "nodes": killed.nodes, "already_down": killed.already_down });
         if signal != Signal::SIGKILL {
             let forced: Vec<_> = killed.nodes.iter().filter(|node| !killed.exited.contains(node)).collect();
@@ -106,18 +105,10 @@ impl NodeFault for Kill {
             done["ended_by_itself"] = json!(killed.exited);
             done["killed"] = json!(forced);
         }
-        if restart == Restart::AtOnce {
-            self.killed_nodes.restart(cluster, &killed.nodes).await?;
+        if request.args.restart == Some(Restart::AtOnce) {
+            killed_nodes.restart(site.cluster, &killed.nodes).await?;
             done["restart"] = json!("at-once");
         }
         Ok(done)
-    }
-
-    async fn probe(&self, cluster: &dyn Cluster) -> Probe {
-        self.killed_nodes.look(cluster).await
-    }
-
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        self.killed_nodes.revive(cluster).await
     }
 }

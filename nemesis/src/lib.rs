@@ -15,8 +15,10 @@
 extern crate ordeal_testing;
 
 mod action;
+mod adapter;
 mod args;
 mod clock;
+mod context;
 mod crash_at_line;
 mod crash_loop;
 mod disk;
@@ -31,15 +33,14 @@ mod leave;
 mod lifecycle;
 mod limits;
 mod link;
-mod locks;
 mod machine;
 mod memory_limit;
 mod netns;
-mod node_fault;
 mod nodes;
 mod partition;
 mod pause;
 mod processes;
+mod registry;
 mod restart_with;
 mod roles;
 mod rolling_restart;
@@ -49,16 +50,17 @@ mod slow_process;
 mod sockets;
 mod started;
 mod sweep;
+mod typed;
 mod upgrade;
 
-use ordeal_core::Machine;
-
 pub use clock::{Clocks, SpedUp, SpeedError, speed_up};
+pub use context::{Arsenal, FaultContext, Members};
 pub use disk::Disks;
 pub use in_force::InForce;
 pub use join::NAME as JOIN;
-pub use kinds::{Excludes, Group, Kind, Severity, all, class, find, groups_without};
+pub use kinds::{Excludes, Group, Kind, Severity};
 pub use machine::machine;
+pub use registry::{all, class, find, groups_without};
 pub use roles::check_role_names;
 pub use schedule::{
     Asked, Clause, RunFacts, Setting, TRIGGERS, When, arguments, check_action_names, check_triggers,
@@ -67,41 +69,15 @@ pub use schedule::{
 };
 pub use upgrade::NAME as UPGRADE;
 
-/// Membership changes in progress.
-#[derive(Debug, Default)]
-pub struct Members {
-    /// Nodes that were started, but not yet accepted by the system.
-    unannounced: Vec<usize>,
-    /// A node is leaving or being replaced.
-    leaving: bool,
-}
-
-/// The former name of [`FaultContext`].
-pub type Arsenal = FaultContext;
-
-/// State that the faults of one run share.
-#[derive(Debug, Default)]
-pub struct FaultContext {
-    /// What this machine offers.
-    pub machine: Machine,
-    /// Whether clock faults also skew the monotonic clock, which no real kernel does.
-    pub clock_monotonic: bool,
-    /// The nodes' clocks.
-    pub clocks: Clocks,
-    /// The nodes' disks.
-    pub disks: Disks,
-    /// The link rules that are active.
-    pub in_force: InForce,
-    /// How many nodes can join during the run.
-    pub joining: usize,
-    /// The first node that can leave during the run; all later ones can too. `None`: no node can.
-    pub leaving_from: Option<usize>,
-    /// Lock this to change the membership.
-    pub members: tokio::sync::Mutex<Members>,
-    /// The names of the target's operator actions.
-    pub actions: Vec<String>,
-    /// The version that nodes start with; `None` if the target has only one.
-    pub version: Option<String>,
+/// What only Ordeal's own crates use. It may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::adapter::adapt;
+    pub use crate::args::ArgsError;
+    pub use crate::kinds::{Feature, Spec, Targets};
+    pub use crate::registry::{Entry, Registry, scheduler_for};
+    pub use crate::selection::Selection;
+    pub use crate::typed::{Change, Draw, FaultError, Injection, Need, Request, Site, TypedFault};
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //! held open, so that a later one cannot be mistaken for it. Proof of a start: the node's init process runs, in a
 //! namespace that this fault has not killed.
 
-mod roll;
+pub(crate) mod roll;
 pub(crate) mod trigger;
 
 use std::collections::BTreeMap;
@@ -18,11 +18,10 @@ use nix::sys::signal::Signal;
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{Cluster, Probe, names};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
-pub(crate) use self::roll::{Rolling, roll};
-use crate::nodes::{Running, running};
+use crate::nodes::{Incarnation, running};
 use crate::processes::{blocking, main_program, runs, unreadable};
+use crate::typed::{FaultError, Injection, Site};
 
 /// The longest wait for the kernel to have killed and reaped a node.
 const GONE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -52,10 +51,10 @@ pub(crate) struct Killed {
     pub(crate) exited: Vec<usize>,
 }
 
-/// The nodes that one fault has killed since it was last healed.
+/// The nodes that an injection has killed.
 #[derive(Default)]
 pub(crate) struct KilledNodes {
-    died: Mutex<BTreeMap<usize, NodeDeaths>>,
+    died: BTreeMap<usize, NodeDeaths>,
 }
 
 #[derive(Clone, Default)]
@@ -68,7 +67,7 @@ struct NodeDeaths {
 
 #[derive(Clone)]
 struct Death {
-    was: Running,
+    was: Incarnation,
     /// The node's processes just before its death.
     pids: Vec<i32>,
     /// The node's main program, one of `pids`.
@@ -76,7 +75,7 @@ struct Death {
 }
 
 impl Death {
-    fn coming(was: Running) -> Result<Self, String> {
+    fn coming(was: Incarnation) -> Result<Self, String> {
         let processes = was.processes()?;
         let main = main_program(was.init, &processes);
         Ok(Death { was, pids: processes.iter().map(|p| p.pid).collect(), main })
@@ -90,7 +89,7 @@ impl KilledNodes {
     /// # Errors
     /// When none of them runs, or one cannot be killed. Call [`KilledNodes::revive`] then as well.
     pub(crate) async fn kill(
-        &self,
+        &mut self,
         cluster: &dyn Cluster,
         nodes: &[usize],
         termination: Termination,
@@ -115,7 +114,7 @@ impl KilledNodes {
                     (other, _) => other,
                 };
                 death.was.send(death.main.unwrap_or(death.was.init), signal)?;
-                self.note(death).await;
+                self.note(death);
             }
             for death in &doomed {
                 let left = deadline.saturating_duration_since(Instant::now());
@@ -126,7 +125,7 @@ impl KilledNodes {
         }
         for death in doomed.iter().filter(|death| !exited.contains(&death.was.node)) {
             death.was.send(death.was.init, Signal::SIGKILL)?;
-            self.note(death).await;
+            self.note(death);
         }
         let nodes: Vec<usize> = doomed.iter().map(|death| death.was.node).collect();
         gone(cluster, &nodes).await?;
@@ -135,22 +134,22 @@ impl KilledNodes {
 
     /// Records a death caused elsewhere, so that [`KilledNodes::revive`] restarts the node. `pids`: the node's
     /// processes before.
-    pub(crate) async fn adopt(&self, was: Running, pids: Vec<i32>) {
-        self.note(&Death { was, pids, main: None }).await;
+    pub(crate) fn adopt(&mut self, was: Incarnation, pids: Vec<i32>) {
+        self.note(&Death { was, pids, main: None });
     }
 
     /// Kills those of the nodes that run, and records those that are already down, for whatever reason.
     ///
     /// # Errors
     /// When one cannot be killed.
-    pub(crate) async fn take_down(&self, cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
+    pub(crate) async fn take_down(&mut self, cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
         if let Err(why) = self.kill(cluster, nodes, Termination::KILL).await
             && !running(cluster, nodes).await?.0.is_empty()
         {
             return Err(why);
         }
         gone(cluster, nodes).await?;
-        let mut died = self.died.lock().await;
+        let died = &mut self.died;
         for &node in nodes {
             died.entry(node).or_default();
         }
@@ -158,8 +157,8 @@ impl KilledNodes {
     }
 
     /// Records a death.
-    async fn note(&self, death: &Death) {
-        let mut died = self.died.lock().await;
+    fn note(&mut self, death: &Death) {
+        let died = &mut self.died;
         let of_node = died.entry(death.was.node).or_default();
         of_node.restarted = false;
         if of_node.deaths.last().is_none_or(|last| last.was.init != death.was.init) {
@@ -172,8 +171,8 @@ impl KilledNodes {
     ///
     /// # Errors
     /// When one cannot be started.
-    pub(crate) async fn restart(&self, cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
-        let mut died = self.died.lock().await;
+    pub(crate) async fn restart(&mut self, cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
+        let died = &mut self.died;
         let chosen: BTreeMap<_, _> =
             died.iter().filter(|(node, _)| nodes.contains(node)).map(|(&n, f)| (n, f.clone())).collect();
         let (up, seen) = bring_up(cluster, chosen).await?;
@@ -189,14 +188,14 @@ impl KilledNodes {
     }
 
     /// How often each recorded node died.
-    pub(crate) async fn deaths(&self) -> BTreeMap<usize, usize> {
-        self.died.lock().await.iter().map(|(&node, died)| (node, died.deaths.len())).collect()
+    pub(crate) fn deaths(&self) -> BTreeMap<usize, usize> {
+        self.died.iter().map(|(&node, died)| (node, died.deaths.len())).collect()
     }
 
     /// Verifies that every recorded node is dead or, if it was restarted, died and runs again. Not proved
     /// if there is none.
     pub(crate) async fn look(&self, cluster: &dyn Cluster) -> Probe {
-        let died = self.died.lock().await.clone();
+        let died = self.died.clone();
         let inits: Vec<Option<i32>> = died.keys().map(|&node| cluster.init_pid(node)).collect();
         let look = move || {
             let mut proved = !died.is_empty();
@@ -226,8 +225,8 @@ impl KilledNodes {
     ///
     /// # Errors
     /// When one cannot be started.
-    pub(crate) async fn revive(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let mut died = self.died.lock().await;
+    pub(crate) async fn revive(&mut self, cluster: &dyn Cluster) -> Result<Probe, String> {
+        let died = &mut self.died;
         let (proved, seen) = bring_up(cluster, died.clone()).await?;
         if proved {
             died.clear();
@@ -241,11 +240,11 @@ impl KilledNodes {
     /// # Errors
     /// When one cannot be started.
     pub(crate) async fn try_revive(
-        &self,
+        &mut self,
         cluster: &dyn Cluster,
         watch: Duration,
     ) -> Result<BTreeMap<usize, bool>, String> {
-        let mut died = self.died.lock().await;
+        let died = &mut self.died;
         for &node in died.keys() {
             cluster.start(node).await.map_err(|e| format!("cannot start {}: {e}", names::node(node)))?;
             cluster.expect_deaths(node);
@@ -257,6 +256,16 @@ impl KilledNodes {
             tokio::time::sleep(POLL).await;
         }
         Ok(nodes.iter().map(|node| (*node, down(node))).collect())
+    }
+}
+
+impl Injection for KilledNodes {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        self.look(site.cluster).await
+    }
+
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        Ok(self.revive(site.cluster).await?)
     }
 }
 
@@ -273,7 +282,7 @@ async fn gone(cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
 }
 
 /// The PIDs of its live processes. Blocks.
-fn pids(of: &Running) -> Vec<i32> {
+fn pids(of: &Incarnation) -> Vec<i32> {
     of.processes().unwrap_or_default().iter().map(|p| p.pid).collect()
 }
 

@@ -12,21 +12,22 @@ mod prlimit;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
-use serde::Deserialize;
+use ordeal_core::{Effect, Probe, Rng, Words, names};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
 pub(crate) use self::prlimit::{Resource, descriptors};
 use self::prlimit::{set_soft, soft};
-use crate::args::{parse, wrong};
-use crate::node_fault::{NodeFault, Setup, on_nodes};
-use crate::nodes::{Running, some_running};
+use crate::args::{ArgsError, parse, wrong};
+use crate::kinds::{Group, Spec};
+use crate::nodes::{Incarnation, some_running};
 use crate::processes::{Process, blocking, runs};
-use crate::{selection, sweep};
+use crate::selection::Selection;
+use crate::sweep;
+use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
 
 /// The limit for the process with this PID; `None` if it has exited.
-type Measure = Box<dyn Fn(i32) -> Option<u64> + Send>;
+type Measure<'a> = dyn Fn(i32) -> Option<u64> + 'a;
 
 /// One kind of limit.
 pub(crate) struct LimitKind {
@@ -47,92 +48,23 @@ pub(crate) struct LimitKind {
     pub(crate) limit: fn(i32, u64) -> Option<u64>,
 }
 
-/// Creates the fault.
-pub(crate) fn build(kind: &'static LimitKind) -> Box<dyn Fault> {
-    let fault = Limiting { kind, limits: Limits::on(kind.resource) };
-    on_nodes((kind.name, kind.about), Setup::Nothing, fault)
-}
-
-struct Limiting {
-    kind: &'static LimitKind,
-    limits: Limits,
-}
-
 /// The arguments in a plan: the nodes, and the amount, whose name is [`LimitKind::key`].
-#[derive(Deserialize)]
-struct Args {
-    /// Read by [`selection::resolve`].
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Args {
+    nodes: Selection,
     #[serde(flatten)]
     amount: BTreeMap<String, u64>,
 }
 
-impl Limiting {
-    fn amount(&self, args: &Value) -> Result<u64, String> {
-        let LimitKind { key, most, expected, .. } = self.kind;
-        let Args { amount, .. } = parse(args, expected)?;
-        match (amount.get(*key), amount.len()) {
-            (Some(amount), 1) if amount <= most => Ok(*amount),
-            (Some(_), 1) => Err(wrong("out of bounds", expected, args)),
-            (Some(_), _) => Err(wrong("unknown field", expected, args)),
-            (None, _) => Err(wrong(&format!("missing field `{key}`"), expected, args)),
-        }
-    }
-}
-
-impl NodeFault for Limiting {
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        let mut args = selection::draw(rng, nodes, has_primary);
-        args[self.kind.key] = json!((self.kind.draw)(rng));
-        args
-    }
-
-    fn words(&self) -> String {
-        self.kind.words.to_owned()
-    }
-
-    fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        if let Some(amount) = (self.kind.take)(words)? {
-            args[self.kind.key] = json!(amount);
-        }
-        Ok(())
-    }
-
-    fn check(&self, args: &Value) -> Result<(), String> {
-        self.amount(args).map(drop)
-    }
-
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Starved, Effect::MayExit]
-    }
-
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let amount = self.amount(&step.args)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let limit = self.kind.limit;
-        self.limits.lower(cluster, &nodes, step.for_ms / 2, Box::new(move |pid| limit(pid, amount))).await
-    }
-
-    async fn probe(&self, _: &dyn Cluster) -> Probe {
-        self.limits.look().await
-    }
-
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        self.limits.restore(cluster).await
-    }
-}
-
-/// The limits one fault has set since it was last healed.
-struct Limits {
-    resource: Resource,
-    limited: Mutex<Vec<Limited>>,
-}
+/// The limits that an injection has set.
+#[derive(Default)]
+pub(crate) struct Limits(Vec<Limited>);
 
 /// A node under a limit.
 #[derive(Clone)]
 struct Limited {
-    node: Running,
+    node: Incarnation,
+    resource: Resource,
     /// By PID and start time.
     processes: BTreeMap<(i32, u64), Change>,
 }
@@ -144,59 +76,83 @@ struct Change {
     after: u64,
 }
 
-impl Limits {
-    fn on(resource: Resource) -> Self {
-        Limits { resource, limited: Mutex::default() }
+impl TypedFault for LimitKind {
+    type Args = Args;
+    type Injection = Limits;
+
+    fn spec(&self) -> Spec {
+        Spec::new(self.name, self.about, Group::Process, &[Effect::Starved, Effect::MayExit])
     }
 
-    /// Limits the running ones of these nodes. Returns what was done, for the history.
-    async fn lower(
-        &self,
-        cluster: &dyn Cluster,
-        nodes: &[usize],
-        timeout_ms: u64,
-        measure: Measure,
-    ) -> Result<Value, String> {
-        let (up, down) = some_running(cluster, nodes, timeout_ms).await?;
-        for node in &up {
-            cluster.tolerate_exit(node.node);
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        Args { nodes: draw.selection(), amount: [(self.key.to_owned(), (self.draw)(draw.rng))].into() }
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.amount.extend((self.take)(&mut words)?.map(|amount| (self.key.to_owned(), amount)));
+        draw.finish(words, &mut args.nodes, self.words).map(|()| args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let LimitKind { key, most, expected, .. } = self;
+        let args: Args = parse(json, expected)?;
+        match (args.amount.get(*key), args.amount.len()) {
+            (Some(amount), 1) if amount <= most => Ok(args),
+            (Some(_), 1) => Err(wrong("out of bounds", expected, json)),
+            (Some(_), _) => Err(wrong("unknown field", expected, json)),
+            (None, _) => Err(wrong(&format!("missing field `{key}`"), expected, json)),
         }
-        let resource = self.resource;
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        limits: &mut Limits,
+    ) -> Result<Value, FaultError> {
+        let (up, down) = some_running(site.cluster, &request.nodes, request.half()).await?;
+        for node in &up {
+            site.cluster.tolerate_exit(node.node);
+        }
+        let LimitKind { resource, limit, .. } = *self;
+        let amount = request.args.amount[self.key];
         let lower = move || {
             let mut all = Vec::new();
             for node in up {
-                let mut limited = Limited { node, processes: BTreeMap::new() };
-                let outcome = limited.lower(resource, &measure);
+                let mut limited = Limited { node, resource, processes: BTreeMap::new() };
+                let outcome = limited.lower(&|pid| limit(pid, amount));
                 all.push((limited, outcome));
             }
             all
         };
-        let mut kept = self.limited.lock().await;
         let mut done = Vec::new();
         let mut errors = Vec::new();
         for (limited, outcome) in blocking(lower).await? {
             errors.extend(outcome.err());
-            let limits: BTreeMap<i32, u64> =
+            let by_pid: BTreeMap<i32, u64> =
                 limited.processes.iter().map(|(&(pid, _), change)| (pid, change.after)).collect();
-            done.push(json!({ "node": limited.node.node, "limits": limits }));
+            done.push(json!({ "node": limited.node.node, "limits": by_pid }));
             // Recorded even after an error, so that heal reverts a partial injection.
-            kept.push(limited);
+            limits.0.push(limited);
         }
         match errors.is_empty() {
             true => Ok(json!({ "nodes": done, "down": down })),
-            false => Err(errors.join("; ")),
+            false => Err(errors.join("; ").into()),
         }
     }
+}
 
+impl Injection for Limits {
     /// Checks that every process of each node is limited. A node that has exited since also counts, although the reason
     /// for its exit is unknown.
-    async fn look(&self) -> Probe {
-        let (limited, resource) = (self.limited.lock().await.clone(), self.resource);
+    async fn probe(&mut self, _: &Site<'_>) -> Probe {
+        let limited = self.0.clone();
         let look = move || {
             let mut proved = !limited.is_empty();
             let mut seen = Vec::new();
             for of_node in &limited {
-                match of_node.look(resource) {
+                match of_node.look() {
                     Ok((all, processes)) => {
                         proved &= all;
                         let ended = processes.is_empty();
@@ -216,14 +172,14 @@ impl Limits {
     }
 
     /// Restores the limits of all live processes, and restarts nodes that have exited. Idempotent.
-    async fn restore(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let mut kept = self.limited.lock().await;
-        let (limited, resource) = (kept.clone(), self.resource);
-        let restore = move || limited.iter().map(|of_node| of_node.restore(resource)).collect::<Vec<_>>();
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        let cluster = site.cluster;
+        let limited = self.0.clone();
+        let restore = move || limited.iter().map(Limited::restore).collect::<Vec<_>>();
         let restored = blocking(restore).await?.into_iter().collect::<Result<Vec<_>, _>>()?;
         let mut proved = true;
         let mut seen = Vec::new();
-        for (of_node, processes) in kept.iter().zip(restored) {
+        for (of_node, processes) in self.0.iter().zip(restored) {
             let node = of_node.node.node;
             let down = cluster.init_pid(node).is_none();
             if down {
@@ -234,7 +190,7 @@ impl Limits {
             seen.push(json!({ "node": node, "restored": processes, "started": down, "up": up }));
         }
         if proved {
-            kept.clear();
+            self.0.clear();
         }
         Ok(Probe { proved, seen: Value::Array(seen) })
     }
@@ -242,11 +198,11 @@ impl Limits {
 
 /// All methods block.
 impl Limited {
-    fn lower(&mut self, resource: Resource, measure: &Measure) -> Result<(), String> {
+    fn lower(&mut self, measure: &Measure<'_>) -> Result<(), String> {
         sweep::until_quiet(|| {
             let mut set = false;
             for process in self.node.processes()? {
-                set |= self.lower_one(resource, &process, measure)?;
+                set |= self.lower_one(&process, measure)?;
             }
             Ok(set)
         })
@@ -255,17 +211,12 @@ impl Limited {
     }
 
     /// Returns whether it set a limit.
-    fn lower_one(
-        &mut self,
-        resource: Resource,
-        process: &Process,
-        measure: &Measure,
-    ) -> Result<bool, String> {
+    fn lower_one(&mut self, process: &Process, measure: &Measure<'_>) -> Result<bool, String> {
         let key = (process.pid, process.started);
         if self.processes.contains_key(&key) {
             return Ok(false);
         }
-        let (Some(before), Some(limit)) = (soft(resource, process.pid), measure(process.pid)) else {
+        let (Some(before), Some(limit)) = (soft(self.resource, process.pid), measure(process.pid)) else {
             return Ok(false);
         };
         // It has inherited the limit, or already has a stricter one.
@@ -273,7 +224,7 @@ impl Limited {
             return Ok(false);
         }
         let change = Change { before, after: limit };
-        if set_soft(resource, process.pid, limit)? {
+        if set_soft(self.resource, process.pid, limit)? {
             self.processes.insert(key, change);
             return Ok(true);
         }
@@ -289,29 +240,29 @@ impl Limited {
     }
 
     /// Whether every live process has a limit from this fault, and the limits, for the history.
-    fn look(&self, resource: Resource) -> Result<(bool, Vec<Value>), String> {
+    fn look(&self) -> Result<(bool, Vec<Value>), String> {
         let mut all = true;
         let mut seen = Vec::new();
         for process in self.node.processes()? {
-            let Some(soft) = soft(resource, process.pid) else { continue };
+            let Some(soft) = soft(self.resource, process.pid) else { continue };
             all &= match self.processes.get(&(process.pid, process.started)) {
                 Some(change) => soft <= change.after,
                 None => self.processes.values().any(|change| soft <= change.after),
             };
-            seen.push(json!({ "pid": process.pid, "soft": soft, "used": resource.used(process.pid) }));
+            seen.push(json!({ "pid": process.pid, "soft": soft, "used": self.resource.used(process.pid) }));
         }
         Ok((all, seen))
     }
 
     /// Restores limits until no live process has one from this fault. Returns the PIDs of the changed processes.
-    fn restore(&self, resource: Resource) -> Result<Vec<i32>, String> {
+    fn restore(&self) -> Result<Vec<i32>, String> {
         let mut restored = Vec::new();
         sweep::until_quiet(|| {
             let before = restored.len();
             for process in self.node.processes()? {
-                let soft = soft(resource, process.pid);
+                let soft = soft(self.resource, process.pid);
                 if let Some(change) = soft.and_then(|soft| self.change_of(&process, soft))
-                    && set_soft(resource, process.pid, change.before)?
+                    && set_soft(self.resource, process.pid, change.before)?
                 {
                     restored.push(process.pid);
                 }

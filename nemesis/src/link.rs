@@ -18,113 +18,183 @@ pub(crate) mod which;
 
 use std::sync::Arc;
 
-use ordeal_core::{
-    Aim, Applies, BoxFuture, Cluster, End, Fault, FaultStep, LinkRule, Machine, Probe, Rng, Words,
-};
+use ordeal_core::{Effect, Effects, End, LinkRule, Probe, Words};
+use serde::Serialize;
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
 use self::examine::Examination;
+use self::kinds::LinkKind;
 pub(crate) use self::kinds::{
-    CORRUPT, CORRUPT_UNDETECTED, DELAY, DUPLICATE, Effect, FLAP, LOSS, RATE, REORDER, RESET,
+    CORRUPT, CORRUPT_UNDETECTED, DELAY, DUPLICATE, FLAP, LOSS, RATE, REORDER, RESET,
 };
+use crate::args::{ArgsError, unexpected};
 use crate::ends::{Links, NOT_IN_USE, in_use, names};
+use crate::kinds::{Excludes, Group, Severity, Spec, Targets};
 use crate::processes::blocking;
 use crate::sockets::Sockets;
-use crate::{FaultContext, InForce, in_force, selection};
+use crate::typed::{Change, Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::{FaultContext, in_force, selection};
 
 /// A link that drops or resets this share of the packets counts as cut: TCP makes hardly any progress on it.
 const CUT_SHARE: f64 = 0.5;
 
-/// Creates the fault of one kind.
-pub(crate) fn build(effect: &'static Effect, context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    Box::new(LinkFault::new(effect, context.in_force.clone()))
+#[derive(Serialize)]
+pub(crate) struct Args {
+    /// See [`which`].
+    links: Value,
+    /// Those of the kind, from which it makes the rule.
+    #[serde(flatten)]
+    parameters: Value,
+    #[serde(skip)]
+    rule: LinkRule,
 }
 
-struct LinkFault {
-    effect: &'static Effect,
-    in_force: InForce,
-    /// The owner of its rules in the switch.
-    owner: &'static str,
-    state: Mutex<State>,
-}
-
+/// The rule of an injection.
 #[derive(Default)]
-struct State {
-    /// The current or last rule.
+pub(crate) struct SetRule {
+    /// Its kind, and its owner in the switch, once there is one.
+    owner: Option<(&'static LinkKind, &'static str)>,
     rule: LinkRule,
     /// The links where it is set, or was set and has not been proved to be gone.
     affected: Links,
-    /// Whether it is set.
-    set: bool,
+    is_set: bool,
     sockets: Option<Arc<Sockets>>,
 }
 
-impl LinkFault {
-    fn new(effect: &'static Effect, in_force: InForce) -> Self {
-        LinkFault { effect, owner: in_force.unique(effect.name), in_force, state: Mutex::default() }
+impl LinkKind {
+    fn args(&self, parameters: Value, links: Value) -> Args {
+        // The rule of invalid parameters is never used: `parse` refuses them.
+        Args { rule: (self.rule)(&parameters).unwrap_or_default(), parameters, links }
+    }
+}
+
+impl TypedFault for LinkKind {
+    type Args = Args;
+    type Injection = SetRule;
+
+    fn spec(&self) -> Spec {
+        let effects = if self.name == FLAP.name { &[Effect::LinkCut] } else { &[Effect::LinkDegraded] };
+        let severity = if self.clients { Severity::Survivable } else { Severity::Damaging };
+        let spec = Spec::new(self.name, self.about, Group::Link, effects);
+        Spec { excludes: Excludes::Nothing, severity, targets: Targets::Links, ..spec }
     }
 
-    async fn apply(&self, cluster: &dyn Cluster, args: &Value) -> Result<Value, String> {
-        let (args, primaries) = selection::take_primaries(args, cluster).await?;
-        let (which, rule) = self.parse(&args)?;
-        let links = which::resolve(&which, &primaries, cluster.spec().nodes.len());
-        let links = links.map_err(|why| format!("`links`: {why}"))?;
-        if !self.effect.clients && links.iter().any(|(from, to)| [from, to].contains(&&End::Clients)) {
-            return Err(
-                "this fault cannot affect client links: only the kernel's checksum protects them, so no system \
-                        could give a client correct answers"
-                    .to_owned(),
-            );
+    fn unavailable(&self, _: &FaultContext, nodes: usize) -> Option<&'static str> {
+        (!self.clients && nodes < 2).then_some("it needs at least two nodes; set --nodes")
+    }
+
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        self.args((self.draw)(draw.rng), which::draw(draw.rng, draw.nodes, draw.has_primary, self.clients))
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let Args { mut parameters, links, .. } = self.draw(draw);
+        (self.read)(&mut words, &mut parameters)?;
+        let links = which::read(&mut words, draw.rng, draw.nodes, draw.has_primary)?.unwrap_or(links);
+        words.finish(&format!("{}; {}", self.words, which::WORDS))?;
+        Ok(self.args(parameters, links))
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let mut parameters = json.clone();
+        let links = parameters.as_object_mut().and_then(|object| object.remove("links"));
+        let links =
+            links.ok_or_else(|| unexpected(r#"{"links": "all", …} and the fault's own arguments"#, json))?;
+        let rule = (self.rule)(&parameters)
+            .map_err(|why| format!("{why}, in {}", ordeal_core::names::named(json)))?;
+        Ok(Args { links, parameters, rule })
+    }
+
+    fn check(&self, args: &Args, _: &FaultContext, nodes: usize) -> Result<(), ArgsError> {
+        which::check(&args.links, nodes).map_err(|why| format!("`links`: {why}").into())
+    }
+
+    fn effects(&self, args: &Args) -> Vec<Effect> {
+        // Counts corruption that a checksum detects as loss.
+        let rule = in_force::add(&LinkRule::default(), &args.rule);
+        let cuts = rule.flap_us.is_some() || rule.loss.max(rule.reset) >= CUT_SHARE;
+        vec![if cuts { Effect::LinkCut } else { Effect::LinkDegraded }]
+    }
+
+    fn change(&self, args: &mut Args, change: Change<'_>) {
+        if let Change::Isolate(node) = change {
+            args.links = which::of_node(node.unwrap_or(0));
         }
-        let mut state = self.state.lock().await;
-        self.in_force.set(self.effect.name, links.iter().copied(), &rule);
+    }
+
+    /// The order of magnitude of a delay.
+    fn variant(&self, args: Args) -> Option<String> {
+        args.rule.delay_us.checked_ilog10().map(|magnitude| magnitude.to_string())
+    }
+
+    async fn apply(
+        &'static self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        set: &mut SetRule,
+    ) -> Result<Value, FaultError> {
+        let Request { args, nodes: primaries, .. } = request;
+        let links = which::resolve(&args.links, &primaries, site.cluster.spec().nodes.len());
+        let links = links.map_err(|why| format!("`links`: {why}"))?;
+        if !self.clients && links.iter().any(|(from, to)| [from, to].contains(&&End::Clients)) {
+            let why = "this fault cannot affect client links: only the kernel's checksum protects them, so no system \
+                       could give a client correct answers";
+            return Err(ArgsError::Refused(why.to_owned()).into());
+        }
+        let (_, owner) = *set.owner.get_or_insert_with(|| (self, site.in_force.unique(self.name)));
+        site.in_force.set(self.name, links.iter().copied(), &args.rule);
         // Even after an error, the rule may be set on some links, including those of an injection that was never
         // healed.
-        state.affected.extend(links.iter().copied());
-        state.rule = rule.clone();
-        state.set = true;
-        cluster.fabric().clear(self.owner)?;
+        set.affected.extend(links.iter().copied());
+        set.rule = args.rule.clone();
+        set.is_set = true;
+        site.cluster.fabric().clear(owner)?;
         for &(from, to) in &links {
-            cluster.fabric().set(self.owner, from, to, rule.clone())?;
+            site.cluster.fabric().set(owner, from, to, args.rule.clone())?;
         }
-        state.affected = links;
-        let mut installed = args;
-        installed["links"] = names(&state.affected);
-        let latency_us = rule.delay_us + rule.jitter_us + rule.reorder_us;
+        let mut installed = args.parameters;
+        installed["links"] = names(&links);
+        set.affected = links;
+        let latency_us = set.rule.delay_us + set.rule.jitter_us + set.rule.reorder_us;
         if latency_us > 0 {
-            installed[ordeal_core::Effects::LATENCY_US] = json!(latency_us);
+            installed[Effects::LATENCY_US] = json!(latency_us);
         }
         if !primaries.is_empty() {
             installed[selection::PRIMARIES] = json!(primaries);
         }
         Ok(installed)
     }
+}
 
-    /// Splits the arguments into the links and the rule.
-    fn parse(&self, args: &Value) -> Result<(Value, LinkRule), String> {
-        let mut parameters = args.clone();
-        let which = parameters.as_object_mut().and_then(|object| object.remove("links"));
-        let found = ordeal_core::names::named(args);
-        let which = which.ok_or_else(|| {
-            format!("expected {{\"links\": \"all\", …}} and the fault's own arguments, found {found}")
-        })?;
-        (self.effect.rule)(&parameters).map(|rule| (which, rule)).map_err(|why| format!("{why}, in {found}"))
+impl SetRule {
+    /// Examines the affected links on a blocking thread.
+    async fn examine<T: Send + 'static>(
+        &mut self,
+        site: &Site<'_>,
+        kind: &'static LinkKind,
+        look: fn(&Examination<'_>, &Links) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let sockets = Sockets::cached(&mut self.sockets, site.cluster)?;
+        let rule = self.rule.clone();
+        let links = self.affected.clone();
+        let in_force = site.in_force.clone();
+        blocking(move || {
+            look(&Examination { kind, rule: &rule, sockets: &sockets, in_force: &in_force }, &links)
+        })
+        .await?
     }
+}
 
-    async fn look(&self, cluster: &dyn Cluster) -> Probe {
-        let mut state = self.state.lock().await;
-        if !state.set {
+impl Injection for SetRule {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        let Some((kind, _)) = self.owner.filter(|_| self.is_set) else {
             return Probe { proved: false, seen: json!("nothing is set") };
-        }
-        let (rule, affected) = (state.rule.clone(), state.affected.clone());
+        };
         // Rules for nodes that have not joined yet affect nobody.
-        let hits = in_use(&affected, cluster.joined());
-        let masked = affected
-            .iter()
-            .all(|&link| !in_force::only_delays(&self.in_force.others(self.effect.name, link)));
-        let looked =
-            self.examine(&mut state, cluster, rule, move |examination| examination.there(&affected)).await;
+        let hits = in_use(&self.affected, site.cluster.joined());
+        let masked =
+            self.affected.iter().all(|&link| !in_force::only_delays(&site.in_force.others(kind.name, link)));
+        let looked = self.examine(site, kind, |examination, links| examination.there(links)).await;
         let Probe { proved, mut seen } = looked.unwrap_or_else(|why| Probe::failed(&why));
         if !hits {
             seen["error"] = json!(NOT_IN_USE);
@@ -134,137 +204,39 @@ impl LinkFault {
         Probe { proved: proved && hits, seen }
     }
 
-    async fn mend(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let mut state = self.state.lock().await;
-        cluster.fabric().clear(self.owner)?;
-        self.in_force.clear(self.effect.name);
-        state.set = false;
-        if state.affected.is_empty() {
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        let Some((kind, owner)) = self.owner.filter(|_| !self.affected.is_empty()) else {
             return Ok(Probe { proved: true, seen: json!({ "links_affected": 0 }) });
-        }
+        };
+        site.cluster.fabric().clear(owner)?;
+        site.in_force.clear(kind.name);
+        self.is_set = false;
         // Without the ramp, the end of a rate limit is visible at once.
-        let (rule, affected) = (LinkRule { ramp_us: 0, ..state.rule.clone() }, state.affected.clone());
-        let (probe, unclear) =
-            self.examine(&mut state, cluster, rule, move |examination| examination.gone(&affected)).await?;
+        self.rule.ramp_us = 0;
+        let (probe, unclear) = self.examine(site, kind, |examination, links| examination.gone(links)).await?;
         if probe.proved {
             // Links on which other faults hid the result are checked again at the next healing; at the last one, all
             // faults have ended.
-            state.affected = unclear;
+            self.affected = unclear;
         }
         Ok(probe)
     }
 
-    /// Runs an examination on a blocking thread. The sockets are created once and kept.
-    async fn examine<T: Send + 'static>(
-        &self,
-        state: &mut State,
-        cluster: &dyn Cluster,
-        rule: LinkRule,
-        look: impl FnOnce(&Examination<'_>) -> Result<T, String> + Send + 'static,
-    ) -> Result<T, String> {
-        let sockets = match &state.sockets {
-            Some(sockets) => Arc::clone(sockets),
-            None => Arc::clone(state.sockets.insert(Arc::new(Sockets::open(cluster)?))),
-        };
-        let (effect, in_force) = (self.effect, self.in_force.clone());
-        blocking(move || look(&Examination { effect, rule: &rule, sockets: &sockets, in_force: &in_force }))
-            .await?
-    }
-}
-
-impl Fault for LinkFault {
-    fn name(&self) -> &'static str {
-        self.effect.name
-    }
-
-    fn about(&self) -> &'static str {
-        self.effect.about
-    }
-
-    fn applies(&self, machine: &Machine, nodes: usize) -> Applies {
-        if !self.effect.clients && nodes < 2 {
-            return Applies::No("it needs at least two nodes; set --nodes".to_owned());
-        }
-        machine.no_switch.clone().map_or(Applies::Yes, Applies::No)
-    }
-
-    fn needs_switch(&self) -> bool {
-        true
-    }
-
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        let mut args = (self.effect.draw)(rng);
-        args["links"] = which::draw(rng, nodes, has_primary, self.effect.clients);
-        args
-    }
-
-    fn read(
-        &self,
-        mut words: Words,
-        rng: &mut Rng,
-        nodes: usize,
-        has_primary: bool,
-    ) -> Result<Value, String> {
-        let mut parameters = (self.effect.draw)(rng);
-        let drawn = which::draw(rng, nodes, has_primary, self.effect.clients);
-        (self.effect.read)(&mut words, &mut parameters)?;
-        let which = which::read(&mut words, rng, nodes, has_primary)?.unwrap_or(drawn);
-        words.finish(&format!("{}; {}", self.effect.words, which::WORDS))?;
-        parameters["links"] = which;
-        Ok(parameters)
-    }
-
-    fn check(&self, args: &Value, nodes: usize) -> Result<(), String> {
-        let (which, _) = self.parse(args)?;
-        which::check(&which, nodes).map_err(|why| format!("`links`: {why}"))
-    }
-
-    fn effects(&self, args: &Value) -> Vec<ordeal_core::Effect> {
-        let cuts = self.parse(args).is_ok_and(|(_, rule)| {
-            // Counts corruption that a checksum detects as loss.
-            let rule = in_force::add(&LinkRule::default(), &rule);
-            rule.flap_us.is_some() || rule.loss.max(rule.reset) >= CUT_SHARE
-        });
-        vec![if cuts { ordeal_core::Effect::LinkCut } else { ordeal_core::Effect::LinkDegraded }]
-    }
-
-    fn aim<'a>(
-        &'a self,
-        cluster: &'a dyn Cluster,
-        args: &'a Value,
-    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
-        Box::pin(async move { selection::aim_at_links(args, cluster).await.map(Some) })
-    }
-
-    fn another(&self) -> Option<Box<dyn Fault>> {
-        Some(Box::new(LinkFault::new(self.effect, self.in_force.another())))
-    }
-
-    fn inject<'a>(
-        &'a self,
-        cluster: &'a dyn Cluster,
-        step: &'a FaultStep,
-    ) -> BoxFuture<'a, Result<Value, String>> {
-        Box::pin(self.apply(cluster, &step.args))
-    }
-
-    fn probe<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Probe> {
-        Box::pin(self.look(cluster))
-    }
-
-    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<Probe, String>> {
-        Box::pin(self.mend(cluster))
+    fn successor(self) -> Self {
+        SetRule { owner: self.owner, sockets: self.sockets, ..SetRule::default() }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use ordeal_core::{Applies, Machine};
+
     use super::*;
 
     #[test]
     fn without_a_switch_there_are_no_link_faults() {
         let machine = Machine { no_switch: Some("no packet sockets".to_owned()), ..Machine::default() };
-        for kind in crate::all().iter().filter(|kind| kind.group == crate::Group::Link) {
+        for kind in crate::all().iter().filter(|kind| kind.group == Group::Link) {
             let fault = (kind.build)(&Arc::default());
             assert_eq!(fault.applies(&Machine::default(), 3), Applies::Yes, "{}", kind.name);
             assert_eq!(fault.applies(&machine, 3), Applies::No("no packet sockets".to_owned()));

@@ -1,12 +1,12 @@
 //! Detects which of the programs, devices and capabilities that faults need this machine has.
 
 use std::ffi::OsStr;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use nix::errno::Errno;
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
 use ordeal_core::Machine;
+use ordeal_os::program::{is_executable, search};
 
 /// Directories of administration programs, which are often missing in an ordinary user's `PATH`.
 const SYSTEM_DIRECTORIES: [&str; 2] = ["/usr/sbin", "/sbin"];
@@ -100,16 +100,10 @@ fn no_trace(scope: &str, powers: Powers) -> Option<String> {
 }
 
 fn find(program: &str, path: &OsStr) -> Option<PathBuf> {
-    std::env::split_paths(path)
-        // A relative entry would refer to another file in a child process that changes its directory.
-        .filter(|directory| directory.is_absolute())
-        .chain(SYSTEM_DIRECTORIES.iter().map(PathBuf::from))
-        .map(|directory| directory.join(program))
-        .find(|file| is_executable(file))
-}
-
-fn is_executable(file: &Path) -> bool {
-    file.metadata().is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o111 != 0)
+    // A relative entry would refer to another file in a child process that changes its directory.
+    search(program, path, &SYSTEM_DIRECTORIES)
+        .into_iter()
+        .find(|file| file.is_absolute() && is_executable(file))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! Mechanism: a limit on the address space of each process, `headroom_mb` above its current size; proof: see
 //! [`crate::limits`]. Limiting physical memory would need control groups. Runtimes that reserve much address space in
 //! advance (Go, Java) notice the limit late.
-//! Args: [`selection`] and `"headroom_mb": 16`.
+//! Args: [`crate::selection`] and `"headroom_mb": 16`.
 
 use ordeal_core::Words;
 use ordeal_core::arguments::log_between;

@@ -16,14 +16,14 @@ const ASK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// One incarnation of a node: after a restart it has another namespace.
 #[derive(Clone, Debug)]
-pub(crate) struct Running {
+pub(crate) struct Incarnation {
     pub(crate) node: usize,
     /// Process 1 of the namespace, as the harness sees it.
     pub(crate) init: i32,
     pub(crate) namespace: Arc<PidNamespace>,
 }
 
-impl Running {
+impl Incarnation {
     /// Its live processes. Blocks.
     pub(crate) fn processes(&self) -> Result<Vec<Process>, String> {
         self.namespace.processes().map_err(|e| unreadable(&e))
@@ -46,7 +46,7 @@ impl Running {
 pub(crate) async fn running(
     cluster: &dyn Cluster,
     nodes: &[usize],
-) -> Result<(Vec<Running>, Vec<usize>), String> {
+) -> Result<(Vec<Incarnation>, Vec<usize>), String> {
     let inits: Vec<_> = nodes.iter().map(|&node| (node, cluster.init_pid(node))).collect();
     let look = move || {
         let (mut up, mut down) = (Vec::new(), Vec::new());
@@ -54,7 +54,7 @@ pub(crate) async fn running(
             // A node can exit at any moment; then its namespace is unreadable.
             match init.map(|init| (init, PidNamespace::of(init))) {
                 Some((init, Ok(namespace))) => {
-                    up.push(Running { node, init, namespace: Arc::new(namespace) });
+                    up.push(Incarnation { node, init, namespace: Arc::new(namespace) });
                 }
                 Some((init, Err(e))) if e.kind() != ErrorKind::NotFound && runs(init) => {
                     return Err(format!("cannot inspect {}: {e}", names::node(node)));
@@ -67,14 +67,14 @@ pub(crate) async fn running(
     blocking(look).await?
 }
 
-/// The same, but waits up to `timeout_ms` until at least one runs: another fault may have killed them all, and
+/// The same, but waits up to `timeout` until at least one runs: another fault may have killed them all, and
 /// restarts them when it is healed.
 pub(crate) async fn some_running(
     cluster: &dyn Cluster,
     nodes: &[usize],
-    timeout_ms: u64,
-) -> Result<(Vec<Running>, Vec<usize>), String> {
-    let deadline = Instant::now() + Duration::from_millis(timeout_ms);
+    timeout: Duration,
+) -> Result<(Vec<Incarnation>, Vec<usize>), String> {
+    let deadline = Instant::now() + timeout;
     while nodes.iter().all(|&node| cluster.init_pid(node).is_none()) && Instant::now() < deadline {
         tokio::time::sleep(ASK_INTERVAL).await;
     }

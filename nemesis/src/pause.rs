@@ -4,20 +4,18 @@
 //! Proof: no thread is in a state in which it can run, and the processor time used does not grow.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe};
+use ordeal_core::{Effect, Probe, Words};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
-use crate::node_fault::{NodeFault, Setup, on_nodes};
-use crate::nodes::{Running, some_running};
+use crate::args::ArgsError;
+use crate::kinds::{Feature, Group, Spec};
+use crate::nodes::{Incarnation, some_running};
 use crate::processes::{Process, blocking};
-use crate::{FaultContext, selection, sweep};
-
-pub(crate) const NAME: &str = "pause";
-pub(crate) const ABOUT: &str = "suspend nodes with SIGSTOP and resume them on heal";
+use crate::selection::{OnlyNodes, Selection};
+use crate::sweep;
+use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
 
 /// Interval between two readings of processor time: several ticks of the kernel, which last at most 10 ms.
 const TICKS_INTERVAL: Duration = Duration::from_millis(50);
@@ -25,51 +23,71 @@ const TICKS_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum number of observations.
 const LOOKS: usize = 10;
 
-pub(crate) fn build(_: &Arc<FaultContext>) -> Box<dyn Fault> {
-    on_nodes((NAME, ABOUT), Setup::Nothing, Pause::default())
-}
+pub(crate) struct Pause;
 
+/// The namespaces that were stopped. A node that was killed and restarted in the meantime has a new one, which runs.
 #[derive(Default)]
-struct Pause {
-    /// The namespaces that this fault stopped. A node that was killed and restarted in the
-    /// meantime has a new namespace, which runs.
-    paused: Mutex<Vec<Running>>,
-}
+pub(crate) struct Paused(Vec<Incarnation>);
 
-impl NodeFault for Pause {
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Suspended]
+impl TypedFault for Pause {
+    type Args = OnlyNodes;
+    type Injection = Paused;
+
+    fn spec(&self) -> Spec {
+        let about = "suspend nodes with SIGSTOP and resume them on heal";
+        Spec {
+            features: &[Feature::FailsOver],
+            ..Spec::new("pause", about, Group::Process, &[Effect::Suspended])
+        }
     }
 
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let (targets, down) = some_running(cluster, &nodes, step.for_ms / 2).await?;
-        self.paused.lock().await.extend(targets.iter().cloned());
+    fn draw(&self, draw: &mut Draw<'_>) -> OnlyNodes {
+        OnlyNodes { nodes: draw.selection() }
+    }
+
+    fn read(&self, words: Words, draw: &mut Draw<'_>) -> Result<OnlyNodes, ArgsError> {
+        let mut args = self.draw(draw);
+        draw.finish(words, &mut args.nodes, "").map(|()| args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<OnlyNodes, ArgsError> {
+        Ok(OnlyNodes { nodes: Selection::of(json)? })
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<OnlyNodes>,
+        paused: &mut Paused,
+    ) -> Result<Value, FaultError> {
+        let (targets, down) = some_running(site.cluster, &request.nodes, request.half()).await?;
+        paused.0.extend(targets.iter().cloned());
         let nodes: Vec<usize> = targets.iter().map(|p| p.node).collect();
         let sweeps = blocking(move || sweep::stop(&targets)).await??;
         Ok(json!({ "nodes": nodes, "down": down, "sweeps": sweeps }))
     }
+}
 
-    async fn probe(&self, _: &dyn Cluster) -> Probe {
-        let paused = self.paused.lock().await.clone();
+impl Injection for Paused {
+    async fn probe(&mut self, _: &Site<'_>) -> Probe {
+        let paused = self.0.clone();
         blocking(move || observe(&paused))
             .await
             .and_then(|observed| observed)
             .unwrap_or_else(|why| Probe::failed(&why))
     }
 
-    async fn heal(&self, _: &dyn Cluster) -> Result<Probe, String> {
-        let mut paused = self.paused.lock().await;
-        let targets = paused.clone();
+    async fn heal(&mut self, _: &Site<'_>) -> Result<Probe, FaultError> {
+        let targets = self.0.clone();
         let sweeps = blocking(move || sweep::resume(&targets)).await??;
-        let nodes: Vec<usize> = paused.drain(..).map(|p| p.node).collect();
+        let nodes: Vec<usize> = self.0.drain(..).map(|p| p.node).collect();
         Ok(Probe { proved: true, seen: json!({ "nodes": nodes, "stopped_threads": 0, "sweeps": sweeps }) })
     }
 }
 
 /// Repeats the observation until all are suspended: on a busy machine, the last thread can take a while to stop, and a
 /// thread that a clock fault is tracing only stops when it is released.
-fn observe(paused: &[Running]) -> Result<Probe, String> {
+fn observe(paused: &[Incarnation]) -> Result<Probe, String> {
     let mut probe = observe_once(paused)?;
     for _ in 1..LOOKS {
         if probe.proved {
@@ -81,8 +99,8 @@ fn observe(paused: &[Running]) -> Result<Probe, String> {
 }
 
 /// Compares two readings, [`TICKS_INTERVAL`] apart.
-fn observe_once(paused: &[Running]) -> Result<Probe, String> {
-    let look = || paused.iter().map(Running::processes).collect::<Result<Vec<_>, _>>();
+fn observe_once(paused: &[Incarnation]) -> Result<Probe, String> {
+    let look = || paused.iter().map(Incarnation::processes).collect::<Result<Vec<_>, _>>();
     let before = look()?;
     std::thread::sleep(TICKS_INTERVAL);
     let after = look()?;

@@ -7,161 +7,119 @@
 //! Args: `{"order": ["n3", "n1", "n2"]}`, and optionally `"signal": "SIGTERM"`.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Duration;
 
-use ordeal_core::{Aim, BoxFuture, Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
-use serde::Deserialize;
+use ordeal_core::{Cluster, Effect, Probe, Words};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
-use crate::args::{self, Fatal};
-use crate::lifecycle::{KilledNodes, Rolling, roll};
-use crate::{FaultContext, locks, selection};
-
-pub(crate) const NAME: &str = "rolling-restart";
-pub(crate) const ABOUT: &str = "restart nodes one by one, each when the previous one is ready";
+use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse, wrong};
+use crate::kinds::{Group, Spec, Targets};
+use crate::lifecycle::KilledNodes;
+use crate::lifecycle::roll::{Rolling, roll};
+use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::{FaultContext, selection};
 
 const EXPECTED: &str = r#"{"order": ["n3", "n1", "n2"]}, each node once, optionally with "signal": "SIGTERM" or another that ends a node"#;
 const WORDS: &str =
     "nodes: names in restart order (n3, n1), a number of nodes, one, minority, majority or all";
 
-pub(crate) fn build(_: &Arc<FaultContext>) -> Box<dyn Fault> {
-    Box::new(RollingRestart::default())
+pub(crate) struct RollingRestart;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Args {
+    order: Vec<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    signal: Option<Fatal>,
 }
 
 #[derive(Default)]
-struct RollingRestart {
+pub(crate) struct Rolled {
     killed_nodes: KilledNodes,
-    /// The nodes of the current injection.
-    order: Mutex<Vec<usize>>,
+    /// The nodes that had to be restarted.
+    nodes: BTreeSet<usize>,
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Args {
-    order: Vec<usize>,
-    #[serde(default)]
-    signal: Fatal,
+fn check_order(order: &[usize], nodes: usize) -> Result<(), String> {
+    let is_distinct = selection::checked(order, nodes)?.len() == order.len();
+    if is_distinct { Ok(()) } else { Err("a node is named twice".to_owned()) }
 }
 
-impl Args {
-    fn read(args: &Value, nodes: usize) -> Result<Self, String> {
-        let read: Args = args::parse(args, EXPECTED)?;
-        let each_once = selection::checked(&read.order, nodes).and_then(|nodes| {
-            if nodes.len() == read.order.len() { Ok(()) } else { Err("a node is named twice".to_owned()) }
-        });
-        each_once.map(|()| read).map_err(|why| args::wrong(&why, EXPECTED, args))
+impl TypedFault for RollingRestart {
+    type Args = Args;
+    type Injection = Rolled;
+
+    fn spec(&self) -> Spec {
+        let about = "restart nodes one by one, each when the previous one is ready";
+        let spec = Spec::new("rolling-restart", about, Group::Process, &[Effect::Stopped, Effect::Restarted]);
+        Spec { targets: Targets::Own, ..spec }
+    }
+
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        let mut order: Vec<usize> = (0..draw.nodes).collect();
+        draw.rng.shuffle(&mut order);
+        Args { order, signal: Some(if draw.rng.chance(0.5) { Fatal::default() } else { Fatal::TERM }) }
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.signal = Fatal::read(&mut words).or(args.signal);
+        let named = selection::read_names(&mut words)?;
+        if !named.is_empty() {
+            check_order(&named, draw.nodes)?;
+            args.order = named;
+        } else if !words.flag("all")
+            && let Some(count) = selection::read_count(&mut words, draw.nodes)?
+        {
+            args.order.truncate(count);
+        }
+        words.finish(&format!("a signal ({FATAL_WORDS}), and {WORDS}"))?;
+        Ok(args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        parse(json, EXPECTED)
+    }
+
+    fn check(&self, args: &Args, _: &FaultContext, nodes: usize) -> Result<(), ArgsError> {
+        check_order(&args.order, nodes).map_err(|why| wrong(&why, EXPECTED, &json!(args)))
+    }
+
+    fn effects(&self, args: &Args) -> Vec<Effect> {
+        args.signal.unwrap_or_default().effects(true)
+    }
+
+    fn aim(&self, _: &dyn Cluster, request: Request<Args>) -> Result<Vec<usize>, FaultError> {
+        Ok(request.args.order)
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        rolled: &mut Rolled,
+    ) -> Result<Value, FaultError> {
+        self.check(&request.args, site.context, site.cluster.spec().nodes.len())?;
+        let time = request.half();
+        let signal = request.args.signal.unwrap_or_default();
+        let mut order = request.args.order;
+        order.retain(|&node| node < site.cluster.joined());
+        rolled.nodes = order.iter().copied().collect();
+        let rolling = Rolling { order: &order, signal, time };
+        let turns = roll(&mut rolled.killed_nodes, site.cluster, rolling, |_| {}).await?;
+        Ok(json!({ "order": order, "signal": signal, "turns": turns }))
     }
 }
 
-impl RollingRestart {
-    async fn restart(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let Args { mut order, signal } = Args::read(&step.args, cluster.spec().nodes.len())?;
-        order.retain(|&node| node < cluster.joined());
-        self.order.lock().await.clone_from(&order);
-        let time = Duration::from_millis(step.for_ms / 2);
-        let turns =
-            roll(&self.killed_nodes, cluster, Rolling { order: &order, signal, time }, |_| {}).await?;
-        Ok(json!({ "order": order, "signal": signal.0.as_str(), "turns": turns }))
-    }
-
-    async fn look(&self, cluster: &dyn Cluster) -> Probe {
-        let order: BTreeSet<usize> = self.order.lock().await.iter().copied().collect();
-        let mut probe = self.killed_nodes.look(cluster).await;
-        probe.proved &= self.killed_nodes.deaths().await.into_keys().eq(order);
+impl Injection for Rolled {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        let mut probe = self.killed_nodes.probe(site).await;
+        probe.proved &= self.killed_nodes.deaths().keys().eq(&self.nodes);
         probe
     }
 
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        self.order.lock().await.clear();
-        self.killed_nodes.revive(cluster).await
-    }
-}
-
-impl Fault for RollingRestart {
-    fn name(&self) -> &'static str {
-        NAME
-    }
-
-    fn about(&self) -> &'static str {
-        ABOUT
-    }
-
-    fn draw(&self, rng: &mut Rng, nodes: usize, _: bool) -> Value {
-        let mut order: Vec<usize> = (0..nodes).collect();
-        rng.shuffle(&mut order);
-        let signal = if rng.chance(0.5) { "SIGKILL" } else { "SIGTERM" };
-        json!({ "order": order, "signal": signal })
-    }
-
-    fn read(
-        &self,
-        mut words: Words,
-        rng: &mut Rng,
-        nodes: usize,
-        has_primary: bool,
-    ) -> Result<Value, String> {
-        let mut args = self.draw(rng, nodes, has_primary);
-        if let Some(signal) = Fatal::read(&mut words) {
-            args["signal"] = json!(signal);
-        }
-        let mut named = Vec::new();
-        while let Some(number) = words.take(|word| word.strip_prefix('n')?.parse::<usize>().ok()) {
-            named.push(number.checked_sub(1).ok_or("nodes are n1, n2, …")?);
-        }
-        if !named.is_empty() {
-            if selection::checked(&named, nodes)?.len() != named.len() {
-                return Err("a node is named twice".to_owned());
-            }
-            args["order"] = json!(named);
-        } else if !words.flag("all")
-            && let Some(some) = selection::read_count(&mut words, nodes)?
-        {
-            // The order is drawn already.
-            let mut order: Vec<Value> = args["order"].as_array().cloned().unwrap_or_default();
-            order.truncate(some);
-            args["order"] = json!(order);
-        }
-        words.finish(&format!("a signal ({}), and {WORDS}", args::FATAL_WORDS)).map(|()| args)
-    }
-
-    fn check(&self, args: &Value, nodes: usize) -> Result<(), String> {
-        Args::read(args, nodes).map(drop)
-    }
-
-    fn effects(&self, args: &Value) -> Vec<Effect> {
-        Fatal::effects(args, true)
-    }
-
-    fn aim<'a>(
-        &'a self,
-        cluster: &'a dyn Cluster,
-        args: &'a Value,
-    ) -> BoxFuture<'a, Result<Option<Aim>, String>> {
-        Box::pin(async move {
-            let Args { order, .. } = Args::read(args, cluster.spec().nodes.len())?;
-            Ok(Some(locks::aim_at(NAME, args, &order)))
-        })
-    }
-
-    fn another(&self) -> Option<Box<dyn Fault>> {
-        Some(Box::new(RollingRestart::default()))
-    }
-
-    fn inject<'a>(
-        &'a self,
-        cluster: &'a dyn Cluster,
-        step: &'a FaultStep,
-    ) -> BoxFuture<'a, Result<Value, String>> {
-        Box::pin(self.restart(cluster, step))
-    }
-
-    fn probe<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Probe> {
-        Box::pin(self.look(cluster))
-    }
-
-    fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<Probe, String>> {
-        Box::pin(self.heal(cluster))
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        self.nodes.clear();
+        self.killed_nodes.heal(site).await
     }
 }

@@ -10,6 +10,7 @@ mod drawing;
 mod exclusion;
 mod meaning;
 mod pacing;
+mod request;
 mod spared;
 #[cfg(test)]
 mod tests;
@@ -17,45 +18,21 @@ mod text;
 mod times;
 mod triggers;
 
-use ordeal_core::{Fault, FaultStep, Rng, Topology};
-use serde_json::Value;
+use ordeal_core::{Effect, FaultStep, Rng, Topology};
 
 pub use self::drawing::usual_duration_ms;
 pub use self::exclusion::once_at_a_time;
 use self::exclusion::{conflict, exclude, find_alive};
 pub use self::meaning::check_action_names;
+pub use self::request::{Asked, Setting, arguments};
 pub use self::text::{Clause, parse, parse_with};
 pub use self::times::When;
 pub use self::triggers::{RunFacts, TRIGGERS, check_triggers};
-use crate::disk_faults::adaptive;
-use crate::{join, roles};
+use crate::registry::Registry;
+use crate::roles;
 
 /// How often nodes are drawn again for faults with fixed times that got the same ones.
 const REDRAWS: usize = 64;
-
-/// A requested fault, and its implementation.
-#[derive(Clone, Copy)]
-pub struct Asked<'a> {
-    /// The request.
-    pub clause: &'a Clause,
-    /// The implementation.
-    pub fault: &'a dyn Fault,
-}
-
-/// The run to plan for.
-#[derive(Clone, Copy, Debug)]
-pub struct Setting {
-    /// How long the load lasts.
-    pub duration_ms: u64,
-    /// The run's seed.
-    pub seed: u64,
-    /// How many nodes there are, when all have joined.
-    pub nodes: usize,
-    /// How many of them join during the run.
-    pub joining: usize,
-    /// Whether the target can tell which node is primary.
-    pub has_primary: bool,
-}
 
 /// The schedule of a run, by time. Takes only faults that apply.
 ///
@@ -170,32 +147,12 @@ fn separate(
     Ok(())
 }
 
-/// The arguments of an injection: as requested, and drawn where nothing is specified.
-///
-/// # Errors
-/// The argument that is wrong, and what is expected.
-pub fn arguments(
-    asked: &Asked<'_>,
-    rng: &mut Rng,
-    setting: Setting,
-    topology: &Topology,
-) -> Result<Value, String> {
-    let Setting { nodes, has_primary, .. } = setting;
-    let Asked { clause, fault } = asked;
-    match clause.words.is_empty() {
-        true => Ok(adaptive::mark(fault.name(), clause.by_name, fault.draw(rng, nodes, has_primary))),
-        false => roles::expand(&clause.words, clause.kind, topology, rng)
-            .and_then(|words| fault.read(words, rng, nodes, has_primary))
-            .map_err(|why| format!("{}: {why}{}", fault.name(), roles::hint(topology))),
-    }
-}
-
 /// Refuses a schedule in which more nodes join than can.
 ///
 /// # Errors
 /// How many there are.
 pub fn no_more_than_can_join(steps: &[FaultStep], joining: usize) -> Result<(), String> {
-    let joins = steps.iter().filter(|step| step.fault == join::NAME).count();
+    let joins = steps.iter().filter(|step| Registry::BUILT_IN.spec(&step.fault).has(Effect::Joins)).count();
     match joins <= joining {
         true => Ok(()),
         false => Err(format!("{joins} nodes would join, but there are {joining} to add: say --join {joins}")),

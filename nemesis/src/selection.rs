@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use ordeal_core::{Aim, Cluster, Rng, Words, names};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 /// The longest wait for a primary.
@@ -28,32 +28,61 @@ pub(crate) const NO_PRIMARY: &str =
 
 const EXPECTED: &str = r#"expected {"nodes": ["n1", "n3"]}, {"nodes": "all"}, {"nodes": "primary"}, {"nodes": "last-acknowledged"} or {"nodes": "that-node"}"#;
 /// The words that [`read`] accepts.
-const WORDS: &str = "nodes: names (n1, n3), a number, one, minority, majority, all, primary, last-acknowledged or, with a trigger, that-node";
+pub(crate) const WORDS: &str = "nodes: names (n1, n3), a number, one, minority, majority, all, primary, last-acknowledged or, with a trigger, that-node";
 
-#[derive(Deserialize)]
-struct Args {
-    nodes: Nodes,
-}
+/// The field of a fault's arguments that has its [`Selection`].
+const FIELD: &str = "nodes";
 
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Nodes {
-    These(Vec<usize>),
-    Word(Word),
-}
-
-#[derive(Deserialize)]
+/// The nodes that a fault hits.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Word {
+pub enum Selection {
+    /// All that have joined.
     All,
+    /// Those that consider themselves primary.
     Primary,
+    /// The one that last acknowledged a write.
     LastAcknowledged,
+    /// The one where the fault's trigger occurred.
     ThatNode,
+    /// Those with these indices.
+    #[serde(untagged)]
+    These(Vec<usize>),
+}
+
+/// The arguments of a fault that only has a selection.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct OnlyNodes {
+    pub(crate) nodes: Selection,
+}
+
+impl Selection {
+    /// The selection in the arguments of a step.
+    pub(crate) fn of(args: &Value) -> Result<Self, String> {
+        Selection::deserialize(&args[FIELD]).map_err(|_| format!("{EXPECTED}, found {}", names::named(args)))
+    }
+
+    /// Replaces the selection in the arguments of a step, if they have one.
+    pub(crate) fn write(&self, args: &mut Value) {
+        if let Some(field) = args.get_mut(FIELD) {
+            *field = json!(self);
+        }
+    }
+
+    /// The nodes in a cluster of this size, as far as they are known before the run.
+    pub fn known(&self, nodes: usize) -> Vec<usize> {
+        match self {
+            Selection::All => (0..nodes).collect(),
+            Selection::These(these) => these.clone(),
+            _ => Vec::new(),
+        }
+    }
 }
 
 /// Draws one node, a minority, a majority, all, or the primary. Sizes that coincide in a
 /// small cluster count once.
-pub(crate) fn draw(rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
+pub(crate) fn draw(rng: &mut Rng, nodes: usize, has_primary: bool) -> Selection {
     let majority = nodes / 2 + 1;
     // Killing all nodes at once is the best test of what is really on disk.
     let mut choices = vec!["all", "all", "last-acknowledged"];
@@ -73,52 +102,54 @@ pub(crate) fn draw(rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
         "one" => 1,
         "minority" => rng.between(2, (nodes - majority) as u64) as usize,
         "majority" => majority,
-        word => return json!({ "nodes": word }),
+        "all" => return Selection::All,
+        "primary" => return Selection::Primary,
+        _ => return Selection::LastAcknowledged,
     };
-    json!({ "nodes": some(rng, nodes, count) })
+    Selection::These(some(rng, nodes, count))
 }
 
-/// Takes the words that select nodes, if any. Returns the value of `"nodes"` in a plan.
+/// Draws from the same few nodes in every call, the last ones: damage persists, also for the next fault of the run, and
+/// no system survives the loss of most copies.
+pub(crate) fn draw_from_minority(rng: &mut Rng, nodes: usize) -> Selection {
+    let few = (nodes.saturating_sub(1) / 2).max(1);
+    let count = rng.between(1, few as u64) as usize;
+    let first = nodes.saturating_sub(few);
+    Selection::These(some(rng, few, count).into_iter().map(|node| first + node).collect())
+}
+
+/// Takes the words that select nodes, if any.
 pub(crate) fn read(
     words: &mut Words,
     rng: &mut Rng,
     nodes: usize,
     has_primary: bool,
-) -> Result<Option<Value>, String> {
-    let mut named = Vec::new();
-    while let Some(number) = words.take(|word| word.strip_prefix('n')?.parse::<usize>().ok()) {
-        let index = number.checked_sub(1).ok_or("nodes are n1, n2, …")?;
-        named.push(index);
-    }
+) -> Result<Option<Selection>, String> {
+    let named = read_names(words)?;
     if !named.is_empty() {
-        return checked(&named, nodes).map(|these| Some(json!(these)));
+        return checked(&named, nodes).map(|these| Some(Selection::These(these)));
     }
-    for word in ["all", PRIMARY, "last-acknowledged", THAT_NODE] {
+    for (word, selection) in [
+        ("all", Selection::All),
+        (PRIMARY, Selection::Primary),
+        ("last-acknowledged", Selection::LastAcknowledged),
+        (THAT_NODE, Selection::ThatNode),
+    ] {
         if words.flag(word) {
-            return match word == PRIMARY && !has_primary {
-                true => Err(NO_PRIMARY.to_owned()),
-                false => Ok(Some(json!(word))),
+            return if word == PRIMARY && !has_primary {
+                Err(NO_PRIMARY.to_owned())
+            } else {
+                Ok(Some(selection))
             };
         }
     }
-    Ok(read_count(words, nodes)?.map(|count| json!(some(rng, nodes, count))))
+    Ok(read_count(words, nodes)?.map(|count| Selection::These(some(rng, nodes, count))))
 }
 
-/// Adds the selected nodes to the arguments and refuses any remaining words. `others`: the other arguments
-/// that the fault takes.
-pub(crate) fn finish(
-    mut words: Words,
-    rng: &mut Rng,
-    nodes: usize,
-    has_primary: bool,
-    mut args: Value,
-    others: &str,
-) -> Result<Value, String> {
-    if let Some(selection) = read(&mut words, rng, nodes, has_primary)? {
-        args["nodes"] = selection;
-    }
-    let expected = if others.is_empty() { WORDS.to_owned() } else { format!("{others}, and {WORDS}") };
-    words.finish(&expected).map(|()| args)
+/// Takes the names of nodes, and returns their indices in that order.
+pub(crate) fn read_names(words: &mut Words) -> Result<Vec<usize>, String> {
+    let numbers = std::iter::from_fn(|| words.take(|word| word.strip_prefix('n')?.parse::<usize>().ok()));
+    numbers.map(|number| number.checked_sub(1).ok_or_else(|| "nodes are n1, n2, …".to_owned())).collect()
 }
 
 /// Takes the number of nodes, if given.
@@ -146,43 +177,30 @@ pub(crate) fn some(rng: &mut Rng, nodes: usize, count: usize) -> Vec<usize> {
 
 /// Checks a selection before the run, so not what `primary` and the like resolve to.
 pub(crate) fn check(args: &Value, nodes: usize) -> Result<(), String> {
-    match parse(args)? {
-        Nodes::These(these) => checked(&these, nodes).map(drop).map_err(|why| expected(&why, args)),
-        Nodes::Word(_) => Ok(()),
+    match Selection::of(args)? {
+        Selection::These(these) => checked(&these, nodes).map(drop).map_err(|why| expected(&why, args)),
+        _ => Ok(()),
     }
-}
-
-fn parse(args: &Value) -> Result<Nodes, String> {
-    let parsed = Args::deserialize(args).map_err(|_| format!("{EXPECTED}, found {}", names::named(args)))?;
-    Ok(parsed.nodes)
 }
 
 fn expected(why: &str, args: &Value) -> String {
     format!("{why}; {EXPECTED}, found {}", names::named(args))
 }
 
-/// Whether the arguments select more than half of this many nodes.
-pub(crate) fn is_majority(args: &Value, count: usize) -> bool {
-    match parse(args) {
-        Ok(Nodes::These(nodes)) => nodes.len() > count / 2,
-        other => matches!(other, Ok(Nodes::Word(Word::All))),
-    }
-}
-
 /// The nodes selected now, in ascending order; at least one. A node that has not joined yet is replaced by
 /// an initial member.
 pub(crate) async fn resolve(args: &Value, cluster: &dyn Cluster) -> Result<Vec<usize>, String> {
     let count = cluster.spec().nodes.len();
-    match parse(args)? {
-        Nodes::These(nodes) => {
+    match Selection::of(args)? {
+        Selection::These(nodes) => {
             let nodes = checked(&nodes, count).map_err(|why| expected(&why, args))?;
             let there = nodes.into_iter().map(|node| cluster.spec().stand_in(node, cluster.joined()));
             Ok(there.collect::<BTreeSet<_>>().into_iter().collect())
         }
-        Nodes::Word(Word::All) => Ok((0..cluster.joined()).collect()),
-        Nodes::Word(Word::Primary) => primaries(cluster).await,
-        Nodes::Word(Word::LastAcknowledged) => Ok(vec![last_acknowledged(cluster).await]),
-        Nodes::Word(Word::ThatNode) => that_node(cluster).map(|node| vec![node]),
+        Selection::All => Ok((0..cluster.joined()).collect()),
+        Selection::Primary => primaries(cluster).await,
+        Selection::LastAcknowledged => Ok(vec![last_acknowledged(cluster).await]),
+        Selection::ThatNode => that_node(cluster).map(|node| vec![node]),
     }
 }
 
@@ -228,17 +246,8 @@ async fn primaries(cluster: &dyn Cluster) -> Result<Vec<usize>, String> {
     }
 }
 
-/// Aims a fault on links: if it is for the primary, the current primaries are added to its arguments.
-pub(crate) async fn aim_at_links(args: &Value, cluster: &dyn Cluster) -> Result<Aim, String> {
-    let (mut args, primaries) = take_primaries(args, cluster).await?;
-    if !primaries.is_empty() {
-        args[PRIMARIES] = json!(primaries);
-    }
-    Ok(Aim::new(args, Vec::new()))
-}
-
 /// The arguments of a fault on links as they were planned, and the primaries if it is for them: those that
-/// [`aim_at_links`] found, or else the current ones.
+/// its aim has added, or else the current ones.
 pub(crate) async fn take_primaries(
     args: &Value,
     cluster: &dyn Cluster,
@@ -278,18 +287,18 @@ mod tests {
             let mut words = BTreeSet::new();
             for seed in 0..500 {
                 let args = draw(&mut Rng::new(seed), nodes, seed % 2 == 0);
-                match Args::deserialize(&args).unwrap().nodes {
-                    Nodes::These(these) => {
+                match args {
+                    Selection::These(these) => {
                         assert_eq!(checked(&these, nodes).unwrap(), these, "sorted and distinct");
                         sizes.insert(these.len());
                     }
-                    Nodes::Word(Word::All) => _ = words.insert("all"),
-                    Nodes::Word(Word::Primary) => {
+                    Selection::All => _ = words.insert("all"),
+                    Selection::Primary => {
                         assert_eq!(seed % 2, 0, "only drawn if there is one");
                         words.insert("primary");
                     }
-                    Nodes::Word(Word::LastAcknowledged) => _ = words.insert("last-acknowledged"),
-                    Nodes::Word(Word::ThatNode) => panic!("drawn faults have no trigger"),
+                    Selection::LastAcknowledged => _ = words.insert("last-acknowledged"),
+                    Selection::ThatNode => panic!("drawn faults have no trigger"),
                 }
             }
             let expected: BTreeSet<usize> = (1..nodes).filter(|&size| size <= nodes / 2 + 1).collect();
@@ -306,12 +315,12 @@ mod tests {
             let mut words = Words::parse(text);
             read(&mut words, &mut Rng::new(1), 5, false).map(|selection| (selection, words.is_empty()))
         };
-        assert_eq!(read("n1, n3"), Ok((Some(json!([0, 2])), true)));
-        assert_eq!(read("all"), Ok((Some(json!("all")), true)));
-        assert_eq!(read("one-way, last-acknowledged"), Ok((Some(json!("last-acknowledged")), false)));
+        assert_eq!(read("n1, n3"), Ok((Some(Selection::These(vec![0, 2])), true)));
+        assert_eq!(read("all"), Ok((Some(Selection::All), true)));
+        assert_eq!(read("one-way, last-acknowledged"), Ok((Some(Selection::LastAcknowledged), false)));
         assert_eq!(read("100ms"), Ok((None, false)));
         for (text, count) in [("one", 1), ("2", 2), ("minority", 2), ("majority", 3)] {
-            assert_eq!(read(text).unwrap().0.unwrap().as_array().unwrap().len(), count, "{text}");
+            assert_eq!(read(text).unwrap().0.unwrap().known(5).len(), count, "{text}");
         }
         for bad in ["n6", "n0", "6", "0", "primary"] {
             assert!(read(bad).is_err(), "{bad}");
@@ -324,7 +333,7 @@ mod tests {
         assert!(checked(&[3], 3).unwrap_err().contains("no node n4; the nodes are n1 to n3"));
         assert!(checked(&[], 3).is_err());
         for bad in [json!({}), json!({"nodes": "some"}), json!({"nodes": [-1]}), json!(7)] {
-            assert!(Args::deserialize(&bad).is_err(), "{bad}");
+            assert!(Selection::of(&bad).is_err(), "{bad}");
         }
     }
 }

@@ -5,7 +5,7 @@
 //! again.
 //! Proof: about the requested share of many samples finds that none of the node's threads can run. If all did, it would
 //! be a pause.
-//! Args: [`selection`], `"share": 0.1` (of the time in which it may run) and `"period_ms": 50`.
+//! Args: [`crate::selection`], `"share": 0.1` (of the time in which it may run) and `"period_ms": 50`.
 
 mod beat;
 
@@ -13,19 +13,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::arguments::{log_between, share, time_us};
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words};
-use serde::Deserialize;
+use ordeal_core::{Effect, Effects, Probe, Words};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
 use self::beat::{Beat, Slice};
-use crate::node_fault::{NodeFault, Setup, on_nodes};
-use crate::nodes::{Running, some_running};
+use crate::args::{ArgsError, parse, wrong};
+use crate::kinds::{Group, Spec};
+use crate::nodes::{Incarnation, some_running};
 use crate::processes::{Process, blocking};
-use crate::{FaultContext, args, selection, sweep};
-
-pub(crate) const NAME: &str = "slow-process";
-pub(crate) const ABOUT: &str = "starve nodes of processor time by stopping them many times a second";
+use crate::selection::Selection;
+use crate::sweep;
+use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
 
 const EXPECTED: &str = r#"{"nodes": …, "share": 0.02 to 0.95, "period_ms": 10 to 1000}"#;
 const WORDS: &str = "a share of the time in which they run (10%), period=50ms";
@@ -43,115 +42,103 @@ const LOOK_LONGER: Duration = Duration::from_secs(2);
 /// machine.
 const SEEN_MIN: f64 = 0.4;
 
-pub(crate) fn build(_: &Arc<FaultContext>) -> Box<dyn Fault> {
-    on_nodes((NAME, ABOUT), Setup::Nothing, SlowProcess::default())
-}
+pub(crate) struct SlowProcess;
 
 #[derive(Default)]
-struct SlowProcess {
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
+pub(crate) struct Slowdown {
     /// The slowed nodes, including those that were killed meanwhile.
-    slowed: Vec<Running>,
+    slowed: Vec<Incarnation>,
     beats: Vec<Beat>,
     slice: Slice,
 }
 
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    /// Read by [`selection::resolve`].
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+pub(crate) struct Args {
+    nodes: Selection,
     share: f64,
     period_ms: u64,
 }
 
-impl Args {
-    fn read(args: &Value) -> Result<Self, String> {
-        let read: Args = args::parse(args, EXPECTED)?;
-        let in_bounds = (SHARE.0..=SHARE.1).contains(&read.share)
-            && (PERIOD_MS.0..=PERIOD_MS.1).contains(&read.period_ms);
-        if in_bounds { Ok(read) } else { Err(args::wrong("out of bounds", EXPECTED, args)) }
-    }
-}
+impl TypedFault for SlowProcess {
+    type Args = Args;
+    type Injection = Slowdown;
 
-impl NodeFault for SlowProcess {
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        let mut args = selection::draw(rng, nodes, has_primary);
-        args["share"] = json!(*rng.pick(&[0.05, 0.1, 0.2, 0.5]));
-        args["period_ms"] = json!(log_between(rng, 20, 500));
-        args
+    fn spec(&self) -> Spec {
+        let about = "starve nodes of processor time by stopping them many times a second";
+        Spec::new("slow-process", about, Group::Process, &[Effect::Slowed])
     }
 
-    fn words(&self) -> String {
-        WORDS.to_owned()
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        Args {
+            nodes: draw.selection(),
+            share: *draw.rng.pick(&[0.05, 0.1, 0.2, 0.5]),
+            period_ms: log_between(draw.rng, 20, 500),
+        }
     }
 
-    fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        if let Some(share) = words.take(share) {
-            if !(SHARE.0..=SHARE.1).contains(&share) {
-                return Err(format!("the share must be between 2% and 95%, not {share}; expected {WORDS}"));
-            }
-            args["share"] = json!(share);
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.share = words.take(share).unwrap_or(args.share);
+        if !(SHARE.0..=SHARE.1).contains(&args.share) {
+            return Err(format!(
+                "the share must be between 2% and 95%, not {}; expected {WORDS}",
+                args.share
+            )
+            .into());
         }
         let period =
             |text: &str| Some(time_us(text)? / 1_000).filter(|ms| (PERIOD_MS.0..=PERIOD_MS.1).contains(ms));
-        if let Some(period_ms) = words.value("period", "a time from 10ms to 1s", period)? {
-            args["period_ms"] = json!(period_ms);
-        }
-        Ok(())
+        args.period_ms = words.value("period", "a time from 10ms to 1s", period)?.unwrap_or(args.period_ms);
+        draw.finish(words, &mut args.nodes, WORDS).map(|()| args)
     }
 
-    fn check(&self, args: &Value) -> Result<(), String> {
-        Args::read(args).map(drop)
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let args: Args = parse(json, EXPECTED)?;
+        let in_bounds = (SHARE.0..=SHARE.1).contains(&args.share)
+            && (PERIOD_MS.0..=PERIOD_MS.1).contains(&args.period_ms);
+        if in_bounds { Ok(args) } else { Err(wrong("out of bounds", EXPECTED, json)) }
     }
 
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Slowed]
-    }
-
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let Args { share, period_ms, .. } = Args::read(&step.args)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let (targets, down) = some_running(cluster, &nodes, step.for_ms / 2).await?;
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        slowdown: &mut Slowdown,
+    ) -> Result<Value, FaultError> {
+        let Args { share, period_ms, .. } = request.args;
+        let (targets, down) = some_running(site.cluster, &request.nodes, request.half()).await?;
         let slice = Slice { share, period: Duration::from_millis(period_ms) };
-        let mut state = self.state.lock().await;
-        state.slice = slice;
+        slowdown.slice = slice;
         for (position, target) in targets.iter().enumerate() {
-            state.slowed.push(target.clone());
+            slowdown.slowed.push(target.clone());
             let shift = slice.period * position as u32 / targets.len() as u32;
             let namespace = Arc::clone(&target.namespace);
-            state.beats.push(Beat::start(namespace, slice, shift)?);
+            slowdown.beats.push(Beat::start(namespace, slice, shift)?);
         }
         let nodes: Vec<usize> = targets.iter().map(|target| target.node).collect();
         let mut installed = json!({ "nodes": nodes, "down": down, "share": share, "period_ms": period_ms });
-        installed[ordeal_core::Effects::LATENCY_US] =
-            json!(slice.period.mul_f64(1.0 - share).as_micros() as u64);
+        installed[Effects::LATENCY_US] = json!(slice.period.mul_f64(1.0 - share).as_micros() as u64);
         Ok(installed)
     }
+}
 
-    async fn probe(&self, _: &dyn Cluster) -> Probe {
-        let (slowed, slice) = {
-            let state = self.state.lock().await;
-            (state.slowed.clone(), state.slice)
-        };
+impl Injection for Slowdown {
+    async fn probe(&mut self, _: &Site<'_>) -> Probe {
+        let slowed = self.slowed.clone();
+        let slice = self.slice;
         blocking(move || observe(&slowed, slice))
             .await
             .and_then(|observed| observed)
             .unwrap_or_else(|why| Probe::failed(&why))
     }
 
-    async fn heal(&self, _: &dyn Cluster) -> Result<Probe, String> {
-        let mut state = self.state.lock().await;
-        let beats: Vec<Beat> = state.beats.drain(..).collect();
+    async fn heal(&mut self, _: &Site<'_>) -> Result<Probe, FaultError> {
+        let beats: Vec<Beat> = self.beats.drain(..).collect();
         let ended = blocking(move || beats.into_iter().map(Beat::end).collect::<Vec<_>>()).await?;
-        let slowed = state.slowed.clone();
+        let slowed = self.slowed.clone();
         let sweeps = blocking(move || sweep::resume(&slowed)).await??;
-        let nodes: Vec<usize> = state.slowed.drain(..).map(|target| target.node).collect();
+        let nodes: Vec<usize> = self.slowed.drain(..).map(|target| target.node).collect();
         let seen = json!({ "nodes": nodes, "threads_ended": ended.len(), "periods": ended, "stopped_threads": 0, "sweeps": sweeps });
         Ok(Probe { proved: true, seen })
     }
@@ -173,7 +160,7 @@ impl Tally {
 }
 
 /// Samples the nodes. Those that have died meanwhile do not count.
-fn observe(slowed: &[Running], slice: Slice) -> Result<Probe, String> {
+fn observe(slowed: &[Incarnation], slice: Slice) -> Result<Probe, String> {
     let tallies = tally(slowed, slice)?;
     let commanded = 1.0 - slice.share;
     let share = |tally: Tally| tally.stopped as f64 / tally.looks.max(1) as f64;
@@ -190,7 +177,7 @@ fn observe(slowed: &[Running], slice: Slice) -> Result<Probe, String> {
 }
 
 /// Samples all nodes for some periods, and longer if one was not seen both stopped and running.
-fn tally(slowed: &[Running], slice: Slice) -> Result<Vec<Tally>, String> {
+fn tally(slowed: &[Incarnation], slice: Slice) -> Result<Vec<Tally>, String> {
     let window_ms = (slice.period.as_millis() as u64 * LOOK_PERIODS).clamp(LOOK_MS.0, LOOK_MS.1);
     let end = Instant::now() + Duration::from_millis(window_ms);
     let mut tallies = vec![Tally::default(); slowed.len()];

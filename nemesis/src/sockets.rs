@@ -6,6 +6,7 @@
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsFd;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
@@ -35,6 +36,17 @@ pub(crate) struct Sockets {
 }
 
 impl Sockets {
+    /// The sockets in this cache, which are opened on the first call.
+    pub(crate) fn cached(
+        cache: &mut Option<Arc<Sockets>>,
+        cluster: &dyn Cluster,
+    ) -> Result<Arc<Sockets>, String> {
+        match cache {
+            Some(sockets) => Ok(Arc::clone(sockets)),
+            None => Ok(Arc::clone(cache.insert(Arc::new(Sockets::open(cluster)?)))),
+        }
+    }
+
     /// Opens the sockets. Must be called in the clients' network namespace.
     pub(crate) fn open(cluster: &dyn Cluster) -> Result<Self, String> {
         let spec = cluster.spec();

@@ -30,9 +30,9 @@ pub(crate) async fn compare(
 ) -> (bool, Value) {
     let deadline = Instant::now() + STARTED_TIMEOUT;
     loop {
-        let (as_told, seen) = compare_once(cluster, nodes, gone.to_vec()).await;
-        if as_told || Instant::now() >= deadline {
-            return (as_told, seen);
+        let (as_launched, seen) = compare_once(cluster, nodes, gone.to_vec()).await;
+        if as_launched || Instant::now() >= deadline {
+            return (as_launched, seen);
         }
         tokio::time::sleep(ASK_INTERVAL).await;
     }
@@ -50,16 +50,16 @@ async fn compare_once(
         let mut seen = Vec::new();
         for (node, init, launch) in asked {
             let started = init.ok_or("the node is down".to_owned()).and_then(Started::look);
-            let as_told = match (&started, &launch) {
+            let as_launched = match (&started, &launch) {
                 (Ok(started), Ok(launch)) => {
                     let mut gone = gone.iter().filter(|pair| !launch.env.contains(pair));
                     started.is_as(launch) && !gone.any(|pair| started.has(pair))
                 }
                 _ => false,
             };
-            all &= as_told;
+            all &= as_launched;
             let started = started.map_or_else(|why| json!({ "error": why }), |started| started.to_json());
-            seen.push(json!({ "node": node, "as_told": as_told, "found": started }));
+            seen.push(json!({ "node": node, "as_told": as_launched, "found": started }));
         }
         (all, Value::Array(seen))
     };
@@ -94,13 +94,13 @@ impl Started {
     fn is_as(&self, launch: &Launch) -> bool {
         let expected: Vec<&str> =
             launch.program.to_str().into_iter().chain(launch.args.iter().map(String::as_str)).collect();
-        let told = |command: &[String]| {
+        let has_command = |command: &[String]| {
             command.len() >= expected.len() && command[command.len() - expected.len()..] == expected
         };
         let itself = self.program.file.is_some()
             && self.program.file == identity(&launch.program)
             && self.program.command.get(1..).is_some_and(|args| args == launch.args);
-        let commanded = itself || told(&self.program.command) || told(&self.init.command);
+        let commanded = itself || has_command(&self.program.command) || has_command(&self.init.command);
         // If a variable is set twice, the last value applies.
         let env: BTreeMap<_, _> = launch.env.iter().map(|(key, value)| (key, value)).collect();
         commanded && env.into_iter().all(|(key, value)| self.has(&(key.clone(), value.clone())))

@@ -10,7 +10,7 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::nodes::Running;
+use crate::nodes::Incarnation;
 use crate::processes::{PidNamespace, Process, unreadable};
 
 /// The maximum number of sweeps.
@@ -19,13 +19,13 @@ const SWEEPS_MAX: usize = 3_000;
 const SWEEP_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Stops all processes. Returns the number of sweeps.
-pub(crate) fn stop(targets: &[Running]) -> Result<usize, String> {
+pub(crate) fn stop(targets: &[Incarnation]) -> Result<usize, String> {
     sweep(targets, Signal::SIGSTOP, |p| !p.is_held())
 }
 
 /// Continues all processes. Each gets one `SIGCONT`, whatever its state: a process with a pending stop does not look
 /// stopped, and only `SIGCONT` cancels that.
-pub(crate) fn resume(targets: &[Running]) -> Result<usize, String> {
+pub(crate) fn resume(targets: &[Incarnation]) -> Result<usize, String> {
     for target in targets {
         once(&target.namespace, Signal::SIGCONT)?;
     }
@@ -40,7 +40,7 @@ pub(crate) fn once(namespace: &PidNamespace, signal: Signal) -> Result<usize, St
 }
 
 /// Sends the signal to each process that needs it, until none does. Returns the number of sweeps.
-fn sweep(targets: &[Running], signal: Signal, needs_it: fn(&Process) -> bool) -> Result<usize, String> {
+fn sweep(targets: &[Incarnation], signal: Signal, needs_it: fn(&Process) -> bool) -> Result<usize, String> {
     until_quiet(|| {
         let mut sent = false;
         for target in targets {

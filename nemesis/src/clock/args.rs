@@ -4,11 +4,11 @@
 //! `"ppm": -2000` instead of the offset. `"monotonic": true` skews the monotonic clock as well.
 
 use ordeal_core::{Rng, Words, arguments};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::args::wrong;
-use crate::selection;
+use crate::args::{ArgsError, parse, wrong};
+use crate::selection::{self, Selection};
 
 /// A week.
 const OFFSET_MS_MAX: i64 = 7 * 24 * 3_600_000;
@@ -21,14 +21,15 @@ const PPMS: (u64, u64) = (100, 200_000);
 
 /// A kind of clock fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ClockFault {
+pub(crate) enum ClockFault {
     Step,
     Strobe,
     Drift,
 }
 
 /// How clocks are skewed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
 pub(super) enum Shape {
     /// By a constant offset.
     Step { offset_ms: i64 },
@@ -38,18 +39,27 @@ pub(super) enum Shape {
     Drift { ppm: i64 },
 }
 
-/// The parsed arguments of an injection, except its nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The arguments of an injection.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Args {
+    pub(super) nodes: Selection,
+    #[serde(flatten)]
+    pub(super) order: Order,
+}
+
+/// The arguments of an injection, except its nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Order {
+    #[serde(flatten)]
     pub(super) shape: Shape,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) monotonic: bool,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Step {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+    nodes: Selection,
     offset_ms: i64,
     #[serde(default)]
     monotonic: bool,
@@ -58,8 +68,7 @@ struct Step {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Strobe {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+    nodes: Selection,
     offset_ms: i64,
     period_ms: u64,
     #[serde(default)]
@@ -69,85 +78,76 @@ struct Strobe {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Drift {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+    nodes: Selection,
     ppm: i64,
     #[serde(default)]
     monotonic: bool,
 }
 
 impl ClockFault {
-    /// Reads the arguments of an injection.
-    pub(super) fn parse(self, args: &Value) -> Result<Order, String> {
-        let order = match self {
-            ClockFault::Step => Step::deserialize(args)
-                .map(|Step { offset_ms, monotonic, .. }| (Shape::Step { offset_ms }, monotonic)),
-            ClockFault::Strobe => {
-                Strobe::deserialize(args).map(|Strobe { offset_ms, period_ms, monotonic, .. }| {
-                    (Shape::Strobe { offset_ms, period_ms }, monotonic)
-                })
-            }
-            ClockFault::Drift => {
-                Drift::deserialize(args).map(|Drift { ppm, monotonic, .. }| (Shape::Drift { ppm }, monotonic))
-            }
-        };
-        let expected = match self {
+    fn expected(self) -> &'static str {
+        match self {
             ClockFault::Step => r#"{"nodes": …, "offset_ms": 60000}"#,
             ClockFault::Strobe => r#"{"nodes": …, "offset_ms": 60000, "period_ms": 100}"#,
             ClockFault::Drift => r#"{"nodes": …, "ppm": -2000}"#,
-        };
-        let (shape, monotonic) = order.map_err(|e| wrong(&e.to_string(), expected, args))?;
-        shape.check().map_err(|why| wrong(&why, expected, args))?;
-        Ok(Order { shape, monotonic })
+        }
     }
 
-    /// Draws all arguments, including the nodes.
-    pub(super) fn draw(self, rng: &mut Rng, nodes: usize, has_primary: bool, monotonic: bool) -> Value {
-        let mut args = json!({ "nodes": draw_whom(rng, nodes, has_primary) });
+    /// Reads the arguments in a plan.
+    pub(super) fn parse_args(self, json: &Value) -> Result<Args, ArgsError> {
+        let (nodes, shape, monotonic) = match self {
+            ClockFault::Step => {
+                let Step { nodes, offset_ms, monotonic } = parse(json, self.expected())?;
+                (nodes, Shape::Step { offset_ms }, monotonic)
+            }
+            ClockFault::Strobe => {
+                let Strobe { nodes, offset_ms, period_ms, monotonic } = parse(json, self.expected())?;
+                (nodes, Shape::Strobe { offset_ms, period_ms }, monotonic)
+            }
+            ClockFault::Drift => {
+                let Drift { nodes, ppm, monotonic } = parse(json, self.expected())?;
+                (nodes, Shape::Drift { ppm }, monotonic)
+            }
+        };
+        shape.check().map_err(|why| wrong(&why, self.expected(), json))?;
+        Ok(Args { nodes, order: Order { shape, monotonic } })
+    }
+
+    pub(super) fn draw_args(self, rng: &mut Rng, nodes: usize, has_primary: bool, monotonic: bool) -> Args {
+        let nodes = draw_whom(rng, nodes, has_primary);
         let sign = *rng.pick(&[1, -1]);
         let signed = |rng: &mut Rng, (least, most)| sign * arguments::log_between(rng, least, most) as i64;
-        match self {
-            ClockFault::Step => args["offset_ms"] = json!(signed(rng, OFFSETS_MS)),
-            ClockFault::Strobe => {
-                args["offset_ms"] = json!(signed(rng, OFFSETS_MS));
-                args["period_ms"] = json!(arguments::log_between(rng, PERIODS_MS.0, PERIODS_MS.1));
-            }
-            ClockFault::Drift => args["ppm"] = json!(signed(rng, PPMS)),
-        }
-        if monotonic {
-            args["monotonic"] = json!(true);
-        }
-        args
+        let shape = match self {
+            ClockFault::Step => Shape::Step { offset_ms: signed(rng, OFFSETS_MS) },
+            ClockFault::Strobe => Shape::Strobe {
+                offset_ms: signed(rng, OFFSETS_MS),
+                period_ms: arguments::log_between(rng, PERIODS_MS.0, PERIODS_MS.1),
+            },
+            ClockFault::Drift => Shape::Drift { ppm: signed(rng, PPMS) },
+        };
+        Args { nodes, order: Order { shape, monotonic } }
     }
 
     /// Takes the fault's own words, and overrides the drawn arguments.
-    pub(super) fn read(self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        match self {
-            ClockFault::Step | ClockFault::Strobe => {
-                if let Some(offset_ms) = words.take(signed_ms) {
-                    args["offset_ms"] = json!(offset_ms);
-                }
+    pub(super) fn take_words(self, words: &mut Words, args: &mut Args) -> Result<(), ArgsError> {
+        match &mut args.order.shape {
+            Shape::Step { offset_ms } => *offset_ms = words.take(signed_ms).unwrap_or(*offset_ms),
+            Shape::Strobe { offset_ms, period_ms } => {
+                *offset_ms = words.take(signed_ms).unwrap_or(*offset_ms);
                 let period = |text: &str| arguments::time_us(text).map(|us| us / 1_000).filter(|ms| *ms > 0);
-                if self == ClockFault::Strobe
-                    && let Some(period_ms) = words.value("period", "a time like 100ms", period)?
-                {
-                    args["period_ms"] = json!(period_ms);
-                }
+                *period_ms = words.value("period", "a time like 100ms", period)?.unwrap_or(*period_ms);
             }
-            ClockFault::Drift => {
+            Shape::Drift { ppm } => {
                 let share =
                     |text: &str| signed(text, arguments::share).map(|share| (share * 1e6).round() as i64);
-                let ppm = words.value("ppm", "a whole number like -2000", |text| text.parse().ok())?;
-                let share = words.value("drift", "a share like -5%", share)?;
-                if let Some(ppm) = ppm.or(share) {
-                    args["ppm"] = json!(ppm);
-                }
+                let given = words.value("ppm", "a whole number like -2000", |text| text.parse().ok())?;
+                *ppm = given.or(words.value("drift", "a share like -5%", share)?).unwrap_or(*ppm);
             }
         }
-        self.parse(args).map(drop)
+        args.order.shape.check().map_err(|why| wrong(&why, self.expected(), &json!(args)))
     }
 
-    /// The words that [`ClockFault::read`] accepts.
+    /// The words that [`ClockFault::take_words`] accepts.
     pub(super) fn words(self) -> &'static str {
         match self {
             ClockFault::Step => "an offset (+60s, -1.5h, 500ms)",
@@ -177,7 +177,7 @@ impl Shape {
 }
 
 /// Draws the nodes: mostly one or a few, since bugs need clocks that differ between nodes.
-fn draw_whom(rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
+fn draw_whom(rng: &mut Rng, nodes: usize, has_primary: bool) -> Selection {
     let minority = nodes.saturating_sub(1) / 2;
     let mut choices = vec!["last-acknowledged", "one", "one", "one"];
     if minority > 1 {
@@ -195,9 +195,11 @@ fn draw_whom(rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
         "one" => 1,
         "minority" => rng.between(2, minority as u64) as usize,
         "majority" => nodes / 2 + 1,
-        word => return json!(word),
+        "all" => return Selection::All,
+        "primary" => return Selection::Primary,
+        _ => return Selection::LastAcknowledged,
     };
-    json!(selection::some(rng, nodes, count))
+    Selection::These(selection::some(rng, nodes, count))
 }
 
 /// Reads a duration with an optional sign, in milliseconds.
@@ -229,8 +231,8 @@ mod tests {
             let mut offsets = std::collections::BTreeSet::new();
             let mut selection = std::collections::BTreeSet::new();
             for seed in 0..2_000 {
-                let args = kind.draw(&mut Rng::new(seed), 5, true, seed % 2 == 0);
-                let order = kind.parse(&args).unwrap();
+                let args = json!(kind.draw_args(&mut Rng::new(seed), 5, true, seed % 2 == 0));
+                let order = kind.parse_args(&args).unwrap().order;
                 assert_eq!(order.monotonic, seed % 2 == 0);
                 selection.insert(
                     args["nodes"].as_array().map_or(args["nodes"].to_string(), |n| n.len().to_string()),
@@ -248,18 +250,18 @@ mod tests {
         for nodes in 1..4 {
             let drawn = |seed| draw_whom(&mut Rng::new(seed), nodes, false);
             let args = |seed| json!({ "nodes": drawn(seed), "offset_ms": 1 });
-            assert!((0..100).all(|seed| ClockFault::Step.parse(&args(seed)).is_ok()));
+            assert!((0..100).all(|seed| ClockFault::Step.parse_args(&args(seed)).is_ok()));
         }
     }
 
     #[test]
     fn words_override_drawn_arguments() {
         let read = |kind: ClockFault, text: &str| {
-            let mut args = kind.draw(&mut Rng::new(1), 3, false, false);
+            let mut args = kind.draw_args(&mut Rng::new(1), 3, false, false);
             let mut words = Words::parse(text);
-            kind.read(&mut words, &mut args)?;
+            kind.take_words(&mut words, &mut args)?;
             words.finish(kind.words())?;
-            Ok::<_, String>(kind.parse(&args)?.shape)
+            Ok::<_, String>(args.order.shape)
         };
         for (text, offset_ms) in [("+60s", 60_000), ("-1.5h", -5_400_000), ("500ms", 500)] {
             assert_eq!(read(ClockFault::Step, text), Ok(Shape::Step { offset_ms }));
@@ -298,7 +300,7 @@ mod tests {
             (ClockFault::Drift, json!({"nodes": [0], "ppm": 500_001})),
             (ClockFault::Drift, json!({"ppm": 5})),
         ] {
-            let error = kind.parse(&args).unwrap_err();
+            let error = kind.parse_args(&args).unwrap_err().to_string();
             assert!(
                 error.contains("expected") && error.contains(&names::named(&args).to_string()),
                 "{error}"

@@ -180,7 +180,7 @@ impl Witness {
             (reading.realtime, setting.realtime),
             (reading.monotonic, setting.monotonic.filter(|_| monotonic)),
         ];
-        let mut told = true;
+        let mut is_visible = true;
         for (off, skew) in pairs {
             let Some(skew) = skew else { continue };
             let expected_ns = skew.offset_at(off.at_ns);
@@ -188,9 +188,9 @@ impl Witness {
                 return Some(false);
             }
             let least = if matches!(shape, Shape::Drift { .. }) { DRIFT_NS_MIN } else { 0 };
-            told &= !off.may_be(0) && expected_ns.abs() >= least;
+            is_visible &= !off.may_be(0) && expected_ns.abs() >= least;
         }
-        told.then_some(true)
+        is_visible.then_some(true)
     }
 
     fn to_json(&self) -> Value {

@@ -102,7 +102,7 @@ fn interpreter(line: &str, launch: &Launch) -> Option<PathBuf> {
     let name = words.find(|word| !word.starts_with('-') && !word.contains('='))?;
     let path =
         launch.env.iter().rev().find(|(key, _)| key == "PATH").map_or("/usr/bin:/bin", |(_, path)| path);
-    std::env::split_paths(path).map(|directory| directory.join(name)).find(|file| file.is_file())
+    ordeal_os::program::search(name, path.as_ref(), &[]).into_iter().next()
 }
 
 /// The loader that a 64-bit ELF program requests. Source: elf(5).

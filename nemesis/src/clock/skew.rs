@@ -19,11 +19,11 @@ use super::{launch, tracee};
 #[derive(Debug, Default)]
 pub struct Clocks {
     prepared: Mutex<Option<Prepared>>,
-    in_force: Mutex<BTreeMap<Owner, InForce>>,
+    in_force: Mutex<BTreeMap<Owner, Skew>>,
     owners: AtomicUsize,
 }
 
-/// One object of a clock fault.
+/// One injection of a clock fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Owner {
     kind: &'static str,
@@ -39,7 +39,7 @@ struct Prepared {
 
 /// A skew whose end has not been proved yet.
 #[derive(Debug)]
-struct InForce {
+struct Skew {
     nodes: Vec<usize>,
     order: Order,
     log: Arc<Log>,
@@ -108,7 +108,7 @@ impl Clocks {
         let start = Instant::now();
         let prepared = lock(&self.prepared).clone().ok_or("the clocks were not set up for skewing")?;
         let mut in_force = lock(&self.in_force);
-        let shares_a_node = |skew: &InForce| skew.nodes.iter().any(|node| nodes.contains(node));
+        let shares_a_node = |skew: &Skew| skew.nodes.iter().any(|node| nodes.contains(node));
         if let Some((other, _)) =
             in_force.iter().find(|(other, skew)| **other != owner && shares_a_node(skew))
         {
@@ -130,7 +130,7 @@ impl Clocks {
             }
             Shape::Drift { ppm } => Setting::from_now(0, ppm, order.monotonic),
         };
-        let skew = in_force.entry(owner).or_insert(InForce {
+        let skew = in_force.entry(owner).or_insert(Skew {
             nodes: nodes.to_vec(),
             order,
             log: Arc::clone(&log),
@@ -149,13 +149,8 @@ impl Clocks {
             "attach_us": attached.as_micros() as u64,
             "stopped_us_max": stopped.as_micros() as u64,
         });
-        match order.shape {
-            Shape::Step { offset_ms } => installed["offset_ms"] = json!(offset_ms),
-            Shape::Strobe { offset_ms, period_ms } => {
-                installed["offset_ms"] = json!(offset_ms);
-                installed["period_ms"] = json!(period_ms);
-            }
-            Shape::Drift { ppm } => installed["ppm"] = json!(ppm),
+        if let (Some(installed), Value::Object(shape)) = (installed.as_object_mut(), json!(order.shape)) {
+            installed.extend(shape);
         }
         if let Some(without) = prepared.without_preload.filter(|without| !without.is_empty()) {
             installed["waits_not_converted"] = json!(without);
@@ -201,11 +196,11 @@ impl Clocks {
     }
 }
 
-fn nothing_skewed() -> Probe {
+pub(super) fn nothing_skewed() -> Probe {
     Probe { proved: true, seen: json!([]) }
 }
 
-fn right_clocks(prepared: &Prepared, mut skew: InForce) {
+fn right_clocks(prepared: &Prepared, mut skew: Skew) {
     skew.threads.clear();
     skew.nodes
         .iter()

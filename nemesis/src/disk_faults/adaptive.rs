@@ -4,17 +4,13 @@
 //! also says `"optional": true`: in a system without files, it then reports that it does not apply.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
-use ordeal_core::{Aim, Cluster};
 use serde_json::{Value, json};
 
-use super::rules::{disk_error, disk_full, slow_disk};
-use super::{crash_point, disks_of};
-use crate::disk::Disks;
-use crate::locks;
+use super::disks_of;
 use crate::processes::blocking;
+use crate::typed::Site;
 
 const FIELD: &str = "adaptive";
 const OPTIONAL: &str = "optional";
@@ -25,14 +21,10 @@ const NEXT_WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of directory entries that are examined per node.
 const ENTRIES_MAX: usize = 5_000;
 
-/// Marks arguments that were all drawn, if this kind of fault can adapt.
-pub(crate) fn mark(kind: &str, by_name: bool, mut args: Value) -> Value {
-    if [crash_point::NAME, disk_error::KIND.name, disk_full::KIND.name, slow_disk::KIND.name].contains(&kind)
-    {
-        args[FIELD] = true.into();
-        args[OPTIONAL] = (!by_name).into();
-    }
-    args
+/// Marks arguments that were all drawn.
+pub(crate) fn mark(args: &mut Value, by_name: bool) {
+    args[FIELD] = true.into();
+    args[OPTIONAL] = (!by_name).into();
 }
 
 pub(crate) fn is_set(args: &Value) -> bool {
@@ -40,7 +32,7 @@ pub(crate) fn is_set(args: &Value) -> bool {
 }
 
 /// The arguments without the marks.
-pub(super) fn unmarked(args: &Value) -> Value {
+pub(crate) fn unmarked(args: &Value) -> Value {
     let mut args = args.clone();
     if let Some(fields) = args.as_object_mut() {
         fields.remove(FIELD);
@@ -51,42 +43,37 @@ pub(super) fn unmarked(args: &Value) -> Value {
 
 /// Decides whether a fault waits for the next write. It only does until it has taken effect once, because waiting
 /// delays the faults that follow.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct Fallback {
-    took_effect: AtomicBool,
+    pub(super) took_effect: bool,
 }
 
 impl Fallback {
     /// How long to wait for the next write, if at all.
-    pub(super) fn timeout(&self, args: &Value) -> Option<Duration> {
-        (is_set(args) && !self.took_effect.load(Ordering::Relaxed)).then_some(NEXT_WRITE_TIMEOUT)
-    }
-
-    pub(super) fn record(&self, took_effect: bool) {
-        self.took_effect.fetch_or(took_effect, Ordering::Relaxed);
+    pub(super) fn timeout(self, is_adaptive: bool) -> Option<Duration> {
+        (is_adaptive && !self.took_effect).then_some(NEXT_WRITE_TIMEOUT)
     }
 }
 
-/// Aims a fault with marked arguments at nodes that write files.
+/// The nodes that write files, for a fault with marked arguments.
 pub(crate) async fn aim(
-    kind: &'static str,
-    disks: &Disks,
-    cluster: &dyn Cluster,
-    args: &Value,
-    selected: &[usize],
-) -> Result<Aim, String> {
-    let disks = disks_of(disks, &Vec::from_iter(0..cluster.joined()))?;
+    kind: &str,
+    site: &Site<'_>,
+    args: &mut Value,
+    selected: Vec<usize>,
+) -> Result<Vec<usize>, String> {
+    let disks = disks_of(&site.context.disks, &Vec::from_iter(0..site.cluster.joined()))?;
     let last_writes =
         blocking(move || Vec::from_iter(disks.iter().map(|(_, disk)| last_write(disk.files())))).await?;
     if args[OPTIONAL] == true && last_writes.iter().all(Option::is_none) {
-        cluster.note(
+        site.cluster.note(
             "not-applicable",
             json!({ "fault": kind, "why": "no node has files in its data directory" }),
         );
         // It is still injected, but does not delay other faults.
-        return Ok(locks::aim_at(kind, &unmarked(args), selected));
+        *args = unmarked(args);
     }
-    Ok(locks::aim_at(kind, args, &choose(selected.to_vec(), &last_writes)))
+    Ok(choose(selected, &last_writes))
 }
 
 /// The selected nodes if one of them writes files; otherwise, as many others that do.

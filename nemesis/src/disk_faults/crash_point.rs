@@ -13,53 +13,43 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::arguments::{log_between, share};
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
-use serde::Deserialize;
+use ordeal_core::{Cluster, Effect, Probe, Words, names};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
-use super::adaptive::{Fallback, unmarked};
-use super::{NodeChoice, checked_share, disks_of, draw_seed, read_path_and_seed, take_call};
-use crate::args::parse;
+use super::adaptive::Fallback;
+use super::{call, check_share, disks_of, draw_seed, read_path, read_seed};
+use crate::args::{ArgsError, parse, unexpected};
 use crate::disk::{Armed, Call, Disk, Lost, Trap, TrapHit};
+use crate::kinds::{Feature, Group, Spec};
 use crate::lifecycle::KilledNodes;
 use crate::lifecycle::trigger::{Trigger, triggers};
-use crate::node_fault::{NodeFault, Setup, on_nodes};
-use crate::nodes::{Running, some_running};
+use crate::nodes::{Incarnation, some_running};
 use crate::processes::blocking;
-use crate::{FaultContext, selection};
+use crate::selection::Selection;
+use crate::typed::{Change, Draw, FaultError, Injection, Request, Site, TypedFault};
 
-pub(crate) const NAME: &str = "crash-point";
-pub(crate) const ABOUT: &str = "kill a node at the n-th sync, write or rename of a file";
+const WORDS: &str = "a call (open, create, read, write, fsync, rename, unlink, truncate, mkdir), nth=number, path=*.wal, power, no-power, torn=30%, seed=number";
 const EXPECTED: &str = r#"{"nodes": …, "call": "fsync", "path": "*.wal" or null, "nth": 1 or more, "power": true or false, "torn": 0 to 1, "seed": number}"#;
 /// The highest `nth` that is drawn.
 const NTH_MAX: u64 = 20;
 /// The longest wait for a trap's report after the node has died.
 const HIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(crate) fn build(context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    let fault = CrashPoint {
-        context: Arc::clone(context),
-        killed_nodes: KilledNodes::default(),
-        lost: Mutex::default(),
-        fallback: Fallback::default(),
-    };
-    on_nodes((NAME, ABOUT), Setup::Disks(Arc::clone(context)), fault)
-}
+pub(crate) struct CrashPoint;
 
-struct CrashPoint {
-    context: Arc<FaultContext>,
+#[derive(Default)]
+pub(crate) struct Trapped {
     killed_nodes: KilledNodes,
     /// What the disks of the killed nodes lost, with `power`.
-    lost: Mutex<BTreeMap<usize, Lost>>,
+    lost: BTreeMap<usize, Lost>,
     fallback: Fallback,
 }
 
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+pub(crate) struct Args {
+    nodes: Selection,
     call: Call,
     path: Option<String>,
     nth: u64,
@@ -71,54 +61,44 @@ struct Args {
 }
 
 /// A trap in a node's disk.
-struct Armament {
+struct ArmedTrap {
     node: usize,
     armed: Armed,
 }
 
-impl Args {
-    fn read(args: &Value) -> Result<Self, String> {
-        let read: Args = parse(&unmarked(args), EXPECTED)?;
-        checked_share("torn", read.torn, args)?;
-        match read.nth {
-            0 => Err(format!("expected {EXPECTED}, found {}", names::named(args))),
-            _ => Ok(read),
-        }
-    }
-}
-
-impl CrashPoint {
+impl Trapped {
     /// Sets the traps, and waits until one has killed its node. Returns the killed nodes, and the trap of the first.
     async fn kill_at_call(
-        &self,
+        &mut self,
         cluster: &dyn Cluster,
         args: &Args,
-        alive: Vec<Running>,
+        alive: Vec<Incarnation>,
         disks: &[(usize, Arc<Disk>)],
         limit: Duration,
-    ) -> Result<(Vec<usize>, Vec<Armament>), String> {
+    ) -> Result<(Vec<usize>, Vec<ArmedTrap>), String> {
         let (triggers, watch) = triggers(alive);
-        let mut armaments: Vec<Armament> = Vec::new();
+        let mut traps: Vec<ArmedTrap> = Vec::new();
         for trigger in triggers {
             let Some((node, disk)) = disks.iter().find(|(node, _)| *node == trigger.node()) else { continue };
             let armed = disk.arm(trap(args, trigger));
-            armaments.push(Armament { node: *node, armed });
+            traps.push(ArmedTrap { node: *node, armed });
         }
-        let disarm = |first: Option<usize>| armaments.retain(|armament| Some(armament.node) == first);
-        let killed = watch.first(cluster, &self.killed_nodes, limit, disarm).await?;
-        Ok((killed, armaments))
+        let disarm = |first: Option<usize>| traps.retain(|trap| Some(trap.node) == first);
+        let killed = watch.first(cluster, &mut self.killed_nodes, limit, disarm).await?;
+        Ok((killed, traps))
     }
 
     async fn cut_power(
-        &self,
+        &mut self,
         args: &Args,
         killed: &[usize],
         disks: Vec<(usize, Arc<Disk>)>,
     ) -> Result<(), String> {
         for (node, disk) in disks.into_iter().filter(|(node, _)| killed.contains(node)) {
-            let (torn, seed) = (args.torn, args.seed.wrapping_add(node as u64));
+            let torn = args.torn;
+            let seed = args.seed.wrapping_add(node as u64);
             let lost = blocking(move || disk.crash(torn, seed)).await?;
-            self.lost.lock().await.insert(node, lost.map_err(|e| format!("{}: {e}", names::node(node)))?);
+            self.lost.insert(node, lost.map_err(|e| format!("{}: {e}", names::node(node)))?);
         }
         Ok(())
     }
@@ -129,8 +109,18 @@ fn trap(args: &Args, trigger: Trigger) -> Trap {
     Trap { call: args.call, path: args.path.clone(), nth: args.nth, kill }
 }
 
-impl NodeFault for CrashPoint {
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
+impl TypedFault for CrashPoint {
+    type Args = Args;
+    type Injection = Trapped;
+
+    fn spec(&self) -> Spec {
+        let about = "kill a node at the n-th sync, write or rename of a file";
+        let features = &[Feature::Adaptive, Feature::TrapsCalls];
+        Spec { features, ..Spec::new("crash-point", about, Group::Disk, &[Effect::Stopped]) }
+    }
+
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        let rng = &mut *draw.rng;
         // Many systems never rename a file.
         let call = match rng.below(20) {
             0..=9 => Call::Fsync,
@@ -140,68 +130,72 @@ impl NodeFault for CrashPoint {
         let nth = log_between(rng, 1, NTH_MAX);
         let power = rng.chance(0.5);
         let torn = if power && rng.chance(0.5) { rng.between(10, 90) as f64 / 100.0 } else { 0.0 };
-        let args = json!({ "call": call, "path": null, "nth": nth, "power": power, "torn": torn, "seed": draw_seed(rng) });
-        NodeChoice::Anyone.add_to(args, rng, nodes, has_primary)
+        Args { call, path: None, nth, power, torn, seed: draw_seed(rng), nodes: draw.selection() }
     }
 
-    fn words(&self) -> String {
-        "a call (open, create, read, write, fsync, rename, unlink, truncate, mkdir), nth=number, path=*.wal, power, no-power, torn=30%, seed=number".to_owned()
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.call = words.take(call).unwrap_or(args.call);
+        args.nth = words.value("nth", "a number", |text| text.parse().ok())?.unwrap_or(args.nth);
+        args.power |= words.flag("power");
+        args.power &= !words.flag("no-power");
+        args.torn = words.value("torn", "a share such as 30%", share)?.unwrap_or(args.torn);
+        args.path = read_path(&mut words)?;
+        args.seed = read_seed(&mut words, args.seed)?;
+        draw.finish(words, &mut args.nodes, WORDS).map(|()| args)
     }
 
-    fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        if let Some(call) = take_call(words) {
-            args["call"] = json!(call);
-        }
-        if let Some(nth) = words.value("nth", "a number", |text| text.parse::<u64>().ok())? {
-            args["nth"] = json!(nth);
-        }
-        for (word, power) in [("power", true), ("no-power", false)] {
-            if words.flag(word) {
-                args["power"] = json!(power);
-            }
-        }
-        if let Some(torn) = words.value("torn", "a share such as 30%", share)? {
-            args["torn"] = json!(torn);
-        }
-        read_path_and_seed(words, args)
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let args: Args = parse(json, EXPECTED)?;
+        check_share("torn", args.torn, json)?;
+        if args.nth == 0 { Err(unexpected(EXPECTED, json)) } else { Ok(args) }
     }
 
-    fn check(&self, args: &Value) -> Result<(), String> {
-        Args::read(args).map(drop)
-    }
-
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Stopped]
-    }
-
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let mut args = Args::read(&step.args)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let (alive, down) = some_running(cluster, &nodes, 0).await?;
-        self.lost.lock().await.clear();
-        let disks = disks_of(&self.context.disks, &nodes)?;
-        let mut limit = Duration::from_millis(step.for_ms / 2);
-        let (mut killed, mut armaments) =
-            self.kill_at_call(cluster, &args, alive.clone(), &disks, limit).await?;
-        if let Some(timeout) = self.fallback.timeout(&step.args).filter(|_| killed.is_empty()) {
-            (args.call, args.nth, limit) = (Call::Write, 1, timeout);
-            (killed, armaments) = self.kill_at_call(cluster, &args, alive, &disks, limit).await?;
+    fn change(&self, args: &mut Args, change: Change<'_>) {
+        if let Change::TrapCall(name, path) = change {
+            args.call = call(name).unwrap_or(args.call);
+            args.path = Some(path.to_owned());
+            args.nth = 1;
         }
-        self.fallback.record(!killed.is_empty());
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        trapped: &mut Trapped,
+    ) -> Result<Value, FaultError> {
+        let cluster = site.cluster;
+        let mut limit = request.half();
+        let Request { mut args, nodes, is_adaptive, .. } = request;
+        let (alive, down) = some_running(cluster, &nodes, Duration::ZERO).await?;
+        trapped.lost.clear();
+        let disks = disks_of(&site.context.disks, &nodes)?;
+        let (mut killed, mut traps) =
+            trapped.kill_at_call(cluster, &args, alive.clone(), &disks, limit).await?;
+        if let Some(timeout) = trapped.fallback.timeout(is_adaptive).filter(|_| killed.is_empty()) {
+            args.call = Call::Write;
+            args.nth = 1;
+            limit = timeout;
+            (killed, traps) = trapped.kill_at_call(cluster, &args, alive, &disks, limit).await?;
+        }
+        trapped.fallback.took_effect |= !killed.is_empty();
         if killed.is_empty() {
             let path = args.path.as_deref().unwrap_or("*");
             let call = format!("{:?}", args.call).to_lowercase();
-            let (nth, limit_ms) = (args.nth, limit.as_millis());
-            return Err(format!(
-                "none of {} reached {call} number {nth} on {path} within {limit_ms} ms",
-                names::list(&nodes)
-            ));
+            let why = format!(
+                "none of {} reached {call} number {} on {path} within {} ms",
+                names::list(&nodes),
+                args.nth,
+                limit.as_millis()
+            );
+            return Err(FaultError::NoTarget(why));
         }
         if args.power {
-            self.cut_power(&args, &killed, disks).await?;
+            trapped.cut_power(&args, &killed, disks).await?;
         }
         let mut at = Vec::new();
-        for Armament { node, armed } in armaments {
+        for ArmedTrap { node, armed } in traps {
             if let Some(hit) = blocking(move || armed.wait(HIT_TIMEOUT)).await? {
                 let TrapHit { call, path, count } = hit;
                 at.push(json!({ "node": node, "call": call, "path": path, "count": count }));
@@ -209,12 +203,13 @@ impl NodeFault for CrashPoint {
         }
         Ok(json!({ "killed": killed, "armed": nodes, "down": down, "at": at }))
     }
+}
 
-    async fn probe(&self, cluster: &dyn Cluster) -> Probe {
-        let mut probe = self.killed_nodes.look(cluster).await;
-        let lost = self.lost.lock().await;
+impl Injection for Trapped {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        let mut probe = self.killed_nodes.probe(site).await;
         for node in probe.seen.as_array_mut().into_iter().flatten() {
-            let of_node = node["node"].as_u64().and_then(|index| lost.get(&(index as usize)));
+            let of_node = node["node"].as_u64().and_then(|index| self.lost.get(&(index as usize)));
             if let Some(of_node) = of_node {
                 node["lost"] = json!(of_node);
             }
@@ -222,7 +217,11 @@ impl NodeFault for CrashPoint {
         probe
     }
 
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        self.killed_nodes.revive(cluster).await
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        self.killed_nodes.heal(site).await
+    }
+
+    fn successor(self) -> Self {
+        Trapped { fallback: self.fallback, ..Trapped::default() }
     }
 }

@@ -14,134 +14,85 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
-use serde::Deserialize;
+use ordeal_core::{Cluster, Effect, Probe, names};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
-use super::{NodeChoice, disks_of};
-use crate::args::{FATAL_WORDS, Fatal};
+use super::disks_of;
+use crate::args::Fatal;
 use crate::disk::matches;
+use crate::kinds::{Group, Severity, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
-use crate::node_fault::{NodeFault, Setup, on_nodes};
-use crate::nodes::{Running, running};
+use crate::nodes::{Incarnation, running};
 use crate::processes::{blocking, runs};
-use crate::{FaultContext, selection};
+use crate::typed::{FaultError, Injection, Site};
 
 /// How long a node with damaged data is watched after its start.
 pub(super) const WATCH: Duration = Duration::from_millis(500);
 /// How long a node may take to shut down before it is killed.
 const SHUTDOWN: Duration = Duration::from_secs(5);
-/// The argument that all kinds share.
-const SIGNAL: &str = "signal";
 /// The maximum number of files considered.
 const FILES_MAX: usize = 100_000;
 
-/// A kind of damage.
-pub(crate) struct DamageKind {
-    pub(crate) name: &'static str,
-    pub(crate) about: &'static str,
-    /// The words that `read` accepts.
-    words: &'static str,
-    /// Draws all arguments except the nodes.
-    draw: fn(&mut Rng) -> Value,
-    read: fn(&mut Words, &mut Value) -> Result<(), String>,
-    check: fn(&Value) -> Result<(), String>,
-    /// Damages one of these files of the node, reads the damage back, and returns what it did.
-    damage: fn(&Value, usize, Vec<DamageableFile>) -> Result<Value, String>,
+/// The description of a fault that damages the files of a node while it is down.
+pub(super) const fn spec(name: &'static str, about: &'static str) -> Spec {
+    let effects = &[Effect::Stopped, Effect::Restarted, Effect::DataDamaged, Effect::MayExit];
+    Spec { severity: Severity::Damaging, ..Spec::new(name, about, Group::Disk, effects) }
 }
 
-struct Damaging {
-    kind: &'static DamageKind,
-    context: Arc<FaultContext>,
+/// Damages one of these files of the node, reads the damage back, and returns what it did. Blocks.
+type Damage = Arc<dyn Fn(usize, Vec<DamageableFile>) -> Result<Value, String> + Send + Sync>;
+
+#[derive(Default)]
+pub(crate) struct Damaged {
     killed_nodes: KilledNodes,
-    done: Mutex<Vec<Done>>,
+    /// The previous incarnation of each node whose files were damaged, and what was done to them.
+    nodes: Vec<(Incarnation, Value)>,
 }
 
-/// A node whose files were damaged.
-struct Done {
-    /// Its incarnation before that.
-    life: Running,
-    what: Value,
-}
-
-pub(crate) fn build(kind: &'static DamageKind, context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    let fault = Damaging {
-        kind,
-        context: Arc::clone(context),
-        killed_nodes: KilledNodes::default(),
-        done: Mutex::default(),
-    };
-    on_nodes((kind.name, kind.about), Setup::Disks(Arc::clone(context)), fault)
-}
-
-impl NodeFault for Damaging {
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        let mut args = NodeChoice::SameFew.add_to((self.kind.draw)(rng), rng, nodes, has_primary);
-        if rng.chance(0.5) {
-            args[SIGNAL] = json!("SIGTERM");
-        }
-        args
-    }
-
-    fn words(&self) -> String {
-        format!("{}, a signal ({FATAL_WORDS})", self.kind.words)
-    }
-
-    fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        if !words.is_empty() {
-            *args = split(args)?.1;
-        }
-        (self.kind.read)(words, args)?;
-        if let Some(signal) = Fatal::read(words) {
-            args[SIGNAL] = json!(signal);
-        }
-        Ok(())
-    }
-
-    fn check(&self, args: &Value) -> Result<(), String> {
-        (self.kind.check)(&split(args)?.1)
-    }
-
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Stopped, Effect::Restarted, Effect::DataDamaged, Effect::MayExit]
-    }
-
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        self.check(&step.args)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let disks = disks_of(&self.context.disks, &nodes)?;
-        let (alive, _) = running(cluster, &nodes).await?;
-        let (Fatal(signal), args) = split(&step.args)?;
-        let killed =
-            self.killed_nodes.kill(cluster, &nodes, Termination { signal, timeout: SHUTDOWN }).await?;
-        let mut done = self.done.lock().await;
-        done.clear();
-        for life in alive {
-            let Some((_, disk)) = disks.iter().find(|(node, _)| *node == life.node) else { continue };
-            let (disk, damage, args, node) = (Arc::clone(disk), self.kind.damage, args.clone(), life.node);
-            let (data_dir, given) = (&cluster.spec().nodes[node].data_dir, cluster.given_files(node));
-            let given: Vec<PathBuf> =
-                given.iter().filter_map(|file| Some(file.strip_prefix(data_dir).ok()?.into())).collect();
-            let damage = move |root: &Path| {
-                damage(&args, node, damageable_files(root, args["path"].as_str(), &given)?)
-            };
+impl Damaged {
+    /// Stops the nodes with this signal, damages one of their files that match the pattern, and restarts them.
+    async fn begin(
+        &mut self,
+        site: &Site<'_>,
+        nodes: &[usize],
+        signal: Option<Fatal>,
+        pattern: Option<String>,
+        damage: Damage,
+    ) -> Result<Value, FaultError> {
+        let cluster = site.cluster;
+        let disks = disks_of(&site.context.disks, nodes)?;
+        let (alive, _) = running(cluster, nodes).await?;
+        let termination = Termination { signal: signal.unwrap_or_default().0, timeout: SHUTDOWN };
+        let killed = self.killed_nodes.kill(cluster, nodes, termination).await?;
+        self.nodes.clear();
+        for (node, disk) in disks {
+            let Some(life) = alive.iter().find(|life| life.node == node) else { continue };
+            let data_dir = &cluster.spec().nodes[node].data_dir;
+            let given: Vec<PathBuf> = cluster
+                .given_files(node)
+                .iter()
+                .filter_map(|file| Some(file.strip_prefix(data_dir).ok()?.into()))
+                .collect();
+            let damage = Arc::clone(&damage);
+            let pattern = pattern.clone();
+            let damage = move |root: &Path| damage(node, damageable_files(root, pattern.as_deref(), &given)?);
             let what = blocking(move || disk.offline(damage)).await?;
-            done.push(Done { what: what.map_err(|e| format!("{}: {e}", names::node(node)))?, life });
+            self.nodes.push((life.clone(), what.map_err(|e| format!("{}: {e}", names::node(node)))?));
         }
         let started = self.killed_nodes.try_revive(cluster, WATCH).await?;
         let damaged: Vec<Value> =
-            done.iter().map(|done| json!({ "node": done.life.node, "damaged": done.what })).collect();
+            self.nodes.iter().map(|(life, what)| json!({ "node": life.node, "damaged": what })).collect();
         Ok(json!({
             "damaged": damaged, "already_down": killed.already_down, "started": started_json(&started),
         }))
     }
+}
 
-    async fn probe(&self, cluster: &dyn Cluster) -> Probe {
-        let done = self.done.lock().await;
-        let mut probe = Probe { proved: !done.is_empty(), seen: json!([]) };
+impl Injection for Damaged {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        let mut probe = Probe { proved: !self.nodes.is_empty(), seen: json!([]) };
         let mut seen = Vec::new();
-        for Done { life, what } in done.iter() {
+        for (life, what) in &self.nodes {
             let namespace = Arc::clone(&life.namespace);
             let left = match blocking(move || namespace.processes()).await {
                 Ok(Ok(left)) => left.len(),
@@ -149,36 +100,25 @@ impl NodeFault for Damaging {
                 Err(why) => return Probe::failed(&why),
             };
             probe.proved &= left == 0;
-            let runs = cluster.init_pid(life.node).is_some_and(runs);
+            let runs = site.cluster.init_pid(life.node).is_some_and(runs);
             seen.push(json!({ "node": life.node, "damaged": what, "left": left, "runs": runs }));
         }
         probe.seen = Value::Array(seen);
         probe
     }
 
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let mut done = self.done.lock().await;
-        let nodes: Vec<usize> = done.iter().map(|done| done.life.node).collect();
-        let probe = start_those_down(&self.killed_nodes, cluster, &nodes).await?;
-        done.clear();
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        let nodes: Vec<usize> = self.nodes.iter().map(|(life, _)| life.node).collect();
+        let probe = start_those_down(&mut self.killed_nodes, site.cluster, &nodes).await?;
+        self.nodes.clear();
         Ok(probe)
     }
-}
-
-/// The signal that stops the nodes, and the arguments of the kind of damage.
-fn split(args: &Value) -> Result<(Fatal, Value), String> {
-    let mut rest = args.clone();
-    let signal = rest.as_object_mut().and_then(|args| args.remove(SIGNAL));
-    Ok((
-        Option::deserialize(signal.unwrap_or_default()).map_err(|e| e.to_string())?.unwrap_or_default(),
-        rest,
-    ))
 }
 
 /// Starts those of the nodes that are down, and all that `killed_nodes` still has to start. They need not stay up: a
 /// node may refuse to start with damaged data.
 pub(super) async fn start_those_down(
-    killed_nodes: &KilledNodes,
+    killed_nodes: &mut KilledNodes,
     cluster: &dyn Cluster,
     nodes: &[usize],
 ) -> Result<Probe, String> {

@@ -11,55 +11,28 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ordeal_core::arguments::share;
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, Words, names};
-use serde::Deserialize;
+use ordeal_core::{Effect, Probe, Words, names};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
-use super::{NodeChoice, checked_share, disks_of, draw_seed, read_seed};
-use crate::args::parse;
+use super::{check_share, disks_of, draw_seed, read_seed};
+use crate::args::{ArgsError, parse};
 use crate::disk::{Disk, Lost, Unsynced};
+use crate::kinds::{Feature, Group, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
-use crate::node_fault::{NodeFault, Setup, on_nodes};
 use crate::nodes::running;
 use crate::processes::blocking;
-use crate::{FaultContext, selection};
+use crate::selection::{OnlyNodes, Selection};
+use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
 
-pub(crate) const NAME: &str = "power-loss";
-pub(crate) const ABOUT: &str = "kill nodes and discard everything they wrote but did not sync";
-pub(crate) const TORN_NAME: &str = "torn-write";
-pub(crate) const TORN_ABOUT: &str =
-    "kill nodes and discard some of the pages that they wrote but did not sync";
+pub(crate) struct PowerLoss;
+pub(crate) struct TornWrite;
 
-pub(crate) fn build(context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    build_either((NAME, ABOUT), false, context)
-}
-
-pub(crate) fn build_torn(context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    build_either((TORN_NAME, TORN_ABOUT), true, context)
-}
-
-fn build_either(
-    title: (&'static str, &'static str),
-    torn: bool,
-    context: &Arc<FaultContext>,
-) -> Box<dyn Fault> {
-    let fault = PowerLoss {
-        torn,
-        context: Arc::clone(context),
-        killed_nodes: KilledNodes::default(),
-        losses: Mutex::default(),
-    };
-    on_nodes(title, Setup::Disks(Arc::clone(context)), fault)
-}
-
-struct PowerLoss {
-    /// Whether unsynced pages can survive.
-    torn: bool,
-    context: Arc<FaultContext>,
+#[derive(Default)]
+pub(crate) struct PowerCut {
     killed_nodes: KilledNodes,
     /// What each killed node lost.
-    losses: Mutex<BTreeMap<usize, Loss>>,
+    losses: BTreeMap<usize, Loss>,
 }
 
 struct Loss {
@@ -68,31 +41,13 @@ struct Loss {
     lost: Lost,
 }
 
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Plain {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Torn {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+pub(crate) struct Args {
+    nodes: Selection,
     /// The probability that an unsynced page survives.
     torn: f64,
     seed: u64,
-}
-
-impl PowerLoss {
-    fn torn_and_seed(&self, args: &Value) -> Result<(f64, u64), String> {
-        if self.torn {
-            let read: Torn = parse(args, r#"{"nodes": …, "torn": 0 to 1, "seed": number}"#)?;
-            return Ok((checked_share("torn", read.torn, args)?, read.seed));
-        }
-        parse::<Plain>(args, r#"{"nodes": …}"#).map(|_| (0.0, 0))
-    }
 }
 
 /// What each disk would lose in a power loss now.
@@ -109,70 +64,119 @@ fn is_nothing(lost: &Lost) -> bool {
     lost.pages + lost.pages_kept + lost.tail_bytes + lost.directory_ops == 0
 }
 
-impl NodeFault for PowerLoss {
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        let args = match self.torn {
-            true => json!({ "torn": rng.between(10, 90) as f64 / 100.0, "seed": draw_seed(rng) }),
-            false => json!({}),
-        };
-        NodeChoice::OftenAll.add_to(args, rng, nodes, has_primary)
+const fn spec(name: &'static str, about: &'static str) -> Spec {
+    Spec { features: &[Feature::Crash], ..Spec::new(name, about, Group::Disk, &[Effect::Stopped]) }
+}
+
+/// Draws all nodes more often than other faults do.
+fn draw_nodes(draw: &mut Draw<'_>) -> Selection {
+    if draw.rng.chance(0.3) { Selection::All } else { draw.selection() }
+}
+
+impl TypedFault for PowerLoss {
+    type Args = OnlyNodes;
+    type Injection = PowerCut;
+
+    fn spec(&self) -> Spec {
+        spec("power-loss", "kill nodes and discard everything they wrote but did not sync")
     }
 
-    fn words(&self) -> String {
-        let words =
-            if self.torn { "the probability that a page survives (30%), seed=number" } else { "nothing" };
-        words.to_owned()
+    fn draw(&self, draw: &mut Draw<'_>) -> OnlyNodes {
+        OnlyNodes { nodes: draw_nodes(draw) }
     }
 
-    fn read(&self, words: &mut Words, args: &mut Value) -> Result<(), String> {
-        if !self.torn {
-            return Ok(());
-        }
-        if let Some(torn) = words.take(share) {
-            args["torn"] = json!(torn);
-        }
-        read_seed(words, args)
+    fn read(&self, words: Words, draw: &mut Draw<'_>) -> Result<OnlyNodes, ArgsError> {
+        let mut args = self.draw(draw);
+        draw.finish(words, &mut args.nodes, "nothing").map(|()| args)
     }
 
-    fn check(&self, args: &Value) -> Result<(), String> {
-        self.torn_and_seed(args).map(drop)
+    fn parse(&self, json: &Value) -> Result<OnlyNodes, ArgsError> {
+        parse(json, r#"{"nodes": …}"#)
     }
 
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Stopped]
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<OnlyNodes>,
+        cut: &mut PowerCut,
+    ) -> Result<Value, FaultError> {
+        cut.begin(site, &request.nodes, 0.0, 0).await
+    }
+}
+
+impl TypedFault for TornWrite {
+    type Args = Args;
+    type Injection = PowerCut;
+
+    fn spec(&self) -> Spec {
+        spec("torn-write", "kill nodes and discard some of the pages that they wrote but did not sync")
     }
 
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
-        let (torn, seed) = self.torn_and_seed(&step.args)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let running: Vec<usize> = running(cluster, &nodes).await?.0.iter().map(|life| life.node).collect();
-        let before = disks_of(&self.context.disks, &running)?;
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        let torn = draw.rng.between(10, 90) as f64 / 100.0;
+        Args { torn, seed: draw_seed(draw.rng), nodes: draw_nodes(draw) }
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.torn = words.take(share).unwrap_or(args.torn);
+        args.seed = read_seed(&mut words, args.seed)?;
+        draw.finish(words, &mut args.nodes, "the probability that a page survives (30%), seed=number")
+            .map(|()| args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let args: Args = parse(json, r#"{"nodes": …, "torn": 0 to 1, "seed": number}"#)?;
+        check_share("torn", args.torn, json).map(|()| args)
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        cut: &mut PowerCut,
+    ) -> Result<Value, FaultError> {
+        cut.begin(site, &request.nodes, request.args.torn, request.args.seed).await
+    }
+}
+
+impl PowerCut {
+    async fn begin(
+        &mut self,
+        site: &Site<'_>,
+        nodes: &[usize],
+        torn: f64,
+        seed: u64,
+    ) -> Result<Value, FaultError> {
+        let running: Vec<usize> =
+            running(site.cluster, nodes).await?.0.iter().map(|life| life.node).collect();
+        let before = disks_of(&site.context.disks, &running)?;
         let before = blocking(move || measure(before)).await?;
-        let killed = self.killed_nodes.kill(cluster, &nodes, Termination::KILL).await?;
-        let mut losses = self.losses.lock().await;
-        losses.clear();
+        let killed = self.killed_nodes.kill(site.cluster, nodes, Termination::KILL).await?;
+        self.losses.clear();
         let mut report = Vec::new();
         for (node, disk, before) in before.into_iter().filter(|(node, ..)| killed.nodes.contains(node)) {
             let of_node = seed.wrapping_add(node as u64);
             let (disk, lost) = blocking(move || (Arc::clone(&disk), disk.crash(torn, of_node))).await?;
             let lost = lost.map_err(|e| format!("{}: {e}", names::node(node)))?;
             report.push(json!({ "node": node, "lost": lost }));
-            losses.insert(node, Loss { disk, before, lost });
+            self.losses.insert(node, Loss { disk, before, lost });
         }
         let mut installed =
             json!({ "nodes": killed.nodes, "already_down": killed.already_down, "losses": report });
-        if losses.values().all(|loss| is_nothing(&loss.lost)) {
+        if self.losses.values().all(|loss| is_nothing(&loss.lost)) {
             installed["nothing_unsynced"] = json!(true);
         }
         Ok(installed)
     }
+}
 
-    async fn probe(&self, cluster: &dyn Cluster) -> Probe {
-        let mut probe = self.killed_nodes.look(cluster).await;
-        let losses = self.losses.lock().await;
+impl Injection for PowerCut {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        let mut probe = self.killed_nodes.probe(site).await;
         let Some(seen) = probe.seen.as_array_mut() else { return probe };
         for node in seen {
-            let loss = node["node"].as_u64().and_then(|index| losses.get(&(index as usize)));
+            let loss = node["node"].as_u64().and_then(|index| self.losses.get(&(index as usize)));
             let Some(loss) = loss else {
                 probe.proved = false;
                 node["lost"] = Value::Null;
@@ -191,10 +195,10 @@ impl NodeFault for PowerLoss {
         probe
     }
 
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let probe = self.killed_nodes.revive(cluster).await?;
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        let probe = self.killed_nodes.heal(site).await?;
         if probe.proved {
-            self.losses.lock().await.clear();
+            self.losses.clear();
         }
         Ok(probe)
     }

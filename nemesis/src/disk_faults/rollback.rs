@@ -11,53 +11,39 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Cluster, Effect, Fault, FaultStep, Probe, Rng, names};
-use serde::Deserialize;
+use ordeal_core::{Cluster, Probe, Words, names};
+use ordeal_os::files::copy_contents;
+use serde::Serialize;
 use serde_json::{Value, json};
-use tokio::sync::Mutex;
 
-use super::damage::{WATCH, start_those_down, started_json};
-use super::{NodeChoice, disks_of};
-use crate::args::parse;
+use super::damage::{WATCH, spec, start_those_down, started_json};
+use super::disks_of;
+use crate::args::{ArgsError, parse};
 use crate::disk::Disk;
+use crate::kinds::Spec;
 use crate::lifecycle::{KilledNodes, Termination};
-use crate::node_fault::{NodeFault, Setup, on_nodes};
 use crate::processes::{blocking, runs};
-use crate::{FaultContext, selection};
+use crate::selection::OnlyNodes;
+use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
 
-pub(crate) const NAME: &str = "rollback";
-pub(crate) const ABOUT: &str = "restore a node's files from a snapshot that is some seconds old";
 /// How long the node continues at least, so that it writes something to roll back.
 const RUN_ON_MIN: Duration = Duration::from_millis(500);
 /// The copy's name, next to the node's data directory.
 const COPY: &str = "rollback-copy";
 
-pub(crate) fn build(context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    let fault = Rollback {
-        context: Arc::clone(context),
-        killed_nodes: KilledNodes::default(),
-        done: Mutex::default(),
-        copied: Mutex::default(),
-    };
-    on_nodes((NAME, ABOUT), Setup::Disks(Arc::clone(context)), fault)
-}
+pub(crate) struct Rollback;
 
-struct Rollback {
-    context: Arc<FaultContext>,
+#[derive(Default)]
+pub(crate) struct RolledBack {
     killed_nodes: KilledNodes,
-    done: Mutex<Vec<Done>>,
-    /// The nodes of which this injection may have made a copy.
-    copied: Mutex<Vec<usize>>,
-}
-
-/// A node that was rolled back.
-struct Done {
-    node: usize,
-    changes: Changes,
+    /// What was reverted on each node.
+    changes: Vec<(usize, Changes)>,
+    /// The nodes of which a copy may have been made.
+    copied: Vec<usize>,
 }
 
 /// How many files were changed, created and deleted between two points in time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 struct Changes {
     changed: u64,
     came: u64,
@@ -68,97 +54,92 @@ impl Changes {
     fn any(self) -> bool {
         self != Changes::default()
     }
-
-    fn json(self) -> Value {
-        json!({ "changed": self.changed, "came": self.came, "went": self.went })
-    }
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Args {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
-}
+impl TypedFault for Rollback {
+    type Args = OnlyNodes;
+    type Injection = RolledBack;
 
-impl NodeFault for Rollback {
-    fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
-        NodeChoice::SameFew.add_to(json!({}), rng, nodes, has_primary)
+    fn spec(&self) -> Spec {
+        spec("rollback", "restore a node's files from a snapshot that is some seconds old")
     }
 
-    fn words(&self) -> String {
-        "nothing".to_owned()
+    fn draw(&self, draw: &mut Draw<'_>) -> OnlyNodes {
+        OnlyNodes { nodes: draw.selection() }
     }
 
-    fn check(&self, args: &Value) -> Result<(), String> {
-        parse::<Args>(args, r#"{"nodes": …}"#).map(drop)
+    fn read(&self, words: Words, draw: &mut Draw<'_>) -> Result<OnlyNodes, ArgsError> {
+        let mut args = self.draw(draw);
+        draw.finish(words, &mut args.nodes, "nothing").map(|()| args)
     }
 
-    fn effects(&self, _: &Value) -> Vec<Effect> {
-        vec![Effect::Stopped, Effect::Restarted, Effect::DataDamaged, Effect::MayExit]
+    fn parse(&self, json: &Value) -> Result<OnlyNodes, ArgsError> {
+        parse(json, r#"{"nodes": …}"#)
     }
 
-    async fn inject(&self, cluster: &dyn Cluster, step: &FaultStep) -> Result<Value, String> {
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<OnlyNodes>,
+        done: &mut RolledBack,
+    ) -> Result<Value, FaultError> {
         let start = Instant::now();
-        self.check(&step.args)?;
-        let nodes = selection::resolve(&step.args, cluster).await?;
-        let mut done = self.done.lock().await;
-        done.clear();
-        let killed = self.killed_nodes.kill(cluster, &nodes, Termination::KILL).await?;
-        self.copied.lock().await.extend(&killed.nodes);
-        let disks = disks_of(&self.context.disks, &killed.nodes)?;
+        let cluster = site.cluster;
+        done.changes.clear();
+        let killed = done.killed_nodes.kill(cluster, &request.nodes, Termination::KILL).await?;
+        done.copied.extend(&killed.nodes);
+        let disks = disks_of(&site.context.disks, &killed.nodes)?;
         for (node, disk) in &disks {
             let copy = copy_of(cluster, *node)?;
             offline(*node, disk, move |root| save(root, &copy)).await?;
         }
-        let revived = self.killed_nodes.revive(cluster).await?;
+        let revived = done.killed_nodes.revive(cluster).await?;
         if !revived.proved {
-            return Err(format!("a node did not start again on its own data: {}", revived.seen));
+            return Err(format!("a node did not start again on its own data: {}", revived.seen).into());
         }
-        let run_on = Duration::from_millis(step.for_ms / 2).saturating_sub(start.elapsed()).max(RUN_ON_MIN);
+        let run_on = request.half().saturating_sub(start.elapsed()).max(RUN_ON_MIN);
         tokio::time::sleep(run_on).await;
 
         for &node in &killed.nodes {
             // A node that has exited on its own is also restarted with the copy.
             cluster.expect_death(node);
         }
-        self.killed_nodes.take_down(cluster, &killed.nodes).await?;
+        done.killed_nodes.take_down(cluster, &killed.nodes).await?;
         for (node, disk) in &disks {
             let copy = copy_of(cluster, *node)?;
             let changes = offline(*node, disk, move |root| restore(root, &copy)).await?;
-            done.push(Done { node: *node, changes });
+            done.changes.push((*node, changes));
         }
-        let started = self.killed_nodes.try_revive(cluster, WATCH).await?;
+        let started = done.killed_nodes.try_revive(cluster, WATCH).await?;
         Ok(json!({
             "nodes": killed.nodes, "already_down": killed.already_down,
             "ran_on_ms": run_on.as_millis() as u64, "started": started_json(&started),
         }))
     }
+}
 
-    async fn probe(&self, cluster: &dyn Cluster) -> Probe {
-        let done = self.done.lock().await;
-        if !done.iter().any(|done| done.changes.any()) {
+impl Injection for RolledBack {
+    async fn probe(&mut self, site: &Site<'_>) -> Probe {
+        if !self.changes.iter().any(|(_, changes)| changes.any()) {
             return Probe::failed("the nodes had changed no file since the copy was made");
         }
-        let seen = done.iter().map(|Done { node, changes }| {
-            let runs = cluster.init_pid(*node).is_some_and(runs);
-            json!({ "node": node, "rolled_back": changes.json(), "runs": runs })
+        let seen = self.changes.iter().map(|(node, changes)| {
+            let runs = site.cluster.init_pid(*node).is_some_and(runs);
+            json!({ "node": node, "rolled_back": changes, "runs": runs })
         });
         Probe { proved: true, seen: seen.collect() }
     }
 
-    async fn heal(&self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let mut done = self.done.lock().await;
-        let nodes: Vec<usize> = done.iter().map(|done| done.node).collect();
-        let probe = start_those_down(&self.killed_nodes, cluster, &nodes).await?;
-        let mut copied = self.copied.lock().await;
-        for &node in &*copied {
-            let copy = copy_of(cluster, node)?;
+    async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
+        let nodes: Vec<usize> = self.changes.iter().map(|(node, _)| *node).collect();
+        let probe = start_those_down(&mut self.killed_nodes, site.cluster, &nodes).await?;
+        for &node in &self.copied {
+            let copy = copy_of(site.cluster, node)?;
             let removed = blocking(move || remove(&copy).map_err(|e| (copy, e))).await?;
             removed.map_err(|(copy, e)| format!("cannot remove {}: {e}", copy.display()))?;
         }
-        copied.clear();
-        done.clear();
+        self.copied.clear();
+        self.changes.clear();
         Ok(probe)
     }
 }
@@ -192,7 +173,7 @@ fn remove(copy: &Path) -> io::Result<()> {
 fn save(root: &Path, copy: &Path) -> io::Result<()> {
     remove(copy)?;
     fs::create_dir(copy)?;
-    copy_tree(root, copy)
+    copy_contents(root, copy)
 }
 
 /// Replaces the files by the copy. Keeps the root directory itself, which the disk serves.
@@ -205,30 +186,11 @@ fn restore(root: &Path, copy: &Path) -> io::Result<Changes> {
             false => fs::remove_file(&path)?,
         }
     }
-    copy_tree(copy, root)?;
+    copy_contents(copy, root)?;
     match compare(copy, root)? {
         left if left.any() => Err(io::Error::other(format!("files still differ: {left:?}"))),
         _ => Ok(changes),
     }
-}
-
-/// Copies a directory's contents into another, except sockets and pipes, which hold no data.
-fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let (source, target) = (entry.path(), to.join(entry.file_name()));
-        let about = fs::symlink_metadata(&source)?;
-        if about.is_dir() {
-            fs::create_dir(&target)?;
-            copy_tree(&source, &target)?;
-            fs::set_permissions(&target, about.permissions())?;
-        } else if about.is_symlink() {
-            std::os::unix::fs::symlink(fs::read_link(&source)?, &target)?;
-        } else if about.is_file() {
-            fs::copy(&source, &target)?;
-        }
-    }
-    Ok(())
 }
 
 /// How `new` differs from `old`.

@@ -24,7 +24,7 @@ pub(crate) struct Rolling<'a> {
 /// Restarts the nodes one after another, each when the previous one is ready. Skips nodes that are already down.
 /// Returns what happened to each node, for the history. `before` is called before each node, also if that is skipped.
 pub(crate) async fn roll(
-    killed_nodes: &KilledNodes,
+    killed_nodes: &mut KilledNodes,
     cluster: &dyn Cluster,
     rolling: Rolling<'_>,
     mut before: impl FnMut(usize) + Send,

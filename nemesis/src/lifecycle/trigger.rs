@@ -16,7 +16,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, timeout_at};
 
 use super::{KilledNodes, gone, pids};
-use crate::nodes::Running;
+use crate::nodes::Incarnation;
 
 /// The longest wait for the runtime's answer, which is immediate unless the machine is overloaded.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -25,24 +25,24 @@ const LATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Kills one incarnation of a node, once.
 pub(crate) struct Trigger {
-    life: Running,
-    asking: Mutex<Option<UnboundedSender<Asking>>>,
+    life: Incarnation,
+    asking: Mutex<Option<UnboundedSender<KillRequest>>>,
 }
 
 /// A thread's request to kill a node. The thread waits for the answer.
-struct Asking {
-    life: Running,
+struct KillRequest {
+    life: Incarnation,
     pids: Vec<i32>,
     answer: mpsc::Sender<()>,
 }
 
 /// Receives the requests from all triggers of an injection.
 pub(crate) struct Watch {
-    asking: UnboundedReceiver<Asking>,
+    asking: UnboundedReceiver<KillRequest>,
 }
 
 /// A trigger for each of these incarnations.
-pub(crate) fn triggers(lives: Vec<Running>) -> (Vec<Trigger>, Watch) {
+pub(crate) fn triggers(lives: Vec<Incarnation>) -> (Vec<Trigger>, Watch) {
     let (ask, asking) = unbounded_channel();
     let trigger = |life| Trigger { life, asking: Mutex::new(Some(ask.clone())) };
     (lives.into_iter().map(trigger).collect(), Watch { asking })
@@ -59,7 +59,7 @@ impl Trigger {
         let asking = self.asking.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(asking) = asking else { return };
         let (answer, answered) = mpsc::channel();
-        let asked = Asking { life: self.life.clone(), pids: pids(&self.life), answer };
+        let asked = KillRequest { life: self.life.clone(), pids: pids(&self.life), answer };
         if asking.send(asked).is_err() || answered.recv_timeout(ANSWER_TIMEOUT).is_err() {
             return;
         }
@@ -79,29 +79,29 @@ impl Watch {
     pub(crate) async fn first(
         mut self,
         cluster: &dyn Cluster,
-        killed_nodes: &KilledNodes,
+        killed_nodes: &mut KilledNodes,
         limit: Duration,
         disarm: impl FnOnce(Option<usize>),
     ) -> Result<Vec<usize>, String> {
         let first = timeout_at(Instant::now() + limit, self.asking.recv()).await;
         let mut killed = Vec::new();
         if let Ok(Some(first)) = first {
-            killed.push(allow(cluster, killed_nodes, first).await);
+            killed.push(allow(cluster, killed_nodes, first));
         }
         disarm(killed.first().copied());
         let late = Instant::now() + LATE_TIMEOUT;
         while let Ok(Some(asking)) = timeout_at(late, self.asking.recv()).await {
-            killed.push(allow(cluster, killed_nodes, asking).await);
+            killed.push(allow(cluster, killed_nodes, asking));
         }
         gone(cluster, &killed).await?;
         Ok(killed)
     }
 }
 
-async fn allow(cluster: &dyn Cluster, killed_nodes: &KilledNodes, asking: Asking) -> usize {
+fn allow(cluster: &dyn Cluster, killed_nodes: &mut KilledNodes, asking: KillRequest) -> usize {
     let node = asking.life.node;
     cluster.expect_death(node);
-    killed_nodes.adopt(asking.life, asking.pids).await;
+    killed_nodes.adopt(asking.life, asking.pids);
     // If the thread has stopped waiting, the node keeps running, and [`gone`] fails.
     _ = asking.answer.send(());
     node

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::burst::{Burst, Deliveries, Trial};
 use super::judge::{Case, Verdict, loss_by};
-use super::kinds::{Effect, Means};
+use super::kinds::{LinkKind, Means};
 use super::refused::refused;
 use super::segments;
 use crate::ends::{Link, Links, name, names};
@@ -35,7 +35,7 @@ const CALMER: f64 = 4.0;
 
 /// The fault to examine, and the means.
 pub(crate) struct Examination<'a> {
-    pub(crate) effect: &'static Effect,
+    pub(crate) kind: &'static LinkKind,
     pub(crate) rule: &'a LinkRule,
     pub(crate) sockets: &'a Sockets,
     pub(crate) in_force: &'a InForce,
@@ -91,9 +91,9 @@ impl Look {
             Verdict::Absent => "absent",
             Verdict::Unclear => "unclear",
         };
-        let mut told = json!({ "link": name(self.link), "effect": verdict });
+        let mut report = json!({ "link": name(self.link), "effect": verdict });
         if seen.sent() > 0 {
-            told["sent"] = json!(seen.sent());
+            report["sent"] = json!(seen.sent());
         }
         for (what, count) in [
             ("lost", seen.lost()),
@@ -106,26 +106,26 @@ impl Look {
             ("longest_outage_ms", seen.outages_us().0 / 1_000),
         ] {
             if count > 0 {
-                told[what] = json!(count);
+                report[what] = json!(count);
             }
         }
         let delays = seen.delays_us();
         if let (Some(least), Some(most)) = (delays.first(), delays.last()) {
             let ms = |us: u64| us as f64 / 1_000.0;
-            told["delay_ms"] =
+            report["delay_ms"] =
                 json!({ "min": ms(*least), "median": ms(delays[delays.len() / 2]), "max": ms(*most) });
         }
         if let (Some(first), Some(last)) = (seen.arrivals.first(), seen.arrivals.last()) {
             let us = (last.at_us - first.at_us).max(1);
-            told["carried_kbit"] = json!(seen.bytes * 8_000 / us);
+            report["carried_kbit"] = json!(seen.bytes * 8_000 / us);
         }
         if let Some(why) = &seen.no_connection {
-            told["no_connection"] = json!(why);
+            report["no_connection"] = json!(why);
         }
         if self.others != LinkRule::default() {
-            told["others_in_force"] = json!(true);
+            report["others_in_force"] = json!(true);
         }
-        told
+        report
     }
 }
 
@@ -220,14 +220,14 @@ impl Examination<'_> {
     }
 
     fn others(&self, link: Link) -> LinkRule {
-        self.in_force.others(self.effect.name, link)
+        self.in_force.others(self.kind.name, link)
     }
 
     /// One round over these links, in batches.
     fn measure(&self, looks: &mut [Look], until_there: bool, datagrams_a_second: f64) -> Result<(), String> {
         let mut rest = looks;
         while !rest.is_empty() {
-            let count = match self.effect.means {
+            let count = match self.kind.means {
                 Means::Datagrams(burst) | Means::Row(burst, _) => {
                     let burst = burst(self.rule, &LinkRule::default());
                     let each = burst.count as f64 / burst.spread.as_secs_f64().max(0.001);
@@ -249,7 +249,7 @@ impl Examination<'_> {
         }
         let refused_at = |look: &Look| refused(&self.sockets.namespaces, look.link.1);
         let before = looks.iter().map(refused_at).collect::<Result<Vec<_>, _>>()?;
-        match self.effect.means {
+        match self.kind.means {
             Means::Datagrams(burst) => self.fire(looks, burst, |_, _| false)?,
             Means::Row(burst, enough) => {
                 looks.iter_mut().for_each(|look| look.seen = Deliveries::default());
@@ -270,7 +270,7 @@ impl Examination<'_> {
                 look.others = add(&look.others, &after);
             }
             let case = Case { rule: self.rule, others: &look.others, seen: &look.seen };
-            look.verdict = (self.effect.judge)(&case);
+            look.verdict = (self.kind.judge)(&case);
         }
         Ok(())
     }

@@ -29,12 +29,12 @@ pub(crate) use reset::RESET;
 pub(crate) use shares::{CORRUPT, CORRUPT_UNDETECTED, DUPLICATE, LOSS};
 
 /// One kind of link fault.
-pub(crate) struct Effect {
+pub(crate) struct LinkKind {
     pub(crate) name: &'static str,
     pub(crate) about: &'static str,
-    /// Whether it may affect client links.
+    /// Whether it may affect client links. Only a fault that no system is expected to survive may not.
     pub(crate) clients: bool,
-    /// The words that [`Effect::read`] accepts.
+    /// The words that [`LinkKind::read`] accepts.
     pub(crate) words: &'static str,
     /// Draws all arguments except the links.
     pub(crate) draw: fn(&mut Rng) -> Value,
@@ -103,7 +103,7 @@ mod tests {
 
     use super::*;
 
-    pub(super) const ALL: [&Effect; 9] =
+    pub(super) const ALL: [&LinkKind; 9] =
         [&DELAY, &LOSS, &DUPLICATE, &REORDER, &CORRUPT, &CORRUPT_UNDETECTED, &RATE, &FLAP, &RESET];
 
     #[test]
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn command_line_arguments_are_parsed() {
-        let read = |effect: &Effect, text: &str| {
+        let read = |effect: &LinkKind, text: &str| {
             let mut words = Words::parse(text);
             let mut parameters = (effect.draw)(&mut Rng::new(1));
             (effect.read)(&mut words, &mut parameters)?;

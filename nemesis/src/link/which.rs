@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::ends::{Links, between_nodes, with_clients};
-use crate::selection;
+use crate::selection::{self, Selection};
 
 const EXPECTED: &str = r#"expected "all", "clients", {"nodes": ["n1"], "direction": "both", "from" or "to"}, {"pairs": [["n1", "n2"]]}, {"clients": ["n1", "n3"], "direction": …} or {"primary": "both", "from" or "to"}"#;
 /// The words that [`read`] accepts.
@@ -72,6 +72,11 @@ struct Clients {
 #[serde(deny_unknown_fields)]
 struct Primary {
     primary: Direction,
+}
+
+/// Selects all links between this node and the others.
+pub(crate) fn of_node(node: usize) -> Value {
+    json!({ "nodes": [node], "direction": Direction::Both })
 }
 
 /// Checks a selection before the run, so not what `primary` resolves to.
@@ -177,28 +182,26 @@ pub(crate) fn read(
     };
     let clients = words.flag("clients");
     let selection = selection::read(words, rng, nodes, has_primary)?;
-    let which = match (selection, clients) {
+    let mut which = match (selection, clients) {
         (None, false) if direction.is_none() => return Ok(None),
         (None, false) => return Err(format!("`from` and `to` need nodes; expected {WORDS}")),
         (None, true) if direction.is_none() => return Ok(Some(json!("clients"))),
         (None, true) => json!({ "clients": (0..nodes).collect::<Vec<_>>() }),
-        (Some(Value::String(word)), _) if ["last-acknowledged", selection::THAT_NODE].contains(&&*word) => {
-            return Err(format!("`{word}` does not select links; expected {WORDS}"));
+        (Some(Selection::LastAcknowledged), _) => {
+            return Err(format!("`last-acknowledged` does not select links; expected {WORDS}"));
         }
-        (Some(Value::String(word)), false) if word == "primary" => {
+        (Some(Selection::ThatNode), _) => {
+            return Err(format!("`that-node` does not select links; expected {WORDS}"));
+        }
+        (Some(Selection::These(these)), true) => json!({ "clients": these }),
+        (Some(Selection::These(these)), false) => json!({ "nodes": these }),
+        (Some(_), true) => return Err("with `clients`, select all nodes or name them".to_owned()),
+        (Some(Selection::Primary), false) => {
             return Ok(Some(json!({ "primary": direction.unwrap_or_default() })));
         }
-        (Some(Value::String(_)), true) => {
-            return Err("with `clients`, select all nodes or name them".to_owned());
-        }
-        (Some(Value::String(_)), false) if direction.is_some() => {
-            return Err("`all` already includes both directions".to_owned());
-        }
-        (Some(word @ Value::String(_)), false) => return Ok(Some(word)),
-        (Some(these), true) => json!({ "clients": these }),
-        (Some(these), false) => json!({ "nodes": these }),
+        (Some(Selection::All), false) if direction.is_none() => return Ok(Some(json!("all"))),
+        (Some(Selection::All), false) => return Err("`all` already includes both directions".to_owned()),
     };
-    let mut which = which;
     which["direction"] = json!(direction.unwrap_or_default());
     Ok(Some(which))
 }

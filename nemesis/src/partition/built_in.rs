@@ -2,9 +2,8 @@
 
 use ordeal_core::{Cluster, End, LinkRule};
 
-use super::NAME;
-use crate::InForce;
 use crate::ends::{Links, between_nodes};
+use crate::in_force::{InForce, PARTITION};
 
 /// Cuts these links, and reconnects all that no other partition cuts. Client links need a switch.
 pub(super) fn cut_links(
@@ -18,7 +17,7 @@ pub(super) fn cut_links(
         if let (End::Node(from), End::Node(to)) = link {
             match cuts.contains(&link) {
                 true => fabric.cut(from, to)?,
-                false if in_force.others(NAME, link).cut => {}
+                false if in_force.others(PARTITION, link).cut => {}
                 false => fabric.mend(from, to)?,
             }
         }

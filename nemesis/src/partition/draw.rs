@@ -127,7 +127,10 @@ mod tests {
                 let rng = &mut Rng::new(seed);
                 let shape = draw_shape(rng, nodes, nodes > 4);
                 let variant = draw_variant(rng, &shape, nodes, nodes > 3);
-                let args = variant.join(shape.to_args());
+                let args = serde_json::json!(crate::partition::Args {
+                    shape: shape.clone(),
+                    variant: variant.clone()
+                });
                 let (read, rest) = Variant::split(&args).unwrap();
                 assert_eq!((Shape::parse(&rest).unwrap(), &read), (shape.clone(), &variant));
                 assert!(!shape.cuts(&variant, nodes, &[0]).unwrap().is_empty());

@@ -100,7 +100,7 @@ mod tests {
             let mut words = Words::parse(text);
             let (shape, variant) = read(&mut words, &mut Rng::new(1), 5, true)?;
             words.finish(EXPECTED)?;
-            Ok::<_, String>(variant.join(shape.to_args()))
+            Ok::<_, String>(json!(crate::partition::Args { shape, variant }))
         };
         for (text, args) in [
             ("primary", json!({"shape": "primary"})),

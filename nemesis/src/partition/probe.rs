@@ -9,9 +9,8 @@ use std::time::{Duration, Instant};
 use ordeal_core::{End, LinkRule, Probe};
 use serde_json::{Value, json};
 
-use super::NAME;
 use crate::ends::{Link, Links, all, name, names};
-use crate::in_force::{InForce, MASKED, delay_us_max, only_delays};
+use crate::in_force::{InForce, MASKED, PARTITION, delay_us_max, only_delays};
 use crate::link::segments::{NotConnected, dial, listen};
 use crate::sockets::Sockets;
 
@@ -57,7 +56,7 @@ pub(crate) fn round(
 ) -> Result<Round, String> {
     let number = sockets.next_round();
     let links: Links = all(sockets.nodes()).collect();
-    let others = |link: &Link| in_force.others(NAME, *link);
+    let others = |link: &Link| in_force.others(PARTITION, *link);
     let held = |links: &mut dyn Iterator<Item = &Link>| {
         let most_us = links.map(|link| delay_us_max(&others(link))).max().unwrap_or_default();
         Duration::from_micros(most_us).min(DELAY_MAX)
@@ -123,11 +122,12 @@ fn conclude(
 
 /// Whether connections over cut links are refused at once, because packets are rejected.
 pub(crate) fn refusals(sockets: &Sockets, in_force: &InForce, cuts: &Links) -> Result<Round, String> {
-    let free: Vec<Link> = cuts.iter().copied().filter(|&l| only_delays(&in_force.others(NAME, l))).collect();
+    let free: Vec<Link> =
+        cuts.iter().copied().filter(|&l| only_delays(&in_force.others(PARTITION, l))).collect();
     let mut refused = Vec::new();
     let mut not = Vec::new();
     for &link in free.iter().step_by(free.len().div_ceil(DIALLED_MAX).max(1)) {
-        let back = in_force.others(NAME, (link.1, link.0));
+        let back = in_force.others(PARTITION, (link.1, link.0));
         if !only_delays(&back) {
             continue;
         }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::variants::{OneWay, Variant};
+use crate::args::parts;
 use crate::ends::Links;
 use crate::selection;
 
@@ -76,6 +77,27 @@ impl Shape {
     pub(crate) fn to_args(&self) -> Value {
         // Shapes only have numbers, lists and names, so this can't fail.
         serde_json::to_value(self).unwrap_or_default()
+    }
+
+    /// The same shape with one or half of the nodes on a named side, or of its links.
+    pub(crate) fn narrowed(&self) -> Vec<Shape> {
+        let each = |nodes: &[usize], shape: &dyn Fn(Vec<usize>) -> Shape| -> Vec<Shape> {
+            parts(nodes).into_iter().map(shape).collect()
+        };
+        match self {
+            Shape::Halves { left } => each(left, &|left| Shape::Halves { left }),
+            Shape::RandomHalves { left } => each(left, &|left| Shape::RandomHalves { left }),
+            Shape::Minority { left } => each(left, &|left| Shape::Minority { left }),
+            Shape::Majority { left } => each(left, &|left| Shape::Majority { left }),
+            Shape::MinorityThird { left } => each(left, &|left| Shape::MinorityThird { left }),
+            Shape::Bridge { node, left } => each(left, &|left| Shape::Bridge { node: *node, left }),
+            Shape::OneWay { from, to } => {
+                let senders = each(from, &|from| Shape::OneWay { from, to: to.clone() });
+                [senders, each(to, &|to| Shape::OneWay { from: from.clone(), to })].concat()
+            }
+            Shape::Cut { pairs } => parts(pairs).into_iter().map(|pairs| Shape::Cut { pairs }).collect(),
+            _ => Vec::new(),
+        }
     }
 
     /// The links that it cuts, including client links if the variant says so; at least one. `found`: the primaries or

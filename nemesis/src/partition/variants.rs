@@ -73,16 +73,6 @@ impl Variant {
         Ok((variant, shape))
     }
 
-    /// Adds the options to a shape's fields.
-    pub(crate) fn join(&self, mut shape: Value) -> Value {
-        // Options only have names, numbers and lists, so this can't fail.
-        let own = serde_json::to_value(self).unwrap_or_default();
-        if let (Some(object), Value::Object(own)) = (shape.as_object_mut(), own) {
-            object.extend(own);
-        }
-        shape
-    }
-
     /// The complete orders in which nodes are cut off and reconnected.
     pub(crate) fn orders(&self, nodes: usize) -> Result<(Vec<usize>, Vec<usize>), String> {
         let complete = |named: &[usize], rest: &mut dyn Iterator<Item = usize>| {
@@ -112,12 +102,12 @@ mod tests {
         let args = json!({"shape": "one", "node": 1, "one_way": "in", "style": "swizzle", "turns": [2, 0]});
         let (variant, shape) = Variant::split(&args).unwrap();
         assert_eq!(shape, json!({"shape": "one", "node": 1}));
-        assert_eq!(variant.join(shape), args);
+        assert_eq!(json!(variant), json!({"one_way": "in", "style": "swizzle", "turns": [2, 0]}));
         assert_eq!(variant.orders(4), Ok((vec![2, 0, 1, 3], vec![3, 2, 1, 0])));
         assert!(variant.orders(2).is_err(), "there is no third node");
         let plain = json!({"shape": "primary"});
         assert_eq!(Variant::split(&plain), Ok((Variant::default(), plain.clone())));
-        assert_eq!(Variant::default().join(plain.clone()), plain);
+        assert_eq!(json!(Variant::default()), json!({}));
         for bad in [json!({"one_way": true}), json!({"reject": 1}), json!({"style": "slow"})] {
             assert!(Variant::split(&bad).unwrap_err().contains("expected beside the shape"), "{bad}");
         }

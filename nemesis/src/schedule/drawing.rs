@@ -21,19 +21,17 @@
 use std::collections::BTreeSet;
 use std::iter::repeat_n;
 
-use ordeal_core::{FaultStep, Rng, Topology};
+use ordeal_core::{Effect, FaultStep, Rng, Topology};
 use serde_json::Value;
 
 use super::pacing::{Failovers, wait_for_writes};
 use super::spared::crash_every_role;
 use super::{Asked, Clause, Setting, arguments};
-use crate::disk_faults::power_loss;
-use crate::{Excludes, Kind, clock, kill, partition, pause, selection};
+use crate::kinds::Feature;
+use crate::registry::Registry;
+use crate::selection::Selection;
+use crate::{Excludes, Kind, kill};
 
-/// The kinds that find most bugs.
-const FREQUENT: [&str; 4] = [kill::NAME, partition::NAME, clock::STEP, clock::STROBE];
-/// For these kinds it matters how often nodes die, not how long they are down.
-const CRASHES: [&str; 3] = [kill::NAME, power_loss::NAME, power_loss::TORN_NAME];
 /// From this duration of the load, the frequent kinds have two cards.
 const LONG_MS: u64 = 10_000;
 /// From this duration of the load, every card is dealt at least twice.
@@ -119,8 +117,9 @@ pub(super) fn draw(
         let length_ms = fit(period.fault_ms);
         let mut faults = Vec::new();
         for &index in &period.faults {
-            let args =
-                fresh(&mut had[index], || arguments(&asked[index], &mut whom[index], setting, topology))?;
+            let args = fresh(kinds[index], &mut had[index], || {
+                arguments(&asked[index], &mut whom[index], setting, topology)
+            })?;
             faults.push((stops_most(kinds[index], &args, setting.nodes), index, args));
         }
         faults.sort_by_key(|(hides, ..)| *hides);
@@ -160,14 +159,17 @@ fn with_failovers(periods: Vec<Period>, failovers: &Failovers) -> Vec<Period> {
 
 /// Whether an injection stops a majority of the nodes.
 fn stops_most(kind: &Kind, args: &Value, nodes: usize) -> bool {
-    (kind.name == pause::NAME || CRASHES.contains(&kind.name)) && selection::is_majority(args, nodes)
+    let stops = kind.spec().has(Effect::Suspended) || kind.spec().is(Feature::Crash);
+    stops && Selection::of(args).is_ok_and(|selection| selection.known(nodes).len() > nodes / 2)
 }
 
 /// Draws arguments until their variant is new. If that fails too often, all variants can be used again.
 fn fresh(
+    kind: &Kind,
     had: &mut BTreeSet<String>,
     mut draw: impl FnMut() -> Result<Value, String>,
 ) -> Result<Value, String> {
+    let variant = |args: &Value| Registry::BUILT_IN.variant(kind.name, args);
     let mut args = draw()?;
     for _ in 0..REDRAWS {
         if had.insert(variant(&args)) {
@@ -180,25 +182,11 @@ fn fresh(
     Ok(args)
 }
 
-/// The variant that the arguments describe, regardless of the nodes.
-pub(super) fn variant(args: &Value) -> String {
-    if let Some(delay_ms) = args["delay_ms"].as_f64() {
-        return delay_ms.log10().floor().to_string();
-    }
-    let kind = args.get("shape").or(args.get("action")).unwrap_or(&Value::Null);
-    match (kind, &args["nodes"]) {
-        (Value::String(shape), _) => shape.clone(),
-        (_, Value::String(word)) => word.clone(),
-        (_, Value::Array(nodes)) => nodes.len().to_string(),
-        _ => args.to_string(),
-    }
-}
-
 /// The decks for a load of this duration.
 fn decks(kinds: &[&Kind], duration_ms: u64) -> Vec<Deck> {
     let turns = if duration_ms >= VERY_LONG_MS { 2 } else { 1 };
     let deck = |excludes: Excludes| {
-        let twice = |kind: &Kind| duration_ms >= LONG_MS && FREQUENT.contains(&kind.name);
+        let twice = |kind: &Kind| duration_ms >= LONG_MS && kind.spec().is(Feature::Frequent);
         // In the same deck as the rest of their group, so that drawn faults of the group never overlap.
         let dealt_as = |kind: &Kind| match kind.excludes {
             Excludes::LIFECYCLE_QUEUED => Excludes::LIFECYCLE,
@@ -225,7 +213,7 @@ pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u6
         let faults = if empty { Vec::new() } else { subset(rng, &mut decks, left.max(1)) };
         let (least_ms, most_ms) = match faults[..] {
             [] => RECOVERY_MS,
-            [only] if CRASHES.contains(&kinds[only].name) => BRIEF_MS,
+            [only] if kinds[only].spec().is(Feature::Crash) => BRIEF_MS,
             _ => {
                 if lengths.is_empty() {
                     lengths.extend(FAULT_MS);

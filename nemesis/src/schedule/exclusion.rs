@@ -1,8 +1,11 @@
 //! Which steps of a schedule exclude each other, so that they can't be active at the same time.
 
-use ordeal_core::FaultStep;
+use ordeal_core::{FaultStep, Lock};
+use serde::Deserialize;
 
-use crate::{Excludes, locks};
+use crate::Excludes;
+use crate::kinds::Targets;
+use crate::selection::Selection;
 
 /// How long, at most, before the nodes go down a fault begins if [`find_alive`] moves it.
 const LEAD_MS: u64 = 500;
@@ -29,11 +32,25 @@ pub(super) fn exclude(drawn: &FaultStep, other: &FaultStep) -> bool {
     overlap(drawn, other) && (drawn.fault == other.fault || crate::class(&drawn.fault) == Some(class(other)))
 }
 
+/// The locks that a plan must keep free for this step. Selections such as `primary` have none: they are resolved during
+/// the run, and the injection waits for its nodes then.
+fn planned_locks(step: &FaultStep) -> Vec<Lock> {
+    let Some(spec) = crate::find(&step.fault).map(crate::Kind::spec) else { return Vec::new() };
+    let nodes = match (spec.targets, Selection::of(&step.args)) {
+        _ if spec.queue.is_some() => return vec![Lock::cluster(spec.name)],
+        (Targets::Nodes, Ok(Selection::All)) => return vec![Lock::cluster(spec.resource())],
+        (Targets::Nodes, Ok(Selection::These(nodes))) => nodes,
+        (Targets::Own, _) => Vec::deserialize(&step.args["order"]).unwrap_or_default(),
+        _ => Vec::new(),
+    };
+    nodes.into_iter().map(|node| Lock::node(spec.resource(), node)).collect()
+}
+
 /// Whether two steps need the same lock at the same time.
 pub(super) fn conflict(a: &FaultStep, b: &FaultStep) -> bool {
     overlap(a, b) && {
-        let held = locks::planned(a);
-        locks::planned(b).iter().any(|lock| held.iter().any(|held| held.conflicts(lock)))
+        let held = planned_locks(a);
+        planned_locks(b).iter().any(|lock| held.iter().any(|held| held.conflicts(lock)))
     }
 }
 

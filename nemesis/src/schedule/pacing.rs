@@ -3,13 +3,14 @@
 //! Drawn times fit a system that reacts within a second. For slower ones, most periods wait until writes succeed, and
 //! some faults take out one node, the primary if that is known, until the system has failed over.
 
-use ordeal_core::{Condition, FaultStep, Rng, Topology, Words, names};
+use ordeal_core::{Condition, Effect, FaultStep, Rng, Topology, Words, names};
 
 use super::{Asked, Setting};
-use crate::{kill, partition, pause, selection};
+use crate::kinds::Feature;
+use crate::registry::Registry;
+use crate::selection;
+use crate::typed::Change;
 
-/// The kinds that make a system fail over. A partition is first, because only there the old primary keeps working.
-const FAILOVER_KINDS: [&str; 3] = [partition::NAME, pause::NAME, kill::NAME];
 /// The probability that a period waits for successful writes. The others test faults during a recovery.
 const WAITS: f64 = 0.8;
 /// With fewer nodes, the others are no majority.
@@ -30,10 +31,15 @@ impl Failovers {
         let Setting { has_primary, .. } = setting;
         let founders = setting.nodes - setting.joining;
         let is_open = |words: &Words| words.are_all(|word| has_primary && word == selection::PRIMARY);
-        let index = |name| asked.iter().position(|a| a.fault.name() == name && is_open(&a.clause.words));
+        let spec = |index: &usize| asked[*index].clause.kind.spec();
+        let is_usable =
+            |index: &usize| spec(index).is(Feature::FailsOver) && is_open(&asked[*index].clause.words);
         let peers = |node| topology.role_of(node).map_or(founders, |role| role.nodes.len());
         let replicas: Vec<usize> = (0..founders).filter(|&node| peers(node) >= REPLICAS_MIN).collect();
-        let faults: Vec<usize> = FAILOVER_KINDS.into_iter().filter_map(index).collect();
+        let mut faults: Vec<usize> = (0..asked.len()).filter(is_usable).collect();
+        // A partition is first, because only there the old primary keeps working. A crash is last.
+        faults
+            .sort_by_key(|index| [Effect::Stopped, Effect::Suspended].map(|effect| spec(index).has(effect)));
         let can_fail_over = if has_primary { founders > 1 } else { !replicas.is_empty() };
         (can_fail_over && !faults.is_empty()).then_some(Failovers { faults, replicas, has_primary })
     }
@@ -57,7 +63,7 @@ impl Failovers {
         };
         step.args = asked.fault.read(Words::parse(&node), rng, nodes, self.has_primary)?;
         // A node that restarts at once may stay primary.
-        step.args.as_object_mut().and_then(|args| args.remove("restart"));
+        Registry::BUILT_IN.change(step, Change::StayDown);
         step.set_after(Condition::Ready);
         step.set_until(reaction);
         Ok(())

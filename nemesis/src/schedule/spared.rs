@@ -3,15 +3,18 @@
 use std::collections::BTreeSet;
 
 use ordeal_core::{FaultStep, Role, Topology};
-use serde_json::{Value, json};
+
+use crate::registry::Registry;
+use crate::selection::Selection;
+use crate::typed::Change;
 
 /// If no kill crashes a node of some roles, the last one also crashes the first node of each.
 pub(super) fn crash_every_role(mut kills: Vec<&mut FaultStep>, topology: &Topology, nodes: usize) {
     let roles = topology.roles();
     let Some(last) = kills.pop().filter(|_| roles.len() > 1) else { return };
-    let crashes = kills.iter().filter(|kill| kill.args["signal"].is_null());
-    let crashed: BTreeSet<usize> = crashes.flat_map(|kill| named(&kill.args, nodes)).collect();
-    let mut hit = named(&last.args, nodes);
+    let crashes = kills.iter().filter(|kill| is_abrupt(kill));
+    let crashed: BTreeSet<usize> = crashes.flat_map(|kill| named(kill, nodes)).collect();
+    let mut hit = named(last, nodes);
     let is_spared = |role: &&Role| !role.nodes.iter().any(|node| crashed.contains(node));
     let spared: Vec<&Role> =
         roles.iter().filter(is_spared).filter(|role| role.nodes.iter().any(|n| *n < nodes)).collect();
@@ -21,22 +24,27 @@ pub(super) fn crash_every_role(mut kills: Vec<&mut FaultStep>, topology: &Topolo
     for role in spared {
         if !role.nodes.iter().any(|node| hit.contains(node)) {
             hit.extend(role.nodes.first());
-            last.args["nodes"] = json!(hit);
+            Registry::BUILT_IN.select(last, &Selection::These(hit.iter().copied().collect()));
         }
     }
-    last.args.as_object_mut().map(|args| args.remove("signal"));
+    Registry::BUILT_IN.change(last, Change::Abrupt);
 }
 
-/// The nodes that these arguments are known to select.
-fn named(args: &Value, nodes: usize) -> BTreeSet<usize> {
-    match &args["nodes"] {
-        all if all == "all" => (0..nodes).collect(),
-        these => serde_json::from_value(these.clone()).unwrap_or_default(),
-    }
+fn is_abrupt(kill: &FaultStep) -> bool {
+    let mut abrupt = kill.clone();
+    Registry::BUILT_IN.change(&mut abrupt, Change::Abrupt);
+    abrupt == *kill
+}
+
+/// The nodes that a step is known to select.
+fn named(step: &FaultStep, nodes: usize) -> BTreeSet<usize> {
+    Registry::BUILT_IN.selection(step).into_iter().flat_map(|selection| selection.known(nodes)).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
     fn last_of(kills: &[Value]) -> Value {

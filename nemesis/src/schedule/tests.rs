@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::drawing::{deal, variant};
+use super::drawing::deal;
 use super::*;
 use crate::{Excludes, FaultContext, Kind};
 
@@ -44,7 +44,7 @@ fn schedules_hold_their_invariants() {
                     let of_kind: Vec<_> = steps.iter().filter(|s| s.fault == kind.name).collect();
                     let often = ["kill", "partition"].contains(&kind.name) && duration_ms >= 10_000;
                     let turns = if duration_ms >= 30_000 { 2 } else { 1 } * (1 + usize::from(often));
-                    if kind.name == join::NAME {
+                    if kind.name == crate::JOIN {
                         assert_eq!(of_kind.len(), 2, "every node that can join joins once: {context}");
                         continue;
                     }
@@ -99,7 +99,7 @@ fn drawn_faults_never_overlap_with_those_that_they_exclude() {
 #[test]
 fn no_more_nodes_join_than_can() {
     let steps = with("join; kill at 3s for 2s", 20_000, 1);
-    assert_eq!(steps.iter().filter(|step| step.fault == join::NAME).count(), 2, "{steps:?}");
+    assert_eq!(steps.iter().filter(|step| step.fault == crate::JOIN).count(), 2, "{steps:?}");
     assert!(steps.iter().all(|step| step.at_ms + step.for_ms <= 10_000), "{steps:?}");
     assert_eq!(with("join at 3s; join at 7s", 20_000, 1).len(), 2);
     let refused = plan("join every 3s for 1s", 20_000, 1).unwrap_err();
@@ -169,7 +169,8 @@ fn the_first_variants_are_all_different() {
         let steps = with(THREE, 30_000, seed);
         for name in ["kill", "partition"] {
             let first: Vec<_> = steps.iter().filter(|s| s.fault == name).take(4).collect();
-            let variants: BTreeSet<String> = first.iter().map(|s| variant(&s.args)).collect();
+            let variants: BTreeSet<String> =
+                first.iter().map(|s| Registry::BUILT_IN.variant(&s.fault, &s.args)).collect();
             assert_eq!((first.len(), variants.len()), (4, 4), "seed {seed}: {first:?}");
         }
     }

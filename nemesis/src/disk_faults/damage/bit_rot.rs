@@ -6,63 +6,89 @@
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
+use std::sync::Arc;
 
 use ordeal_core::{Rng, Words};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{DamageKind, DamageableFile};
-use crate::args::parse;
-use crate::disk_faults::{PathAndSeed, read_path_and_seed};
-
-pub(crate) static KIND: DamageKind = DamageKind {
-    name: "bit-rot",
-    about: "flip a bit in a node's files while the node is down",
-    words: "path=*.wal, by-file, seed=number",
-    draw,
-    read,
-    check: |args| parse::<Args>(args, EXPECTED).map(drop),
-    damage,
-};
+use super::{DamageableFile, Damaged, spec};
+use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse};
+use crate::disk_faults::{draw_seed, read_path, read_seed};
+use crate::kinds::Spec;
+use crate::selection::Selection;
+use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
 
 const EXPECTED: &str = r#"{"nodes": …, "path": "*.wal" or null, "seed": number}, optionally with "by_file": true and "signal": "SIGTERM""#;
 
-#[derive(Deserialize)]
+pub(crate) struct BitRot;
+
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    /// Read by [`crate::selection`].
-    #[serde(rename = "nodes")]
-    _nodes: Value,
-    /// Read by [`super::Damaging`].
-    #[serde(rename = "path")]
-    _path: Option<String>,
+pub(crate) struct Args {
+    nodes: Selection,
+    path: Option<String>,
     seed: u64,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     by_file: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    signal: Option<Fatal>,
 }
 
-fn draw(rng: &mut Rng) -> Value {
-    let mut args = PathAndSeed::draw(rng);
-    if rng.chance(1.0 / 3.0) {
-        args["by_file"] = json!(true);
+impl TypedFault for BitRot {
+    type Args = Args;
+    type Injection = Damaged;
+
+    fn spec(&self) -> Spec {
+        spec("bit-rot", "flip a bit in a node's files while the node is down")
     }
-    args
+
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        Args {
+            path: None,
+            seed: draw_seed(draw.rng),
+            by_file: draw.rng.chance(1.0 / 3.0),
+            nodes: draw.selection(),
+            signal: draw.rng.chance(0.5).then_some(Fatal::TERM),
+        }
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        // The manner of the damage is only drawn if there are no words at all.
+        if !words.is_empty() {
+            args.by_file = words.flag("by-file");
+            args.signal = Fatal::read(&mut words);
+        }
+        args.path = read_path(&mut words)?;
+        args.seed = read_seed(&mut words, args.seed)?;
+        draw.finish(
+            words,
+            &mut args.nodes,
+            &format!("path=*.wal, by-file, seed=number, a signal ({FATAL_WORDS})"),
+        )
+        .map(|()| args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        parse(json, EXPECTED)
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        damaged: &mut Damaged,
+    ) -> Result<Value, FaultError> {
+        let Args { path, seed, by_file, signal, .. } = request.args;
+        let damage = Arc::new(move |node, files| damage(seed.wrapping_add(node as u64), by_file, files));
+        damaged.begin(site, &request.nodes, signal, path, damage).await
+    }
 }
 
-fn read(words: &mut Words, args: &mut Value) -> Result<(), String> {
-    if !words.is_empty() {
-        args.as_object_mut().and_then(|args| args.remove("by_file"));
-    }
-    if words.flag("by-file") {
-        args["by_file"] = json!(true);
-    }
-    read_path_and_seed(words, args)
-}
-
-fn damage(args: &Value, node: usize, mut files: Vec<DamageableFile>) -> Result<Value, String> {
-    let args: Args = parse(args, EXPECTED)?;
-    let rng = &mut Rng::new(args.seed.wrapping_add(node as u64));
-    if args.by_file {
+fn damage(seed: u64, by_file: bool, mut files: Vec<DamageableFile>) -> Result<Value, String> {
+    let rng = &mut Rng::new(seed);
+    if by_file {
         files = vec![files.swap_remove(rng.below(files.len() as u64) as usize)];
     }
     let mut at = rng.below(files.iter().map(|file| file.length).sum());
@@ -101,8 +127,7 @@ mod tests {
         std::fs::write(home.path().join("small"), [0]).unwrap();
         let files = || super::super::damageable_files(home.path(), None, &[]).unwrap();
         let small_hits = |by_file: bool| {
-            let args = |seed: u64| json!({ "nodes": [0], "path": null, "seed": seed, "by_file": by_file });
-            (0..100).filter(|seed| damage(&args(*seed), 0, files()).unwrap()["file"] == "small").count()
+            (0..100).filter(|seed| damage(*seed, by_file, files()).unwrap()["file"] == "small").count()
         };
         assert_eq!(small_hits(false), 0);
         assert!((30..=70).contains(&small_hits(true)));

@@ -2,51 +2,74 @@
 //!
 //! Reads that the kernel serves from its cache never reach the disk; opening a file again discards its cache.
 
-use ordeal_core::arguments::log_between;
-use ordeal_core::{Rng, Words};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use ordeal_core::arguments::{log_between, share};
+use ordeal_core::{Effect, Words};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::{After, RuleKind, read_chance, read_path_and_seed};
-use crate::args::parse;
+use super::SetRules;
+use crate::args::{ArgsError, parse};
 use crate::disk::{Action, Call, Rule};
-use crate::disk_faults::{checked_share, draw_seed};
+use crate::disk_faults::{check_share, draw_seed, read_path, read_seed};
+use crate::kinds::{Group, Severity, Spec};
+use crate::selection::Selection;
+use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
 
-pub(crate) static KIND: RuleKind = RuleKind {
-    name: "bit-flip",
-    about: "flip a bit in some reads from the disk",
-    after: After::RestartDamaged,
-    words: "path=*.wal, a probability (1%), seed=number",
-    draw,
-    read,
-    rule,
-    observe: None,
-};
-
+const WORDS: &str = "path=*.wal, a probability (1%), seed=number";
 const EXPECTED: &str = r#"{"nodes": …, "path": "*.wal" or null, "chance": 0 to 1, "seed": number}"#;
 
-#[derive(Deserialize)]
+pub(crate) struct BitFlip;
+
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+pub(crate) struct Args {
+    nodes: Selection,
     path: Option<String>,
     chance: f64,
     seed: u64,
 }
 
-fn draw(rng: &mut Rng) -> Value {
-    let chance = log_between(rng, 10, 1_000) as f64 / 1_000.0;
-    json!({ "path": null, "chance": chance, "seed": draw_seed(rng) })
-}
+impl TypedFault for BitFlip {
+    type Args = Args;
+    type Injection = SetRules;
 
-fn read(words: &mut Words, args: &mut Value) -> Result<(), String> {
-    read_chance(words, args);
-    read_path_and_seed(words, args)
-}
+    fn spec(&self) -> Spec {
+        let about = "flip a bit in some reads from the disk";
+        let spec = Spec::new("bit-flip", about, Group::Disk, &[Effect::DataDamaged, Effect::MayExit]);
+        Spec { severity: Severity::Damaging, ..spec }
+    }
 
-fn rule(args: &Value) -> Result<(Rule, u64), String> {
-    let read: Args = parse(args, EXPECTED)?;
-    let chance = checked_share("chance", read.chance, args)?;
-    Ok((Rule { calls: vec![Call::Read], path: read.path, chance, action: Action::FlipBit }, read.seed))
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        let chance = log_between(draw.rng, 10, 1_000) as f64 / 1_000.0;
+        Args { path: None, chance, seed: draw_seed(draw.rng), nodes: draw.selection() }
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.chance = words.take(share).unwrap_or(args.chance);
+        args.path = read_path(&mut words)?;
+        args.seed = read_seed(&mut words, args.seed)?;
+        draw.finish(words, &mut args.nodes, WORDS).map(|()| args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let args: Args = parse(json, EXPECTED)?;
+        check_share("chance", args.chance, json).map(|()| args)
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        rules: &mut SetRules,
+    ) -> Result<Value, FaultError> {
+        let args = &request.args;
+        let rule = Rule {
+            calls: vec![Call::Read],
+            path: args.path.clone(),
+            chance: args.chance,
+            action: Action::FlipBit,
+        };
+        rules.begin(site, self.spec(), &request, rule, args.seed).await
+    }
 }

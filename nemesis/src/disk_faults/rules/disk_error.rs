@@ -4,26 +4,20 @@
 //! Source: Rebello et al., Can Applications Recover from fsync Failures?, USENIX ATC 2020.
 
 use nix::errno::Errno;
-use ordeal_core::{Rng, Words, names};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use ordeal_core::arguments::share;
+use ordeal_core::{Effect, Words};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::{After, RuleKind, read_scope};
-use crate::args::parse;
+use super::{SetRules, read_calls};
+use crate::args::{ArgsError, parse, unexpected};
 use crate::disk::{Action, Call, Rule};
-use crate::disk_faults::{checked_share, draw_seed};
+use crate::disk_faults::{check_share, draw_seed, read_path, read_seed};
+use crate::kinds::{Feature, Group, Spec};
+use crate::selection::Selection;
+use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
 
-pub(crate) static KIND: RuleKind = RuleKind {
-    name: "disk-error",
-    about: "make disk calls fail (EIO, ENOSPC, …), mostly syncs and writes",
-    after: After::Restart,
-    words: "calls (open, create, read, write, fsync, rename, unlink, truncate, mkdir), an error (EIO, ENOSPC, EDQUOT, EROFS, EFBIG, ENFILE, ENOMEM, EACCES, ETIMEDOUT), path=*.wal, a probability (30%), seed=number",
-    draw,
-    read,
-    rule,
-    observe: None,
-};
-
+const WORDS: &str = "calls (open, create, read, write, fsync, rename, unlink, truncate, mkdir), an error (EIO, ENOSPC, EDQUOT, EROFS, EFBIG, ENFILE, ENOMEM, EACCES, ETIMEDOUT), path=*.wal, a probability (30%), seed=number";
 const EXPECTED: &str = r#"{"nodes": …, "calls": ["fsync", …] (none: all), "path": "*.wal" or null, "errno": "EIO", "chance": 0 to 1, "seed": number}"#;
 /// The errors that a disk can return.
 const ERRORS: [(&str, Errno); 9] = [
@@ -38,11 +32,12 @@ const ERRORS: [(&str, Errno); 9] = [
     ("ETIMEDOUT", Errno::ETIMEDOUT),
 ];
 
-#[derive(Deserialize)]
+pub(crate) struct DiskError;
+
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+pub(crate) struct Args {
+    nodes: Selection,
     calls: Vec<Call>,
     path: Option<String>,
     errno: String,
@@ -54,29 +49,56 @@ fn errno(name: &str) -> Option<Errno> {
     ERRORS.iter().find(|(known, _)| *known == name).map(|(_, errno)| *errno)
 }
 
-/// Reads aren't drawn: most are served from the kernel's cache and never reach the disk.
-fn draw(rng: &mut Rng) -> Value {
-    const CALLS: [&[Call]; 5] =
-        [&[Call::Fsync], &[Call::Fsync], &[Call::Write], &[Call::Write], &[Call::Fsync, Call::Write]];
-    let calls = rng.pick(&CALLS);
-    let errno = rng.pick(&["EIO", "EIO", "EIO", "ENOSPC", "EROFS"]);
-    let chance = if rng.chance(0.6) { 1.0 } else { rng.between(10, 60) as f64 / 100.0 };
-    json!({ "calls": calls, "path": null, "errno": errno, "chance": chance, "seed": draw_seed(rng) })
-}
+impl TypedFault for DiskError {
+    type Args = Args;
+    type Injection = SetRules;
 
-fn read(words: &mut Words, args: &mut Value) -> Result<(), String> {
-    if let Some(name) = words.take(|word| errno(word).map(|_| word.to_owned())) {
-        args["errno"] = json!(name);
+    fn spec(&self) -> Spec {
+        let about = "make disk calls fail (EIO, ENOSPC, …), mostly syncs and writes";
+        let spec = Spec::new("disk-error", about, Group::Disk, &[Effect::Starved, Effect::MayExit]);
+        Spec { features: &[Feature::Adaptive], ..spec }
     }
-    read_scope(words, args)
-}
 
-fn rule(args: &Value) -> Result<(Rule, u64), String> {
-    let read: Args = parse(args, EXPECTED)?;
-    let errno = errno(&read.errno).ok_or_else(|| {
-        let known = ERRORS.map(|(name, _)| name).join(", ");
-        format!("expected one of {known} as `errno`, found {}", names::named(args))
-    })?;
-    let chance = checked_share("chance", read.chance, args)?;
-    Ok((Rule { calls: read.calls, path: read.path, chance, action: Action::Error(errno) }, read.seed))
+    /// Reads aren't drawn: most are served from the kernel's cache and never reach the disk.
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        const CALLS: [&[Call]; 5] =
+            [&[Call::Fsync], &[Call::Fsync], &[Call::Write], &[Call::Write], &[Call::Fsync, Call::Write]];
+        let calls = draw.rng.pick(&CALLS).to_vec();
+        let errno = draw.rng.pick(&["EIO", "EIO", "EIO", "ENOSPC", "EROFS"]).to_string();
+        let chance = if draw.rng.chance(0.6) { 1.0 } else { draw.rng.between(10, 60) as f64 / 100.0 };
+        Args { calls, path: None, errno, chance, seed: draw_seed(draw.rng), nodes: draw.selection() }
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.errno = words.take(|word| errno(word).map(|_| word.to_owned())).unwrap_or(args.errno);
+        args.calls = read_calls(&mut words, args.calls);
+        args.chance = words.take(share).unwrap_or(args.chance);
+        args.path = read_path(&mut words)?;
+        args.seed = read_seed(&mut words, args.seed)?;
+        draw.finish(words, &mut args.nodes, WORDS).map(|()| args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let args: Args = parse(json, EXPECTED)?;
+        if errno(&args.errno).is_none() {
+            return Err(unexpected(
+                &format!("one of {} as `errno`", ERRORS.map(|(name, _)| name).join(", ")),
+                json,
+            ));
+        }
+        check_share("chance", args.chance, json).map(|()| args)
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        rules: &mut SetRules,
+    ) -> Result<Value, FaultError> {
+        let args = &request.args;
+        let action = Action::Error(errno(&args.errno).unwrap_or(Errno::EIO));
+        let rule = Rule { calls: args.calls.clone(), path: args.path.clone(), chance: args.chance, action };
+        rules.begin(site, self.spec(), &request, rule, args.seed).await
+    }
 }

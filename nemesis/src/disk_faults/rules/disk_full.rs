@@ -4,32 +4,61 @@
 //! Proof: the file system reports that no block is free. That suffices, since a node that only overwrites existing data
 //! needs no space. Its rejected calls are counted.
 
-use std::path::Path;
+use ordeal_core::{Effect, Words};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use ordeal_core::Probe;
-use serde_json::{Value, json};
-
-use super::{After, RuleKind, read_path_and_seed};
+use super::SetRules;
+use crate::args::{ArgsError, parse};
 use crate::disk::{Action, Rule};
-use crate::disk_faults::PathAndSeed;
+use crate::disk_faults::{draw_seed, read_path, read_seed};
+use crate::kinds::{Feature, Group, Spec};
+use crate::selection::Selection;
+use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
 
-pub(crate) static KIND: RuleKind = RuleKind {
-    name: "disk-full",
-    about: "make the disk report that it is full",
-    after: After::Restart,
-    words: PathAndSeed::WORDS,
-    draw: PathAndSeed::draw,
-    read: read_path_and_seed,
-    rule,
-    observe: Some(observe),
-};
+pub(crate) struct DiskFull;
 
-fn rule(args: &Value) -> Result<(Rule, u64), String> {
-    let read = PathAndSeed::parse(args)?;
-    Ok((Rule { calls: Vec::new(), path: read.path, chance: 1.0, action: Action::Full }, read.seed))
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Args {
+    nodes: Selection,
+    path: Option<String>,
+    seed: u64,
 }
 
-fn observe(data: &Path) -> Option<Probe> {
-    let free = nix::sys::statvfs::statvfs(data).ok()?.blocks_available();
-    Some(Probe { proved: free == 0, seen: json!({ "blocks_available": free }) })
+impl TypedFault for DiskFull {
+    type Args = Args;
+    type Injection = SetRules;
+
+    fn spec(&self) -> Spec {
+        let about = "make the disk report that it is full";
+        let spec = Spec::new("disk-full", about, Group::Disk, &[Effect::Starved, Effect::MayExit]);
+        Spec { features: &[Feature::Adaptive], ..spec }
+    }
+
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        Args { path: None, seed: draw_seed(draw.rng), nodes: draw.selection() }
+    }
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.path = read_path(&mut words)?;
+        args.seed = read_seed(&mut words, args.seed)?;
+        draw.finish(words, &mut args.nodes, "path=*.wal, seed=number").map(|()| args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        parse(json, r#"{"nodes": …, "path": "*.wal" or null, "seed": number}"#)
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        rules: &mut SetRules,
+    ) -> Result<Value, FaultError> {
+        let args = &request.args;
+        let rule = Rule { calls: Vec::new(), path: args.path.clone(), chance: 1.0, action: Action::Full };
+        rules.begin(site, self.spec(), &request, rule, args.seed).await
+    }
 }

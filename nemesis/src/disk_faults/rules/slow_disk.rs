@@ -2,36 +2,30 @@
 //!
 //! Proof: the number of delayed calls.
 
-use ordeal_core::arguments::{log_between, time_us};
-use ordeal_core::{Rng, Words, names};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use ordeal_core::arguments::{log_between, share, time_us};
+use ordeal_core::{Effect, Words};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::{After, RuleKind, read_scope};
-use crate::args::parse;
+use super::{SetRules, read_calls};
+use crate::args::{ArgsError, parse, unexpected};
 use crate::disk::{Action, Call, Rule};
-use crate::disk_faults::{checked_share, draw_seed};
+use crate::disk_faults::{check_share, draw_seed, read_path, read_seed};
+use crate::kinds::{Excludes, Feature, Group, Spec};
+use crate::selection::Selection;
+use crate::typed::{Change, Draw, FaultError, Request, Site, TypedFault};
 
-pub(crate) static KIND: RuleKind = RuleKind {
-    name: "slow-disk",
-    about: "delay disk calls, mostly syncs and writes",
-    after: After::GoOn,
-    words: "a time (200ms), calls (open, create, read, write, fsync, rename, unlink, truncate, mkdir), path=*.wal, a probability (30%), seed=number",
-    draw,
-    read,
-    rule,
-    observe: None,
-};
-
+const WORDS: &str = "a time (200ms), calls (open, create, read, write, fsync, rename, unlink, truncate, mkdir), path=*.wal, a probability (30%), seed=number";
 const EXPECTED: &str = r#"{"nodes": …, "calls": ["fsync", …] (none: all), "path": "*.wal" or null, "delay_us": 1 to 60000000, "chance": 0 to 1, "seed": number}"#;
 /// The longest delay of one call.
 const DELAY_US_MAX: u64 = 60_000_000;
 
-#[derive(Deserialize)]
+pub(crate) struct SlowDisk;
+
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Args {
-    #[serde(rename = "nodes")]
-    _nodes: Value,
+pub(crate) struct Args {
+    nodes: Selection,
     calls: Vec<Call>,
     path: Option<String>,
     delay_us: u64,
@@ -39,27 +33,64 @@ struct Args {
     seed: u64,
 }
 
-fn draw(rng: &mut Rng) -> Value {
-    const CALLS: [&[Call]; 4] = [&[Call::Fsync], &[Call::Fsync], &[Call::Write], &[Call::Fsync, Call::Write]];
-    let calls = rng.pick(&CALLS);
-    let delay_us = log_between(rng, 1_000, 1_000_000);
-    let chance = if rng.chance(0.7) { 1.0 } else { rng.between(10, 60) as f64 / 100.0 };
-    json!({ "calls": calls, "path": null, "delay_us": delay_us, "chance": chance, "seed": draw_seed(rng) })
-}
+impl TypedFault for SlowDisk {
+    type Args = Args;
+    type Injection = SetRules;
 
-fn read(words: &mut Words, args: &mut Value) -> Result<(), String> {
-    if let Some(delay_us) = words.take(time_us) {
-        args["delay_us"] = json!(delay_us);
+    fn spec(&self) -> Spec {
+        let spec = Spec::new(
+            "slow-disk",
+            "delay disk calls, mostly syncs and writes",
+            Group::Disk,
+            &[Effect::Slowed],
+        );
+        Spec { excludes: Excludes::Nothing, features: &[Feature::Adaptive, Feature::DelaysCalls], ..spec }
     }
-    read_scope(words, args)
-}
 
-fn rule(args: &Value) -> Result<(Rule, u64), String> {
-    let read: Args = parse(args, EXPECTED)?;
-    if !(1..=DELAY_US_MAX).contains(&read.delay_us) {
-        return Err(format!("expected {EXPECTED}, found {}", names::named(args)));
+    fn draw(&self, draw: &mut Draw<'_>) -> Args {
+        const CALLS: [&[Call]; 4] =
+            [&[Call::Fsync], &[Call::Fsync], &[Call::Write], &[Call::Fsync, Call::Write]];
+        let calls = draw.rng.pick(&CALLS).to_vec();
+        let delay_us = log_between(draw.rng, 1_000, 1_000_000);
+        let chance = if draw.rng.chance(0.7) { 1.0 } else { draw.rng.between(10, 60) as f64 / 100.0 };
+        Args { calls, path: None, delay_us, chance, seed: draw_seed(draw.rng), nodes: draw.selection() }
     }
-    let chance = checked_share("chance", read.chance, args)?;
-    let action = Action::Delay { us: read.delay_us };
-    Ok((Rule { calls: read.calls, path: read.path, chance, action }, read.seed))
+
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
+        let mut args = self.draw(draw);
+        args.delay_us = words.take(time_us).unwrap_or(args.delay_us);
+        args.calls = read_calls(&mut words, args.calls);
+        args.chance = words.take(share).unwrap_or(args.chance);
+        args.path = read_path(&mut words)?;
+        args.seed = read_seed(&mut words, args.seed)?;
+        draw.finish(words, &mut args.nodes, WORDS).map(|()| args)
+    }
+
+    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
+        let args: Args = parse(json, EXPECTED)?;
+        if !(1..=DELAY_US_MAX).contains(&args.delay_us) {
+            return Err(unexpected(EXPECTED, json));
+        }
+        check_share("chance", args.chance, json).map(|()| args)
+    }
+
+    fn change(&self, args: &mut Args, change: Change<'_>) {
+        if let Change::StallSyncs(delay_us) = change {
+            args.calls = vec![Call::Fsync];
+            args.delay_us = delay_us;
+            args.chance = 1.0;
+        }
+    }
+
+    async fn apply(
+        &self,
+        site: &Site<'_>,
+        request: Request<Args>,
+        rules: &mut SetRules,
+    ) -> Result<Value, FaultError> {
+        let args = &request.args;
+        let action = Action::Delay { us: args.delay_us };
+        let rule = Rule { calls: args.calls.clone(), path: args.path.clone(), chance: args.chance, action };
+        rules.begin(site, self.spec(), &request, rule, args.seed).await
+    }
 }

@@ -11,7 +11,7 @@ use ordeal_core::{Distribution, LinkRule, Rng, Words};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{ARRIVAL, Effect, Means, ms_to_us, spread_out, us_to_ms};
+use super::{ARRIVAL, LinkKind, Means, ms_to_us, spread_out, us_to_ms};
 use crate::args::parse;
 use crate::in_force::delay_us_max;
 use crate::link::burst::Burst;
@@ -23,7 +23,7 @@ const ARRIVALS_MIN: usize = 5;
 /// How late datagrams may be in addition, on a busy machine.
 const LATE_US_MAX: u64 = 250_000;
 
-pub(crate) static DELAY: Effect = Effect {
+pub(crate) static DELAY: LinkKind = LinkKind {
     clients: true,
     name: "delay",
     about: "delay packets on some links, with or without jitter",

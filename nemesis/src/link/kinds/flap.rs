@@ -9,7 +9,7 @@ use ordeal_core::{LinkRule, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{ARRIVAL, Effect, Means, ms_to_us, us_to_ms};
+use super::{ARRIVAL, LinkKind, Means, ms_to_us, us_to_ms};
 use crate::args::parse;
 use crate::in_force::delay_us_max;
 use crate::link::burst::{Burst, DATAGRAM_BYTES, Deliveries};
@@ -21,7 +21,7 @@ const A_TURN: u64 = 60;
 /// Longer periods would take too long to prove.
 const TURN_MS_MAX: f64 = 2_000.0;
 
-pub(crate) static FLAP: Effect = Effect {
+pub(crate) static FLAP: LinkKind = LinkKind {
     clients: true,
     name: "flap",
     about: "take some links down and up periodically",

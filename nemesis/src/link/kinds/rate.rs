@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-use super::{ARRIVAL, Effect, Means, ms_to_us, us_to_ms, within};
+use super::{ARRIVAL, LinkKind, Means, ms_to_us, us_to_ms, within};
 use crate::args::parse;
 use crate::in_force::delay_us_max;
 use crate::link::burst::{Burst, DATAGRAM_BYTES, WIRE_BYTES};
@@ -32,7 +32,7 @@ const TOLERATED_DATAGRAMS: f64 = 3.0;
 /// The part of a ramp that is measured: its beginning, when hardly anything gets through.
 const RAMP_US_MAX: u64 = 1_000_000;
 
-pub(crate) static RATE: Effect = Effect {
+pub(crate) static RATE: LinkKind = LinkKind {
     clients: true,
     name: "rate",
     about: "limit the bandwidth of some links, optionally with a slow start; packets that overflow the queue are dropped",

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::shares::{COUNT_MAX, within_bounds};
-use super::{Effect, Means, ms_to_us, shares, spread_out, us_to_ms};
+use super::{LinkKind, Means, ms_to_us, shares, spread_out, us_to_ms};
 use crate::args::parse;
 use crate::link::judge::{Case, Verdict, by_share, enough_for};
 
@@ -18,7 +18,7 @@ const EXPECTED: &str = r#"{"share": 0.25, "reorder_ms": 20}"#;
 const COUNT_MIN: u64 = 150;
 const WAIT_MS_MIN: f64 = 3.0;
 
-pub(crate) static REORDER: Effect = Effect {
+pub(crate) static REORDER: LinkKind = LinkKind {
     clients: true,
     name: "reorder",
     about: "let a share of the packets on some links overtake earlier ones",

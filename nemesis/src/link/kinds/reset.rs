@@ -6,13 +6,13 @@ use ordeal_core::arguments::log_between;
 use ordeal_core::{LinkRule, Rng};
 use serde_json::json;
 
-use super::{Effect, Means, shares};
+use super::{LinkKind, Means, shares};
 use crate::link::judge::{Verdict, by_share, enough_for};
 
 /// The maximum number of segments per link.
 const SEGMENTS_MAX: u64 = 1_000;
 
-pub(crate) static RESET: Effect = Effect {
+pub(crate) static RESET: LinkKind = LinkKind {
     clients: true,
     name: "reset",
     about: "replace a share of the TCP segments on some links by a reset to both ends",

@@ -7,7 +7,7 @@ use ordeal_core::{LinkRule, Rng, Words};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Effect, Means, spread_out, within};
+use super::{LinkKind, Means, spread_out, within};
 use crate::args::parse;
 use crate::link::judge::{Case, Verdict, by_share, enough_for, loss_by};
 
@@ -16,7 +16,7 @@ const EXPECTED: &str = r#"{"share": 0.1}"#;
 /// The maximum number of datagrams per burst and link.
 pub(super) const COUNT_MAX: u64 = 400;
 
-pub(crate) static LOSS: Effect = Effect {
+pub(crate) static LOSS: LinkKind = LinkKind {
     clients: true,
     name: "loss",
     about: "drop a share of the packets on some links",
@@ -28,7 +28,7 @@ pub(crate) static LOSS: Effect = Effect {
     judge: |c| by_share(c.seen.sent(), c.seen.lost(), c.rule.loss, loss_by(c.others)),
 };
 
-pub(crate) static DUPLICATE: Effect = Effect {
+pub(crate) static DUPLICATE: LinkKind = LinkKind {
     clients: true,
     name: "duplicate",
     about: "deliver a share of the packets on some links twice",
@@ -40,7 +40,7 @@ pub(crate) static DUPLICATE: Effect = Effect {
     judge: |c| by_share(c.seen.arrived(), c.seen.copies, c.rule.duplicate, Some(0.0)),
 };
 
-pub(crate) static CORRUPT: Effect = Effect {
+pub(crate) static CORRUPT: LinkKind = LinkKind {
     clients: true,
     name: "corrupt",
     about: "flip a bit in a share of the packets on some links; the receiver's kernel detects and drops them",
@@ -52,7 +52,7 @@ pub(crate) static CORRUPT: Effect = Effect {
     judge: judge_corrupt,
 };
 
-pub(crate) static CORRUPT_UNDETECTED: Effect = Effect {
+pub(crate) static CORRUPT_UNDETECTED: LinkKind = LinkKind {
     clients: false,
     name: "corrupt-undetected",
     about: "flip a bit in a share of the packets on some links, undetected by any checksum below the application",

@@ -3,6 +3,7 @@
 //! Each test starts its own program again under `unshare`. There, it is process 1 and has its own network, so it can't
 //! affect the machine, and none of its processes outlives it.
 
+mod namespace;
 mod switch;
 
 use std::collections::BTreeMap;
@@ -15,13 +16,16 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use nix::sched::{CloneFlags, setns, unshare};
+use nix::sched::{CloneFlags, unshare};
 use ordeal_core::{
     BoxFuture, Cluster, ClusterSpec, End, Fabric, Fault, FaultStep, Launch, LaunchChange, LinkCounters,
     LinkRule, Machine, NodeSpec, Probe,
 };
 use ordeal_nemesis::{FaultContext, find};
 use serde_json::Value;
+
+pub(crate) use self::namespace::inside;
+use self::namespace::new_network;
 
 pub(crate) const CLIENT: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 254);
 /// The timeout of every wait in a test.
@@ -95,17 +99,6 @@ pub(crate) async fn until(what: &str, condition: impl Fn() -> bool) {
         assert!(start.elapsed() < BOUND, "waited {BOUND:?} for: {what}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
-}
-
-/// Calls `act` in a network namespace.
-pub(crate) fn inside<T: Send>(network: BorrowedFd<'_>, act: impl FnOnce() -> T + Send) -> T {
-    std::thread::scope(|scope| {
-        let visit = || {
-            setns(network, CloneFlags::CLONE_NEWNET).expect("setns");
-            act()
-        };
-        scope.spawn(visit).join().expect("no panic in the namespace")
-    })
 }
 
 fn ip(args: &str) {
@@ -289,14 +282,6 @@ fn stat(pid: i32) -> Option<(char, u64)> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     Some((fields[0].chars().next()?, fields[11].parse::<u64>().ok()? + fields[12].parse::<u64>().ok()?))
-}
-
-fn new_network() -> OwnedFd {
-    let make = || {
-        unshare(CloneFlags::CLONE_NEWNET).expect("unshare");
-        std::fs::File::open("/proc/thread-self/ns/net").expect("its file").into()
-    };
-    std::thread::spawn(make).join().expect("no panic")
 }
 
 /// Whether a datagram sent by one socket reaches the other within a tenth of a second.

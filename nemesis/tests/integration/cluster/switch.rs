@@ -21,7 +21,7 @@ use nix::sys::time::TimeSpec;
 use nix::{libc, setsockopt_impl};
 use ordeal_core::{End, LinkCounters, LinkRule, Rng};
 
-use super::inside;
+use super::namespace::inside;
 
 #[derive(Clone, Copy)]
 struct VnetHeader;
