@@ -4,8 +4,10 @@
 //! with the tactic [`Tactic::Random`] depend only on their seed, so they are independent. All others prefer what has
 //! not been tried.
 
+mod drawn;
 mod events;
 mod kinds;
+mod proposal;
 mod tactics;
 #[cfg(test)]
 mod tests;
@@ -13,12 +15,13 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::{Effect, Plan, Rng};
-use serde::{Deserialize, Serialize};
+use ordeal_nemesis::internal::Registry;
 
+use self::events::KnownEvents;
 pub use self::events::{Cause, Event, Sighting, log_template};
-use self::events::{Cell, KnownEvents};
 pub use self::kinds::FaultKind;
 use self::kinds::{draw, draw_evenly, least_tried, pick};
+pub use self::proposal::{Lesson, Proposal, Tactic};
 use crate::{Shard, Variation, variation};
 
 /// The tactics of sixteen consecutive seeds, in some order.
@@ -34,29 +37,6 @@ const BACKGROUND: f64 = 0.35;
 const DRAWN_MS: u64 = 25_000;
 /// By how much waiting for the system may prolong a run.
 const EXTRA_MS: u64 = 75_000;
-
-/// How a run arranges its faults.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum Tactic {
-    /// At random, in quick succession.
-    Random,
-    /// At random, with crashes and pauses at events that earlier runs have shown.
-    Strike,
-    /// One or two kinds, briefly and again and again.
-    Storm,
-    /// Pairs of faults on one node.
-    SameNode,
-    /// One node is away for very many writes, and the others must carry on.
-    Absence,
-    /// A node misses some writes, and the primary is taken away when it returns.
-    Rejoin,
-    /// Members or versions change, under one other kind of fault.
-    Change,
-    /// No faults, and the highest rate.
-    Calm,
-}
 
 /// The values that settings may take besides their defaults, by name.
 pub type Choices = BTreeMap<String, Vec<String>>;
@@ -81,74 +61,11 @@ pub struct Space {
     pub load: Choices,
 }
 
-/// The next run. Its caller plans it as usual with these kinds and settings, and passes the plan to [`Proposal::apply`].
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Proposal {
-    /// Its seed.
-    pub seed: u64,
-    /// Its tactic.
-    pub tactic: Tactic,
-    /// The duration for which to draw its faults.
-    pub drawn_ms: u64,
-    /// Options of the target.
-    pub options: BTreeMap<String, String>,
-    /// Settings of the load.
-    pub promise: BTreeMap<String, String>,
-    kinds: Vec<FaultKind>,
-    background: Option<FaultKind>,
-    strikes: Vec<Cell>,
-    is_fixed: bool,
-    has_primary: bool,
-    failover_ms: Option<u64>,
-    /// The value of each free setting, as [`choice`] writes it.
-    settings: Vec<String>,
-}
-
-/// What an explorer learns from a run. A new explorer that recalls the same lessons continues the search.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Lesson {
-    tactic: Tactic,
-    kinds: Vec<String>,
-    #[serde(default)]
-    settings: Vec<String>,
-    strikes: Vec<Cell>,
-    events: BTreeSet<Sighting>,
-}
-
-impl Proposal {
-    /// The names of its kinds of fault.
-    pub fn kinds(&self) -> Vec<String> {
-        self.kinds.iter().chain(&self.background).map(|kind| kind.name.clone()).collect()
-    }
-
-    /// Arranges the faults and the load of a plan. They stay as drawn if the result is not possible.
-    #[must_use]
-    pub fn apply(&self, drawn: Plan, is_possible: impl Fn(&Plan) -> bool) -> Plan {
-        let mut plans = [tactics::apply(self, drawn.clone()), drawn];
-        if !self.is_fixed {
-            plans.iter_mut().for_each(|plan| tactics::damage_the_same_nodes(&mut plan.faults));
-        }
-        let [arranged, drawn] = plans;
-        if is_possible(&arranged) { arranged } else { drawn }
-    }
-
-    /// The lesson of its run, which showed these events.
-    pub fn lesson(self, events: BTreeSet<Sighting>) -> Lesson {
-        Lesson {
-            tactic: self.tactic,
-            kinds: self.kinds(),
-            settings: self.settings,
-            strikes: self.strikes,
-            events,
-        }
-    }
-}
-
 /// Chooses the runs of one search, or of one part of it.
 #[derive(Debug)]
 pub struct Explorer {
     space: Space,
+    registry: Registry,
     events: KnownEvents,
     /// How many runs have had each kind of fault, and each value of a setting, with each tactic.
     tried: BTreeMap<(Tactic, String), u32>,
@@ -157,7 +74,11 @@ pub struct Explorer {
 impl Explorer {
     /// Starts without knowledge. Parts of a search strike at different events.
     pub fn new(space: Space, shard: Option<Shard>) -> Self {
-        Explorer { space, events: KnownEvents::new(shard), tried: BTreeMap::new() }
+        Explorer::with(space, shard, Registry::BUILT_IN)
+    }
+
+    pub(crate) fn with(space: Space, shard: Option<Shard>, registry: Registry) -> Self {
+        Explorer { space, registry, events: KnownEvents::new(shard), tried: BTreeMap::new() }
     }
 
     /// The run with this seed.
@@ -169,6 +90,7 @@ impl Explorer {
             drawn_ms: DRAWN_MS,
             options: BTreeMap::new(),
             promise: BTreeMap::new(),
+            registry: self.registry,
             kinds: Vec::new(),
             background: None,
             strikes: Vec::new(),
@@ -242,7 +164,8 @@ impl Explorer {
 
     /// Sets the kinds of fault for the proposal's tactic; `false` if the system has none that fit.
     fn choose_faults(&self, proposal: &mut Proposal, rng: &mut Rng) -> bool {
-        let (all, tactic) = (&self.space.kinds, proposal.tactic);
+        let all = &self.space.kinds;
+        let tactic = proposal.tactic;
         let tries = |kind: &FaultKind| self.tries(tactic, &kind.name);
         let such =
             |is_such: fn(&FaultKind) -> bool| all.iter().filter(|kind| is_such(kind)).collect::<Vec<_>>();

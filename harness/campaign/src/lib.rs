@@ -8,6 +8,8 @@ pub mod explore;
 mod failures;
 mod governor;
 mod means;
+#[cfg(test)]
+mod new_fault;
 mod shard;
 mod share;
 mod shrink;

@@ -6,6 +6,7 @@
 //! fresh runs measure the result, because each earlier decision may have been luck. If it fails too rarely, the search
 //! steps back. If that leads back to the original, it searches once more, for a plan with several faults.
 
+mod candidate;
 mod reductions;
 #[cfg(test)]
 mod tests;
@@ -13,27 +14,13 @@ mod tests;
 use std::collections::HashSet;
 
 use ordeal_core::Plan;
+use ordeal_nemesis::internal::Registry;
 
+pub use self::candidate::{Candidate, Moment};
 pub use self::reductions::end_load_at;
-use self::reductions::{GRADUAL, Proposal, Reduction, SHORTCUTS};
-pub(crate) use self::reductions::{can_aim_at_a_write, close_gaps};
+use self::reductions::{Best, GRADUAL, Proposal, Reduction, SHORTCUTS};
+pub(crate) use self::reductions::{can_aim_at_a_write, close_gaps, end_load};
 use crate::Tally;
-
-/// A plan, and whether its run needs final reads.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Candidate {
-    /// The plan.
-    pub plan: Plan,
-    /// Whether the run continues after the load: the system settles, and final reads follow.
-    pub whole: bool,
-}
-
-impl Candidate {
-    /// Identifies the candidate.
-    pub fn key(&self) -> String {
-        format!("{} {}", self.whole, self.plan.to_json())
-    }
-}
 
 /// Settings of the search.
 #[derive(Clone, Copy, Debug)]
@@ -42,15 +29,6 @@ pub struct Settings {
     pub bound: f64,
     /// Number of fresh runs that measure the result.
     pub measured: u32,
-}
-
-/// A moment in a run, counted from the start of the load.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment {
-    /// Its time in milliseconds.
-    pub ms: u64,
-    /// The number of writes acknowledged until then; 0 if it is not known.
-    pub writes: u64,
 }
 
 /// The outcome of a run.
@@ -104,12 +82,6 @@ pub struct Step {
     pub measured: Tally,
 }
 
-impl Step {
-    fn is_original(&self) -> bool {
-        self.reduction == ORIGINAL
-    }
-}
-
 /// A decision about a proposal or a result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decided {
@@ -132,6 +104,7 @@ struct Open {
 
 /// The search.
 pub struct Shrinker {
+    registry: Registry,
     settings: Settings,
     /// The accepted plans, the original first.
     steps: Vec<Step>,
@@ -156,6 +129,10 @@ pub struct Shrinker {
 impl Shrinker {
     /// Starts a search from a plan whose run failed at this moment.
     pub fn new(plan: Plan, seen: Moment, settings: Settings) -> Self {
+        Shrinker::with(plan, seen, settings, Registry::BUILT_IN)
+    }
+
+    pub(crate) fn with(plan: Plan, seen: Moment, settings: Settings, registry: Registry) -> Self {
         let first = Step {
             candidate: Candidate { plan, whole: true },
             reduction: ORIGINAL.to_owned(),
@@ -164,6 +141,7 @@ impl Shrinker {
             measured: Tally::default(),
         };
         let mut shrinker = Shrinker {
+            registry,
             settings,
             steps: vec![first],
             open: Vec::new(),
@@ -289,7 +267,8 @@ impl Shrinker {
 
     /// Makes new proposals from the best plan once all others are decided.
     fn propose(&mut self) {
-        let best = self.steps[self.steps.len() - 1].clone();
+        let Step { candidate, seen, reduction, .. } = self.best().clone();
+        let best = Best { candidate, seen, is_original: reduction == ORIGINAL, registry: self.registry };
         while self.open.is_empty() && !self.reductions.is_empty() {
             for proposal in self.reductions[0](&best) {
                 let candidate = &proposal.candidate;

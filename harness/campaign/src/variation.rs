@@ -3,10 +3,10 @@
 //! Bugs tend to show when something changes. So in most runs several faults follow one another quickly, many faults hit
 //! the node that has just acknowledged a write, and in many runs clients contend for few keys.
 
-use ordeal_core::{Effect, Effects, FaultStep, Plan, Rng};
-use serde_json::json;
+use ordeal_core::{Effect, FaultStep, Plan, Rng};
+use ordeal_nemesis::internal::{Registry, Selection};
 
-use crate::shrink::{can_aim_at_a_write, close_gaps, end_load_at};
+use crate::shrink::{can_aim_at_a_write, close_gaps, end_load};
 
 /// Durations of the load. Starting and stopping a system takes some seconds, so much shorter runs would find less per
 /// hour.
@@ -52,16 +52,20 @@ impl Variation {
 
     /// Varies a plan that was scheduled as usual for [`Self::drawn_ms`].
     #[must_use]
-    pub fn of(mut self, mut plan: Plan) -> Plan {
-        self.choose_kinds(&mut plan);
+    pub fn of(self, plan: Plan) -> Plan {
+        self.vary(plan, Registry::BUILT_IN)
+    }
+
+    pub(crate) fn vary(mut self, mut plan: Plan, registry: Registry) -> Plan {
+        self.choose_kinds(&mut plan, registry);
         // The steps of an upgrade leave no quiet time to cut, and the last one must not be lost.
-        let is_full = plan.faults.iter().any(|fault| Effects::of_step(fault).has(Effect::VersionChanged));
+        let is_full = plan.faults.iter().any(|fault| registry.effects(fault).has(Effect::VersionChanged));
         let pace = if is_full { self.pace / WITH_QUIET } else { self.pace };
         for fault in &mut plan.faults {
             let [at_ms, for_ms] = [fault.at_ms, fault.for_ms].map(|ms| (ms as f64 * pace) as u64);
             (fault.at_ms, fault.for_ms) = (at_ms, for_ms.max(1));
-            if can_aim_at_a_write(fault) && fault.until().is_none() && self.rng.chance(AIM) {
-                fault.args["nodes"] = json!("last-acknowledged");
+            if can_aim_at_a_write(fault, registry) && fault.until().is_none() && self.rng.chance(AIM) {
+                registry.select(fault, &Selection::LastAcknowledged);
             }
         }
         plan.duration_ms = self.load_ms;
@@ -69,7 +73,7 @@ impl Variation {
         // Faults moved to earlier times leave quiet time at the end: cut it.
         let last_ms = plan.faults.iter().map(FaultStep::end_ms).max();
         let load_ms = last_ms.map_or(self.load_ms, |last_ms| (last_ms + QUIET_MS).min(self.load_ms));
-        end_load_at(&mut plan, load_ms);
+        end_load(&mut plan, load_ms, registry);
         plan.faults.retain(|fault| fault.for_ms >= FAULT_MS_MIN);
         let left = plan.faults.iter().map(|fault| fault.fault.clone()).collect::<Vec<_>>();
         plan.fault_kinds.retain(|kind| left.contains(kind));
@@ -81,8 +85,8 @@ impl Variation {
     }
 
     /// Keeps a few kinds of fault; the one that adds nodes always stays.
-    fn choose_kinds(&mut self, plan: &mut Plan) {
-        let join = plan.faults.iter().find(|fault| Effects::of_step(fault).has(Effect::Joins));
+    fn choose_kinds(&mut self, plan: &mut Plan, registry: Registry) {
+        let join = plan.faults.iter().find(|fault| registry.effects(fault).has(Effect::Joins));
         let join = join.map(|fault| fault.fault.clone());
         let mut kinds: Vec<String> =
             plan.fault_kinds.iter().filter(|kind| Some(*kind) != join.as_ref()).cloned().collect();
@@ -97,6 +101,8 @@ impl Variation {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+
+    use serde_json::json;
 
     use super::*;
 

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::{Rng, Trigger};
+use ordeal_nemesis::internal::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::kinds::{FaultKind, draw, pick};
@@ -129,7 +130,7 @@ impl KnownEvents {
     /// The kind of fault that a run needs as the cause of its events, and its strikes; none if nothing can be struck.
     pub(super) fn choose(&self, kinds: &[FaultKind], rng: &mut Rng) -> (Option<FaultKind>, Vec<Cell>) {
         let strikers: Vec<&FaultKind> = kinds.iter().filter(|kind| kind.halts_a_node()).collect();
-        let trap = kinds.iter().find(|kind| kind.traps_calls && kind.is_free);
+        let trap = kinds.iter().find(|kind| kind.is(Feature::TrapsCalls) && kind.is_free);
         let can_strike = |event: &Event| event.trigger().map_or(trap.is_some(), |_| !strikers.is_empty());
         let after = |fault: Option<&str>| -> Vec<(&Event, &Option<Cause>)> {
             let all = self

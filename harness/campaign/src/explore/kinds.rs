@@ -1,6 +1,7 @@
 //! The kinds of fault of a search, what each is good for, and how often it is drawn.
 
 use ordeal_core::{Effect, Effects, FaultStep, Rng};
+use ordeal_nemesis::internal::{Feature, Registry, Spec, Targets};
 use serde_json::Value;
 
 /// How often the kinds with each effect are drawn, all together. A kind belongs to the first effect that it has. Crashes
@@ -39,58 +40,62 @@ pub struct FaultKind {
     pub is_usual: bool,
     /// Whether it matters little in this system.
     pub is_minor: bool,
-    effects: Effects,
-    /// Whether it can cut all links of a node.
-    isolates: bool,
-    /// Whether it delays calls on files.
-    pub(super) delays_calls: bool,
-    /// Whether it strikes at a call on a file.
-    pub(super) traps_calls: bool,
+    spec: Spec,
 }
 
 impl FaultKind {
     /// The kind of this step, with all flags off.
     pub fn of(step: &FaultStep) -> Self {
+        FaultKind::named(&step.fault, Registry::BUILT_IN)
+    }
+
+    pub(crate) fn named(name: &str, registry: Registry) -> Self {
         FaultKind {
-            name: step.fault.clone(),
+            name: name.to_owned(),
             is_free: false,
             can_overlap: false,
             is_usual: false,
             is_minor: false,
-            isolates: step.args["shape"].is_string(),
-            delays_calls: step.args["calls"].is_array() && step.args["delay_us"].is_number(),
-            effects: Effects::of_step(&FaultStep { args: Value::Null, ..step.clone() }),
-            traps_calls: step.args["nth"].is_number(),
+            spec: registry.spec(name),
         }
     }
 
     /// Whether it has this effect.
     pub fn has(&self, effect: Effect) -> bool {
-        self.effects.has(effect)
+        self.spec.has(effect)
+    }
+
+    pub(super) fn is(&self, feature: Feature) -> bool {
+        self.spec.is(feature)
     }
 
     /// Whether its injections can come in any number and order.
     pub(super) fn can_repeat(&self) -> bool {
-        !self.effects.is_lasting()
+        !Effects::new(self.spec.effects, &Value::Null).is_lasting()
     }
 
-    /// Whether it stops or suspends a node at once, for as long as it lasts.
+    /// Whether it stops or suspends a node at once, for as long as it lasts, and may do so to any node.
     pub(super) fn halts_a_node(&self) -> bool {
         self.is_free
             && self.can_repeat()
-            && !self.traps_calls
+            && !self.is(Feature::TrapsCalls)
             && !self.has(Effect::Restarted)
-            && self.effects.has_any(&[Effect::Stopped, Effect::Suspended])
+            && !self.has(Effect::DataDamaged)
+            && (self.has(Effect::Stopped) || self.has(Effect::Suspended))
     }
 
     /// Whether it can keep a node from working with the others, for as long as it lasts.
     pub(super) fn takes_a_node_away(&self) -> bool {
-        self.halts_a_node() || self.is_free && (self.isolates || self.delays_calls)
+        self.halts_a_node()
+            || self.is_free && (self.spec.targets == Targets::Sides || self.is(Feature::DelaysCalls))
     }
 
     /// Whether a system can work under it for a whole run.
     pub(super) fn can_be_background(&self) -> bool {
-        self.can_overlap && self.effects.has_any(&[Effect::Slowed, Effect::LinkDegraded, Effect::ClockWrong])
+        self.can_overlap
+            && [Effect::Slowed, Effect::LinkDegraded, Effect::ClockWrong]
+                .into_iter()
+                .any(|effect| self.has(effect))
     }
 
     /// Whether one of the two would keep the other from its nodes.

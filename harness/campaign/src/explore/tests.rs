@@ -1,4 +1,4 @@
-use ordeal_core::{Condition, Effects, FaultStep, Trigger};
+use ordeal_core::{Condition, FaultStep, Trigger};
 use serde_json::json;
 
 use super::*;
@@ -21,7 +21,9 @@ fn step(fault: &str, at_ms: u64) -> FaultStep {
         "partition" => json!({ "shape": "primary" }),
         "action" => json!({ "nodes": [0], "action": "backup" }),
         "slow-disk" => json!({ "nodes": [0], "calls": ["write"], "delay_us": 1_000 }),
-        "crash-point" => json!({ "nodes": [0], "call": "fsync", "nth": 3 }),
+        "crash-point" => {
+            json!({ "nodes": [0], "call": "fsync", "nth": 3, "power": false, "torn": 0, "seed": 1 })
+        }
         _ => json!({ "nodes": [at_ms / 1_000 % 3] }),
     };
     FaultStep { at_ms, for_ms: 1_000, fault: fault.to_owned(), args, trigger: None }
@@ -57,7 +59,7 @@ fn events(plan: &Plan) -> BTreeSet<Sighting> {
     for step in &plan.faults {
         let mut log =
             |text: String, action| events.insert((Event::Log(text), Some((step.fault.clone(), action))));
-        if Effects::of_step(step).has(Effect::Stopped) {
+        if Registry::BUILT_IN.effects(step).has(Effect::Stopped) {
             (0..100).for_each(|line| _ = log(format!("start {line}"), None));
         } else if step.fault == "action" {
             log("compacting".to_owned(), Some("compact".to_owned()));

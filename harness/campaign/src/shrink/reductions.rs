@@ -5,11 +5,20 @@
 mod faults;
 
 use ordeal_core::{FaultStep, Plan, Trigger, names};
-use serde_json::json;
+use ordeal_nemesis::internal::{Registry, Selection};
 
 pub use self::faults::end_load_at;
-pub(crate) use self::faults::{can_aim_at_a_write, close_gaps};
-use super::{Candidate, Moment, Step};
+pub(crate) use self::faults::{can_aim_at_a_write, close_gaps, end_load};
+use super::{Candidate, Moment};
+
+/// The smallest plan so far, from which reductions start.
+pub(super) struct Best {
+    pub(super) candidate: Candidate,
+    /// The latest moment at which one of its runs failed.
+    pub(super) seen: Moment,
+    pub(super) is_original: bool,
+    pub(super) registry: Registry,
+}
 
 /// A smaller plan.
 pub(super) struct Proposal {
@@ -20,7 +29,7 @@ pub(super) struct Proposal {
     pub(super) number: Option<u64>,
 }
 
-pub(super) type Reduction = fn(&Step) -> Vec<Proposal>;
+pub(super) type Reduction = fn(&Best) -> Vec<Proposal>;
 
 /// The reductions that are tried first, because they shorten all later runs most.
 pub(super) const SHORTCUTS: &[Reduction] =
@@ -61,16 +70,16 @@ const FAULT_MS_MIN: u64 = 100;
 /// The lowest rate to try, in operations per second; below it, short runs show little.
 const RATE_MIN: u64 = 20;
 
-fn with(step: &Step, words: impl Into<String>, change: impl FnOnce(&mut Plan)) -> Proposal {
-    let mut candidate = step.candidate.clone();
+fn with(best: &Best, words: impl Into<String>, change: impl FnOnce(&mut Plan)) -> Proposal {
+    let mut candidate = best.candidate.clone();
     change(&mut candidate.plan);
-    faults::tidy(&mut candidate.plan);
+    faults::tidy(&mut candidate.plan, best.registry);
     Proposal { words: words.into(), candidate, number: None }
 }
 
 /// The same with fewer faults. The load ends soon after the last one that is left, so that further runs are shorter.
-fn with_fewer(step: &Step, words: impl Into<String>, remove: impl FnOnce(&mut Vec<FaultStep>)) -> Proposal {
-    with(step, words, |plan| {
+fn with_fewer(best: &Best, words: impl Into<String>, remove: impl FnOnce(&mut Vec<FaultStep>)) -> Proposal {
+    with(best, words, |plan| {
         remove(&mut plan.faults);
         let end_ms = plan.faults.iter().map(|fault| fault.end_ms() + TAIL_MS_MAX).max();
         if plan.faults.iter().all(|fault| fault.trigger.is_none()) {
@@ -80,13 +89,13 @@ fn with_fewer(step: &Step, words: impl Into<String>, remove: impl FnOnce(&mut Ve
 }
 
 /// Ends the run after the violation: without final reads, or with a shorter load.
-fn only_until_seen(step: &Step) -> Vec<Proposal> {
-    let Candidate { plan, whole } = &step.candidate;
+fn only_until_seen(best: &Best) -> Vec<Proposal> {
+    let Candidate { plan, whole } = &best.candidate;
     if !whole {
         return Vec::new();
     }
-    let end_ms = plan.duration_ms.min(step.seen.ms + MARGIN_MS);
-    let ended = |words: &str| with(step, words, |plan| end_load_at(plan, end_ms));
+    let end_ms = plan.duration_ms.min(best.seen.ms + MARGIN_MS);
+    let ended = |words: &str| with(best, words, |plan| end_load(plan, end_ms, best.registry));
     let mut brief = ended("no final reads");
     brief.candidate.whole = false;
     let worth_it = end_ms < plan.duration_ms / 5 * 4;
@@ -94,73 +103,73 @@ fn only_until_seen(step: &Step) -> Vec<Proposal> {
 }
 
 /// No fault at all: many bugs only need concurrent clients. The load is short, so that a miss costs little.
-fn without_faults(step: &Step) -> Vec<Proposal> {
-    let mut proposal = with(step, "no faults", |plan| {
+fn without_faults(best: &Best) -> Vec<Proposal> {
+    let mut proposal = with(best, "no faults", |plan| {
         plan.faults.clear();
-        plan.duration_ms = plan.duration_ms.min(step.seen.ms + MARGIN_MS).min(TAIL_MS_MAX);
+        plan.duration_ms = plan.duration_ms.min(best.seen.ms + MARGIN_MS).min(TAIL_MS_MAX);
     });
-    proposal.candidate.whole &= step.seen.ms > step.candidate.plan.duration_ms;
-    if step.candidate.plan.faults.is_empty() { Vec::new() } else { vec![proposal] }
+    proposal.candidate.whole &= best.seen.ms > best.candidate.plan.duration_ms;
+    if best.candidate.plan.faults.is_empty() { Vec::new() } else { vec![proposal] }
 }
 
 /// One fault alone, soon after the start.
-fn only_one_fault(step: &Step) -> Vec<Proposal> {
+fn only_one_fault(best: &Best) -> Vec<Proposal> {
     let soon = |place| {
-        let mut proposal = alone(step, place, "soon after the start", |plan| close_gaps(plan, LEAD_MS));
+        let mut proposal = alone(best, place, "soon after the start", |plan| close_gaps(plan, LEAD_MS));
         // A violation seen during the load needs no final reads.
-        proposal.candidate.whole &= step.seen.ms > step.candidate.plan.duration_ms;
+        proposal.candidate.whole &= best.seen.ms > best.candidate.plan.duration_ms;
         proposal
     };
-    suspects(step).into_iter().map(soon).collect()
+    suspects(best).into_iter().map(soon).collect()
 }
 
 /// One fault alone, at its original time, because the load before it may matter.
-fn only_one_fault_at_its_time(step: &Step) -> Vec<Proposal> {
-    suspects(step).into_iter().map(|place| alone(step, place, "at its time", |_| {})).collect()
+fn only_one_fault_at_its_time(best: &Best) -> Vec<Proposal> {
+    suspects(best).into_iter().map(|place| alone(best, place, "at its time", |_| {})).collect()
 }
 
 /// The faults that may have caused the violation, the most likely first; empty if there is only one.
-fn suspects(step: &Step) -> Vec<usize> {
-    let plan = &step.candidate.plan;
-    let mut suspects = faults::by_relevance(plan, step.seen.ms);
-    suspects.retain(|place| plan.faults.len() > 1 && plan.faults[*place].at_ms <= step.seen.ms);
+fn suspects(best: &Best) -> Vec<usize> {
+    let plan = &best.candidate.plan;
+    let mut suspects = faults::by_relevance(plan, best.seen.ms);
+    suspects.retain(|place| plan.faults.len() > 1 && plan.faults[*place].at_ms <= best.seen.ms);
     suspects
 }
 
-fn alone(step: &Step, place: usize, when: &str, change: impl FnOnce(&mut Plan)) -> Proposal {
-    let words = format!("only {}, {when}", faults::in_words(&step.candidate.plan.faults[place]));
-    alone_as(step, place, words, change)
+fn alone(best: &Best, place: usize, when: &str, change: impl FnOnce(&mut Plan)) -> Proposal {
+    let words = format!("only {}, {when}", faults::in_words(&best.candidate.plan.faults[place]));
+    alone_as(best, place, words, change)
 }
 
-fn alone_as(step: &Step, place: usize, words: String, change: impl FnOnce(&mut Plan)) -> Proposal {
-    let fault = step.candidate.plan.faults[place].clone();
-    with(step, words, |plan| {
+fn alone_as(best: &Best, place: usize, words: String, change: impl FnOnce(&mut Plan)) -> Proposal {
+    let fault = best.candidate.plan.faults[place].clone();
+    with(best, words, |plan| {
         let end_ms = fault.end_ms();
-        let seen_later_ms = step.seen.ms.saturating_sub(end_ms) + MARGIN_MS;
+        let seen_later_ms = best.seen.ms.saturating_sub(end_ms) + MARGIN_MS;
         let load_ms = plan.duration_ms.min(end_ms + seen_later_ms.clamp(TAIL_MS, TAIL_MS_MAX));
         plan.faults = vec![fault];
-        end_load_at(plan, load_ms);
+        end_load(plan, load_ms, best.registry);
         change(plan);
     })
 }
 
 /// One of several faults alone, right after a write. Tried after no single fault reproduced the violation at a fixed
 /// time.
-fn one_fault_after_a_write(step: &Step) -> Vec<Proposal> {
-    if step.candidate.plan.faults.len() > 1 { after_a_write(step) } else { Vec::new() }
+fn one_fault_after_a_write(best: &Best) -> Vec<Proposal> {
+    if best.candidate.plan.faults.len() > 1 { after_a_write(best) } else { Vec::new() }
 }
 
 /// The original plan's only fault, right after a write. Tried only if no smaller plan was accepted.
-fn the_fault_after_a_write(step: &Step) -> Vec<Proposal> {
-    if step.candidate.plan.faults.len() == 1 && step.is_original() { after_a_write(step) } else { Vec::new() }
+fn the_fault_after_a_write(best: &Best) -> Vec<Proposal> {
+    if best.candidate.plan.faults.len() == 1 && best.is_original { after_a_write(best) } else { Vec::new() }
 }
 
 /// One fault alone, with a trigger instead of a fixed time: right after a write, on the node that acknowledged it or on
 /// the fault's original nodes.
-fn after_a_write(step: &Step) -> Vec<Proposal> {
+fn after_a_write(best: &Best) -> Vec<Proposal> {
     const SUSPECTS: usize = 3;
-    let plan = &step.candidate.plan;
-    let Moment { ms: seen_ms, writes } = step.seen;
+    let plan = &best.candidate.plan;
+    let Moment { ms: seen_ms, writes } = best.seen;
     if writes == 0 {
         return Vec::new();
     }
@@ -171,68 +180,68 @@ fn after_a_write(step: &Step) -> Vec<Proposal> {
         // Writes end with the load, even if the violation only shows later.
         let count = (writes * fault.at_ms / seen_ms.clamp(1, plan.duration_ms.max(1))).max(1);
         let trigger = Trigger::Acknowledged { count, f: None, node: None };
-        let injected = |nodes: Option<&str>| {
+        let injected = |nodes: Option<Selection>| {
             let there = if nodes.is_some() { " and where" } else { "" };
             let words = format!("only {} when{there} {trigger}", fault.fault);
-            alone_as(step, place, words, |plan| {
+            alone_as(best, place, words, |plan| {
                 let fault = &mut plan.faults[0];
                 (fault.at_ms, fault.trigger) = (0, Some(trigger.clone()));
-                if let Some(nodes) = nodes {
-                    fault.args["nodes"] = json!(nodes);
+                if let Some(nodes) = &nodes {
+                    best.registry.select(fault, nodes);
                 }
             })
         };
-        let there = can_aim_at_a_write(fault).then(|| injected(Some("that-node")));
+        let there = can_aim_at_a_write(fault, best.registry).then(|| injected(Some(Selection::ThatNode)));
         there.into_iter().chain([injected(None)])
     };
     suspects.into_iter().take(SUSPECTS).flat_map(after_a_write).collect()
 }
 
 /// All faults of one kind, in quick succession. A bug that one fault rarely hits mostly needs several like it.
-fn only_one_kind(step: &Step) -> Vec<Proposal> {
-    let plan = &step.candidate.plan;
+fn only_one_kind(best: &Best) -> Vec<Proposal> {
+    let plan = &best.candidate.plan;
     let count = |kind: &str| plan.faults.iter().filter(|fault| fault.fault == kind).count();
     let only = |kind: &String| {
-        with(step, format!("only the faults of the kind {kind}"), |plan| {
+        with(best, format!("only the faults of the kind {kind}"), |plan| {
             plan.faults.retain(|fault| fault.fault == *kind);
             close_gaps(plan, TAIL_MS);
         })
     };
-    let kinds = faults::by_relevance(plan, step.seen.ms).into_iter().map(|place| &plan.faults[place].fault);
+    let kinds = faults::by_relevance(plan, best.seen.ms).into_iter().map(|place| &plan.faults[place].fault);
     kinds.filter(|kind| (2..plan.faults.len()).contains(&count(kind))).map(only).collect()
 }
 
 /// The earlier or the later half of many faults.
-fn half_of_the_faults(step: &Step) -> Vec<Proposal> {
-    let count = step.candidate.plan.faults.len();
+fn half_of_the_faults(best: &Best) -> Vec<Proposal> {
+    let count = best.candidate.plan.faults.len();
     if count < 4 {
         return Vec::new();
     }
     let later =
-        with_fewer(step, "only the later half of the faults", |faults| drop(faults.drain(..count / 2)));
+        with_fewer(best, "only the later half of the faults", |faults| drop(faults.drain(..count / 2)));
     let earlier =
-        with_fewer(step, "only the earlier half of the faults", |faults| faults.truncate(count / 2));
+        with_fewer(best, "only the earlier half of the faults", |faults| faults.truncate(count / 2));
     vec![later, earlier]
 }
 
-fn without_one_fault(step: &Step) -> Vec<Proposal> {
-    let plan = &step.candidate.plan;
-    let least_relevant_first = faults::by_relevance(plan, step.seen.ms).into_iter().rev();
+fn without_one_fault(best: &Best) -> Vec<Proposal> {
+    let plan = &best.candidate.plan;
+    let least_relevant_first = faults::by_relevance(plan, best.seen.ms).into_iter().rev();
     let without = |place: usize| {
         let words = faults::in_words(&plan.faults[place]);
-        with_fewer(step, format!("without {words}"), |faults| drop(faults.remove(place)))
+        with_fewer(best, format!("without {words}"), |faults| drop(faults.remove(place)))
     };
     least_relevant_first.map(without).collect()
 }
 
 /// Reduces several numbers at once, which saves the runs to reduce each of them.
-fn simpler_load(step: &Step) -> Vec<Proposal> {
+fn simpler_load(best: &Best) -> Vec<Proposal> {
     const PART: u64 = 4;
-    if step.candidate.plan.warmup_ms == 0 {
+    if best.candidate.plan.warmup_ms == 0 {
         return Vec::new();
     }
     let words = "a quarter of the clients and keys, no warm-up, and little time between faults";
-    vec![with(step, words, |plan| {
+    vec![with(best, words, |plan| {
         plan.warmup_ms = 0;
         plan.keys = plan.keys.div_ceil(PART);
         plan.concurrency = plan.concurrency.div_ceil(PART as usize).max(2);
@@ -240,20 +249,20 @@ fn simpler_load(step: &Step) -> Vec<Proposal> {
     })]
 }
 
-fn without_warm_up(step: &Step) -> Vec<Proposal> {
-    match step.candidate.plan.warmup_ms {
+fn without_warm_up(best: &Best) -> Vec<Proposal> {
+    match best.candidate.plan.warmup_ms {
         0 => Vec::new(),
-        _ => vec![with(step, "no warm-up", |plan| plan.warmup_ms = 0)],
+        _ => vec![with(best, "no warm-up", |plan| plan.warmup_ms = 0)],
     }
 }
 
-fn fewer_nodes_hit(step: &Step) -> Vec<Proposal> {
-    let plan = &step.candidate.plan;
+fn fewer_nodes_hit(best: &Best) -> Vec<Proposal> {
+    let plan = &best.candidate.plan;
     let mut proposals = Vec::new();
     for (place, fault) in plan.faults.iter().enumerate() {
-        for args in faults::narrowed(&fault.args, plan.all_nodes()) {
+        for args in best.registry.narrowed(fault, plan.all_nodes()) {
             let words = format!("{} with {}", faults::in_words(fault), names::named(&args));
-            proposals.push(with(step, words, |plan| plan.faults[place].args = args));
+            proposals.push(with(best, words, |plan| plan.faults[place].args = args));
         }
     }
     proposals
@@ -261,13 +270,13 @@ fn fewer_nodes_hit(step: &Step) -> Vec<Proposal> {
 
 /// Proposals that reduce one number to each of these.
 fn reduced(
-    step: &Step,
+    best: &Best,
     to: impl IntoIterator<Item = u64>,
     words: impl Fn(u64) -> String,
     change: impl Fn(&mut Plan, u64),
 ) -> Vec<Proposal> {
     let proposal =
-        |number| Proposal { number: Some(number), ..with(step, words(number), |plan| change(plan, number)) };
+        |number| Proposal { number: Some(number), ..with(best, words(number), |plan| change(plan, number)) };
     to.into_iter().map(proposal).collect()
 }
 
@@ -279,17 +288,17 @@ fn smaller(number: u64, least: u64) -> Vec<u64> {
     smaller
 }
 
-fn shorter_faults(step: &Step) -> Vec<Proposal> {
-    let longest_ms = step.candidate.plan.faults.iter().map(|fault| fault.for_ms).max().unwrap_or(0);
+fn shorter_faults(best: &Best) -> Vec<Proposal> {
+    let longest_ms = best.candidate.plan.faults.iter().map(|fault| fault.for_ms).max().unwrap_or(0);
     let to = smaller(longest_ms, FAULT_MS_MIN).into_iter().filter(|ms| longest_ms - ms >= FAULT_MS_MIN);
-    reduced(step, to, |ms| format!("faults of at most {ms} ms"), faults::shorten)
+    reduced(best, to, |ms| format!("faults of at most {ms} ms"), faults::shorten)
 }
 
 /// Less time without faults before and between them.
-fn less_quiet(step: &Step) -> Vec<Proposal> {
-    let load_ms = step.candidate.plan.duration_ms;
+fn less_quiet(best: &Best) -> Vec<Proposal> {
+    let load_ms = best.candidate.plan.duration_ms;
     let closed = reduced(
-        step,
+        best,
         [LEAD_MS / 5, LEAD_MS],
         |gap_ms| format!("at most {gap_ms} ms before and between faults"),
         close_gaps,
@@ -298,15 +307,15 @@ fn less_quiet(step: &Step) -> Vec<Proposal> {
 }
 
 /// Fewer writes before a fault that waits for them.
-fn fewer_writes_first(step: &Step) -> Vec<Proposal> {
+fn fewer_writes_first(best: &Best) -> Vec<Proposal> {
     let count_of = |fault: &FaultStep| match fault.trigger {
         Some(Trigger::Acknowledged { count, .. }) => Some(count),
         _ => None,
     };
-    let most = step.candidate.plan.faults.iter().filter_map(count_of).max().unwrap_or(0);
-    let end_ms = step.candidate.plan.duration_ms;
+    let most = best.candidate.plan.faults.iter().filter_map(count_of).max().unwrap_or(0);
+    let end_ms = best.candidate.plan.duration_ms;
     reduced(
-        step,
+        best,
         smaller(most, 1),
         |count| format!("at most {count} writes before a fault"),
         |plan, most_writes| {
@@ -316,9 +325,9 @@ fn fewer_writes_first(step: &Step) -> Vec<Proposal> {
                 }
             }
             // The load that these writes took is no longer needed, but the time after the fault is.
-            let saved_ms = match step.seen.writes {
+            let saved_ms = match best.seen.writes {
                 0 => 0,
-                writes => step.seen.ms.min(end_ms) * (most - most_writes) / writes.max(most),
+                writes => best.seen.ms.min(end_ms) * (most - most_writes) / writes.max(most),
             };
             plan.duration_ms = end_ms.saturating_sub(saved_ms).max(FAULT_MS_MIN);
         },
@@ -326,35 +335,35 @@ fn fewer_writes_first(step: &Step) -> Vec<Proposal> {
 }
 
 /// Less load after the last fault, or, without faults, less of it at all.
-fn shorter_load(step: &Step) -> Vec<Proposal> {
-    let plan = &step.candidate.plan;
+fn shorter_load(best: &Best) -> Vec<Proposal> {
+    let plan = &best.candidate.plan;
     let least_ms = plan.faults.iter().map(FaultStep::end_ms).max().unwrap_or(0);
     let tail_ms = plan.duration_ms.saturating_sub(least_ms);
     let possible =
         least_ms.max(WORTH_MS)..=plan.duration_ms.saturating_sub(WORTH_MS.max(plan.duration_ms / 6));
     let ends_ms = [least_ms + tail_ms / 8, least_ms + tail_ms / 2];
     reduced(
-        step,
+        best,
         ends_ms.into_iter().filter(|end_ms| possible.contains(end_ms)),
         |end_ms| format!("{end_ms} ms of load"),
         |plan, end_ms| plan.duration_ms = end_ms,
     )
 }
 
-fn fewer_clients(step: &Step) -> Vec<Proposal> {
-    let to = smaller(step.candidate.plan.concurrency as u64, 2);
-    reduced(step, to, |count| format!("clients: {count}"), |plan, count| plan.concurrency = count as usize)
+fn fewer_clients(best: &Best) -> Vec<Proposal> {
+    let to = smaller(best.candidate.plan.concurrency as u64, 2);
+    reduced(best, to, |count| format!("clients: {count}"), |plan, count| plan.concurrency = count as usize)
 }
 
-fn fewer_keys(step: &Step) -> Vec<Proposal> {
-    let to = smaller(step.candidate.plan.keys, 1);
-    reduced(step, to, |count| format!("keys: {count}"), |plan, count| plan.keys = count)
+fn fewer_keys(best: &Best) -> Vec<Proposal> {
+    let to = smaller(best.candidate.plan.keys, 1);
+    reduced(best, to, |count| format!("keys: {count}"), |plan, count| plan.keys = count)
 }
 
-fn lower_rate(step: &Step) -> Vec<Proposal> {
-    let to = step.candidate.plan.rate.map(|rate| smaller(rate as u64, RATE_MIN)).unwrap_or_default();
+fn lower_rate(best: &Best) -> Vec<Proposal> {
+    let to = best.candidate.plan.rate.map(|rate| smaller(rate as u64, RATE_MIN)).unwrap_or_default();
     reduced(
-        step,
+        best,
         to,
         |rate| format!("{rate} operations per second"),
         |plan, rate| plan.rate = Some(rate as f64),

@@ -1,9 +1,9 @@
 //! The tactics that take one node away, and let it return with an old state.
 
 use ordeal_core::{Condition, FaultStep, Plan, Rng};
-use serde_json::json;
+use ordeal_nemesis::internal::{Change, Feature, Selection};
 
-use super::{Drawn, LOAD_MS, MARGIN_MS, aim_at, brief, saturate};
+use crate::explore::drawn::{Drawn, LOAD_MS, MARGIN_MS, brief, saturate};
 use crate::explore::{FaultKind, Proposal};
 
 /// How long a node stays away to miss very many writes.
@@ -22,12 +22,10 @@ fn away(kind: &FaultKind, drawn: &Drawn<'_>, node: Option<usize>, rng: &mut Rng)
     let steps: Vec<&FaultStep> =
         drawn.steps.iter().filter(|(of, _)| *of == kind).map(|(_, step)| step).collect();
     let mut step = (*steps.get(rng.below(steps.len().max(1) as u64) as usize)?).clone();
-    aim_at(kind, &mut step, node);
-    let args = &mut step.args;
-    args.as_object_mut()?.remove("restart");
-    if kind.delays_calls {
-        args["delay_us"] = json!(rng.between(STUCK_MS.0, STUCK_MS.1) * 1_000);
-        (args["calls"], args["chance"]) = (json!(["fsync"]), json!(1.0));
+    drawn.aim_at(kind, &mut step, node);
+    drawn.registry.change(&mut step, Change::StayDown);
+    if kind.is(Feature::DelaysCalls) {
+        drawn.registry.change(&mut step, Change::StallSyncs(rng.between(STUCK_MS.0, STUCK_MS.1) * 1_000));
     }
     Some(step)
 }
@@ -37,7 +35,7 @@ fn away(kind: &FaultKind, drawn: &Drawn<'_>, node: Option<usize>, rng: &mut Rng)
 pub(super) fn absence(plan: &mut Plan, proposal: &Proposal, drawn: &Drawn<'_>, rng: &mut Rng) {
     let (kind, node) = (drawn.steps[0].0, rng.below(drawn.nodes as u64) as usize);
     let Some(mut step) = away(kind, drawn, Some(node), rng) else { return };
-    let limit_ms = proposal.failover_ms.filter(|_| !kind.delays_calls);
+    let limit_ms = proposal.failover_ms.filter(|_| !kind.is(Feature::DelaysCalls));
     let least_ms = limit_ms.map_or(0, |limit_ms| limit_ms + BEYOND_FAILOVER_MS);
     (step.at_ms, step.for_ms) = (MARGIN_MS, rng.between(ABSENCE_MS.0, ABSENCE_MS.1).max(least_ms));
     step.set_after(Condition::Ready);
@@ -64,8 +62,8 @@ pub(super) fn rejoin(proposal: &Proposal, drawn: &Drawn<'_>, rng: &mut Rng) -> V
         absence.set_after(Condition::Ready);
         let halt = proposal.kinds.get(1).filter(|_| rng.chance(0.75));
         steps.extend(halt.and_then(|kind| away(kind, drawn, Some(node), rng)).map(|mut step| {
-            (step.at_ms, step.for_ms, step.args["nodes"]) = (at_ms + 100, brief(rng), json!(others));
-            step
+            drawn.registry.select(&mut step, &Selection::These(others.clone()));
+            FaultStep { at_ms: at_ms + 100, for_ms: brief(rng), ..step }
         }));
         let primary = (!proposal.has_primary).then(|| *rng.pick(&others));
         let Some(failover) = lasting(primary, absence.end_ms(), reaction, rng) else { break };

@@ -1,10 +1,7 @@
 //! Changes to the fault schedule of a plan.
 
-use ordeal_core::{Effect, Effects, FaultStep, Plan};
-use serde_json::{Value, json};
-
-/// Arguments that are lists of nodes, or of links, and can be shortened.
-const LISTS: [&str; 5] = ["nodes", "left", "from", "to", "pairs"];
+use ordeal_core::{Effect, FaultStep, Plan};
+use ordeal_nemesis::internal::Registry;
 
 /// A fault in a few words, such as `kill at 1.2 s`.
 pub(super) fn in_words(fault: &FaultStep) -> String {
@@ -16,24 +13,24 @@ pub(super) fn in_words(fault: &FaultStep) -> String {
 
 /// Whether the fault may hit the node that has just acknowledged a write instead of its own: it stops or suspends
 /// selected nodes, and has no lasting effect on them.
-pub(crate) fn can_aim_at_a_write(fault: &FaultStep) -> bool {
-    let effects = Effects::of_step(fault);
-    !fault.args["nodes"].is_null()
+pub(crate) fn can_aim_at_a_write(fault: &FaultStep, registry: Registry) -> bool {
+    let effects = registry.effects(fault);
+    registry.selection(fault).is_some()
         && effects.has_any(&[Effect::Stopped, Effect::Suspended])
         && !effects.has_any(&[Effect::DataDamaged, Effect::Leaves, Effect::VersionChanged])
 }
 
 /// Removes kinds of fault, and joining nodes, that the schedule no longer uses.
-pub(super) fn tidy(plan: &mut Plan) {
+pub(super) fn tidy(plan: &mut Plan, registry: Registry) {
     let faults = &plan.faults;
     plan.fault_kinds.retain(|kind| faults.iter().any(|fault| fault.fault == *kind));
     plan.faults_skipped.clear();
-    without_idle_nodes(plan);
+    without_idle_nodes(plan, registry);
 }
 
 /// Without a `join` fault, no nodes join.
-fn without_idle_nodes(plan: &mut Plan) {
-    if !plan.faults.iter().any(|fault| Effects::of_step(fault).has(Effect::Joins)) {
+fn without_idle_nodes(plan: &mut Plan, registry: Registry) {
+    if !plan.faults.iter().any(|fault| registry.effects(fault).has(Effect::Joins)) {
         plan.joining = 0;
     }
 }
@@ -41,13 +38,17 @@ fn without_idle_nodes(plan: &mut Plan) {
 /// Ends the load, and all faults in force, at this time. Removes later faults, and their kinds if no other fault has
 /// them.
 pub fn end_load_at(plan: &mut Plan, load_ms: u64) {
+    end_load(plan, load_ms, Registry::BUILT_IN);
+}
+
+pub(crate) fn end_load(plan: &mut Plan, load_ms: u64, registry: Registry) {
     plan.duration_ms = load_ms;
     let later: Vec<FaultStep> = plan.faults.extract_if(.., |fault| fault.at_ms >= load_ms).collect();
     plan.faults.iter_mut().for_each(|fault| fault.for_ms = fault.for_ms.min(load_ms - fault.at_ms));
     let of_kind = |faults: &[FaultStep], kind: &String| faults.iter().any(|fault| fault.fault == *kind);
     plan.fault_kinds.retain(|kind| !of_kind(&later, kind) || of_kind(&plan.faults, kind));
     if !later.is_empty() {
-        without_idle_nodes(plan);
+        without_idle_nodes(plan, registry);
     }
 }
 
@@ -85,34 +86,10 @@ pub(super) fn by_relevance(plan: &Plan, seen_ms: u64) -> Vec<usize> {
     places
 }
 
-/// The arguments with fewer nodes or links: one, or half of them.
-pub(super) fn narrowed(args: &Value, nodes: usize) -> Vec<Value> {
-    let mut narrowed = Vec::new();
-    for field in LISTS {
-        let items: Vec<Value> = match &args[field] {
-            Value::Array(items) => items.clone(),
-            Value::String(word) if word == "all" && field == "nodes" => (0..nodes).map(Value::from).collect(),
-            _ => continue,
-        };
-        if items.len() < 2 {
-            continue;
-        }
-        let half = items.len().div_ceil(2);
-        let mut parts = vec![&items[..1], &items[items.len() - 1..], &items[..half], &items[half..]];
-        parts.dedup();
-        for part in parts {
-            let mut args = args.clone();
-            args[field] = json!(part);
-            if !narrowed.contains(&args) {
-                narrowed.push(args);
-            }
-        }
-    }
-    narrowed
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn plan(faults: &[(u64, u64)]) -> Plan {
@@ -161,14 +138,5 @@ mod tests {
         let plan = plan(&[(1_000, 1_000), (3_000, 2_000), (4_000, 3_000), (12_000, 1_000)]);
         assert_eq!(by_relevance(&plan, 4_500), [2, 1, 0, 3]);
         assert_eq!(by_relevance(&plan, 8_000), [2, 1, 0, 3]);
-    }
-
-    #[test]
-    fn node_lists_are_narrowed_to_one_or_half() {
-        let all = narrowed(&json!({ "nodes": "all" }), 3);
-        assert_eq!(all, [json!({ "nodes": [0] }), json!({ "nodes": [2] }), json!({ "nodes": [0, 1] })]);
-        assert!(narrowed(&json!({ "nodes": "primary" }), 3).is_empty());
-        assert!(narrowed(&json!({ "shape": "one", "node": 1 }), 3).is_empty());
-        assert_eq!(narrowed(&json!({ "shape": "halves", "left": [1, 3] }), 5).len(), 2);
     }
 }
