@@ -4,6 +4,7 @@ use std::path::Path;
 
 use ordeal_core::internal::folder_in_image;
 use ordeal_core::{Check, Plan};
+use ordeal_targets::internal::is_compose_file;
 use serde_json::Value;
 
 use crate::error::{PlanError, invalid};
@@ -94,11 +95,8 @@ fn path_in(word: &str) -> &str {
 /// The folder of a target, which may not exist.
 fn folder(target: &str) -> &Path {
     let path = Path::new(target);
-    path.parent()
-        .filter(|_| {
-            [".toml", ".yaml", ".yml"].iter().any(|ending| target.ends_with(ending)) || path.is_file()
-        })
-        .unwrap_or(path)
+    let is_file = target.ends_with(".toml") || is_compose_file(path) || path.is_file();
+    path.parent().filter(|_| is_file).unwrap_or(path)
 }
 
 /// The file that is to the folder `to` what `path` was to `from`, if there is one. Files outside `from` stay if they

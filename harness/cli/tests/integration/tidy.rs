@@ -58,70 +58,52 @@ fn the_top_level_has_only_agreed_entries() {
     }
 }
 
+/// The folder of each library but the patterns, and the crates that it may use, without `ordeal-`.
+const LAYERS: &[(&str, &str)] = &[
+    ("harness/core", ""),
+    ("harness/client", ""),
+    ("harness/os", "core"),
+    ("harness/formats", "core"),
+    ("harness/report", "core"),
+    ("harness/simulator", "core"),
+    ("harness/bench", "core simulator"),
+    ("harness/runner", "core os"),
+    ("checkers", "core"),
+    ("nemesis", "core os"),
+    ("nemesis/trial", "core nemesis runner"),
+    ("workloads", "checkers core os"),
+    ("targets/kit", ""),
+    ("targets/raft", "kit"),
+    ("targets/images", "core formats os"),
+    ("targets", "core images os workloads"),
+    ("harness/campaign", "core nemesis"),
+    ("harness/judge", "checkers core formats nemesis report runner"),
+    ("harness/planner", "campaign core nemesis runner targets workloads"),
+    ("harness/control", "core judge os planner report runner workloads"),
+    (
+        "harness/executor",
+        "campaign checkers control core formats judge nemesis os planner report runner targets workloads",
+    ),
+];
+
 #[test]
 fn crates_depend_only_on_lower_layers() {
-    let allowed: &[(&str, &[&str])] = &[
-        ("harness/core", &[]),
-        ("harness/formats", &["ordeal-core"]),
-        ("harness/runner", &["ordeal-core"]),
-        ("harness/report", &["ordeal-core"]),
-        ("harness/simulator", &["ordeal-core"]),
-        ("harness/campaign", &["ordeal-core"]),
-        ("harness/bench", &["ordeal-core", "ordeal-simulator"]),
-        (
-            "harness/judge",
-            &["ordeal-core", "ordeal-checkers", "ordeal-formats", "ordeal-report", "ordeal-runner"],
-        ),
-        (
-            "harness/planner",
-            &[
-                "ordeal-campaign",
-                "ordeal-core",
-                "ordeal-judge",
-                "ordeal-nemesis",
-                "ordeal-runner",
-                "ordeal-targets",
-                "ordeal-workloads",
-            ],
-        ),
-        (
-            "harness/control",
-            &[
-                "ordeal-core",
-                "ordeal-judge",
-                "ordeal-planner",
-                "ordeal-report",
-                "ordeal-runner",
-                "ordeal-workloads",
-            ],
-        ),
-        ("harness/client", &[]),
-        ("nemesis", &["ordeal-core"]),
-        ("nemesis/trial", &["ordeal-core", "ordeal-nemesis", "ordeal-runner"]),
-        ("checkers", &["ordeal-core"]),
-        ("workloads", &["ordeal-core", "ordeal-checkers"]),
-        ("targets/images", &["ordeal-core", "ordeal-formats"]),
-        ("targets/kit", &[]),
-        ("targets/raft", &["ordeal-kit"]),
-    ];
     // Each pattern's folder is a crate of the same name, on which `targets` may depend.
-    let patterns: Vec<String> = fs::read_dir(root().join("targets/patterns"))
-        .unwrap()
-        .map(|pattern| pattern.unwrap().file_name().into_string().unwrap())
-        .collect();
-    let crates: Vec<String> = patterns.iter().map(|pattern| format!("ordeal-{pattern}")).collect();
-    let folders: Vec<String> = patterns.iter().map(|pattern| format!("targets/patterns/{pattern}")).collect();
-    let targets: Vec<&str> = ["ordeal-core", "ordeal-images", "ordeal-workloads"]
-        .into_iter()
-        .chain(crates.iter().map(String::as_str))
-        .collect();
-    let nodes = folders.iter().map(|folder| (folder.as_str(), ["ordeal-kit", "ordeal-raft"].as_slice()));
-    for (folder, allowed) in allowed.iter().copied().chain(nodes).chain([("targets", targets.as_slice())]) {
-        for dependency in dependencies(folder) {
-            let ours = dependency.starts_with("ordeal");
-            assert!(!ours || allowed.contains(&dependency.as_str()), "{folder} must not use {dependency}");
+    let patterns = fs::read_dir(root().join("targets/patterns")).unwrap();
+    let patterns: Vec<String> =
+        patterns.map(|pattern| pattern.unwrap().file_name().into_string().unwrap()).collect();
+    let nodes = patterns.iter().map(|pattern| (format!("targets/patterns/{pattern}"), "kit raft"));
+    for (folder, allowed) in LAYERS.iter().map(|&(folder, allowed)| (folder.to_owned(), allowed)).chain(nodes)
+    {
+        for name in dependencies(&folder).iter().filter_map(|name| name.strip_prefix("ordeal-")) {
+            let is_pattern = folder == "targets" && patterns.iter().any(|pattern| pattern == name);
+            assert!(
+                is_pattern || allowed.split(' ').any(|lower| lower == name),
+                "{folder} must not use {name}"
+            );
         }
     }
+    assert!(!dependencies("harness/executor").contains("clap"), "only the CLI parses arguments");
 }
 
 #[test]
@@ -152,29 +134,9 @@ fn nodes_do_not_depend_on_the_harness() {
 #[test]
 fn only_the_cli_prints() {
     let printing = ["println!", "eprintln!", "print!(", "eprint!("];
-    for folder in [
-        "harness/core/src",
-        "harness/formats/src",
-        "harness/runner/src",
-        "harness/report/src",
-        "harness/simulator/src",
-        "harness/bench/src",
-        "harness/campaign/src",
-        "harness/judge/src",
-        "harness/planner/src",
-        "harness/control/src",
-        "harness/client/src",
-        "nemesis/src",
-        "nemesis/trial/src",
-        "checkers/src",
-        "workloads/src",
-        "targets/src",
-        "targets/images/src",
-        "targets/kit/src",
-        "targets/raft/src",
-        "targets/patterns",
-    ] {
-        for (path, text) in sources(folder) {
+    let libraries = LAYERS.iter().map(|(folder, _)| format!("{folder}/src"));
+    for folder in libraries.chain(["targets/patterns".to_owned()]) {
+        for (path, text) in sources(&folder) {
             // Tests may print that they skip something.
             let test = path.components().any(|c| c.as_os_str() == "tests") || path.ends_with("tests.rs");
             let code = text.split("#[cfg(test)]").next().unwrap_or("");
