@@ -1,16 +1,16 @@
 //! Turns the faults requested into the schedule of the plan.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::Arc;
 
 use ordeal_core::internal::{Settings, TIME_MS_MAX};
-use ordeal_core::{Effect, Effects, Plan, Regions, Target, Workload};
+use ordeal_core::{Effect, Plan, Regions, Target, Workload};
+use ordeal_nemesis::internal::Registry;
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
 
 use crate::error::{PlanError, invalid};
 use crate::steps::{check_steps, refused, setting};
-use crate::systems::{System, action_names};
+use crate::systems::{System, action_names, cluster_spec};
 use crate::{Resolved, RunRequest};
 
 /// The default faults: they find the most bugs, and need nothing special of the machine.
@@ -55,8 +55,11 @@ pub(crate) fn survives_its_damage(Resolved { plan, target, .. }: &Resolved) -> b
     let survived =
         target.survives().map(|faults| ordeal_nemesis::parse_with(faults, &action_names(&**target)));
     let survived = survived.and_then(Result::ok).unwrap_or_default();
-    let mut damaging =
-        plan.faults.iter().filter(|step| Effects::of_step(step).has(Effect::DataDamaged)).peekable();
+    let mut damaging = plan
+        .faults
+        .iter()
+        .filter(|step| Registry::BUILT_IN.effects(step).has(Effect::DataDamaged))
+        .peekable();
     damaging.peek().is_some()
         && damaging.all(|step| survived.iter().any(|clause| clause.kind.name == step.fault))
 }
@@ -219,8 +222,7 @@ fn keep_faults(
 
 /// The first node that can leave the system while it runs.
 fn leaving_from(target: &dyn Target, plan: &Plan) -> Option<usize> {
-    let here = ordeal_runner::RunDir::open(Path::new("."));
-    let spec = ordeal_runner::cluster_spec(plan.nodes, plan.joining.max(1), &here);
+    let spec = cluster_spec(plan.nodes, plan.joining.max(1));
     let membership = target.membership()?;
     spec.nodes.iter().position(|node| membership.can_leave(node, &spec))
 }

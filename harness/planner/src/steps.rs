@@ -1,13 +1,13 @@
 //! Whether single faults are possible in a run, be they planned or injected on request.
 
-use std::path::Path;
 use std::sync::Arc;
 
-use ordeal_core::{Effect, Effects, Plan, Target, Workload};
+use ordeal_core::{FaultStep, Plan, Target, Workload};
+use ordeal_nemesis::internal::{Need, Registry};
 use ordeal_nemesis::{Kind, RunFacts, Setting};
 
 use crate::error::{PlanError, invalid};
-use crate::first_launch;
+use crate::systems::{cluster_spec, first_launch};
 
 /// What the faults need to know about a run.
 pub(crate) fn setting(plan: &Plan, target: &dyn Target) -> Setting {
@@ -20,7 +20,7 @@ pub(crate) fn setting(plan: &Plan, target: &dyn Target) -> Setting {
     }
 }
 
-/// Refuses a trigger that cannot occur, an upgrade to an unknown version, and an action whose programs are missing,
+/// Refuses a trigger that cannot occur, an upgrade to an unknown version, and programs that are missing,
 /// before anything is started.
 pub(crate) fn check_steps(
     plan: &Plan,
@@ -37,30 +37,43 @@ pub(crate) fn check_steps(
     // Each upgrade may start from the version before it.
     let mut known = vec![Arc::clone(target)];
     for step in &plan.faults {
-        if let (Some(actions), Some(action)) = (target.actions(), step.args["action"].as_str()) {
-            actions.check(action)?;
+        match (Registry::BUILT_IN.need(step), target.actions()) {
+            (Some(Need::Action(action)), Some(actions)) => actions.check(&action)?,
+            (Some(Need::Program(program)), _) if !program.is_file() && hits_host(plan, &**target, step)? => {
+                return invalid(format!("{}: there is no program {}", step.fault, program.display()));
+            }
+            (Some(Need::Version(version)), _) => reach(&version, &mut known, plan)?,
+            _ => {}
         }
-        let program = step.args["program"].as_str().filter(|_| target.images().is_empty());
-        if let Some(program) = program.filter(|program| !Path::new(program).is_file()) {
-            return invalid(format!("{}: there is no program {program}", step.fault));
+    }
+    Ok(())
+}
+
+/// Whether a step is sure to hit a node that runs without an image.
+fn hits_host(plan: &Plan, target: &dyn Target, step: &FaultStep) -> Result<bool, PlanError> {
+    let spec = cluster_spec(plan.nodes, plan.joining);
+    let selected = Registry::BUILT_IN.selection(step).map(|nodes| nodes.known(plan.all_nodes()));
+    let selected = selected.unwrap_or_default();
+    for node in selected.iter().filter_map(|&node| spec.nodes.get(node)) {
+        if target.container(node, &spec)?.is_none() {
+            return Ok(true);
         }
-        let version =
-            step.args["version"].as_str().filter(|_| Effects::of_step(step).has(Effect::VersionChanged));
-        let Some(version) = version else { continue };
-        let is_known = |target: &Arc<dyn Target>| {
-            target.versions().is_some_and(|versions| versions.current() == version)
-        };
-        if known.iter().any(is_known) {
-            continue;
-        }
-        let versions = known.iter().filter_map(|target| target.versions());
-        let mut reached = versions.map(|versions| versions.upgraded(version)).collect::<Vec<_>>();
-        let place = reached.iter().position(Result::is_ok).unwrap_or(0);
-        if !reached.is_empty() {
-            let target = reached.swap_remove(place)?;
-            first_launch(&*target, plan.nodes, plan.joining)?;
-            known.push(target);
-        }
+    }
+    Ok(target.images().is_empty())
+}
+
+/// Adds the target in this version to the known ones, from one of which it must be an upgrade.
+fn reach(version: &str, known: &mut Vec<Arc<dyn Target>>, plan: &Plan) -> Result<(), PlanError> {
+    let versions = known.iter().filter_map(|target| target.versions());
+    if versions.clone().any(|versions| versions.current() == version) {
+        return Ok(());
+    }
+    let mut reached = versions.map(|versions| versions.upgraded(version)).collect::<Vec<_>>();
+    let place = reached.iter().position(Result::is_ok).unwrap_or(0);
+    if !reached.is_empty() {
+        let target = reached.swap_remove(place)?;
+        first_launch(&*target, plan.nodes, plan.joining)?;
+        known.push(target);
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ordeal_core::{Launch, Plan, Target, TargetError, names};
+use ordeal_core::{ClusterSpec, Launch, Plan, Target, TargetError, names};
 use ordeal_targets::manifest::{Defaults, Manifest};
 use ordeal_targets::{BUILD_HINT, compose};
 
@@ -145,6 +145,11 @@ pub(crate) fn build_target(
     Ok((Arc::from(target?), files))
 }
 
+/// The nodes of a run that has no directory yet.
+pub(crate) fn cluster_spec(nodes: usize, joining: usize) -> ClusterSpec {
+    ordeal_runner::cluster_spec(nodes, joining, &ordeal_runner::RunDir::open(Path::new(".")))
+}
+
 /// The command that would start the target's first node; `None` if the target has no processes.
 ///
 /// # Errors
@@ -154,7 +159,7 @@ pub fn first_launch(
     nodes: usize,
     joining: usize,
 ) -> Result<Option<Launch>, TargetError> {
-    let spec = ordeal_runner::cluster_spec(nodes, joining, &ordeal_runner::RunDir::open(Path::new(".")));
+    let spec = cluster_spec(nodes, joining);
     let Some(first) = spec.nodes.first() else {
         return Err(TargetError::Unsupported("a plan needs at least one node".to_owned()));
     };
