@@ -1,4 +1,4 @@
-//! Exit codes, errors and standard output.
+//! Errors with their exit codes, and standard output.
 
 use ordeal_executor::{Error, Exit};
 use ordeal_planner::PlanError;

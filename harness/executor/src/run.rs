@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ordeal_control::{Endpoint, Server};
+use ordeal_core::Verdict;
 use ordeal_core::internal::TimeBound;
-use ordeal_core::{Verdict, scheduler_for};
 use ordeal_judge::{Following, SkipFinalReads};
+use ordeal_nemesis::internal::scheduler_for;
 use ordeal_planner::{FaultParser, Resolved};
 use ordeal_report::Judged;
 use ordeal_runner::{LiveCluster, Progress, RunConfig, RunError, sandbox};

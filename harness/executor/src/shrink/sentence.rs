@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::internal::{Hit, name_and_hit};
-use ordeal_core::{Effect, Effects, FaultStep, FaultWindow, Plan};
+use ordeal_core::{Effect, FaultStep, FaultWindow, Plan};
+use ordeal_nemesis::internal::Registry;
 
 /// More faults than this are only counted.
 const LISTED_MAX: usize = 3;
@@ -66,7 +67,7 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
         Hit::Nodes(hit) if hit.is_empty() => name,
         Hit::Nodes(hit) => {
             // Compound names are nouns, and actions and damage apply to a node's data.
-            let effects = Effects::of_step(step);
+            let effects = Registry::BUILT_IN.effects(step);
             let is_verb =
                 !name.contains('-') && !effects.has(Effect::Operated) && !effects.has(Effect::DataDamaged);
             format!("{name} {}{}", if is_verb { "" } else { "on " }, listed(&hit))
