@@ -15,7 +15,7 @@ use crate::FaultContext;
 use crate::args::{ArgsError, parse};
 use crate::kinds::{Excludes, Group, Severity, Spec};
 use crate::selection::Selection;
-use crate::typed::{Change, Draw, FaultError, Injection, Need, Request, Site, TypedFault};
+use crate::typed::{Change, Draw, FaultError, Injection, Installed, Need, Request, Site, TypedFault};
 
 pub(crate) const NAME: &str = "action";
 const EXPECTED: &str = r#"{"nodes": ["n2"], "action": "compact"}"#;
@@ -101,12 +101,7 @@ impl TypedFault for Action {
         Some(args.action)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        started: &mut StartedAction,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, started: &mut StartedAction) -> Installed {
         *started = StartedAction { action: request.args.action, nodes: Vec::new() };
         for &node in &request.nodes {
             started.nodes.push(node);

@@ -41,7 +41,7 @@ use crate::args::ArgsError;
 use crate::kinds::{Excludes, Feature, Group, Spec};
 use crate::nodes::some_running;
 use crate::processes::blocking;
-use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
 /// The owner of a skew, once there is one.
 #[derive(Default)]
@@ -78,12 +78,7 @@ impl TypedFault for ClockFault {
         self.parse_args(json)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        skewed: &mut Skewed,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, skewed: &mut Skewed) -> Installed {
         let context = Arc::clone(site.context);
         context.clocks.pages(site.cluster)?;
         let (up, down) = some_running(site.cluster, &request.nodes, request.half()).await?;

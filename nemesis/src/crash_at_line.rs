@@ -23,7 +23,7 @@ use crate::lifecycle::KilledNodes;
 use crate::lifecycle::trigger::{Trigger, triggers};
 use crate::nodes::some_running;
 use crate::selection::Selection;
-use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
+use crate::typed::{Draw, Installed, Request, Site, TypedFault};
 
 const NAME: &str = "crash-at-line";
 /// Poll interval for new lines.
@@ -183,7 +183,7 @@ impl TypedFault for CrashAtLine {
         site: &Site<'_>,
         request: Request<Args>,
         killed_nodes: &mut KilledNodes,
-    ) -> Result<Value, FaultError> {
+    ) -> Installed {
         let cluster = site.cluster;
         let half = request.half();
         let Request { args, nodes, .. } = request;

@@ -19,7 +19,7 @@ use crate::args::{ArgsError, parse, wrong};
 use crate::kinds::{Group, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
 use crate::selection::Selection;
-use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
 const EXPECTED: &str = r#"{"nodes": …, "times": 2 to 100, "up_ms": 0 to 60000}"#;
 /// Deaths.
@@ -73,12 +73,7 @@ impl TypedFault for CrashLoop {
         if in_bounds { Ok(args) } else { Err(wrong("out of bounds", EXPECTED, json)) }
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        crashes: &mut Crashes,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, crashes: &mut Crashes) -> Installed {
         let cluster = site.cluster;
         let Args { times, up_ms, .. } = request.args;
         let begun = Instant::now();

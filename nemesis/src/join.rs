@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::args::{ArgsError, NoArgs};
 use crate::kinds::{Excludes, Group, Spec, Targets};
-use crate::typed::{Draw, FaultError, Injection, Request, Site, Turn, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, Turn, TypedFault};
 use crate::{FaultContext, leave};
 
 /// Its name.
@@ -102,12 +102,7 @@ impl TypedFault for Join {
         Ok(NoArgs {})
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<NoArgs>,
-        joined: &mut Joined,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<NoArgs>, joined: &mut Joined) -> Installed {
         let mut members = site.context.members.lock().await;
         let begun = Instant::now();
         joined.last = None;

@@ -14,7 +14,7 @@ use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse};
 use crate::kinds::{Feature, Group, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
 use crate::selection::Selection;
-use crate::typed::{Change, Draw, FaultError, Request, Site, TypedFault};
+use crate::typed::{Change, Draw, Installed, Request, Site, TypedFault};
 
 pub(crate) const NAME: &str = "kill";
 const EXPECTED: &str = r#"{"nodes": …}, optionally with "restart": "at-once" or "on-heal", and "signal": "SIGTERM" or another that ends a node"#;
@@ -94,7 +94,7 @@ impl TypedFault for Kill {
         site: &Site<'_>,
         request: Request<Args>,
         killed_nodes: &mut KilledNodes,
-    ) -> Result<Value, FaultError> {
+    ) -> Installed {
         let Fatal(signal) = request.args.signal.unwrap_or_default();
         let termination = Termination { signal, timeout: request.half() };
         let killed = killed_nodes.kill(site.cluster, &request.nodes, termination).await?;

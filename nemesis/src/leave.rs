@@ -19,7 +19,7 @@ use crate::kinds::{Excludes, Feature, Group, Spec, Targets};
 use crate::lifecycle::{KilledNodes, Termination};
 use crate::processes::runs;
 use crate::selection::{OnlyNodes, Selection};
-use crate::typed::{Draw, FaultError, Injection, Request, Site, Turn, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, Turn, TypedFault};
 
 /// The lock of all changes of membership: only one node joins, leaves or is replaced at a time.
 pub(crate) const QUEUE: &str = "leave";
@@ -102,12 +102,7 @@ impl TypedFault for Leave {
         Ok(vec![choose(cluster, None)?])
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<NoArgs>,
-        departure: &mut Departure,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<NoArgs>, departure: &mut Departure) -> Installed {
         departure.begin(site, None, request.half()).await
     }
 }
@@ -162,7 +157,7 @@ impl TypedFault for Replace {
         site: &Site<'_>,
         request: Request<OnlyNodes>,
         departure: &mut Departure,
-    ) -> Result<Value, FaultError> {
+    ) -> Installed {
         departure.begin(site, request.nodes.first().copied(), request.half()).await
     }
 }
@@ -199,12 +194,7 @@ enum Progress {
 }
 
 impl Departure {
-    async fn begin(
-        &mut self,
-        site: &Site<'_>,
-        replaced: Option<usize>,
-        timeout: Duration,
-    ) -> Result<Value, FaultError> {
+    async fn begin(&mut self, site: &Site<'_>, replaced: Option<usize>, timeout: Duration) -> Installed {
         if self.progress != Progress::Idle {
             // The last healing was not completed.
             self.heal(site).await?;

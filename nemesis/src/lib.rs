@@ -77,7 +77,7 @@ pub mod internal {
     pub use crate::kinds::{Feature, Spec, Targets};
     pub use crate::registry::{Entry, Registry, scheduler_for};
     pub use crate::selection::Selection;
-    pub use crate::typed::{Change, Draw, FaultError, Injection, Need, Request, Site, TypedFault};
+    pub use crate::typed::{Change, Draw, FaultError, Injection, Installed, Need, Request, Site, TypedFault};
 }
 
 #[cfg(test)]

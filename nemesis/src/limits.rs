@@ -24,7 +24,7 @@ use crate::nodes::{Incarnation, some_running};
 use crate::processes::{Process, blocking, runs};
 use crate::selection::Selection;
 use crate::sweep;
-use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
 /// The limit for the process with this PID; `None` if it has exited.
 type Measure<'a> = dyn Fn(i32) -> Option<u64> + 'a;
@@ -105,12 +105,7 @@ impl TypedFault for LimitKind {
         }
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        limits: &mut Limits,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, limits: &mut Limits) -> Installed {
         let (up, down) = some_running(site.cluster, &request.nodes, request.half()).await?;
         for node in &up {
             site.cluster.tolerate_exit(node.node);

@@ -32,7 +32,7 @@ use crate::ends::{Links, NOT_IN_USE, in_use, names};
 use crate::kinds::{Excludes, Group, Severity, Spec, Targets};
 use crate::processes::blocking;
 use crate::sockets::Sockets;
-use crate::typed::{Change, Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Change, Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 use crate::{FaultContext, in_force, selection};
 
 /// A link that drops or resets this share of the packets counts as cut: TCP makes hardly any progress on it.
@@ -127,12 +127,7 @@ impl TypedFault for LinkKind {
         args.rule.delay_us.checked_ilog10().map(|magnitude| magnitude.to_string())
     }
 
-    async fn apply(
-        &'static self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        set: &mut SetRule,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&'static self, site: &Site<'_>, request: Request<Args>, set: &mut SetRule) -> Installed {
         let Request { args, nodes: primaries, .. } = request;
         let links = which::resolve(&args.links, &primaries, site.cluster.spec().nodes.len());
         let links = links.map_err(|why| format!("`links`: {why}"))?;

@@ -34,7 +34,7 @@ use crate::in_force::PARTITION;
 use crate::kinds::{Excludes, Feature, Group, Spec, Targets};
 use crate::processes::blocking;
 use crate::sockets::Sockets;
-use crate::typed::{Change, Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Change, Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 use crate::{FaultContext, InForce, selection};
 
 /// The total time in which nodes are reconnected one by one; these steps aren't proved.
@@ -139,12 +139,7 @@ impl TypedFault for Partition {
         Some(args.shape.to_args()["shape"].to_string())
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        cut: &mut CutLinks,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, cut: &mut CutLinks) -> Installed {
         let nodes = site.cluster.spec().nodes.len();
         let budget = request.half();
         let Request { args: Args { shape, variant }, nodes: primaries, .. } = request;

@@ -15,7 +15,7 @@ use crate::nodes::{Incarnation, some_running};
 use crate::processes::{Process, blocking};
 use crate::selection::{OnlyNodes, Selection};
 use crate::sweep;
-use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
 /// Interval between two readings of processor time: several ticks of the kernel, which last at most 10 ms.
 const TICKS_INTERVAL: Duration = Duration::from_millis(50);
@@ -54,12 +54,7 @@ impl TypedFault for Pause {
         Ok(OnlyNodes { nodes: Selection::of(json)? })
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<OnlyNodes>,
-        paused: &mut Paused,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<OnlyNodes>, paused: &mut Paused) -> Installed {
         let (targets, down) = some_running(site.cluster, &request.nodes, request.half()).await?;
         paused.0.extend(targets.iter().cloned());
         let nodes: Vec<usize> = targets.iter().map(|p| p.node).collect();

@@ -22,7 +22,7 @@ use crate::lifecycle::KilledNodes;
 use crate::lifecycle::roll::{Rolling, roll};
 use crate::selection::Selection;
 use crate::started::compare;
-use crate::typed::{Draw, FaultError, Injection, Need, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Need, Request, Site, TypedFault};
 
 const NAME: &str = "restart-with";
 const EXPECTED: &str = r#"{"nodes": …} with at least one of "program": "/path", "args": ["--flag"] and "env": {"K": "V"}, optionally with "signal": "SIGKILL""#;
@@ -125,12 +125,7 @@ impl TypedFault for RestartWith {
         args.program.flatten().map(Need::Program)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        relaunched: &mut Relaunched,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, relaunched: &mut Relaunched) -> Installed {
         let cluster = site.cluster;
         let change = request.args.launch_change();
         let order = &request.nodes;

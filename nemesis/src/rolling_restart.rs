@@ -16,7 +16,7 @@ use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse, wrong};
 use crate::kinds::{Group, Spec, Targets};
 use crate::lifecycle::KilledNodes;
 use crate::lifecycle::roll::{Rolling, roll};
-use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 use crate::{FaultContext, selection};
 
 const EXPECTED: &str = r#"{"order": ["n3", "n1", "n2"]}, each node once, optionally with "signal": "SIGTERM" or another that ends a node"#;
@@ -93,12 +93,7 @@ impl TypedFault for RollingRestart {
         Ok(request.args.order)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        rolled: &mut Rolled,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, rolled: &mut Rolled) -> Installed {
         self.check(&request.args, site.context, site.cluster.spec().nodes.len())?;
         let time = request.half();
         let signal = request.args.signal.unwrap_or_default();

@@ -24,7 +24,7 @@ use crate::nodes::{Incarnation, some_running};
 use crate::processes::{Process, blocking};
 use crate::selection::Selection;
 use crate::sweep;
-use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
 const EXPECTED: &str = r#"{"nodes": …, "share": 0.02 to 0.95, "period_ms": 10 to 1000}"#;
 const WORDS: &str = "a share of the time in which they run (10%), period=50ms";
@@ -100,12 +100,7 @@ impl TypedFault for SlowProcess {
         if in_bounds { Ok(args) } else { Err(wrong("out of bounds", EXPECTED, json)) }
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        slowdown: &mut Slowdown,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, slowdown: &mut Slowdown) -> Installed {
         let Args { share, period_ms, .. } = request.args;
         let (targets, down) = some_running(site.cluster, &request.nodes, request.half()).await?;
         let slice = Slice { share, period: Duration::from_millis(period_ms) };

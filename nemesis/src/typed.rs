@@ -34,14 +34,13 @@ pub trait TypedFault: RefUnwindSafe + Sync + 'static {
     /// Parses the arguments in a plan, which users may have edited.
     fn parse(&self, json: &Value) -> Result<Self::Args, ArgsError>;
 
-    /// Does the work of [`TypedFault::inject`]. Records each step in `injection` as it goes, so that a failure can be healed too. Returns
-    /// what it did, for the history.
+    /// Does the work of [`TypedFault::inject`]. Records each step in `injection` as it goes, so that a failure can be healed too.
     fn apply(
         &'static self,
         site: &Site<'_>,
         request: Request<Self::Args>,
         injection: &mut Self::Injection,
-    ) -> impl Future<Output = Result<Value, FaultError>> + Send;
+    ) -> impl Future<Output = Installed> + Send;
 
     /// Injects the fault. Returns the value that probes and heals it, also after a failure. Unless the healing of the
     /// `previous` injection was proved, the new one takes it over, so that nothing is left behind. Must not be cancelled.
@@ -50,7 +49,7 @@ pub trait TypedFault: RefUnwindSafe + Sync + 'static {
         site: &Site<'_>,
         request: Request<Self::Args>,
         previous: Injected<Self::Injection>,
-    ) -> impl Future<Output = (Injected<Self::Injection>, Result<Value, FaultError>)> + Send {
+    ) -> impl Future<Output = (Injected<Self::Injection>, Installed)> + Send {
         async move {
             let Injected { injection, is_healed } = previous;
             let mut injection = if is_healed { injection.successor() } else { injection };
@@ -133,6 +132,9 @@ pub struct Injected<I> {
     pub(crate) injection: I,
     pub(crate) is_healed: bool,
 }
+
+/// What an injection has done, for the history, or why it failed.
+pub type Installed = Result<Value, FaultError>;
 
 /// Why a fault was not injected or healed.
 #[derive(Debug, thiserror::Error)]

@@ -23,7 +23,7 @@ use crate::lifecycle::KilledNodes;
 use crate::lifecycle::roll::{Rolling, roll};
 use crate::selection::Selection;
 use crate::started::compare;
-use crate::typed::{Draw, FaultError, Injection, Need, Request, Site, Turn, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Need, Request, Site, Turn, TypedFault};
 
 /// Its name.
 pub const NAME: &str = "upgrade";
@@ -143,12 +143,7 @@ impl TypedFault for Upgrade {
         Some(Need::Version(args.version))
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        upgraded: &mut Upgraded,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, upgraded: &mut Upgraded) -> Installed {
         let cluster = site.cluster;
         let version = request.args.version;
         let finalise = request.args.finalise.unwrap_or(false);

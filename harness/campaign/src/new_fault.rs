@@ -49,7 +49,7 @@ impl TypedFault for Shred {
         Args::deserialize(json).map_err(|why| why.to_string().into())
     }
 
-    async fn apply(&self, _: &Site<'_>, _: Request<Args>, _: &mut Shredded) -> Result<Value, FaultError> {
+    async fn apply(&self, _: &Site<'_>, _: Request<Args>, _: &mut Shredded) -> Installed {
         Ok(Value::Null)
     }
 }

@@ -27,7 +27,7 @@ use crate::lifecycle::trigger::{Trigger, triggers};
 use crate::nodes::{Incarnation, some_running};
 use crate::processes::blocking;
 use crate::selection::Selection;
-use crate::typed::{Change, Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Change, Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
 const WORDS: &str = "a call (open, create, read, write, fsync, rename, unlink, truncate, mkdir), nth=number, path=*.wal, power, no-power, torn=30%, seed=number";
 const EXPECTED: &str = r#"{"nodes": …, "call": "fsync", "path": "*.wal" or null, "nth": 1 or more, "power": true or false, "torn": 0 to 1, "seed": number}"#;
@@ -159,12 +159,7 @@ impl TypedFault for CrashPoint {
         }
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        trapped: &mut Trapped,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, trapped: &mut Trapped) -> Installed {
         let cluster = site.cluster;
         let mut limit = request.half();
         let Request { mut args, nodes, is_adaptive, .. } = request;

@@ -24,7 +24,7 @@ use crate::kinds::{Group, Severity, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
 use crate::nodes::{Incarnation, running};
 use crate::processes::{blocking, runs};
-use crate::typed::{FaultError, Injection, Site};
+use crate::typed::{FaultError, Injection, Installed, Site};
 
 /// How long a node with damaged data is watched after its start.
 pub(super) const WATCH: Duration = Duration::from_millis(500);
@@ -58,7 +58,7 @@ impl Damaged {
         signal: Option<Fatal>,
         pattern: Option<String>,
         damage: Damage,
-    ) -> Result<Value, FaultError> {
+    ) -> Installed {
         let cluster = site.cluster;
         let disks = disks_of(&site.context.disks, nodes)?;
         let (alive, _) = running(cluster, nodes).await?;

@@ -23,7 +23,7 @@ use crate::lifecycle::{KilledNodes, Termination};
 use crate::nodes::running;
 use crate::processes::blocking;
 use crate::selection::{OnlyNodes, Selection};
-use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
 pub(crate) struct PowerLoss;
 pub(crate) struct TornWrite;
@@ -94,12 +94,7 @@ impl TypedFault for PowerLoss {
         parse(json, r#"{"nodes": …}"#)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<OnlyNodes>,
-        cut: &mut PowerCut,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<OnlyNodes>, cut: &mut PowerCut) -> Installed {
         cut.begin(site, &request.nodes, 0.0, 0).await
     }
 }
@@ -130,24 +125,13 @@ impl TypedFault for TornWrite {
         check_share("torn", args.torn, json).map(|()| args)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        cut: &mut PowerCut,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, cut: &mut PowerCut) -> Installed {
         cut.begin(site, &request.nodes, request.args.torn, request.args.seed).await
     }
 }
 
 impl PowerCut {
-    async fn begin(
-        &mut self,
-        site: &Site<'_>,
-        nodes: &[usize],
-        torn: f64,
-        seed: u64,
-    ) -> Result<Value, FaultError> {
+    async fn begin(&mut self, site: &Site<'_>, nodes: &[usize], torn: f64, seed: u64) -> Installed {
         let running: Vec<usize> =
             running(site.cluster, nodes).await?.0.iter().map(|life| life.node).collect();
         let before = disks_of(&site.context.disks, &running)?;

@@ -24,7 +24,7 @@ use crate::kinds::Spec;
 use crate::lifecycle::{KilledNodes, Termination};
 use crate::processes::{blocking, runs};
 use crate::selection::OnlyNodes;
-use crate::typed::{Draw, FaultError, Injection, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
 /// How long the node continues at least, so that it writes something to roll back.
 const RUN_ON_MIN: Duration = Duration::from_millis(500);
@@ -77,12 +77,7 @@ impl TypedFault for Rollback {
         parse(json, r#"{"nodes": …}"#)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<OnlyNodes>,
-        done: &mut RolledBack,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<OnlyNodes>, done: &mut RolledBack) -> Installed {
         let start = Instant::now();
         let cluster = site.cluster;
         done.changes.clear();

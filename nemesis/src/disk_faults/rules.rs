@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::{Cluster, Effect, Effects, Probe, Words};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::adaptive::Fallback;
 use super::damage::{WATCH, started_json};
@@ -29,7 +29,7 @@ use crate::kinds::Spec;
 use crate::lifecycle::KilledNodes;
 use crate::nodes::{Incarnation, running};
 use crate::processes::blocking;
-use crate::typed::{FaultError, Injection, Request, Site};
+use crate::typed::{FaultError, Injection, Installed, Request, Site};
 
 /// Poll interval for the first affected call.
 const POLL: Duration = Duration::from_millis(2);
@@ -98,7 +98,7 @@ impl SetRules {
         request: &Request<A>,
         rule: Rule,
         seed: u64,
-    ) -> Result<Value, FaultError> {
+    ) -> Installed {
         let cluster = site.cluster;
         let nodes = &request.nodes;
         let disks = disks_of(&site.context.disks, nodes)?;

@@ -8,10 +8,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use crate::cluster::{TestCluster, sandboxed, say, until};
+use crate::cluster::{TestCluster, build_in as build, sandboxed, say, until};
 use nix::libc;
 use ordeal_core::{Cluster, Fault, FaultStep, Probe, names};
-use ordeal_nemesis::{FaultContext, find};
+use ordeal_nemesis::FaultContext;
 use serde_json::{Value, json};
 
 const PYTHON: &str = "exec /usr/bin/python3 -c '
@@ -96,35 +96,19 @@ fn context() -> Arc<FaultContext> {
     Arc::new(FaultContext::default())
 }
 
-fn build(kind: &str, context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    (find(kind).expect("registered").build)(context)
-}
-
 fn step_of(fault: &dyn Fault, args: &Value) -> FaultStep {
     FaultStep { at_ms: 0, for_ms: 4_000, fault: fault.name().to_owned(), args: args.clone(), trigger: None }
 }
 
 /// Injects and probes. Panics if the fault is not proved.
 async fn inject(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> Probe {
-    let step = step_of(fault, &args);
-    let start = Instant::now();
-    let installed = fault.inject(cluster, &step).await.expect("injected");
-    let injected = start.elapsed();
-    let start = Instant::now();
-    let probe = fault.probe(cluster).await;
-    say(&format!(
-        "  {} {args}: inject {injected:.1?}, probe {:.1?}, {installed}",
-        fault.name(),
-        start.elapsed()
-    ));
+    let (_, probe) = crate::cluster::inject_for(fault, cluster, args.clone(), 4_000).await.expect("injected");
     assert!(probe.proved, "{args}: {}", probe.seen);
     probe
 }
 
 async fn heal(fault: &dyn Fault, cluster: &TestCluster) -> Probe {
-    let start = Instant::now();
-    let probe = fault.heal(cluster).await.expect("healed");
-    say(&format!("  {} heal {:.1?}", fault.name(), start.elapsed()));
+    let probe = crate::cluster::heal(fault, cluster).await;
     assert!(probe.proved, "{}", probe.seen);
     for process in all_processes(&probe) {
         let offset_us = process["offset_us"].as_i64().unwrap_or(0);

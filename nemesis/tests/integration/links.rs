@@ -2,34 +2,15 @@
 //! doesn't.
 
 use std::sync::Arc;
-use std::time::Instant;
 
-use crate::cluster::{TestCluster, sandboxed, say};
-use ordeal_core::{Cluster, Fault, FaultStep, Probe};
-use ordeal_nemesis::{FaultContext, find};
+use crate::cluster::{TestCluster, build_in, heal, inject_for, sandboxed, say};
+use ordeal_core::{Cluster, Fault, Probe};
 use serde_json::{Value, json};
 
 const IDLE: &str = "exec sleep 1000";
 
-fn build(kind: &str, context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    (find(kind).expect("registered").build)(context)
-}
-
 async fn inject(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> Result<(Value, Probe), String> {
-    let step = FaultStep { at_ms: 0, for_ms: 2_000, fault: fault.name().to_owned(), args, trigger: None };
-    let installed = fault.inject(cluster, &step).await?;
-    let start = Instant::now();
-    let probe = fault.probe(cluster).await;
-    say(&format!("  {} {}: probe {:.1?}, proved {}", fault.name(), step.args, start.elapsed(), probe.proved));
-    say(&format!("    {}", probe.seen));
-    Ok((installed, probe))
-}
-
-async fn heal(fault: &dyn Fault, cluster: &TestCluster) -> Probe {
-    let start = Instant::now();
-    let probe = fault.heal(cluster).await.expect("healed");
-    say(&format!("  {} heal {:.1?}: {} {}", fault.name(), start.elapsed(), probe.proved, probe.seen));
-    probe
+    inject_for(fault, cluster, args, 2_000).await
 }
 
 /// Every kind, with different links, and with weak and strong effects.
@@ -76,7 +57,7 @@ fn each_kind_is_proved_only_while_its_rule_is_set() {
         cluster.primaries = Some(vec![2]);
         let context = Arc::default();
         for (kind, args) in cases() {
-            let fault = build(kind, &context);
+            let fault = build_in(kind, &context);
             assert!(!fault.probe(&cluster).await.proved, "{kind}: nothing is set yet");
             assert!(heal(&*fault, &cluster).await.proved, "{kind}: healing works without an injection");
             let (installed, probe) = inject(&*fault, &cluster, args.clone()).await.unwrap();
@@ -105,7 +86,7 @@ fn effects_of_other_faults_are_neither_claimed_nor_held_against_a_fault() {
         let cluster = TestCluster::switched(3, IDLE);
         let context = Arc::default();
         let [loss, delay, partition, corrupt, reorder] =
-            ["loss", "delay", "partition", "corrupt", "reorder"].map(|kind| build(kind, &context));
+            ["loss", "delay", "partition", "corrupt", "reorder"].map(|kind| build_in(kind, &context));
         let one = json!({"shape": "one", "node": 0});
         let on_one = |args: Value| {
             let mut args = args;
@@ -176,7 +157,7 @@ fn invalid_links_are_refused_with_the_reason() {
             (json!({"links": {"primary": "both"}, "share": 0.1}), "cannot say which node is primary"),
             (json!({"links": "all", "share": 0.1}), "no switch"),
         ] {
-            let fault = build("loss", &Arc::default());
+            let fault = build_in("loss", &Arc::default());
             let error = inject(&*fault, &cluster, args.clone()).await.unwrap_err();
             assert!(error.contains(why), "{args}: {error}");
             // On a busy machine, all datagrams of one attempt may arrive too late.

@@ -3,14 +3,13 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::os::fd::AsFd;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Cluster, Fault, FaultStep, Machine, Probe};
-use ordeal_nemesis::{FaultContext, find, machine};
+use ordeal_core::{Cluster, Fault, Machine, Probe};
+use ordeal_nemesis::machine;
 use serde_json::{Value, json};
 
-use crate::cluster::{CLIENT, TestCluster, arrives, inside, sandboxed, say};
+use crate::cluster::{CLIENT, TestCluster, arrives, heal, inject_for, inside, sandboxed};
 
 const IDLE: &str = "exec sleep 1000";
 /// The number of attempts where a busy machine may delay some, but not all.
@@ -19,33 +18,11 @@ const ATTEMPTS: usize = 5;
 const AT_ONCE: Duration = Duration::from_millis(200);
 
 fn build(machine: &Machine) -> Box<dyn Fault> {
-    let context = FaultContext { machine: machine.clone(), ..FaultContext::default() };
-    (find("partition").expect("registered").build)(&Arc::new(context))
+    crate::cluster::build("partition", machine)
 }
 
 async fn inject(fault: &dyn Fault, cluster: &TestCluster, args: &Value) -> Result<(Value, Probe), String> {
-    let step = FaultStep {
-        at_ms: 0,
-        for_ms: 1_200,
-        fault: "partition".to_owned(),
-        args: args.clone(),
-        trigger: None,
-    };
-    let start = Instant::now();
-    let installed = fault.inject(cluster, &step).await?;
-    let injected = start.elapsed();
-    let start = Instant::now();
-    let probe = fault.probe(cluster).await;
-    say(&format!("  {args}: inject {injected:.1?}, probe {:.1?}", start.elapsed()));
-    say(&format!("    {installed} seen {}", probe.seen));
-    Ok((installed, probe))
-}
-
-async fn heal(fault: &dyn Fault, cluster: &TestCluster) -> Probe {
-    let start = Instant::now();
-    let probe = fault.heal(cluster).await.expect("healed");
-    say(&format!("  heal {:.1?}: {} {}", start.elapsed(), probe.proved, probe.seen));
-    probe
+    inject_for(fault, cluster, args.clone(), 1_200).await
 }
 
 /// A socket for each node, then one for the clients.

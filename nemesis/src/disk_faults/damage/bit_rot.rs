@@ -17,7 +17,7 @@ use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse};
 use crate::disk_faults::{draw_seed, read_path, read_seed};
 use crate::kinds::Spec;
 use crate::selection::Selection;
-use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
+use crate::typed::{Draw, Installed, Request, Site, TypedFault};
 
 const EXPECTED: &str = r#"{"nodes": …, "path": "*.wal" or null, "seed": number}, optionally with "by_file": true and "signal": "SIGTERM""#;
 
@@ -74,12 +74,7 @@ impl TypedFault for BitRot {
         parse(json, EXPECTED)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        damaged: &mut Damaged,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, damaged: &mut Damaged) -> Installed {
         let Args { path, seed, by_file, signal, .. } = request.args;
         let damage = Arc::new(move |node, files| damage(seed.wrapping_add(node as u64), by_file, files));
         damaged.begin(site, &request.nodes, signal, path, damage).await

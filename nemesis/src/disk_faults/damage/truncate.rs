@@ -15,7 +15,7 @@ use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse, unexpected};
 use crate::disk_faults::read_path;
 use crate::kinds::Spec;
 use crate::selection::Selection;
-use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
+use crate::typed::{Draw, Installed, Request, Site, TypedFault};
 
 const EXPECTED: &str =
     r#"{"nodes": …, "path": "*.wal" or null, "bytes": 1 or more}, optionally with "signal": "SIGTERM""#;
@@ -69,12 +69,7 @@ impl TypedFault for Truncate {
         if args.bytes == 0 { Err(unexpected(EXPECTED, json)) } else { Ok(args) }
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        damaged: &mut Damaged,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, damaged: &mut Damaged) -> Installed {
         let Args { path, bytes, signal, .. } = request.args;
         damaged
             .begin(site, &request.nodes, signal, path, Arc::new(move |_, files| damage(bytes, files)))

@@ -13,7 +13,7 @@ use crate::disk::{Action, Call, Rule};
 use crate::disk_faults::{check_share, draw_seed, read_path, read_seed};
 use crate::kinds::{Group, Severity, Spec};
 use crate::selection::Selection;
-use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
+use crate::typed::{Draw, Installed, Request, Site, TypedFault};
 
 const WORDS: &str = "path=*.wal, a probability (1%), seed=number";
 const EXPECTED: &str = r#"{"nodes": …, "path": "*.wal" or null, "chance": 0 to 1, "seed": number}"#;
@@ -57,12 +57,7 @@ impl TypedFault for BitFlip {
         check_share("chance", args.chance, json).map(|()| args)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        rules: &mut SetRules,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, rules: &mut SetRules) -> Installed {
         let args = &request.args;
         let rule = Rule {
             calls: vec![Call::Read],

@@ -15,7 +15,7 @@ use crate::disk::{Action, Call, Rule};
 use crate::disk_faults::{check_share, draw_seed, read_path, read_seed};
 use crate::kinds::{Feature, Group, Spec};
 use crate::selection::Selection;
-use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
+use crate::typed::{Draw, Installed, Request, Site, TypedFault};
 
 const WORDS: &str = "calls (open, create, read, write, fsync, rename, unlink, truncate, mkdir), an error (EIO, ENOSPC, EDQUOT, EROFS, EFBIG, ENFILE, ENOMEM, EACCES, ETIMEDOUT), path=*.wal, a probability (30%), seed=number";
 const EXPECTED: &str = r#"{"nodes": …, "calls": ["fsync", …] (none: all), "path": "*.wal" or null, "errno": "EIO", "chance": 0 to 1, "seed": number}"#;
@@ -90,12 +90,7 @@ impl TypedFault for DiskError {
         check_share("chance", args.chance, json).map(|()| args)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        rules: &mut SetRules,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, rules: &mut SetRules) -> Installed {
         let args = &request.args;
         let action = Action::Error(errno(&args.errno).unwrap_or(Errno::EIO));
         let rule = Rule { calls: args.calls.clone(), path: args.path.clone(), chance: args.chance, action };

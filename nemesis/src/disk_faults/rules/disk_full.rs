@@ -14,7 +14,7 @@ use crate::disk::{Action, Rule};
 use crate::disk_faults::{draw_seed, read_path, read_seed};
 use crate::kinds::{Feature, Group, Spec};
 use crate::selection::Selection;
-use crate::typed::{Draw, FaultError, Request, Site, TypedFault};
+use crate::typed::{Draw, Installed, Request, Site, TypedFault};
 
 pub(crate) struct DiskFull;
 
@@ -51,12 +51,7 @@ impl TypedFault for DiskFull {
         parse(json, r#"{"nodes": …, "path": "*.wal" or null, "seed": number}"#)
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        rules: &mut SetRules,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, rules: &mut SetRules) -> Installed {
         let args = &request.args;
         let rule = Rule { calls: Vec::new(), path: args.path.clone(), chance: 1.0, action: Action::Full };
         rules.begin(site, self.spec(), &request, rule, args.seed).await

@@ -13,7 +13,7 @@ use crate::disk::{Action, Call, Rule};
 use crate::disk_faults::{check_share, draw_seed, read_path, read_seed};
 use crate::kinds::{Excludes, Feature, Group, Spec};
 use crate::selection::Selection;
-use crate::typed::{Change, Draw, FaultError, Request, Site, TypedFault};
+use crate::typed::{Change, Draw, Installed, Request, Site, TypedFault};
 
 const WORDS: &str = "a time (200ms), calls (open, create, read, write, fsync, rename, unlink, truncate, mkdir), path=*.wal, a probability (30%), seed=number";
 const EXPECTED: &str = r#"{"nodes": …, "calls": ["fsync", …] (none: all), "path": "*.wal" or null, "delay_us": 1 to 60000000, "chance": 0 to 1, "seed": number}"#;
@@ -82,12 +82,7 @@ impl TypedFault for SlowDisk {
         }
     }
 
-    async fn apply(
-        &self,
-        site: &Site<'_>,
-        request: Request<Args>,
-        rules: &mut SetRules,
-    ) -> Result<Value, FaultError> {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args>, rules: &mut SetRules) -> Installed {
         let args = &request.args;
         let action = Action::Delay { us: args.delay_us };
         let rule = Rule { calls: args.calls.clone(), path: args.path.clone(), chance: args.chance, action };

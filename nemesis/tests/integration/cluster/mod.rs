@@ -54,7 +54,12 @@ pub(crate) fn say(line: &str) {
 /// Builds a fault for this machine.
 pub(crate) fn build(kind: &str, machine: &Machine) -> Box<dyn Fault> {
     let context = FaultContext { machine: machine.clone(), ..FaultContext::default() };
-    (find(kind).expect("registered").build)(&Arc::new(context))
+    build_in(kind, &Arc::new(context))
+}
+
+/// Builds a fault that shares this context with others.
+pub(crate) fn build_in(kind: &str, context: &Arc<FaultContext>) -> Box<dyn Fault> {
+    (find(kind).expect("registered").build)(context)
 }
 
 /// Injects and probes, and prints how long each took. The fault's duration is long enough for a busy machine.
