@@ -25,7 +25,6 @@ use ordeal_core::{Effect, LinkRule, Probe, Words};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use self::probe::Round;
 use self::shapes::Shape;
 use self::variants::{Style, Variant};
 use crate::args::ArgsError;
@@ -277,28 +276,24 @@ impl CutLinks {
     }
 
     /// Compares one round of datagrams with the current cuts.
-    async fn observe(&mut self, site: &Site<'_>) -> Round {
+    async fn observe(&mut self, site: &Site<'_>) -> Probe {
         let cuts = self.cuts.clone();
         let healed = if cuts.is_empty() { self.healing.clone() } else { Links::new() };
         let round =
             self.with_sockets(site, move |sockets, in_force| probe::round(sockets, in_force, &cuts, &healed));
-        round.await.unwrap_or_else(|why| failed(&why))
+        round.await.unwrap_or_else(|why| Probe::failed(&why))
     }
 
     /// Calls `act` with the sockets on a blocking thread.
     async fn with_sockets(
         &mut self,
         site: &Site<'_>,
-        act: impl FnOnce(&Sockets, &InForce) -> Result<Round, String> + Send + 'static,
-    ) -> Result<Round, String> {
+        act: impl FnOnce(&Sockets, &InForce) -> Result<Probe, String> + Send + 'static,
+    ) -> Result<Probe, String> {
         let sockets = Sockets::cached(&mut self.sockets, site.cluster)?;
         let in_force = site.in_force.clone();
         blocking(move || act(&sockets, &in_force)).await?
     }
-}
-
-fn failed(why: &str) -> Round {
-    Round { proved: false, seen: json!({ "error": why }) }
 }
 
 impl Injection for CutLinks {
@@ -313,11 +308,11 @@ impl Injection for CutLinks {
             let cuts = self.cuts.clone();
             let refusals =
                 self.with_sockets(site, move |sockets, in_force| probe::refusals(sockets, in_force, &cuts));
-            let refusals = refusals.await.unwrap_or_else(|why| failed(&why));
+            let refusals = refusals.await.unwrap_or_else(|why| Probe::failed(&why));
             round.proved &= refusals.proved;
             round.seen["connections"] = refusals.seen;
         }
-        round.into()
+        round
     }
 
     async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
@@ -342,7 +337,7 @@ impl Injection for CutLinks {
         if round.proved {
             self.healing.clear();
         }
-        Ok(round.into())
+        Ok(round)
     }
 
     /// Tells whether iptables works here before anything depends on it.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use ordeal_core::Probe;
 use ordeal_core::speed::in_real_time;
 use serde_json::{Value, json};
 
@@ -25,12 +26,6 @@ const UNPATCHED_MAX: Duration = Duration::from_millis(400);
 const ERROR_NS_MAX: i64 = 100_000;
 /// The smallest offset that proves a drift.
 const DRIFT_NS_MIN: i64 = 5_000;
-
-/// The result of a check.
-pub(super) struct Checked {
-    pub(super) proved: bool,
-    pub(super) seen: Value,
-}
 
 /// What the clocks of a process must show.
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +58,7 @@ pub(super) fn check(
     chosen: &[usize],
     order: Option<Order>,
     log: Option<&Log>,
-) -> Result<Checked, String> {
+) -> Result<Probe, String> {
     let start = Instant::now();
     let mut deadline = start + in_real_time(TIMEOUT);
     let mut interval = INTERVAL;
@@ -94,7 +89,7 @@ pub(super) fn check(
     }
     witnesses.retain(|witness| !witness.void);
     let right = witnesses.iter().all(|w| w.verdict == Some(true));
-    let bites = order.is_none() || witnesses.iter().any(|w| chosen.contains(&w.member.node));
+    let has_effect = order.is_none() || witnesses.iter().any(|w| chosen.contains(&w.member.node));
     if let Some(log) = log {
         // After healing, `nodes` only has those that were skewed.
         let of_interest = |node: &usize| order.is_none() || chosen.contains(node);
@@ -102,7 +97,7 @@ pub(super) fn check(
             log.sample(node, reading.realtime.offset_ns, reading.monotonic.offset_ns, true);
         }
     }
-    Ok(Checked { proved: right && bites, seen: to_json(&witnesses, chosen) })
+    Ok(Probe { proved: right && has_effect, seen: to_json(&witnesses, chosen) })
 }
 
 impl Witness {

@@ -9,7 +9,7 @@ use ordeal_core::{ClockOffset, Cluster, LaunchChange, Probe};
 use serde_json::{Value, json};
 
 use super::args::{Order, Shape};
-use super::check::{Checked, check};
+use super::check::check;
 use super::nodes::{Node, members};
 use super::page::Setting;
 use super::watch::{self, Log, Repeated};
@@ -170,10 +170,8 @@ impl Clocks {
             |node| in_force.iter().any(|(other, skew)| *other != owner && skew.nodes.contains(&node));
         let nodes: Vec<&Node> =
             prepared.nodes.iter().map(AsRef::as_ref).filter(|n| !of_others(n.index)).collect();
-        match check(&nodes, &skew.nodes, Some(skew.order), Some(&skew.log)) {
-            Ok(Checked { proved, seen }) => Probe { proved, seen },
-            Err(why) => Probe::failed(&why),
-        }
+        check(&nodes, &skew.nodes, Some(skew.order), Some(&skew.log))
+            .unwrap_or_else(|why| Probe::failed(&why))
     }
 
     /// Ends this fault's skew, and checks the clocks. Also returns their offsets during the skew.
@@ -187,12 +185,12 @@ impl Clocks {
         let chosen: Vec<&Node> =
             prepared.nodes.iter().map(AsRef::as_ref).filter(|n| skew.nodes.contains(&n.index)).collect();
         chosen.iter().for_each(|node| node.page.set(Setting::default()));
-        let Checked { proved, seen } = check(&chosen, &[], None, Some(&skew.log))?;
+        let probe = check(&chosen, &[], None, Some(&skew.log))?;
         let samples = skew.log.take_samples(owner.kind);
-        if proved {
+        if probe.proved {
             in_force.remove(&owner);
         }
-        Ok((Probe { proved, seen }, samples))
+        Ok((probe, samples))
     }
 }
 

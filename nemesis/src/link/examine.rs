@@ -43,7 +43,7 @@ pub(crate) struct Examination<'a> {
 
 /// The state of one link.
 #[derive(Clone)]
-struct Look {
+struct LinkState {
     link: Link,
     /// Whether the fault should be active there.
     affected: bool,
@@ -52,7 +52,7 @@ struct Look {
     verdict: Verdict,
 }
 
-impl Look {
+impl LinkState {
     /// Whether it is unclear, possibly because of other faults.
     fn masked(&self) -> bool {
         self.verdict == Verdict::Unclear && self.others != LinkRule::default()
@@ -68,8 +68,13 @@ impl Look {
     }
 
     fn at(link: Link, affected: bool) -> Self {
-        let (seen, others) = (Deliveries::default(), LinkRule::default());
-        Look { link, affected, seen, others, verdict: Verdict::Unclear }
+        LinkState {
+            link,
+            affected,
+            seen: Deliveries::default(),
+            others: LinkRule::default(),
+            verdict: Verdict::Unclear,
+        }
     }
 
     /// Whether the expected verdict has been reached.
@@ -84,7 +89,7 @@ impl Look {
             && seen.arrived() + seen.segments > 0
     }
 
-    fn tell(&self) -> Value {
+    fn to_json(&self) -> Value {
         let seen = &self.seen;
         let verdict = match self.verdict {
             Verdict::There => "there",
@@ -136,17 +141,18 @@ impl Examination<'_> {
         let unaffected = crate::ends::all(self.sockets.nodes())
             .filter(|link| !affected.contains(link))
             .min_by_key(|&link| self.others(link) != LinkRule::default());
-        let mut looks: Vec<Look> = chosen.into_iter().map(|link| Look::at(link, true)).collect();
+        let mut looks: Vec<LinkState> = chosen.into_iter().map(|link| LinkState::at(link, true)).collect();
         let mut control = None;
         for round in 1..=ROUNDS_MAX {
-            let (settled, open): (Vec<Look>, Vec<Look>) = looks.into_iter().partition(Look::settled);
+            let (settled, open): (Vec<LinkState>, Vec<LinkState>) =
+                looks.into_iter().partition(LinkState::settled);
             let mut tried = open.clone();
-            tried.extend(unaffected.map(|link| Look::at(link, false)));
+            tried.extend(unaffected.map(|link| LinkState::at(link, false)));
             let calmer = if round == 1 { 1.0 } else { CALMER };
             self.measure(&mut tried, true, DATAGRAMS_A_SECOND_MAX / calmer)?;
             control = tried.pop_if(|look| !look.affected);
             // What happens on an unaffected link too has another cause, so this round is ignored.
-            let spoilt = control.as_ref().is_some_and(Look::disturbed);
+            let spoilt = control.as_ref().is_some_and(LinkState::disturbed);
             looks = if spoilt { open } else { tried };
             looks.extend(settled);
             let refuted = round >= ROUNDS && looks.iter().any(|look| look.verdict == Verdict::Absent);
@@ -160,14 +166,14 @@ impl Examination<'_> {
         let mut seen = json!({
             "links_affected": affected.len(),
             "links_probed": looks.len(),
-            "links": looks.iter().map(Look::tell).collect::<Vec<_>>(),
+            "links": looks.iter().map(LinkState::to_json).collect::<Vec<_>>(),
         });
         if hidden > 0 {
             let masked = looks.iter().filter(|look| look.masked()).map(|look| &look.link);
             seen["masked_by_others"] = names(masked);
         }
         if let Some(control) = control {
-            seen["unaffected"] = control.tell();
+            seen["unaffected"] = control.to_json();
         }
         Ok(Probe { proved: shown > 0 && shown + hidden == looks.len(), seen })
     }
@@ -175,11 +181,11 @@ impl Examination<'_> {
     /// Whether the fault is gone from these links. Also returns the links on which other faults hide that.
     pub(crate) fn gone(&self, affected: &Links) -> Result<(Probe, Links), String> {
         let mut clean = 0;
-        let mut left: Vec<Look> = affected.iter().map(|&link| Look::at(link, false)).collect();
+        let mut left: Vec<LinkState> = affected.iter().map(|&link| LinkState::at(link, false)).collect();
         let mut datagrams_a_second = DATAGRAMS_A_SECOND_MAX;
         for round in 1..=ROUNDS_MAX {
             // Datagrams of the last round may have been affected before the fault was removed.
-            left = left.into_iter().map(|look| Look::at(look.link, false)).collect();
+            left = left.into_iter().map(|look| LinkState::at(look.link, false)).collect();
             self.measure(&mut left, false, datagrams_a_second)?;
             datagrams_a_second /= CALMER;
             let before = left.len();
@@ -189,7 +195,7 @@ impl Examination<'_> {
             });
             clean += before - left.len();
             let refuted = round >= ROUNDS && left.iter().any(|look| look.verdict == Verdict::There);
-            if refuted || left.iter().all(Look::masked) {
+            if refuted || left.iter().all(LinkState::masked) {
                 break;
             }
         }
@@ -200,7 +206,7 @@ impl Examination<'_> {
         }
         if masked.len() < left.len() {
             let not = left.iter().filter(|look| !look.masked()).take(PROBED_MAX);
-            seen["links"] = not.map(Look::tell).collect();
+            seen["links"] = not.map(LinkState::to_json).collect();
         }
         let proved = masked.len() == left.len() && (clean > 0 || affected.is_empty());
         Ok((Probe { proved, seen }, masked))
@@ -224,7 +230,12 @@ impl Examination<'_> {
     }
 
     /// One round over these links, in batches.
-    fn measure(&self, looks: &mut [Look], until_there: bool, datagrams_a_second: f64) -> Result<(), String> {
+    fn measure(
+        &self,
+        looks: &mut [LinkState],
+        until_there: bool,
+        datagrams_a_second: f64,
+    ) -> Result<(), String> {
         let mut rest = looks;
         while !rest.is_empty() {
             let count = match self.kind.means {
@@ -242,12 +253,12 @@ impl Examination<'_> {
         Ok(())
     }
 
-    fn measure_batch(&self, looks: &mut [Look], until_there: bool) -> Result<(), String> {
+    fn measure_batch(&self, looks: &mut [LinkState], until_there: bool) -> Result<(), String> {
         // All faults that are active at the beginning or at the end may have interfered.
         for look in looks.iter_mut() {
             look.others = self.others(look.link);
         }
-        let refused_at = |look: &Look| refused(&self.sockets.namespaces, look.link.1);
+        let refused_at = |look: &LinkState| refused(&self.sockets.namespaces, look.link.1);
         let before = looks.iter().map(refused_at).collect::<Result<Vec<_>, _>>()?;
         match self.kind.means {
             Means::Datagrams(burst) => self.fire(looks, burst, |_, _| false)?,
@@ -276,7 +287,7 @@ impl Examination<'_> {
     }
 
     /// Extends the wait of a burst if all its datagrams are expected to arrive.
-    fn awaited(&self, look: &Look, burst: Burst) -> Burst {
+    fn awaited(&self, look: &LinkState, burst: Burst) -> Burst {
         let all = if look.affected { add(&look.others, self.rule) } else { look.others.clone() };
         // Waiting for the tail of a Pareto distribution would only delay the healing.
         if loss_by(&all) != Some(0.0) || all.distribution == Distribution::Pareto {
@@ -287,7 +298,7 @@ impl Examination<'_> {
 
     fn fire(
         &self,
-        looks: &mut [Look],
+        looks: &mut [LinkState],
         burst: fn(&LinkRule, &LinkRule) -> Burst,
         enough: fn(&LinkRule, &std::collections::BTreeMap<Link, Deliveries>) -> bool,
     ) -> Result<(), String> {

@@ -7,7 +7,7 @@ use std::net::SocketAddrV4;
 use std::time::{Duration, Instant};
 
 use ordeal_core::{End, LinkRule, Probe};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::ends::{Link, Links, all, name, names};
 use crate::in_force::{InForce, MASKED, PARTITION, delay_us_max, only_delays};
@@ -28,32 +28,20 @@ const REFUSAL_TIMEOUT: Duration = Duration::from_millis(300);
 const DIALLED_MAX: usize = 6;
 const MAGIC: [u8; 4] = *b"ORDL";
 
-/// The result of a round.
-pub(crate) struct Round {
-    /// Whether exactly the cut links don't work, apart from the effects of other faults.
-    pub(crate) proved: bool,
-    pub(crate) seen: Value,
-}
-
-impl From<Round> for Probe {
-    fn from(Round { proved, seen }: Round) -> Self {
-        Probe { proved, seen }
-    }
-}
-
 /// Whether a rule can drop a datagram that is sent several times.
 fn blocks(rule: &LinkRule) -> bool {
     rule.cut || rule.loss > 0.5 || rule.corrupt > 0.5 || rule.flap_us.is_some() || rule.rate_bps.is_some()
 }
 
-/// One round over all links. `healed`: links that were cut before; at least one must work again. Blocks until the
+/// One round over all links: proved if exactly the cut ones don't work, apart from the effects of other faults.
+/// `healed`: links that were cut before; at least one must work again. Blocks until the
 /// slowest datagram has arrived, and for a grace period if any link is cut.
 pub(crate) fn round(
     sockets: &Sockets,
     in_force: &InForce,
     cuts: &Links,
     healed: &Links,
-) -> Result<Round, String> {
+) -> Result<Probe, String> {
     let number = sockets.next_round();
     let links: Links = all(sockets.nodes()).collect();
     let others = |link: &Link| in_force.others(PARTITION, *link);
@@ -98,7 +86,7 @@ fn conclude(
     healed: &Links,
     blocked: &Links,
     arrived_us: u64,
-) -> Round {
+) -> Probe {
     let missing: Links = links.difference(seen).copied().collect();
     let unexpected: Links = missing.difference(cuts).copied().collect();
     let lost: Links = unexpected.difference(blocked).copied().collect();
@@ -117,11 +105,11 @@ fn conclude(
         report["cut_masked_by_others"] = json!(true);
         report["error"] = json!(MASKED);
     }
-    Round { proved: lost.is_empty() && leaked.is_empty() && cut_seen && heal_seen, seen: report }
+    Probe { proved: lost.is_empty() && leaked.is_empty() && cut_seen && heal_seen, seen: report }
 }
 
 /// Whether connections over cut links are refused at once, because packets are rejected.
-pub(crate) fn refusals(sockets: &Sockets, in_force: &InForce, cuts: &Links) -> Result<Round, String> {
+pub(crate) fn refusals(sockets: &Sockets, in_force: &InForce, cuts: &Links) -> Result<Probe, String> {
     let free: Vec<Link> =
         cuts.iter().copied().filter(|&l| only_delays(&in_force.others(PARTITION, l))).collect();
     let mut refused = Vec::new();
@@ -142,7 +130,7 @@ pub(crate) fn refusals(sockets: &Sockets, in_force: &InForce, cuts: &Links) -> R
         }
     }
     let proved = not.is_empty() && !refused.is_empty();
-    Ok(Round { proved, seen: json!({ "refused": refused, "not_refused": not }) })
+    Ok(Probe { proved, seen: json!({ "refused": refused, "not_refused": not }) })
 }
 
 fn receive(sockets: &Sockets, round: u64, deadline: Instant, seen: &mut Links) -> Result<(), String> {
@@ -174,7 +162,7 @@ mod tests {
 
     const LINK: Link = (End::Node(0), End::Node(1));
 
-    fn prove(sockets: &Sockets, in_force: &InForce, cuts: &[Link]) -> Round {
+    fn prove(sockets: &Sockets, in_force: &InForce, cuts: &[Link]) -> Probe {
         round(sockets, in_force, &cuts.iter().copied().collect(), &Links::new()).unwrap()
     }
 
