@@ -94,7 +94,7 @@ impl Follower {
                 && self.recorded.insert((assertion.demand, assertion.message.clone(), assertion.result, by))
             {
                 // A failure of the journal ends the run elsewhere.
-                let _ = self.journal.record(RunEvent::Assertion(assertion).at(self.journal.now())).await;
+                let _ = self.journal.note_run(RunEvent::Assertion(assertion)).await;
             }
         }
         has_read

@@ -189,10 +189,14 @@ mod tests {
         Check { name: "mine".to_owned(), command, when: CheckTime::Run }
     }
 
+    async fn finding_of(script: &str, role: Role, is_stopped: bool) -> Finding {
+        let folder = tempfile::tempdir().unwrap();
+        let (_stop, stopped) = watch::channel(is_stopped);
+        run(&check(script), role, &RunDir::open(folder.path()), 2, stopped).await
+    }
+
     #[tokio::test]
     async fn exit_codes_and_lines_become_findings() {
-        let folder = tempfile::tempdir().unwrap();
-        let dir = RunDir::create(&folder.path().join("run")).unwrap();
         for (script, verdict, summary, anomalies) in [
             ("echo fine", Verdict::Valid, "fine", 0),
             ("true", Verdict::Valid, "no violation found", 0),
@@ -225,8 +229,7 @@ mod tests {
                 0,
             ),
         ] {
-            let (_stop, stopped) = watch::channel(false);
-            let finding = run(&check(script), Role::Check, &dir, 2, stopped).await;
+            let finding = finding_of(script, Role::Check, false).await;
             assert_eq!((finding.verdict, &*finding.summary), (verdict, summary), "{script}");
             assert_eq!(finding.anomalies.len(), anomalies, "{script}");
         }
@@ -234,8 +237,6 @@ mod tests {
 
     #[tokio::test]
     async fn a_test_suite_passes_only_if_it_exits_with_0() {
-        let folder = tempfile::tempdir().unwrap();
-        let dir = RunDir::create(&folder.path().join("run")).unwrap();
         for (script, verdict, printed) in [
             ("echo 12 passed", Verdict::Valid, "12 passed"),
             ("echo 1 failed >&2; exit 101", Verdict::Invalid, "(exit status: 101): 1 failed"),
@@ -255,12 +256,10 @@ mod tests {
             ("./no-such-suite.sh", Verdict::Unknown, "could not be run (exit status: 127)"),
             ("/dev/null", Verdict::Unknown, "could not be run (exit status: 126)"),
         ] {
-            let (_stop, stopped) = watch::channel(false);
-            let finding = run(&check(script), Role::Load, &dir, 1, stopped).await;
+            let finding = finding_of(script, Role::Load, false).await;
             assert!(finding.verdict == verdict && finding.summary.contains(printed), "{script}: {finding:?}");
         }
-        let (_stop, stopped) = watch::channel(true);
-        let cut_short = run(&check("sleep 1000; true"), Role::Load, &dir, 1, stopped).await;
+        let cut_short = finding_of("sleep 1000; true", Role::Load, true).await;
         assert!(cut_short.summary.contains("give it longer with `--for`"), "{cut_short:?}");
     }
 

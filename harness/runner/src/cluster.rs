@@ -7,12 +7,15 @@ mod shared_state;
 mod supervisor;
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     ClusterSpec, Container, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeSpec, Target,
@@ -191,9 +194,9 @@ impl LocalCluster {
             // First, so that the target's own variables win.
             launch.env.splice(..0, assertions::environment(&home, "node"));
         }
-        let log = |name: &str| std::fs::OpenOptions::new().create(true).append(true).open(home.join(name));
-        let (stdout, stderr) =
-            (log("stdout.log").map_err(|e| fail("log", e))?, log("stderr.log").map_err(|e| fail("log", e))?);
+        let log = |stream| File::options().create(true).append(true).open(self.log_file(index, stream));
+        let stdout = log("stdout").map_err(|e| fail("log", e))?;
+        let stderr = log("stderr").map_err(|e| fail("log", e))?;
         let (report, child_end) = std::io::pipe().map_err(|e| fail("create a pipe", e))?;
 
         let program = launch.program.as_os_str();
@@ -337,10 +340,7 @@ impl LocalCluster {
                 tokio::time::timeout(in_real_time(STOP_TIMEOUT), self.nodes[index].starting.lock()).await;
             self.expect_death(index);
             if let Some(pid) = self.init_pid(index) {
-                let _ = nix::sys::signal::kill(
-                    nix::unistd::Pid::from_raw(pid),
-                    nix::sys::signal::Signal::SIGKILL,
-                );
+                let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
             }
         }
         // A process that hangs in the kernel (on a dead disk) ends with the sandbox at the latest.

@@ -32,3 +32,22 @@ pub struct RunConfig {
     /// Becomes true to end the run early.
     pub interrupt: watch::Receiver<bool>,
 }
+
+#[cfg(test)]
+impl RunConfig {
+    /// A run of this plan in this folder, with the target and the workload that do nothing.
+    pub(crate) fn null(plan: Plan, folder: &std::path::Path) -> Self {
+        RunConfig {
+            plan,
+            target: Arc::new(ordeal_core::null::NullTarget),
+            workload: Arc::new(ordeal_core::null::NullWorkload),
+            faults: Vec::new(),
+            class: |_| None,
+            dir: RunDir::create(&folder.join("run")).unwrap(),
+            harness: "ordeal".into(),
+            capture: None,
+            progress: Arc::default(),
+            interrupt: watch::channel(false).1,
+        }
+    }
+}

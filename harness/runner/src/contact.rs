@@ -12,7 +12,7 @@ use ordeal_core::{EventKind, Op};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::error::LoadError;
+use crate::RunError;
 use crate::load::{CLIENT_ERRORS_MAX, Cause, Clients, Ended, Source, Worker};
 use crate::pause::Backoff;
 
@@ -49,7 +49,7 @@ impl Clients {
         ops: Vec<Op>,
         stop: &watch::Receiver<bool>,
         deadline: Instant,
-    ) -> Result<(), LoadError> {
+    ) -> Result<(), RunError> {
         let source = Source::nothing();
         for op in ops {
             let mut backoff = Backoff::default();
@@ -60,7 +60,7 @@ impl Clients {
                 }
                 let why = error.unwrap_or_default();
                 if Instant::now() >= deadline || cause == Some(Cause::Client) {
-                    return Err(LoadError::NoContact(format!(
+                    return Err(RunError::NoContact(format!(
                         "{} did not succeed: {why}",
                         self.name(&op, place)
                     )));
@@ -79,7 +79,7 @@ impl Clients {
         stop: &watch::Receiver<bool>,
         deadline: Instant,
         all_exited: impl Fn() -> bool,
-    ) -> Result<(), LoadError> {
+    ) -> Result<(), RunError> {
         let begun = Instant::now();
         let mut workers: Vec<Worker<'_>> =
             (0..self.serving_founders).map(|thread| Worker::new(self, source, thread)).collect();
@@ -98,7 +98,7 @@ impl Clients {
             of.succeeded += usize::from(kind == EventKind::Ok);
             if let Some(misfit) = tried.values().find(|of| of.is_misfit() && of.hopeless >= CLIENT_ERRORS_MAX)
             {
-                return Err(LoadError::NoContact(misfit.last_error.clone()));
+                return Err(RunError::NoContact(misfit.last_error.clone()));
             }
             let succeeded = tried.values().any(|of| of.succeeded > 0);
             let over = Instant::now() >= deadline || begun.elapsed() >= in_real_time(GIVE_UP_AFTER);
@@ -116,7 +116,7 @@ impl Clients {
                 let hint = if silent { " (does the client flush its output after every line?)" } else { "" };
                 let why = format!("no operation succeeded: {}{hint}", all.join("; "));
                 if over || deserted || (turn >= OPERATIONS_MAX && nobody_serves) {
-                    return Err(LoadError::NoContact(why));
+                    return Err(RunError::NoContact(why));
                 }
                 if !has_explained {
                     self.progress.wait(Some(why));
@@ -153,7 +153,7 @@ mod tests {
 
     use super::*;
     use crate::cluster::{SharedState, cluster_spec};
-    use crate::{Recorder, RunConfig, RunDir};
+    use crate::{Recorder, RunConfig};
 
     /// A system that refuses all connections.
     struct Refusing;
@@ -189,30 +189,17 @@ mod tests {
     #[tokio::test]
     async fn a_run_without_a_running_node_is_given_up_at_once() {
         let folder = tempfile::tempdir().unwrap();
-        let dir = RunDir::create(&folder.path().join("run")).unwrap();
-        let (_recorder, journal) = Recorder::start(&dir.history()).unwrap();
         let plan = Plan { nodes: 2, op_timeout_ms: 1_000, ..Plan::nothing("echo", "refusing") };
-        let workload: Arc<dyn ordeal_core::Workload> =
-            Arc::from((ordeal_workloads::find("echo").unwrap().build)());
-        let source = Source::new(workload.generator(&plan), None, 1);
-        let spec = cluster_spec(plan.nodes, 0, &dir);
-        let (_stop, stopped) = watch::channel(false);
-        let config = RunConfig {
-            plan,
-            target: Arc::new(Refusing),
-            workload,
-            faults: Vec::new(),
-            class: |_| None,
-            dir,
-            harness: "ordeal".into(),
-            capture: None,
-            progress: Arc::default(),
-            interrupt: stopped.clone(),
-        };
+        let mut config = RunConfig::null(plan, folder.path());
+        config.target = Arc::new(Refusing);
+        config.workload = (ordeal_workloads::find("echo").unwrap().build)().into();
+        let (_recorder, journal) = Recorder::start(&config.dir.history()).unwrap();
+        let source = Source::new(config.workload.generator(&config.plan), None, 1);
+        let spec = cluster_spec(config.plan.nodes, 0, &config.dir);
         let clients = Arc::new(Clients::new(&config, spec.clone(), journal, SharedState::of(&spec)));
         let (begun, deadline) = (Instant::now(), Instant::now() + GIVE_UP_AFTER);
-        let met = clients.meet(&source, &stopped, deadline, || true).await;
-        assert!(matches!(met, Err(LoadError::NoContact(why)) if why.contains("connection refused")));
+        let met = clients.meet(&source, &config.interrupt, deadline, || true).await;
+        assert!(matches!(met, Err(RunError::NoContact(why)) if why.contains("connection refused")));
         assert!(begun.elapsed() < GIVE_UP_AFTER / 2);
     }
 }

@@ -71,7 +71,7 @@ impl Driver {
             if delay_ms != scheduler.delay_ms() {
                 self.progress.prolong(Duration::from_millis(scheduler.delay_ms().saturating_sub(delay_ms)));
                 delay_ms = scheduler.delay_ms();
-                self.journal.record(RunEvent::Delayed { by_ms: delay_ms }.at(self.journal.now())).await?;
+                self.journal.note_run(RunEvent::Delayed { by_ms: delay_ms }).await?;
             }
             let wake_ms = match scheduler.next(ended_ms.unwrap_or_else(|| since(start))) {
                 Decision::Inject(order) => {

@@ -144,39 +144,11 @@ pub enum CallError {
     Run(#[from] RunError),
 }
 
-/// Why the load ended early.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum LoadError {
-    #[error(transparent)]
-    Recorder(#[from] RecorderError),
-    #[error(transparent)]
-    Target(#[from] TargetError),
-    #[error("a client of the workload panicked: {0}")]
-    Panic(String),
-    /// Operations fail in a way that cannot be a state of the system.
-    #[error("{0}")]
-    NoContact(String),
-    #[error("{0}")]
-    Generator(String),
-}
-
 impl From<CallError> for RunError {
     fn from(error: CallError) -> Self {
         match error {
             CallError::Run(error) => error,
             other => RunError::Harness(other.to_string()),
-        }
-    }
-}
-
-impl From<LoadError> for RunError {
-    fn from(error: LoadError) -> Self {
-        match error {
-            LoadError::Recorder(e) => RunError::Recorder(e),
-            LoadError::Target(e) => RunError::Target(e),
-            LoadError::Panic(e) => RunError::Harness(e),
-            LoadError::NoContact(e) => RunError::NoContact(e),
-            LoadError::Generator(e) => RunError::Plan(e),
         }
     }
 }

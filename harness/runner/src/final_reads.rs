@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::error::LoadError;
+use crate::RunError;
 use crate::load::{CLIENT_ERRORS_MAX, Cause, Clients, Source, Worker, join_workers};
 use crate::pause::Backoff;
 
@@ -29,7 +29,7 @@ pub(crate) struct Round {
 
 impl Round {
     /// Runs the reads. If a node has not joined, an initial member takes its place.
-    pub(crate) async fn run(&self, clients: &Arc<Clients>, reads: Source) -> Result<(), LoadError> {
+    pub(crate) async fn run(&self, clients: &Arc<Clients>, reads: Source) -> Result<(), RunError> {
         let (reads, mut tasks) = (Arc::new(reads), JoinSet::new());
         let workers = if self.only_primary { 1 } else { clients.serving.len() };
         for thread in 0..workers {
@@ -43,7 +43,7 @@ impl Round {
         join_workers(&mut tasks).await
     }
 
-    async fn read_all(&self, mut worker: Worker<'_>) -> Result<(), LoadError> {
+    async fn read_all(&self, mut worker: Worker<'_>) -> Result<(), RunError> {
         let mut overtime = Duration::ZERO;
         while overtime < OVERTIME
             && let Some(op) = worker.next(&self.stop).await

@@ -29,7 +29,6 @@ pub use self::status::{NodeState, NodeStatus};
 use crate::assertions::Follower;
 use crate::cluster::{SharedState, cluster_spec};
 use crate::drive::Driver;
-use crate::error::LoadError;
 use crate::load::{Clients, Connection, Source};
 use crate::progress::Totals;
 use crate::{CallError, Journal, Recorder, RunConfig, RunError, checks, heartbeat, logs};
@@ -76,7 +75,7 @@ struct LoadState {
 
 struct LoadTask {
     stop: watch::Sender<bool>,
-    workers: JoinHandle<Result<(), LoadError>>,
+    workers: JoinHandle<Result<(), RunError>>,
 }
 
 /// The result of a run, in addition to its directory.
@@ -101,10 +100,10 @@ impl LiveCluster {
             journal.note(&HarnessEvent::Phase(Phase::Start)).await?;
             let topology = config.target.topology();
             if topology != Topology::default() {
-                journal.record(RunEvent::Topology(topology.clone()).at(journal.now())).await?;
+                journal.note_run(RunEvent::Topology(topology.clone())).await?;
             }
             if let Some(declaration) = config.workload.declaration() {
-                journal.record(RunEvent::Workload(declaration).at(journal.now())).await?;
+                journal.note_run(RunEvent::Workload(declaration)).await?;
             }
             let spec = cluster_spec(config.plan.nodes, config.plan.joining, &config.dir);
             let shared = SharedState::of(&spec);

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{Event, EventKind, HISTORY_VERSION, HarnessEvent};
+use ordeal_core::{Event, EventKind, HISTORY_VERSION, HarnessEvent, RunEvent};
 use tokio::sync::{broadcast, mpsc, watch};
 
 /// The longest time that an event stays in memory.
@@ -87,6 +87,11 @@ impl Journal {
     /// # Errors
     /// As [`record`](Journal::record).
     pub async fn note(&self, event: &HarnessEvent) -> Result<(), RecorderError> {
+        self.record(event.at(self.now())).await
+    }
+
+    /// The same for an event of the run.
+    pub(crate) async fn note_run(&self, event: RunEvent) -> Result<(), RecorderError> {
         self.record(event.at(self.now())).await
     }
 

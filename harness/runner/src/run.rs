@@ -133,27 +133,14 @@ fn stop_flag(
 #[cfg(test)]
 mod tests {
     use ordeal_core::Plan;
-    use ordeal_core::null::{NullTarget, NullWorkload};
 
     use super::*;
-    use crate::RunDir;
 
     #[tokio::test]
     async fn a_load_without_faults_ends_with_its_generator() {
         let folder = tempfile::tempdir().unwrap();
-        let (_interrupt, interrupt) = watch::channel(false);
-        let config = RunConfig {
-            plan: Plan { concurrency: 2, duration_ms: 3_600_000, ..Plan::nothing("null", "null") },
-            target: Arc::new(NullTarget),
-            workload: Arc::new(NullWorkload),
-            faults: Vec::new(),
-            class: |_| None,
-            dir: RunDir::create(&folder.path().join("run")).unwrap(),
-            harness: "ordeal".into(),
-            capture: None,
-            progress: Arc::default(),
-            interrupt,
-        };
+        let plan = Plan { concurrency: 2, duration_ms: 3_600_000, ..Plan::nothing("null", "null") };
+        let config = RunConfig::null(plan, folder.path());
         tokio::time::timeout(Duration::from_secs(60), run(config)).await.unwrap().unwrap();
     }
 }

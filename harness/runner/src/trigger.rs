@@ -57,12 +57,8 @@ pub(crate) async fn wait(
             let mut reading = tokio::task::spawn_blocking(move || find(logs, &text, &is_stopped));
             let read = tokio::select! {
                 biased;
-                read = &mut reading => Some(read),
-                Ok(_) = stop.wait_for(|stopped| *stopped) => None,
-            };
-            let read = match read {
-                Some(read) => read,
-                None => {
+                read = &mut reading => read,
+                true = async { stop.wait_for(|stopped| *stopped).await.is_ok() } => {
                     stopped.store(true, Ordering::Relaxed);
                     reading.await
                 }

@@ -160,7 +160,7 @@ impl Cluster for Handle {
             if self.0.shared.set_primaries(&primaries) {
                 let nodes = primaries.iter().copied().map(names::node).collect();
                 // A failure of the journal ends the run elsewhere.
-                let _ = self.0.journal.record(RunEvent::Primaries { nodes }.at(self.0.journal.now())).await;
+                let _ = self.0.journal.note_run(RunEvent::Primaries { nodes }).await;
             }
             Some(primaries)
         })

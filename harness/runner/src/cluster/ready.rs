@@ -36,15 +36,14 @@ pub(crate) enum OnExit {
 
 impl LocalCluster {
     /// Describes a node that is not ready: whether it runs, and the end of its log.
-    pub(crate) fn describe(&self, id: &str) -> String {
-        let node = self.spec.nodes.iter().find(|node| node.id == id);
-        let down = node.filter(|node| self.init_pid(node.index).is_none());
-        let exit = down.and_then(|node| self.state(node.index).last_exit.clone());
+    pub(crate) fn describe(&self, node: usize) -> String {
+        let id = &self.spec.nodes[node].id;
+        let exit = self.state(node).last_exit.clone().filter(|_| self.init_pid(node).is_none());
         let ended = match &exit {
             Some(exit) => format!("{id} exited ({})", exit.status),
             None => format!("{id} is running"),
         };
-        let in_image = node.is_some_and(|node| self.state(node.index).container.is_some());
+        let in_image = self.state(node).container.is_some();
         let foreground = match exit.is_some_and(|exit| exit.is_success) {
             true if in_image => {
                 "; a node's program must run in the foreground, or as a job with `once = true`"
@@ -53,7 +52,7 @@ impl LocalCluster {
             false => "",
         };
         let mut lines = last_output(&self.dir.node(id));
-        for log in node.iter().flat_map(|node| self.target.logs(node)) {
+        for log in self.target.logs(&self.spec.nodes[node]) {
             let end = last_lines(&log);
             if !end.is_empty() {
                 lines.push(format!("{}:", log.file_name().unwrap_or_default().to_string_lossy()));
@@ -67,17 +66,16 @@ impl LocalCluster {
     }
 
     /// Explains why these nodes are not ready; `None` if there are none.
-    pub(crate) async fn explain_unready(&self, unready: &[String]) -> Option<String> {
-        let id = worst(unready, &self.exited())?;
-        Some(format!("{} not ready; {}{}", unready.join(", "), self.why_unready(id).await, self.describe(id)))
+    pub(crate) async fn explain_unready(&self, unready: &[usize]) -> Option<String> {
+        let node = worst(unready, &self.exited())?;
+        let ids: Vec<&str> = unready.iter().map(|&node| &*self.spec.nodes[node].id).collect();
+        Some(format!("{} not ready; {}{}", ids.join(", "), self.why_unready(node).await, self.describe(node)))
     }
 
     /// Describes why a node is not ready: the readiness check, its result, and the ports on which the node listens.
     /// Ends with a separator.
-    async fn why_unready(&self, id: &str) -> String {
-        let Some(node) = self.spec.nodes.iter().find(|node| node.id == id) else {
-            return String::new();
-        };
+    async fn why_unready(&self, node: usize) -> String {
+        let node = &self.spec.nodes[node];
         let target = self.versions.target(node.index);
         let why = async {
             match target.why_unready(node).await {
@@ -94,9 +92,8 @@ impl LocalCluster {
     }
 
     /// The members that are down and stay so.
-    pub(crate) fn exited(&self) -> Vec<&str> {
-        let members = self.spec.nodes.iter().take(self.shared.members());
-        members.filter(|node| self.stays_down(node.index)).map(|node| &*node.id).collect()
+    pub(crate) fn exited(&self) -> Vec<usize> {
+        (0..self.shared.members()).filter(|&node| self.stays_down(node)).collect()
     }
 
     /// Whether no member is running.
@@ -112,8 +109,7 @@ impl LocalCluster {
         Some(format!("{} listens at {addresses}", self.spec.nodes[node].id))
     }
 
-    /// Waits until these nodes are ready. Returns the ids of those that are not when `timeout` expires or the run is
-    /// interrupted.
+    /// Waits until these nodes are ready. Returns those that are not when `timeout` expires or the run is interrupted.
     pub(crate) async fn wait_ready(
         self: &Arc<Self>,
         mut waiting: Vec<usize>,
@@ -121,7 +117,7 @@ impl LocalCluster {
         on_exit: OnExit,
         interrupt: &watch::Receiver<bool>,
         progress: &Progress,
-    ) -> Vec<String> {
+    ) -> Vec<usize> {
         let begun = tokio::time::Instant::now();
         let deadline = begun + timeout.max(in_real_time(FIRST_TIMEOUT));
         // Dropping these cancels the checks that are in progress.
@@ -148,7 +144,7 @@ impl LocalCluster {
                 explanation.spawn(async move {
                     let id = &cluster.spec.nodes[first].id;
                     let last = last_output(&cluster.dir.node(id)).pop();
-                    not_ready_yet(id, &cluster.why_unready(id).await, last.as_deref())
+                    not_ready_yet(id, &cluster.why_unready(first).await, last.as_deref())
                 });
             }
             if let Some(Ok(text)) = explanation.try_join_next() {
@@ -156,7 +152,7 @@ impl LocalCluster {
             }
             if checks.is_empty() || hopeless || over {
                 progress.wait(None);
-                return waiting.iter().map(|&i| self.spec.nodes[i].id.clone()).collect();
+                return waiting;
             }
         }
     }
@@ -185,8 +181,8 @@ impl LocalCluster {
 }
 
 /// The node that best explains why these are not ready: one that exited, if any did.
-fn worst<'a>(unready: &'a [String], exited: &[&str]) -> Option<&'a String> {
-    unready.iter().find(|id| exited.contains(&id.as_str())).or(unready.first())
+fn worst(unready: &[usize], exited: &[usize]) -> Option<usize> {
+    unready.iter().find(|node| exited.contains(node)).or(unready.first()).copied()
 }
 
 /// The message while waiting for a node. `why` is from [`LocalCluster::why_unready`], `last` the last line of its log.
@@ -202,10 +198,9 @@ mod tests {
 
     #[test]
     fn a_node_that_exited_explains_a_failed_start() {
-        let unready = ["n1", "n2", "n3"].map(str::to_owned);
-        assert_eq!(worst(&unready, &["n2"]), Some(&unready[1]));
-        assert_eq!(worst(&unready, &[]), Some(&unready[0]));
-        assert_eq!(worst(&[], &["n2"]), None);
+        assert_eq!(worst(&[0, 1, 2], &[1]), Some(1));
+        assert_eq!(worst(&[0, 1, 2], &[]), Some(0));
+        assert_eq!(worst(&[], &[1]), None);
     }
 
     #[test]

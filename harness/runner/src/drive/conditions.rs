@@ -46,7 +46,7 @@ impl Driver {
         if begun.elapsed() >= NOTABLE_WAIT_MIN {
             self.progress.wait(None);
             let waited = RunEvent::Waited { condition, for_ms: begun.elapsed().as_millis() as u64, met };
-            self.journal.record(waited.at(self.journal.now())).await?;
+            self.journal.note_run(waited).await?;
         }
         Ok(met)
     }

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::{LiveCluster, lifecycle};
 use crate::final_reads::Round;
-use crate::load::{Clients, Source, answer, no_answer, shortened};
+use crate::load::{Source, answer, no_answer, shortened};
 use crate::pause::{Backoff, wait_until};
 use crate::{RunConfig, RunError};
 
@@ -109,8 +109,8 @@ async fn read_until_settled(
         }
     };
     config.progress.wait(None);
-    record(clients, &RunEvent::Settled { after_ms: begun.elapsed().as_millis() as u64, rounds, outstanding })
-        .await
+    let after_ms = begun.elapsed().as_millis() as u64;
+    Ok(cluster.journal.note_run(RunEvent::Settled { after_ms, rounds, outstanding }).await?)
 }
 
 /// Runs one round of final reads.
@@ -119,7 +119,7 @@ async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), RunError> {
     let reads = clients
         .end_state()
         .map_or_else(|| config.workload.final_generator(plan), |mut state| state.next_round());
-    Ok(round.run(clients, Source::new(reads, None, plan.seed)).await?)
+    round.run(clients, Source::new(reads, None, plan.seed)).await
 }
 
 /// Tries the workload's final write on one node after another, until it succeeds or the time is up.
@@ -140,11 +140,8 @@ async fn write(cluster: &LiveCluster) -> Result<(), RunError> {
         let after_ms = begun.elapsed().as_millis() as u64;
         if error.is_none() || begun.elapsed() >= plan.ready_timeout() || *config.interrupt.borrow() {
             config.progress.wait(None);
-            return record(
-                clients,
-                &RunEvent::FinalWrite { operation: clients.name(&op, place), after_ms, error },
-            )
-            .await;
+            let operation = clients.name(&op, place);
+            return Ok(cluster.journal.note_run(RunEvent::FinalWrite { operation, after_ms, error }).await?);
         }
         if begun.elapsed() >= EXPLAIN_AFTER {
             config.progress.wait(Some("the healed system accepts no write yet".to_owned()));
@@ -152,8 +149,4 @@ async fn write(cluster: &LiveCluster) -> Result<(), RunError> {
         backoff.wait().await;
     }
     Ok(())
-}
-
-async fn record(clients: &Clients, event: &RunEvent) -> Result<(), RunError> {
-    Ok(clients.journal.record(event.at(clients.journal.now())).await?)
 }

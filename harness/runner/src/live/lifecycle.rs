@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ordeal_core::{Cluster, ClusterSpec, Fabric, HarnessEvent, LinkRule, Regions, Rng};
+use ordeal_core::{Cluster, ClusterSpec, Fabric, HarnessEvent, LinkRule, Regions, Rng, names};
 use tokio::time::Instant;
 
 use crate::cluster::{Handle, LocalCluster, OnExit, SharedState};
@@ -115,12 +115,12 @@ pub(super) async fn settle(
     let unready = cluster
         .wait_ready(members, timeout, OnExit::WaitForOthers, &config.interrupt, &config.progress)
         .await;
-    for id in &unready {
+    for &node in &unready {
         let after_ms = begun.elapsed().as_millis() as u64;
-        let late = HarnessEvent::NodeNotReady { node: id.clone(), after_ms: Some(after_ms) };
+        let late = HarnessEvent::NodeNotReady { node: names::node(node), after_ms: Some(after_ms) };
         journal.note(&late).await?;
     }
-    Ok(unready.iter().filter_map(|id| ordeal_core::names::index(id)).collect())
+    Ok(unready)
 }
 
 /// Stops all nodes and reverts the preparations for faults. Returns the errors.

@@ -8,7 +8,6 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::{LiveCluster, LoadTask};
-use crate::error::LoadError;
 use crate::load::{Source, Worker};
 use crate::{CallError, RunError};
 
@@ -49,7 +48,7 @@ impl LiveCluster {
         stop.send_replace(true);
         let ended = workers.await;
         self.load.is_running.store(false, Ordering::Relaxed);
-        Ok(ended.map_err(|e| RunError::Harness(e.to_string()))??)
+        ended.map_err(|e| RunError::Harness(e.to_string()))?
     }
 
     /// Whether the load was started and not stopped.
@@ -88,7 +87,7 @@ impl LiveCluster {
             let idle = || self.load.idle.lock().unwrap_or_else(PoisonError::into_inner);
             let (source, connection) = (Source::nothing(), idle().remove(&place));
             let mut worker = Worker::resume(&self.clients, &source, place, connection);
-            let completion = worker.invoke_and_keep(op).await.map_err(RunError::from)?;
+            let completion = worker.invoke_and_keep(op).await?;
             idle().insert(place, worker.into_connection());
             let node = completion.node.as_deref().and_then(names::index);
             let why = completion.error.unwrap_or_default();
@@ -120,7 +119,7 @@ impl LiveCluster {
             let ops = self.config.workload.opening(&self.workload_plan);
             self.clients.open(ops, &self.config.interrupt, self.contact_deadline())
         };
-        Ok(self.load.opened.get_or_try_init(opening).await.copied()?)
+        self.load.opened.get_or_try_init(opening).await.copied()
     }
 
     /// Also runs the first operations of the load, once, to see that clients and the system understand each other.
@@ -132,9 +131,9 @@ impl LiveCluster {
             || self.clients.meet(&self.source, interrupt, self.contact_deadline(), || cluster.all_exited());
         let met = self.load.contact.get_or_try_init(meet).await.copied();
         self.config.progress.wait(None);
-        let Err(LoadError::NoContact(why)) = met else { return Ok(met?) };
+        let Err(RunError::NoContact(why)) = met else { return met };
         let state = match cluster.exited().first() {
-            Some(id) => cluster.describe(id),
+            Some(&node) => cluster.describe(node),
             None => cluster.listens(self.clients.serving[0]).unwrap_or_default(),
         };
         Err(RunError::NoContact(format!("{why}; {state}")))

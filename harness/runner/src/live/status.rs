@@ -61,8 +61,8 @@ impl LiveCluster {
             cluster.wait_ready(nodes, timeout, OnExit::GiveUp, &config.interrupt, &config.progress).await;
         // After an exit, the others may only not have answered yet.
         let exited = cluster.exited();
-        if unready.iter().any(|id| exited.contains(&&**id)) {
-            unready.retain(|id| exited.contains(&&**id));
+        if unready.iter().any(|node| exited.contains(node)) {
+            unready.retain(|node| exited.contains(node));
         }
         cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(CallError::NotReady(why)))
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ordeal_core::{Ask, Event, Generator, Next, Rng, Sequence};
 use tokio::time::Instant;
 
-use crate::error::LoadError;
+use crate::RunError;
 
 /// A generator that many workers share, with a common rate.
 pub(crate) struct Source {
@@ -73,8 +73,8 @@ impl Source {
     }
 
     /// Fails if the generator has.
-    pub(super) fn check(&self) -> Result<(), LoadError> {
-        self.lock().0.failure().map_or(Ok(()), |why| Err(LoadError::Generator(why)))
+    pub(super) fn check(&self) -> Result<(), RunError> {
+        self.lock().0.failure().map_or(Ok(()), |why| Err(RunError::Plan(why)))
     }
 
     pub(super) fn may_go(&self, process: u64) -> bool {

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::{Clients, Connection, Source, answer, no_answer, shortened};
-use crate::error::LoadError;
+use crate::RunError;
 use crate::operations::ObservedOperation;
 use crate::pause::wait_until;
 
@@ -62,7 +62,7 @@ impl Clients {
         source: &Arc<Source>,
         workers: usize,
         stop: &watch::Receiver<bool>,
-    ) -> Result<(), LoadError> {
+    ) -> Result<(), RunError> {
         source.begin();
         let mut tasks = JoinSet::new();
         for thread in 0..workers {
@@ -90,9 +90,9 @@ impl Clients {
 }
 
 /// Waits until all workers have ended, or one has failed.
-pub(crate) async fn join_workers(tasks: &mut JoinSet<Result<(), LoadError>>) -> Result<(), LoadError> {
+pub(crate) async fn join_workers(tasks: &mut JoinSet<Result<(), RunError>>) -> Result<(), RunError> {
     while let Some(ended) = tasks.join_next().await {
-        ended.map_err(|e| LoadError::Panic(e.to_string()))??;
+        ended.map_err(|e| RunError::Harness(e.to_string()))??;
     }
     Ok(())
 }
@@ -118,7 +118,7 @@ impl<'a> Worker<'a> {
         self.connection
     }
 
-    async fn run(&mut self, mut stop: watch::Receiver<bool>) -> Result<(), LoadError> {
+    async fn run(&mut self, mut stop: watch::Receiver<bool>) -> Result<(), RunError> {
         loop {
             // A client that answers at once would otherwise never let the others run.
             tokio::task::consume_budget().await;
@@ -177,7 +177,7 @@ impl<'a> Worker<'a> {
     }
 
     /// Runs one operation, and records it.
-    pub(crate) async fn invoke(&mut self, op: &Op) -> Result<Ended, LoadError> {
+    pub(crate) async fn invoke(&mut self, op: &Op) -> Result<Ended, RunError> {
         let (completion, cause) = self.run_operation(op).await?;
         let ended = Ended { kind: completion.kind, error: completion.error.clone(), cause };
         self.clients.journal.record(completion).await?;
@@ -185,7 +185,7 @@ impl<'a> Worker<'a> {
     }
 
     /// The same, and returns a copy of its completion.
-    pub(crate) async fn invoke_and_keep(&mut self, op: &Op) -> Result<Event, LoadError> {
+    pub(crate) async fn invoke_and_keep(&mut self, op: &Op) -> Result<Event, RunError> {
         let (completion, _) = self.run_operation(op).await?;
         self.clients.journal.record(completion.clone()).await?;
         Ok(completion)
@@ -193,7 +193,7 @@ impl<'a> Worker<'a> {
 
     /// Records the invocation, runs the operation, and returns its completion. Timestamps are taken here, next to the
     /// client.
-    async fn run_operation(&mut self, op: &Op) -> Result<(Event, Option<Cause>), LoadError> {
+    async fn run_operation(&mut self, op: &Op) -> Result<(Event, Option<Cause>), RunError> {
         let clients = self.clients;
         let Connection { place, process, .. } = self.connection;
         let client = match &mut self.connection.client {

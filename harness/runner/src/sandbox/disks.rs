@@ -17,9 +17,7 @@ use super::SandboxError;
 /// Unmounts the disks of all other nodes, and returns the mount points of this node's. If this node has a disk that is
 /// not mounted, it must not start, because it would not find its data.
 pub(super) fn unmount_other_disks() -> Result<Vec<PathBuf>, SandboxError> {
-    let failed = |e: std::io::Error| {
-        SandboxError::new("list the node's mounts", e.raw_os_error().map_or(Errno::EIO, Errno::from_raw))
-    };
+    let failed = |e| SandboxError::of_io("list the node's mounts", &e);
     let home = std::env::current_dir().map_err(failed)?;
     let mounts = std::fs::read("/proc/self/mountinfo").map_err(failed)?;
     let (own, others): (Vec<PathBuf>, _) =

@@ -120,10 +120,8 @@ pub(super) fn map_user(inside: (u32, u32), outside: (u32, u32)) -> Result<(), Sa
 }
 
 fn write_own(file: &str, text: &str) -> Result<(), SandboxError> {
-    std::fs::write(format!("/proc/self/{file}"), text).map_err(|e| {
-        let errno = e.raw_os_error().map_or(Errno::EIO, Errno::from_raw);
-        SandboxError::new("map the user into the namespace", errno)
-    })
+    std::fs::write(format!("/proc/self/{file}"), text)
+        .map_err(|e| SandboxError::of_io("map the user into the namespace", &e))
 }
 
 /// Makes this process exit with its parent, and gives it a separate process group, because the parent forwards Ctrl-C.

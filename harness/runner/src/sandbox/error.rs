@@ -34,6 +34,10 @@ impl SandboxError {
         SandboxError::Refused { action, errno, remedy: remedy(errno, root, setting) }
     }
 
+    pub(super) fn of_io(action: &'static str, error: &std::io::Error) -> Self {
+        SandboxError::new(action, error.raw_os_error().map_or(Errno::EIO, Errno::from_raw))
+    }
+
     /// The error for a switch without packet sockets.
     pub(super) fn packet_socket(errno: Errno) -> Self {
         let do_without = "or avoid the switch: leave out faults on single links and packet capture";

@@ -41,6 +41,9 @@ const NODE_INTERFACE: &str = "eth0";
 /// A MAC address that no interface has: packets to it are silently lost.
 const UNUSED_MAC: [u8; 6] = [0x02, 0xde, 0xad, 0, 0, 0];
 
+/// The owner of the rules with which a switch cuts links. No fault has such a name.
+const CUT: &str = "Fabric::cut";
+
 /// The address of a node.
 ///
 /// # Panics
@@ -88,8 +91,9 @@ impl Network {
                 None
             }
             Wiring::Switch { seed, capture } => {
-                let interfaces = switch_ends(&nodes).map_err(unlinked)?;
-                Some(Switch::start(interfaces.open()?, *seed, capture.as_deref())?)
+                let (namespace, interfaces) = switch_ends(&nodes).map_err(unlinked)?;
+                let ports = inside(namespace.as_fd(), || interfaces.into_iter().map(Port::open).collect());
+                Some(Switch::start(ports.map_err(SandboxError::packet_socket)?, *seed, capture.as_deref())?)
             }
         };
         Ok(Network { nodes, switch })
@@ -100,7 +104,12 @@ impl Network {
         self.nodes[index].as_fd()
     }
 
-    fn neighbour(&self, from: usize, to: usize, cut: bool) -> Result<(), String> {
+    /// Without a switch, a link is cut by mapping the peer's IP address to a MAC address that no interface has. This drops
+    /// packets silently, in one direction, for new and existing connections, and needs no other program.
+    fn set_cut(&self, from: usize, to: usize, cut: bool) -> Result<(), String> {
+        if self.switch.is_some() {
+            return self.set(CUT, End::Node(from), End::Node(to), LinkRule { cut, ..LinkRule::default() });
+        }
         let done = inside(self.node(from), || {
             let netlink = Netlink::open()?;
             let interface = if_nametoindex(NODE_INTERFACE)?;
@@ -110,39 +119,28 @@ impl Network {
     }
 }
 
-/// Without a switch, a link is cut by mapping the peer's IP address to a MAC address that no interface has. This drops
-/// packets silently, in one direction, for new and existing connections, and needs no other program.
 impl Fabric for Network {
     fn cut(&self, from: usize, to: usize) -> Result<(), String> {
-        match &self.switch {
-            Some(switch) => switch.cut(from, to),
-            None => self.neighbour(from, to, true),
-        }
+        self.set_cut(from, to, true)
     }
 
     fn mend(&self, from: usize, to: usize) -> Result<(), String> {
-        match &self.switch {
-            Some(switch) => switch.mend(from, to),
-            None => self.neighbour(from, to, false),
-        }
+        self.set_cut(from, to, false)
     }
 
     fn set(&self, owner: &'static str, from: End, to: End, rule: LinkRule) -> Result<(), String> {
-        match &self.switch {
-            Some(switch) => switch.set(owner, from, to, rule),
-            None => Err("this network has no switch".to_owned()),
-        }
+        self.switch.as_ref().ok_or("this network has no switch")?.links().set(owner, from, to, rule)
     }
 
     fn clear(&self, owner: &'static str) -> Result<(), String> {
         if let Some(switch) = &self.switch {
-            switch.clear(owner);
+            switch.links().clear(owner);
         }
         Ok(())
     }
 
     fn counters(&self, from: End, to: End) -> Option<LinkCounters> {
-        self.switch.as_ref()?.counters(from, to)
+        self.switch.as_ref()?.links().counters(from, to)
     }
 }
 
@@ -162,24 +160,9 @@ fn bridge(nodes: &[OwnedFd]) -> nix::Result<()> {
     Ok(())
 }
 
-/// The switch's ends of the veth pairs.
-struct SwitchEnds {
-    /// The namespace that contains them.
-    namespace: OwnedFd,
-    /// Their indices: the nodes', then the clients'.
-    interfaces: Vec<u32>,
-}
-
-impl SwitchEnds {
-    fn open(&self) -> Result<Vec<Port>, SandboxError> {
-        let ports =
-            inside(self.namespace.as_fd(), || self.interfaces.iter().map(|&i| Port::open(i)).collect());
-        ports.map_err(SandboxError::packet_socket)
-    }
-}
-
 /// Creates a veth pair for each node and one for the clients, with the other ends in a namespace for the switch.
-fn switch_ends(nodes: &[OwnedFd]) -> nix::Result<SwitchEnds> {
+/// Returns that namespace and the indices of those ends: the nodes', then the clients'.
+fn switch_ends(nodes: &[OwnedFd]) -> nix::Result<(OwnedFd, Vec<u32>)> {
     let (namespace, here) = (new_namespace()?, own_namespace()?);
     let interfaces = inside(namespace.as_fd(), || {
         let netlink = Netlink::open()?;
@@ -200,7 +183,7 @@ fn switch_ends(nodes: &[OwnedFd]) -> nix::Result<SwitchEnds> {
     segment_in_software(HARNESS_INTERFACE)?;
     configure(HARNESS_INTERFACE, HARNESS_IP)?;
     Netlink::open()?.add_address(if_nametoindex(HARNESS_INTERFACE)?, SERVICES_IP, PREFIX_BITS)?;
-    Ok(SwitchEnds { namespace, interfaces })
+    Ok((namespace, interfaces))
 }
 
 /// The veth pair of a node.

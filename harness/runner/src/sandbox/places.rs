@@ -8,7 +8,6 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use nix::errno::Errno;
 use nix::libc::O_PATH;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use ordeal_core::{ClusterSpec, NodeSpec, Topology};
@@ -27,9 +26,7 @@ const STICKY_MODE: u32 = 0o1777;
 /// its data. Paths below the real `/tmp` that `texts` (the node's command line and environment) mention stay visible,
 /// and so do the node's own directory and its disks.
 pub(super) fn separate(texts: &[OsString], mut disks: Vec<PathBuf>) -> Result<(), SandboxError> {
-    let failed = |e: std::io::Error| {
-        SandboxError::new("give the node its own /tmp", e.raw_os_error().map_or(Errno::EIO, Errno::from_raw))
-    };
+    let failed = |e: std::io::Error| SandboxError::of_io("give the node its own /tmp", &e);
     if Path::new(SHARED_MEMORY).is_dir() {
         let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
         mount(Some("tmpfs"), SHARED_MEMORY, Some("tmpfs"), flags, Some("mode=1777"))

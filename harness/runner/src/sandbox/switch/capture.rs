@@ -7,7 +7,7 @@
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_channel};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
@@ -63,9 +63,8 @@ impl Capture {
             return;
         };
         let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        match packets.try_send(Captured { since_1970, frame: frame.to_vec() }) {
-            Ok(()) => {}
-            Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => self.left_out += 1,
+        if packets.try_send(Captured { since_1970, frame: frame.to_vec() }).is_err() {
+            self.left_out += 1;
         }
     }
 }
@@ -87,23 +86,14 @@ impl Drop for Capture {
 /// Writes packets until the capture ends. Returns their number.
 fn write_all(mut file: BufWriter<File>, packets: &Receiver<Captured>) -> std::io::Result<u64> {
     let mut written = 0;
-    loop {
-        let packet = match packets.try_recv() {
-            Ok(packet) => packet,
-            Err(TryRecvError::Disconnected) => break,
-            Err(TryRecvError::Empty) => {
-                // Flushed whenever no packet waits, so that the file has them even if the harness is killed.
-                file.flush()?;
-                match packets.recv() {
-                    Ok(packet) => packet,
-                    Err(_) => break,
-                }
-            }
-        };
-        write_packet(&mut file, packet)?;
-        written += 1;
+    while let Ok(first) = packets.recv() {
+        for packet in std::iter::once(first).chain(packets.try_iter()) {
+            write_packet(&mut file, packet)?;
+            written += 1;
+        }
+        // Flushed whenever no packet waits, so that the file has them even if the harness is killed.
+        file.flush()?;
     }
-    file.flush()?;
     Ok(written)
 }
 

@@ -72,7 +72,7 @@ impl Link {
 
 /// All directed links of a switch.
 #[derive(Debug)]
-pub(super) struct Links {
+pub(crate) struct Links {
     nodes: usize,
     links: Vec<Link>,
 }
@@ -115,8 +115,8 @@ impl Links {
         Ok(&self.links[self.index(from, to)])
     }
 
-    /// Sets a rule, which replaces the owner's previous rule on this link.
-    pub(super) fn set(&self, owner: &'static str, from: End, to: End, rule: LinkRule) -> Result<(), String> {
+    /// Sets a rule, which replaces the owner's previous rule on this link. The default rule only removes that.
+    pub(crate) fn set(&self, owner: &'static str, from: End, to: End, rule: LinkRule) -> Result<(), String> {
         check(&rule)?;
         self.between(from, to)?.change(|owners| {
             if rule == LinkRule::default() {
@@ -128,13 +128,8 @@ impl Links {
         Ok(())
     }
 
-    /// Removes an owner's rule on one link.
-    pub(super) fn unset(&self, owner: &'static str, from: End, to: End) -> Result<(), String> {
-        self.set(owner, from, to, LinkRule::default())
-    }
-
     /// Removes all rules of an owner.
-    pub(super) fn clear(&self, owner: &'static str) {
+    pub(crate) fn clear(&self, owner: &'static str) {
         for link in self.links.iter().filter(|link| link.owners().contains_key(owner)) {
             link.change(|owners| {
                 owners.remove(owner);
@@ -142,7 +137,7 @@ impl Links {
         }
     }
 
-    pub(super) fn counters(&self, from: End, to: End) -> Option<LinkCounters> {
+    pub(crate) fn counters(&self, from: End, to: End) -> Option<LinkCounters> {
         let tally = &self.between(from, to).ok()?.tally;
         Some(LinkCounters {
             // Read first, because it is incremented last.
@@ -186,7 +181,7 @@ mod tests {
         links.clear("two");
         assert_eq!((delay_us(&links, A, B), delay_us(&links, B, End::Clients)), (Some(5), None));
         links.clear("two");
-        links.unset("one", A, B).expect("a link");
+        links.set("one", A, B, LinkRule::default()).expect("a link");
         assert_eq!(delay_us(&links, A, B), None);
     }
 

@@ -32,7 +32,6 @@ use std::thread::JoinHandle;
 
 use nix::errno::Errno;
 use nix::sys::eventfd::{EfdFlags, EventFd};
-use ordeal_core::{End, LinkCounters, LinkRule};
 
 use self::capture::Capture;
 use self::forward::Forwarder;
@@ -42,9 +41,6 @@ use super::SandboxError;
 pub(super) use self::frame::MAC_PREFIX;
 pub(super) use self::links::CLIENTS_NUMBER;
 pub(super) use self::port::Port;
-
-/// The owner of what [`ordeal_core::Fabric::cut`] cuts. No fault has such a name.
-const CUT: &str = "Fabric::cut";
 
 /// A running switch, which stops when this handle is dropped.
 #[derive(Debug)]
@@ -75,25 +71,9 @@ impl Switch {
         Ok(Switch { links, stop, thread: Some(thread) })
     }
 
-    pub(super) fn cut(&self, from: usize, to: usize) -> Result<(), String> {
-        let rule = LinkRule { cut: true, ..LinkRule::default() };
-        self.links.set(CUT, End::Node(from), End::Node(to), rule)
-    }
-
-    pub(super) fn mend(&self, from: usize, to: usize) -> Result<(), String> {
-        self.links.unset(CUT, End::Node(from), End::Node(to))
-    }
-
-    pub(super) fn set(&self, owner: &'static str, from: End, to: End, rule: LinkRule) -> Result<(), String> {
-        self.links.set(owner, from, to, rule)
-    }
-
-    pub(super) fn clear(&self, owner: &'static str) {
-        self.links.clear(owner);
-    }
-
-    pub(super) fn counters(&self, from: End, to: End) -> Option<LinkCounters> {
-        self.links.counters(from, to)
+    /// The rules and counters of its links.
+    pub(super) fn links(&self) -> &Links {
+        &self.links
     }
 }
 

@@ -12,14 +12,18 @@ use ordeal_runner::sandbox::{Network, Wiring};
 use super::net::{A, B, BOUND, C, CLIENTS, Net, datagram, likely, numbers, pairs, tally, until};
 use super::sandboxed;
 
+/// Runs the body of a test in a sandbox with a network.
+fn with_net(body: impl FnOnce(Net)) {
+    sandboxed(|| body(Net::new()));
+}
+
 fn rule() -> LinkRule {
     LinkRule::default()
 }
 
 #[test]
 fn packets_are_unchanged_without_rules() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         for (from, to) in [(A, B), (CLIENTS, A), (B, CLIENTS)] {
             assert!(net.transfers(from, to, 8 << 20));
             let counters = net.counters(from, to);
@@ -49,8 +53,7 @@ fn packets_are_unchanged_without_rules() {
 
 #[test]
 fn tcp_streams_survive_recoverable_disturbances() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         let storm = LinkRule {
             delay_us: 2_000,
             jitter_us: 1_000,
@@ -74,8 +77,7 @@ fn tcp_streams_survive_recoverable_disturbances() {
 
 #[test]
 fn delays_add_to_the_round_trip_and_keep_the_order() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         let delay = Duration::from_millis(20);
         let slow = LinkRule { delay_us: 20_000, ..rule() };
         for (from, to) in [(A, B), (CLIENTS, A)] {
@@ -98,8 +100,7 @@ fn delays_add_to_the_round_trip_and_keep_the_order() {
 
 #[test]
 fn jitter_scatters_delays() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         for distribution in [Distribution::Uniform, Distribution::Normal, Distribution::Pareto] {
             net.set(A, B, LinkRule { delay_us: 5_000, jitter_us: 4_000, distribution, ..rule() });
             let arrived = numbers(&net.datagrams(A, B, 500, 100));
@@ -111,8 +112,7 @@ fn jitter_scatters_delays() {
 
 #[test]
 fn the_requested_share_is_lost() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         net.set(A, B, LinkRule { loss: 0.3, ..rule() });
         let arrived = numbers(&net.datagrams(A, B, 2_000, 100));
         let lost = 2_000 - arrived.len() as u64;
@@ -155,8 +155,7 @@ fn the_same_seed_loses_the_same_datagrams() {
 
 #[test]
 fn duplicates_arrive_twice() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         net.set(A, B, LinkRule { duplicate: 0.25, ..rule() });
         let arrived = tally(&numbers(&net.datagrams(A, B, 1_000, 100)));
         assert_eq!(arrived.len(), 1_000);
@@ -169,8 +168,7 @@ fn duplicates_arrive_twice() {
 
 #[test]
 fn reordering_lets_some_packets_overtake_others() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         net.set(A, B, LinkRule { reorder: 0.2, reorder_us: 3_000, ..rule() });
         let arrived = numbers(&net.datagrams(A, B, 1_000, 100));
         assert_eq!(tally(&arrived).len(), 1_000, "all arrive");
@@ -183,8 +181,7 @@ fn reordering_lets_some_packets_overtake_others() {
 
 #[test]
 fn detected_corruption_never_reaches_the_application() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         net.set(A, B, LinkRule { corrupt: 0.5, ..rule() });
         let (sender, receiver) = (net.udp(A), net.udp(B));
         for number in 0..100 {
@@ -210,8 +207,7 @@ fn detected_corruption_never_reaches_the_application() {
 
 #[test]
 fn undetected_corruption_reaches_the_application() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         let flips = |a: &[u8], b: &[u8]| a.iter().zip(b).map(|(a, b)| (a ^ b).count_ones()).sum::<u32>();
         for (from, to) in [(A, B), (B, CLIENTS)] {
             net.set(from, to, LinkRule { corrupt: 0.5, corrupt_undetected: true, ..rule() });
@@ -233,8 +229,7 @@ fn undetected_corruption_reaches_the_application() {
 
 #[test]
 fn a_limited_rate_slows_traffic_and_drops_the_excess() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         net.set(A, B, LinkRule { rate_bps: Some(10_000_000), ..rule() });
         let start = Instant::now();
         assert!(net.transfers(A, B, 1_000_000));
@@ -261,8 +256,7 @@ fn a_limited_rate_slows_traffic_and_drops_the_excess() {
 
 #[test]
 fn a_reset_ends_the_connection_at_both_ends() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         for (from, to) in [(A, B), (CLIENTS, A), (B, CLIENTS)] {
             let (mut ours, mut theirs) = net.connect(from, to);
             // Data in both directions, so that the sequence numbers are not the initial ones.
@@ -289,8 +283,7 @@ fn a_reset_ends_the_connection_at_both_ends() {
 
 #[test]
 fn a_flapping_link_goes_down_and_up() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         let (sender, receiver) = (net.udp(A), net.udp(B));
         receiver.set_nonblocking(true).unwrap();
         net.set(A, B, LinkRule { flap_us: Some(50_000), ..rule() });
@@ -313,8 +306,7 @@ fn a_flapping_link_goes_down_and_up() {
 
 #[test]
 fn rules_of_several_owners_add_up_and_are_cleared_separately() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         let slow = LinkRule { delay_us: 15_000, ..rule() };
         net.0.set("one", A, B, slow.clone()).unwrap();
         net.0.set("two", A, B, slow.clone()).unwrap();
@@ -336,8 +328,7 @@ fn rules_of_several_owners_add_up_and_are_cleared_separately() {
 
 #[test]
 fn rules_affect_only_one_direction_of_one_link() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         let cut = LinkRule { cut: true, ..rule() };
         net.set(A, B, cut.clone());
         net.set(CLIENTS, C, cut);
@@ -353,8 +344,7 @@ fn rules_affect_only_one_direction_of_one_link() {
 
 #[test]
 fn a_cut_stalls_connections_and_mending_revives_them() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         let (mut ours, mut theirs) = net.connect(A, B);
         net.0.cut(0, 1).unwrap();
         // Rules of another owner do not affect the cut.
@@ -374,8 +364,7 @@ fn a_cut_stalls_connections_and_mending_revives_them() {
 
 #[test]
 fn invalid_rules_and_networks_without_a_switch_are_refused() {
-    sandboxed(|| {
-        let net = Net::new();
+    with_net(|net| {
         assert!(net.0.set("test", A, B, LinkRule { loss: 2.0, ..rule() }).is_err());
         assert!(net.0.set("test", A, A, rule()).is_err());
         drop(net);
