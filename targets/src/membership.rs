@@ -22,7 +22,8 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    fn name(&self, verb: &str, node: &NodeSpec, leaves: bool) -> String {
+    fn name(&self, node: &NodeSpec, leaves: bool) -> String {
+        let verb = if leaves { "leave" } else { "join" };
         let mut left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
         let (times, away) = left.entry(node.index).or_default();
         *times += u64::from(leaves && !*away);
@@ -40,7 +41,7 @@ impl Requests {
         cluster: &'a ClusterSpec,
         address: impl Fn(&NodeSpec) -> SocketAddr + Send + 'a,
     ) -> BoxFuture<'a, Result<(), String>> {
-        ask("/nodes", &self.name("join", node, false), node, cluster, address)
+        ask("/nodes", &self.name(node, false), node, cluster, address)
     }
 
     /// Asks the initial members, one after another, to remove this node.
@@ -51,7 +52,7 @@ impl Requests {
         cluster: &'a ClusterSpec,
         address: impl Fn(&NodeSpec) -> SocketAddr + Send + 'a,
     ) -> BoxFuture<'a, Result<(), String>> {
-        ask("/leaving", &self.name("leave", node, true), node, cluster, address)
+        ask("/leaving", &self.name(node, true), node, cluster, address)
     }
 }
 
@@ -89,8 +90,7 @@ mod tests {
     fn a_node_that_joins_again_gets_new_request_ids() {
         let node = crate::tests::cluster(4).nodes.remove(3);
         let requests = Requests::default();
-        let mut name = |leaves| requests.name(if leaves { "leave" } else { "join" }, &node, leaves);
-        let names: Vec<String> = [false, false, true, true, false, true, false].map(&mut name).into();
+        let names = [false, false, true, true, false, true, false].map(|leaves| requests.name(&node, leaves));
         let expected =
             ["join-n4", "join-n4", "leave-n4-1", "leave-n4-1", "join-n4-1", "leave-n4-2", "join-n4-2"];
         assert_eq!(names, expected);

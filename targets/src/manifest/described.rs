@@ -207,9 +207,7 @@ impl ManifestTarget {
             Some(Ready::Condition(Condition::Ports(ports))) => ready::any_port(node, ports).await,
             None => ready::port(address).await,
             Some(Ready::Path(path)) => ready::path(address, path).await,
-            Some(Ready::Condition(Condition::Port(port))) => {
-                ready::port(SocketAddr::from((node.ip, *port))).await
-            }
+            Some(Ready::Condition(Condition::Port(port))) => ready::any_port(node, &[*port]).await,
             Some(Ready::Condition(Condition::Log(text))) => {
                 let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
                 ready::log(node, text, logs.get(&node.index).copied().unwrap_or_default())

@@ -63,9 +63,6 @@ use crate::maelstrom::{MaelstromWorkload, network};
 pub use crate::names::plain_name;
 use crate::programs;
 
-/// The default number of nodes.
-const NODES: usize = 3;
-
 /// Adds the keys that describe a node to the manifest and to a role, and merges them. `#[serde(flatten)]` would lose
 /// the lines of errors, and the refusal of unknown keys.
 macro_rules! with_shared_keys {
@@ -250,7 +247,7 @@ with_shared_keys! {
 }
 
 fn usual_nodes() -> usize {
-    NODES
+    3
 }
 
 impl Manifest {

@@ -75,11 +75,9 @@ impl Manifest {
 
     /// The settings of the version with this name, or of the newest one.
     pub(super) fn version_values(&self, name: Option<&str>) -> Result<BTreeMap<String, String>, TargetError> {
-        if self.versions.is_empty() {
-            return Ok(BTreeMap::new());
-        }
-        let newest = self.versions.keys().max_by_key(|name| natural(name)).map(String::as_str);
-        let Some(name) = name.or(newest) else { return Ok(BTreeMap::new()) };
+        let newest = self.versions.keys().max_by_key(|name| natural(name));
+        let Some(newest) = newest else { return Ok(BTreeMap::new()) };
+        let name = name.unwrap_or(newest);
         let version = self.versions.get(name).ok_or_else(|| self.unknown_version(name))?;
         let mut values = version.values.clone();
         values.insert(VERSION.to_owned(), name.to_owned());

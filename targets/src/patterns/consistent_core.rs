@@ -5,12 +5,12 @@
 
 use std::ops::RangeInclusive;
 
-use clap::{Args as _, FromArgMatches};
+use clap::FromArgMatches;
 use ordeal_consistent_core::{Args, BUGS as KNOWN, run};
 use ordeal_core::{Bug, Role, TargetError};
 use ordeal_workloads::claims;
 
-use super::reference::{self, Reference, bug};
+use super::reference::{Reference, block_on, bug};
 use crate::{Config, Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -49,10 +49,7 @@ pub(crate) const ENTRY: Entry = Entry {
             ])
         },
         leads: Some("/raft/status"),
-        permanent: |_| None,
-        known_bugs: KNOWN,
-        arguments: Args::augment_args,
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

@@ -2,12 +2,12 @@
 //!
 //! The initial members replicate the map of partitions; nodes that join take over whole partitions.
 
-use clap::{Args as _, FromArgMatches};
+use clap::FromArgMatches;
 use ordeal_core::Bug;
 use ordeal_fixed_partitions::{Args, BUGS as KNOWN, PARTITIONS_MAX, run};
 use ordeal_workloads::accounts;
 
-use super::reference::{self, Reference, bug};
+use super::reference::{Reference, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -25,7 +25,6 @@ pub(crate) const ENTRY: Entry = Entry {
         default: "8",
     }],
     kind: Kind::Reference(Reference {
-        roles: |_| Vec::new(),
         flags: |config| {
             let partitions =
                 config.number(PARTITIONS, &(1..=usize::from(PARTITIONS_MAX)))?.unwrap_or(PARTITIONS_USUAL);
@@ -37,9 +36,7 @@ pub(crate) const ENTRY: Entry = Entry {
         },
         leads: Some("/raft/status"),
         permanent: |cluster| Some(cluster.founders),
-        known_bugs: KNOWN,
-        arguments: Args::augment_args,
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

@@ -3,12 +3,12 @@
 //! The first nodes are coordinators, which keep leases in a replicated log; the others are price nodes. The holder of a
 //! symbol's lease writes its price, with a fencing token that every price node checks.
 
-use clap::{Args as _, FromArgMatches};
+use clap::FromArgMatches;
 use ordeal_core::{Bug, Role, TargetError};
 use ordeal_lease_coordination::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::stocks;
 
-use super::reference::{self, Reference, bug};
+use super::reference::{Reference, block_on, bug};
 use crate::{Config, Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -58,10 +58,7 @@ pub(crate) const ENTRY: Entry = Entry {
             ])
         },
         leads: Some("/raft/status"),
-        permanent: |_| None,
-        known_bugs: KNOWN,
-        arguments: Args::augment_args,
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

@@ -3,12 +3,12 @@
 //! Every node stores every record. A coordinator asks all nodes, and continues when a read quorum of R or a write
 //! quorum of W has answered. With R + W above the number of nodes, any two quorums overlap.
 
-use clap::{Args as _, FromArgMatches};
+use clap::FromArgMatches;
 use ordeal_core::{Bug, TargetError};
 use ordeal_quorum_reads_writes::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::patients;
 
-use super::reference::{self, Reference, bug};
+use super::reference::{self, Reference, block_on, bug};
 use crate::config::VERSION;
 use crate::{Config, Entry, Kind, OptionSpec};
 
@@ -31,7 +31,6 @@ pub(crate) const ENTRY: Entry = Entry {
         },
     ],
     kind: Kind::Reference(Reference {
-        roles: |_| Vec::new(),
         flags: |config| {
             let (read, write) = quorums(config)?;
             let version = config.number(VERSION, &(1..=2))?;
@@ -39,11 +38,7 @@ pub(crate) const ENTRY: Entry = Entry {
             flags.extend(version.map(|version| ("node-version", version.to_string())));
             Ok(flags)
         },
-        leads: None,
-        permanent: |_| None,
-        known_bugs: KNOWN,
-        arguments: Args::augment_args,
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

@@ -55,6 +55,24 @@ pub(crate) struct Reference {
     pub(crate) run: fn(&ArgMatches) -> anyhow::Result<()>,
 }
 
+impl Reference {
+    /// A pattern whose nodes take the arguments `A`. It has no roles, flags or leaders, and no node can leave.
+    pub(crate) const fn of<A: clap::Args>(
+        known_bugs: &'static [(&str, &str)],
+        run: fn(&ArgMatches) -> anyhow::Result<()>,
+    ) -> Self {
+        Reference {
+            roles: |_| Vec::new(),
+            flags: |_| Ok(Vec::new()),
+            leads: None,
+            permanent: |_| None,
+            known_bugs,
+            arguments: A::augment_args,
+            run,
+        }
+    }
+}
+
 /// A row of a pattern's bug table, with the description from the node's own table. A bug that the node does not have
 /// does not compile.
 pub(crate) const fn bug(

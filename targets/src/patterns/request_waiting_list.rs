@@ -3,12 +3,12 @@
 //! The first nodes trade, the next ones clear, the last ones settle. Any node accepts any request. A trade waits for a
 //! majority of all nodes, a settlement for every settlement node.
 
-use clap::{Args as _, FromArgMatches};
+use clap::FromArgMatches;
 use ordeal_core::{Bug, Role};
 use ordeal_request_waiting_list::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::trades;
 
-use super::reference::{self, Reference, bug};
+use super::reference::{Reference, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -39,11 +39,7 @@ pub(crate) const ENTRY: Entry = Entry {
             let expiry_ms = config.number(EXPIRY_MS, &(50..=60_000))?.unwrap_or(800);
             Ok(vec![(EXPIRY_MS, expiry_ms.to_string())])
         },
-        leads: None,
-        permanent: |_| None,
-        known_bugs: KNOWN,
-        arguments: Args::augment_args,
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

@@ -8,7 +8,7 @@ use ordeal_core::{Bug, Role};
 use ordeal_shard_rebalancing::{Args, BUGS as KNOWN, METADATA_NODES, STEPS, run};
 use ordeal_workloads::telecom;
 
-use super::reference::{self, Reference, bug};
+use super::reference::{Reference, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -41,9 +41,8 @@ pub(crate) const ENTRY: Entry = Entry {
         },
         leads: Some("/raft/status"),
         permanent: |_| Some(METADATA_NODES),
-        known_bugs: KNOWN,
         arguments: |command| Args::augment_args(command).before_help(steps()),
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

@@ -2,12 +2,12 @@
 //!
 //! Three or five nodes keep the machines of a factory as one replicated state machine over a Raft log.
 
-use clap::{Args as _, FromArgMatches};
+use clap::FromArgMatches;
 use ordeal_core::Bug;
 use ordeal_state_machine_replication::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::iot;
 
-use super::reference::{self, Reference, bug};
+use super::reference::{Reference, block_on, bug};
 use crate::{Entry, Kind};
 
 /// The target's entry in the registry.
@@ -21,14 +21,10 @@ pub(crate) const ENTRY: Entry = Entry {
     bugs: BUGS,
     options: &[],
     kind: Kind::Reference(Reference {
-        roles: |_| Vec::new(),
         // Below the clients' default timeout, so that they learn that the outcome is unknown, and retry.
         flags: |_| Ok(vec![("request-timeout-ms", "800".to_owned())]),
         leads: Some("/raft/status"),
-        permanent: |_| None,
-        known_bugs: KNOWN,
-        arguments: Args::augment_args,
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

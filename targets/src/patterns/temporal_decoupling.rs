@@ -3,12 +3,12 @@
 //! Three or five nodes share a delay buffer, replicated over a Raft log. It releases the events of a flash sale in the
 //! order of their timestamps.
 
-use clap::{Args as _, FromArgMatches};
+use clap::FromArgMatches;
 use ordeal_core::Bug;
 use ordeal_temporal_decoupling::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::orders;
 
-use super::reference::{self, Reference, bug};
+use super::reference::{Reference, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -29,7 +29,6 @@ pub(crate) const ENTRY: Entry = Entry {
         OptionSpec { name: BUFFER, about: "how many events the buffer holds", default: "150" },
     ],
     kind: Kind::Reference(Reference {
-        roles: |_| Vec::new(),
         flags: |config| {
             let window_ms =
                 config.number(orders::WINDOW_MS, &(1..=60_000))?.unwrap_or(orders::USUAL_WINDOW_MS as usize);
@@ -42,10 +41,7 @@ pub(crate) const ENTRY: Entry = Entry {
             ])
         },
         leads: Some("/raft/status"),
-        permanent: |_| None,
-        known_bugs: KNOWN,
-        arguments: Args::augment_args,
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

@@ -3,12 +3,12 @@
 //! Every node is a warehouse that accepts movements and stock-takes on its own, even while partitioned. Anti-entropy
 //! merges the states; version vectors say which updates are concurrent.
 
-use clap::{Args as _, FromArgMatches};
+use clap::FromArgMatches;
 use ordeal_core::Bug;
 use ordeal_version_vectors::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::inventory;
 
-use super::reference::{self, Reference, bug};
+use super::reference::{Reference, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -26,17 +26,12 @@ pub(crate) const ENTRY: Entry = Entry {
         default: "200",
     }],
     kind: Kind::Reference(Reference {
-        roles: |_| Vec::new(),
         flags: |config| {
             let exchange_ms = config.number(EXCHANGE_MS, &(1..=2_000))?.unwrap_or(200);
             let priority = format!("{}={}", inventory::PRIORITY_PREFIX, inventory::PRIORITY_WAREHOUSE);
             Ok(vec![(EXCHANGE_MS, exchange_ms.to_string()), ("priority", priority)])
         },
-        leads: None,
-        permanent: |_| None,
-        known_bugs: KNOWN,
-        arguments: Args::augment_args,
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

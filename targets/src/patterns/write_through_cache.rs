@@ -2,12 +2,12 @@
 //!
 //! The first node is the database, the others are caches, which serve copies under leases.
 
-use clap::{Args as _, FromArgMatches};
+use clap::FromArgMatches;
 use ordeal_core::{Bug, Role};
 use ordeal_workloads::scores;
 use ordeal_write_through_cache::{Args, BUGS as KNOWN, run};
 
-use super::reference::{self, Reference, bug};
+use super::reference::{Reference, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -32,10 +32,7 @@ pub(crate) const ENTRY: Entry = Entry {
         },
         // The database is the leader.
         leads: Some("/health"),
-        permanent: |_| None,
-        known_bugs: KNOWN,
-        arguments: Args::augment_args,
-        run: |matches| reference::block_on(run(Args::from_arg_matches(matches)?)),
+        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
 

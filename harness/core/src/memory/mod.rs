@@ -21,97 +21,51 @@ pub const NAME: &str = "memory";
 
 /// The planted bugs of the memory target.
 pub const BUGS: &[Bug] = &[
-    Bug {
-        name: "stale-read",
-        about: "every seventh read of a key returns the previous value",
-        anomalies: &["nonlinearizable"],
-        faults: "none",
-    },
-    Bug {
-        name: "lost-write",
-        about: "every 11th write is acknowledged but lost",
-        anomalies: &["nonlinearizable", "divergence"],
-        faults: "none",
-    },
-    Bug {
-        name: "forgotten-add",
-        about: "every 13th element added to a set is acknowledged but lost",
-        anomalies: &["lost-element"],
-        faults: "none",
-    },
-    Bug {
-        name: "double-count",
-        about: "every 13th addition to a counter is counted twice",
-        anomalies: &["read-too-high", "nonlinearizable"],
-        faults: "none",
-    },
-    Bug {
-        name: "lost-message",
-        about: "every 13th value added to a queue is acknowledged but lost",
-        anomalies: &["lost-value"],
-        faults: "none",
-    },
-    Bug {
-        name: "rewritten-log",
-        about: "every 13th entry appended to a log overwrites the previous one",
-        anomalies: &["log-fork", "lost-element"],
-        faults: "none",
-    },
-    Bug {
-        name: "shared-lock",
-        about: "every 7th request for a lock that another client holds is granted",
-        anomalies: &["two-holders"],
-        faults: "none",
-    },
-    Bug {
-        name: "vanishing-money",
-        about: "every 13th transfer between accounts is debited but not credited",
-        anomalies: &["wrong-total"],
-        faults: "none",
-    },
-    Bug {
-        name: "stale-list",
-        about: "every 13th transaction of appends and reads misses the newest element of the lists that it reads",
-        anomalies: &["G-single-realtime", "G1b"],
-        faults: "none",
-    },
-    Bug {
-        name: "stale-snapshot",
-        about: "every 13th transaction of reads and writes reads the previous values",
-        anomalies: &["G1b", "G-single-realtime"],
-        faults: "none",
-    },
-    Bug {
-        name: "repeated-id",
-        about: "every 13th identifier repeats the previous one",
-        anomalies: &["duplicate-identifier"],
-        faults: "none",
-    },
-    Bug {
-        name: "old-echo",
-        about: "every 13th echo repeats the previous one",
-        anomalies: &["wrong-echo"],
-        faults: "none",
-    },
-    Bug {
-        name: "skipped-change",
-        about: "every 13th change is delivered to no subscription",
-        anomalies: &["missed-change", "undelivered-change"],
-        faults: "none",
-    },
-    Bug {
-        name: "dropped-lease",
-        about: "every 13th renewal is acknowledged but ends its lease",
-        anomalies: &["expired-early"],
-        faults: "none",
-    },
-    Bug {
-        name: "no-redelivery",
-        about: "a job that was taken is never delivered again",
-        anomalies: &["job-not-redelivered"],
-        faults: "none",
-    },
+    bug("stale-read", &["nonlinearizable"], "every seventh read of a key returns the previous value"),
+    bug("lost-write", &["nonlinearizable", "divergence"], "every 11th write is acknowledged but lost"),
+    bug("forgotten-add", &["lost-element"], "every 13th element added to a set is acknowledged but lost"),
+    bug(
+        "double-count",
+        &["read-too-high", "nonlinearizable"],
+        "every 13th addition to a counter is counted twice",
+    ),
+    bug("lost-message", &["lost-value"], "every 13th value added to a queue is acknowledged but lost"),
+    bug(
+        "rewritten-log",
+        &["log-fork", "lost-element"],
+        "every 13th entry appended to a log overwrites the previous one",
+    ),
+    bug("shared-lock", &["two-holders"], "every 7th request for a lock that another client holds is granted"),
+    bug(
+        "vanishing-money",
+        &["wrong-total"],
+        "every 13th transfer between accounts is debited but not credited",
+    ),
+    bug(
+        "stale-list",
+        &["G-single-realtime", "G1b"],
+        "every 13th transaction of appends and reads misses the newest element of the lists that it reads",
+    ),
+    bug(
+        "stale-snapshot",
+        &["G1b", "G-single-realtime"],
+        "every 13th transaction of reads and writes reads the previous values",
+    ),
+    bug("repeated-id", &["duplicate-identifier"], "every 13th identifier repeats the previous one"),
+    bug("old-echo", &["wrong-echo"], "every 13th echo repeats the previous one"),
+    bug(
+        "skipped-change",
+        &["missed-change", "undelivered-change"],
+        "every 13th change is delivered to no subscription",
+    ),
+    bug("dropped-lease", &["expired-early"], "every 13th renewal is acknowledged but ends its lease"),
+    bug("no-redelivery", &["job-not-redelivered"], "a job that was taken is never delivered again"),
 ];
+
+/// A bug with the anomalies that reveal it. None needs a fault.
+const fn bug(name: &'static str, anomalies: &'static [&str], about: &'static str) -> Bug {
+    Bug { name, about, anomalies, faults: "none" }
+}
 
 /// The supported workloads.
 const WORKLOADS: &[&str] = &[
@@ -217,12 +171,7 @@ impl MemoryTarget {
             Key::Text(s) => s.len() % SHARDS,
         };
         let mut shard = self.shards[shard].lock().unwrap_or_else(PoisonError::into_inner);
-        if !shard.contains_key(key) {
-            shard.insert(key.clone(), Register::default());
-        }
-        let Some(register) = shard.get_mut(key) else {
-            return Outcome::Fail("no register".to_owned());
-        };
+        let register = shard.entry(key.clone()).or_default();
         match (&*op.f, &op.value) {
             ("read", _) => {
                 register.reads += 1;

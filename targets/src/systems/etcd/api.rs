@@ -10,68 +10,11 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// A read of one key: `POST /v3/kv/range`.
-#[derive(Serialize)]
-pub(super) struct Range<'a> {
-    pub(super) key: &'a str,
-    pub(super) serializable: bool,
-}
-
-/// A transaction: `POST /v3/kv/txn`.
+/// A transaction: `POST /v3/kv/txn`. It borrows its conditions, because there may be many equal ones.
 #[derive(Serialize)]
 pub(super) struct Txn<'a> {
-    pub(super) compare: Vec<Compare<'a>>,
-    pub(super) success: [Request<'a>; 2],
-}
-
-/// A condition of a transaction.
-#[derive(Clone, Copy, Serialize)]
-pub(super) struct Compare<'a> {
-    key: &'a str,
-    /// With it, every key from `key` up to this one is compared.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    range_end: Option<&'a str>,
-    target: &'static str,
-    result: &'static str,
-    #[serde(flatten)]
-    to: CompareTo<'a>,
-}
-
-#[derive(Clone, Copy, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum CompareTo<'a> {
-    Version(&'a str),
-    Value(&'a str),
-}
-
-impl<'a> Compare<'a> {
-    /// The key has this value.
-    pub(super) fn value(key: &'a str, value: &'a str) -> Self {
-        Compare { key, range_end: None, target: "VALUE", result: "EQUAL", to: CompareTo::Value(value) }
-    }
-
-    /// Every key from `key` up to `end` was written more than -1 times. That is always true, but the node has to check
-    /// them all.
-    pub(super) fn always_true(key: &'a str, end: &'a str) -> Self {
-        Compare {
-            key,
-            range_end: Some(end),
-            target: "VERSION",
-            result: "GREATER",
-            to: CompareTo::Version("-1"),
-        }
-    }
-}
-
-/// A step of a transaction.
-#[derive(Serialize)]
-pub(super) enum Request<'a> {
-    /// Write the key.
-    #[serde(rename = "request_put")]
-    Put { key: &'a str, value: &'a str },
-    /// Read the key.
-    #[serde(rename = "request_range")]
-    Range { key: &'a str },
+    pub(super) compare: Vec<&'a Value>,
+    pub(super) success: Value,
 }
 
 /// The answer to a read.

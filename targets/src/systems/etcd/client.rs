@@ -6,23 +6,28 @@ use std::sync::Arc;
 use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use ordeal_workloads::http::{Effect, HttpClient, Method, result};
 use ordeal_workloads::register::RegisterOp;
+use serde_json::{Value, json};
 
-use super::api::{Compare, Range, RangeReply, Request, Txn, TxnReply, base64, classify_reply};
+use super::api::{RangeReply, Txn, TxnReply, base64, classify_reply};
 
 /// What all clients of a run share.
 pub(super) struct Settings {
     /// Whether a node answers reads alone, from its local state.
     serializable: bool,
-    /// How many compares over all registers every write carries, and the range of keys that they check, in base64.
+    /// How many compares over all registers every write carries.
     guards: usize,
-    range: (String, String),
+    /// One of them.
+    guard: Value,
 }
 
 impl Settings {
     pub(super) fn new(serializable: bool, guards: usize) -> Self {
         // `0` is the character after `/`, so the range has all keys that begin with the first text.
-        let range = (base64("ordeal/register/"), base64("ordeal/register0"));
-        Settings { serializable, guards, range }
+        let first = base64("ordeal/register/");
+        let end = base64("ordeal/register0");
+        // Each was written more than -1 times. That is always true, but the node has to check them all.
+        let guard = json!({ "key": first, "range_end": end, "target": "VERSION", "result": "GREATER", "version": "-1" });
+        Settings { serializable, guards, guard }
     }
 }
 
@@ -39,7 +44,7 @@ impl EtcdClient {
 
     /// Reads a key.
     pub(super) async fn read(&mut self, key: &str) -> Outcome {
-        let range = Range { key: &base64(key), serializable: self.settings.serializable };
+        let range = json!({ "key": base64(key), "serializable": self.settings.serializable });
         let answer = self.http.json(Method::POST, "/v3/kv/range", &range).await;
         let reply =
             result(Effect::Read, classify_reply(answer), |body| serde_json::from_slice::<RangeReply>(body));
@@ -50,14 +55,11 @@ impl EtcdClient {
     /// answer has the version of this very write.
     async fn write(&mut self, key: &str, from: Option<i64>, to: i64) -> Outcome {
         let key = base64(key);
-        let (from, to) = (from.map(|v| base64(v.to_string())), base64(to.to_string()));
-        let (first, end) = &self.settings.range;
-        let guards = std::iter::repeat_n(Compare::always_true(first, end), self.settings.guards);
-        let expected = from.as_ref().map(|from| Compare::value(&key, from));
-        let txn = Txn {
-            compare: guards.chain(expected).collect(),
-            success: [Request::Put { key: &key, value: &to }, Request::Range { key: &key }],
-        };
+        let guards = std::iter::repeat_n(&self.settings.guard, self.settings.guards);
+        let expected = from.map(|from| json!({ "key": key, "target": "VALUE", "result": "EQUAL", "value": base64(from.to_string()) }));
+        let put = json!({ "key": key, "value": base64(to.to_string()) });
+        let success = json!([{ "request_put": put }, { "request_range": { "key": key } }]);
+        let txn = Txn { compare: guards.chain(&expected).collect(), success };
         let answer = self.http.json(Method::POST, "/v3/kv/txn", &txn).await;
         let reply =
             result(Effect::Mutation, classify_reply(answer), |body| serde_json::from_slice::<TxnReply>(body));

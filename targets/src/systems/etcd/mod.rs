@@ -31,7 +31,6 @@ use ordeal_workloads::objects::{self as standard, append, lock, set};
 use ordeal_workloads::register;
 
 use self::client::{EtcdClient, Settings};
-use self::lease::LeaseClient;
 use self::objects::{Object, ObjectClient};
 use self::program::{NAME, for_processor, supported_etcd};
 use self::watch::WatchClient;
@@ -212,7 +211,7 @@ impl Target for Etcd {
             append::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Lists))),
             lock::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Lock))),
             standard::watch::NAME => Ok(Box::new(WatchClient::new(address(node)))),
-            standard::lease::NAME => Ok(Box::new(LeaseClient::new(address(node)))),
+            standard::lease::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Lease))),
             other => Err(crate::names::not_served(NAME, other, self.workloads())),
         }
     }

@@ -1,4 +1,4 @@
-//! The clients of the `set`, `append` and `lock` workloads for etcd.
+//! The clients of the `set`, `append`, `lock` and `lease` workloads for etcd.
 //!
 //! Each element of a set is a key. A list is one key with all its elements: a transaction reads its keys, and writes
 //! the results if none of them has changed meanwhile. A lock is a key that its holder creates, bound to a lease that
@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use super::api::{base64, bytes, post};
+use super::lease;
 
 /// How long a lock outlives a dead holder, in seconds.
 const LEASE_S: u64 = 2;
@@ -26,6 +27,7 @@ pub(super) enum Object {
     Set,
     Lists,
     Lock,
+    Lease,
 }
 
 /// A connection to one node.
@@ -175,8 +177,9 @@ impl Client for ObjectClient {
                 Object::Set => self.set(op, &key).await,
                 Object::Lists => self.transaction(op).await,
                 Object::Lock => self.lock(op, &key).await,
+                Object::Lease => lease::perform(&mut self.http, op).await,
             };
-            let effect = if op.f == "read" { Effect::Read } else { Effect::Mutation };
+            let effect = if op.f == "read" || op.f == "observe" { Effect::Read } else { Effect::Mutation };
             done.map_or_else(|failure| failure.outcome(effect), Outcome::Ok)
         })
     }

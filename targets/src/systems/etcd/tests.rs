@@ -24,16 +24,10 @@ fn config(options: &[(&str, &str)]) -> Config {
 /// are fixed, but 127.0.0.0/8 has many addresses.
 fn cluster(dir: &Path, test: u8) -> ClusterSpec {
     let [.., high, low] = std::process::id().to_be_bytes();
-    ClusterSpec {
-        nodes: vec![NodeSpec {
-            index: 0,
-            id: "n1".to_owned(),
-            ip: Ipv4Addr::new(127, 83 + test, high, low),
-            data_dir: dir.to_owned(),
-        }],
-        founders: 1,
-        clients: Ipv4Addr::LOCALHOST,
-    }
+    let mut cluster = crate::tests::cluster(1);
+    cluster.nodes[0].ip = Ipv4Addr::new(127, 83 + test, high, low);
+    cluster.nodes[0].data_dir = dir.to_owned();
+    cluster
 }
 
 struct EtcdProcess(Child);
@@ -45,7 +39,8 @@ impl Drop for EtcdProcess {
     }
 }
 
-fn start(etcd: &Etcd, cluster: &ClusterSpec) -> EtcdProcess {
+/// Starts the node, and waits until it is ready.
+async fn start(etcd: &Etcd, cluster: &ClusterSpec) -> EtcdProcess {
     let launch = etcd.launch(&cluster.nodes[0], cluster).unwrap().unwrap();
     let child = Command::new(launch.program)
         .args(launch.args)
@@ -54,15 +49,13 @@ fn start(etcd: &Etcd, cluster: &ClusterSpec) -> EtcdProcess {
         .stdin(Stdio::null())
         .stderr(Stdio::null())
         .spawn();
-    EtcdProcess(child.unwrap())
-}
-
-async fn wait_ready(etcd: &Etcd, cluster: &ClusterSpec) {
+    let process = EtcdProcess(child.unwrap());
     let begun = Instant::now();
     while !etcd.ready(&cluster.nodes[0]).await {
         assert!(begun.elapsed() < Duration::from_secs(30), "etcd did not get ready");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
+    process
 }
 
 async fn ask(client: &mut Box<dyn Client>, op: RegisterOp) -> Outcome {
@@ -85,8 +78,7 @@ async fn registers_count_their_versions() {
     let refused = ask(&mut client, RegisterOp::Write { key: 1, value: 9 }).await;
     assert!(matches!(refused, Outcome::Fail(_)), "{refused:?}");
 
-    let running = start(&etcd, &cluster);
-    wait_ready(&etcd, &cluster).await;
+    let running = start(&etcd, &cluster).await;
     assert_eq!(etcd.primaries(&cluster).await, [0]);
     let done = |version: u64, value: Value| Outcome::Ok(json!([version, value]));
     let read = || RegisterOp::Read { key: 1 };
@@ -109,8 +101,7 @@ async fn registers_count_their_versions() {
     drop(running);
     let lost = ask(&mut client, read()).await;
     assert!(matches!(lost, Outcome::Fail(_)), "{lost:?}");
-    let _running = start(&etcd, &cluster);
-    wait_ready(&etcd, &cluster).await;
+    let _running = start(&etcd, &cluster).await;
     assert_eq!(ask(&mut client, read()).await, done(2, json!(11)));
     assert_eq!(ask(&mut client, RegisterOp::Write { key: 1, value: 12 }).await, done(3, json!(12)));
 }
@@ -136,8 +127,7 @@ async fn watches_and_leases_work_across_maintenance() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = cluster(dir.path(), 1);
     let node = &cluster.nodes[0];
-    let _running = start(&etcd, &cluster);
-    wait_ready(&etcd, &cluster).await;
+    let _running = start(&etcd, &cluster).await;
     let ok = |answer: Value| Outcome::Ok(answer);
 
     let mut client = etcd.client("watch", node).unwrap();
