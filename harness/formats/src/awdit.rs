@@ -7,12 +7,13 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::{Event, EventKind, Operation, Process};
+use ordeal_core::{Event, EventKind, Operation};
 use serde_json::Value;
 
 use crate::ReadError;
 use crate::lines::{Lines, excerpt, read_lines};
 use crate::number;
+use crate::pairs::client_event;
 use crate::sink::Sink;
 use crate::source::Source;
 use crate::txn;
@@ -38,24 +39,19 @@ struct Position {
 /// Reads a file.
 pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, ReadError> {
     let mut at = Position::default();
-    let lines = read_lines(
-        source,
-        &mut at,
-        |_, line, _| parse(line).map(Some),
-        |at, row, _| {
-            match row {
-                Row::Op(op) => at.txn.push(op),
-                Row::EndOfTxn => at.pass_on(sink, EventKind::Ok),
-                Row::EndOfSession => {
-                    at.pass_on(sink, EventKind::Ok);
-                    at.session += 1;
-                    at.in_session = 0;
-                }
+    let take = |row, _| {
+        match row {
+            Row::Op(op) => at.txn.push(op),
+            Row::EndOfTxn => at.pass_on(sink, EventKind::Ok),
+            Row::EndOfSession => {
+                at.pass_on(sink, EventKind::Ok);
+                at.session += 1;
+                at.in_session = 0;
             }
-            Ok(())
-        },
-    )?
-    .whole()?;
+        }
+        Ok(())
+    };
+    let lines = read_lines(source, |line| parse(line).map(Some), take)?.whole()?;
     at.pass_on(sink, EventKind::Ok);
     Ok(lines)
 }
@@ -65,28 +61,23 @@ pub(crate) fn read_plume(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lin
     let mut txns: Vec<(u64, Vec<Value>)> = Vec::new();
     let mut number: HashMap<u64, usize> = HashMap::new();
     let mut aborted: Vec<Value> = Vec::new();
-    let lines = read_lines(
-        source,
-        &mut txns,
-        |_, line, _| parse_plume(line).map(Some),
-        |txns, (op, session, txn), line| {
-            let Some(txn) = txn else {
-                aborted.push(op);
-                return Ok(());
-            };
-            let at = *number.entry(txn).or_insert(txns.len());
-            if at == txns.len() {
-                txns.push((session, Vec::new()));
-            }
-            if txns[at].0 != session {
-                let why = format!("transaction {txn} was in session {} before", txns[at].0);
-                return Err(ReadError::new(line, why));
-            }
-            txns[at].1.push(op);
-            Ok(())
-        },
-    )?
-    .whole()?;
+    let take = |(op, session, txn), line| {
+        let Some(txn) = txn else {
+            aborted.push(op);
+            return Ok(());
+        };
+        let at = *number.entry(txn).or_insert(txns.len());
+        if at == txns.len() {
+            txns.push((session, Vec::new()));
+        }
+        if txns[at].0 != session {
+            let why = format!("transaction {txn} was in session {} before", txns[at].0);
+            return Err(ReadError::new(line, why));
+        }
+        txns[at].1.push(op);
+        Ok(())
+    };
+    let lines = read_lines(source, |line| parse_plume(line).map(Some), take)?.whole()?;
     // Aborted operations get a session of their own.
     let aborted_session = txns.iter().map(|(session, _)| session.saturating_add(1)).max().unwrap_or(0);
     let mut in_session: HashMap<u64, u64> = HashMap::new();
@@ -125,13 +116,9 @@ impl Position {
         let event = |kind, time, index, value| Event {
             index,
             time,
-            process: Process::Client(self.session),
             kind,
-            f: "txn".into(),
             value,
-            key: None,
-            node: None,
-            error: None,
+            ..client_event(self.session, "txn")
         };
         let invoke = event(EventKind::Invoke, call, 2 * self.number, txn::asked(&value));
         let complete = event(kind, ret, 2 * self.number + 1, value);

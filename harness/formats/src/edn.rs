@@ -91,9 +91,9 @@ impl Edn {
         loop {
             match self.source.peek()? {
                 Some(b' ' | b',' | b'\t' | b'\r' | b'\n' | 0x0c) => self.source.skip(),
-                Some(b';') => self.comment()?,
+                Some(b';') => drop(self.rest_of_line()?),
                 Some(b'#') => match self.source.peek_at(1)? {
-                    Some(b'!') => self.comment()?,
+                    Some(b'!') => drop(self.rest_of_line()?),
                     Some(b'_') => {
                         self.source.skip();
                         self.source.skip();
@@ -104,21 +104,6 @@ impl Edn {
                 },
                 other => return Ok(other),
             }
-        }
-    }
-
-    fn comment(&mut self) -> Read<()> {
-        let line = self.source.line_number();
-        self.token.clear();
-        while let Some(byte) = self.source.next()? {
-            if byte == b'\n' {
-                break;
-            }
-            self.push(byte)?;
-        }
-        match std::str::from_utf8(&self.token) {
-            Ok(_) => Ok(()),
-            Err(_) => Err(ReadError::new(line, "not UTF-8")),
         }
     }
 

@@ -16,12 +16,10 @@ use crate::source::Source;
 /// Reads a file.
 pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, ReadError> {
     let mut pairs = Pairs::in_file_order(sink);
-    let lines = read_lines(
-        source,
-        &mut pairs,
-        |pairs, line, _| parse(line, pairs.next_number()),
-        |pairs, mut event, number| pairs.event(&mut event, number),
-    )?;
+    let lines = read_lines(source, parse, |mut event, line| {
+        event.index = pairs.next_number();
+        pairs.event(&mut event, line)
+    })?;
     if pairs.next_number() == 0 && lines.count > 1 {
         return Err(ReadError::new(
             lines.count,
@@ -32,8 +30,8 @@ pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, Re
     Ok(lines)
 }
 
-/// Reads a line; `None` if another logger wrote it.
-fn parse(line: &str, index: u64) -> Result<Option<Event>, String> {
+/// Reads an event, without its index; `None` if another logger wrote the line.
+fn parse(line: &str) -> Result<Option<Event>, String> {
     let mut words = line.split_ascii_whitespace();
     let expected = "expected `INFO jepsen.util - PROCESS :TYPE :FUNCTION VALUE`";
     if !matches!(words.next(), Some("INFO" | "WARN" | "ERROR" | "DEBUG" | "TRACE")) {
@@ -76,17 +74,13 @@ fn parse(line: &str, index: u64) -> Result<Option<Event>, String> {
     if kind == EventKind::Invoke && error.is_some() {
         return Err(expected.to_owned());
     }
-    Ok(Some(Event { index, time: 0, process, kind, f, value, key: None, node: None, error }))
+    Ok(Some(Event { index: 0, time: 0, process, kind, f, value, key: None, node: None, error }))
 }
 
 /// `nil`, a number, or two of them in brackets.
 fn read_value(text: &str) -> Result<Value, String> {
     let expected = || format!("expected nil, a whole number or [FROM TO], not `{}`", excerpt(text));
-    let number = |word: &str| {
-        let digits = word.strip_prefix('-').unwrap_or(word);
-        let is_number = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
-        if is_number { Ok(number::whole(word)) } else { Err(expected()) }
-    };
+    let number = |word: &str| number::integer(word).ok_or_else(expected);
     if text == "nil" {
         return Ok(Value::Null);
     }

@@ -4,13 +4,14 @@
 //! other formats, an operation that ends where another one begins comes before it, as in fastlin's own examples. So
 //! ends are placed between one start and the next.
 
-use ordeal_core::{Event, EventKind, Process};
+use ordeal_core::{Event, EventKind};
 use serde_json::Value;
 
 use crate::ReadError;
 use crate::fields::nothing_if;
 use crate::lines::{Lines, read_lines};
 use crate::number;
+use crate::pairs::client_event;
 use crate::sink::Sink;
 use crate::source::Source;
 
@@ -37,39 +38,26 @@ struct Row {
 /// Reads a file.
 pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, ReadError> {
     let (mut of, mut number) = (None, 0);
-    read_lines(
-        source,
-        sink,
-        |_, line, _| {
-            if line.starts_with('#') {
-                of = of.or_else(|| model(line));
-                return match of {
-                    Some(_) => Ok(None),
-                    None => Err("expected `# set`, `# queue`, `# stack` or `# priorityqueue`".to_owned()),
-                };
-            }
-            parse(line, of == Some("set")).map(Some)
-        },
-        |sink, row, _| {
-            let event = |kind, time, index, value| Event {
-                index,
-                time,
-                process: Process::Client(number / 2),
-                kind,
-                f: row.f.into(),
-                value,
-                key: None,
-                node: None,
-                error: None,
+    let parse_line = |line: &str| {
+        if line.starts_with('#') {
+            of = of.or_else(|| model(line));
+            return match of {
+                Some(_) => Ok(None),
+                None => Err("expected `# set`, `# queue`, `# stack` or `# priorityqueue`".to_owned()),
             };
-            let invoke = event(EventKind::Invoke, row.call, number, row.argument);
-            let complete = event(EventKind::Ok, row.ret, number + 1, row.answer);
-            sink.interval(&invoke, &complete, row.call, row.ret);
-            number += 2;
-            Ok(())
-        },
-    )?
-    .whole()
+        }
+        parse(line, of == Some("set")).map(Some)
+    };
+    let take = |row: Row, _| {
+        let event =
+            |kind, time, index, value| Event { index, time, kind, value, ..client_event(number / 2, row.f) };
+        let invoke = event(EventKind::Invoke, row.call, number, row.argument);
+        let complete = event(EventKind::Ok, row.ret, number + 1, row.answer);
+        sink.interval(&invoke, &complete, row.call, row.ret);
+        number += 2;
+        Ok(())
+    };
+    read_lines(source, parse_line, take)?.whole()
 }
 
 fn parse(line: &str, of_set: bool) -> Result<Row, String> {
@@ -98,10 +86,8 @@ fn parse(line: &str, of_set: bool) -> Result<Row, String> {
             return Err(format!("expected enq, deq, push, pop, insert, poll or peek, not `{method}`"));
         }
     };
-    let digits = value.strip_prefix('-').unwrap_or(value);
-    if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
-        return Err(format!("expected a whole number as value, not `{value}`"));
-    }
+    let value =
+        number::integer(value).ok_or_else(|| format!("expected a whole number as value, not `{value}`"))?;
     let position = |word: &str| {
         let position = word.parse::<u64>().ok().filter(|at| *at < 1 << 62);
         position.ok_or_else(|| format!("expected a position in time, not `{word}`"))
@@ -111,7 +97,6 @@ fn parse(line: &str, of_set: bool) -> Result<Row, String> {
         return Err(format!("expected an end that is not before the start {start}, not {end}"));
     }
     let (call, ret) = (2 * start + 1, (2 * end).max(2 * start + 1));
-    let value = number::whole(value);
     let (argument, answer) = match answer {
         Some(answer) => (value, answer),
         None => (Value::Null, nothing_if(value, -1)),

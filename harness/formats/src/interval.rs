@@ -4,12 +4,13 @@
 //!
 //! Zero is the value of a register before the first write, and the answer of an empty queue or stack.
 
-use ordeal_core::{Event, EventKind, Key, Operation, Process};
+use ordeal_core::{Event, EventKind, Key, Operation};
 use serde_json::Value;
 
 use crate::fields::{nothing_if, read_key};
 use crate::json::{Json, Why};
 use crate::lines::{Lines, read_lines};
+use crate::pairs::client_event;
 use crate::sink::Sink;
 use crate::source::Source;
 use crate::{ReadError, txn};
@@ -122,20 +123,15 @@ pub(crate) fn read(
     model: Option<&'static str>,
 ) -> Result<Lines, ReadError> {
     let mut read = 0;
-    read_lines(
-        source,
-        sink,
-        |_, line, _| Row::parse(line).map(Some),
-        |sink, row, number| {
-            if model.is_some() && row.f.model != model {
-                let (f, model) = (row.f.short, model.unwrap_or_default());
-                return Err(ReadError::new(number, format!("`{f}` after operations on a {model}")));
-            }
-            read += 2;
-            row.pass_on(sink, read - 2).map_err(|why| ReadError::new(number, why))
-        },
-    )?
-    .whole()
+    let take = |row: Row, number| {
+        if model.is_some() && row.f.model != model {
+            let (f, model) = (row.f.short, model.unwrap_or_default());
+            return Err(ReadError::new(number, format!("`{f}` after operations on a {model}")));
+        }
+        read += 2;
+        row.pass_on(sink, read - 2).map_err(|why| ReadError::new(number, why))
+    };
+    read_lines(source, |line| Row::parse(line).map(Some), take)?.whole()
 }
 
 /// One line.
@@ -252,13 +248,10 @@ impl Row {
         let event = |kind, time, index, value, key| Event {
             index,
             time,
-            process: Process::Client(self.process),
             kind,
-            f: self.f.name.into(),
             value,
             key,
-            node: None,
-            error: None,
+            ..client_event(self.process, self.f.name)
         };
         // Transactions name their own objects.
         let key = if self.f.takes == ArgumentKind::Txn { None } else { self.key.take() };

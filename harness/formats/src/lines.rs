@@ -32,23 +32,22 @@ impl Lines {
 
 /// Reads a file line by line: `parse` returns the content of a line, or nothing, and `take` processes it. A last line
 /// without a newline that `parse` refuses is set aside.
-pub(crate) fn read_lines<S, T>(
+pub(crate) fn read_lines<T>(
     source: &mut Source,
-    state: &mut S,
-    mut parse: impl FnMut(&mut S, &str, u64) -> Result<Option<T>, String>,
-    mut take: impl FnMut(&mut S, T, u64) -> Result<(), ReadError>,
+    mut parse: impl FnMut(&str) -> Result<Option<T>, String>,
+    mut take: impl FnMut(T, u64) -> Result<(), ReadError>,
 ) -> Result<Lines, ReadError> {
     let mut lines = Lines::default();
     while let Some(line) = source.line()? {
         let parsed = match std::str::from_utf8(line.bytes) {
             Ok(text) if text.trim_ascii().is_empty() => continue,
-            Ok(text) => parse(state, text.strip_suffix('\r').unwrap_or(text), line.number),
+            Ok(text) => parse(text.strip_suffix('\r').unwrap_or(text)),
             Err(_) => Err("not UTF-8".to_owned()),
         };
         lines.count = line.number;
         match parsed {
             Ok(None) => {}
-            Ok(Some(parsed)) => take(state, parsed, line.number)?,
+            Ok(Some(parsed)) => take(parsed, line.number)?,
             Err(_) if !line.whole => {
                 lines.truncated = Some(excerpt(&String::from_utf8_lossy(line.bytes)));
             }

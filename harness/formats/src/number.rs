@@ -14,6 +14,12 @@ pub(crate) fn whole(digits: &str) -> Value {
     }
 }
 
+/// The same for a word that may be something else: only digits, perhaps after a minus sign.
+pub(crate) fn integer(word: &str) -> Option<Value> {
+    let digits = word.strip_prefix('-').unwrap_or(word);
+    (!digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit())).then(|| whole(word))
+}
+
 /// From here on, a float may be a rounded integer.
 const EXACT_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
 

@@ -30,12 +30,18 @@ fn take(event: &mut Event) -> Event {
 /// An empty event.
 #[inline]
 pub(crate) fn empty_event() -> Event {
+    client_event(0, "")
+}
+
+/// An event that has only its client and its function.
+#[inline]
+pub(crate) fn client_event(process: u64, f: &'static str) -> Event {
     Event {
         index: 0,
         time: 0,
-        process: Process::Client(0),
+        process: Process::Client(process),
         kind: EventKind::Info,
-        f: "".into(),
+        f: f.into(),
         value: Value::Null,
         key: None,
         node: None,

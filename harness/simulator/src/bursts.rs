@@ -2,7 +2,7 @@
 //! of them wrote. Every order of the writes is possible until the read is seen.
 
 use crate::draws::Draws;
-use crate::operation::{Answer, Ended, Function, Simulated};
+use crate::operation::{Answer, Function, Simulated};
 use crate::parameters::Parameters;
 
 /// Yields operations in the order of their invocations.
@@ -57,23 +57,10 @@ impl Bursts {
     }
 
     fn begin(&mut self, process: u64, function: Function) -> Simulated {
-        let at = self.position;
+        let op = Simulated::begun(self.begun, process, function, self.position, self.position);
         self.position += 1;
         self.begun += 1;
-        Simulated {
-            number: self.begun - 1,
-            process,
-            key: 0,
-            function,
-            args: [0; 3],
-            steps: Vec::new(),
-            answer: Answer::Silent,
-            ended: Ended::Ok,
-            call: at,
-            ret: None,
-            called_at: at,
-            returned_at: at,
-        }
+        op
     }
 
     fn end(&mut self, op: &mut Simulated) {

@@ -29,15 +29,6 @@ pub(crate) struct Clients {
     appended: HashMap<u64, u64>,
 }
 
-/// A client's request.
-pub(crate) struct Request {
-    pub(crate) process: u64,
-    pub(crate) key: u64,
-    pub(crate) function: Function,
-    pub(crate) args: [i64; 3],
-    pub(crate) steps: Vec<Step>,
-}
-
 impl Clients {
     pub(crate) fn new(parameters: &Parameters) -> Self {
         let clients = parameters.clients as usize;
@@ -55,13 +46,21 @@ impl Clients {
         }
     }
 
-    /// A client's next operation. `number` is its position among all operations.
-    pub(crate) fn ask(&mut self, client: usize, number: u64, draws: &mut Draws) -> Request {
+    /// A client's next operation, which begins at the position `call` and the time `now`. `number` is its position among
+    /// all operations.
+    pub(crate) fn ask(
+        &mut self,
+        client: usize,
+        number: u64,
+        call: u64,
+        now: u64,
+        draws: &mut Draws,
+    ) -> Simulated {
         let drawn = self.keys.draw(draws);
         let key = self.current[drawn];
         let reads = draws.below(100) < self.parameters.read_percent;
         let process = self.processes[client];
-        let mut request = Request { process, key, function: Function::Read, args: [0; 3], steps: Vec::new() };
+        let mut request = Simulated { key, ..Simulated::begun(number, process, Function::Read, call, now) };
         let (function, args) = match self.parameters.object {
             Object::Register if reads => (Function::Read, [0; 2]),
             Object::Register => (Function::Write, [self.value(key, draws), 0]),

@@ -86,19 +86,17 @@ impl<I: Iterator<Item = Simulated>> Iterator for Events<I> {
 }
 
 fn invocation(object: Object, op: &Simulated) -> Event {
-    let key = object.is_keyed().then_some(Key::Int(op.key as i64));
-    let event = |value| Event {
+    Event {
         index: 0,
         time: op.called_at * TICK_NS,
         process: Process::Client(op.process),
         kind: EventKind::Invoke,
         f: op.function.name().into(),
-        value,
-        key,
+        value: argument(object, op),
+        key: object.is_keyed().then_some(Key::Int(op.key as i64)),
         node: None,
         error: None,
-    };
-    event(argument(object, op))
+    }
 }
 
 fn completion(object: Object, op: &Simulated) -> Event {

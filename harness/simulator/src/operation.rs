@@ -185,6 +185,24 @@ pub struct Simulated {
 }
 
 impl Simulated {
+    /// An operation that has just begun, at this position and time. It has no arguments, and no end yet.
+    pub(crate) fn begun(number: u64, process: u64, function: Function, call: u64, called_at: u64) -> Self {
+        Simulated {
+            number,
+            process,
+            key: 0,
+            function,
+            args: [0; 3],
+            steps: Vec::new(),
+            answer: Answer::Silent,
+            ended: Ended::Ok,
+            call,
+            ret: None,
+            called_at,
+            returned_at: called_at,
+        }
+    }
+
     /// Whether it certainly took effect.
     pub fn is_ok(&self) -> bool {
         self.ended == Ended::Ok

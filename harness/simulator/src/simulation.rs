@@ -15,7 +15,7 @@ use std::collections::{BinaryHeap, HashMap, VecDeque};
 use crate::clients::Clients;
 use crate::draws::Draws;
 use crate::objects::Object;
-use crate::operation::{Answer, Ended, Function, Simulated};
+use crate::operation::{Ended, Function, Simulated};
 use crate::parameters::Parameters;
 use crate::store::Store;
 
@@ -94,7 +94,7 @@ impl Simulation {
             return;
         }
         let number = self.begun;
-        let request = self.clients.ask(client, number, &mut self.draws);
+        let mut op = self.clients.ask(client, number, self.position, now, &mut self.draws);
         let Parameters { latency, .. } = self.parameters;
         let mut takes = 1 + self.draws.below(2 * latency);
         if self.draws.per_million(self.parameters.tail_per_million) {
@@ -102,23 +102,11 @@ impl Simulation {
         }
         let effect = self.draws.below(takes + 1);
         let open = self.draws.per_million(self.parameters.open_per_million);
-        let mut op = Simulated {
-            number,
-            process: request.process,
-            key: request.key,
-            function: request.function,
-            args: request.args,
-            steps: request.steps,
-            answer: Answer::Silent,
-            ended: if open { Ended::Open } else { Ended::Ok },
-            call: self.position,
-            ret: None,
-            called_at: now,
-            returned_at: now + if open { TIMEOUT_LATENCIES * latency } else { takes },
-        };
+        op.returned_at = now + if open { TIMEOUT_LATENCIES * latency } else { takes };
         self.position += 1;
         self.begun += 1;
         if open {
+            op.ended = Ended::Open;
             let drawn = self.draws.below(2) == 0;
             let after = self.draws.below(SLOW_FACTOR * latency);
             let lock = matches!(self.parameters.object, Object::Lock | Object::FencedLock);

@@ -14,12 +14,8 @@ pub fn write_interval(out: &mut String, op: &Simulated) {
     // Writing to a string cannot fail.
     let _ = write!(out, r#"{{"p":{},"f":"{name}","k":{}"#, op.process, op.key);
     if op.function == Function::Transaction {
-        out.push_str(r#","txn":["#);
-        for (i, step) in op.steps.iter().enumerate() {
-            out.push_str(if i > 0 { "," } else { "" });
-            write_step(out, step, op.is_ok());
-        }
-        out.push(']');
+        out.push_str(r#","txn":"#);
+        write_list(out, &op.steps, ",", |out, step| write_step(out, step, op.is_ok()));
     } else {
         let _ = write!(out, r#","a":{},"b":{}"#, op.args[0], op.args[1]);
         match &op.answer {
@@ -27,9 +23,8 @@ pub fn write_interval(out: &mut String, op: &Simulated) {
                 let _ = write!(out, r#","out":{value}"#);
             }
             Answer::List(elements) if op.is_ok() => {
-                out.push_str(r#","l":["#);
-                write_numbers(out, elements, ",");
-                out.push(']');
+                out.push_str(r#","l":"#);
+                write_list(out, elements, ",", write_number);
             }
             _ => {}
         }
@@ -75,18 +70,26 @@ fn write_step(out: &mut String, step: &Step, answered: bool) {
         What::Write(value) => write!(out, r#"["w",{key},{value}]"#),
         What::Value(value) if answered && *value != 0 => write!(out, r#"["r",{key},{value}]"#),
         What::List(elements) if answered => {
-            let _ = write!(out, r#"["r",{key},["#);
-            write_numbers(out, elements, ", ");
-            write!(out, "]]")
+            let _ = write!(out, r#"["r",{key},"#);
+            write_list(out, elements, ", ", write_number);
+            write!(out, "]")
         }
         What::Value(_) | What::List(_) => write!(out, r#"["r",{key},null]"#),
     };
 }
 
-fn write_numbers(out: &mut String, numbers: &[i64], between: &str) {
-    for (i, number) in numbers.iter().enumerate() {
-        let _ = write!(out, "{}{number}", if i > 0 { between } else { "" });
+/// Writes items in square brackets.
+fn write_list<T>(out: &mut String, items: &[T], between: &str, write: impl Fn(&mut String, &T)) {
+    out.push('[');
+    for (i, item) in items.iter().enumerate() {
+        out.push_str(if i > 0 { between } else { "" });
+        write(out, item);
     }
+    out.push(']');
+}
+
+fn write_number(out: &mut String, number: &i64) {
+    let _ = write!(out, "{number}");
 }
 
 /// Writes an event as one line of EDN, as Jepsen does. With `keyed`, values are pairs of a key and a value, as in its
@@ -106,7 +109,7 @@ pub fn write_edn(out: &mut String, event: &Event, keyed: bool) {
     let f = keyword(&event.f);
     let _ = write!(out, "{{:index {index}, :time {time}, :type :{kind}, :process {process}, :f {f}, :value ");
     let write = |out: &mut String| match event.value.as_array() {
-        Some(steps) if event.f == Function::Transaction.name() => write_steps(out, steps),
+        Some(steps) if event.f == Function::Transaction.name() => write_list(out, steps, " ", write_edn_step),
         _ => write_value(out, &event.value),
     };
     match event.key.as_ref().filter(|_| keyed) {
@@ -129,24 +132,19 @@ pub fn write_edn(out: &mut String, event: &Event, keyed: bool) {
     out.push_str("}\n");
 }
 
-/// The steps of a transaction, whose names are keywords.
-fn write_steps(out: &mut String, steps: &[Value]) {
-    out.push('[');
-    for (i, step) in steps.iter().enumerate() {
-        out.push_str(if i > 0 { " " } else { "" });
-        match step.as_array().map(Vec::as_slice) {
-            Some([Value::String(name), of @ ..]) => {
-                let _ = write!(out, "[{}", keyword(name));
-                for part in of {
-                    out.push(' ');
-                    write_value(out, part);
-                }
-                out.push(']');
+/// A step of a transaction, whose name is a keyword.
+fn write_edn_step(out: &mut String, step: &Value) {
+    match step.as_array().map(Vec::as_slice) {
+        Some([Value::String(name), of @ ..]) => {
+            let _ = write!(out, "[{}", keyword(name));
+            for part in of {
+                out.push(' ');
+                write_value(out, part);
             }
-            _ => write_value(out, step),
+            out.push(']');
         }
+        _ => write_value(out, step),
     }
-    out.push(']');
 }
 
 /// A name as a keyword, or as text if it cannot be one.
@@ -161,14 +159,7 @@ fn keyword(name: &str) -> String {
 fn write_value(out: &mut String, value: &Value) {
     match value {
         Value::Null => out.push_str("nil"),
-        Value::Array(items) => {
-            out.push('[');
-            for (i, item) in items.iter().enumerate() {
-                out.push_str(if i > 0 { " " } else { "" });
-                write_value(out, item);
-            }
-            out.push(']');
-        }
+        Value::Array(items) => write_list(out, items, " ", write_value),
         Value::Object(fields) => {
             out.push('{');
             for (i, (name, value)) in fields.iter().enumerate() {

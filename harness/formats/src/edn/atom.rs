@@ -45,7 +45,6 @@ impl Edn {
             // Decimals with a suffix have any precision, which their text preserves.
             return Ok(if decimal == text { float(text) } else { Value::String(decimal.to_owned()) });
         }
-        let found = text.to_owned();
-        self.wrong(format!("expected a number, not `{found}`"))
+        self.wrong(format!("expected a number, not `{text}`"))
     }
 }

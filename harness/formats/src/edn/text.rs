@@ -121,10 +121,7 @@ impl Edn {
         };
         match one {
             Some(c) => Ok(Value::String(c.to_string())),
-            None => {
-                let found = text.to_owned();
-                self.wrong(format!("expected a character, not `\\{found}`"))
-            }
+            None => self.wrong(format!("expected a character, not `\\{text}`")),
         }
     }
 }

@@ -66,9 +66,7 @@ fn utf_16_and_padded_archives_are_read() {
     let utf16: Vec<u8> = [0xfeff].into_iter().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
     let ops = read_with(&utf16, &ReadOptions::default()).unwrap().1;
     assert_eq!(ops.iter().map(brief).collect::<Vec<_>>(), briefs(&text));
-    let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    gzip.write_all(text.as_bytes()).unwrap();
-    let mut padded = gzip.finish().unwrap();
+    let mut padded = gzip(text.as_bytes());
     padded.extend([0; 700]);
     assert_eq!(read_with(&padded, &ReadOptions::default()).unwrap().1.len(), 1);
 }
