@@ -2,22 +2,15 @@
 //!
 //! Invariant: a setting that is absent or has its default draws no random number, so stored seeds keep their meaning.
 
-use ordeal_core::{Ask, Plan, Promise, Rng};
+use ordeal_core::{Ask, Generator, Next, Op, Plan, Promise, Rng};
 
-use crate::promises::one_of;
+use crate::promises::{one_of, promised};
 
 /// A promise that only shapes the load.
 pub(crate) struct Setting {
     pub(crate) promise: Promise,
     /// The values that a search tries, the default first.
     pub(crate) values: &'static [&'static str],
-}
-
-impl Setting {
-    /// Its value in this plan.
-    pub(crate) fn of<'p>(&self, plan: &'p Plan) -> &'p str {
-        plan.promise.get(self.promise.name).map_or(self.promise.default, String::as_str)
-    }
 }
 
 const MIXES: &[&str] = &["usual", "writes", "reads"];
@@ -52,6 +45,15 @@ pub(crate) const SIMULTANEOUS: f64 = 0.5;
 /// With `mix=reads`, the share of its turns in which a client that writes only reads.
 const EXTRA_READS: f64 = 0.75;
 
+/// A load that never ends and ignores results: the function draws each operation.
+pub(crate) struct Drawn<F: FnMut(Ask) -> Op>(pub(crate) F);
+
+impl<F: FnMut(Ask) -> Op + Send> Generator for Drawn<F> {
+    fn next(&mut self, ask: Ask) -> Next {
+        Next::Op(self.0(ask))
+    }
+}
+
 /// Chooses keys at random.
 pub(crate) struct Keys {
     count: u64,
@@ -62,7 +64,7 @@ pub(crate) struct Keys {
 impl Keys {
     /// Chooses from `0..count`, at least one key, as [`SKEW`] says.
     pub(crate) fn new(plan: &Plan, count: u64) -> Self {
-        Keys { count: count.max(1), is_skewed: SKEW.of(plan) == "exponential", current: 0 }
+        Keys { count: count.max(1), is_skewed: promised(plan, &SKEW.promise) == "exponential", current: 0 }
     }
 
     /// The next key, which is often the previous one.
@@ -93,7 +95,7 @@ pub(crate) struct Readers {
 impl Readers {
     /// For clients that are spread over this many nodes.
     pub(crate) fn new(plan: &Plan, nodes: usize) -> Self {
-        let mix = MIX.of(plan);
+        let mix = promised(plan, &MIX.promise);
         let extra = (mix == "reads").then(|| Rng::fork(plan.seed, "mix"));
         Readers { nodes, has_readers: mix != "writes", extra }
     }

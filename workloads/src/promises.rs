@@ -26,6 +26,11 @@ pub(crate) fn positive(text: &str) -> Result<(), String> {
     }
 }
 
+/// The value of a promise in this plan.
+pub(crate) fn promised<'p>(plan: &'p Plan, promise: &Promise) -> &'p str {
+    plan.promise.get(promise.name).map_or(promise.default, String::as_str)
+}
+
 /// The value of a promise that is [`positive`].
 pub(crate) fn number(plan: &Plan, promise: &Promise) -> u64 {
     let given = plan.promise.get(promise.name).and_then(|text| text.parse().ok());

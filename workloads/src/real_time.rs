@@ -23,25 +23,29 @@ pub(crate) fn in_real_time<T: Copy>(
     steps.into_iter().map(|(_, step)| step).collect()
 }
 
-/// Finds responses with a smaller number than a response that had arrived before their invocation. Returns pairs in
-/// order of invocation: the earlier response with the greatest number, and the response with the smaller number.
+/// Pairs each response with the one that has the greatest number of those that had arrived before its invocation.
+/// Returns pairs in order of invocation, the earlier response first.
+pub(crate) fn with_greatest_before<T: Copy, N: PartialOrd>(
+    answers: impl IntoIterator<Item = T>,
+    op: impl Fn(&T) -> &Operation<'_>,
+    number: impl Fn(&T) -> N,
+) -> impl Iterator<Item = (T, T)> {
+    let mut greatest: Option<T> = None;
+    in_real_time(answers, op).into_iter().filter_map(move |step| match step {
+        Step::Ended(before) => {
+            greatest = greatest.filter(|greatest| number(greatest) >= number(&before)).or(Some(before));
+            None
+        }
+        Step::Begun(answer) => Some((greatest?, answer)),
+    })
+}
+
+/// Those of these pairs in which the later response has a smaller number.
 pub(crate) fn went_back<T: Copy, N: PartialOrd>(
     answers: impl IntoIterator<Item = T>,
     op: impl Fn(&T) -> &Operation<'_>,
     number: impl Fn(&T) -> N,
 ) -> Vec<(T, T)> {
-    let mut greatest: Option<T> = None;
-    let mut found = Vec::new();
-    for step in in_real_time(answers, op) {
-        match step {
-            Step::Ended(before) => {
-                greatest = greatest.filter(|greatest| number(greatest) >= number(&before)).or(Some(before));
-            }
-            Step::Begun(answer) => {
-                let greater = greatest.filter(|greatest| number(greatest) > number(&answer));
-                found.extend(greater.map(|greater| (greater, answer)));
-            }
-        }
-    }
-    found
+    let pairs = with_greatest_before(answers, op, &number);
+    pairs.filter(|(greatest, answer)| number(greatest) > number(answer)).collect()
 }

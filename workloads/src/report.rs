@@ -105,13 +105,23 @@ pub(crate) fn anomaly(
     }
 }
 
-/// The output of an operation that succeeded.
+/// The output of an operation, which is null unless it succeeded.
 ///
 /// # Errors
 /// If it cannot be parsed.
+pub(crate) fn output_of<'h, T: Deserialize<'h>>(op: &Operation<'h>) -> Result<T, String> {
+    let output = op.output().unwrap_or(&Value::Null);
+    T::deserialize(output).map_err(|e| format!("the output of {} cannot be parsed: {e}", which(op)))
+}
+
+/// The same; `None` unless the operation succeeded.
 pub(crate) fn result<'h, T: Deserialize<'h>>(op: &Operation<'h>) -> Result<Option<T>, String> {
-    let Some(value) = op.output() else { return Ok(None) };
-    T::deserialize(value).map(Some).map_err(|e| format!("the output of {} cannot be parsed: {e}", which(op)))
+    op.output().map(|_| output_of(op)).transpose()
+}
+
+/// The same; if the output cannot be parsed, `None`, and the reason is added to `unread`.
+pub(crate) fn parsed<'h, T: Deserialize<'h>>(op: &Operation<'h>, unread: &mut Vec<String>) -> Option<T> {
+    result(op).map_err(|why| unread.push(why)).ok()?
 }
 
 /// When an operation ended, in nanoseconds; the largest number if it never did.

@@ -1,6 +1,6 @@
-//! From an [`Op`] to the typed operation of a use case.
+//! From an [`Op`] to the typed operation of a use case, and to its client.
 
-use ordeal_core::{BoxFuture, Op, Outcome};
+use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use serde::de::DeserializeOwned;
 
 /// An operation that does not belong to the workload.
@@ -32,5 +32,23 @@ pub(crate) fn perform<'a, T, F: Future<Output = Outcome> + Send + 'a>(
     match parsed {
         Ok(op) => Box::pin(ask(op)),
         Err(e) => Box::pin(std::future::ready(Outcome::Fail(e.to_string()))),
+    }
+}
+
+type Invoke<S> = for<'a> fn(&'a mut S, &'a Op) -> BoxFuture<'a, Outcome>;
+
+/// A client that passes `invoke` each operation, and what it keeps between them, such as its connection.
+pub(crate) fn client_with<S: Send + 'static>(state: S, invoke: Invoke<S>) -> Box<dyn Client> {
+    Box::new(ClientWith { state, invoke })
+}
+
+struct ClientWith<S> {
+    state: S,
+    invoke: Invoke<S>,
+}
+
+impl<S: Send> Client for ClientWith<S> {
+    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
+        (self.invoke)(&mut self.state, op)
     }
 }

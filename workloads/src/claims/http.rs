@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -12,18 +12,14 @@ use super::requests;
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, HttpClient, Method, found, kept, outcome};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// The length of a document, in bytes.
 const DOCUMENT_BYTES: usize = 400;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(ClaimsClient { http: HttpClient::new(base) })
-}
-
-struct ClaimsClient {
-    http: HttpClient,
+    client_with(HttpClient::new(base), |http, op| perform(ClaimOp::try_from(op), |op| ask(http, op)))
 }
 
 /// The text of a document follows from its id, so that a changed text is detected.
@@ -143,79 +139,65 @@ pub(super) fn seen(document: String, version: u64, text: &str) -> Value {
     }
 }
 
-impl ClaimsClient {
-    async fn ask(&mut self, op: &ClaimOp) -> Outcome {
-        let http = &mut self.http;
-        match op {
-            ClaimOp::PutPolicy(policy, holder) => {
-                let answer = requests::put_policy(http, policy, holder).await;
-                outcome(Effect::Mutation, answer, |body| changed_policy(holder, body))
-            }
-            ClaimOp::ReadPolicy(policy) => {
-                let answer = http.get(&format!("/policies/{policy}?from=core")).await;
-                outcome(Effect::Read, answer, kept::<PolicyAt>)
-            }
-            ClaimOp::ReadCopy(policy, version) => {
-                let answer = http.get(&format!("/policies/{policy}?from=data&version={version}")).await;
-                outcome(Effect::Read, answer, kept::<Terms>)
-            }
-            ClaimOp::AddDocument(policy, Document { document, version }) => {
-                let text = text_of(document);
-                let body = json!({ "request_id": document, "version": version, "text": text });
-                let answer = http.json(Method::POST, &format!("/policies/{policy}/documents"), &body).await;
-                outcome(Effect::Mutation, answer, |body| {
-                    let added: Added = parse(body)?;
-                    let mut fields = Fields::default();
-                    fields.equal("document", &added.document, document).equal(
-                        "version",
-                        added.version,
-                        *version,
-                    );
-                    Ok(fields.output(added))
-                })
-            }
-            ClaimOp::ReadDocuments(policy) => {
-                let answer = http.get(&format!("/policies/{policy}/documents")).await;
-                outcome(Effect::Read, answer, |body| {
-                    let List { documents, terms } = parse(body)?;
-                    let mut fields = Fields::default();
-                    fields.sorted("documents", documents.iter().map(|listed| &listed.document));
-                    let seen = |d: Listed| seen(d.document, d.version, &d.text);
-                    let documents: Vec<Value> = documents.into_iter().map(seen).collect();
-                    Ok(fields.output(json!({ "documents": documents, "terms": terms })))
-                })
-            }
-            ClaimOp::ReadDocument(policy, document) => {
-                let answer = http.get(&format!("/policies/{policy}/documents/{document}")).await;
-                found(answer, |body| {
-                    let Text { document: name, version, text, terms } = parse(body)?;
-                    let mut value = seen(document.clone(), version, &text);
-                    value["terms"] = json!(terms);
-                    Ok(Fields::default().equal("document", &name, document).output(value))
-                })
-            }
-            ClaimOp::Submit(claim, new) => {
-                outcome(Effect::Mutation, requests::submit(http, claim, new).await, |body| {
-                    claim_at(claim, body)
-                })
-            }
-            ClaimOp::Confirm(claim, confirmation) => {
-                let answer = requests::confirm(http, claim, confirmation).await;
-                outcome(Effect::Mutation, answer, |body| claim_at(claim, body))
-            }
-            ClaimOp::ReadClaim(claim) => {
-                found(http.get(&format!("/claims/{claim}")).await, |body| claim_at(claim, body))
-            }
-            ClaimOp::Adjust(adjustment) => {
-                outcome(Effect::Mutation, requests::adjust(http, adjustment).await, kept::<Adjusted>)
-            }
+async fn ask(http: &mut HttpClient, op: ClaimOp) -> Outcome {
+    match &op {
+        ClaimOp::PutPolicy(policy, holder) => {
+            let answer = requests::put_policy(http, policy, holder).await;
+            outcome(Effect::Mutation, answer, |body| changed_policy(holder, body))
         }
-    }
-}
-
-impl Client for ClaimsClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(ClaimOp::try_from(op), |op| async move { self.ask(&op).await })
+        ClaimOp::ReadPolicy(policy) => {
+            let answer = http.get(&format!("/policies/{policy}?from=core")).await;
+            outcome(Effect::Read, answer, kept::<PolicyAt>)
+        }
+        ClaimOp::ReadCopy(policy, version) => {
+            let answer = http.get(&format!("/policies/{policy}?from=data&version={version}")).await;
+            outcome(Effect::Read, answer, kept::<Terms>)
+        }
+        ClaimOp::AddDocument(policy, Document { document, version }) => {
+            let text = text_of(document);
+            let body = json!({ "request_id": document, "version": version, "text": text });
+            let answer = http.json(Method::POST, &format!("/policies/{policy}/documents"), &body).await;
+            outcome(Effect::Mutation, answer, |body| {
+                let added: Added = parse(body)?;
+                let mut fields = Fields::default();
+                fields.equal("document", &added.document, document);
+                fields.equal("version", added.version, *version);
+                Ok(fields.output(added))
+            })
+        }
+        ClaimOp::ReadDocuments(policy) => {
+            let answer = http.get(&format!("/policies/{policy}/documents")).await;
+            outcome(Effect::Read, answer, |body| {
+                let List { documents, terms } = parse(body)?;
+                let mut fields = Fields::default();
+                fields.sorted("documents", documents.iter().map(|listed| &listed.document));
+                let seen = |d: Listed| seen(d.document, d.version, &d.text);
+                let documents: Vec<Value> = documents.into_iter().map(seen).collect();
+                Ok(fields.output(json!({ "documents": documents, "terms": terms })))
+            })
+        }
+        ClaimOp::ReadDocument(policy, document) => {
+            let answer = http.get(&format!("/policies/{policy}/documents/{document}")).await;
+            found(answer, |body| {
+                let Text { document: name, version, text, terms } = parse(body)?;
+                let mut value = seen(document.clone(), version, &text);
+                value["terms"] = json!(terms);
+                Ok(Fields::default().equal("document", &name, document).output(value))
+            })
+        }
+        ClaimOp::Submit(claim, new) => {
+            outcome(Effect::Mutation, requests::submit(http, claim, new).await, |body| claim_at(claim, body))
+        }
+        ClaimOp::Confirm(claim, confirmation) => {
+            let answer = requests::confirm(http, claim, confirmation).await;
+            outcome(Effect::Mutation, answer, |body| claim_at(claim, body))
+        }
+        ClaimOp::ReadClaim(claim) => {
+            found(http.get(&format!("/claims/{claim}")).await, |body| claim_at(claim, body))
+        }
+        ClaimOp::Adjust(adjustment) => {
+            outcome(Effect::Mutation, requests::adjust(http, adjustment).await, kept::<Adjusted>)
+        }
     }
 }
 

@@ -5,8 +5,6 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use ordeal_checkers::models::claim::DEPARTMENTS;
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
-use serde::Deserialize;
-use serde_json::Value;
 
 use super::op::{Adjustment, ClaimOp, Confirmation, Document, NewClaim, claim_name, policy_name};
 use crate::draw::{Keys, Readers, SIMULTANEOUS};
@@ -264,26 +262,18 @@ impl Generator for Load {
         let Some(Key::Text(name)) = &event.key else { return };
         match &*event.f {
             "put-policy" => drop(self.open.insert(name.clone())),
-            "add-document" => self.remember(name, &event.value),
+            "add-document" => {
+                if let Some(document) = event.value["document"].as_str() {
+                    self.documents.push_front((name.clone(), document.to_owned()));
+                    self.documents.truncate(DOCUMENTS);
+                }
+            }
             "submit" if self.is_business && self.rng.chance(ALL_CONFIRM_PROBABILITY) => {
                 let agrees = *self.rng.pick(&APPROVAL_PROBABILITIES);
                 self.confirmations =
                     DEPARTMENTS.map(|department| self.confirm(name.clone(), department, agrees)).into();
             }
             _ => {}
-        }
-    }
-}
-
-impl Load {
-    fn remember(&mut self, policy: &str, answer: &Value) {
-        #[derive(Deserialize)]
-        struct Added {
-            document: String,
-        }
-        if let Ok(Added { document }) = Added::deserialize(answer) {
-            self.documents.push_front((policy.to_owned(), document));
-            self.documents.truncate(DOCUMENTS);
         }
     }
 }

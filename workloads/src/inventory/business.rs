@@ -12,7 +12,7 @@ mod totals;
 use std::net::SocketAddr;
 
 use ordeal_checkers::{Convergence, Linearizable};
-use ordeal_core::{BoxFuture, Checker, Client, EndState, Generator, Op, Operation, Outcome, Plan, Workload};
+use ordeal_core::{Checker, Client, EndState, Generator, Op, Operation, Outcome, Plan, Workload};
 use serde::Deserialize;
 
 use super::http::send;
@@ -28,7 +28,7 @@ use crate::objects::convergence;
 use crate::objects::end_state::{Contents, replicas};
 use crate::promises::{PATTERN, scope};
 use crate::responses::with_shared_checkers;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// What an operation does to a SKU of one warehouse. Reads at other nodes may be stale.
 fn change(op: &Operation<'_>) -> Option<Change> {
@@ -93,25 +93,18 @@ impl Workload for Business {
     }
 
     fn http_client(&self, base: SocketAddr) -> Option<Box<dyn Client>> {
-        Some(Box::new(BusinessClient { http: HttpClient::new(base) }))
+        let http = HttpClient::new(base);
+        Some(client_with(http, |http, op| perform(InventoryOp::try_from(op), |op| ask(http, op))))
     }
 }
 
 /// Its output is the level.
-struct BusinessClient {
-    http: HttpClient,
-}
-
-impl Client for BusinessClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        #[derive(Deserialize)]
-        struct Stock {
-            level: i64,
-        }
-        let effect = if Business.mutates(&op.f) { Effect::Mutation } else { Effect::Read };
-        perform(InventoryOp::try_from(op), |op| async move {
-            let answer = send(&mut self.http, &op).await;
-            outcome(effect, answer, |body| Ok(parse::<Stock>(body)?.level.into()))
-        })
+async fn ask(http: &mut HttpClient, op: InventoryOp) -> Outcome {
+    #[derive(Deserialize)]
+    struct Stock {
+        level: i64,
     }
+    let is_update = matches!(op, InventoryOp::Move { .. } | InventoryOp::Count { .. });
+    let effect = if is_update { Effect::Mutation } else { Effect::Read };
+    outcome(effect, send(http, &op).await, |body| Ok(parse::<Stock>(body)?.level.into()))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -12,18 +12,14 @@ use super::op::InventoryOp;
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, outcome};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// The most pages of conflicts that are read.
 const PAGES_MAX: usize = 1_000;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(InventoryClient { http: HttpClient::new(base) })
-}
-
-struct InventoryClient {
-    http: HttpClient,
+    client_with(HttpClient::new(base), |http, op| perform(InventoryOp::try_from(op), |op| ask(http, op)))
 }
 
 #[derive(Serialize)]
@@ -79,44 +75,36 @@ pub(super) async fn send(http: &mut HttpClient, op: &InventoryOp) -> Result<Repl
     }
 }
 
-impl InventoryClient {
-    async fn ask(&mut self, op: InventoryOp) -> Outcome {
-        match op {
-            InventoryOp::Move { .. } | InventoryOp::Count { .. } => {
-                outcome(Effect::Mutation, send(&mut self.http, &op).await, done)
-            }
-            InventoryOp::Read { .. } => outcome(Effect::Read, send(&mut self.http, &op).await, |body| {
-                let stock: Stock = parse(body)?;
-                let warehouses = stock.siblings.iter().map(|sibling| &sibling.warehouse);
-                Ok(Fields::default().sorted("siblings", warehouses).output(&stock))
-            }),
-            InventoryOp::Conflicts => self.conflicts().await.map_or_else(|failed| failed, Outcome::Ok),
+async fn ask(http: &mut HttpClient, op: InventoryOp) -> Outcome {
+    match op {
+        InventoryOp::Move { .. } | InventoryOp::Count { .. } => {
+            outcome(Effect::Mutation, send(http, &op).await, done)
         }
-    }
-
-    /// Reads all pages of conflicts, and groups them by SKU.
-    async fn conflicts(&mut self) -> Result<Value, Outcome> {
-        let mut found: BTreeMap<String, Vec<Value>> = BTreeMap::new();
-        let mut from = 0;
-        for _ in 0..PAGES_MAX {
-            let page: Conflicts = self.http.page(&format!("/conflicts?from={from}")).await?;
-            for Conflict { sku, stock_takes } in page.conflicts {
-                let pair = stock_takes.map(|Dot { warehouse, number }| json!([warehouse, number]));
-                found.entry(sku).or_default().push(json!(pair));
-            }
-            match page.next {
-                Some(next) => from = next,
-                None => return Ok(json!(found)),
-            }
-        }
-        Err(endless(PAGES_MAX))
+        InventoryOp::Read { .. } => outcome(Effect::Read, send(http, &op).await, |body| {
+            let stock: Stock = parse(body)?;
+            let warehouses = stock.siblings.iter().map(|sibling| &sibling.warehouse);
+            Ok(Fields::default().sorted("siblings", warehouses).output(&stock))
+        }),
+        InventoryOp::Conflicts => conflicts(http).await.map_or_else(|failed| failed, Outcome::Ok),
     }
 }
 
-impl Client for InventoryClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(InventoryOp::try_from(op), |op| self.ask(op))
+/// Reads all pages of conflicts, and groups them by SKU.
+async fn conflicts(http: &mut HttpClient) -> Result<Value, Outcome> {
+    let mut found: BTreeMap<String, Vec<Value>> = BTreeMap::new();
+    let mut from = 0;
+    for _ in 0..PAGES_MAX {
+        let page: Conflicts = http.page(&format!("/conflicts?from={from}")).await?;
+        for Conflict { sku, stock_takes } in page.conflicts {
+            let pair = stock_takes.map(|Dot { warehouse, number }| json!([warehouse, number]));
+            found.entry(sku).or_default().push(json!(pair));
+        }
+        match page.next {
+            Some(next) => from = next,
+            None => return Ok(json!(found)),
+        }
     }
+    Err(endless(PAGES_MAX))
 }
 
 #[cfg(test)]

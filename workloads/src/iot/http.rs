@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use super::IotOp;
 use crate::body::{or_empty, parse, parse_untyped, without_byte_order_mark};
 use crate::http::{Effect, HttpClient, Method, endless, judge, outcome, result};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// The page size when a whole list is read; the largest that the contract allows.
 const PAGE: usize = 1_000;
@@ -22,11 +22,7 @@ const FOLLOW_EVENTS_MAX: u64 = 50;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(IotClient { http: HttpClient::new(base) })
-}
-
-struct IotClient {
-    http: HttpClient,
+    client_with(HttpClient::new(base), |http, op| perform(IotOp::try_from(op), |op| ask(http, op)))
 }
 
 /// A machine after a transition.
@@ -73,106 +69,104 @@ impl Page {
     }
 }
 
-impl IotClient {
-    async fn ask(&mut self, op: &IotOp) -> Outcome {
-        match op {
-            IotOp::Reading { machine, request, sensor, kind, value, again } => {
-                let path = format!("/machines/{machine}/readings");
-                let body = json!({ "request_id": request, "sensor": sensor, "kind": kind, "value": value });
-                self.change(machine, &path, &body, *again).await.map_or_else(|failed| failed, Outcome::Ok)
-            }
-            IotOp::Reset { machine, request, again } => {
-                let path = format!("/machines/{machine}/reset");
-                self.change(machine, &path, &json!({ "request_id": request }), *again)
-                    .await
-                    .map_or_else(|failed| failed, Outcome::Ok)
-            }
-            IotOp::Read { machine } => {
-                let answer = self.http.get(&format!("/machines/{machine}")).await;
-                outcome(Effect::Read, answer, |body| {
-                    let status: MachineStatus = parse(body)?;
-                    Ok(Fields::default().equal("machine", &status.machine, machine).output(&status))
-                })
-            }
-            IotOp::PollEvents { consumer, from } => self.poll("/events", *consumer, *from).await,
-            IotOp::PollLog { consumer, from } => self.poll("/log", *consumer, *from).await,
-            IotOp::FollowEvents { consumer, from } => self.follow(*consumer, *from).await,
-            IotOp::ReadLog => self.whole("/log").await.map_or_else(|failed| failed, Outcome::Ok),
-            IotOp::ReadEvents => self.whole("/events").await.map_or_else(|failed| failed, Outcome::Ok),
+async fn ask(http: &mut HttpClient, op: IotOp) -> Outcome {
+    match &op {
+        IotOp::Reading { machine, request, sensor, kind, value, again } => {
+            let path = format!("/machines/{machine}/readings");
+            let body = json!({ "request_id": request, "sensor": sensor, "kind": kind, "value": value });
+            change(http, machine, &path, &body, *again).await.map_or_else(|failed| failed, Outcome::Ok)
         }
+        IotOp::Reset { machine, request, again } => {
+            let path = format!("/machines/{machine}/reset");
+            change(http, machine, &path, &json!({ "request_id": request }), *again)
+                .await
+                .map_or_else(|failed| failed, Outcome::Ok)
+        }
+        IotOp::Read { machine } => {
+            let answer = http.get(&format!("/machines/{machine}")).await;
+            outcome(Effect::Read, answer, |body| {
+                let status: MachineStatus = parse(body)?;
+                Ok(Fields::default().equal("machine", &status.machine, machine).output(&status))
+            })
+        }
+        IotOp::PollEvents { consumer, from } => poll(http, "/events", *consumer, *from).await,
+        IotOp::PollLog { consumer, from } => poll(http, "/log", *consumer, *from).await,
+        IotOp::FollowEvents { consumer, from } => follow(http, *consumer, *from).await,
+        IotOp::ReadLog => whole(http, "/log").await.map_or_else(|failed| failed, Outcome::Ok),
+        IotOp::ReadEvents => whole(http, "/events").await.map_or_else(|failed| failed, Outcome::Ok),
     }
+}
 
-    /// Sends a change. If the outcome is unknown, it is sent once more; with `again`, also if it succeeded. The request
-    /// id prevents a second effect.
-    async fn change(
-        &mut self,
-        machine: &str,
-        path: &str,
-        body: &Value,
-        again: bool,
-    ) -> Result<Value, Outcome> {
-        let classified = self.http.json_with_retry(Method::POST, path, body).await;
-        let done: Done = result(Effect::Mutation, classified, parse)?;
-        let mut answer = json!(done);
+/// Sends a change. If the outcome is unknown, it is sent once more; with `again`, also if it succeeded. The request
+/// id prevents a second effect.
+async fn change(
+    http: &mut HttpClient,
+    machine: &str,
+    path: &str,
+    body: &Value,
+    again: bool,
+) -> Result<Value, Outcome> {
+    let classified = http.json_with_retry(Method::POST, path, body).await;
+    let done: Done = result(Effect::Mutation, classified, parse)?;
+    let mut answer = json!(done);
+    let mut fields = Fields::default();
+    fields.equal("machine", &*done.machine, machine);
+    if again && let Ok(reply) = judge(http.json(Method::POST, path, body).await) {
+        let again: Done = result(Effect::Mutation, Ok(reply), parse)?;
+        fields.equal("machine", &*again.machine, machine);
+        answer["again"] = json!(again);
+    }
+    Ok(fields.output(answer))
+}
+
+/// Reads one page of the node's own copy.
+async fn poll(http: &mut HttpClient, path: &str, consumer: usize, from: u64) -> Outcome {
+    let answer = http.get(&format!("{path}?from={from}")).await;
+    outcome(Effect::Read, answer, |body| {
+        let page: Page = parse_untyped(body)?;
         let mut fields = Fields::default();
-        fields.equal("machine", &*done.machine, machine);
-        if again && let Ok(reply) = judge(self.http.json(Method::POST, path, body).await) {
-            let again: Done = result(Effect::Mutation, Ok(reply), parse)?;
-            fields.equal("machine", &*again.machine, machine);
-            answer["again"] = json!(again);
-        }
-        Ok(fields.output(answer))
-    }
+        page.check(path, Some(from), &mut fields);
+        let mut page = json!(page);
+        page["consumer"] = json!(consumer);
+        Ok(fields.output(page))
+    })
+}
 
-    /// Reads one page of the node's own copy.
-    async fn poll(&mut self, path: &str, consumer: usize, from: u64) -> Outcome {
-        let answer = self.http.get(&format!("{path}?from={from}")).await;
-        outcome(Effect::Read, answer, |body| {
-            let page: Page = parse_untyped(body)?;
-            let mut fields = Fields::default();
-            page.check(path, Some(from), &mut fields);
-            let mut page = json!(page);
-            page["consumer"] = json!(consumer);
-            Ok(fields.output(page))
-        })
-    }
-
-    /// Follows the stream for a while.
-    async fn follow(&mut self, consumer: usize, from: u64) -> Outcome {
-        let path = format!("/events/stream?from={from}&limit={FOLLOW_EVENTS_MAX}&for_ms={FOLLOW_MS_MAX}");
-        let answer = self.http.get(&path).await;
-        outcome(Effect::Read, answer, |body| {
-            let mut fields = Fields::default();
-            let items = messages(body, &mut fields)?;
-            let last = items.iter().filter_map(|event| event["number"].as_u64()).max();
-            let next = last.map_or(from, |last| from.max(last + 1));
-            Ok(fields.output(json!({ "consumer": consumer, "from": from, "next": next, "items": items })))
-        })
-    }
-
-    /// Reads all pages.
-    async fn whole(&mut self, path: &str) -> Result<Value, Outcome> {
+/// Follows the stream for a while.
+async fn follow(http: &mut HttpClient, consumer: usize, from: u64) -> Outcome {
+    let path = format!("/events/stream?from={from}&limit={FOLLOW_EVENTS_MAX}&for_ms={FOLLOW_MS_MAX}");
+    let answer = http.get(&path).await;
+    outcome(Effect::Read, answer, |body| {
         let mut fields = Fields::default();
-        let mut whole: Option<Page> = None;
-        for _ in 0..PAGES_MAX {
-            let from = whole.as_ref().map_or_else(String::new, |page| format!("&from={}", page.next));
-            let answer = self.http.get(&format!("{path}?consistency=strong&limit={PAGE}{from}")).await;
-            let page: Page = result(Effect::Read, judge(answer), parse_untyped)?;
-            page.check(path, whole.as_ref().map(|before| before.next), &mut fields);
-            let is_last = page.items.len() < PAGE;
-            whole = Some(match whole {
-                None => page,
-                Some(mut all) => {
-                    all.items.extend(page.items);
-                    Page { next: page.next, applied: page.applied, ..all }
-                }
-            });
-            if is_last {
-                return Ok(fields.output(whole));
+        let items = messages(body, &mut fields)?;
+        let last = items.iter().filter_map(|event| event["number"].as_u64()).max();
+        let next = last.map_or(from, |last| from.max(last + 1));
+        Ok(fields.output(json!({ "consumer": consumer, "from": from, "next": next, "items": items })))
+    })
+}
+
+/// Reads all pages.
+async fn whole(http: &mut HttpClient, path: &str) -> Result<Value, Outcome> {
+    let mut fields = Fields::default();
+    let mut whole: Option<Page> = None;
+    for _ in 0..PAGES_MAX {
+        let from = whole.as_ref().map_or_else(String::new, |page| format!("&from={}", page.next));
+        let answer = http.get(&format!("{path}?consistency=strong&limit={PAGE}{from}")).await;
+        let page: Page = result(Effect::Read, judge(answer), parse_untyped)?;
+        page.check(path, whole.as_ref().map(|before| before.next), &mut fields);
+        let is_last = page.items.len() < PAGE;
+        whole = Some(match whole {
+            None => page,
+            Some(mut all) => {
+                all.items.extend(page.items);
+                Page { next: page.next, applied: page.applied, ..all }
             }
+        });
+        if is_last {
+            return Ok(fields.output(whole));
         }
-        Err(endless(PAGES_MAX))
     }
+    Err(endless(PAGES_MAX))
 }
 
 /// The `data` fields of server-sent events (WHATWG HTML, section 9.2); in this contract they have one line each.
@@ -198,12 +192,6 @@ fn messages(body: &[u8], fields: &mut Fields) -> Result<Vec<Value>, serde_json::
         }
     }
     Ok(events)
-}
-
-impl Client for IotClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(IotOp::try_from(op), |op| async move { self.ask(&op).await })
-    }
 }
 
 #[cfg(test)]

@@ -4,13 +4,13 @@
 //! isolation is sufficient, so a replica may at first show a snapshot from before `open`.
 
 use ordeal_checkers::{Bank, Convergence, Options, Stats};
-use ordeal_core::{Ask, Checker, EndState, Generator, Next, Op, Plan, Rng, Workload};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Rng, Workload};
 use serde_json::{Map, Value, json};
 
 use super::abilities::supports;
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer};
-use crate::draw::{Keys, MIX, Readers, SKEW};
+use crate::draw::{Drawn, Keys, MIX, Readers, SKEW};
 use crate::final_reads::on_every_node;
 
 /// The workload's name.
@@ -91,9 +91,19 @@ impl Workload for Accounts {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let rng = Rng::fork(plan.seed, "operations");
-        let payers = Keys::new(plan, accounts(plan));
-        Box::new(Load { rng, accounts: accounts(plan), payers, readers: Readers::new(plan, plan.nodes) })
+        let mut rng = Rng::fork(plan.seed, "operations");
+        let accounts = accounts(plan);
+        let payers = Keys::new(plan, accounts);
+        let mut readers = Readers::new(plan, plan.nodes);
+        Box::new(Drawn(move |ask| {
+            if readers.must_read(ask) || rng.below(READS_ONE_IN) == 0 {
+                return op("read", Value::Null);
+            }
+            let from = payers.any(&mut rng);
+            let to = (from + 1 + rng.below(accounts - 1)) % accounts;
+            let amount = 1 + rng.below(AMOUNT_MAX);
+            op("transfer", json!({ "from": from, "to": to, "amount": amount }))
+        }))
     }
 
     fn final_generator(&self, _plan: &Plan) -> Box<dyn Generator> {
@@ -115,24 +125,5 @@ impl Workload for Accounts {
         let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(bank), Box::new(Stats)];
         checkers.extend(convergence(plan, Convergence::new(["read"]).of_computed()));
         checkers
-    }
-}
-
-struct Load {
-    rng: Rng,
-    accounts: u64,
-    payers: Keys,
-    readers: Readers,
-}
-
-impl Generator for Load {
-    fn next(&mut self, ask: Ask) -> Next {
-        if self.readers.must_read(ask) || self.rng.below(READS_ONE_IN) == 0 {
-            return Next::Op(op("read", Value::Null));
-        }
-        let from = self.payers.any(&mut self.rng);
-        let to = (from + 1 + self.rng.below(self.accounts - 1)) % self.accounts;
-        let amount = 1 + self.rng.below(AMOUNT_MAX);
-        Next::Op(op("transfer", json!({ "from": from, "to": to, "amount": amount })))
     }
 }

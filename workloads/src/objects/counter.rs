@@ -10,7 +10,7 @@ use serde_json::json;
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer, read_all, reads_and_writes};
 use crate::draw::{MIX, SKEW};
-use crate::promises::one_of;
+use crate::promises::{one_of, promised};
 
 /// The workload's name.
 pub const NAME: &str = "counter";
@@ -30,17 +30,14 @@ pub const CALLS: &[Call] = &[
     },
 ];
 
-/// The names of the promises: when reads must include additions, and which amounts are added.
-const READS: &str = "reads";
-const AMOUNTS: &str = "amounts";
-const READS_PROMISE: Promise = Promise {
-    name: READS,
+const READS: Promise = Promise {
+    name: "reads",
     about: "`linearizable`: reads include every acknowledged addition; `eventual`: only the final reads do",
     default: "linearizable",
     check: |text| one_of(text, &["linearizable", "eventual"]),
 };
-const AMOUNTS_PROMISE: Promise = Promise {
-    name: AMOUNTS,
+const AMOUNTS: Promise = Promise {
+    name: "amounts",
     about: "`one`: every addition is 1; `any`: additions can be negative",
     default: "one",
     check: |text| one_of(text, &["one", "any"]),
@@ -56,10 +53,10 @@ const READS_ONE_IN: u64 = 4;
 pub struct Counters;
 
 impl Workload for Counters {
-    described_by_constants!(READS_PROMISE, AMOUNTS_PROMISE; MIX, SKEW);
+    described_by_constants!(READS, AMOUNTS; MIX, SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let any = plan.promise.get(AMOUNTS).is_some_and(|amounts| amounts == "any");
+        let any = promised(plan, &AMOUNTS) == "any";
         reads_and_writes(plan, READS_ONE_IN, move |rng, key| {
             let span = (DELTAS.1 - DELTAS.0) as u64;
             let amount = if any { rng.between(0, span) as i64 + DELTAS.0 } else { 1 };
@@ -80,8 +77,8 @@ impl Workload for Counters {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let mut checkers: Vec<Box<dyn Checker>> = match plan.promise.get(READS).map(String::as_str) {
-            Some("eventual") => vec![Box::new(EventualCounter::default())],
+        let mut checkers: Vec<Box<dyn Checker>> = match promised(plan, &READS) {
+            "eventual" => vec![Box::new(EventualCounter::default())],
             _ => vec![Box::new(CounterBounds::default()), Box::new(Linearizable::new(Counter::default()))],
         };
         checkers.push(Box::new(Stats));

@@ -5,12 +5,12 @@
 use ordeal_checkers::Stats;
 use ordeal_checkers::format::quoted;
 use ordeal_core::{
-    Anomaly, Ask, Checker, EventKind, Finding, Generator, Intake, Next, Op, Operation, Plan, Sequence,
-    Verdict, Workload,
+    Anomaly, Checker, Finding, Generator, Intake, Op, Operation, Plan, Sequence, Verdict, Workload,
 };
 use serde_json::json;
 
 use super::{Answer, Call, Missing};
+use crate::draw::Drawn;
 use crate::report::{anomaly, answered};
 
 /// The workload's name.
@@ -44,7 +44,11 @@ impl Workload for Echo {
     described_by_constants!(;);
 
     fn generator(&self, _plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Load { asked: 0 })
+        let mut asked = 0_u64;
+        Box::new(Drawn(move |_| {
+            asked += 1;
+            Op { f: "echo".into(), key: None, value: json!(format!("please {asked}")) }
+        }))
     }
 
     /// None, because there is no state.
@@ -54,17 +58,6 @@ impl Workload for Echo {
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         vec![Box::new(Echoes), Box::new(Stats)]
-    }
-}
-
-struct Load {
-    asked: u64,
-}
-
-impl Generator for Load {
-    fn next(&mut self, _ask: Ask) -> Next {
-        self.asked += 1;
-        Next::Op(Op { f: "echo".into(), key: None, value: json!(format!("please {}", self.asked)) })
     }
 }
 
@@ -90,9 +83,7 @@ struct EchoTally {
 
 impl Intake for EchoTally {
     fn take(&mut self, op: &Operation<'_>) {
-        let Some(answer) = op.output().filter(|_| op.kind() == EventKind::Ok && op.f() == "echo") else {
-            return;
-        };
+        let Some(answer) = op.output().filter(|_| op.f() == "echo") else { return };
         self.answered += 1;
         // Maelstrom records the whole body of the reply.
         if answer == op.input() || answer.get("echo") == Some(op.input()) {

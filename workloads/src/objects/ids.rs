@@ -3,10 +3,11 @@
 //! Promise: no identifier is returned twice.
 
 use ordeal_checkers::{Stats, UniqueIds};
-use ordeal_core::{Ask, Checker, Generator, Next, Op, Plan, Sequence, Workload};
+use ordeal_core::{Checker, Generator, Op, Plan, Sequence, Workload};
 use serde_json::Value;
 
 use super::{Answer, Call, Missing};
+use crate::draw::Drawn;
 
 /// The workload's name.
 pub const NAME: &str = "ids";
@@ -36,7 +37,7 @@ impl Workload for Ids {
     described_by_constants!(;);
 
     fn generator(&self, _plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Load)
+        Box::new(Drawn(|_| generate()))
     }
 
     /// None: the clients already have all identifiers.
@@ -55,12 +56,4 @@ impl Workload for Ids {
 
 fn generate() -> Op {
     Op { f: "generate".into(), key: None, value: Value::Null }
-}
-
-struct Load;
-
-impl Generator for Load {
-    fn next(&mut self, _ask: Ask) -> Next {
-        Next::Op(generate())
-    }
 }

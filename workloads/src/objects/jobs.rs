@@ -17,7 +17,7 @@ use self::drain::Unfinished;
 use self::load::Load;
 use super::{Call, DONE, TAKEN, YES_OR_NO};
 use crate::draw::SKEW;
-use crate::promises::one_of;
+use crate::promises::{one_of, promised};
 
 /// The workload's name.
 pub const NAME: &str = "jobs";
@@ -83,7 +83,7 @@ impl Workload for Jobs {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let acks_are_final = plan.promise.get(ACKS.name).is_none_or(|acks| acks == "final");
+        let acks_are_final = promised(plan, &ACKS) == "final";
         vec![Box::new(completion_checker(acks_are_final)), Box::new(Stats)]
     }
 }

@@ -44,10 +44,10 @@ pub mod wire;
 pub mod wr;
 
 use ordeal_checkers::Convergence;
-use ordeal_core::{Ask, Checker, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Checker, Generator, Key, Op, Plan, Rng};
 use serde_json::Value;
 
-use crate::draw::{Keys, Readers};
+use crate::draw::{Drawn, Keys, Readers};
 use crate::final_reads::on_every_node;
 
 pub(crate) use abilities::ANSWERS;
@@ -144,34 +144,18 @@ fn final_write(plan: &Plan, attempt: u64, f: &'static str) -> Op {
 fn reads_and_writes(
     plan: &Plan,
     reads_one_in: u64,
-    write: impl FnMut(&mut Rng, Key) -> Op + Send + 'static,
+    mut write: impl FnMut(&mut Rng, Key) -> Op + Send + 'static,
 ) -> Box<dyn Generator> {
-    Box::new(ReadsAndWrites {
-        rng: Rng::fork(plan.seed, "operations"),
-        keys: Keys::new(plan, plan.keys),
-        readers: Readers::new(plan, plan.nodes),
-        reads_one_in,
-        write,
-    })
-}
-
-struct ReadsAndWrites<W> {
-    rng: Rng,
-    keys: Keys,
-    readers: Readers,
-    reads_one_in: u64,
-    /// Generates a write of this key.
-    write: W,
-}
-
-impl<W: FnMut(&mut Rng, Key) -> Op + Send> Generator for ReadsAndWrites<W> {
-    fn next(&mut self, ask: Ask) -> Next {
-        let key = Key::Int(self.keys.next(&mut self.rng) as i64);
-        if self.readers.must_read(ask) || self.rng.below(self.reads_one_in) == 0 {
-            return Next::Op(Op::new("read", key, Value::Null));
+    let mut rng = Rng::fork(plan.seed, "operations");
+    let mut keys = Keys::new(plan, plan.keys);
+    let mut readers = Readers::new(plan, plan.nodes);
+    Box::new(Drawn(move |ask| {
+        let key = Key::Int(keys.next(&mut rng) as i64);
+        if readers.must_read(ask) || rng.below(reads_one_in) == 0 {
+            return Op::new("read", key, Value::Null);
         }
-        Next::Op((self.write)(&mut self.rng, key))
-    }
+        write(&mut rng, key)
+    }))
 }
 
 /// The checker that the final reads of all nodes agree; `None` if only one node answers.

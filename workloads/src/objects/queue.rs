@@ -6,14 +6,14 @@
 mod backlog;
 
 use ordeal_checkers::{Stats, TotalQueue};
-use ordeal_core::{Ask, Checker, EndState, Generator, Key, Next, Op, Plan, Promise, Rng, Workload};
+use ordeal_core::{Checker, EndState, Generator, Key, Op, Plan, Promise, Rng, Workload};
 use serde_json::{Value, json};
 
 use self::backlog::Backlog;
 use super::abilities::{is_in_load, omit};
 use super::{Answer, Call, DONE, Missing, TAKEN, are_integers};
-use crate::draw::{Keys, SKEW};
-use crate::promises::one_of;
+use crate::draw::{Drawn, Keys, SKEW};
+use crate::promises::{one_of, promised};
 
 /// The workload's name.
 pub const NAME: &str = "queue";
@@ -45,9 +45,8 @@ pub const CALLS: &[Call] = &[
     },
 ];
 
-const DELIVERY: &str = "delivery";
-const PROMISE: Promise = Promise {
-    name: DELIVERY,
+const DELIVERY: Promise = Promise {
+    name: "delivery",
     about: "`exactly-once`: no value is delivered twice; `at-least-once`: values may be",
     default: "at-least-once",
     check: |text| one_of(text, &["exactly-once", "at-least-once"]),
@@ -58,16 +57,22 @@ const PROMISE: Promise = Promise {
 pub struct Queues;
 
 impl Workload for Queues {
-    described_by_constants!(PROMISE; SKEW, omit!("dequeue"));
+    described_by_constants!(DELIVERY; SKEW, omit!("dequeue"));
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let rng = Rng::fork(plan.seed, "operations");
-        Box::new(Load {
-            rng,
-            keys: Keys::new(plan, plan.keys),
-            has_dequeue: is_in_load(plan, "dequeue"),
-            put: 0,
-        })
+        let mut rng = Rng::fork(plan.seed, "operations");
+        let mut keys = Keys::new(plan, plan.keys);
+        let has_dequeue = is_in_load(plan, "dequeue");
+        // Every value is unique in a run.
+        let mut enqueued = 0_i64;
+        Box::new(Drawn(move |_| {
+            let key = Key::Int(keys.next(&mut rng) as i64);
+            if has_dequeue && rng.below(2) == 0 {
+                return Op::new("dequeue", key, Value::Null);
+            }
+            enqueued += 1;
+            Op::new("enqueue", key, json!(enqueued))
+        }))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -83,26 +88,7 @@ impl Workload for Queues {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let exactly_once = plan.promise.get(DELIVERY).is_some_and(|delivery| delivery == "exactly-once");
+        let exactly_once = promised(plan, &DELIVERY) == "exactly-once";
         vec![Box::new(TotalQueue::default().exactly_once(exactly_once)), Box::new(Stats)]
-    }
-}
-
-struct Load {
-    rng: Rng,
-    keys: Keys,
-    has_dequeue: bool,
-    /// The last value enqueued; every value is unique in a run.
-    put: i64,
-}
-
-impl Generator for Load {
-    fn next(&mut self, _ask: Ask) -> Next {
-        let key = Key::Int(self.keys.next(&mut self.rng) as i64);
-        if self.has_dequeue && self.rng.below(2) == 0 {
-            return Next::Op(Op::new("dequeue", key, Value::Null));
-        }
-        self.put += 1;
-        Next::Op(Op::new("enqueue", key, json!(self.put)))
     }
 }

@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 use super::abilities::{is_in_load, omit};
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, Missing, convergence, is_integer_or_null, read_all};
-use crate::NotMine;
 use crate::draw::{Keys, MIX, Readers, SKEW};
+use crate::typed_op::{NotMine, input};
 
 /// The workload's name.
 pub const NAME: &str = "register";
@@ -101,20 +101,14 @@ impl TryFrom<&Op> for RegisterOp {
     type Error = NotMine;
 
     fn try_from(op: &Op) -> Result<Self, NotMine> {
-        let parsed = match (&*op.f, &op.key) {
-            ("read", &Some(Key::Int(key))) => Some(RegisterOp::Read { key }),
-            ("write", &Some(Key::Int(key))) => {
-                op.value.as_i64().map(|value| RegisterOp::Write { key, value })
+        match (&*op.f, &op.key) {
+            ("read", &Some(Key::Int(key))) => Ok(RegisterOp::Read { key }),
+            ("write", &Some(Key::Int(key))) => input(NAME, op).map(|value| RegisterOp::Write { key, value }),
+            ("cas", &Some(Key::Int(key))) => {
+                input(NAME, op).map(|(from, to)| RegisterOp::Cas { key, from, to })
             }
-            ("cas", &Some(Key::Int(key))) => match op.value.as_array().map(Vec::as_slice) {
-                Some([from, to]) => {
-                    from.as_i64().zip(to.as_i64()).map(|(from, to)| RegisterOp::Cas { key, from, to })
-                }
-                _ => None,
-            },
-            _ => None,
-        };
-        parsed.ok_or_else(|| NotMine::new(NAME, op))
+            _ => Err(NotMine::new(NAME, op)),
+        }
     }
 }
 

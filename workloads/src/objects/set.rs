@@ -12,7 +12,7 @@ use serde_json::json;
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, are_integers, convergence, read_all, reads_and_writes};
 use crate::draw::{MIX, SKEW};
-use crate::promises::one_of;
+use crate::promises::{one_of, promised};
 
 /// The workload's name.
 pub const NAME: &str = "set";
@@ -38,9 +38,8 @@ pub const CALLS: &[Call] = &[
 ];
 
 /// Whether a read may miss an element that was acknowledged, or returned by another read, before it began.
-const READS: &str = "reads";
-const PROMISE: Promise = Promise {
-    name: READS,
+const READS: Promise = Promise {
+    name: "reads",
     about: "`linearizable`: a read returns every element that was there before it began; `stale`: it may miss some",
     default: "stale",
     check: |text| one_of(text, &["linearizable", "stale"]),
@@ -55,7 +54,7 @@ const LOSS: Promise = Promise {
 };
 
 fn may_lose(plan: &Plan) -> bool {
-    plan.promise.get(LOSS.name).is_some_and(|loss| loss == "latest")
+    promised(plan, &LOSS) == "latest"
 }
 
 /// One in this many operations is a read, for clients that also write.
@@ -71,7 +70,7 @@ pub(crate) fn linearizable(add: &'static str, read: &'static str) -> Box<dyn Che
 pub struct Set;
 
 impl Workload for Set {
-    described_by_constants!(PROMISE, LOSS; MIX, SKEW);
+    described_by_constants!(READS, LOSS; MIX, SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         // Every element is unique in a run.
@@ -95,8 +94,8 @@ impl Workload for Set {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let reads: Box<dyn Checker> = match plan.promise.get(READS).map(String::as_str) {
-            Some("linearizable") => linearizable("add", "read"),
+        let reads: Box<dyn Checker> = match promised(plan, &READS) {
+            "linearizable" => linearizable("add", "read"),
             _ => Box::new(SetFull::default()),
         };
         let mut checkers: Vec<Box<dyn Checker>> = match may_lose(plan) {

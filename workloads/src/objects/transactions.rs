@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use self::durability::{Durability, FinalReads};
 use crate::draw::{Keys, Readers, Setting};
-use crate::promises::{number, one_of, positive};
+use crate::promises::{number, one_of, positive, promised};
 
 const LEVEL: &str = "level";
 /// The isolation that both workloads promise.
@@ -122,9 +122,9 @@ pub(super) fn final_reads(plan: &Plan) -> FinalReads {
 
 /// Whether committed writes must show in the end.
 fn keeps_writes(plan: &Plan) -> bool {
-    match plan.promise.get(DURABILITY.name).map(String::as_str) {
-        Some("none") => false,
-        Some("from-snapshot-isolation") => !allows_lost_updates(plan),
+    match promised(plan, &DURABILITY) {
+        "none" => false,
+        "from-snapshot-isolation" => !allows_lost_updates(plan),
         _ => true,
     }
 }

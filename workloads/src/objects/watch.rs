@@ -25,7 +25,7 @@ use self::tails::Tails;
 use super::abilities::omit;
 use super::{Answer, Call, Missing};
 use crate::draw::{MIX, SKEW};
-use crate::promises::one_of;
+use crate::promises::{one_of, promised};
 
 /// The workload's name.
 pub const NAME: &str = "watch";
@@ -112,7 +112,7 @@ impl Workload for Watches {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let per_key = plan.promise.get(REVISIONS.name).is_some_and(|revisions| revisions == "per-key");
+        let per_key = promised(plan, &REVISIONS) == "per-key";
         vec![Box::new(revisions_checker(per_key)), Box::new(DELIVERIES), Box::new(Stats)]
     }
 }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::Deserialize;
 
 use super::event::{Answer, NodeStatus, Order, Step, Steps, Stock};
@@ -10,7 +10,7 @@ use super::op::OrderOp;
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, HttpClient, Method, endless, kept, outcome};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// The page size of polls.
 const POLL_PAGE_SIZE: u64 = 100;
@@ -19,11 +19,7 @@ const PAGES_MAX: usize = 1_000;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(OrdersClient { http: HttpClient::new(base) })
-}
-
-struct OrdersClient {
-    http: HttpClient,
+    client_with(HttpClient::new(base), |http, op| perform(OrderOp::try_from(op), |op| ask(http, op)))
 }
 
 #[derive(Deserialize)]
@@ -48,56 +44,45 @@ impl Page {
     }
 }
 
-impl OrdersClient {
-    async fn ask(&mut self, op: OrderOp) -> Outcome {
-        let http = &mut self.http;
-        match op {
-            OrderOp::Send(event) => {
-                let answer = http.json(Method::POST, "/events", &event).await;
-                outcome(Effect::Mutation, answer, kept::<Answer>)
-            }
-            OrderOp::Order(_, id) => {
-                outcome(Effect::Read, http.get(&format!("/orders/{id}")).await, kept::<Order>)
-            }
-            OrderOp::Stock(sku) => {
-                outcome(Effect::Read, http.get(&format!("/stock/{sku}")).await, kept::<Stock>)
-            }
-            OrderOp::Processed(from) => {
-                let answer = http.get(&format!("/processed?from={from}&limit={POLL_PAGE_SIZE}")).await;
-                outcome(Effect::Read, answer, |body| {
-                    let page: Page = parse(body)?;
-                    let mut fields = Fields::default();
-                    page.check(from, &mut fields);
-                    Ok(fields.output(Steps { node: page.node, events: page.events }))
-                })
-            }
-            OrderOp::Sequence => self.sequence().await.unwrap_or_else(|failed| failed),
-            OrderOp::Status => outcome(Effect::Read, http.get("/status").await, kept::<NodeStatus>),
+async fn ask(http: &mut HttpClient, op: OrderOp) -> Outcome {
+    match op {
+        OrderOp::Send(event) => {
+            let answer = http.json(Method::POST, "/events", &event).await;
+            outcome(Effect::Mutation, answer, kept::<Answer>)
         }
-    }
-
-    /// Reads the whole sequence, page by page.
-    async fn sequence(&mut self) -> Result<Outcome, Outcome> {
-        let mut fields = Fields::default();
-        let mut from = 0;
-        let mut events = Vec::new();
-        for _ in 0..PAGES_MAX {
-            let page: Page = self.http.page(&format!("/processed?from={from}")).await?;
-            page.check(from, &mut fields);
-            events.extend(page.events);
-            match page.next {
-                Some(next) => from = next,
-                None => return Ok(Outcome::Ok(fields.output(Steps { node: page.node, events }))),
-            }
+        OrderOp::Order(_, id) => {
+            outcome(Effect::Read, http.get(&format!("/orders/{id}")).await, kept::<Order>)
         }
-        Err(endless(PAGES_MAX))
+        OrderOp::Stock(sku) => outcome(Effect::Read, http.get(&format!("/stock/{sku}")).await, kept::<Stock>),
+        OrderOp::Processed(from) => {
+            let answer = http.get(&format!("/processed?from={from}&limit={POLL_PAGE_SIZE}")).await;
+            outcome(Effect::Read, answer, |body| {
+                let page: Page = parse(body)?;
+                let mut fields = Fields::default();
+                page.check(from, &mut fields);
+                Ok(fields.output(Steps { node: page.node, events: page.events }))
+            })
+        }
+        OrderOp::Sequence => sequence(http).await.unwrap_or_else(|failed| failed),
+        OrderOp::Status => outcome(Effect::Read, http.get("/status").await, kept::<NodeStatus>),
     }
 }
 
-impl Client for OrdersClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(OrderOp::try_from(op), |op| self.ask(op))
+/// Reads the whole sequence, page by page.
+async fn sequence(http: &mut HttpClient) -> Result<Outcome, Outcome> {
+    let mut fields = Fields::default();
+    let mut from = 0;
+    let mut events = Vec::new();
+    for _ in 0..PAGES_MAX {
+        let page: Page = http.page(&format!("/processed?from={from}")).await?;
+        page.check(from, &mut fields);
+        events.extend(page.events);
+        match page.next {
+            Some(next) => from = next,
+            None => return Ok(Outcome::Ok(fields.output(Steps { node: page.node, events }))),
+        }
     }
+    Err(endless(PAGES_MAX))
 }
 
 #[cfg(test)]

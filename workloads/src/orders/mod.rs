@@ -70,16 +70,9 @@ impl Workload for Orders {
         let id = fresh_id(attempt);
         let what = What::Stock { sku: id.clone(), delta: 1 };
         // Far ahead, so that it is not late. A single source does not advance event time.
-        Some(
-            OrderOp::Send(Event {
-                id,
-                source: "final".to_owned(),
-                timestamp: 1 << 40,
-                depends_on: Vec::new(),
-                what,
-            })
-            .into(),
-        )
+        let timestamp = 1 << 40;
+        let event = Event { id, source: "final".to_owned(), timestamp, depends_on: Vec::new(), what };
+        Some(OrderOp::Send(event).into())
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::event::Event;
-use crate::typed_op::NotMine;
+use crate::typed_op::{NotMine, input};
 
 /// The workload's name.
 pub const NAME: &str = "orders";
@@ -61,12 +61,9 @@ impl TryFrom<&Op> for OrderOp {
                 let event = Event::deserialize(&op.value).ok().filter(|event| event.sku() == sku);
                 event.map(OrderOp::Send).ok_or_else(not_mine)
             }
-            ("order", Some(Key::Text(sku))) => {
-                let id = op.value.as_str().ok_or_else(not_mine)?;
-                Ok(OrderOp::Order(sku.clone(), id.to_owned()))
-            }
+            ("order", Some(Key::Text(sku))) => Ok(OrderOp::Order(sku.clone(), input(NAME, op)?)),
             ("stock", Some(Key::Text(sku))) => Ok(OrderOp::Stock(sku.clone())),
-            ("processed", None) => op.value.as_u64().map(OrderOp::Processed).ok_or_else(not_mine),
+            ("processed", None) => input(NAME, op).map(OrderOp::Processed),
             ("sequence", None) => Ok(OrderOp::Sequence),
             ("status", None) => Ok(OrderOp::Status),
             _ => Err(not_mine()),

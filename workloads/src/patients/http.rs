@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque};
 use std::fmt;
 use std::net::SocketAddr;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -13,7 +13,7 @@ use super::PatientOp;
 use crate::body::{or_empty, parse, parse_nullable};
 use crate::http::{Effect, HttpClient, Method, outcome};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// All kinds of entries in the contract.
 const KINDS: [&str; 3] = ["history", "lab", "prescription"];
@@ -24,7 +24,8 @@ const SUMMARIES_MAX: usize = 16;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(PatientsClient { http: HttpClient::new(base), summaries: HashMap::new(), entry_reads: 0 })
+    let client = PatientsClient { http: HttpClient::new(base), summaries: HashMap::new(), entry_reads: 0 };
+    client_with(client, |client, op| perform(PatientOp::try_from(op), |op| client.ask(op)))
 }
 
 struct PatientsClient {
@@ -101,12 +102,8 @@ impl Summaries {
         match self.0.iter().find(|known| known.0 == text || known.1 == version) {
             Some((known_text, known_version)) => {
                 let expected = format_args!("different from that of `{known_text}`");
-                fields.equal("version", &version, known_version).require(
-                    known_text == text,
-                    "version",
-                    &version,
-                    expected,
-                );
+                fields.equal("version", &version, known_version);
+                fields.require(known_text == text, "version", &version, expected);
             }
             None => {
                 self.0.push_front((text.to_owned(), version));
@@ -139,9 +136,9 @@ fn entry_ids(body: &[u8]) -> Result<Value, serde_json::Error> {
 
 impl PatientsClient {
     /// Runs one operation. The unique value of a change is also its request id, which becomes the id of an entry.
-    async fn ask(&mut self, op: &PatientOp) -> Outcome {
+    async fn ask(&mut self, op: PatientOp) -> Outcome {
         let http = &mut self.http;
-        match op {
+        match &op {
             PatientOp::AppendEntry { patient, entry } => {
                 let body = NewEntry { request_id: entry, kind: kind_of(entry), text: entry };
                 let path = format!("/patients/{patient}/entries");
@@ -154,11 +151,8 @@ impl PatientsClient {
             PatientOp::ReadEntries { patient } => {
                 let query = if self.entry_reads.is_multiple_of(FULL_ONE_IN) { "?full=true" } else { "" };
                 self.entry_reads += 1;
-                outcome(
-                    Effect::Read,
-                    http.get(&format!("/patients/{patient}/entries{query}")).await,
-                    entry_ids,
-                )
+                let answer = http.get(&format!("/patients/{patient}/entries{query}")).await;
+                outcome(Effect::Read, answer, entry_ids)
             }
             PatientOp::WriteSummary { patient, text } => {
                 let body = NewSummary { request_id: text, text };
@@ -186,12 +180,6 @@ impl PatientsClient {
                 })
             }
         }
-    }
-}
-
-impl Client for PatientsClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(PatientOp::try_from(op), |op| async move { self.ask(&op).await })
     }
 }
 

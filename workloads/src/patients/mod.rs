@@ -12,11 +12,11 @@ mod http;
 pub use http::client;
 
 use ordeal_checkers::{Convergence, SetDurability};
-use ordeal_core::{Ask, Checker, Generator, Key, Next, Op, Plan, Rng, Workload};
+use ordeal_core::{Checker, Generator, Key, Op, Plan, Rng, Workload};
 use serde_json::Value;
 
 use crate::NotMine;
-use crate::draw::{Keys, MIX, Readers, SKEW, fresh_id};
+use crate::draw::{Drawn, Keys, MIX, Readers, SKEW, fresh_id};
 use crate::final_reads::on_every_node;
 use crate::objects::{convergence, register, set};
 use crate::responses::with_shared_checkers;
@@ -108,12 +108,7 @@ impl Workload for Patients {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(Load {
-            rng: Rng::fork(plan.seed, "operations"),
-            patients: Keys::new(plan, plan.keys),
-            readers: Readers::new(plan, plan.nodes),
-            written: 0,
-        })
+        RETRIES.around(load(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -147,33 +142,23 @@ impl Workload for Patients {
     }
 }
 
-/// The load.
-struct Load {
-    rng: Rng,
-    patients: Keys,
-    readers: Readers,
-    /// The number of entries and summaries written; each is unique in a run.
-    written: u64,
-}
-
-impl Generator for Load {
-    fn next(&mut self, ask: Ask) -> Next {
-        let patient = format!("p{}", self.patients.next(&mut self.rng));
+fn load(plan: &Plan) -> impl Generator + use<> {
+    let mut rng = Rng::fork(plan.seed, "operations");
+    let mut patients = Keys::new(plan, plan.keys);
+    let mut readers = Readers::new(plan, plan.nodes);
+    // The number of entries and summaries written; each is unique in a run.
+    let mut written = 0_u64;
+    Drawn(move |ask| {
+        let patient = format!("p{}", patients.next(&mut rng));
         let reads = ENTRY_READS + SUMMARY_READS;
-        let writes = if self.readers.must_read(ask) { 0 } else { APPENDS + SUMMARY_WRITES };
-        let draw = self.rng.below(reads + writes);
-        let op = if draw < ENTRY_READS {
-            PatientOp::ReadEntries { patient }
-        } else if draw < reads {
-            PatientOp::ReadSummary { patient }
-        } else {
-            self.written += 1;
-            let n = self.written;
-            match draw < reads + APPENDS {
-                true => PatientOp::AppendEntry { patient, entry: format!("e{n}") },
-                false => PatientOp::WriteSummary { patient, text: format!("s{n}") },
-            }
-        };
-        Next::Op(op.into())
-    }
+        let writes = if readers.must_read(ask) { 0 } else { APPENDS + SUMMARY_WRITES };
+        let draw = rng.below(reads + writes);
+        written += u64::from(draw >= reads);
+        Op::from(match draw {
+            _ if draw < ENTRY_READS => PatientOp::ReadEntries { patient },
+            _ if draw < reads => PatientOp::ReadSummary { patient },
+            _ if draw < reads + APPENDS => PatientOp::AppendEntry { patient, entry: format!("e{written}") },
+            _ => PatientOp::WriteSummary { patient, text: format!("s{written}") },
+        })
+    })
 }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use super::op::{Score, ScoreOp};
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// The most pages of one stream that are read.
 const PAGES_MAX: usize = 10_000;
@@ -19,11 +19,7 @@ const SENT_AGAIN_ONE_IN: usize = 8;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(ScoresClient { http: HttpClient::new(base) })
-}
-
-struct ScoresClient {
-    http: HttpClient,
+    client_with(HttpClient::new(base), |http, op| perform(ScoreOp::read(op), |(of, op)| ask(http, of, op)))
 }
 
 #[derive(Serialize)]
@@ -77,56 +73,50 @@ struct Event {
     score: ScoreBody,
 }
 
-impl ScoresClient {
-    async fn ask(&mut self, of: &str, op: ScoreOp) -> Outcome {
-        match op {
-            ScoreOp::Goal(score) => {
-                self.send_goal(of, &score).await.map_or_else(|failed| failed, Outcome::Ok)
-            }
-            ScoreOp::Read => read_outcome(self.http.get(&format!("/matches/{of}")).await, true),
-            ScoreOp::ReadDatabase => {
-                read_outcome(self.http.get(&format!("/matches/{of}?from=database")).await, false)
-            }
-            ScoreOp::Events(from) => self.events(of, from).await.map_or_else(|failed| failed, Outcome::Ok),
-        }
+async fn ask(http: &mut HttpClient, of: &str, op: ScoreOp) -> Outcome {
+    match op {
+        ScoreOp::Goal(score) => send_goal(http, of, &score).await.map_or_else(|failed| failed, Outcome::Ok),
+        ScoreOp::Read => read_outcome(http.get(&format!("/matches/{of}")).await, true),
+        ScoreOp::ReadDatabase => read_outcome(http.get(&format!("/matches/{of}?from=database")).await, false),
+        ScoreOp::Events(from) => events(http, of, from).await.map_or_else(|failed| failed, Outcome::Ok),
     }
+}
 
-    /// Sends a goal. If the outcome is unknown, it is sent once more; sometimes also if it succeeded. The request id
-    /// prevents a second effect.
-    async fn send_goal(&mut self, of: &str, score: &Score) -> Result<Value, Outcome> {
-        let path = format!("/matches/{of}/score");
-        let body = NewScore { request_id: &score.2, home: score.0, away: score.1, event: &score.2 };
-        let classified = self.http.json_with_retry(Method::PUT, &path, &body).await;
-        let Written { sequence, score: stored } = result(Effect::Mutation, classified, parse)?;
-        let mut fields = Fields::default();
-        fields.equal("score", json!(Score::from(stored)), json!(score));
-        if number(&score.2).is_some_and(|n| n % SENT_AGAIN_ONE_IN == 0)
-            && let Ok(reply) = judge(self.http.json(Method::PUT, &path, &body).await)
-        {
-            let again: Written = result(Effect::Mutation, Ok(reply), parse)?;
-            let expected = format_args!("{sequence}, as before the goal was sent again");
-            fields.require(again.sequence == sequence, "sequence", again.sequence, expected);
-            fields.equal("score", json!(Score::from(again.score)), json!(score));
-        }
-        Ok(fields.output((sequence, score)))
+/// Sends a goal. If the outcome is unknown, it is sent once more; sometimes also if it succeeded. The request id
+/// prevents a second effect.
+async fn send_goal(http: &mut HttpClient, of: &str, score: &Score) -> Result<Value, Outcome> {
+    let path = format!("/matches/{of}/score");
+    let body = NewScore { request_id: &score.2, home: score.0, away: score.1, event: &score.2 };
+    let classified = http.json_with_retry(Method::PUT, &path, &body).await;
+    let Written { sequence, score: stored } = result(Effect::Mutation, classified, parse)?;
+    let mut fields = Fields::default();
+    fields.equal("score", json!(Score::from(stored)), json!(score));
+    if number(&score.2).is_some_and(|n| n % SENT_AGAIN_ONE_IN == 0)
+        && let Ok(reply) = judge(http.json(Method::PUT, &path, &body).await)
+    {
+        let again: Written = result(Effect::Mutation, Ok(reply), parse)?;
+        let expected = format_args!("{sequence}, as before the goal was sent again");
+        fields.require(again.sequence == sequence, "sequence", again.sequence, expected);
+        fields.equal("score", json!(Score::from(again.score)), json!(score));
     }
+    Ok(fields.output((sequence, score)))
+}
 
-    /// Reads the stream from this number on, page by page.
-    async fn events(&mut self, of: &str, first: u64) -> Result<Value, Outcome> {
-        let mut events = Vec::new();
-        let mut from = first;
-        for _ in 0..PAGES_MAX {
-            let page: Page = self.http.page(&format!("/matches/{of}/events?from={from}")).await?;
-            for Event { sequence, request_id, score } in page.events {
-                events.push(json!([sequence, Score::from(score), request_id]));
-            }
-            match page.next {
-                Some(next) => from = next,
-                None => return Ok(Value::Array(events)),
-            }
+/// Reads the stream from this number on, page by page.
+async fn events(http: &mut HttpClient, of: &str, first: u64) -> Result<Value, Outcome> {
+    let mut events = Vec::new();
+    let mut from = first;
+    for _ in 0..PAGES_MAX {
+        let page: Page = http.page(&format!("/matches/{of}/events?from={from}")).await?;
+        for Event { sequence, request_id, score } in page.events {
+            events.push(json!([sequence, Score::from(score), request_id]));
         }
-        Err(endless(PAGES_MAX))
+        match page.next {
+            Some(next) => from = next,
+            None => return Ok(Value::Array(events)),
+        }
     }
+    Err(endless(PAGES_MAX))
 }
 
 /// The number in the name of a goal.
@@ -147,12 +137,6 @@ fn read_outcome(answer: Result<Reply, HttpError>, may_hit: bool) -> Outcome {
         );
         Ok(fields.output((sequence, score.map(Score::from), hit)))
     })
-}
-
-impl Client for ScoresClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(ScoreOp::read(op), |(of, asked)| self.ask(of, asked))
-    }
 }
 
 #[cfg(test)]

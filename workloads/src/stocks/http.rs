@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -11,14 +11,15 @@ use super::op::StockOp;
 use crate::body::{or_empty, parse, parse_nullable};
 use crate::http::{Effect, HttpClient, Method, endless, outcome};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// The most pages of an audit feed that are read.
 const PAGES_MAX: usize = 10_000;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(StocksClient { http: HttpClient::new(base), name: None, local_tokens: HashMap::new() })
+    let client = StocksClient { http: HttpClient::new(base), name: None, local_tokens: HashMap::new() };
+    client_with(client, |client, op| perform(StockOp::read(op), |(symbol, op)| client.ask(symbol, op)))
 }
 
 struct StocksClient {
@@ -171,12 +172,6 @@ impl StocksClient {
             }
         }
         Err(endless(PAGES_MAX))
-    }
-}
-
-impl Client for StocksClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(StockOp::read(op), |(symbol, asked)| self.ask(symbol, asked))
     }
 }
 

@@ -9,18 +9,20 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, CLIENT_ERROR, Client, Op, Outcome};
+use ordeal_core::{CLIENT_ERROR, Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use super::answers::{Customer, Done, Load, Routing, Visited, in_order, plan_of, request_id, request_of};
+use super::answers::{
+    Customer, Done, Load, Routing, Shard, Visited, in_order, plan_of, request_id, request_of,
+};
 use super::load::VISIT_EVERY_MS;
 use super::op::TelecomOp;
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, Failure, HttpClient, HttpError, Method, Reply, judge, kept, outcome, result};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// The most requests for one operation, including redirects and retries after temporary errors.
 const ATTEMPTS_MAX: usize = 10;
@@ -33,7 +35,8 @@ const WITHOUT_TABLE_ONE_IN: u64 = 8;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(TelecomClient { base, table: None, links: HashMap::new(), operations: 0 })
+    let client = TelecomClient { base, table: None, links: HashMap::new(), operations: 0 };
+    client_with(client, |client, op| perform(TelecomOp::try_from(op), |op| client.ask(op)))
 }
 
 struct TelecomClient {
@@ -120,20 +123,11 @@ fn routing_table(body: &[u8]) -> Result<Value, serde_json::Error> {
     let mut fields = Fields::default();
     let mut before = None;
     for shard in &routing.shards {
+        let Shard { shard: number, epoch, node, .. } = shard;
         let from = shard.from.as_deref().map(in_order);
-        fields.require(
-            before <= from,
-            "shards",
-            format_args!("shard {}", shard.shard),
-            "earlier, by its range",
-        );
-        fields.require(
-            shard.epoch <= routing.epoch,
-            "epoch",
-            routing.epoch,
-            format_args!("at least {}", shard.epoch),
-        );
-        fields.require(routing.nodes.contains(&shard.node), "node", &shard.node, "one of the data nodes");
+        fields.require(before <= from, "shards", format_args!("shard {number}"), "earlier, by its range");
+        fields.require(*epoch <= routing.epoch, "epoch", routing.epoch, format_args!("at least {epoch}"));
+        fields.require(routing.nodes.contains(node), "node", node, "one of the data nodes");
         before = from;
     }
     Ok(fields.output(&routing))
@@ -290,12 +284,6 @@ impl TelecomClient {
         }
         let entry = self.table.iter().flat_map(|table| &table.shards).find(|entry| entry.contains(name));
         entry.map_or((self.base, None), |entry| (entry.address, Some(entry.epoch)))
-    }
-}
-
-impl Client for TelecomClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(TelecomOp::try_from(op), |op| self.ask(op))
     }
 }
 

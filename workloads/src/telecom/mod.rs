@@ -59,11 +59,8 @@ impl Workload for Telecom {
     }
 
     fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
-        let id = fresh_id(attempt);
-        Some(
-            TelecomOp::Put { customer: format!("{}/{id}", REGIONS[0]), request: u64::MAX - attempt, cost: 0 }
-                .into(),
-        )
+        let customer = format!("{}/{}", REGIONS[0], fresh_id(attempt));
+        Some(TelecomOp::Put { customer, request: u64::MAX - attempt, cost: 0 }.into())
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {

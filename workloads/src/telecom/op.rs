@@ -80,10 +80,7 @@ impl TryFrom<&Op> for TelecomOp {
             ("final-read", Some(customer)) => Ok(TelecomOp::FinalRead(customer)),
             ("routing", None) => Ok(TelecomOp::Routing),
             ("load", None) => Ok(TelecomOp::Load),
-            ("visit", None) => {
-                let (part, customers) = input(NAME, op)?;
-                Ok(TelecomOp::Visit(part, customers))
-            }
+            ("visit", None) => input(NAME, op).map(|(part, customers)| TelecomOp::Visit(part, customers)),
             _ => Err(not_mine()),
         }
     }

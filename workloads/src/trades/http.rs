@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -14,7 +14,7 @@ use super::op::TradeOp;
 use crate::body::{or_empty, parse};
 use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, outcome};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 /// The most pages of a list that are read.
 const PAGES_MAX: usize = 1_000;
@@ -23,17 +23,12 @@ const AGE_SLACK_MS: u64 = 200;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(TradesClient { http: HttpClient::new(base), is_business: false })
+    client_with(HttpClient::new(base), |http, op| perform(TradeOp::try_from(op), |op| ask(http, op)))
 }
 
 /// A client of the business core.
 pub(super) fn business_client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(TradesClient { http: HttpClient::new(base), is_business: true })
-}
-
-struct TradesClient {
-    http: HttpClient,
-    is_business: bool,
+    client_with(HttpClient::new(base), |http, op| perform(TradeOp::try_from(op), |op| ask_business(http, op)))
 }
 
 #[derive(Serialize)]
@@ -96,121 +91,108 @@ fn changed(response: Result<Reply, HttpError>, done: Status) -> Outcome {
 
 /// A trade that is confirmed or settled has details.
 fn check_details(status: Status, details: Option<&Details>, fields: &mut Fields) {
-    fields.require(
-        status < Status::Confirmed || details.is_some(),
-        "details",
-        "null",
-        format_args!("set once {status}"),
-    );
+    let holds = status < Status::Confirmed || details.is_some();
+    fields.require(holds, "details", "null", format_args!("set once {status}"));
 }
 
-impl TradesClient {
-    async fn ask(&mut self, op: TradeOp) -> Outcome {
-        let http = &mut self.http;
-        match op {
-            TradeOp::Submit(correlation_id, details) => {
-                let body = NewTrade { correlation_id, details };
-                let answer = http.json(Method::POST, "/trades", &body).await;
-                changed(answer, Status::Rejected)
+async fn ask(http: &mut HttpClient, op: TradeOp) -> Outcome {
+    match op {
+        TradeOp::Submit(correlation_id, details) => {
+            let body = NewTrade { correlation_id, details };
+            let answer = http.json(Method::POST, "/trades", &body).await;
+            changed(answer, Status::Rejected)
+        }
+        TradeOp::Settle(trade) => {
+            let answer = http.send(Method::POST, &format!("/trades/{trade}/settlement"), Vec::new()).await;
+            changed(answer, Status::Settled)
+        }
+        TradeOp::Read(trade) => outcome(Effect::Read, http.get(&format!("/trades/{trade}")).await, |body| {
+            let answer: Answer = parse(body)?;
+            let mut fields = Fields::default();
+            if let Some(details) = &answer.details {
+                fields.require(
+                    answer.status >= Status::Confirmed,
+                    "details",
+                    details,
+                    "null unless confirmed",
+                );
             }
-            TradeOp::Settle(trade) => {
-                let answer =
-                    http.send(Method::POST, &format!("/trades/{trade}/settlement"), Vec::new()).await;
-                changed(answer, Status::Settled)
-            }
-            TradeOp::Read(trade) => {
-                outcome(Effect::Read, http.get(&format!("/trades/{trade}")).await, |body| {
-                    let answer: Answer = parse(body)?;
-                    let mut fields = Fields::default();
-                    if let Some(details) = &answer.details {
-                        fields.require(
-                            answer.status >= Status::Confirmed,
-                            "details",
-                            details,
-                            "null unless confirmed",
-                        );
-                    }
-                    check_details(answer.status, answer.details.as_ref(), &mut fields);
-                    Ok(fields.output(answer))
-                })
-            }
-            TradeOp::Copy(trade) => {
-                let answer = http.get(&format!("/trades/{trade}?from=local")).await;
-                outcome(Effect::Read, answer, |body| {
-                    let CopyOf::<OwnCopy> { correlation_id, copy: own } = parse(body)?;
-                    let mut fields = Fields::default();
-                    check_details(own.copy.status, own.copy.details.as_ref(), &mut fields);
-                    Ok(fields.equal("correlation_id", correlation_id, trade).output(own))
-                })
-            }
-            TradeOp::WaitingList => outcome(Effect::Read, http.get("/waiting-list").await, |body| {
-                let list: WaitingList = parse(body)?;
+            check_details(answer.status, answer.details.as_ref(), &mut fields);
+            Ok(fields.output(answer))
+        }),
+        TradeOp::Copy(trade) => {
+            let answer = http.get(&format!("/trades/{trade}?from=local")).await;
+            outcome(Effect::Read, answer, |body| {
+                let CopyOf::<OwnCopy> { correlation_id, copy: own } = parse(body)?;
                 let mut fields = Fields::default();
-                for pair in list.pending.windows(2) {
-                    let (older, newer) = (pair[0].age_ms, pair[1].age_ms);
-                    let holds = newer <= older.saturating_add(AGE_SLACK_MS);
-                    fields.require(
-                        holds,
-                        "age_ms",
-                        format_args!("{older}, {newer}"),
-                        "sorted with the oldest first",
-                    );
-                }
-                Ok(fields.output(list))
-            }),
-            TradeOp::Copies => self.copies().await.map_or_else(|failed| failed, Outcome::Ok),
-            TradeOp::Ledger => {
-                let ledger = match self.is_business {
-                    true => self.ledger().await.map(|(NoOwner {}, bookings)| json!(Bookings { bookings })),
-                    false => {
-                        self.ledger().await.map(|(Node { node }, bookings)| json!(Ledger { node, bookings }))
-                    }
-                };
-                ledger.map_or_else(|failed| failed, Outcome::Ok)
-            }
+                check_details(own.copy.status, own.copy.details.as_ref(), &mut fields);
+                Ok(fields.equal("correlation_id", correlation_id, trade).output(own))
+            })
         }
-    }
-
-    /// Reads all copies, page by page.
-    async fn copies(&mut self) -> Result<Value, Outcome> {
-        let mut path = "/copies".to_owned();
-        let mut fields = Fields::default();
-        let mut copies = BTreeMap::new();
-        for _ in 0..PAGES_MAX {
-            let page: CopiesPage = self.http.page(&path).await?;
-            fields.sorted("copies", page.copies.iter().map(|of| &of.correlation_id));
-            for CopyOf { copy, .. } in &page.copies {
-                check_details(copy.status, copy.details.as_ref(), &mut fields);
+        TradeOp::WaitingList => outcome(Effect::Read, http.get("/waiting-list").await, |body| {
+            let list: WaitingList = parse(body)?;
+            let mut fields = Fields::default();
+            for pair in list.pending.windows(2) {
+                let (older, newer) = (pair[0].age_ms, pair[1].age_ms);
+                let holds = newer <= older.saturating_add(AGE_SLACK_MS);
+                fields.require(
+                    holds,
+                    "age_ms",
+                    format_args!("{older}, {newer}"),
+                    "sorted with the oldest first",
+                );
             }
-            copies.extend(page.copies.into_iter().map(|of| (of.correlation_id, of.copy)));
-            match page.next {
-                Some(next) => path = format!("/copies?after={next}"),
-                None => return Ok(fields.output(Copies { node: page.node, role: page.role, copies })),
-            }
-        }
-        Err(endless(PAGES_MAX))
-    }
-
-    /// Reads the whole ledger, page by page.
-    async fn ledger<O: for<'d> Deserialize<'d>>(&mut self) -> Result<(O, Vec<Booking>), Outcome> {
-        let mut from = 0;
-        let mut bookings = Vec::new();
-        for _ in 0..PAGES_MAX {
-            let page: LedgerPage<O> = self.http.page(&format!("/ledger?from={from}")).await?;
-            bookings.extend(page.bookings);
-            match page.next {
-                Some(next) => from = next,
-                None => return Ok((page.owner, bookings)),
-            }
-        }
-        Err(endless(PAGES_MAX))
+            Ok(fields.output(list))
+        }),
+        TradeOp::Copies => copies(http).await.map_or_else(|failed| failed, Outcome::Ok),
+        TradeOp::Ledger => match ledger(http).await {
+            Ok((Node { node }, bookings)) => Outcome::Ok(json!(Ledger { node, bookings })),
+            Err(failed) => failed,
+        },
     }
 }
 
-impl Client for TradesClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(TradeOp::try_from(op), |op| self.ask(op))
+async fn ask_business(http: &mut HttpClient, op: TradeOp) -> Outcome {
+    let TradeOp::Ledger = op else { return ask(http, op).await };
+    match ledger(http).await {
+        Ok((NoOwner {}, bookings)) => Outcome::Ok(json!(Bookings { bookings })),
+        Err(failed) => failed,
     }
+}
+
+/// Reads all copies, page by page.
+async fn copies(http: &mut HttpClient) -> Result<Value, Outcome> {
+    let mut path = "/copies".to_owned();
+    let mut fields = Fields::default();
+    let mut copies = BTreeMap::new();
+    for _ in 0..PAGES_MAX {
+        let page: CopiesPage = http.page(&path).await?;
+        fields.sorted("copies", page.copies.iter().map(|of| &of.correlation_id));
+        for CopyOf { copy, .. } in &page.copies {
+            check_details(copy.status, copy.details.as_ref(), &mut fields);
+        }
+        copies.extend(page.copies.into_iter().map(|of| (of.correlation_id, of.copy)));
+        match page.next {
+            Some(next) => path = format!("/copies?after={next}"),
+            None => return Ok(fields.output(Copies { node: page.node, role: page.role, copies })),
+        }
+    }
+    Err(endless(PAGES_MAX))
+}
+
+/// Reads the whole ledger, page by page.
+async fn ledger<O: for<'d> Deserialize<'d>>(http: &mut HttpClient) -> Result<(O, Vec<Booking>), Outcome> {
+    let mut from = 0;
+    let mut bookings = Vec::new();
+    for _ in 0..PAGES_MAX {
+        let page: LedgerPage<O> = http.page(&format!("/ledger?from={from}")).await?;
+        bookings.extend(page.bookings);
+        match page.next {
+            Some(next) => from = next,
+            None => return Ok((page.owner, bookings)),
+        }
+    }
+    Err(endless(PAGES_MAX))
 }
 
 #[cfg(test)]

@@ -154,12 +154,8 @@ fn unexplained(facts: &Facts<'_>, versions_of: &Versions<'_>) -> Vec<Anomaly> {
                     place_at(op),
                     place_at(known.observed)
                 );
-                anomalies.push(anomaly_of(
-                    "repeated-transfer",
-                    Some(account),
-                    message,
-                    &[op, known.observed],
-                ));
+                let shown_by = [op, known.observed];
+                anomalies.push(anomaly_of("repeated-transfer", Some(account), message, &shown_by));
             }
         }
     }

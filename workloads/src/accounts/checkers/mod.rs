@@ -14,7 +14,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::answers::{Account, Balances, Receipt, Transfer};
-use crate::report::{anomaly_of, answered, result, which};
+use crate::report::{anomaly_of, answered, output_of, result, which};
 
 /// A transfer with all its attempts.
 struct Request<'a> {
@@ -54,11 +54,7 @@ struct Facts<'a> {
 impl<'a> Facts<'a> {
     fn of(operations: &'a [Operation<'a>]) -> Self {
         let mut facts = Facts::default();
-        for op in operations {
-            if let Err(why) = facts.take(op) {
-                facts.unread.push(why);
-            }
-        }
+        facts.unread = operations.iter().filter_map(|op| facts.take(op).err()).collect();
         facts
     }
 
@@ -72,27 +68,17 @@ impl<'a> Facts<'a> {
                 let new = || Request { transfer, attempts: Vec::new(), receipts: Vec::new() };
                 let request = self.requests.entry(id).or_insert_with(new);
                 request.attempts.push(op);
-                if let Some(receipt) = result::<Receipt>(op)? {
-                    request.receipts.push((receipt, op));
-                }
+                request.receipts.extend(result(op)?.map(|receipt| (receipt, op)));
             }
-            "open" => {
-                if let Some(account) = result::<Account>(op)? {
-                    self.see_one(op, Some(account));
-                }
-            }
-            "read" => {
-                if let Some(account) = result::<Option<Account>>(op)? {
-                    self.see_one(op, account);
-                }
-            }
+            _ if op.output().is_none() => {}
+            "open" => self.see_one(op, Some(output_of(op)?)),
+            "read" => self.see_one(op, output_of(op)?),
             "balances" | "snapshot" => {
-                if let Some(Balances { balances }) = result(op)? {
-                    self.others.extend(not_asked_for(op, &balances));
-                    let complete = all_answered(op, &balances);
-                    self.see(op, balances);
-                    complete?;
-                }
+                let Balances { balances } = output_of(op)?;
+                self.others.extend(not_asked_for(op, &balances));
+                let complete = all_answered(op, &balances);
+                self.see(op, balances);
+                complete?;
             }
             _ => {}
         }

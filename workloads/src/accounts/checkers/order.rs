@@ -152,14 +152,12 @@ impl<'a> Graph<'a> {
     /// Adds a chain of moments in real time: an operation that ends precedes the next moment, and one that begins
     /// follows the last moment.
     fn real_time(&mut self) {
-        let real: Vec<usize> =
-            (0..self.points.len()).filter(|&at| self.points[at].shown_by.is_some()).collect();
         let mut ends: Vec<(u64, bool, usize)> = Vec::new();
-        for at in real {
+        for (at, point) in self.points.iter().enumerate().filter(|(_, point)| point.shown_by.is_some()) {
             // At the same position, invocations come first, because the operations overlap.
-            ends.push((self.points[at].call, false, at));
-            if self.points[at].ret != Operation::OPEN {
-                ends.push((self.points[at].ret, true, at));
+            ends.push((point.call, false, at));
+            if point.ret != Operation::OPEN {
+                ends.push((point.ret, true, at));
             }
         }
         ends.sort_unstable();
@@ -206,13 +204,10 @@ impl<'a> Graph<'a> {
 
     /// The nodes that a cycle leads to and that lead to a cycle. These include all nodes of cycles.
     fn left_in_cycles(&self) -> Vec<bool> {
-        let backwards = {
-            let mut before: Vec<Vec<usize>> = vec![Vec::new(); self.points.len()];
-            for (at, point) in self.points.iter().enumerate() {
-                point.then.iter().for_each(|&next| before[next].push(at));
-            }
-            before
-        };
+        let mut backwards: Vec<Vec<usize>> = vec![Vec::new(); self.points.len()];
+        for (at, point) in self.points.iter().enumerate() {
+            point.then.iter().for_each(|&next| backwards[next].push(at));
+        }
         let forwards: Vec<&[usize]> = self.points.iter().map(|point| &*point.then).collect();
         let backwards: Vec<&[usize]> = backwards.iter().map(|before| &**before).collect();
         let mut left = vec![true; self.points.len()];

@@ -25,7 +25,7 @@ use super::super::answers::{Owned, Partitions};
 use super::{all_answered, not_asked_for};
 use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
-use crate::report::{Report, anomaly_of, answered, result, which};
+use crate::report::{Report, anomaly_of, answered, parsed, which};
 
 const NAME: &str = "partitions";
 
@@ -37,18 +37,14 @@ pub(in crate::accounts) fn moves_checker(initial_members: usize) -> impl Checker
 }
 
 fn check(history: &History, operations: &[Operation<'_>], initial_members: usize) -> Finding {
-    let (mut answers, mut unread): (Vec<Answer<'_>>, _) = (Vec::new(), Vec::new());
+    let mut answers: Vec<Answer<'_>> = Vec::new();
+    let mut unread = Vec::new();
     let mut anomalies = Vec::new();
     for op in operations.iter().filter(|op| op.f() == "partitions") {
-        match result::<Partitions>(op) {
-            Ok(None) => {}
-            Ok(Some(answer)) => {
-                anomalies.extend(not_asked_for(op, &answer.accounts));
-                unread.extend(all_answered(op, &answer.accounts).err());
-                answers.push((answer, op));
-            }
-            Err(why) => unread.push(why),
-        }
+        let Some(answer) = parsed::<Partitions>(op, &mut unread) else { continue };
+        anomalies.extend(not_asked_for(op, &answer.accounts));
+        unread.extend(all_answered(op, &answer.accounts).err());
+        answers.push((answer, op));
     }
     sort_by_number(&mut answers, |(_, op)| op.call);
     let phases = Phases::of(history);
@@ -97,9 +93,8 @@ fn members_lost(initial_members: usize, history: &History, answers: &[Answer<'_>
             let stays = node < initial_members || (since < op.invoke.time && before_leaving);
             stays && !map.nodes.contains(&names::node(node))
         };
-        let name = names::node(
-            members.iter().find(|(node, since)| is_lost(**node, **since)).map(|(node, _)| *node)?,
-        );
+        let (&node, _) = members.iter().find(|(node, since)| is_lost(**node, **since))?;
+        let name = names::node(node);
         let message = format!(
             "{} without {name} among the members, though that had become one and never left. The \
              members: {}.",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -13,14 +13,10 @@ use crate::claims::op::{ClaimOp, Document};
 use crate::claims::requests;
 use crate::http::{Effect, HttpClient, Method, found, kept, outcome};
 use crate::mismatch::Fields;
-use crate::typed_op::perform;
+use crate::typed_op::{client_with, perform};
 
 pub(super) fn client(base: SocketAddr) -> Box<dyn Client> {
-    Box::new(BusinessClient { http: HttpClient::new(base) })
-}
-
-struct BusinessClient {
-    http: HttpClient,
+    client_with(HttpClient::new(base), |http, op| perform(ClaimOp::try_from(op), |op| ask(http, op)))
 }
 
 #[derive(Serialize, Deserialize)]
@@ -62,69 +58,56 @@ fn claim(name: &str, body: &[u8]) -> Result<Value, serde_json::Error> {
     Ok(claim_state(name, &mut state).output(state))
 }
 
-impl BusinessClient {
-    async fn ask(&mut self, op: &ClaimOp) -> Outcome {
-        let http = &mut self.http;
-        match op {
-            ClaimOp::PutPolicy(policy, holder) => {
-                let answer = requests::put_policy(http, policy, holder).await;
-                outcome(Effect::Mutation, answer, |body| {
-                    let changed: WithPolicy<Policy> = parse(body)?;
-                    Ok(Fields::default().equal("holder", &changed.policy.holder, holder).output(&changed))
-                })
-            }
-            ClaimOp::ReadPolicy(policy) => match http.get(&format!("/policies/{policy}")).await {
-                Ok(reply) if reply.status == 404 => Outcome::Ok(json!({ "policy": null })),
-                answer => outcome(Effect::Read, answer, |body| {
-                    Ok(json!(parse_nullable::<WithPolicy<Option<Policy>>>(body, "policy")?))
-                }),
-            },
-            ClaimOp::ReadCopy(..) => Outcome::Fail("`read-copy` belongs to the pattern".to_owned()),
-            ClaimOp::AddDocument(policy, Document { document, .. }) => {
-                let body = json!({ "request_id": document, "text": text_of(document) });
-                let answer = http.json(Method::POST, &format!("/policies/{policy}/documents"), &body).await;
-                outcome(Effect::Mutation, answer, |body| {
-                    let added: Added = parse(body)?;
-                    Ok(Fields::default().equal("document", &added.document, document).output(&added))
-                })
-            }
-            ClaimOp::ReadDocuments(policy) => {
-                outcome(Effect::Read, http.get(&format!("/policies/{policy}/documents")).await, |body| {
-                    let List { documents } = parse(body)?;
-                    let documents =
-                        documents.into_iter().map(|Text { document, text }| seen(document, 0, &text));
-                    Ok(json!({ "documents": Vec::from_iter(documents) }))
-                })
-            }
-            ClaimOp::ReadDocument(policy, document) => {
-                found(http.get(&format!("/policies/{policy}/documents/{document}")).await, |body| {
-                    let Text { document: name, text } = parse(body)?;
-                    Ok(Fields::default().equal("document", &name, document).output(seen(
-                        document.clone(),
-                        0,
-                        &text,
-                    )))
-                })
-            }
-            ClaimOp::Submit(name, new) => {
-                outcome(Effect::Mutation, requests::submit(http, name, new).await, |body| claim(name, body))
-            }
-            ClaimOp::Confirm(name, confirmation) => {
-                let answer = requests::confirm(http, name, confirmation).await;
-                outcome(Effect::Mutation, answer, |body| claim(name, body))
-            }
-            ClaimOp::ReadClaim(name) => {
-                found(http.get(&format!("/claims/{name}")).await, |body| claim(name, body))
-            }
-            ClaimOp::Adjust(adjustment) => {
-                outcome(Effect::Mutation, requests::adjust(http, adjustment).await, kept::<Adjusted>)
-            }
+async fn ask(http: &mut HttpClient, op: ClaimOp) -> Outcome {
+    match &op {
+        ClaimOp::PutPolicy(policy, holder) => {
+            let answer = requests::put_policy(http, policy, holder).await;
+            outcome(Effect::Mutation, answer, |body| {
+                let changed: WithPolicy<Policy> = parse(body)?;
+                Ok(Fields::default().equal("holder", &changed.policy.holder, holder).output(&changed))
+            })
         }
-    }
-}
-
-impl Client for BusinessClient {
-    fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
-        perform(ClaimOp::try_from(op), |op| async move { self.ask(&op).await })
+        ClaimOp::ReadPolicy(policy) => match http.get(&format!("/policies/{policy}")).await {
+            Ok(reply) if reply.status == 404 => Outcome::Ok(json!({ "policy": null })),
+            answer => outcome(Effect::Read, answer, |body| {
+                Ok(json!(parse_nullable::<WithPolicy<Option<Policy>>>(body, "policy")?))
+            }),
+        },
+        ClaimOp::ReadCopy(..) => Outcome::Fail("`read-copy` belongs to the pattern".to_owned()),
+        ClaimOp::AddDocument(policy, Document { document, .. }) => {
+            let body = json!({ "request_id": document, "text": text_of(document) });
+            let answer = http.json(Method::POST, &format!("/policies/{policy}/documents"), &body).await;
+            outcome(Effect::Mutation, answer, |body| {
+                let added: Added = parse(body)?;
+                Ok(Fields::default().equal("document", &added.document, document).output(&added))
+            })
+        }
+        ClaimOp::ReadDocuments(policy) => {
+            outcome(Effect::Read, http.get(&format!("/policies/{policy}/documents")).await, |body| {
+                let List { documents } = parse(body)?;
+                let documents = documents.into_iter().map(|Text { document, text }| seen(document, 0, &text));
+                Ok(json!({ "documents": Vec::from_iter(documents) }))
+            })
+        }
+        ClaimOp::ReadDocument(policy, document) => {
+            found(http.get(&format!("/policies/{policy}/documents/{document}")).await, |body| {
+                let Text { document: name, text } = parse(body)?;
+                let output = seen(document.clone(), 0, &text);
+                Ok(Fields::default().equal("document", &name, document).output(output))
+            })
+        }
+        ClaimOp::Submit(name, new) => {
+            outcome(Effect::Mutation, requests::submit(http, name, new).await, |body| claim(name, body))
+        }
+        ClaimOp::Confirm(name, confirmation) => {
+            let answer = requests::confirm(http, name, confirmation).await;
+            outcome(Effect::Mutation, answer, |body| claim(name, body))
+        }
+        ClaimOp::ReadClaim(name) => {
+            found(http.get(&format!("/claims/{name}")).await, |body| claim(name, body))
+        }
+        ClaimOp::Adjust(adjustment) => {
+            outcome(Effect::Mutation, requests::adjust(http, adjustment).await, kept::<Adjusted>)
+        }
     }
 }

@@ -18,7 +18,7 @@ use serde::Deserialize;
 use super::argument;
 use crate::batch::Batch;
 use crate::claims::op::Confirmation;
-use crate::report::{Report, anomaly_of, answered, name_of, result, which};
+use crate::report::{Report, anomaly_of, answered, name_of, output_of, which};
 
 const NAME: &str = "decisions";
 /// The verdict of two departments, and the resulting decision.
@@ -43,9 +43,7 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut by_claim: BTreeMap<String, ClaimFacts<'_>> = BTreeMap::new();
     let mut unread = Vec::new();
     for op in operations.iter().filter(|op| matches!(op.f(), "submit" | "confirm" | "read")) {
-        if let Err(why) = take(by_claim.entry(name_of(op)).or_default(), op) {
-            unread.push(why);
-        }
+        unread.extend(take(by_claim.entry(name_of(op)).or_default(), op).err());
     }
     let decided = by_claim.values().filter(|facts| facts.seen.iter().any(|(s, _)| s != "submitted")).count();
     let anomalies = by_claim.iter().flat_map(|(claim, facts)| check_claim(claim, facts)).collect();
@@ -64,8 +62,7 @@ fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), Str
     if op.f() == "confirm" {
         facts.confirmations.push((argument(op)?, op));
     }
-    if let Some(Some(ClaimResponse { status, version, confirmations })) = result::<Option<ClaimResponse>>(op)?
-    {
+    if let Some(ClaimResponse { status, version, confirmations }) = output_of(op)? {
         facts.seen.push((status, op));
         facts.listed.extend(version.zip(confirmations).map(|(version, verdicts)| (version, verdicts, op)));
     }
@@ -78,6 +75,10 @@ fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
         let votes: Vec<_> = facts.confirmations.iter().filter(|(c, _)| c.verdict == verdict).collect();
         let departments = |counts: &dyn Fn(&Operation<'_>) -> bool| -> BTreeSet<&str> {
             votes.iter().filter(|(_, op)| counts(op)).map(|(c, _)| c.department.as_str()).collect()
+        };
+        let cite = |name: &str, message: String, op: &Operation<'_>| {
+            let shown_by: Vec<_> = votes.iter().map(|(_, vote)| *vote).chain([op]).collect();
+            anomaly_of(name, Some(claim), message, &shown_by)
         };
         let first = |wrong: &dyn Fn(&str, &Operation<'_>) -> bool| {
             facts.seen.iter().find(|(status, op)| wrong(status, op)).map(|(status, op)| (status, *op))
@@ -94,7 +95,7 @@ fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
                     .first()
                     .map_or_else(|| "no department had".to_owned(), |one| format!("only {one} can have"))
             );
-            anomalies.push(cite(&format!("{decision}-without-two"), claim, message, &votes, op));
+            anomalies.push(cite(&format!("{decision}-without-two"), message, op));
         }
         let forgotten = first(&|status, op| {
             status != decision && departments(&|c| c.kind() == EventKind::Ok && c.ret < op.call).len() >= 2
@@ -104,7 +105,7 @@ fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
                 "{} that the claim is {status}, after `{verdict}` of two departments had been acknowledged.",
                 answered(op)
             );
-            anomalies.push(cite("decision-forgotten", claim, message, &votes, op));
+            anomalies.push(cite("decision-forgotten", message, op));
         }
     }
     let with = |decision: &str| facts.seen.iter().find(|(status, _)| status == decision).map(|(_, op)| *op);
@@ -159,15 +160,4 @@ fn lost(claim: &str, facts: &ClaimFacts<'_>) -> Option<Anomaly> {
         );
         Some(anomaly_of("lost-confirmation", Some(claim), message, &[by, op]))
     })
-}
-
-fn cite(
-    name: &str,
-    claim: &str,
-    message: String,
-    votes: &[&(Confirmation, &Operation<'_>)],
-    at: &Operation<'_>,
-) -> Anomaly {
-    let ops: Vec<&Operation<'_>> = votes.iter().map(|(_, op)| *op).chain([at]).collect();
-    anomaly_of(name, Some(claim), message, &ops)
 }

@@ -1,7 +1,6 @@
 //! The checkers of `claims`: decisions follow the verdicts, responses match the core version that they name, each
 //! premium adjustment is applied once and completely, and documents are never lost.
 
-mod constants;
 mod decisions;
 mod documents;
 mod premiums;
@@ -9,16 +8,17 @@ mod versions;
 
 use std::collections::BTreeMap;
 
-pub(super) use constants::constants;
 pub(super) use decisions::DECISIONS;
 pub(super) use documents::DOCUMENTS;
 use ordeal_checkers::{FINAL_READS, Phases};
-use ordeal_core::{History, Operation};
+use ordeal_core::{EventKind, History, Operation};
 pub(super) use premiums::PREMIUMS;
 use serde::Deserialize;
+use serde_json::Value;
 pub(super) use versions::CORE_VERSIONS;
 
-use crate::report::which;
+use crate::report::{name_of, which};
+use crate::responses::{Constant, response_to};
 
 /// A policy in a response. The business core has no versions, so there all are 0.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -57,6 +57,30 @@ fn argument<'h, T: Deserialize<'h>>(op: &Operation<'h>) -> Result<T, String> {
 /// When the final reads began, if they did.
 fn final_reads_begin(history: &History) -> Option<u64> {
     Phases::of(history).began(FINAL_READS).map(|(time_ns, _)| time_ns)
+}
+
+/// What never changes: the policy and the amount of a claim, and the response of the core to a request.
+pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
+    let input = op.input();
+    let of_claim = |claim: &Value| {
+        ["policy", "amount"]
+            .map(|field| (format!("the {field} of claim {}", name_of(op)), claim[field].clone()))
+    };
+    let mut constants = Vec::new();
+    if op.f() == "submit" && op.kind() != EventKind::Fail {
+        constants.extend(of_claim(input));
+    }
+    if matches!(op.f(), "submit" | "confirm" | "read") {
+        constants.extend(of_claim(output));
+    }
+    let request = match op.f() {
+        "put-policy" => input,
+        "submit" | "confirm" => &input["request_id"],
+        "adjust" => &input["id"],
+        _ => return constants,
+    };
+    constants.push(response_to(request, output));
+    constants
 }
 
 #[cfg(test)]

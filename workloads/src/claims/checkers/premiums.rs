@@ -31,6 +31,12 @@ struct Attempts<'a> {
     first: &'a Operation<'a>,
 }
 
+impl Attempts<'_> {
+    fn changes(&self, policy: &str) -> bool {
+        self.wanted.policies.iter().any(|own| own == policy)
+    }
+}
+
 /// A final read of the core.
 struct FinalRead<'a> {
     version: u64,
@@ -62,9 +68,8 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         |reads: &Vec<FinalRead<'_>>| before.get(&reads[0].op.key()) == Some(&Some(reads[0].policy.premium));
     let Some(cut) = cut(&seen).filter(|cut| *cut > 0 || seen.values().all(is_stable)) else {
         let why = "no final reads of all policies at one moment";
-        let nothing = Finding::new(NAME, Verdict::Vacuous, why);
         return match anomalies.is_empty() {
-            true => nothing,
+            true => Finding::new(NAME, Verdict::Vacuous, why),
             false => Report::of(anomalies, &unread).finding(NAME, why.to_owned(), false),
         };
     };
@@ -83,14 +88,11 @@ fn take_attempt<'a>(
     op: &'a Operation<'a>,
 ) -> Result<(), String> {
     let wanted: Adjustment = argument(op)?;
-    let (done, possible, again) = (Vec::new(), false, false);
-    let new = || Attempts { wanted: wanted.clone(), done, possible, again, first: op };
+    let new = || Attempts { wanted: wanted.clone(), done: vec![], possible: false, again: false, first: op };
     let attempts = adjustments.entry(wanted.id.clone()).or_insert_with(new);
     attempts.again = attempts.first.index() != op.index();
     attempts.possible |= op.kind() != EventKind::Fail;
-    if let Some(adjusted) = result(op)? {
-        attempts.done.push((adjusted, op));
-    }
+    attempts.done.extend(result(op)?.map(|adjusted| (adjusted, op)));
     Ok(())
 }
 
@@ -114,9 +116,8 @@ fn answers(attempts: &Attempts<'_>) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
     let id = &attempts.wanted.id;
     let Some((first, by)) = attempts.done.first() else { return anomalies };
-    let missing: Vec<&String> =
-        attempts.wanted.policies.iter().filter(|policy| !first.premiums.contains_key(*policy)).collect();
-    if !missing.is_empty() || first.premiums.len() != attempts.wanted.policies.len() {
+    let lacks_one = attempts.wanted.policies.iter().any(|policy| !first.premiums.contains_key(policy));
+    if lacks_one || first.premiums.len() != attempts.wanted.policies.len() {
         let message = format!(
             "{} that adjustment {id} changed {}, though it is of {}.",
             answered(by),
@@ -179,17 +180,12 @@ fn sums(
             None => {}
         }
     }
-    let alone = |policy: &str, (rest, op): (i64, &Operation<'_>)| -> Result<Option<Anomaly>, String> {
-        let of: Vec<&Attempts<'_>> =
-            open.iter().filter(|a| a.wanted.policies.iter().any(|p| p == policy)).copied().collect();
-        if subset(&of, &BTreeMap::from([(policy, rest)]))? {
-            return Ok(None);
-        }
-        Ok(Some(unexplained(policy, rest, op, adjustments)))
-    };
     let mut anomalies = Vec::new();
-    for (policy, found) in &rest {
-        anomalies.extend(alone(policy, *found)?);
+    for (&policy, &(rest, op)) in &rest {
+        let of_policy: Vec<&Attempts<'_>> = open.iter().filter(|a| a.changes(policy)).copied().collect();
+        if !subset(&of_policy, &BTreeMap::from([(policy, rest)]))? {
+            anomalies.push(unexplained(policy, rest, op, adjustments));
+        }
     }
     let together: BTreeMap<&str, i64> = rest.iter().map(|(policy, (rest, _))| (*policy, *rest)).collect();
     if anomalies.is_empty() && !subset(&open, &together)? {
@@ -214,7 +210,7 @@ fn unexplained(
     op: &Operation<'_>,
     adjustments: &BTreeMap<String, Attempts<'_>>,
 ) -> Anomaly {
-    let of = || adjustments.values().filter(|a| a.wanted.policies.iter().any(|p| p == policy));
+    let of = || adjustments.values().filter(|a| a.changes(policy));
     let lost = of().find(|a| !a.done.is_empty() && a.wanted.amount == -rest);
     let again = of().find(|a| !a.done.is_empty() && a.wanted.amount == rest);
     let asked_again: Vec<&Attempts<'_>> = of().filter(|a| a.again).collect();
@@ -261,10 +257,7 @@ fn search(open: &[&Attempts<'_>], rest: &BTreeMap<&str, i64>, steps: &mut u64) -
         return None;
     }
     // Amounts are positive, so every remaining sum must be between 0 and the sum of the remaining adjustments.
-    let reach = |policy: &str| -> i64 {
-        let of = open.iter().filter(|a| a.wanted.policies.iter().any(|p| p == policy));
-        of.map(|a| a.wanted.amount).sum()
-    };
+    let reach = |policy: &str| open.iter().filter(|a| a.changes(policy)).map(|a| a.wanted.amount).sum();
     if rest.iter().any(|(policy, rest)| !(0..=reach(policy)).contains(rest)) {
         return Some(false);
     }
@@ -277,8 +270,5 @@ fn search(open: &[&Attempts<'_>], rest: &BTreeMap<&str, i64>, steps: &mut u64) -
             *rest -= first.wanted.amount;
         }
     }
-    match search(others, &taken, steps)? {
-        true => Some(true),
-        false => search(others, rest, steps),
-    }
+    Some(search(others, &taken, steps)? || search(others, rest, steps)?)
 }

@@ -21,7 +21,7 @@ use super::{Adjusted, Policy, PolicyAt, argument, final_reads_begin};
 use crate::batch::Batch;
 use crate::claims::op::{Adjustment, Document};
 use crate::real_time::went_back;
-use crate::report::{Report, anomaly_of, answered, name_of, result, which};
+use crate::report::{Report, anomaly_of, answered, name_of, output_of, which};
 
 const NAME: &str = "core-versions";
 
@@ -58,12 +58,7 @@ struct Facts<'a> {
 
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let mut facts = Facts::default();
-    let mut unread = Vec::new();
-    for op in operations {
-        if let Err(why) = facts.take(op) {
-            unread.push(why);
-        }
-    }
+    let unread: Vec<String> = operations.iter().filter_map(|op| facts.take(op).err()).collect();
     facts.misses();
     facts.real_time();
     facts.backwards();
@@ -81,8 +76,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
 }
 
 /// The parsers of responses are shared with the business core, so they read a missing version as 0.
-fn require_versions(op: &Operation<'_>) -> Result<(), String> {
-    let Some(output) = op.output() else { return Ok(()) };
+fn require_versions(op: &Operation<'_>, output: &Value) -> Result<(), String> {
     let at = match op.f() {
         "put-policy" | "read-policy" | "read-copy" | "adjust" => output,
         _ => &output["terms"],
@@ -108,62 +102,49 @@ impl<'a> Facts<'a> {
             version: u64,
             terms: PolicyAt,
         }
-        require_versions(op)?;
+        #[derive(Deserialize)]
+        struct List {
+            documents: Vec<Version>,
+            terms: PolicyAt,
+        }
+        let Some(output) = op.output() else { return Ok(()) };
+        require_versions(op, output)?;
         match op.f() {
-            "put-policy" => {
-                if let Some(at) = result::<PolicyAt>(op)? {
+            "put-policy" | "read-policy" => {
+                let at: PolicyAt = output_of(op)?;
+                if op.f() == "put-policy" {
                     self.made_by(at.version, &format!("{} #{}", op.f(), op.index()), op);
-                    self.core.push((at.version, false, op));
-                    self.policy(at, name_of(op), op);
                 }
-            }
-            "read-policy" => {
-                if let Some(at) = result::<PolicyAt>(op)? {
-                    self.core.push((at.version, false, op));
-                    self.policy(at, name_of(op), op);
-                }
+                self.core.push((at.version, false, op));
+                self.policy(at, name_of(op), op);
             }
             "adjust" => {
-                if let Some(Adjusted { version, premiums }) = result(op)? {
-                    let Adjustment { id, .. } = argument(op)?;
-                    self.made_by(version, &id, op);
-                    self.core.push((version, true, op));
-                    for (policy, premium) in premiums {
-                        self.change(&policy, version, None, premium, op);
-                    }
+                let Adjusted { version, premiums } = output_of(op)?;
+                let Adjustment { id, .. } = argument(op)?;
+                self.made_by(version, &id, op);
+                self.core.push((version, true, op));
+                for (policy, premium) in premiums {
+                    self.change(&policy, version, None, premium, op);
                 }
             }
-            "submit" | "confirm" | "read" => {
-                if let Some(Some(Version { version })) = result::<Option<Version>>(op)? {
-                    self.core.push((version, false, op));
-                }
+            "submit" | "confirm" | "read" if !output.is_null() => {
+                let Version { version } = output_of(op)?;
+                self.core.push((version, false, op));
             }
-            "read-copy" => {
-                if let Some(at) = result::<PolicyAt>(op)? {
-                    self.copy(at, argument(op)?, op);
-                }
-            }
+            "read-copy" => self.copy(output_of(op)?, argument(op)?, op),
             "add-document" => {
-                if let Some(WithTerms { terms, .. }) = result(op)? {
-                    let Document { version, .. } = argument(op)?;
-                    self.copy(terms, version, op);
-                }
+                let WithTerms { terms, .. } = output_of(op)?;
+                let Document { version, .. } = argument(op)?;
+                self.copy(terms, version, op);
             }
             "read-documents" => {
-                #[derive(Deserialize)]
-                struct List {
-                    documents: Vec<Version>,
-                    terms: PolicyAt,
-                }
-                if let Some(List { documents, terms }) = result(op)? {
-                    let newest = documents.iter().map(|document| document.version).max();
-                    self.copy(terms, newest.unwrap_or(0), op);
-                }
+                let List { documents, terms } = output_of(op)?;
+                let newest = documents.iter().map(|document| document.version).max();
+                self.copy(terms, newest.unwrap_or(0), op);
             }
-            "read-document" => {
-                if let Some(Some(WithTerms { version, terms })) = result::<Option<WithTerms>>(op)? {
-                    self.copy(terms, version, op);
-                }
+            "read-document" if !output.is_null() => {
+                let WithTerms { version, terms } = output_of(op)?;
+                self.copy(terms, version, op);
             }
             _ => {}
         }

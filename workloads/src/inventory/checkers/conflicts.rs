@@ -129,23 +129,14 @@ impl<'h> Sku<'_, 'h> {
         }
     }
 
-    /// Both stock-takes, and a sentence about what each of them had seen.
+    /// Two acknowledged stock-takes, and a sentence about what each of them had seen.
     fn words(&self, pair: &Pair) -> (String, String) {
-        let (mut takes, mut vectors) = (Vec::new(), Vec::new());
-        for dot in pair {
-            match self.counts.get(dot) {
-                Some((update, done)) => {
-                    takes.push(with_input(&update.op));
-                    vectors.push(format!("{:?}", done.vector));
-                }
-                None => takes.push(format!("update {} of {}", dot.1, dot.0)),
-            }
-        }
+        let takes = pair.each_ref().map(|dot| with_input(&self.counts[dot].0.op));
+        let vectors = pair.each_ref().map(|dot| format!("{:?}", self.counts[dot].1.vector));
         (takes.join(" and "), format!("Their vectors: {}.", vectors.join(" and ")))
     }
 
-    fn shown_by<'o>(&'o self, op: &'o Operation<'h>, pair: &Pair) -> Vec<&'o Operation<'h>> {
-        let takes = pair.iter().filter_map(|dot| self.counts.get(dot)).map(|(update, _)| &update.op);
-        takes.chain([op]).collect()
+    fn shown_by<'o>(&'o self, op: &'o Operation<'h>, [one, other]: &Pair) -> [&'o Operation<'h>; 3] {
+        [&self.counts[one].0.op, &self.counts[other].0.op, op]
     }
 }

@@ -2,16 +2,27 @@
 
 mod availability;
 mod conflicts;
-mod constants;
 mod levels;
 mod sessions;
 mod updates;
 
 pub(super) use availability::AVAILABILITY;
 pub(super) use conflicts::CONFLICTS;
-pub(super) use constants::constants;
 pub(super) use levels::LEVELS;
 pub(super) use sessions::SESSIONS;
+
+use ordeal_core::Operation;
+use serde_json::Value;
+
+use crate::responses::{Constant, response_to};
+
+/// What never changes: the response to a request.
+pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
+    match op.f() {
+        "move" | "count" => vec![response_to(&op.input()[1], output)],
+        _ => Vec::new(),
+    }
+}
 
 #[cfg(test)]
 mod tests;

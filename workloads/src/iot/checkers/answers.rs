@@ -16,7 +16,7 @@ use ordeal_core::{EventKind, Finding, History, Key, Operation, Verdict};
 use super::observed::Observed;
 use crate::batch::Batch;
 use crate::iot::op::RESET;
-use crate::real_time::{Step, in_real_time};
+use crate::real_time::with_greatest_before;
 use crate::report::{Report, answered, which};
 
 const NAME: &str = "machine-answers";
@@ -45,8 +45,7 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
             resets.entry(&request.machine).or_default().push(&request.op);
         }
         let Some(answer) = &request.answer else { continue };
-        if answer.again.as_ref().is_some_and(|again| *again != answer.done) {
-            let again = answer.again.as_ref().unwrap_or(&answer.done);
+        if let Some(again) = answer.again.as_ref().filter(|again| **again != answer.done) {
             let message = format!(
                 "{} with {}, but with {} when it was sent again.",
                 answered(&request.op),
@@ -98,44 +97,19 @@ fn conflicts(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
     }
 }
 
-/// For each response, in order of invocation, calls `look` with an earlier response and this one. The earlier response
-/// is the one with the highest `rank` among those that satisfy `counts` and had arrived before this invocation.
-fn with_greatest_before<'o, K: Ord>(
-    answers: &'o [Answered<'o>],
-    counts: impl Fn(&Answered<'_>) -> bool,
-    rank: impl Fn(&Answered<'_>) -> K,
-    mut look: impl FnMut(&'o Answered<'o>, &'o Answered<'o>),
-) {
-    let mut greatest: Option<&Answered<'_>> = None;
-    for step in in_real_time(answers, |answer| answer.op) {
-        match (step, greatest) {
-            (Step::Ended(before), _) if counts(before) => {
-                greatest = greatest.filter(|greatest| rank(greatest) >= rank(before)).or(Some(before));
-            }
-            (Step::Begun(answer), Some(before)) => look(before, answer),
-            _ => {}
+fn stale(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
+    for (before, answer) in with_greatest_before(answers, |answer| answer.op, |answer| answer.index) {
+        if answer.index < before.index || (answer.changed && answer.index == before.index) {
+            let message = format!(
+                "{} with {}, after {} had shown transition {}.",
+                answered(answer.op),
+                state_at(answer.state, answer.index),
+                which(before.op),
+                before.index
+            );
+            report.note("stale-answer", Some(machine), &[before.op, answer.op], message);
         }
     }
-}
-
-fn stale(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
-    with_greatest_before(
-        answers,
-        |_| true,
-        |answer| answer.index,
-        |before, answer| {
-            if answer.index < before.index || (answer.changed && answer.index == before.index) {
-                let message = format!(
-                    "{} with {}, after {} had shown transition {}.",
-                    answered(answer.op),
-                    state_at(answer.state, answer.index),
-                    which(before.op),
-                    before.index
-                );
-                report.note("stale-answer", Some(machine), &[before.op, answer.op], message);
-            }
-        },
-    );
 }
 
 /// Compares each response with the last shutdown before it, because the fewest resets can have followed that one.
@@ -146,22 +120,18 @@ fn forgotten(machine: &Key, answers: &[Answered<'_>], mut resets: Vec<&Operation
     for reset in &resets {
         last_end.push(reset.ret.max(last_end.last().copied().unwrap_or(0)));
     }
-    with_greatest_before(
-        answers,
-        |answer| answer.state == "shutdown",
-        |answer| answer.op.call,
-        |shut, answer| {
-            let asked = resets.partition_point(|reset| reset.call < answer.op.ret);
-            let may_be_reset = asked.checked_sub(1).is_some_and(|at| last_end[at] > shut.op.call);
-            if answer.state != "shutdown" && !may_be_reset {
-                let message = format!(
-                    "{} with {}, after {} had shown `shutdown` and nobody had reset the machine.",
-                    answered(answer.op),
-                    state_at(answer.state, answer.index),
-                    which(shut.op)
-                );
-                report.note("shutdown-forgotten", Some(machine), &[shut.op, answer.op], message);
-            }
-        },
-    );
+    let shutdown_call = |answer: &&Answered<'_>| (answer.state == "shutdown").then_some(answer.op.call);
+    for (shut, answer) in with_greatest_before(answers, |answer| answer.op, shutdown_call) {
+        let asked = resets.partition_point(|reset| reset.call < answer.op.ret);
+        let may_be_reset = asked.checked_sub(1).is_some_and(|at| last_end[at] > shut.op.call);
+        if shut.state == "shutdown" && answer.state != "shutdown" && !may_be_reset {
+            let message = format!(
+                "{} with {}, after {} had shown `shutdown` and nobody had reset the machine.",
+                answered(answer.op),
+                state_at(answer.state, answer.index),
+                which(shut.op)
+            );
+            report.note("shutdown-forgotten", Some(machine), &[shut.op, answer.op], message);
+        }
+    }
 }

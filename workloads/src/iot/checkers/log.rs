@@ -266,21 +266,17 @@ impl LogEvidence<'_> {
             let after = after(&model, &before, transition);
             if before != transition.before || after.as_ref() != Ok(&transition.after) {
                 let after = after.unwrap_or_else(|why| why);
+                let page = &self.seen.log[shown.page].op;
                 let message = format!(
                     "{} that {} led from `{}` to `{}`, but the rules lead from `{before}` to \
                      `{after}`. It is {}.",
-                    answered(&self.seen.log[shown.page].op),
+                    answered(page),
                     request_of(transition),
                     transition.before,
                     transition.after,
                     described(transition)
                 );
-                report.note(
-                    "wrong-transition",
-                    Some(&transition.machine),
-                    &[&self.seen.log[shown.page].op],
-                    message,
-                );
+                report.note("wrong-transition", Some(&transition.machine), &[page], message);
             }
             machines.insert(&transition.machine, transition.after.clone());
         }

@@ -9,15 +9,26 @@
 
 mod agreed;
 mod answers;
-mod constants;
 mod events;
 mod log;
 mod observed;
 
 pub(super) use answers::ANSWERS;
-pub(super) use constants::constants;
 pub(super) use events::EVENT_STREAM;
 pub(super) use log::TRANSITION_LOG;
+
+use ordeal_core::Operation;
+use serde_json::{Value, json};
+
+use crate::responses::{Constant, response_to};
+
+/// What never changes: the response to a request.
+pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
+    let (Some(request), Some(index)) = (op.input().get("request"), output.get("index")) else {
+        return Vec::new();
+    };
+    vec![response_to(request, &json!({ "state": output["state"], "index": index, "term": output["term"] }))]
+}
 
 #[cfg(test)]
 mod tests;

@@ -56,17 +56,15 @@ pub(super) struct Marks {
 }
 
 impl Marks {
-    pub(super) fn of(observed: &Observed<'_>) -> Self {
-        let accepted = |sent: &Sent<'_>| sent.accepted_ns();
-        let certain = observed
-            .sent
-            .values()
-            .filter_map(|sent| Some((accepted(sent)?, &*sent.event.source, sent.event.timestamp)));
-        let possible = observed
-            .sent
-            .values()
-            .filter_map(|sent| Some((sent.possible_ns()?, &*sent.event.source, sent.event.timestamp)));
-        let (certain, possible) = (Agreed::of(certain), Agreed::of(possible));
+    pub(super) fn of<'a>(observed: &Observed<'a>) -> Self {
+        let agreed = |from_ns: fn(&Sent<'a>) -> Option<u64>| {
+            let sent = observed.sent.values();
+            Agreed::of(
+                sent.filter_map(|sent| Some((from_ns(sent)?, &*sent.event.source, sent.event.timestamp))),
+            )
+        };
+        let certain = agreed(Sent::accepted_ns);
+        let possible = agreed(Sent::possible_ns);
         // The nodes' own measurements are rounded too.
         let idle_ms = observed.statuses.iter().map(|(status, ..)| status.idle_ms).min().unwrap_or(0);
         let idle_ns = idle_ms.saturating_sub(ROUNDED_MS).saturating_mul(NS_PER_MS);

@@ -85,12 +85,8 @@ impl<'a> Observed<'a> {
         let phases = Phases::of(history);
         let settled_ns = phases.began("settle").map_or(0, |(ns, _)| ns);
         let mut observed = Observed { settled_ns, ..Observed::default() };
-        for op in operations {
-            let is_final = phases.is_final(op.invoke);
-            if let Err(why) = observed.take(op, is_final) {
-                observed.unread.push(why);
-            }
-        }
+        let unread = operations.iter().filter_map(|op| observed.take(op, phases.is_final(op.invoke)).err());
+        observed.unread = unread.collect();
         sorting::sort_by_key(&mut observed.finals, |of| std::cmp::Reverse(of.steps.len()));
         observed
     }

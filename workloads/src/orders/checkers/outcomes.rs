@@ -208,11 +208,8 @@ fn went_back(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report
         report.add(anomaly_of("went-back", None, message, &[earlier.op, op]));
     };
     for (stock, op) in &observed.stocks {
-        knows_less(
-            op,
-            stock.processed,
-            format!("as of {}", count(stock.processed as usize, "processed event")),
-        );
+        let what = format!("as of {}", count(stock.processed as usize, "processed event"));
+        knows_less(op, stock.processed, what);
     }
     let positions: HashMap<&str, u64> =
         reference.steps.iter().map(|step| (&*step.event.id, step.position)).collect();

@@ -76,14 +76,12 @@ fn in_words(answer: &Answer) -> String {
 /// A response must agree with the watermark that it contains.
 fn consistent(sent: &Sent<'_>, answer: &Answer, op: &Operation<'_>, found: &mut Vec<Anomaly>) {
     let (id, timestamp, watermark) = (&sent.event.id, sent.event.timestamp, answer.watermark);
-    let name = match answer.status {
-        Taken::Late if timestamp > watermark => "late-without-reason",
-        Taken::Accepted if timestamp <= watermark => "accepted-too-late",
+    let (name, taken, though) = match answer.status {
+        Taken::Late if timestamp > watermark => {
+            ("late-without-reason", "late", "which is not beyond its time")
+        }
+        Taken::Accepted if timestamp <= watermark => ("accepted-too-late", "accepted", "which makes it late"),
         _ => return,
-    };
-    let (taken, though) = match answer.status {
-        Taken::Late => ("late", "which is not beyond its time"),
-        Taken::Accepted => ("accepted", "which makes it late"),
     };
     let message = format!(
         "{} that this event of time {timestamp} is {taken} at watermark {watermark}, {though}.",

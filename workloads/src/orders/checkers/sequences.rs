@@ -8,7 +8,7 @@
 //!   `drain.rs`), and no event that was never sent (`unknown-event`), certainly refused (`refused-yet-processed`) or
 //!   late (`late-yet-processed`).
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 use ordeal_core::{Checker, Finding, History, Operation};
 
@@ -56,14 +56,9 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
     report.finding(NAME, checked, steps == 0 || moved == 0).with("processed", steps).with("moved", moved)
 }
 
-/// The first difference between two sequences, up to the end of the shorter one.
-fn difference<'s>(one: &'s [Step], other: &'s [Step]) -> Option<(&'s Step, &'s Step)> {
-    one.iter().zip(other).find(|(a, b)| a != b)
-}
-
 fn agreement(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report) {
     for of in &observed.finals {
-        if let Some((here, there)) = difference(&of.steps, &reference.steps) {
+        if let Some((here, there)) = of.steps.iter().zip(&reference.steps).find(|(a, b)| a != b) {
             let message = format!(
                 "{} with event {} at position {}, where {} has event {}{}. They became: {}; {}.",
                 answered(of.op),
@@ -109,12 +104,8 @@ fn order(observed: &Observed<'_>, of: &Final<'_>, report: &mut Report) {
                 answered(of.op),
                 step.position
             );
-            report.add(anomaly_of(
-                "processed-twice",
-                Some(&step.event.id),
-                message,
-                &observed.shown(&step.event.id, of.op),
-            ));
+            let id = &step.event.id;
+            report.add(anomaly_of("processed-twice", Some(id), message, &observed.shown(id, of.op)));
         }
     }
     if let Some((place, step)) = (0..).zip(&of.steps).find(|(place, step)| step.position != *place) {
@@ -193,16 +184,11 @@ fn completeness(observed: &Observed<'_>, of: &Final<'_>, drain: Option<&Drain>, 
 
 /// How many events were processed before one that was certainly accepted earlier.
 fn moved(observed: &Observed<'_>, steps: &[Step]) -> usize {
-    let mut began: HashMap<&str, u64> = HashMap::new();
-    for (id, sent) in &observed.sent {
-        began.extend(sent.began_ns().map(|began_ns| (&**id, began_ns)));
-    }
-    let (mut moved, mut first_ended) = (0, u64::MAX);
-    for step in steps.iter().rev() {
-        let id = &*step.event.id;
-        moved += usize::from(began.get(id).is_some_and(|began_ns| *began_ns > first_ended));
-        let ended = observed.sent.get(id).and_then(|sent| sent.accepted_ns());
-        first_ended = first_ended.min(ended.unwrap_or(u64::MAX));
+    let mut moved = 0;
+    let mut first_ended = u64::MAX;
+    for sent in steps.iter().rev().filter_map(|step| observed.sent.get(&step.event.id)) {
+        moved += usize::from(sent.began_ns().is_some_and(|began_ns| began_ns > first_ended));
+        first_ended = first_ended.min(sent.accepted_ns().unwrap_or(u64::MAX));
     }
     moved
 }

@@ -1,6 +1,5 @@
 //! The checkers of `scores`, and what they share.
 
-mod constants;
 mod feeds;
 mod hits;
 mod viewers;
@@ -9,13 +8,13 @@ use ordeal_core::{Checker, Event, EventKind, Operation};
 use serde::Deserialize;
 use serde_json::Value;
 
-pub(super) use constants::constants;
 pub(super) use feeds::FEEDS;
 pub(super) use hits::HITS;
 pub(super) use viewers::VIEWERS;
 
 use crate::adapter::Adapter;
 use crate::report::which;
+use crate::responses::{Constant, response_to};
 use crate::scores::op::Score;
 
 /// Hides from a checker whether a copy or the database answered, because both must return the same.
@@ -65,6 +64,16 @@ fn seen<'h, 'o>(op: &'o Operation<'h>) -> Result<Option<ObservedScore<'h, 'o>>, 
     match (sequence, score) {
         (Some(sequence), Some(score)) => Ok(Some(ObservedScore { sequence, score, op })),
         _ => Err(format!("{} was not answered with a number and a score, but with {shown}", which(op))),
+    }
+}
+
+/// What never changes: the score of a goal, and the response to it.
+pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
+    let of_goal = |score: &Value| (format!("the score of goal {}", score[2]), score.clone());
+    match op.f() {
+        "goal" => vec![of_goal(op.input()), response_to(&op.input()[2], output)],
+        "events" => output.as_array().into_iter().flatten().map(|event| of_goal(&event[1])).collect(),
+        _ => Vec::new(),
     }
 }
 

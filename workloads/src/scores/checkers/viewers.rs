@@ -33,14 +33,8 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     for (of, seen) in &matches {
         check_match(of, seen, &mut report);
     }
-    report.finding(
-        NAME,
-        format!(
-            "{checked} scores of {}",
-            if matches.len() == 1 { "1 match".to_owned() } else { format!("{} matches", matches.len()) }
-        ),
-        checked == 0,
-    )
+    let noun = if matches.len() == 1 { "match" } else { "matches" };
+    report.finding(NAME, format!("{checked} scores of {} {noun}", matches.len()), checked == 0)
 }
 
 /// Compares each response with those that had arrived before it was requested.

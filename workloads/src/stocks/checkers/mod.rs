@@ -1,18 +1,18 @@
 //! The checkers of `stocks`.
 
 mod audit;
-mod constants;
 mod takeover;
 mod tokens;
 
-use ordeal_core::{Checker, Event, EventKind};
+use ordeal_core::{Checker, Event, EventKind, Operation};
+use serde_json::Value;
 
 pub(super) use audit::audit_checker;
-pub(super) use constants::constants;
 pub(super) use takeover::Takeover;
 pub(super) use tokens::FENCING_TOKENS;
 
 use crate::adapter::Adapter;
+use crate::responses::Constant;
 
 /// Hides the tokens from a checker of registers, and leaves the prices.
 pub(super) fn prices<C: Checker>(checker: C) -> Adapter<C> {
@@ -27,6 +27,16 @@ fn without_token(event: &Event) -> Event {
         event.value = price.take();
     }
     event
+}
+
+/// What never changes: the holder of a token.
+pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
+    match (op.f(), op.key()) {
+        ("lookup", Some(symbol)) => {
+            vec![(format!("the holder of token {} of {symbol}", output[0]), output[1].clone())]
+        }
+        _ => Vec::new(),
+    }
 }
 
 #[cfg(test)]

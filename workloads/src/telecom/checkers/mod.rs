@@ -1,7 +1,6 @@
 //! The checkers of `telecom`, and what they share.
 
 mod balance;
-mod constants;
 mod handovers;
 mod leftovers;
 mod owners;
@@ -9,7 +8,6 @@ mod records;
 mod routings;
 
 pub(super) use balance::balance_checker;
-pub(super) use constants::constants;
 pub(super) use handovers::HANDOVERS;
 pub(super) use leftovers::LEFTOVERS;
 use ordeal_core::{Checker, Event, EventKind, Key, Operation};
@@ -22,6 +20,7 @@ use serde_json::{Value, json};
 use super::answers::{By, Customer, Done, Load, Routing};
 use crate::adapter::Adapter;
 use crate::report::result;
+use crate::responses::{Constant, response_to};
 
 /// Shows the calls of each customer to a checker of append-only lists.
 pub(super) fn as_list<C: Checker>(checker: C) -> Adapter<C> {
@@ -80,11 +79,7 @@ struct Answers<'a> {
 impl<'a> Answers<'a> {
     fn of(operations: &'a [Operation<'a>]) -> Self {
         let mut answers = Answers::default();
-        for op in operations {
-            if let Err(why) = answers.take(op) {
-                answers.unread.push(why);
-            }
-        }
+        answers.unread = operations.iter().filter_map(|op| answers.take(op).err()).collect();
         answers
     }
 
@@ -108,6 +103,31 @@ impl<'a> Answers<'a> {
     fn served(&self) -> impl Iterator<Item = (&'a str, &By, &'a Operation<'a>)> {
         let puts = self.puts.iter().map(|(customer, done, op)| (*customer, &done.by, *op));
         puts.chain(self.reads.iter().map(|(customer, read, op)| (*customer, &read.by, *op)))
+    }
+}
+
+/// What never changes: the owners and ranges at an epoch, and the call in the response to a request.
+pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
+    let of_shard = |what: &str, shard: &Value, value| {
+        (format!("the {what} of shard {} at epoch {}", shard["shard"], shard["epoch"]), value)
+    };
+    let owner = |shard: &Value| of_shard("owner", shard, shard["node"].clone());
+    match (op.f(), op.key()) {
+        ("routing", _) => {
+            let range = |shard: &Value| of_shard("range", shard, json!([shard["from"], shard["to"]]));
+            let shards = output["shards"].as_array().into_iter().flatten();
+            shards.flat_map(|shard| [owner(shard), range(shard)]).collect()
+        }
+        (f, Some(customer)) if !output.is_null() => {
+            let shard = format!("the shard of {customer} at epoch {}", output["epoch"]);
+            let mut constants = vec![owner(output), (shard, output["shard"].clone())];
+            if matches!(f, "put" | "put-again") {
+                let call = json!([output["version"], output["plan"], output["balance"]]);
+                constants.push(response_to(&op.input()[0], &call));
+            }
+            constants
+        }
+        _ => Vec::new(),
     }
 }
 

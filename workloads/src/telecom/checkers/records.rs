@@ -161,11 +161,6 @@ fn wrong_receipt(
     Some(anomaly_of("wrong-record", Some(customer), message, &[op]))
 }
 
-/// `1 call is`, `2 calls are`.
-fn are(n: usize, noun: &str) -> String {
-    format!("{} {}", count(n, noun), if n == 1 { "is" } else { "are" })
-}
-
 fn lost(
     customer: &str,
     read: &Customer,
@@ -176,16 +171,15 @@ fn lost(
     let before = acknowledged?.iter().take_while(|(_, put)| put.ret < op.call);
     let missing: Vec<_> = before.filter(|(request, _)| !seen.contains(request)).collect();
     let (request, put) = missing.first()?;
-    let others = missing.len() - 1;
+    let others = match missing.len() - 1 {
+        0 => String::new(),
+        1 => " 1 acknowledged call is missing too.".to_owned(),
+        others => format!(" {} are missing too.", count(others, "acknowledged call")),
+    };
     let message = format!(
-        "{} without the call of request {request}, which {} had recorded before.{}",
+        "{} without the call of request {request}, which {} had recorded before.{others}",
         answered(op),
-        which(put),
-        if others == 0 {
-            String::new()
-        } else {
-            format!(" {} missing too.", are(others, "acknowledged call"))
-        }
+        which(put)
     );
     Some(anomaly_of("lost-call", Some(customer), message, &[*put, op]))
 }

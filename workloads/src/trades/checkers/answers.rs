@@ -8,26 +8,23 @@ use super::super::Details;
 use super::super::answers::{Answer, Status};
 use super::{conclude, trade_of};
 use crate::batch::Batch;
-use crate::report::{anomaly_of, answered, result};
+use crate::report::{anomaly_of, answered, parsed};
 
 const NAME: &str = "answers";
 
 pub(in crate::trades) const ANSWERS: Batch = Batch::new(NAME, check);
 
 fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
-    let (mut anomalies, mut unread, mut replies) = (Vec::new(), Vec::new(), 0);
+    let mut anomalies = Vec::new();
+    let mut unread = Vec::new();
+    let mut replies = 0;
     for op in operations {
         let Some(trade) = trade_of(op) else { continue };
-        match result::<Answer>(op) {
-            Ok(Some(answer)) => {
-                replies += 1;
-                if let Some(why) = foreign(op, trade, &answer) {
-                    let message = format!("{} {why}.", answered(op));
-                    anomalies.push(anomaly_of("swapped-reply", Some(trade), message, &[op]));
-                }
-            }
-            Ok(None) => {}
-            Err(why) => unread.push(why),
+        let Some(answer) = parsed::<Answer>(op, &mut unread) else { continue };
+        replies += 1;
+        if let Some(why) = foreign(op, trade, &answer) {
+            let message = format!("{} {why}.", answered(op));
+            anomalies.push(anomaly_of("swapped-reply", Some(trade), message, &[op]));
         }
     }
     let otherwise = match replies {

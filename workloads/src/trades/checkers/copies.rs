@@ -18,7 +18,7 @@ use super::super::Details;
 use super::super::answers::{Copies, Copy, OwnCopy, Status};
 use super::{TradeFacts, conclude, facts_by_trade, finals};
 use crate::batch::Batch;
-use crate::report::{acknowledged, anomaly_of, answered, node, result, when};
+use crate::report::{acknowledged, anomaly_of, answered, node, parsed, when};
 
 const NAME: &str = "copies";
 /// The role whose nodes must all confirm a settlement.
@@ -51,24 +51,18 @@ struct ObservedCopy<'a> {
 }
 
 fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
-    let (facts_by_trade, mut unread) = facts_by_trade(operations);
-    let (copies, also_unread) = finals::<Copies>(history, operations, "copies");
-    unread.extend(also_unread);
+    let mut unread = Vec::new();
+    let facts_by_trade = facts_by_trade(operations, &mut unread);
+    let copies = finals::<Copies>(history, operations, "copies", &mut unread);
     let names: BTreeSet<&str> = copies
         .values()
         .flat_map(|(of, _)| of.copies.keys().map(String::as_str))
         .chain(facts_by_trade.keys().copied())
         .collect();
-    let (owned, also_unread) = own_copies(operations);
-    unread.extend(also_unread);
-    let mut early: BTreeMap<&str, Vec<ObservedCopy<'_>>> = BTreeMap::new();
-    for (trade, op, own) in &owned {
-        early.entry(*trade).or_default().push(ObservedCopy {
-            node: node(op),
-            role: &own.role,
-            copy: Some(&own.copy),
-            op,
-        });
+    let mut early: BTreeMap<&str, Vec<(OwnCopy, &Operation<'_>)>> = BTreeMap::new();
+    for op in operations.iter().filter(|op| op.f() == "copy") {
+        let Some(Key::Text(trade)) = op.key() else { continue };
+        early.entry(trade).or_default().extend(parsed(op, &mut unread).map(|own| (own, op)));
     }
     let nothing = TradeFacts::default();
     let mut anomalies = Vec::new();
@@ -79,7 +73,12 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
             .map(|(node, (of, op))| ObservedCopy { node, role: &of.role, copy: of.copies.get(name), op })
             .collect();
         let facts = facts_by_trade.get(name).unwrap_or(&nothing);
-        let early = early.remove(name).unwrap_or_default();
+        let early = early
+            .get(name)
+            .into_iter()
+            .flatten()
+            .map(|(own, op)| ObservedCopy { node: node(op), role: &own.role, copy: Some(&own.copy), op })
+            .collect();
         let trade = Trade { name, facts, finals, early, nodes };
         settled += usize::from(trade.settled().is_some());
         anomalies.extend(trade.anomalies());
@@ -98,21 +97,6 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
         (Verdict::Valid, format!("{nodes} nodes have the same trades, {settled} of them settled"))
     };
     conclude(NAME, anomalies, &unread, otherwise)
-}
-
-/// The copies that were read individually, and why others could not be parsed.
-fn own_copies<'a>(
-    operations: &'a [Operation<'a>],
-) -> (Vec<(&'a str, &'a Operation<'a>, OwnCopy)>, Vec<String>) {
-    let (mut owned, mut unread) = (Vec::new(), Vec::new());
-    for op in operations.iter().filter(|op| op.f() == "copy") {
-        let Some(Key::Text(trade)) = op.key() else { continue };
-        match result::<OwnCopy>(op) {
-            Ok(answer) => owned.extend(answer.map(|own| (trade.as_str(), op, own))),
-            Err(why) => unread.push(why),
-        }
-    }
-    (owned, unread)
 }
 
 impl<'a> Trade<'a> {

@@ -17,18 +17,16 @@ const NAME: &str = "decisions";
 pub(in crate::trades) const DECISIONS: Batch = Batch::new(NAME, check);
 
 fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
-    let (facts_by_trade, unread) = facts_by_trade(operations);
+    let mut unread = Vec::new();
+    let trades = facts_by_trade(operations, &mut unread);
     let mut anomalies = Vec::new();
-    for (trade, facts) in &facts_by_trade {
+    for (trade, facts) in &trades {
         anomalies.extend(contradiction(trade, facts));
         anomalies.extend(unasked(trade, facts));
         anomalies.extend(went_back(trade, facts));
     }
     let count = |status| {
-        facts_by_trade
-            .values()
-            .filter(|facts| facts.responses.iter().any(|(a, _)| a.status == status))
-            .count()
+        trades.values().filter(|facts| facts.responses.iter().any(|(a, _)| a.status == status)).count()
     };
     let [confirmed, rejected, settled] = [Status::Confirmed, Status::Rejected, Status::Settled].map(count);
     let otherwise = match (confirmed, settled) {
@@ -39,11 +37,8 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
             (Verdict::Valid, format!("{counts}, and no decision changed"))
         }
     };
-    let mut finding = conclude(NAME, anomalies, &unread, otherwise);
-    for (name, count) in [("confirmed", confirmed), ("rejected", rejected), ("settled", settled)] {
-        finding = finding.with(name, count);
-    }
-    finding
+    let finding = conclude(NAME, anomalies, &unread, otherwise);
+    finding.with("confirmed", confirmed).with("rejected", rejected).with("settled", settled)
 }
 
 fn contradiction(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {

@@ -4,14 +4,14 @@
 //!   position (`wrong-position`), and no other trade or details (`executed-otherwise`).
 //! - No final read shows that an accepted request is still undecided (`accepted-then-forgotten`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
 use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 
 use super::ledgers::repeated;
-use super::{TradeFacts, conclude, facts_by_trade, finals};
+use super::{TradeFacts, Trades, conclude, facts_by_trade, finals};
 use crate::batch::Batch;
 use crate::report::{anomaly_of, answered, result, which};
 use crate::trades::Details;
@@ -22,8 +22,10 @@ const NAME: &str = "executions";
 pub(in crate::trades) const EXECUTIONS: Batch = Batch::new(NAME, check);
 
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
-    let (phases, (trades, _)) = (Phases::of(history), facts_by_trade(operations));
-    let (ledgers, unread) = finals::<Bookings>(history, operations, "ledger");
+    let phases = Phases::of(history);
+    let trades = facts_by_trade(operations, &mut Vec::new());
+    let mut unread = Vec::new();
+    let ledgers = finals::<Bookings>(history, operations, "ledger", &mut unread);
     let mut anomalies = Vec::new();
     for (Bookings { bookings }, op) in ledgers.values() {
         anomalies.extend(repeated(bookings, op));
@@ -54,11 +56,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
 }
 
 /// The anomaly if a booking does not match the details of its trade: the confirmed ones, or else any that were sent.
-fn unexpected(
-    booking: &Booking,
-    trades: &BTreeMap<&str, TradeFacts<'_>>,
-    op: &Operation<'_>,
-) -> Option<Anomaly> {
+fn unexpected(booking: &Booking, trades: &Trades<'_>, op: &Operation<'_>) -> Option<Anomaly> {
     let Booking { correlation_id: trade, volume, counterparty, .. } = booking;
     let fits = |details: &Details| (&details.volume, &details.counterparty) == (volume, counterparty);
     let none = TradeFacts::default();
@@ -78,7 +76,7 @@ fn unexpected(
 /// The anomalies of trades that a ledger had before the final reads, which show them as undecided.
 fn undecided_but_booked(
     operations: &[Operation<'_>],
-    trades: &BTreeMap<&str, TradeFacts<'_>>,
+    trades: &Trades<'_>,
     phases: &Phases<'_>,
 ) -> Vec<Anomaly> {
     let mut earlier = operations.iter().rev().filter(|op| op.f() == "ledger" && !phases.is_final(op.invoke));

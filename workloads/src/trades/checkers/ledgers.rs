@@ -24,9 +24,9 @@ pub(in crate::trades) fn ledgers_checker(nodes: usize) -> impl Checker {
 }
 
 fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
-    let (ledgers, mut unread) = finals::<Ledger>(history, operations, "ledger");
-    let (copies, also_unread) = finals::<Copies>(history, operations, "copies");
-    unread.extend(also_unread);
+    let mut unread = Vec::new();
+    let ledgers = finals::<Ledger>(history, operations, "ledger", &mut unread);
+    let copies = finals::<Copies>(history, operations, "copies", &mut unread);
     let mut anomalies = Vec::new();
     let mut lines = 0;
     // A request with an unknown outcome may take effect between the reads of a node's copies and its ledger.

@@ -1,7 +1,6 @@
 //! The checkers of `trades`, and what they share.
 
 mod answers;
-mod constants;
 mod copies;
 mod decisions;
 mod executions;
@@ -11,7 +10,6 @@ mod waiting_lists;
 use std::collections::BTreeMap;
 
 pub(super) use answers::ANSWERS;
-pub(super) use constants::constants;
 pub(super) use copies::copies_checker;
 pub(super) use decisions::DECISIONS;
 pub(super) use executions::EXECUTIONS;
@@ -19,11 +17,13 @@ pub(super) use ledgers::ledgers_checker;
 use ordeal_checkers::Phases;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Verdict};
 use serde::Deserialize;
+use serde_json::Value;
 pub(super) use waiting_lists::WAITING_LISTS;
 
 use super::Details;
 use super::answers::{Answer, Status};
-use crate::report::{Report, node, result, which};
+use crate::report::{Report, node, parsed, which};
+use crate::responses::Constant;
 
 /// The requests and responses for one trade.
 #[derive(Default)]
@@ -47,10 +47,11 @@ impl<'a> TradeFacts<'a> {
     }
 }
 
-/// The requests and responses of all trades, and why others could not be parsed.
-fn facts_by_trade<'a>(operations: &'a [Operation<'a>]) -> (BTreeMap<&'a str, TradeFacts<'a>>, Vec<String>) {
-    let mut facts_by_trade: BTreeMap<&str, TradeFacts<'_>> = BTreeMap::new();
-    let mut unread = Vec::new();
+type Trades<'a> = BTreeMap<&'a str, TradeFacts<'a>>;
+
+/// The requests and responses of all trades. `unread` gets the reasons why others could not be parsed.
+fn facts_by_trade<'a>(operations: &'a [Operation<'a>], unread: &mut Vec<String>) -> Trades<'a> {
+    let mut facts_by_trade = Trades::new();
     for op in operations {
         let Some(trade) = trade_of(op) else { continue };
         let facts = facts_by_trade.entry(trade).or_default();
@@ -60,15 +61,11 @@ fn facts_by_trade<'a>(operations: &'a [Operation<'a>]) -> (BTreeMap<&'a str, Tra
                 Err(e) => unread.push(format!("the input of {} has no details: {e}", which(op))),
             }
         }
-        match result::<Answer>(op) {
-            // Responses about another trade are reported by [`ANSWERS`].
-            Ok(answer) => {
-                facts.responses.extend(answer.filter(|a| a.correlation_id == trade).map(|a| (a, op)));
-            }
-            Err(why) => unread.push(why),
-        }
+        // Responses about another trade are reported by [`ANSWERS`].
+        let answer = parsed::<Answer>(op, unread).filter(|answer| answer.correlation_id == trade);
+        facts.responses.extend(answer.map(|answer| (answer, op)));
     }
-    (facts_by_trade, unread)
+    facts_by_trade
 }
 
 /// The trade that the operation is about.
@@ -79,22 +76,20 @@ fn trade_of<'a>(op: &Operation<'a>) -> Option<&'a str> {
     }
 }
 
-/// The first response of each node to `f` in the final reads, and why others could not be parsed.
+/// The first response of each node to `f` in the final reads.
 fn finals<'a, T: Deserialize<'a>>(
     history: &'a History,
     operations: &'a [Operation<'a>],
     f: &str,
-) -> (BTreeMap<&'a str, (T, &'a Operation<'a>)>, Vec<String>) {
-    let (mut found, mut unread) = (BTreeMap::new(), Vec::new());
+    unread: &mut Vec<String>,
+) -> BTreeMap<&'a str, (T, &'a Operation<'a>)> {
+    let mut found = BTreeMap::new();
     let phases = Phases::of(history);
     for op in operations.iter().filter(|op| op.f() == f && phases.is_final(op.invoke)) {
-        match result(op) {
-            Ok(Some(answer)) => drop(found.entry(node(op)).or_insert((answer, op))),
-            Ok(None) => {}
-            Err(why) => unread.push(why),
-        }
+        let Some(answer) = parsed(op, unread) else { continue };
+        found.entry(node(op)).or_insert((answer, op));
     }
-    (found, unread)
+    found
 }
 
 /// The finding: the anomalies, otherwise `Unknown` if outputs could not be parsed, otherwise `otherwise`.
@@ -107,6 +102,19 @@ fn conclude(name: &str, anomalies: Vec<Anomaly>, unread: &[String], otherwise: (
         }
         (verdict, checked) => report.finding(name, checked, verdict == Verdict::Vacuous),
     }
+}
+
+/// What never changes: the role of a node, and the details that it has confirmed for a trade.
+pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
+    let node = node(op);
+    let vote = |trade: &str, copy: &Value| (format!("the vote of {node} on {trade}"), copy["vote"].clone());
+    let mut constants = match (op.f(), op.key(), output["copies"].as_object()) {
+        ("copy", Some(trade), _) => vec![vote(&trade.to_string(), output)],
+        ("copies", _, Some(copies)) => copies.iter().map(|(trade, copy)| vote(trade, copy)).collect(),
+        _ => return Vec::new(),
+    };
+    constants.push((format!("the role of {node}"), output["role"].clone()));
+    constants
 }
 
 #[cfg(test)]

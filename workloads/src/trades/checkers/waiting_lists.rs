@@ -10,7 +10,7 @@ use ordeal_core::{Finding, History, Operation, Verdict};
 use super::super::answers::WaitingList;
 use super::{conclude, trade_of};
 use crate::batch::Batch;
-use crate::report::{anomaly_of, answered, result};
+use crate::report::{anomaly_of, answered, parsed};
 
 const NAME: &str = "waiting-lists";
 /// The tolerance for measurement errors, in milliseconds.
@@ -23,14 +23,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let requested: HashSet<&str> = operations.iter().filter_map(trade_of).collect();
     let (mut anomalies, mut unread, mut entries, mut finals) = (Vec::new(), Vec::new(), 0, 0);
     for op in operations.iter().filter(|op| op.f() == "waiting-list") {
-        let list = match result::<WaitingList>(op) {
-            Ok(Some(list)) => list,
-            Ok(None) => continue,
-            Err(why) => {
-                unread.push(why);
-                continue;
-            }
-        };
+        let Some(list) = parsed::<WaitingList>(op, &mut unread) else { continue };
         let is_final = phases.is_final(op.invoke);
         finals += usize::from(is_final);
         for entry in list.pending {
