@@ -5,53 +5,115 @@ use std::panic::Location;
 use std::path::Path;
 
 use ordeal_checkers::wording::first_sentence;
-use ordeal_core::{Checker, Finding, History, Plan, Verdict, Workload};
+use ordeal_core::{Checker, Event, EventKind, Finding, History, Key, Op, Plan, Process, Verdict, Workload};
 use serde_json::{Value, json};
 
 /// An operation in a hand-written history.
-pub(crate) struct Written<'a> {
-    /// The client.
-    pub(crate) process: u64,
-    pub(crate) node: &'a str,
-    pub(crate) f: &'a str,
-    pub(crate) key: Option<&'a str>,
-    pub(crate) input: &'a Value,
-    /// The times of invocation and completion, in milliseconds.
-    pub(crate) ms: (u64, u64),
-    pub(crate) kind: &'a str,
-    /// The output if the kind is `ok`; otherwise the completion repeats the input.
-    pub(crate) output: &'a Value,
+#[derive(Clone, Debug)]
+pub(crate) struct Line {
+    /// A number below 100; `None` for a client that runs no other operation.
+    pub(crate) client: Option<u64>,
+    pub(crate) node: String,
+    pub(crate) f: String,
+    pub(crate) key: Option<Key>,
+    pub(crate) input: Value,
+    pub(crate) from_ms: u64,
+    pub(crate) to_ms: u64,
+    pub(crate) kind: EventKind,
+    /// The output if it ends `ok`; otherwise the completion repeats the input.
+    pub(crate) output: Value,
 }
 
-pub(crate) fn event(time_ms: u64, process: &Value, kind: &str, f: &str, value: &Value) -> Value {
-    json!({"index": 0, "time": time_ms * 1_000_000, "process": process, "type": kind, "f": f, "value": value})
+impl Line {
+    /// An operation without a key that begins at this time, takes 5 ms at n1, and ends `ok`.
+    pub(crate) fn new(from_ms: u64, f: &str, input: Value, output: Value) -> Line {
+        Line {
+            client: None,
+            node: "n1".to_owned(),
+            f: f.to_owned(),
+            key: None,
+            input,
+            from_ms,
+            to_ms: from_ms + 5,
+            kind: EventKind::Ok,
+            output,
+        }
+    }
+
+    pub(crate) fn on(self, key: &str) -> Line {
+        Line { key: Some(Key::Text(key.to_owned())), ..self }
+    }
+
+    pub(crate) fn at(self, node: &str) -> Line {
+        Line { node: node.to_owned(), ..self }
+    }
+
+    pub(crate) fn by(self, client: u64) -> Line {
+        Line { client: Some(client), ..self }
+    }
+
+    pub(crate) fn until(self, to_ms: u64) -> Line {
+        Line { to_ms, ..self }
+    }
+
+    /// With the outcome `ok`, `fail` or `info`.
+    pub(crate) fn ended(self, kind: &str) -> Line {
+        Line { kind: serde_json::from_value(kind.into()).unwrap(), ..self }
+    }
+}
+
+/// An event of this operation, by client 0 at time 0.
+pub(crate) fn event_of(op: &Op, kind: EventKind, value: Value) -> Event {
+    let Op { f, key, .. } = op.clone();
+    Event { index: 0, time: 0, process: Process::Client(0), kind, f, value, key, node: None, error: None }
+}
+
+/// An event of the harness.
+pub(crate) fn event(time_ms: u64, kind: &str, f: &str, value: &Value) -> Event {
+    let time = time_ms * 1_000_000;
+    let event = json!({"index": 0, "time": time, "process": "nemesis", "type": kind, "f": f, "value": value});
+    serde_json::from_value(event).unwrap()
 }
 
 /// The event with which a phase of the run begins.
-pub(crate) fn phase(time_ms: u64, name: &str) -> Value {
-    event(time_ms, &json!("nemesis"), "info", "phase", &json!(name))
+pub(crate) fn phase(time_ms: u64, name: &str) -> Event {
+    event(time_ms, "info", "phase", &json!(name))
+}
+
+/// The events of a verified fault.
+pub(crate) fn fault(fault: &str, installed: &Value, from_ms: u64, to_ms: u64) -> Vec<Event> {
+    let proof = json!({"fault": fault, "installed": installed, "proved": true});
+    vec![
+        event(from_ms, "invoke", "inject", &json!({"fault": fault, "args": {}})),
+        event(from_ms + 1, "info", "inject", &proof),
+        event(to_ms - 1, "invoke", "heal", &json!({"fault": fault})),
+        event(to_ms, "info", "heal", &json!({"fault": fault, "proved": true})),
+    ]
 }
 
 /// A history of these operations and other events.
-pub(crate) fn history<'a>(written: impl IntoIterator<Item = Written<'a>>, others: Vec<Value>) -> History {
-    let mut events = others;
-    for Written { process, node, f, key, input, ms: (from, to), kind, output } in written {
-        let result = if kind == "ok" { output } else { input };
-        for (time_ms, kind, value) in [(from, "invoke", input), (to, kind, result)] {
-            let mut event = event(time_ms, &json!(process), kind, f, value);
-            event["node"] = json!(node);
-            if let Some(key) = key {
-                event["key"] = json!(key);
-            }
-            events.push(event);
-        }
+pub(crate) fn history(lines: &[Line], mut events: Vec<Event>) -> History {
+    for (client, line) in (100..).zip(lines) {
+        let op = Op { f: line.f.clone().into(), key: line.key.clone(), value: line.input.clone() };
+        let event = |time_ms: u64, kind, value: &Value| Event {
+            time: time_ms * 1_000_000,
+            process: Process::Client(line.client.unwrap_or(client)),
+            node: Some(line.node.clone().into()),
+            ..event_of(&op, kind, value.clone())
+        };
+        let result = if line.kind == EventKind::Ok { &line.output } else { &line.input };
+        events.push(event(line.from_ms, EventKind::Invoke, &line.input));
+        events.push(event(line.to_ms, line.kind, result));
     }
-    events.sort_by_key(|event| event["time"].as_u64());
-    for (index, event) in events.iter_mut().enumerate() {
-        event["index"] = json!(index);
-    }
-    let events = events.into_iter().map(|event| serde_json::from_value(event).unwrap()).collect();
+    events.sort_by_key(|event| event.time);
+    (0..).zip(&mut events).for_each(|(index, event)| event.index = index);
     History { events, truncated: None }
+}
+
+/// The same, with final reads that begin at 900 ms.
+pub(crate) fn with_final_reads(lines: &[Line], mut others: Vec<Event>) -> History {
+    others.push(phase(900, "final-reads"));
+    history(lines, others)
 }
 
 /// A verdict and the names of the anomalies.
@@ -109,17 +171,16 @@ pub(crate) fn found(name: &str) -> CheckResult {
 
 pub(crate) const VALID: CheckResult = (Verdict::Valid, vec![]);
 
-/// An operation of 5 ms: its start, node, function, key, input, outcome and output.
-pub(crate) type Line = (u64, &'static str, &'static str, Option<&'static str>, Value, &'static str, Value);
+/// The result for these operations, with final reads that begin at 900 ms.
+#[track_caller]
+pub(crate) fn check(checker: &dyn Checker, lines: &[Line]) -> CheckResult {
+    verdict_of(checker, &with_final_reads(lines, Vec::new()))
+}
 
-/// A history of these operations, each by its own client, and other events. The final reads begin at 900 ms.
-pub(crate) fn of_lines(lines: &[Line], mut others: Vec<Value>) -> History {
-    let written = (0..).zip(lines).map(|(process, (from, node, f, key, input, kind, output))| {
-        let ms = (*from, from + 5);
-        Written { process, node, f, key: *key, input, ms, kind, output }
-    });
-    others.push(phase(900, "final-reads"));
-    history(written, others)
+/// Asserts that this is among the anomalies.
+#[track_caller]
+pub(crate) fn assert_includes((verdict, names): CheckResult, name: &str) {
+    assert!(verdict == Verdict::Invalid && names.iter().any(|found| found == name), "{name}: {names:?}");
 }
 
 /// The anomalies that the checkers of a workload find in these operations and events.
@@ -128,9 +189,9 @@ pub(crate) fn anomalies(
     workload: &dyn Workload,
     plan: &Plan,
     lines: &[Line],
-    others: Vec<Value>,
+    others: Vec<Event>,
 ) -> Vec<String> {
-    let history = of_lines(lines, others);
+    let history = with_final_reads(lines, others);
     let mut names = BTreeSet::new();
     for checker in workload.checkers(plan) {
         let finding = checker.check(&history);

@@ -1,9 +1,10 @@
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::{Event, EventKind, Key, Next, Process};
+use ordeal_core::{EventKind, Key, Next};
 
 use super::*;
 use crate::attempts::REQUEST_ID;
+use crate::by_hand::event_of;
 
 fn custom(operations: Value) -> Custom {
     Custom::new(&serde_json::from_value(operations).unwrap())
@@ -13,26 +14,11 @@ fn plan() -> Plan {
     Plan { keys: 3, seed: 5, ..Plan::nothing(NAME, "shop") }
 }
 
-fn completion(op: &Op, kind: EventKind) -> Event {
-    let Op { f, key, .. } = op.clone();
-    Event {
-        index: 0,
-        time: 0,
-        process: Process::Client(0),
-        kind,
-        f,
-        value: json!("done"),
-        key,
-        node: None,
-        error: None,
-    }
-}
-
 /// The first operations of one client, which all end like this.
 fn draw(load: &mut dyn Generator, count: usize, kind: EventKind) -> Vec<Op> {
     let next = |_| {
         let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { return None };
-        load.observe(&completion(&op, kind));
+        load.observe(&event_of(&op, kind, json!("done")));
         Some(op)
     };
     (0..count).map_while(next).collect()
@@ -81,7 +67,7 @@ fn the_final_reads_cover_every_key_that_may_have_been_written() {
         ("get", 6, EventKind::Ok),
     ] {
         let op = Op::new(f, Key::Int(key), Value::Null);
-        finals.observe(&op, &completion(&op, kind));
+        finals.observe(&op, &event_of(&op, kind, json!("done")));
     }
     let expected = [7, 8].map(|key| Op::new("get", Key::Int(key), Value::Null));
     assert_eq!(draw(&mut *finals.next_round(), 9, EventKind::Ok), expected);

@@ -10,6 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::*;
+use crate::mock::closed_port;
 
 /// How the server treats each request of a connection.
 #[derive(Clone, Copy)]
@@ -106,19 +107,15 @@ async fn a_2xx_with_a_valid_body_is_ok() {
 
 #[tokio::test]
 async fn a_refused_connection_has_no_effect() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    drop(listener);
+    let (_socket, address) = closed_port();
     assert_not_done(&both(&mut HttpClient::new(address)).await);
 }
 
 #[tokio::test]
 async fn a_connection_that_times_out_has_no_effect() {
     // The accept queue is full, so the kernel ignores further connections.
-    let socket = tokio::net::TcpSocket::new_v4().unwrap();
-    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let listener = socket.listen(0).unwrap();
-    let address = listener.local_addr().unwrap();
+    let (socket, address) = closed_port();
+    let _listener = socket.listen(0).unwrap();
     let _queued = TcpStream::connect(address).await.unwrap();
     let answer = HttpClient::new(address).get("/x").await;
     assert!(
@@ -128,17 +125,9 @@ async fn a_connection_that_times_out_has_no_effect() {
 }
 
 #[tokio::test]
-async fn a_connection_closed_after_the_request_leaves_the_outcome_unknown() {
+async fn no_response_half_of_one_or_garbage_leaves_the_outcome_unknown() {
     assert_unknown(&outcomes(Behaviour::HangUp).await);
-}
-
-#[tokio::test]
-async fn half_a_response_leaves_the_outcome_unknown() {
     assert_unknown(&outcomes(Behaviour::Half).await);
-}
-
-#[tokio::test]
-async fn garbage_leaves_the_outcome_unknown() {
     let not_json = "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nwhat?";
     assert_unknown(&outcomes(Behaviour::Answer(not_json)).await);
     assert_unknown(&outcomes(Behaviour::Answer("SMTP is over there\r\n\r\n")).await);

@@ -1,7 +1,7 @@
-use ordeal_core::{Key, Op, Process};
 use serde_json::json;
 
 use super::*;
+use crate::by_hand::event_of;
 
 fn plan() -> Plan {
     Plan { nodes: 3, concurrency: 12, keys: 4, seed: 5, ..Plan::nothing(NAME, "memory") }
@@ -38,16 +38,9 @@ fn readings_of_every_kind_fall_into_all_three_bands() {
 #[test]
 fn a_consumer_continues_at_its_position_at_any_node() {
     let mut load = Iot.generator(&plan());
-    let told = |f: &'static str, consumer: usize, next: u64| Event {
-        index: 0,
-        time: 0,
-        process: Process::Client(0),
-        kind: EventKind::Ok,
-        f: f.into(),
-        value: json!({ "consumer": consumer, "next": next }),
-        key: None,
-        node: None,
-        error: None,
+    let told = |f: &'static str, consumer: usize, next: u64| {
+        let poll = Op { f: f.into(), key: None, value: Value::Null };
+        event_of(&poll, EventKind::Ok, json!({ "consumer": consumer, "next": next }))
     };
     load.observe(&told(op::POLL_EVENTS, 0, 40));
     // The response to an earlier poll arrives late.
@@ -76,21 +69,6 @@ fn the_final_reads_cover_every_machine_the_log_and_the_events() {
             assert_eq!(finals.next(ask(thread)), Next::Op(expected.into()));
         }
         assert_eq!(finals.next(ask(thread)), Next::Exhausted);
-    }
-}
-
-#[test]
-fn operations_survive_a_round_trip_through_op() {
-    let mut load = Iot.generator(&plan());
-    for n in 0..2000 {
-        let op = draw(&mut *load, n % 12);
-        assert_eq!(IotOp::try_from(&Op::from(op.clone())), Ok(op));
-    }
-    for op in [
-        Op::new("write", Key::Int(1), Value::Null),
-        Op::new(op::RESET, Key::Text("m1".to_owned()), json!({})),
-    ] {
-        assert!(IotOp::try_from(&op).is_err());
     }
 }
 

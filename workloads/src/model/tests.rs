@@ -6,7 +6,7 @@ use ordeal_core::History;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{Written, checked, history};
+use crate::by_hand::{Line, checked, history};
 
 /// `toss` leaves heads or tails, and `look` shows which. The scripts of other tests answer some requests first.
 const COIN: &str = r#"
@@ -21,40 +21,30 @@ fn coin(cases: &str) -> Program {
     Program::new("/bin/sh".into(), vec!["-c".to_owned(), script], "/".into())
 }
 
-/// Operations one after another: the function, the input, the outcome and the output.
-fn in_sequence(ops: &[(&str, Value, &str, Value)]) -> History {
-    let written = (0..).zip(ops).map(|(n, (f, input, kind, output))| Written {
-        process: n,
-        node: "n1",
-        f,
-        key: Some("c"),
-        input,
-        ms: (10 * n, 10 * n + 5),
-        kind,
-        output,
-    });
-    history(written, Vec::new())
+/// These operations, one after another.
+fn in_sequence(lines: &[Line]) -> History {
+    let in_turn =
+        |(n, line): (u64, &Line)| Line { from_ms: 10 * n, to_ms: 10 * n + 5, ..line.clone() }.on("c");
+    history(&Vec::from_iter((0..).zip(lines).map(in_turn)), Vec::new())
 }
 
-fn toss(kind: &str, input: Value) -> (&str, Value, &str, Value) {
-    ("toss", input, kind, Value::Null)
+fn toss(kind: &str, input: Value) -> Line {
+    Line::new(0, "toss", input, Value::Null).ended(kind)
 }
 
-fn look(side: &str) -> (&str, Value, &str, Value) {
-    ("look", Value::Null, "ok", json!(side))
+fn look(side: &str) -> Line {
+    Line::new(0, "look", Value::Null, json!(side))
 }
 
-fn check(program: Program, ops: &[(&str, Value, &str, Value)]) -> Finding {
-    checked(&*with_reads(program, &Options::default(), Vec::new()), &in_sequence(ops))
+fn check(program: Program, lines: &[Line]) -> Finding {
+    checked(&*with_reads(program, &Options::default(), Vec::new()), &in_sequence(lines))
 }
 
 #[test]
 fn any_outcome_may_be_taken_but_only_one() {
     for side in ["heads", "tails"] {
-        assert_eq!(
-            check(coin(""), &[toss("ok", Value::Null), look(side), look(side)]).verdict,
-            Verdict::Valid
-        );
+        let finding = check(coin(""), &[toss("ok", Value::Null), look(side), look(side)]);
+        assert_eq!(finding.verdict, Verdict::Valid);
     }
     let finding = check(coin(""), &[toss("ok", Value::Null), look("heads"), look("tails")]);
     assert_eq!(finding.verdict, Verdict::Invalid);
@@ -82,7 +72,7 @@ fn the_attempts_of_a_request_have_one_effect() {
 #[test]
 fn the_attempts_of_a_request_have_one_result() {
     let results = |first: Value, second: Value| {
-        let attempt = |result| ("toss", json!({ "request_id": "r1" }), "ok", result);
+        let attempt = |result| Line::new(0, "toss", json!({ "request_id": "r1" }), result);
         checked(&*one_result(), &in_sequence(&[attempt(first), attempt(second)])).verdict
     };
     assert_eq!(results(json!(1), json!(1)), Verdict::Valid);
@@ -92,7 +82,7 @@ fn the_attempts_of_a_request_have_one_result() {
 #[test]
 fn a_result_may_have_any_fields() {
     let answer = r#"*look*) echo '{"state":"none","result":{"mismatch":false,"result":1}}' ;;"#;
-    let look = ("look", Value::Null, "ok", json!({ "mismatch": false, "result": 1 }));
+    let look = Line::new(0, "look", Value::Null, json!({ "mismatch": false, "result": 1 }));
     assert_eq!(check(coin(answer), &[look]).verdict, Verdict::Valid);
 }
 

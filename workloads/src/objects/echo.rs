@@ -114,14 +114,11 @@ impl Intake for EchoTally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::by_hand::{Written, found, history, verdict_of};
+    use crate::by_hand::{Line, check, found};
 
     #[test]
     fn a_response_that_differs_from_the_input_is_found() {
-        let (asked, answer) = (json!("please 2"), json!("please 1"));
-        let (node, f, key, kind) = ("n1", "echo", None, "ok");
-        let written =
-            Written { process: 4, node, f, key, input: &asked, ms: (10, 12), kind, output: &answer };
-        assert_eq!(verdict_of(&Echoes, &history([written], Vec::new())), found("wrong-echo"));
+        let line = Line::new(10, "echo", json!("please 2"), json!("please 1"));
+        assert_eq!(check(&Echoes, &[line]), found("wrong-echo"));
     }
 }

@@ -5,15 +5,18 @@ pub(super) mod script;
 use std::collections::HashMap;
 use std::task::{Context, Poll, Waker};
 
+use axum::Router;
+use axum::http::StatusCode;
 use ordeal_core::memory::{self, MemoryTarget};
 use ordeal_core::{
-    Ask, Client, EndState, Event, EventKind, Finding, Generator, History, Key, Next, NodeSpec, Op, Outcome,
-    Phase, Plan, Process, RunEvent, Target, Verdict,
+    Ask, Client, EndState, Event, EventKind, Finding, Generator, HarnessEvent, History, Key, Next, NodeSpec,
+    Op, Outcome, Phase, Plan, Process, RunEvent, Target, Verdict,
 };
 use serde_json::{Value, json};
 
 use super::{Call, Missing, register, set, wire};
-use crate::by_hand::says_what_is_wrong;
+use crate::by_hand::{event_of, says_what_is_wrong};
+use crate::mock::spawn;
 use crate::{Entry, WORKLOADS, find};
 
 /// Concurrent clients: four per node, of which two only read.
@@ -34,11 +37,20 @@ struct Run {
 }
 
 impl Run {
+    fn new(workload: &'static str, bug: Option<&str>, end_state: Option<Box<dyn EndState>>) -> Run {
+        let target = MemoryTarget::new(bug).unwrap();
+        Run { workload, target, clients: HashMap::new(), events: Vec::new(), end_state }
+    }
+
+    fn record_harness(&mut self, event: Event) {
+        let index = self.events.len() as u64;
+        self.events.push(Event { index, time: index * 1_000_000, ..event });
+    }
+
     fn record(&mut self, process: Process, kind: EventKind, op: &Op, value: Value) -> Event {
         let index = self.events.len() as u64;
         let node = process.client().map(|client| format!("n{}", client % 3 + 1).into());
-        let (f, key) = (op.f.clone(), op.key.clone());
-        let event = Event { index, time: index * 1_000_000, process, kind, f, value, key, node, error: None };
+        let event = Event { index, time: index * 1_000_000, process, node, ..event_of(op, kind, value) };
         self.events.push(event.clone());
         event
     }
@@ -92,20 +104,8 @@ fn check(plan: &Plan, history: &History) -> Vec<Finding> {
 fn record(plan: &Plan, bug: Option<&str>, operations: usize) -> History {
     let entry = find(&plan.workload).unwrap();
     let workload = (entry.build)();
-    let target = MemoryTarget::new(bug).unwrap();
-    let mut run = Run {
-        workload: entry.name,
-        target,
-        clients: HashMap::new(),
-        events: Vec::new(),
-        end_state: workload.end_state(plan),
-    };
-    let phase = |phase: Phase| Op { f: "phase".into(), key: None, value: json!(phase.as_str()) };
-    let enter = |run: &mut Run, at| {
-        let phase = phase(at);
-        run.record(Process::nemesis(), EventKind::Info, &phase, phase.value.clone());
-    };
-    enter(&mut run, Phase::Load);
+    let mut run = Run::new(entry.name, bug, workload.end_state(plan));
+    run.record_harness(HarnessEvent::Phase(Phase::Load).at(0));
     workload.opening(plan).iter().for_each(|op| drop(run.ask(0, op)));
     let mut load = workload.generator(plan);
     (0..operations).for_each(|n| _ = run.ask_all(n % CLIENTS, &mut *load));
@@ -113,14 +113,12 @@ fn record(plan: &Plan, bug: Option<&str>, operations: usize) -> History {
         let Some(end_state) = &mut run.end_state else { break };
         let (outstanding, mut reads) = (end_state.outstanding(), end_state.next_round());
         if phase == Phase::FinalReads {
-            let index = run.events.len() as u64;
-            let settled = RunEvent::Settled { after_ms: 1, rounds: 1, outstanding }.at(index * 1_000_000);
-            run.events.push(Event { index, ..settled });
+            run.record_harness(RunEvent::Settled { after_ms: 1, rounds: 1, outstanding }.at(0));
         }
-        enter(&mut run, phase);
+        run.record_harness(HarnessEvent::Phase(phase).at(0));
         (0..3).for_each(|thread| while run.ask_all(thread, &mut *reads) {});
     }
-    enter(&mut run, Phase::Stop);
+    run.record_harness(HarnessEvent::Phase(Phase::Stop).at(0));
     History { events: run.events, truncated: None }
 }
 
@@ -247,14 +245,7 @@ fn a_client_that_holds_a_lock_is_not_replaced() {
     let mut load = (find("lock").unwrap().build)().generator(&plan);
     let Next::Op(op) = load.next(Ask { process: 4, thread: 0, node: 0 }) else { panic!("no operation") };
     assert!(op.f == "acquire" && load.may_go(4));
-    let mut run = Run {
-        workload: "lock",
-        target: MemoryTarget::new(None).unwrap(),
-        clients: HashMap::new(),
-        events: Vec::new(),
-        end_state: None,
-    };
-    load.observe(&run.ask(4, &op));
+    load.observe(&Run::new("lock", None, None).ask(4, &op));
     assert!(!load.may_go(4) && load.may_go(5));
 }
 
@@ -262,16 +253,12 @@ fn a_client_that_holds_a_lock_is_not_replaced() {
 async fn an_object_can_be_served_over_http() {
     let serve = axum::routing::post(|asked: axum::Json<Value>| async move {
         match asked["f"].as_str() {
-            Some("read") => {
-                (axum::http::StatusCode::OK, json!({ "type": "ok", "value": asked["key"] }).to_string())
-            }
-            Some("write") => (axum::http::StatusCode::OK, "done".to_owned()),
-            _ => (axum::http::StatusCode::BAD_REQUEST, "not that".to_owned()),
+            Some("read") => (StatusCode::OK, json!({ "type": "ok", "value": asked["key"] }).to_string()),
+            Some("write") => (StatusCode::OK, "done".to_owned()),
+            _ => (StatusCode::BAD_REQUEST, "not that".to_owned()),
         }
     });
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move { axum::serve(listener, axum::Router::new().route("/op", serve)).await });
+    let address = spawn(Router::new().route("/op", serve)).await;
     let mut client = (find("register").unwrap().client.unwrap())(address);
     let mut ask = async |f: &'static str, value| client.invoke(&Op::new(f, Key::Int(3), value)).await;
     assert_eq!(ask("read", Value::Null).await, Outcome::Ok(json!(3)));

@@ -13,6 +13,7 @@ pub(crate) mod tape;
 use ordeal_core::{Ask, Event, EventKind, Next, Op, Plan, Process, Workload};
 use serde_json::{Value, json};
 
+use crate::by_hand::event_of;
 use crate::find;
 
 const KEYS: u64 = 5;
@@ -65,17 +66,8 @@ fn run_plan(plan: &Plan, mut complete: impl FnMut(usize, &Op) -> Event) {
 
 /// The successful completion of an operation.
 fn ok(n: usize, op: &Op, value: Value) -> Event {
-    Event {
-        index: n as u64,
-        time: n as u64,
-        process: Process::Client((n % CLIENTS) as u64),
-        kind: EventKind::Ok,
-        f: op.f.clone(),
-        value,
-        key: op.key.clone(),
-        node: None,
-        error: None,
-    }
+    let process = Process::Client((n % CLIENTS) as u64);
+    Event { index: n as u64, time: n as u64, process, ..event_of(op, EventKind::Ok, value) }
 }
 
 /// Draws operations from the load of a workload. Every write and compare-and-set succeeds.

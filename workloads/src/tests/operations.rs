@@ -3,10 +3,11 @@
 use ordeal_core::{Key, Op};
 use serde_json::{Value, json};
 
-use super::draw;
+use super::{build, draw};
 use crate::accounts::AccountOp;
 use crate::claims::ClaimOp;
 use crate::inventory::InventoryOp;
+use crate::iot::IotOp;
 use crate::orders::OrderOp;
 use crate::patients::PatientOp;
 use crate::register::RegisterOp;
@@ -33,6 +34,7 @@ fn operations_survive_a_round_trip_through_op() {
         }
     };
     survive("register", |op| RegisterOp::try_from(op).unwrap().into());
+    survive("iot", |op| IotOp::try_from(op).unwrap().into());
     survive("claims", |op| ClaimOp::try_from(op).unwrap().into());
     survive("patients", |op| PatientOp::try_from(op).unwrap().into());
     survive("inventory", |op| InventoryOp::try_from(op).unwrap().into());
@@ -73,91 +75,47 @@ fn foreign_operations_are_refused() {
         let refused = RegisterOp::try_from(op).unwrap_err();
         assert!(refused.to_string().contains(&*op.f), "{refused}");
     }
-    let refused = |is_known: fn(&Op) -> bool, foreign: &[Op]| {
-        for op in foreign {
-            assert!(!is_known(op), "{op:?}");
-        }
-    };
-    refused(
-        |op| PatientOp::try_from(op).is_ok(),
-        &[
-            on("p1", "append-entry", json!(5)),
-            on("p1", "write-summary", Value::Null),
-            Op::new("read-entries", Key::Int(1), Value::Null),
-            on("p1", "read", Value::Null),
-        ],
-    );
-    refused(
-        |op| InventoryOp::try_from(op).is_ok(),
-        &[
-            on("m0", "move", json!(5)),
-            Op::new("count", Key::Int(1), json!([5, 1])),
-            on("m0", "conflicts", Value::Null),
-            alone("wait", Value::Null),
-        ],
-    );
-    refused(
-        |op| ClaimOp::try_from(op).is_ok(),
-        &[
-            on("p1", "put-policy", Value::Null),
-            on("c1", "submit", json!({"policy": "p1"})),
-            on("p1", "adjust", json!({"id": "a1", "amount": 1, "policies": []})),
-            Op::new("read", Key::Int(1), Value::Null),
-            on("p1", "write", json!("h1")),
-        ],
-    );
-    refused(
-        |op| ScoreOp::read(op).is_ok(),
-        &[
-            on("m1", "goal", json!([1, 0])),
-            on("m1", "goal", json!([-1, 0, "g1"])),
-            on("m1", "events", Value::Null),
-            Op::new("read", Key::Int(1), Value::Null),
-        ],
-    );
-    refused(
-        |op| AccountOp::try_from(op).is_ok(),
-        &[
-            on("a1", "transfer", json!({"amount": 1})),
-            alone("transfer", json!({"request_id": "t1", "from": "a1", "to": "a2"})),
-            Op::new("read", Key::Int(1), Value::Null),
-            alone("balances", json!("a1")),
-        ],
-    );
-    refused(
-        |op| TelecomOp::try_from(op).is_ok(),
-        &[
-            on("r1/c1", "put", json!(5)),
-            Op::new("put", Key::Int(1), json!([1, 2])),
-            on("r1/c1", "routing", Value::Null),
-            alone("visit", Value::Null),
-        ],
-    );
-    refused(
-        |op| TradeOp::try_from(op).is_ok(),
-        &[
-            on("t1", "submit", json!({"price": 1})),
-            Op::new("read", Key::Int(1), Value::Null),
-            on("t1", "copies", Value::Null),
-            alone("wait", Value::Null),
-        ],
-    );
-    refused(
-        |op| OrderOp::try_from(op).is_ok(),
-        &[
-            on("p1", "send", json!({"id": "o1"})),
-            on("p1", "order", Value::Null),
-            Op::new("stock", Key::Int(1), Value::Null),
-            alone("processed", Value::Null),
-        ],
-    );
-    refused(
-        |op| StockOp::read(op).is_ok(),
-        &[
-            on("s1", "update", json!(5)),
-            on("s1", "renew", Value::Null),
-            Op::new("acquire", Key::Int(1), Value::Null),
-            on("s1", "write", json!(1)),
-        ],
-    );
+    for (workload, op) in [
+        ("patients", on("p1", "append-entry", json!(5))),
+        ("patients", on("p1", "write-summary", Value::Null)),
+        ("patients", Op::new("read-entries", Key::Int(1), Value::Null)),
+        ("patients", on("p1", "read", Value::Null)),
+        ("inventory", on("m0", "move", json!(5))),
+        ("inventory", Op::new("count", Key::Int(1), json!([5, 1]))),
+        ("inventory", on("m0", "conflicts", Value::Null)),
+        ("inventory", alone("wait", Value::Null)),
+        ("claims", on("p1", "put-policy", Value::Null)),
+        ("claims", on("c1", "submit", json!({"policy": "p1"}))),
+        ("claims", on("p1", "adjust", json!({"id": "a1", "amount": 1, "policies": []}))),
+        ("claims", Op::new("read", Key::Int(1), Value::Null)),
+        ("claims", on("p1", "write", json!("h1"))),
+        ("scores", on("m1", "goal", json!([1, 0]))),
+        ("scores", on("m1", "goal", json!([-1, 0, "g1"]))),
+        ("scores", on("m1", "events", Value::Null)),
+        ("scores", Op::new("read", Key::Int(1), Value::Null)),
+        ("accounts", on("a1", "transfer", json!({"amount": 1}))),
+        ("accounts", alone("transfer", json!({"request_id": "t1", "from": "a1", "to": "a2"}))),
+        ("accounts", Op::new("read", Key::Int(1), Value::Null)),
+        ("accounts", alone("balances", json!("a1"))),
+        ("telecom", on("r1/c1", "put", json!(5))),
+        ("telecom", Op::new("put", Key::Int(1), json!([1, 2]))),
+        ("telecom", on("r1/c1", "routing", Value::Null)),
+        ("telecom", alone("visit", Value::Null)),
+        ("trades", on("t1", "submit", json!({"price": 1}))),
+        ("trades", Op::new("read", Key::Int(1), Value::Null)),
+        ("trades", on("t1", "copies", Value::Null)),
+        ("trades", alone("wait", Value::Null)),
+        ("orders", on("p1", "send", json!({"id": "o1"}))),
+        ("orders", on("p1", "order", Value::Null)),
+        ("orders", Op::new("stock", Key::Int(1), Value::Null)),
+        ("orders", alone("processed", Value::Null)),
+        ("stocks", on("s1", "update", json!(5))),
+        ("stocks", on("s1", "renew", Value::Null)),
+        ("stocks", Op::new("acquire", Key::Int(1), Value::Null)),
+        ("stocks", on("s1", "write", json!(1))),
+        ("iot", Op::new("write", Key::Int(1), Value::Null)),
+        ("iot", on("m1", "reset", json!({}))),
+    ] {
+        assert!(!build(workload).is_well_formed(&op), "{workload}: {op:?}");
+    }
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{ask, build, tape};
-use crate::by_hand::phase;
+use crate::by_hand::{event_of, history, phase};
 use crate::find;
 use crate::http::Reply;
 
@@ -59,17 +59,17 @@ fn file(workload: &str) -> String {
 }
 
 impl Recorded {
+    fn op(&self) -> Op {
+        Op { f: self.f.clone().into(), key: self.key.clone(), value: self.input.clone() }
+    }
+
     fn events(&self, outcome: Outcome) -> [Event; 2] {
         let event = |us: u64, kind, value, error| Event {
-            index: 0,
             time: us * 1_000,
             process: Process::Client(self.client),
-            kind,
-            f: self.f.clone().into(),
-            value,
-            key: self.key.clone(),
             node: Some(names::node(self.node).into()),
             error,
+            ..event_of(&self.op(), kind, value)
         };
         let (kind, value, error) = match outcome {
             Outcome::Ok(output) => (EventKind::Ok, output, None),
@@ -86,9 +86,7 @@ impl Recording {
         for line in std::fs::read_to_string(file(workload)).unwrap().lines() {
             match serde_json::from_str(line).unwrap() {
                 Line::Operation(op) => operations.push(op),
-                Line::Phase { phase: name, ms } => {
-                    phases.push(serde_json::from_value(phase(ms, &name)).unwrap());
-                }
+                Line::Phase { phase: name, ms } => phases.push(phase(ms, &name)),
             }
         }
         let nodes = operations.iter().map(|op| op.node + 1).max().unwrap();
@@ -102,22 +100,16 @@ impl Recording {
         for recorded in &self.operations {
             let client =
                 clients.entry(recorded.client).or_insert_with(|| connect(([127, 0, 0, 1], 0).into()));
-            let op =
-                Op { f: recorded.f.clone().into(), key: recorded.key.clone(), value: recorded.input.clone() };
             let responses = recorded.responses.iter().map(|(resource, status, body)| {
-                (
-                    resource.clone(),
-                    Reply { status: *status, body: (prefix.to_owned() + &encode(body)).into() },
-                )
+                let body = prefix.to_owned() + &encode(body);
+                (resource.clone(), Reply { status: *status, body: body.into() })
             });
             events.extend(recorded.events(match &recorded.output {
                 Some(output) => Outcome::Ok(output.clone()),
-                None => tape::replay(&mut **client, &op, responses.collect()).await,
+                None => tape::replay(&mut **client, &recorded.op(), responses.collect()).await,
             }));
         }
-        events.sort_by_key(|event| event.time);
-        events.iter_mut().zip(0..).for_each(|(event, index)| event.index = index);
-        History { events, truncated: None }
+        history(&[], events)
     }
 }
 

@@ -4,7 +4,7 @@ use ordeal_core::{Ask, Event, EventKind, Generator, Key, Mix, Next, Op, Rng, Ver
 use serde_json::{Value, json};
 
 use super::{ask, build, ok, plan};
-use crate::by_hand::{self, Written};
+use crate::by_hand::{Line, event, history};
 use crate::retries::Retries;
 
 /// A load of writes with the values 1, 2, …
@@ -27,13 +27,9 @@ fn steps_with(
     let sends_it = |step: &usize| {
         let node = step % 2;
         let Next::Op(op) = load.next(ask(node)) else { panic!("the load ended") };
-        let (time, name) = (*step as u64 * 100_000_000, format!("n{}", node + 1));
-        load.observe(&Event {
-            kind: outcome(*step),
-            time,
-            node: Some(name.into()),
-            ..ok(node, &op, Value::Null)
-        });
+        let time = *step as u64 * 100_000_000;
+        let name = Some(format!("n{}", node + 1).into());
+        load.observe(&Event { kind: outcome(*step), time, node: name, ..ok(node, &op, Value::Null) });
         op.value == value
     };
     (0..steps).filter(sends_it).collect()
@@ -62,8 +58,7 @@ fn an_unknown_request_is_retried_until_it_is_acknowledged_or_a_bound_is_reached(
 fn acknowledged_requests_are_repeated_after_a_restart() {
     let mut load = writes(Retries::at_same_node(&["write"]));
     assert_eq!(steps_with(&mut *load, 8, 12, |_| EventKind::Ok), [7]);
-    let started = by_hand::event(0, &json!("nemesis"), "info", "node-started", &json!({ "node": "n2" }));
-    load.observe(&serde_json::from_value(started).unwrap());
+    load.observe(&event(0, "info", "node-started", &json!({ "node": "n2" })));
     let reader = Ask { node: 1, ..ask(3) };
     assert!(matches!(load.next(reader), Next::Op(op) if op.value != 8), "it has not written before");
     assert_eq!(steps_with(&mut *load, 8, 12, |_| EventKind::Ok), [1]);
@@ -86,19 +81,13 @@ fn all_attempts_of_a_request_have_one_effect() {
     {
         for (steps, expected) in cases {
             let value = |n: u64| if workload == "stocks" { json!([7, n]) } else { json!(format!("s{n}")) };
-            let values: Vec<Value> = steps.iter().map(|(_, n)| value(*n)).collect();
-            let written = steps.iter().zip(&values).zip(0..).map(|(((kind, _), output), process)| {
-                let (f, kind, input) =
-                    if *kind == "read" { (read, "ok", &Value::Null) } else { (write, *kind, output) };
-                let ms = (process * 10, process * 10 + 5);
-                Written { process, node: "n2", f, key: Some("k"), input, ms, kind, output }
-            });
+            let line = |(&(kind, n), turn): (&(&str, u64), u64)| match kind {
+                "read" => Line::new(10 * turn, read, Value::Null, value(n)).on("k"),
+                _ => Line::new(10 * turn, write, value(n), value(n)).on("k").ended(kind),
+            };
+            let lines: Vec<Line> = steps.iter().zip(0..).map(line).collect();
             let register = &build(workload).checkers(&plan(workload, 1))[1];
-            assert_eq!(
-                register.check(&by_hand::history(written, vec![])).verdict,
-                expected,
-                "{workload}: {steps:?}"
-            );
+            assert_eq!(register.check(&history(&lines, vec![])).verdict, expected, "{workload}: {steps:?}");
         }
     }
 }

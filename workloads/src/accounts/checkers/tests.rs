@@ -1,35 +1,14 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
 use ordeal_checkers::Bank;
-use ordeal_core::{Checker, History, Plan, Verdict};
+use ordeal_core::{Checker, Plan, Verdict};
 use serde_json::{Value, json};
 
 use super::super::{NAME, as_bank_read};
 use super::*;
 use crate::accounts::op::{ACCOUNTS_MAX, account_count};
 use crate::adapter::Adapter;
-use crate::by_hand::{self, CheckResult, VALID, Written, found, phase, verdict_of};
-
-/// `(process, f, input, from ms, to ms, kind, output)`.
-type Line = (u64, &'static str, Value, u64, u64, &'static str, Value);
-
-/// The final reads begin after 900 ms.
-fn history(lines: &[Line]) -> History {
-    history_with(lines, Vec::new())
-}
-
-fn history_with(lines: &[Line], mut others: Vec<Value>) -> History {
-    let written = lines.iter().map(|(process, f, input, from, to, kind, output)| {
-        let key = (*f == "read").then_some("a");
-        Written { process: *process, node: "n1", f, key, input, ms: (*from, *to), kind, output }
-    });
-    others.push(phase(900, "final-reads"));
-    by_hand::history(written, others)
-}
-
-fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
-    verdict_of(checker, &history(lines))
-}
+use crate::by_hand::{Line, VALID, assert_includes, check, event, found, verdict_of, with_final_reads};
 
 fn account(id: &str, version: u64, balance: i64) -> Value {
     json!({"id": id, "version": version, "balance": balance})
@@ -38,11 +17,11 @@ fn account(id: &str, version: u64, balance: i64) -> Value {
 /// A snapshot of both accounts with these versions and balances.
 fn snapshot(from: u64, a: (u64, i64), b: (u64, i64)) -> Line {
     let balances = json!({"balances": {"a": account("a", a.0, a.1), "b": account("b", b.0, b.1)}});
-    (from, "snapshot", json!(["a", "b"]), from, from + 5, "ok", balances)
+    Line::new(from, "snapshot", json!(["a", "b"]), balances)
 }
 
 fn read(from: u64, version: u64, balance: i64) -> Line {
-    (from, "read", Value::Null, from, from + 5, "ok", account("a", version, balance))
+    Line::new(from, "read", Value::Null, account("a", version, balance)).on("a")
 }
 
 /// `a` pays `b` this amount, which also names the transfer.
@@ -52,12 +31,7 @@ fn transfer(from: u64, amount: i64, a: (u64, i64), b: (u64, i64)) -> Line {
     let receipt = json!({
         "request_id": request, "amount": amount, "from": account("a", a.0, a.1), "to": account("b", b.0, b.1)
     });
-    (from, "transfer", asked, from, from + 5, "ok", receipt)
-}
-
-fn ended(kind: &'static str, mut line: Line) -> Line {
-    line.5 = kind;
-    line
+    Line::new(from, "transfer", asked, receipt)
 }
 
 /// Two transfers, a retry of the first, and one that succeeded although its outcome was unknown.
@@ -67,9 +41,9 @@ fn good() -> Vec<Line> {
         transfer(10, 1, (2, 99), (2, 101)),
         transfer(20, 2, (3, 97), (3, 103)),
         transfer(30, 1, (2, 99), (2, 101)),
-        ended("info", transfer(40, 3, (4, 94), (4, 106))),
+        transfer(40, 3, (4, 94), (4, 106)).ended("info"),
         read(50, 4, 94),
-        ended("fail", transfer(60, 4, (9, 0), (9, 0))),
+        transfer(60, 4, (9, 0), (9, 0)).ended("fail"),
         snapshot(910, (4, 94), (4, 106)),
     ]
 }
@@ -96,21 +70,25 @@ fn runs_without_transfers_or_final_reads_are_not_valid() {
     assert_eq!(check(&effects_checker(2), &good()[..7]).0, Verdict::Unknown, "there are no final reads");
     assert_eq!(check(&effects_checker(2), &[]).0, Verdict::Unknown);
     assert_eq!(check(&moves_checker(2), &[]).0, Verdict::Unknown);
-    let garbled = with((99, "read", Value::Null, 70, 75, "ok", json!({"balance": 1})));
+    let garbled = with(Line::new(70, "read", Value::Null, json!({"balance": 1})).on("a"));
     assert_eq!(check(&effects_checker(2), &garbled).0, Verdict::Unknown);
     assert_eq!(check(&ORDER, &garbled).0, Verdict::Unknown);
 }
 
 #[test]
 fn contradictory_versions_and_receipts_are_found() {
-    assert!(check(&effects_checker(2), &with(read(55, 3, 98))).1.contains(&"two-balances".to_owned()));
-    let again = check(&effects_checker(2), &with(transfer(55, 2, (5, 92), (5, 108))));
-    assert!(again.1.contains(&"repeated-transfer".to_owned()), "{again:?}");
-    let same_version = check(&effects_checker(2), &with(transfer(55, 5, (3, 97), (3, 103))));
-    assert!(same_version.1.contains(&"version-made-twice".to_owned()), "{same_version:?}");
+    assert_includes(check(&effects_checker(2), &with(read(55, 3, 98))), "two-balances");
+    assert_includes(
+        check(&effects_checker(2), &with(transfer(55, 2, (5, 92), (5, 108)))),
+        "repeated-transfer",
+    );
+    assert_includes(
+        check(&effects_checker(2), &with(transfer(55, 5, (3, 97), (3, 103)))),
+        "version-made-twice",
+    );
     let mut other = good();
-    other[1].6["amount"] = json!(7);
-    assert!(check(&effects_checker(2), &other).1.contains(&"other-receipt".to_owned()));
+    other[1].output["amount"] = json!(7);
+    assert_includes(check(&effects_checker(2), &other), "other-receipt");
 }
 
 #[test]
@@ -118,10 +96,10 @@ fn a_balance_that_no_transfer_explains_is_found() {
     let mut made_up = good();
     made_up[7] = snapshot(910, (5, 90), (4, 106));
     // The balance falls by 4, but the transfer of 4 had failed.
-    assert!(check(&effects_checker(2), &made_up).1.contains(&"unexplained-balance".to_owned()));
+    assert_includes(check(&effects_checker(2), &made_up), "unexplained-balance");
     let mut twice = good();
     twice.push(read(70, 5, 91));
-    assert!(check(&effects_checker(2), &twice).1.contains(&"repeated-transfer".to_owned()));
+    assert_includes(check(&effects_checker(2), &twice), "repeated-transfer");
 }
 
 #[test]
@@ -130,21 +108,21 @@ fn more_versions_than_transfers_are_found() {
     skipped[7] = snapshot(910, (4, 94), (9, 106));
     assert_eq!(check(&effects_checker(2), &skipped), found("version-skipped"));
     // Version 4 before the third transfer was requested, though it is possible after that.
-    assert!(check(&effects_checker(2), &with(read(34, 4, 94))).1.contains(&"version-skipped".to_owned()));
+    assert_includes(check(&effects_checker(2), &with(read(34, 4, 94))), "version-skipped");
 }
 
 #[test]
 fn responses_about_other_accounts_are_found_and_incomplete_ones_are_not_checked() {
     let mut other = read(70, 4, 106);
-    other.6["id"] = json!("b");
+    other.output["id"] = json!("b");
     assert_eq!(check(&effects_checker(2), &with(other)), found("other-account"));
     let mut swapped = snapshot(70, (4, 94), (4, 106));
-    swapped.6["balances"]["a"] = account("b", 4, 106);
+    swapped.output["balances"]["a"] = account("b", 4, 106);
     assert_eq!(check(&effects_checker(2), &with(swapped)), found("other-account"));
     let (mut more, mut less) = (snapshot(70, (4, 94), (4, 106)), snapshot(70, (4, 94), (4, 106)));
-    more.2 = json!(["a"]);
+    more.input = json!(["a"]);
     assert_eq!(check(&effects_checker(2), &with(more)), found("other-account"));
-    less.2 = json!(["a", "b", "c"]);
+    less.input = json!(["a", "b", "c"]);
     assert_eq!(check(&effects_checker(2), &with(less)).0, Verdict::Unknown);
 }
 
@@ -152,7 +130,7 @@ fn responses_about_other_accounts_are_found_and_incomplete_ones_are_not_checked(
 fn a_snapshot_before_all_accounts_are_open_is_no_wrong_total() {
     let bank = Adapter { checker: Bank::default(), adapt: as_bank_read };
     let mut not_yet = snapshot(70, (4, 94), (4, 106));
-    not_yet.6["balances"]["b"] = Value::Null;
+    not_yet.output["balances"]["b"] = Value::Null;
     assert_eq!(check(&bank, &with(not_yet)), VALID);
     assert_eq!(check(&bank, &with(snapshot(70, (4, 94), (4, 107)))), found("wrong-total"));
 }
@@ -167,14 +145,14 @@ fn there_are_no_more_accounts_than_fit_into_one_request() {
 fn lost_accounts_and_transfers_are_found() {
     let mut lost = good();
     lost[7] = snapshot(910, (4, 94), (2, 101));
-    assert!(check(&effects_checker(2), &lost).1.contains(&"lost-transfer".to_owned()));
+    assert_includes(check(&effects_checker(2), &lost), "lost-transfer");
     let mut half = good();
     half[7] = snapshot(910, (4, 94), (3, 103));
     assert_eq!(check(&effects_checker(2), &half), found("half-transfer"));
-    let gone = (99, "read", Value::Null, 70, 75, "ok", Value::Null);
+    let gone = Line::new(70, "read", Value::Null, Value::Null).on("a");
     assert_eq!(check(&effects_checker(2), &with(gone)), found("missing-account"));
     let mut not_yet = good();
-    not_yet.insert(0, (99, "read", Value::Null, 1, 4, "ok", Value::Null));
+    not_yet.insert(0, Line::new(1, "read", Value::Null, Value::Null).on("a").until(4));
     assert_eq!(check(&effects_checker(2), &not_yet), VALID);
 }
 
@@ -198,7 +176,7 @@ fn map(from: u64, owners: [(u64, u64); 4], nodes: usize, partition_of_a: u64) ->
     let map = json!({
         "partitions": owned.collect::<Vec<_>>(), "nodes": names, "accounts": {"a": partition_of_a}
     });
-    (from, "partitions", json!(["a"]), from, from + 5, "ok", map)
+    Line::new(from, "partitions", json!(["a"]), map)
 }
 
 const FIRST: [(u64, u64); 4] = [(1, 1), (2, 1), (1, 1), (2, 1)];
@@ -236,34 +214,31 @@ fn incomplete_partition_maps_are_found() {
     let end = || map(910, FIRST, 2, 1);
     let with_map = |change: fn(&mut Value)| {
         let mut line = map(5, FIRST, 2, 1);
-        change(&mut line.6);
+        change(&mut line.output);
         names(&[map(1, FIRST, 2, 1), line, end()])
     };
     let missing = vec!["partition-missing".to_owned()];
     assert_eq!(with_map(|map| map["partitions"] = json!([])), missing);
     assert_eq!(with_map(|map| drop(map["partitions"].as_array_mut().unwrap().pop())), missing);
     assert_eq!(with_map(|map| drop(map["partitions"].as_array_mut().unwrap().remove(0))), missing);
-    assert_eq!(
-        with_map(|map| map["partitions"][3] = map["partitions"][2].clone()),
-        missing,
-        "one partition twice, one missing"
-    );
+    // One partition twice, one missing.
+    assert_eq!(with_map(|map| map["partitions"][3] = map["partitions"][2].clone()), missing);
     assert_eq!(with_map(|_| {}), Vec::<String>::new());
     assert_eq!(names(&[map(910, [(3, 1), (2, 1), (1, 1), (2, 1)], 2, 1)])[0], "unknown-owner");
     assert_eq!(with_map(|map| map["accounts"] = json!({"a": 1, "b": 1})), ["other-account"]);
     let mut nothing = end();
-    nothing.6 = json!({"partitions": [], "nodes": [], "accounts": {}});
+    nothing.output = json!({"partitions": [], "nodes": [], "accounts": {}});
     assert_eq!(names(&[nothing]), ["partition-missing", "member-lost"]);
     let mut left_out = end();
-    left_out.6["accounts"] = json!({});
+    left_out.output["accounts"] = json!({});
     assert_eq!(check(&moves_checker(2), &[left_out]).0, Verdict::Unknown);
 }
 
 #[test]
 fn a_member_that_is_lost_is_found() {
     let checked = |f: &str, value: Value, lines: &[Line]| {
-        let noted = by_hand::event(20, &json!("nemesis"), "info", f, &value);
-        verdict_of(&moves_checker(2), &history_with(lines, vec![noted]))
+        let noted = event(20, "info", f, &value);
+        verdict_of(&moves_checker(2), &with_final_reads(lines, vec![noted]))
     };
     let join = |proved: bool| json!({"fault": "join", "installed": {"node": 2}, "proved": proved});
     let heal = json!({"fault": "join", "seen": {"nodes": 3}, "proved": true});
@@ -281,12 +256,12 @@ fn a_member_that_is_lost_is_found() {
 
 #[test]
 fn nodes_that_left_again_are_counted_as_joined() {
-    let event = |at: u64, value: Value| by_hand::event(at, &json!("nemesis"), "info", "inject", &value);
-    let join = |at| event(at, json!({"fault": "join", "installed": {"node": "n3"}, "proved": true}));
+    let proof = json!({"fault": "join", "installed": {"node": "n3"}, "proved": true});
+    let join = |at| event(at, "info", "inject", &proof);
     let there_and_back = [(1, 3), (2, 1), (1, 1), (2, 1)];
     let lines = [map(5, FIRST, 2, 1), map(910, there_and_back, 2, 1)];
-    let leave = by_hand::event(30, &json!("nemesis"), "invoke", "inject", &json!({"fault": "leave"}));
-    let finding = moves_checker(2).check(&history_with(&lines, vec![join(20), leave, join(40)]));
+    let leave = event(30, "invoke", "inject", &json!({"fault": "leave"}));
+    let finding = moves_checker(2).check(&with_final_reads(&lines, vec![join(20), leave, join(40)]));
     assert_eq!(finding.summary, "4 partitions, 2 nodes joined, 2 moves");
 }
 
@@ -321,13 +296,15 @@ fn simulated(seed: u64) -> Vec<Line> {
                 (asked, receipt)
             });
             let kind = if rng.chance(0.2) { "info" } else { "ok" };
-            lines.push((n, "transfer", asked, from, to, kind, receipt));
+            lines.push(Line::new(from, "transfer", asked, receipt).until(to).ended(kind));
         } else if pick < 8 {
-            let mut line = snapshot(from, accounts[0], accounts[1]);
-            (line.0, line.4) = (n, to);
-            lines.push(line);
+            lines.push(snapshot(from, accounts[0], accounts[1]).until(to));
         } else {
-            lines.push((n, "read", Value::Null, from, to, "ok", account("a", accounts[0].0, accounts[0].1)));
+            lines.push(
+                Line::new(from, "read", Value::Null, account("a", accounts[0].0, accounts[0].1))
+                    .on("a")
+                    .until(to),
+            );
         }
     }
     lines.push(snapshot(910, accounts[0], accounts[1]));
@@ -341,12 +318,11 @@ fn a_correct_bank_causes_no_false_positives() {
         assert_eq!(check(&effects_checker(2), &lines), VALID, "seed {seed}");
         assert_eq!(check(&ORDER, &lines), VALID, "seed {seed}");
         // A snapshot with an old balance of `b` has no place in a serial order, unless `b` never changed.
-        let last = lines.last().unwrap();
-        let older = &lines[0].6["balances"]["b"];
-        let mut mixed = lines.clone();
-        let place = mixed.len() - 1;
-        mixed[place].6["balances"]["b"] = older.clone();
-        if last.6["balances"]["b"] != *older {
+        let older = lines[0].output["balances"]["b"].clone();
+        let mut mixed = lines;
+        let last = &mut mixed.last_mut().unwrap().output["balances"]["b"];
+        if *last != older {
+            *last = older;
             assert_eq!(check(&ORDER, &mixed).0, Verdict::Invalid, "seed {seed}");
         }
     }

@@ -4,11 +4,13 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use ordeal_core::EventKind::{Fail, Info};
+use ordeal_core::Op;
 use serde_json::Value;
 
 use super::super::{Opening, Transfer};
 use super::*;
-use crate::mock::{JsonResponse, refused, spawn};
+use crate::mock::{JsonResponse, ending, ok, refused, spawn};
 
 fn account(id: &str, balance: i64) -> Value {
     json!({"id": id, "balance": balance, "version": 1})
@@ -18,7 +20,7 @@ async fn open(Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body, json!({"request_id": "o1", "id": body["id"], "balance": 5}));
     match body["id"].as_str().unwrap() {
         "taken" => refused(StatusCode::CONFLICT, true),
-        id => (StatusCode::OK, Json(account(id, 5))),
+        id => ok(account(id, 5)),
     }
 }
 
@@ -29,8 +31,8 @@ async fn transfer(Json(body): Json<Value>) -> JsonResponse {
         "poor" => refused(StatusCode::CONFLICT, true),
         "cut-off" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
         "late" => refused(StatusCode::GATEWAY_TIMEOUT, false),
-        "garbled" => (StatusCode::OK, Json(json!({"from": {}}))),
-        _ => (StatusCode::OK, Json(receipt(&request))),
+        "garbled" => ok(json!({"from": {}})),
+        _ => ok(receipt(&request)),
     }
 }
 
@@ -42,7 +44,7 @@ async fn read(Path(id): Path<String>) -> JsonResponse {
     match &*id {
         "nobody" => refused(StatusCode::NOT_FOUND, true),
         "locked" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
-        _ => (StatusCode::OK, Json(account(&id, 3))),
+        _ => ok(account(&id, 3)),
     }
 }
 
@@ -96,13 +98,12 @@ async fn requests_and_responses_follow_the_contract() {
     ] {
         assert_eq!(client.invoke(&op.clone().into()).await, Outcome::Ok(expected), "{op:?}");
     }
-    let failed = |outcome: Outcome| matches!(outcome, Outcome::Fail(_));
     for op in [opened("taken"), moved("poor"), moved("cut-off"), AccountOp::Read("locked".to_owned())] {
-        assert!(failed(client.invoke(&op.clone().into()).await), "{op:?}");
+        assert_eq!(ending(&mut client, op.clone()).await, Fail, "{op:?}");
     }
     for op in [moved("late"), moved("garbled")] {
-        assert!(matches!(client.invoke(&op.clone().into()).await, Outcome::Info(_)), "{op:?}");
+        assert_eq!(ending(&mut client, op.clone()).await, Info, "{op:?}");
     }
     let foreign = Op { f: "withdraw".into(), key: None, value: Value::Null };
-    assert!(failed(client.invoke(&foreign).await));
+    assert_eq!(ending(&mut client, foreign).await, Fail);
 }

@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{Line, Written, anomalies, history};
+use crate::by_hand::{Line, anomalies, history};
 
 const NONE: [&str; 0] = [];
 
@@ -10,18 +10,14 @@ fn found(lines: &[Line]) -> Vec<String> {
     anomalies(&Business, &Plan::nothing(NAME, "app"), lines, Vec::new())
 }
 
-fn claim(from: u64, f: &'static str, input: Value, confirmations: &Value) -> Line {
+fn claim(from: u64, f: &str, input: Value, confirmations: &Value) -> Line {
     let claim = json!({ "status": "submitted", "policy": "p0", "amount": 5, "confirmations": confirmations });
-    (from, "n1", f, Some("c0"), input, "ok", claim)
+    Line::new(from, f, input, claim).on("c0")
 }
 
 fn confirm(from: u64, department: &str, verdict: &str, confirmations: &Value) -> Line {
-    claim(
-        from,
-        "confirm",
-        json!({ "request_id": department, "department": department, "verdict": verdict }),
-        confirmations,
-    )
+    let input = json!({ "request_id": department, "department": department, "verdict": verdict });
+    claim(from, "confirm", input, confirmations)
 }
 
 #[test]
@@ -34,17 +30,10 @@ fn concurrent_verdicts_must_see_one_another() {
     assert_eq!(found(&[submit, first, second(json!({ "approval": "reject" }))]), ["nonlinearizable"]);
 }
 
-fn policy(from: u64, f: &'static str, name: &'static str, holder: &str, more: i64) -> Line {
+fn policy(from: u64, f: &str, name: &str, holder: &str, more: i64) -> Line {
     let input = if f == "put-policy" { json!(holder) } else { Value::Null };
-    (
-        from,
-        "n1",
-        f,
-        Some(name),
-        input,
-        "ok",
-        json!({ "policy": { "holder": holder, "premium": 10_000 + more } }),
-    )
+    let output = json!({ "policy": { "holder": holder, "premium": 10_000 + more } });
+    Line::new(from, f, input, output).on(name)
 }
 
 #[test]
@@ -58,18 +47,11 @@ fn a_holder_is_linearizable() {
 fn an_adjustment_changes_all_its_policies_once_or_none() {
     let run = |kind, before: [i64; 2], last: [i64; 2]| {
         let adjustment = json!({ "id": "a1", "amount": 7, "policies": ["p0", "p2"] });
+        let premiums = json!({ "premiums": { "p0": 10_007, "p2": 10_007 } });
         found(&[
             policy(0, "put-policy", "p0", "h1", 0),
             policy(10, "put-policy", "p2", "h2", 0),
-            (
-                20,
-                "n1",
-                "adjust",
-                None,
-                adjustment,
-                kind,
-                json!({ "premiums": { "p0": 10_007, "p2": 10_007 } }),
-            ),
+            Line::new(20, "adjust", adjustment, premiums).ended(kind),
             policy(800, "read-policy", "p0", "h1", before[0]),
             policy(810, "read-policy", "p2", "h2", before[1]),
             policy(910, "read-policy", "p0", "h1", last[0]),
@@ -86,17 +68,7 @@ fn an_adjustment_changes_all_its_policies_once_or_none() {
 
 #[test]
 fn the_checkers_of_the_pattern_accuse_no_response_without_versions() {
-    let (input, output) = (json!("ann"), json!({ "policy": { "holder": "ann", "premium": 10_000 } }));
-    let put = |n| Written {
-        process: n,
-        node: "n1",
-        f: "put-policy",
-        key: Some("p0"),
-        input: &input,
-        ms: (10 * n, 10 * n + 5),
-        kind: "ok",
-        output: &output,
-    };
-    let finding = checkers::CORE_VERSIONS.check(&history([0, 1].map(put), Vec::new()));
+    let puts = [0, 10].map(|from| policy(from, "put-policy", "p0", "ann", 0));
+    let finding = checkers::CORE_VERSIONS.check(&history(&puts, Vec::new()));
     assert!(finding.anomalies.is_empty() && finding.summary.contains("lacks a core version"), "{finding:?}");
 }

@@ -1,50 +1,35 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::EventKind::{Fail, Info, Ok as Done};
-use ordeal_core::{Checker, Event, EventKind, Key, Process, Verdict};
+use ordeal_core::{Checker, Event, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{self, Written, checked};
+use crate::by_hand::{self, Line, checked, history, phase};
 
-/// Builds a history of sequential operations, unless their events are added separately.
+/// Builds a history of sequential operations, one every 10 ms.
 #[derive(Default)]
 struct Script {
-    history: History,
-    process: u64,
+    lines: Vec<Line>,
+    phases: Vec<Event>,
 }
 
 impl Script {
-    fn push(&mut self, process: Process, kind: EventKind, f: &'static str, key: Option<&str>, value: Value) {
-        let index = self.history.events.len() as u64;
-        self.history.events.push(Event {
-            index,
-            time: (index + 1) * 1_000_000,
-            process,
-            kind,
-            f: f.into(),
-            value,
-            key: key.map(|key| Key::Text(key.to_owned())),
-            node: Some("n1".into()),
-            error: None,
-        });
+    fn now_ms(&self) -> u64 {
+        10 * self.lines.len() as u64
     }
 
-    /// Adds an operation that overlaps no other.
-    fn op(mut self, f: &'static str, key: &str, input: Value, kind: EventKind, output: Value) -> Self {
-        self.process += 1;
-        let key = (!key.is_empty()).then_some(key);
-        self.push(Process::Client(self.process), EventKind::Invoke, f, key, input);
-        self.push(Process::Client(self.process), kind, f, key, output);
+    fn op(mut self, f: &str, key: &str, input: Value, kind: &str, output: Value) -> Self {
+        let line = Line::new(self.now_ms(), f, input, output).ended(kind);
+        self.lines.push(if key.is_empty() { line } else { line.on(key) });
         self
     }
 
-    fn ok(self, f: &'static str, key: &str, input: Value, output: Value) -> Self {
-        self.op(f, key, input, EventKind::Ok, output)
+    fn ok(self, f: &str, key: &str, input: Value, output: Value) -> Self {
+        self.op(f, key, input, "ok", output)
     }
 
     fn final_reads(mut self) -> Self {
-        self.push(Process::nemesis(), Info, "phase", None, json!("final-reads"));
+        self.phases.push(phase(self.now_ms(), "final-reads"));
         self
     }
 
@@ -53,17 +38,22 @@ impl Script {
         self.ok("read-policy", policy, Value::Null, at(version, changed, "h1", premium))
     }
 
-    fn adjust(self, id: &str, amount: i64, policies: &[&str], kind: EventKind, version: u64) -> Self {
+    fn adjust(self, id: &str, amount: i64, policies: &[&str], kind: &str, version: u64) -> Self {
         let input = json!({ "id": id, "amount": amount, "policies": policies });
         let premiums: BTreeMap<&str, i64> = policies.iter().map(|policy| (*policy, 0)).collect();
         let output = json!({ "version": version, "premiums": premiums });
         self.op("adjust", "", input, kind, output)
     }
 
-    fn confirm(self, department: &str, verdict: &str, kind: EventKind, status: &str) -> Self {
-        let request_id = format!("r{}", self.process);
+    fn confirm(self, department: &str, verdict: &str, kind: &str, status: &str) -> Self {
+        let request_id = format!("r{}", self.lines.len());
         let input = json!({ "request_id": request_id, "department": department, "verdict": verdict });
         self.op("confirm", "c1", input, kind, json!({ "status": status, "version": 1 }))
+    }
+
+    /// Adds a read at a data node that had to reach this version.
+    fn copy(self, version: u64, answer: Value) -> Self {
+        self.ok("read-copy", "p1", json!(version), answer)
     }
 
     fn reads(self, status: &str) -> Self {
@@ -83,7 +73,7 @@ fn terms(version: u64, changed: u64, holder: &str, premium: i64) -> Value {
 
 /// The verdict and the names of the anomalies.
 fn check(checker: &dyn Checker, script: &Script) -> (Verdict, Vec<String>) {
-    let finding = checked(checker, &script.history);
+    let finding = checked(checker, &history(&script.lines, script.phases.clone()));
     let names = finding.anomalies.iter().map(|a| a.name.clone()).collect();
     (finding.verdict, names)
 }
@@ -99,19 +89,19 @@ fn finds(checker: &dyn Checker, script: &Script, anomaly: &str) {
 #[test]
 fn two_of_three_departments_decide() {
     let approved = Script::default()
-        .confirm("finance", "approve", Done, "submitted")
+        .confirm("finance", "approve", "ok", "submitted")
         .reads("submitted")
-        .confirm("approval", "reject", Done, "submitted")
-        .confirm("policyholder", "approve", Done, "approved")
+        .confirm("approval", "reject", "ok", "submitted")
+        .confirm("policyholder", "approve", "ok", "approved")
         .reads("approved");
     accepts(&DECISIONS, &approved);
     // A verdict with an unknown outcome may count or not.
     for seen in ["submitted", "rejected"] {
         let open = Script::default()
-            .confirm("finance", "reject", Done, "submitted")
-            .confirm("approval", "reject", Info, "")
+            .confirm("finance", "reject", "ok", "submitted")
+            .confirm("approval", "reject", "info", "")
             .reads(seen)
-            .confirm("policyholder", "reject", Done, "rejected");
+            .confirm("policyholder", "reject", "ok", "rejected");
         accepts(&DECISIONS, &open);
     }
     assert_eq!(check(&DECISIONS, &Script::default()).0, Verdict::Vacuous);
@@ -119,15 +109,15 @@ fn two_of_three_departments_decide() {
 
 #[test]
 fn a_decision_without_two_departments_is_found() {
-    let one = Script::default().confirm("finance", "approve", Done, "approved");
+    let one = Script::default().confirm("finance", "approve", "ok", "approved");
     finds(&DECISIONS, &one, "approved-without-two");
     let twice = Script::default()
-        .confirm("finance", "reject", Done, "submitted")
-        .confirm("finance", "reject", Done, "rejected");
+        .confirm("finance", "reject", "ok", "submitted")
+        .confirm("finance", "reject", "ok", "rejected");
     finds(&DECISIONS, &twice, "rejected-without-two");
     let failed = Script::default()
-        .confirm("finance", "approve", Done, "submitted")
-        .confirm("approval", "approve", Fail, "")
+        .confirm("finance", "approve", "ok", "submitted")
+        .confirm("approval", "approve", "fail", "")
         .reads("approved");
     finds(&DECISIONS, &failed, "approved-without-two");
 }
@@ -135,8 +125,8 @@ fn a_decision_without_two_departments_is_found() {
 #[test]
 fn a_decision_that_was_forgotten_is_found() {
     let forgotten = Script::default()
-        .confirm("finance", "approve", Done, "submitted")
-        .confirm("approval", "approve", Done, "approved")
+        .confirm("finance", "approve", "ok", "submitted")
+        .confirm("approval", "approve", "ok", "approved")
         .reads("submitted");
     finds(&DECISIONS, &forgotten, "decision-forgotten");
 }
@@ -144,11 +134,11 @@ fn a_decision_that_was_forgotten_is_found() {
 #[test]
 fn a_claim_that_is_approved_and_rejected_is_found() {
     let both = Script::default()
-        .confirm("finance", "approve", Info, "")
-        .confirm("approval", "approve", Info, "")
+        .confirm("finance", "approve", "info", "")
+        .confirm("approval", "approve", "info", "")
         .reads("approved")
-        .confirm("policyholder", "reject", Info, "")
-        .confirm("finance", "reject", Info, "")
+        .confirm("policyholder", "reject", "info", "")
+        .confirm("finance", "reject", "info", "")
         .reads("rejected");
     finds(&DECISIONS, &both, "approved-and-rejected");
 }
@@ -157,11 +147,11 @@ fn a_claim_that_is_approved_and_rejected_is_found() {
 fn told() -> Script {
     Script::default()
         .ok("put-policy", "p1", json!("h1"), at(1, 1, "h1", 100))
-        .ok("read-copy", "p1", json!(0), json!({ "version": 0, "policy": null, "node": "n4" }))
-        .ok("read-copy", "p1", json!(1), terms(2, 1, "h1", 100))
+        .copy(0, json!({ "version": 0, "policy": null, "node": "n4" }))
+        .copy(1, terms(2, 1, "h1", 100))
         .ok("put-policy", "p1", json!("h3"), at(3, 3, "h3", 100))
         .ok("read-policy", "p1", Value::Null, at(5, 3, "h3", 100))
-        .ok("read-copy", "p1", json!(2), terms(2, 1, "h1", 100))
+        .copy(2, terms(2, 1, "h1", 100))
 }
 
 #[test]
@@ -172,28 +162,27 @@ fn responses_that_fit_into_the_order_of_versions_are_valid() {
         .ok("adjust", "", wanted.clone(), adjusted.clone())
         .ok("submit", "c1", json!({}), json!({ "version": 7, "status": "submitted" }))
         .ok("adjust", "", wanted, adjusted)
-        .ok("read-copy", "p1", json!(6), terms(6, 6, "h3", 105))
+        .copy(6, terms(6, 6, "h3", 105))
         .ok("read-document", "p1", json!("d1"), json!({ "version": 3, "terms": terms(6, 6, "h3", 105) }))
         .ok("read", "c9", Value::Null, Value::Null)
         .final_reads()
-        .ok("read-copy", "p1", json!(0), terms(7, 6, "h3", 105));
+        .copy(0, terms(7, 6, "h3", 105));
     accepts(&CORE_VERSIONS, &script);
 }
 
 #[test]
 fn a_copy_that_misses_a_change_contradicts_the_core() {
-    let gap = told().ok("read-copy", "p1", json!(0), terms(4, 1, "h1", 100));
+    let gap = told().copy(0, terms(4, 1, "h1", 100));
     finds(&CORE_VERSIONS, &gap, "contradicts-core");
-    let absent =
-        told().ok("read-copy", "p1", json!(0), json!({ "version": 4, "policy": null, "node": "n4" }));
+    let absent = told().copy(0, json!({ "version": 4, "policy": null, "node": "n4" }));
     finds(&CORE_VERSIONS, &absent, "contradicts-core");
 }
 
 #[test]
 fn one_change_with_two_contents_contradicts_the_core() {
-    let other = told().ok("read-copy", "p1", json!(0), terms(4, 3, "h3", 101));
+    let other = told().copy(0, terms(4, 3, "h3", 101));
     finds(&CORE_VERSIONS, &other, "contradicts-core");
-    let early = told().ok("read-copy", "p1", json!(0), terms(4, 5, "h5", 100));
+    let early = told().copy(0, terms(4, 5, "h5", 100));
     assert_eq!(check(&CORE_VERSIONS, &early).0, Verdict::Invalid);
 }
 
@@ -208,13 +197,9 @@ fn a_core_that_goes_back_is_found() {
 #[test]
 fn overlapping_responses_may_have_any_order() {
     let mut script = told();
-    let read = |script: &mut Script, process, kind, value| {
-        script.push(Process::Client(process), kind, "read-policy", Some("p1"), value);
-    };
-    read(&mut script, 100, EventKind::Invoke, Value::Null);
-    read(&mut script, 101, EventKind::Invoke, Value::Null);
-    read(&mut script, 101, Done, at(9, 3, "h3", 100));
-    read(&mut script, 100, Done, at(8, 3, "h3", 100));
+    let read =
+        |from, version| Line::new(from, "read-policy", Value::Null, at(version, 3, "h3", 100)).on("p1");
+    script.lines.extend([read(100, 8).until(120), read(101, 9)]);
     accepts(&CORE_VERSIONS, &script);
 }
 
@@ -231,7 +216,7 @@ fn a_version_created_by_two_changes_is_found() {
 
 #[test]
 fn a_data_node_that_has_not_reached_the_required_version_is_found() {
-    let copy = told().ok("read-copy", "p1", json!(3), terms(2, 1, "h1", 100));
+    let copy = told().copy(3, terms(2, 1, "h1", 100));
     finds(&CORE_VERSIONS, &copy, "version-not-reached");
     let answer = json!({ "version": 3, "terms": terms(2, 1, "h1", 100) });
     let one = told().ok("read-document", "p1", json!("d1"), answer.clone());
@@ -245,20 +230,15 @@ fn a_data_node_that_has_not_reached_the_required_version_is_found() {
 
 #[test]
 fn a_data_node_that_goes_back_or_never_catches_up_is_found() {
-    let back = told().ok("read-copy", "p1", json!(0), terms(4, 3, "h3", 100)).ok(
-        "read-copy",
-        "p1",
-        json!(0),
-        terms(3, 3, "h3", 100),
-    );
+    let back = told().copy(0, terms(4, 3, "h3", 100)).copy(0, terms(3, 3, "h3", 100));
     finds(&CORE_VERSIONS, &back, "version-went-back");
-    let behind = told().final_reads().ok("read-copy", "p1", json!(0), terms(4, 3, "h3", 100));
+    let behind = told().final_reads().copy(0, terms(4, 3, "h3", 100));
     finds(&CORE_VERSIONS, &behind, "never-caught-up");
 }
 
 #[test]
 fn an_output_that_cannot_be_parsed_is_not_ignored() {
-    let odd = told().ok("read-copy", "p1", json!(0), json!({ "version": "four" }));
+    let odd = told().copy(0, json!({ "version": "four" }));
     assert_eq!(check(&CORE_VERSIONS, &odd).0, Verdict::Unknown);
 }
 
@@ -266,11 +246,11 @@ fn an_output_that_cannot_be_parsed_is_not_ignored() {
 fn premiums_are_the_sum_of_acknowledged_and_some_unknown_adjustments() {
     let asked = || {
         Script::default()
-            .adjust("a1", 3, &["p1", "p2"], Done, 5)
-            .adjust("a2", 50, &["p1", "p2"], Info, 0)
-            .adjust("a3", 700, &["p1"], Fail, 0)
-            .adjust("a4", 9_000, &["p2"], Info, 0)
-            .adjust("a4", 9_000, &["p2"], Done, 6)
+            .adjust("a1", 3, &["p1", "p2"], "ok", 5)
+            .adjust("a2", 50, &["p1", "p2"], "info", 0)
+            .adjust("a3", 700, &["p1"], "fail", 0)
+            .adjust("a4", 9_000, &["p2"], "info", 0)
+            .adjust("a4", 9_000, &["p2"], "ok", 6)
             .final_reads()
     };
     accepts(&PREMIUMS, &asked().costs("p1", 9, 5, 10_003).costs("p2", 9, 6, 19_003));
@@ -288,17 +268,17 @@ fn premiums_are_the_sum_of_acknowledged_and_some_unknown_adjustments() {
 fn lost_repeated_partial_and_unexplained_adjustments_are_found() {
     let asked = || {
         Script::default()
-            .adjust("a1", 3, &["p1", "p2"], Done, 5)
-            .adjust("a2", 50, &["p1", "p2"], Info, 0)
+            .adjust("a1", 3, &["p1", "p2"], "ok", 5)
+            .adjust("a2", 50, &["p1", "p2"], "info", 0)
             .final_reads()
     };
     finds(&PREMIUMS, &asked().costs("p1", 9, 5, 10_000).costs("p2", 9, 5, 10_003), "lost-adjustment");
     finds(&PREMIUMS, &asked().costs("p1", 9, 5, 10_006).costs("p2", 9, 5, 10_003), "repeated-adjustment");
     let retried = Script::default()
-        .adjust("a1", 3, &["p1"], Info, 0)
-        .adjust("a1", 3, &["p1"], Done, 5)
-        .adjust("a2", 50, &["p1"], Info, 0)
-        .adjust("a2", 50, &["p1"], Info, 0)
+        .adjust("a1", 3, &["p1"], "info", 0)
+        .adjust("a1", 3, &["p1"], "ok", 5)
+        .adjust("a2", 50, &["p1"], "info", 0)
+        .adjust("a2", 50, &["p1"], "info", 0)
         .final_reads();
     finds(&PREMIUMS, &retried.costs("p1", 9, 5, 10_106), "repeated-adjustment");
     finds(&PREMIUMS, &asked().costs("p1", 9, 5, 10_004).costs("p2", 9, 5, 10_003), "unexplained-premium");
@@ -316,8 +296,8 @@ fn responses_to_adjustments_must_be_complete_and_consistent() {
         .costs("p2", 9, 5, 10_003);
     finds(&PREMIUMS, &part, "partial-adjustment");
     let again = Script::default()
-        .adjust("a1", 3, &["p1"], Done, 5)
-        .adjust("a1", 3, &["p1"], Done, 6)
+        .adjust("a1", 3, &["p1"], "ok", 5)
+        .adjust("a1", 3, &["p1"], "ok", 6)
         .final_reads()
         .costs("p1", 9, 6, 10_003);
     finds(&PREMIUMS, &again, "repeated-adjustment");
@@ -325,7 +305,7 @@ fn responses_to_adjustments_must_be_complete_and_consistent() {
 
 #[test]
 fn without_final_reads_premiums_are_not_checked() {
-    let script = Script::default().adjust("a1", 3, &["p1"], Done, 5);
+    let script = Script::default().adjust("a1", 3, &["p1"], "ok", 5);
     assert_eq!(check(&PREMIUMS, &script).0, Verdict::Vacuous);
 }
 
@@ -344,8 +324,8 @@ fn added() -> Script {
     Script::default()
         .ok("read-document", "p1", json!("d1"), Value::Null)
         .ok("add-document", "p1", document("d1", 3), answer)
-        .op("add-document", "p1", document("d2", 3), Info, Value::Null)
-        .op("add-document", "p1", document("d3", 3), Fail, Value::Null)
+        .op("add-document", "p1", document("d2", 3), "info", Value::Null)
+        .op("add-document", "p1", document("d3", 3), "fail", Value::Null)
 }
 
 #[test]
@@ -353,7 +333,7 @@ fn documents_that_are_returned_unchanged_are_valid() {
     let script = listed(added(), &[document("d1", 3)])
         .ok("read-document", "p1", json!("d1"), document("d1", 3))
         .ok("read-document", "p1", json!("d2"), Value::Null)
-        .op("read-document", "p1", json!("d1"), Fail, Value::Null);
+        .op("read-document", "p1", json!("d1"), "fail", Value::Null);
     accepts(&DOCUMENTS, &listed(script, &[document("d1", 3), document("d2", 3)]));
     assert_eq!(check(&DOCUMENTS, &added()).0, Verdict::Vacuous);
 }
@@ -370,21 +350,11 @@ fn a_document_that_is_lost_or_changed_is_found() {
 #[test]
 fn confirmations_are_neither_lost_nor_invented() {
     let names = |confirmations: Value| {
-        let input = &json!({"request_id": "r1", "department": "finance", "verdict": "approve"});
-        let [confirmed, read] = [json!({"finance": "approve"}), confirmations]
-            .map(|listed| json!({"version": 3, "status": "submitted", "confirmations": listed}));
-        let confirm = Written {
-            process: 0,
-            node: "n1",
-            f: "confirm",
-            key: Some("c1"),
-            input,
-            ms: (0, 5),
-            kind: "ok",
-            output: &confirmed,
-        };
-        let read = Written { f: "read", input: &Value::Null, ms: (10, 15), output: &read, ..confirm };
-        by_hand::verdict_of(&DECISIONS, &by_hand::history([confirm, read], vec![])).1
+        let input = json!({"request_id": "r1", "department": "finance", "verdict": "approve"});
+        let claim = |listed| json!({"version": 3, "status": "submitted", "confirmations": listed});
+        let confirm = Line::new(0, "confirm", input, claim(json!({"finance": "approve"}))).on("c1");
+        let read = Line::new(10, "read", Value::Null, claim(confirmations)).on("c1");
+        by_hand::check(&DECISIONS, &[confirm, read]).1
     };
     assert!(names(json!({"finance": "approve"})).is_empty());
     assert_eq!(names(json!({})), ["lost-confirmation"]);

@@ -4,16 +4,13 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use ordeal_core::Key;
+use ordeal_core::EventKind::{Fail, Info};
+use ordeal_core::{Key, Op};
 
 use super::*;
 use crate::claims::op::FIRST_PREMIUM;
 use crate::claims::{Adjustment, Confirmation, NewClaim};
-use crate::mock::{JsonResponse, ok, spawn};
-
-fn absent() -> JsonResponse {
-    (StatusCode::NOT_FOUND, Json(json!({ "error": "there is none", "definite": true })))
-}
+use crate::mock::{JsonResponse, ending, ok, refused, spawn};
 
 fn policy(holder: &str) -> Value {
     json!({ "holder": holder, "premium": 10_000, "changed": 4 })
@@ -54,7 +51,7 @@ async fn list() -> JsonResponse {
 
 async fn document(Path((_, id)): Path<(String, String)>) -> JsonResponse {
     match id.as_str() {
-        "d9" => absent(),
+        "d9" => refused(StatusCode::NOT_FOUND, true),
         _ => ok(json!({
             "document": id, "version": 3, "text": text_of(&id),
             "terms": { "version": 9, "policy": null, "node": "n5" },
@@ -74,21 +71,21 @@ fn claim_response(claim: &str) -> JsonResponse {
 
 async fn submit(Json(body): Json<Value>) -> JsonResponse {
     match body["claim"].as_str().unwrap() {
-        "c9" => (StatusCode::CONFLICT, Json(json!({ "error": "there is one", "definite": true }))),
+        "c9" => refused(StatusCode::CONFLICT, true),
         claim => claim_response(claim),
     }
 }
 
 async fn claim(Path(id): Path<String>) -> JsonResponse {
     match id.as_str() {
-        "c9" => absent(),
+        "c9" => refused(StatusCode::NOT_FOUND, true),
         _ => claim_response(&id),
     }
 }
 
 async fn confirm(Json(body): Json<Value>) -> JsonResponse {
     assert_eq!(body.as_object().unwrap().len(), 3);
-    (StatusCode::GATEWAY_TIMEOUT, Json(json!({ "error": "late", "definite": false })))
+    refused(StatusCode::GATEWAY_TIMEOUT, false)
 }
 
 async fn adjust(Json(body): Json<Value>) -> JsonResponse {
@@ -106,10 +103,6 @@ async fn serve() -> SocketAddr {
         .route("/claims/{id}/confirmations", post(confirm))
         .route("/premium-adjustments", post(adjust));
     spawn(router).await
-}
-
-async fn ask(client: &mut Box<dyn Client>, op: ClaimOp) -> Outcome {
-    client.invoke(&Op::from(op)).await
 }
 
 #[tokio::test]
@@ -150,7 +143,7 @@ async fn responses_are_parsed_as_in_the_contract() {
         ),
     ];
     for (op, expected) in cases {
-        assert_eq!(ask(&mut client, op.clone()).await, Outcome::Ok(expected), "{op:?}");
+        assert_eq!(client.invoke(&op.clone().into()).await, Outcome::Ok(expected), "{op:?}");
     }
 }
 
@@ -158,14 +151,11 @@ async fn responses_are_parsed_as_in_the_contract() {
 async fn refusals_are_definite_and_timeouts_are_not() {
     let mut client = client(serve().await);
     let new = NewClaim { request_id: "r1".to_owned(), policy: "p1".to_owned(), amount: 5 };
-    let refused = ask(&mut client, ClaimOp::Submit("c9".to_owned(), new.clone())).await;
-    assert!(matches!(refused, Outcome::Fail(_)), "{refused:?}");
-    let taken = ask(&mut client, ClaimOp::Submit("c1".to_owned(), new)).await;
-    assert_eq!(taken, Outcome::Ok(recorded_claim()));
-    let (request_id, department, verdict) = ("r2".to_owned(), "finance".to_owned(), "approve".to_owned());
-    let confirmation = Confirmation { request_id, department, verdict };
-    let late = ask(&mut client, ClaimOp::Confirm("c1".to_owned(), confirmation)).await;
-    assert!(matches!(late, Outcome::Info(_)), "{late:?}");
-    let foreign = client.invoke(&Op::new("erase", Key::Text("p1".to_owned()), Value::Null)).await;
-    assert!(matches!(foreign, Outcome::Fail(_)), "{foreign:?}");
+    assert_eq!(ending(&mut client, ClaimOp::Submit("c9".to_owned(), new.clone())).await, Fail);
+    let submit = ClaimOp::Submit("c1".to_owned(), new);
+    assert_eq!(client.invoke(&submit.into()).await, Outcome::Ok(recorded_claim()));
+    let confirmation =
+        Confirmation { request_id: "r2".into(), department: "finance".into(), verdict: "approve".into() };
+    assert_eq!(ending(&mut client, ClaimOp::Confirm("c1".to_owned(), confirmation)).await, Info);
+    assert_eq!(ending(&mut client, Op::new("erase", Key::Text("p1".to_owned()), Value::Null)).await, Fail);
 }

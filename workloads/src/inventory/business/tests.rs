@@ -10,8 +10,8 @@ fn found(lines: &[Line]) -> Vec<String> {
     anomalies(&Business, &Plan { nodes: 2, ..Plan::nothing(NAME, "app") }, lines, Vec::new())
 }
 
-fn read(from: u64, node: &'static str, sku: &'static str, level: i64) -> Line {
-    (from, node, "read", Some(sku), Value::Null, "ok", json!(level))
+fn read(from: u64, node: &str, sku: &str, level: i64) -> Line {
+    Line::new(from, "read", Value::Null, json!(level)).on(sku).at(node)
 }
 
 #[test]
@@ -19,10 +19,10 @@ fn a_shared_sku_ends_with_the_sum_of_its_movements() {
     let ending = |level| {
         found(&[
             // Warehouses need not have seen one another.
-            (0, "n1", "move", Some("m0"), json!([5, 1]), "ok", json!(5)),
-            (10, "n2", "move", Some("m0"), json!([70, 2]), "ok", json!(70)),
-            (20, "n2", "move", Some("m0"), json!([-300, 3]), "info", Value::Null),
-            (30, "n2", "move", Some("m0"), json!([1000, 4]), "fail", Value::Null),
+            Line::new(0, "move", json!([5, 1]), json!(5)).on("m0"),
+            Line::new(10, "move", json!([70, 2]), json!(70)).on("m0").at("n2"),
+            Line::new(20, "move", json!([-300, 3]), Value::Null).on("m0").at("n2").ended("info"),
+            Line::new(30, "move", json!([1000, 4]), Value::Null).on("m0").at("n2").ended("fail"),
             read(910, "n1", "m0", level),
             read(920, "n2", "m0", level),
         ])
@@ -35,8 +35,8 @@ fn a_shared_sku_ends_with_the_sum_of_its_movements() {
 
 #[test]
 fn a_warehouse_knows_its_own_updates() {
-    let count: Line = (0, "n1", "count", Some("p0-n1"), json!([50, 1]), "ok", json!(50));
-    let moved = |from, level| (from, "n1", "move", Some("p0-n1"), json!([5, 2]), "ok", json!(level));
+    let count: Line = Line::new(0, "count", json!([50, 1]), json!(50)).on("p0-n1");
+    let moved = |from, level| Line::new(from, "move", json!([5, 2]), json!(level)).on("p0-n1");
     assert_eq!(found(&[count.clone(), moved(10, 55), moved(20, 55), read(30, "n2", "p0-n1", 0)]), NONE);
     assert_eq!(found(&[count.clone(), moved(10, 55), read(30, "n1", "p0-n1", 50)]), ["nonlinearizable"]);
     assert_eq!(found(&[count.clone(), moved(10, 55), moved(20, 60)]), ["contradictory-responses"]);

@@ -1,43 +1,26 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::{History, Key, Verdict};
+use ordeal_core::Verdict;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{self, VALID, Written, event, found, phase, verdict_of};
-
-/// `(process, node, f, input, from ms, kind, output)` of operations on one SKU, each of 5 ms.
-type Line = (u64, &'static str, &'static str, Value, u64, &'static str, Value);
-
-/// A history of these operations and other events.
-fn history_with(lines: &[Line], others: Vec<Value>) -> History {
-    let written = lines.iter().map(|(process, node, f, input, from, kind, output)| {
-        let key = (*f != "conflicts").then_some("m0");
-        Written { process: *process, node, f, key, input, ms: (*from, from + 5), kind, output }
-    });
-    by_hand::history(written, others)
-}
-
-/// The final reads begin after 900 ms.
-fn history(lines: &[Line]) -> History {
-    history_with(lines, vec![phase(900, "final-reads")])
-}
+use crate::by_hand::{Line, VALID, assert_includes, check, fault, found, history, verdict_of};
 
 /// An update at this node, by its own client. Its number is the node's entry in the vector.
 #[allow(clippy::needless_pass_by_value, reason = "it is written as json! where it is called")]
-fn update(f: &'static str, node: &'static str, from: u64, asked: [i64; 2], vector: Value) -> Line {
+fn update(f: &str, node: &str, from: u64, asked: [i64; 2], vector: Value) -> Line {
     // The level right after a stock-take is the count; after the first movement, it is its amount.
     let done = json!({"warehouse": node, "number": vector[node], "vector": vector, "level": asked[0]});
-    (1_000 + asked[1] as u64, node, f, json!(asked), from, "ok", done)
+    Line::new(from, f, json!(asked), done).on("m0").at(node)
 }
 
 fn leaving(level: i64, mut update: Line) -> Line {
-    update.6["level"] = json!(level);
+    update.output["level"] = json!(level);
     update
 }
 
-fn unknown(f: &'static str, node: &'static str, from: u64, asked: [i64; 2]) -> Line {
-    (1_000 + asked[1] as u64, node, f, json!(asked), from, "info", Value::Null)
+fn unknown(f: &str, node: &str, from: u64, asked: [i64; 2]) -> Line {
+    Line::new(from, f, json!(asked), Value::Null).on("m0").at(node).ended("info")
 }
 
 fn sibling(warehouse: &str, request: u64, counted: i64, vector: &Value) -> Value {
@@ -47,10 +30,10 @@ fn sibling(warehouse: &str, request: u64, counted: i64, vector: &Value) -> Value
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "it is written as json! where it is called")]
-fn read(node: &'static str, from: u64, level: i64, vector: Value, siblings: &[Value]) -> Line {
+fn read(node: &str, from: u64, level: i64, vector: Value, siblings: &[Value]) -> Line {
     let rule = json!({"kind": "merge"});
     let stock = json!({"level": level, "vector": vector, "rule": rule, "siblings": siblings});
-    (from, node, "read", Value::Null, from, "ok", stock)
+    Line::new(from, "read", Value::Null, stock).on("m0").at(node)
 }
 
 /// n1 receives 10 pieces and counts 7; meanwhile n2 hands out 4 and counts 9.
@@ -68,9 +51,8 @@ fn both() -> [Value; 2] {
     [sibling("n1", 2, 7, &json!({"n1": 2})), sibling("n2", 4, 9, &json!({"n2": 2}))]
 }
 
-fn with(mut lines: Vec<Line>, more: impl IntoIterator<Item = Line>) -> History {
-    lines.extend(more);
-    history(&lines)
+fn with(lines: &[Line], more: impl IntoIterator<Item = Line>) -> Vec<Line> {
+    lines.iter().cloned().chain(more).collect()
 }
 
 #[test]
@@ -78,42 +60,32 @@ fn levels_that_follow_from_the_updates_are_valid() {
     let lines = counted_on_both_sides();
     // From n1's count: 7 - 4 + 1; from n2's: 9 + 10 + 1.
     let whole = read("n1", 950, 4, json!({"n1": 2, "n2": 3}), &both());
-    assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [whole.clone()])), VALID);
+    assert_eq!(check(&LEVELS, &with(&lines, [whole.clone()])), VALID);
     // n1 has priority, although n2 counted less.
-    let lines_of_p = {
-        let mut lines = lines.clone();
-        lines[1] = update("count", "n1", 20, [30, 2], json!({"n1": 2}));
-        lines[3] = update("count", "n2", 20, [2, 4], json!({"n2": 2}));
-        lines[4].6["level"] = json!(3);
-        lines
-    };
+    let mut lines_of_p = lines.clone();
+    lines_of_p[1] = update("count", "n1", 20, [30, 2], json!({"n1": 2}));
+    lines_of_p[3] = update("count", "n2", 20, [2, 4], json!({"n2": 2}));
+    lines_of_p[4].output["level"] = json!(3);
     let of_p = |level| {
         let siblings = [sibling("n1", 2, 30, &json!({"n1": 2})), sibling("n2", 4, 2, &json!({"n2": 2}))];
         let mut read = read("n1", 950, level, json!({"n1": 2, "n2": 3}), &siblings);
-        read.6["rule"] = json!({"kind": "priority", "warehouse": "n1"});
-        let mut history = with(lines_of_p.clone(), [read]);
-        history.events.iter_mut().filter(|event| event.key.is_some()).for_each(|event| {
-            event.key = Some(Key::Text("p1".to_owned()));
-        });
-        history
+        read.output["rule"] = json!({"kind": "priority", "warehouse": "n1"});
+        Vec::from_iter(lines_of_p.iter().cloned().chain([read]).map(|line| line.on("p1")))
     };
-    assert_eq!(verdict_of(&LEVELS, &of_p(27)), VALID);
-    assert_eq!(
-        verdict_of(&LEVELS, &of_p(13)),
-        found("wrong-level"),
-        "13 follows from n2's count, as by the rule `merge`"
-    );
+    assert_eq!(check(&LEVELS, &of_p(27)), VALID);
+    // 13 follows from n2's count, as by the rule `merge`.
+    assert_eq!(check(&LEVELS, &of_p(13)), found("wrong-level"));
     let mut other_rule = whole.clone();
-    other_rule.6["rule"] = json!({"kind": "priority", "warehouse": "n1"});
-    assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [other_rule])), found("wrong-rule"));
+    other_rule.output["rule"] = json!({"kind": "priority", "warehouse": "n1"});
+    assert_eq!(check(&LEVELS, &with(&lines, [other_rule])), found("wrong-rule"));
     let mut miscounted = lines.clone();
-    miscounted[1].6["level"] = json!(8);
-    assert_eq!(verdict_of(&LEVELS, &with(miscounted, [whole.clone()])), found("wrong-level"));
+    miscounted[1].output["level"] = json!(8);
+    assert_eq!(check(&LEVELS, &with(&miscounted, [whole.clone()])), found("wrong-level"));
     let early = read("n2", 25, 9, json!({"n2": 2}), &both()[1..]);
-    assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [whole, early])), VALID);
-    assert_eq!(verdict_of(&LEVELS, &history(&lines)).0, Verdict::Vacuous, "nothing was read");
+    assert_eq!(check(&LEVELS, &with(&lines, [whole, early])), VALID);
+    assert_eq!(check(&LEVELS, &lines).0, Verdict::Vacuous, "nothing was read");
     let before_the_end = read("n1", 50, 4, json!({"n1": 2, "n2": 3}), &both());
-    assert_eq!(verdict_of(&LEVELS, &with(lines, [before_the_end])).0, Verdict::Unknown);
+    assert_eq!(check(&LEVELS, &with(&lines, [before_the_end])).0, Verdict::Unknown);
 }
 
 #[test]
@@ -127,44 +99,42 @@ fn updates_of_unknown_outcome_permit_a_range_of_levels() {
     // Number 2 is one of the two updates of unknown outcome.
     for (level, verdict) in [(16, Verdict::Valid), (8, Verdict::Valid), (7, Verdict::Invalid)] {
         let shown = read("n1", 950, level, json!({"n1": 3}), &[]);
-        assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [shown])).0, verdict, "{level}");
+        assert_eq!(check(&LEVELS, &with(&lines, [shown])).0, verdict, "{level}");
     }
     let both_done = read("n1", 950, 13, json!({"n1": 4}), &[]);
-    assert_eq!(verdict_of(&LEVELS, &with(lines.clone(), [both_done])), VALID);
+    assert_eq!(check(&LEVELS, &with(&lines, [both_done])), VALID);
     let one_more = read("n1", 950, 13, json!({"n1": 5}), &[]);
-    assert_eq!(verdict_of(&LEVELS, &with(lines, [one_more])), found("unasked-update"));
+    assert_eq!(check(&LEVELS, &with(&lines, [one_more])), found("unasked-update"));
     let take = sibling("n1", 2, 7, &json!({"n1": 1}));
     let counted = read("n1", 950, 7, json!({"n1": 1}), &[take]);
-    assert_eq!(
-        verdict_of(&LEVELS, &history(&[unknown("count", "n1", 20, [7, 2]), counted.clone()])).0,
-        Verdict::Vacuous
-    );
+    assert_eq!(check(&LEVELS, &[unknown("count", "n1", 20, [7, 2]), counted.clone()]).0, Verdict::Vacuous);
     let later = update("move", "n2", 30, [0, 3], json!({"n2": 1}));
     let mut counted_and_moved = counted;
-    counted_and_moved.6["vector"]["n2"] = json!(1);
+    counted_and_moved.output["vector"]["n2"] = json!(1);
     let lines = [unknown("count", "n1", 20, [7, 2]), later, counted_and_moved];
-    assert_eq!(verdict_of(&LEVELS, &history(&lines)), VALID);
+    assert_eq!(check(&LEVELS, &lines), VALID);
 }
 
 #[test]
 fn a_retry_belongs_to_the_original_request() {
-    let first = update("move", "n1", 10, [10, 1], json!({"n1": 1}));
-    let mut again = first.clone();
-    (again.0, again.4) = (99, 20);
+    let attempt = |from| update("move", "n1", from, [10, 1], json!({"n1": 1}));
+    let first = attempt(10);
+    let mut again = attempt(20);
     let shown = read("n1", 950, 10, json!({"n1": 1}), &[]);
-    assert_eq!(verdict_of(&LEVELS, &history(&[first.clone(), again.clone(), shown])), VALID);
+    assert_eq!(check(&LEVELS, &[first.clone(), again.clone(), shown]), VALID);
     // The outcome of the first attempt was unknown.
-    let lost = (10, "n1", "move", json!([10, 1]), 10, "info", Value::Null);
+    let lost = unknown("move", "n1", 10, [10, 1]);
     let shown = read("n1", 950, 10, json!({"n1": 1}), &[]);
-    assert_eq!(verdict_of(&LEVELS, &history(&[lost, again.clone(), shown])), VALID);
-    again.6["number"] = json!(2);
+    assert_eq!(check(&LEVELS, &[lost, again.clone(), shown]), VALID);
+    again.output["number"] = json!(2);
     let twice = read("n1", 950, 20, json!({"n1": 2}), &[]);
-    let (verdict, names) = verdict_of(&LEVELS, &history(&[first, again, twice]));
+    let (verdict, names) = check(&LEVELS, &[first, again, twice]);
     assert_eq!((verdict, &*names[0], &*names[1]), (Verdict::Invalid, "applied-twice", "unasked-update"));
 }
 
 #[test]
 fn states_that_contradict_the_updates_are_found() {
+    let lines = counted_on_both_sides();
     let vector = || json!({"n1": 2, "n2": 3});
     let [one, other] = both();
     let mut altered = one.clone();
@@ -176,46 +146,27 @@ fn states_that_contradict_the_updates_are_found() {
         (read("n1", 950, 0, json!({"n1": 2, "n2": 1}), &both()[..1]), "lost-update"),
     ];
     for (shown, name) in cases {
-        let (verdict, names) = verdict_of(&LEVELS, &with(counted_on_both_sides(), [shown]));
-        assert_eq!(
-            (verdict, names.contains(&name.to_owned())),
-            (Verdict::Invalid, true),
-            "{name}: {names:?}"
-        );
+        assert_includes(check(&LEVELS, &with(&lines, [shown])), name);
     }
     let shown = read("n1", 940, 4, vector(), &both());
     let turned = read("n2", 950, 4, vector(), &[other.clone(), one.clone()]);
-    assert_eq!(
-        verdict_of(&LEVELS, &with(counted_on_both_sides(), [shown, turned])),
-        found("one-vector-two-states")
-    );
+    assert_eq!(check(&LEVELS, &with(&lines, [shown, turned])), found("one-vector-two-states"));
     // n2 counts again and has seen both stock-takes.
     let settling = update("count", "n2", 40, [8, 6], json!({"n1": 2, "n2": 4}));
     let settled = sibling("n2", 6, 8, &json!({"n1": 2, "n2": 4}));
     let right = read("n1", 950, 8, json!({"n1": 2, "n2": 4}), std::slice::from_ref(&settled));
     let wrong = read("n1", 950, 4, json!({"n1": 2, "n2": 4}), &[one, settled]);
-    assert_eq!(verdict_of(&LEVELS, &with(counted_on_both_sides(), [settling.clone(), right])), VALID);
-    assert_eq!(
-        verdict_of(&LEVELS, &with(counted_on_both_sides(), [settling, wrong])),
-        found("sibling-outlived")
-    );
+    assert_eq!(check(&LEVELS, &with(&lines, [settling.clone(), right])), VALID);
+    assert_eq!(check(&LEVELS, &with(&lines, [settling, wrong])), found("sibling-outlived"));
     // The sibling has seen an update that the vector does not include.
     let ahead = read("n1", 950, 7, json!({"n2": 1}), &both()[..1]);
-    assert_eq!(verdict_of(&LEVELS, &with(counted_on_both_sides(), [ahead])).0, Verdict::Invalid);
+    assert_eq!(check(&LEVELS, &with(&lines, [ahead])).0, Verdict::Invalid);
     let reused = update("move", "n1", 40, [1, 6], json!({"n1": 2}));
-    assert_eq!(verdict_of(&LEVELS, &with(counted_on_both_sides(), [reused])).1, ["number-used-twice"]);
+    assert_eq!(check(&LEVELS, &with(&lines, [reused])).1, ["number-used-twice"]);
 }
 
-fn report(node: &'static str, pairs: &Value) -> Line {
-    (
-        node.len() as u64 + u64::from(node == "n1"),
-        node,
-        "conflicts",
-        Value::Null,
-        960,
-        "ok",
-        json!({"m0": pairs}),
-    )
+fn report(node: &str, pairs: &Value) -> Line {
+    Line::new(960, "conflicts", Value::Null, json!({"m0": pairs})).at(node)
 }
 
 #[test]
@@ -225,33 +176,27 @@ fn exactly_the_real_conflicts_must_be_reported() {
     lines.push(update("count", "n1", 60, [5, 6], json!({"n1": 3, "n2": 3})));
     let right = json!([[["n2", 2], ["n1", 2]]]);
     let reports = |pairs: &Value| [report("n1", &right), report("n2", pairs)];
-    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), reports(&right))), VALID);
-    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), [report("n1", &right)])).0, Verdict::Unknown);
-    assert_eq!(verdict_of(&CONFLICTS, &history(&lines)).0, Verdict::Vacuous);
+    assert_eq!(check(&CONFLICTS, &with(&lines, reports(&right))), VALID);
+    assert_eq!(check(&CONFLICTS, &with(&lines, [report("n1", &right)])).0, Verdict::Unknown);
+    assert_eq!(check(&CONFLICTS, &lines).0, Verdict::Vacuous);
     let both = json!([[["n1", 2], ["n2", 2]], [["n1", 3], ["n2", 2]]]);
-    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), reports(&json!([])))), found("conflict-missed"));
-    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), reports(&both))), found("false-conflict"));
+    assert_eq!(check(&CONFLICTS, &with(&lines, reports(&json!([])))), found("conflict-missed"));
+    assert_eq!(check(&CONFLICTS, &with(&lines, reports(&both))), found("false-conflict"));
     let beyond = json!([[["n1", 2], ["n2", 2]], [["n1", 2], ["n2", 7]]]);
-    assert_eq!(verdict_of(&CONFLICTS, &with(lines.clone(), reports(&beyond))), found("invented-conflict"));
+    assert_eq!(check(&CONFLICTS, &with(&lines, reports(&beyond))), found("invented-conflict"));
     lines.push(unknown("count", "n2", 70, [5, 7]));
-    assert_eq!(verdict_of(&CONFLICTS, &with(lines, reports(&beyond))), VALID, "its vector is unknown");
+    assert_eq!(check(&CONFLICTS, &with(&lines, reports(&beyond))), VALID, "its vector is unknown");
 }
 
 #[test]
 fn a_node_never_forgets_what_it_has_seen() {
-    let move_by = |process: u64, from: u64, request: i64, number: u64| {
-        let mut line = update("move", "n1", from, [1, request], json!({"n1": number, "n2": 1}));
-        line.0 = process;
-        line
-    };
-    let read_by = |process: u64, from: u64, number: u64| {
-        let mut line = read("n1", from, 0, json!({"n1": number, "n2": 1}), &[]);
-        line.0 = process;
-        line
-    };
+    let vector = |number: u64| json!({"n1": number, "n2": 1});
+    let move_by =
+        |client, from, request, number| update("move", "n1", from, [1, request], vector(number)).by(client);
+    let read_by = |client, from, number| read("n1", from, 0, vector(number), &[]).by(client);
     let fine = [move_by(1, 10, 1, 3), read_by(1, 20, 3), read_by(2, 22, 4), move_by(1, 30, 2, 5)];
-    assert_eq!(verdict_of(&SESSIONS, &history(&fine)), VALID);
-    assert_eq!(verdict_of(&SESSIONS, &history(&[])).0, Verdict::Vacuous);
+    assert_eq!(check(&SESSIONS, &fine), VALID);
+    assert_eq!(check(&SESSIONS, &[]).0, Verdict::Vacuous);
     let cases = [
         ([move_by(1, 10, 1, 3), read_by(1, 20, 2)], "read-your-writes"),
         ([move_by(1, 10, 1, 3), move_by(1, 20, 2, 2)], "monotonic-writes"),
@@ -260,39 +205,23 @@ fn a_node_never_forgets_what_it_has_seen() {
         ([read_by(1, 10, 3), read_by(2, 20, 2)], "vector-went-back"),
     ];
     for (lines, name) in cases {
-        assert_eq!(verdict_of(&SESSIONS, &history(&lines)), found(name));
+        assert_eq!(check(&SESSIONS, &lines), found(name));
     }
     // Operations at other nodes, concurrent operations and retries prove nothing.
-    let mut elsewhere = read_by(1, 20, 2);
-    elsewhere.1 = "n2";
-    assert_eq!(verdict_of(&SESSIONS, &history(&[read_by(1, 10, 3), elsewhere])), VALID);
-    assert_eq!(verdict_of(&SESSIONS, &history(&[read_by(1, 10, 3), read_by(2, 14, 2)])), VALID);
+    let elsewhere = read_by(1, 20, 2).at("n2");
+    assert_eq!(check(&SESSIONS, &[read_by(1, 10, 3), elsewhere]), VALID);
+    assert_eq!(check(&SESSIONS, &[read_by(1, 10, 3), read_by(2, 14, 2)]), VALID);
     let retried = [move_by(1, 10, 1, 3), read_by(1, 20, 4), move_by(1, 30, 1, 3)];
-    assert_eq!(verdict_of(&SESSIONS, &history(&retried)), VALID);
-}
-
-fn fault(fault: &str, installed: &Value, from: u64, to: u64) -> Vec<Value> {
-    let nemesis = &json!("nemesis");
-    let proof = json!({"fault": fault, "installed": installed, "proved": true});
-    vec![
-        event(from, nemesis, "invoke", "inject", &json!({"fault": fault, "args": {}})),
-        event(from + 1, nemesis, "info", "inject", &proof),
-        event(to - 1, nemesis, "invoke", "heal", &json!({"fault": fault})),
-        event(to, nemesis, "info", "heal", &json!({"fault": fault, "proved": true})),
-    ]
+    assert_eq!(check(&SESSIONS, &retried), VALID);
 }
 
 #[test]
 fn a_warehouse_that_stops_accepting_in_a_partition_is_found() {
     let cut = json!({"cut": [[0, 1], [1, 0]]});
-    let ask = |kind: &'static str, from: u64| -> Line {
-        let mut line = update("move", "n2", from, [1, from as i64], json!({"n2": from}));
-        line.5 = kind;
-        line
-    };
+    let ask = |kind, from: u64| update("move", "n2", from, [1, from as i64], json!({"n2": from})).ended(kind);
     let refused: Vec<Line> = (0..6).map(|n| ask("fail", 1_000 + n * 250)).collect();
     let partition = || fault("partition", &cut, 500, 3_000);
-    let all = |lines: &[Line], faults| verdict_of(&AVAILABILITY, &history_with(lines, faults));
+    let all = |lines: &[Line], faults| verdict_of(&AVAILABILITY, &history(lines, faults));
     assert_eq!(all(&refused, partition()), found("stopped-accepting"));
     let hung: Vec<Line> = (0..6).map(|n| ask("info", 1_000 + n * 250)).collect();
     assert_eq!(all(&hung, partition()), found("stopped-accepting"));
@@ -320,28 +249,15 @@ fn a_warehouse_that_stops_accepting_in_a_partition_is_found() {
 #[test]
 fn a_warehouse_that_hangs_is_as_unavailable_as_one_that_refuses() {
     let verdict = |kind, times: &[(u64, u64)], partitions: &[(u64, u64)]| {
-        let value = &json!([1, 1]);
-        let written = times.iter().zip(0..).map(|(ms, process)| Written {
-            process,
-            node: "n2",
-            f: "move",
-            key: Some("m0"),
-            input: value,
-            ms: *ms,
-            kind,
-            output: value,
-        });
-        let faults = partitions
-            .iter()
-            .flat_map(|(from, to)| fault("partition", &json!({"cut": [[0, 1]]}), *from, *to));
-        verdict_of(&AVAILABILITY, &by_hand::history(written, faults.collect())).0
+        let moved =
+            |&(from, to): &(u64, u64)| update("move", "n2", from, [1, 1], json!({})).until(to).ended(kind);
+        let cut = |&(from, to): &(u64, u64)| fault("partition", &json!({"cut": [[0, 1]]}), from, to);
+        let lines: Vec<Line> = times.iter().map(moved).collect();
+        verdict_of(&AVAILABILITY, &history(&lines, partitions.iter().flat_map(cut).collect())).0
     };
     assert_eq!(verdict("info", &[(600, 2_600), (2_610, 4_610)], &[(500, 4_000)]), Verdict::Invalid);
-    assert_eq!(
-        verdict("ok", &[(600, 4_100)], &[(500, 4_000)]),
-        Verdict::Invalid,
-        "answered after the healing"
-    );
+    // Answered after the healing.
+    assert_eq!(verdict("ok", &[(600, 4_100)], &[(500, 4_000)]), Verdict::Invalid);
     assert_eq!(verdict("ok", &[(600, 2_000), (2_010, 3_900)], &[(500, 4_000)]), Verdict::Valid, "only slow");
     let twice = [(600, 2_600), (5_600, 7_600)];
     assert_eq!(verdict("info", &twice, &[(500, 2_000)]), Verdict::Unknown);

@@ -4,6 +4,7 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post, put};
 use axum::{Json, Router};
+use ordeal_core::Op;
 
 use super::*;
 use crate::mock::{JsonResponse, ok, refused, spawn};

@@ -1,74 +1,37 @@
-use ordeal_core::{Checker, Event, EventKind, Finding, History, Key, Process, Verdict};
+use ordeal_core::{Checker, Verdict};
 use serde_json::{Value, json};
 
 use super::{ANSWERS, EVENT_STREAM, TRANSITION_LOG};
-use crate::by_hand::checked;
+use crate::by_hand::{Line, assert_includes, history, verdict_of};
 
 /// A history built from operations with their times.
 #[derive(Default)]
-struct Script(Vec<Event>);
+struct Script(Vec<Line>);
 
 impl Script {
-    fn op(
-        mut self,
-        f: &'static str,
-        machine: &str,
-        node: &str,
-        at: (u64, u64),
-        input: Value,
-        end: (EventKind, Value),
-    ) -> Self {
-        let process = Process::Client(self.0.len() as u64);
-        let key = (!machine.is_empty()).then(|| Key::Text(machine.to_owned()));
-        let event = |time_ms: u64, kind, value| Event {
-            index: 0,
-            time: time_ms * 1_000_000,
-            process: process.clone(),
-            kind,
-            f: f.into(),
-            value,
-            key: key.clone(),
-            node: Some(node.to_owned().into()),
-            error: None,
-        };
-        self.0.push(event(at.0, EventKind::Invoke, input));
-        self.0.push(event(at.1, end.0, end.1));
+    fn and(mut self, line: Line) -> Self {
+        self.0.push(line);
         self
     }
 
     /// A temperature above the first threshold of m1, answered with this state at this index.
     fn reading(self, request: &str, at: u64, index: u64, state: &str) -> Self {
         let done = json!({ "state": state, "index": index, "term": 1 });
-        self.op("reading", "m1", "n1", (at, at + 1), sent(request), (EventKind::Ok, done))
+        self.and(on_m1(at, "reading", sent(request), done))
     }
 
-    fn unanswered(self, request: &str, at: u64, kind: EventKind) -> Self {
-        self.op("reading", "m1", "n1", (at, at + 1), sent(request), (kind, Value::Null))
-    }
-
-    fn reset(self, request: &str, at: u64, index: u64) -> Self {
-        let done = json!({ "state": "running", "index": index, "term": 1 });
-        let input = json!({ "request": request, "again": false });
-        self.op("reset", "m1", "n1", (at, at + 1), input, (EventKind::Ok, done))
+    fn unanswered(self, request: &str, at: u64, kind: &str) -> Self {
+        self.and(on_m1(at, "reading", sent(request), Value::Null).ended(kind))
     }
 
     fn read(self, at: u64, index: u64, state: &str) -> Self {
-        let answer = (EventKind::Ok, json!({ "state": state, "index": index }));
-        self.op("read", "m1", "n2", (at, at + 1), Value::Null, answer)
+        self.and(on_m1(at, "read", Value::Null, json!({ "state": state, "index": index })).at("n2"))
     }
 
-    fn page(
-        self,
-        f: &'static str,
-        node: &str,
-        at: u64,
-        span: (u64, u64),
-        applied: u64,
-        items: Vec<Value>,
-    ) -> Self {
-        let answer =
+    fn page(self, f: &str, node: &str, at: u64, span: (u64, u64), applied: u64, items: Vec<Value>) -> Self {
+        let page =
             json!({ "from": span.0, "next": span.1, "applied": applied, "items": Value::Array(items) });
-        self.op(f, "", node, (at, at + 1), Value::Null, (EventKind::Ok, answer))
+        self.and(Line::new(at, f, Value::Null, page).at(node).until(at + 1))
     }
 
     fn whole_log(self, node: &str, at: u64, items: Vec<Value>) -> Self {
@@ -81,32 +44,30 @@ impl Script {
         self.page("read-events", node, at, (1, next), applied, items)
     }
 
-    fn checked(mut self, checker: &dyn Checker) -> Finding {
-        self.0.sort_by_key(|event| event.time);
-        for (index, event) in (0..).zip(&mut self.0) {
-            event.index = index;
-        }
-        checked(checker, &History { events: self.0, truncated: None })
-    }
-
     #[track_caller]
     fn passes(self, checker: &dyn Checker) {
-        let finding = self.checked(checker);
-        assert_eq!(finding.verdict, Verdict::Valid, "{finding:#?}");
+        self.is(checker, Verdict::Valid);
     }
 
     #[track_caller]
     fn shows(self, checker: &dyn Checker, anomaly: &str) {
-        let finding = self.checked(checker);
-        assert_eq!(finding.verdict, Verdict::Invalid, "{finding:#?}");
-        assert!(finding.anomalies.iter().any(|a| a.name == anomaly && !a.events.is_empty()), "{finding:#?}");
+        assert_includes(verdict_of(checker, &history(&self.0, Vec::new())), anomaly);
     }
 
     #[track_caller]
     fn is(self, checker: &dyn Checker, verdict: Verdict) {
-        let finding = self.checked(checker);
-        assert_eq!(finding.verdict, verdict, "{finding:#?}");
+        assert_eq!(verdict_of(checker, &history(&self.0, Vec::new())), (verdict, Vec::new()));
     }
+}
+
+/// An operation of 1 ms on the machine m1.
+fn on_m1(at: u64, f: &str, input: Value, output: Value) -> Line {
+    Line::new(at, f, input, output).on("m1").until(at + 1)
+}
+
+fn reset(request: &str, at: u64, index: u64) -> Line {
+    let done = json!({ "state": "running", "index": index, "term": 1 });
+    on_m1(at, "reset", json!({ "request": request, "again": false }), done)
 }
 
 fn sent(request: &str) -> Value {
@@ -129,6 +90,10 @@ fn second() -> Value {
     logged("r2", 5, "alert", "slowed")
 }
 
+fn both() -> Vec<Value> {
+    vec![first(), second()]
+}
+
 /// Two acknowledged readings.
 fn two() -> Script {
     Script::default().reading("r1", 0, 3, "alert").reading("r2", 10, 5, "slowed")
@@ -138,13 +103,21 @@ fn event(number: u64, index: u64, before: &str, after: &str) -> Value {
     json!({ "number": number, "index": index, "term": 1, "machine": "m1", "before": before, "after": after })
 }
 
+fn alerted() -> Value {
+    event(1, 3, "running", "alert")
+}
+
+fn slowed() -> Value {
+    event(2, 5, "alert", "slowed")
+}
+
 fn both_events() -> Vec<Value> {
-    vec![event(1, 3, "running", "alert"), event(2, 5, "alert", "slowed")]
+    vec![alerted(), slowed()]
 }
 
 /// Two readings and the whole log.
 fn with_log() -> Script {
-    two().whole_log("n1", 50, vec![first(), second()])
+    two().whole_log("n1", 50, both())
 }
 
 #[test]
@@ -153,33 +126,29 @@ fn logs_that_agree_are_valid_even_if_one_lags() {
         .page("poll-log", "n3", 20, (0, 4), 3, vec![first()])
         .page("poll-log", "n2", 22, (4, 6), 5, vec![second()])
         .page("poll-log", "n2", 24, (9, 9), 5, vec![])
-        .whole_log("n1", 50, vec![first(), second()])
-        .whole_log("n2", 51, vec![first(), second()])
+        .whole_log("n1", 50, both())
+        .whole_log("n2", 51, both())
         .passes(&TRANSITION_LOG);
 }
 
 #[test]
 fn a_request_with_an_unknown_outcome_may_be_applied_late_or_never() {
     let late = || logged("r3", 6, "slowed", "shutdown");
-    let open = || two().unanswered("r3", 20, EventKind::Info);
-    open().whole_log("n1", 50, vec![first(), second()]).passes(&TRANSITION_LOG);
+    let open = || two().unanswered("r3", 20, "info");
+    open().whole_log("n1", 50, both()).passes(&TRANSITION_LOG);
     open()
-        .whole_log("n1", 50, vec![first(), second()])
+        .whole_log("n1", 50, both())
         .whole_log("n2", 60, vec![first(), second(), late()])
         .passes(&TRANSITION_LOG);
 }
 
 #[test]
 fn without_reads_the_verdict_is_not_valid() {
-    two()
-        .page("poll-log", "n1", 20, (0, 6), 5, vec![first(), second()])
-        .is(&TRANSITION_LOG, Verdict::Unknown);
+    two().page("poll-log", "n1", 20, (0, 6), 5, both()).is(&TRANSITION_LOG, Verdict::Unknown);
     Script::default().whole_log("n1", 5, vec![]).is(&TRANSITION_LOG, Verdict::Vacuous);
     Script::default().is(&EVENT_STREAM, Verdict::Vacuous);
     Script::default().is(&ANSWERS, Verdict::Vacuous);
-    Script::default()
-        .op("read", "m1", "n1", (0, 1), Value::Null, (EventKind::Ok, json!(7)))
-        .is(&ANSWERS, Verdict::Unknown);
+    Script::default().and(on_m1(0, "read", Value::Null, json!(7))).is(&ANSWERS, Verdict::Unknown);
 }
 
 #[test]
@@ -214,7 +183,7 @@ fn the_log_must_not_contain_requests_that_failed_or_were_never_sent() {
         .whole_log("n1", 50, vec![first(), second(), foreign.clone()])
         .shows(&TRANSITION_LOG, "invented-transition");
     two()
-        .unanswered("r9", 20, EventKind::Fail)
+        .unanswered("r9", 20, "fail")
         .whole_log("n1", 50, vec![first(), second(), foreign])
         .shows(&TRANSITION_LOG, "invented-transition");
     let mut altered = second();
@@ -233,7 +202,7 @@ fn a_response_that_differs_from_the_log_is_found() {
 #[test]
 fn an_acknowledged_request_that_is_in_no_log_is_lost() {
     two().whole_log("n1", 50, vec![first()]).shows(&TRANSITION_LOG, "lost-transition");
-    let stale = || two().whole_log("n2", 50, vec![first(), second()]);
+    let stale = || two().whole_log("n2", 50, both());
     stale().whole_log("n1", 20, vec![first()]).shows(&TRANSITION_LOG, "stale-log");
     stale().whole_log("n1", 10, vec![first()]).passes(&TRANSITION_LOG);
 }
@@ -263,18 +232,15 @@ fn a_transition_that_breaks_the_rules_is_found() {
 
 #[test]
 fn final_logs_that_differ_are_found() {
-    two()
-        .whole_log("n1", 50, vec![first(), second()])
-        .whole_log("n2", 50, vec![first()])
-        .shows(&TRANSITION_LOG, "unequal-end");
+    with_log().whole_log("n2", 50, vec![first()]).shows(&TRANSITION_LOG, "unequal-end");
 }
 
 #[test]
 fn consumers_that_move_between_nodes_see_every_event_once() {
     with_log()
-        .page("poll-events", "n1", 12, (1, 2), 3, vec![event(1, 3, "running", "alert")])
+        .page("poll-events", "n1", 12, (1, 2), 3, vec![alerted()])
         .page("poll-events", "n2", 14, (2, 2), 3, vec![])
-        .page("follow-events", "n3", 16, (2, 3), 5, vec![event(2, 5, "alert", "slowed")])
+        .page("follow-events", "n3", 16, (2, 3), 5, vec![slowed()])
         .all_events("n1", 60, 5, both_events())
         .passes(&EVENT_STREAM);
 }
@@ -283,18 +249,15 @@ fn consumers_that_move_between_nodes_see_every_event_once() {
 fn gaps_in_the_stream_are_found() {
     let events = || with_log().all_events("n1", 60, 5, both_events());
     // Pages without the first event: one begins with the second, one is empty although its `next` is 3.
-    let second = || event(2, 5, "alert", "slowed");
-    events().page("poll-events", "n2", 20, (1, 3), 5, vec![second()]).shows(&EVENT_STREAM, "event-gap");
+    events().page("poll-events", "n2", 20, (1, 3), 5, vec![slowed()]).shows(&EVENT_STREAM, "event-gap");
     events().page("poll-events", "n2", 20, (1, 3), 5, vec![]).shows(&EVENT_STREAM, "event-gap");
     // Consecutive numbers, although the log has more changes before, between or after them.
     let renumbered = event(1, 5, "alert", "slowed");
     with_log().all_events("n1", 60, 5, vec![renumbered]).shows(&EVENT_STREAM, "event-gap");
-    with_log()
-        .all_events("n1", 60, 5, vec![event(1, 3, "running", "alert")])
-        .shows(&EVENT_STREAM, "event-gap");
+    with_log().all_events("n1", 60, 5, vec![alerted()]).shows(&EVENT_STREAM, "event-gap");
     events().all_events("n2", 61, 5, vec![]).shows(&EVENT_STREAM, "event-gap");
     // The node had not applied the second one yet, so it could not return it.
-    with_log().all_events("n1", 60, 4, vec![event(1, 3, "running", "alert")]).passes(&EVENT_STREAM);
+    with_log().all_events("n1", 60, 4, vec![alerted()]).passes(&EVENT_STREAM);
 }
 
 #[test]
@@ -302,11 +265,10 @@ fn repeats_disorder_and_forks_in_the_stream_are_found() {
     let page = |items| {
         with_log().all_events("n1", 60, 5, both_events()).page("poll-events", "n2", 20, (2, 3), 5, items)
     };
-    let [one, two] = [both_events().remove(0), both_events().remove(1)];
-    page(vec![one.clone(), two.clone()]).shows(&EVENT_STREAM, "event-repeated");
-    page(vec![two.clone(), two]).shows(&EVENT_STREAM, "event-repeated");
+    page(both_events()).shows(&EVENT_STREAM, "event-repeated");
+    page(vec![slowed(), slowed()]).shows(&EVENT_STREAM, "event-repeated");
     let early = event(2, 3, "alert", "slowed");
-    with_log().all_events("n1", 60, 5, vec![one, early.clone()]).shows(&EVENT_STREAM, "event-disorder");
+    with_log().all_events("n1", 60, 5, vec![alerted(), early.clone()]).shows(&EVENT_STREAM, "event-disorder");
     page(vec![early]).shows(&EVENT_STREAM, "event-fork");
 }
 
@@ -321,9 +283,9 @@ fn events_that_are_not_in_the_log_are_found() {
 
 #[test]
 fn consistent_responses_are_valid() {
-    two().read(20, 5, "slowed").reset("r3", 30, 7).read(40, 7, "running").passes(&ANSWERS);
+    two().read(20, 5, "slowed").and(reset("r3", 30, 7)).read(40, 7, "running").passes(&ANSWERS);
     // During a reset, the machine may be in either state.
-    Script::default().read(0, 3, "shutdown").reset("r3", 10, 7).read(10, 7, "running").passes(&ANSWERS);
+    Script::default().read(0, 3, "shutdown").and(reset("r3", 10, 7)).read(10, 7, "running").passes(&ANSWERS);
     Script::default().read(0, 0, "running").passes(&ANSWERS);
 }
 
@@ -343,9 +305,7 @@ fn a_stale_response_is_found() {
 #[test]
 fn a_retry_must_return_the_first_response() {
     let answer = |index| json!({ "state": "alert", "index": 3, "term": 1, "again": { "state": "alert", "index": index, "term": 1 } });
-    let told = |index| {
-        Script::default().op("reading", "m1", "n1", (0, 1), sent("r1"), (EventKind::Ok, answer(index)))
-    };
+    let told = |index| Script::default().and(on_m1(0, "reading", sent("r1"), answer(index)));
     told(3).passes(&ANSWERS);
     told(4).shows(&ANSWERS, "retry-answered-differently");
 }
@@ -354,22 +314,13 @@ fn a_retry_must_return_the_first_response() {
 fn a_shutdown_is_never_forgotten() {
     let shut = || Script::default().reading("r1", 0, 3, "shutdown");
     shut().read(20, 4, "running").shows(&ANSWERS, "shutdown-forgotten");
-    shut().reset("r2", 10, 4).read(20, 4, "running").passes(&ANSWERS);
-    let asked = |kind| {
-        shut().op(
-            "reset",
-            "m1",
-            "n1",
-            (10, 11),
-            json!({ "request": "r2", "again": false }),
-            (kind, Value::Null),
-        )
-    };
-    asked(EventKind::Info).read(20, 4, "running").passes(&ANSWERS);
-    asked(EventKind::Fail).read(20, 4, "running").shows(&ANSWERS, "shutdown-forgotten");
+    shut().and(reset("r2", 10, 4)).read(20, 4, "running").passes(&ANSWERS);
+    let asked = |kind| shut().and(reset("r2", 10, 4).ended(kind));
+    asked("info").read(20, 4, "running").passes(&ANSWERS);
+    asked("fail").read(20, 4, "running").shows(&ANSWERS, "shutdown-forgotten");
     // A reset before the shutdown does not explain it.
     Script::default()
-        .reset("r0", 0, 2)
+        .and(reset("r0", 0, 2))
         .reading("r1", 10, 3, "shutdown")
         .read(20, 4, "alert")
         .shows(&ANSWERS, "shutdown-forgotten");

@@ -8,7 +8,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 
 use super::*;
-use crate::mock::{JsonResponse, spawn};
+use crate::mock::{JsonResponse, ok, refused, spawn};
 
 /// Request ids in order of arrival.
 type Asked = Arc<Mutex<Vec<String>>>;
@@ -20,15 +20,11 @@ async fn reading(
 ) -> JsonResponse {
     let mut asked = asked.lock().unwrap();
     asked.push(body["request_id"].as_str().unwrap().to_owned());
-    let done =
-        (StatusCode::OK, Json(json!({ "machine": id, "state": "alert", "index": asked.len(), "term": 1 })));
-    let error = |status, definite| (status, Json(json!({ "error": "", "definite": definite })));
     match (id.as_str(), asked.len()) {
-        ("late-once", 1) | ("late", _) => error(StatusCode::GATEWAY_TIMEOUT, false),
-        ("late-then-refused", 1) => error(StatusCode::GATEWAY_TIMEOUT, false),
-        ("late-then-refused" | "refused", _) => error(StatusCode::SERVICE_UNAVAILABLE, true),
-        ("garbled", _) => (StatusCode::OK, Json(json!({ "machine": id }))),
-        _ => done,
+        ("late-once" | "late-then-refused", 1) | ("late", _) => refused(StatusCode::GATEWAY_TIMEOUT, false),
+        ("late-then-refused" | "refused", _) => refused(StatusCode::SERVICE_UNAVAILABLE, true),
+        ("garbled", _) => ok(json!({ "machine": id })),
+        _ => ok(json!({ "machine": id, "state": "alert", "index": asked.len(), "term": 1 })),
     }
 }
 

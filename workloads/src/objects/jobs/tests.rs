@@ -1,4 +1,4 @@
-use ordeal_core::Verdict;
+use ordeal_core::{Event, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
@@ -6,7 +6,7 @@ use crate::by_hand::{CheckResult, VALID, found, verdict_of};
 use crate::objects::tests::script::{FINAL_MS, script, settled};
 
 /// The verdict on these operations, between a job that is finished at once and a final read of the empty queue.
-fn verdict(operations: &Value, acks_are_final: bool, others: Vec<Value>) -> CheckResult {
+fn verdict(operations: &Value, acks_are_final: bool, others: Vec<Event>) -> CheckResult {
     let mut all =
         vec![json!([1, 2, "put", 1, 1]), json!([3, 4, "take", null, 1]), json!([5, 6, "ack", 1, true])];
     all.extend(operations.as_array().unwrap().iter().cloned());

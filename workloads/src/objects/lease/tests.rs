@@ -1,12 +1,12 @@
-use ordeal_core::{FaultReport, HarnessEvent};
+use ordeal_core::Event;
 use serde_json::json;
 
 use super::*;
-use crate::by_hand::{CheckResult, VALID, found, verdict_of};
+use crate::by_hand::{self, CheckResult, VALID, found, verdict_of};
 use crate::objects::tests::script::script;
 
 /// The verdict on a lease of 1 s that is granted at once and renewed at 0.5 s, and on these operations.
-fn after_renewal(operations: &Value, others: Vec<Value>) -> CheckResult {
+fn after_renewal(operations: &Value, others: Vec<Event>) -> CheckResult {
     let mut all = vec![json!([1, 2, "grant", 1000, 1000]), json!([500, 900, "renew", 1000, true])];
     all.extend(operations.as_array().unwrap().iter().cloned());
     verdict_of(&LIFETIMES, &script(&all.into(), others))
@@ -53,16 +53,8 @@ fn a_grant_of_unknown_outcome_may_take_effect_at_any_time() {
 }
 
 /// The events of a fault that lasts 100 ms.
-fn fault(name: &str, from_ms: u64) -> Vec<Value> {
-    let (fault, installed) = (name.to_owned(), json!({"nodes": [1]}));
-    let report = FaultReport { fault: fault.clone(), installed, proved: true, ..FaultReport::default() };
-    let events = [
-        (0, HarnessEvent::Inject { fault: fault.clone(), args: Value::Null }),
-        (1, HarnessEvent::Injected(report.clone())),
-        (99, HarnessEvent::Heal { fault }),
-        (100, HarnessEvent::Healed(report)),
-    ];
-    events.map(|(after_ms, event)| json!(event.at((from_ms + after_ms) * 1_000_000))).into()
+fn fault(name: &str, from_ms: u64) -> Vec<Event> {
+    by_hand::fault(name, &json!({"nodes": [1]}), from_ms, from_ms + 100)
 }
 
 #[test]

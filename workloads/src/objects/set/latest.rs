@@ -127,24 +127,21 @@ impl<'a> Survivors<'a> {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::Plan;
+    use ordeal_core::{HarnessEvent, Plan};
     use serde_json::{Value, json};
 
-    use crate::by_hand::{Line, anomalies, event};
+    use crate::by_hand::{Line, anomalies};
 
     /// 1 and 2 are added before a crash, if there is one at 100 ms, and 3 after it.
     #[track_caller]
     fn found(crashes: bool, also: Option<Line>, last: &[u64]) -> Vec<String> {
-        let add = |from, element: u64| (from, "n1", "add", Some("s"), json!(element), "ok", json!(element));
-        let read = (910, "n1", "read", Some("s"), Value::Null, "ok", json!(last));
+        let add = |from, element: u64| Line::new(from, "add", json!(element), json!(element)).on("s");
+        let read = Line::new(910, "read", Value::Null, json!(last)).on("s");
         let lines: Vec<Line> = [add(0, 1), add(10, 2), add(200, 3), read].into_iter().chain(also).collect();
-        let crash = ordeal_core::HarnessEvent::NodeStopped { node: "n1".to_owned(), status: None }.at(0);
-        let crash = crashes.then(|| event(100, &json!("nemesis"), "info", &crash.f, &crash.value));
-        let plan = Plan {
-            promise: [("loss".to_owned(), "latest".to_owned())].into(),
-            ..Plan::nothing("set", "store")
-        };
-        anomalies(&super::super::Set, &plan, &lines, crash.into_iter().collect())
+        let crash = HarnessEvent::NodeStopped { node: "n1".to_owned(), status: None }.at(100_000_000);
+        let mut plan = Plan::nothing("set", "store");
+        plan.promise.insert("loss".to_owned(), "latest".to_owned());
+        anomalies(&super::super::Set, &plan, &lines, Vec::from_iter(crashes.then_some(crash)))
     }
 
     #[test]
@@ -156,7 +153,7 @@ mod tests {
         assert_eq!(found(true, None, &[1, 2]), ["lost-element"]);
         assert_eq!(found(false, None, &[1, 3]), ["lost-element"]);
         assert_eq!(found(true, None, &[1, 2, 3, 4]), ["unexpected-element"]);
-        let seen_after_crash = (150, "n1", "read", Some("s"), Value::Null, "ok", json!([1, 2]));
+        let seen_after_crash = Line::new(150, "read", Value::Null, json!([1, 2])).on("s");
         assert_eq!(found(true, Some(seen_after_crash), &[1, 3]), ["lost-element"]);
     }
 }

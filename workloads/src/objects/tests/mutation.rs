@@ -32,27 +32,17 @@ const SWAPPED: Mutation =
     |answer, _| answer.as_array_mut().filter(|all| all.len() > 1).map(|all| all.swap(0, 1));
 const SECOND_DROPPED: Mutation =
     |answer, _| answer.as_array_mut().filter(|all| all.len() > 2).map(|all| drop(all.remove(1)));
+const OTHER_WRITTEN: Mutation = |answer, _| {
+    *answer = json!([1, WRONG]);
+    Some(())
+};
 const DENIED: Mutation = |answer, _| replace(answer, "", json!(false));
 const READ_FORGOTTEN: Mutation = |answer, first| FORGOTTEN(first_read(answer)?, first);
 
 const MUTATIONS: &[(&str, &str, &[Mutation])] = &[
     ("register", "read", &[INVENTED, OLD, FORGOTTEN]),
-    (
-        "register",
-        "write",
-        &[|answer, _| {
-            *answer = json!([1, WRONG]);
-            Some(())
-        }],
-    ),
-    (
-        "register",
-        "cas",
-        &[|answer, _| {
-            *answer = json!([1, WRONG]);
-            Some(())
-        }],
-    ),
+    ("register", "write", &[OTHER_WRITTEN]),
+    ("register", "cas", &[OTHER_WRITTEN]),
     ("set", "read", &[FIRST_INVENTED, LAST_DROPPED, DOUBLED]),
     ("counter", "read", &[INVENTED, OLD]),
     ("queue", "dequeue", &[INVENTED, FORGOTTEN]),

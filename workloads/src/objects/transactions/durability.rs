@@ -221,39 +221,26 @@ impl Intake for Check {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{HarnessEvent, History, Phase};
-
     use super::*;
+    use crate::by_hand::{Line, with_final_reads};
 
     #[test]
     fn only_a_concurrent_append_at_a_weak_level_excuses_a_missing_element() {
-        let event = |process: u64, kind: &str, step: Value| -> Event {
-            let event =
-                json!({"index": 0, "time": 0, "process": process, "type": kind, "f": "txn", "value": [step]});
-            serde_json::from_value(event).unwrap()
-        };
-        for (allows_lost_updates, order, list, expected) in [
-            (true, [0, 2, 1, 3], json!([2]), Verdict::Valid),
-            (true, [0, 2, 1, 3], json!([]), Verdict::Invalid),
-            (true, [0, 1, 2, 3], json!([2]), Verdict::Invalid),
-            (false, [0, 2, 1, 3], json!([2]), Verdict::Invalid),
+        let txn = |from, step: Value, done: Value| Line::new(from, "txn", json!([step]), json!([done]));
+        let append =
+            |from, element: u64| txn(from, json!(["append", 0, element]), json!(["append", 0, element]));
+        // The first append lasts until 5 ms.
+        for (allows_lost_updates, second_ms, list, expected) in [
+            (true, 2, json!([2]), Verdict::Valid),
+            (true, 2, json!([]), Verdict::Invalid),
+            (true, 10, json!([2]), Verdict::Invalid),
+            (false, 2, json!([2]), Verdict::Invalid),
         ] {
-            let appends = [(1, "invoke"), (1, "ok"), (2, "invoke"), (2, "ok")];
-            let appends = appends.map(|(n, kind)| event(n, kind, json!(["append", 0, n])));
-            let mut events = order.map(|at: usize| appends[at].clone()).to_vec();
-            events.extend([
-                RunEvent::Settled { after_ms: 1, rounds: 1, outstanding: 0 }.at(0),
-                HarnessEvent::Phase(Phase::FinalReads).at(0),
-                event(3, "invoke", json!(["r", 0, null])),
-                event(3, "ok", json!(["r", 0, list])),
-            ]);
-            (0..).zip(&mut events).for_each(|(n, event)| (event.index, event.time) = (n, n));
+            let read = txn(910, json!(["r", 0, null]), json!(["r", 0, list]));
+            let settled = RunEvent::Settled { after_ms: 1, rounds: 1, outstanding: 0 }.at(800_000_000);
+            let history = with_final_reads(&[append(0, 1), append(second_ms, 2), read], vec![settled]);
             let checker = Durability { is_promised: true, allows_lost_updates };
-            assert_eq!(
-                checker.check(&History { events, truncated: None }).verdict,
-                expected,
-                "{order:?} {list}"
-            );
+            assert_eq!(checker.check(&history).verdict, expected, "{second_ms} {list}");
         }
     }
 }

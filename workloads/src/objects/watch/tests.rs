@@ -1,4 +1,4 @@
-use ordeal_core::Verdict;
+use ordeal_core::{Event, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
@@ -6,7 +6,7 @@ use crate::by_hand::{CheckResult, VALID, found, verdict_of};
 use crate::objects::tests::script::{FINAL_MS, script, settled};
 
 /// The verdict on a put of 7 at revision 2, a deletion at 4, a put of 8 at 5, and these operations.
-fn after_three_changes(operations: &Value, others: Vec<Value>) -> CheckResult {
+fn after_three_changes(operations: &Value, others: Vec<Event>) -> CheckResult {
     let mut all =
         vec![json!([1, 2, "put", 7, 2]), json!([3, 4, "delete", null, 4]), json!([5, 6, "put", 8, 5])];
     all.extend(operations.as_array().unwrap().iter().cloned());

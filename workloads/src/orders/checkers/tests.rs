@@ -5,28 +5,29 @@ use serde_json::{Value, json};
 
 use super::rules::in_order;
 use super::*;
-use crate::by_hand::{self, CheckResult, VALID, Written, found, phase, verdict_of};
+use crate::by_hand::{self, CheckResult, Line, VALID, assert_includes, found, phase, verdict_of};
 use crate::orders::{Event, What};
 
 mod correct_node;
 mod permitted;
 
-/// `(node, f, key, input, from ms, kind, output)` of operations of 5 ms, each by its own client.
-type Line = (&'static str, &'static str, Option<&'static str>, Value, u64, &'static str, Value);
-
 const WINDOW_MS: u64 = 100;
 
 /// The final reads begin after 9000 ms.
 fn history(lines: &[Line]) -> History {
-    let written = lines.iter().enumerate().map(|(client, (node, f, key, input, from, kind, output))| {
-        let ms = (*from, from + 5);
-        Written { process: client as u64, node, f, key: *key, input, ms, kind, output }
-    });
-    by_hand::history(written, vec![phase(9_000, "final-reads")])
+    by_hand::history(lines, vec![phase(9_000, "final-reads")])
 }
 
 fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
     verdict_of(checker, &history(lines))
+}
+
+fn sequences(lines: &[Line]) -> CheckResult {
+    check(&sequences_checker(2), lines)
+}
+
+fn delays(lines: &[Line]) -> CheckResult {
+    check(&delays_checker(2), lines)
 }
 
 fn stock(id: &str, source: &str, timestamp: u64, delta: i64) -> Event {
@@ -48,12 +49,7 @@ fn order(id: &str, timestamp: u64, quantity: u64, depends_on: &[&str]) -> Event 
 /// An event that is sent at this time, with the status and the watermark in the response.
 fn send(from: u64, event: &Event, status: &str, watermark: u64) -> Line {
     let answer = json!({"id": event.id, "status": status, "watermark": watermark});
-    ("n1", "send", Some("p1"), json!(event), from, "ok", answer)
-}
-
-fn ended(kind: &'static str, mut line: Line) -> Line {
-    line.5 = kind;
-    line
+    Line::new(from, "send", json!(event), answer).on("p1")
 }
 
 fn outcome(status: &str, price: Option<u64>, promotion: Option<&str>, reason: Option<&str>) -> Value {
@@ -77,27 +73,32 @@ fn steps(story: &[(Event, Value)]) -> Value {
     json!(story.iter().enumerate().map(step).collect::<Vec<_>>())
 }
 
-fn sequence(node: &'static str, from: u64, story: &[(Event, Value)]) -> Line {
+fn sequence(node: &str, from: u64, story: &[(Event, Value)]) -> Line {
     let steps = json!({"node": node, "events": steps(story)});
-    (node, "sequence", None, Value::Null, from, "ok", steps)
+    Line::new(from, "sequence", Value::Null, steps).at(node)
 }
 
-fn status(node: &'static str, from: u64, watermark: u64, buffered: u64) -> Line {
+/// A poll of n2 from position 1 on, which returns this step.
+fn processed(step: &Value) -> Line {
+    Line::new(420, "processed", json!(1), json!({"node": "n2", "events": [step]})).at("n2")
+}
+
+fn status(node: &str, from: u64, watermark: u64, buffered: u64) -> Line {
     let status = json!({"node": node, "watermark": watermark, "buffered": buffered, "capacity": 9,
         "window_ms": WINDOW_MS, "idle_ms": 50});
-    (node, "status", None, Value::Null, from, "ok", status)
+    Line::new(from, "status", Value::Null, status).at(node)
 }
 
 fn read_order(from: u64, id: &str, of: Value, position: Option<u64>) -> Line {
     let mut answer = of;
     answer["order"] = json!(id);
     answer["position"] = json!(position);
-    ("n2", "order", Some("p1"), json!(id), from, "ok", answer)
+    Line::new(from, "order", json!(id), answer).on("p1").at("n2")
 }
 
 fn read_stock(from: u64, level: i64, processed: u64) -> Line {
     let answer = json!({"sku": "p1", "level": level, "processed": processed});
-    ("n2", "stock", Some("p1"), Value::Null, from, "ok", answer)
+    Line::new(from, "stock", Value::Null, answer).on("p1").at("n2")
 }
 
 fn buffered(from: u64, id: &str) -> Line {
@@ -144,27 +145,23 @@ fn correct_runs_are_valid_and_missing_reads_are_not() {
         buffered(115, "o1"),
         read_order(400, "o1", story()[2].1.clone(), Some(2)),
         read_stock(410, 3, 3),
-        ("n2", "processed", None, json!(1), 420, "ok", json!({"node": "n2", "events": [steps(&story())[1]]})),
+        processed(&steps(&story())[1]),
     ];
     let lines = whole(read);
-    assert_eq!(check(&sequences_checker(2), &lines), VALID);
+    assert_eq!(sequences(&lines), VALID);
     assert_eq!(check(&PROMISES, &lines), VALID);
     assert_eq!(check(&OUTCOMES, &lines), VALID);
-    assert_eq!(check(&delays_checker(2), &lines), VALID);
-    assert_eq!(
-        check(&sequences_checker(2), &with(&[])).0,
-        Verdict::Invalid,
-        "no accepted event was processed"
-    );
-    assert_eq!(check(&sequences_checker(2), &ends(&[])).0, Verdict::Vacuous);
+    assert_eq!(delays(&lines), VALID);
+    assert_eq!(sequences(&with(&[])).0, Verdict::Invalid, "no accepted event was processed");
+    assert_eq!(sequences(&ends(&[])).0, Verdict::Vacuous);
     assert_eq!(check(&PROMISES, &ends(&[])).0, Verdict::Vacuous);
     assert_eq!(check(&OUTCOMES, &ends(&[])).0, Verdict::Vacuous);
-    assert_eq!(check(&delays_checker(2), &ends(&[])).0, Verdict::Vacuous);
+    assert_eq!(delays(&ends(&[])).0, Verdict::Vacuous);
     let nobody = sent();
-    assert_eq!(check(&sequences_checker(2), &nobody).0, Verdict::Unknown);
+    assert_eq!(sequences(&nobody).0, Verdict::Unknown);
     assert_eq!(check(&OUTCOMES, &nobody).0, Verdict::Unknown);
-    assert_eq!(check(&delays_checker(2), &nobody).0, Verdict::Unknown);
-    let not_late: Vec<Line> = lines.into_iter().filter(|line| line.6["status"] != "late").collect();
+    assert_eq!(delays(&nobody).0, Verdict::Unknown);
+    let not_late: Vec<Line> = lines.into_iter().filter(|line| line.output["status"] != "late").collect();
     assert_eq!(check(&PROMISES, &not_late).0, Verdict::Vacuous, "no event was late");
 }
 
@@ -173,51 +170,38 @@ fn wrong_sequences_are_found() {
     let all = story();
     let step = |n: usize| all[n].clone();
     let in_another_order = [step(0), step(2), step(1), step(3), step(4)];
-    assert_eq!(check(&sequences_checker(2), &with(&in_another_order)), found("out-of-order"));
+    assert_eq!(sequences(&with(&in_another_order)), found("out-of-order"));
     let twice = [all.clone(), vec![step(4)]].concat();
-    assert_eq!(check(&sequences_checker(2), &with(&twice)), found("processed-twice"));
-    assert_eq!(check(&sequences_checker(2), &with(&all[..4])), found("accepted-not-processed"));
+    assert_eq!(sequences(&with(&twice)), found("processed-twice"));
+    assert_eq!(sequences(&with(&all[..4])), found("accepted-not-processed"));
     let strange = |event: Event| {
         let strange = [all.clone(), vec![(event, outcome("applied", None, None, None))]].concat();
         with(&strange)
     };
-    assert_eq!(check(&sequences_checker(2), &strange(stock("k7", "s1", 1_040, 1))), found("unknown-event"));
+    assert_eq!(sequences(&strange(stock("k7", "s1", 1_040, 1))), found("unknown-event"));
     let of = |line: Line, event: Event| [vec![line], strange(event)].concat();
     let k7 = stock("k7", "s1", 1_040, 1);
     assert_eq!(
-        check(&sequences_checker(2), &of(ended("fail", send(150, &k7, "", 0)), k7.clone())),
+        sequences(&of(send(150, &k7, "", 0).ended("fail"), k7.clone())),
         found("refused-yet-processed")
     );
-    assert_eq!(check(&sequences_checker(2), &of(ended("info", send(150, &k7, "", 0)), k7.clone())), VALID);
-    assert_eq!(
-        check(&sequences_checker(2), &of(send(150, &k7, "late", 1_050), k7.clone())),
-        found("late-yet-processed")
-    );
+    assert_eq!(sequences(&of(send(150, &k7, "", 0).ended("info"), k7.clone())), VALID);
+    assert_eq!(sequences(&of(send(150, &k7, "late", 1_050), k7.clone())), found("late-yet-processed"));
     let otherwise = stock("k7", "s1", 1_040, 2);
-    let altered = check(&sequences_checker(2), &of(send(150, &k7, "accepted", 0), otherwise));
-    assert!(altered.1.contains(&"unknown-event".to_owned()), "{altered:?}");
+    assert_includes(sequences(&of(send(150, &k7, "accepted", 0), otherwise)), "unknown-event");
     let mut differ = with(&all);
     let other =
         [all[..4].to_vec(), vec![(all[4].0.clone(), outcome("confirmed", Some(90), None, None))]].concat();
-    differ.retain(|line| (line.0, line.1) != ("n2", "sequence"));
+    differ.retain(|line| line.node != "n2" || line.f != "sequence");
     differ.push(sequence("n2", 9_020, &other));
-    assert_eq!(check(&sequences_checker(2), &differ), found("sequences-differ"));
+    assert_eq!(sequences(&differ), found("sequences-differ"));
     let mut gap = with(&all);
-    for line in gap.iter_mut().filter(|line| line.1 == "sequence") {
-        line.6["events"][4]["position"] = json!(5);
+    for line in gap.iter_mut().filter(|line| line.f == "sequence") {
+        line.output["events"][4]["position"] = json!(5);
     }
-    assert_eq!(check(&sequences_checker(2), &gap), found("sequence-gap"));
-    let changed = (
-        "n2",
-        "processed",
-        None,
-        json!(1),
-        420,
-        "ok",
-        json!({"node": "n2", "events": [
-        {"position": 1, "event": all[3].0, "outcome": all[3].1}]}),
-    );
-    assert_eq!(check(&sequences_checker(2), &whole(vec![changed])), found("sequence-changed"));
+    assert_eq!(sequences(&gap), found("sequence-gap"));
+    let changed = processed(&json!({"position": 1, "event": all[3].0, "outcome": all[3].1}));
+    assert_eq!(sequences(&whole(vec![changed])), found("sequence-changed"));
 }
 
 #[test]
@@ -226,26 +210,20 @@ fn broken_promises_are_found() {
     let k8 = stock("k8", "s1", 950, 1);
     // A single source advances further, which does not advance event time. In the last case, a second one follows.
     let ahead = |from| send(from, &stock("k5", "s3", 5_000, 1), "accepted", 0);
+    let follows = send(160, &stock("k6", "s4", 2_000, 1), "accepted", 0);
     let cases = [
         (vec![send(300, &k1, "late", 1_000)], "answered-otherwise"),
         (vec![send(300, &k8, "late", 940)], "late-without-reason"),
         (vec![send(300, &k8, "accepted", 950)], "accepted-too-late"),
         (vec![ahead(150), send(200, &k8, "late", 3_000)], "watermark-too-high"),
         (vec![ahead(150), status("n1", 200, 3_000, 0)], "watermark-too-high"),
-        (
-            vec![
-                ahead(150),
-                send(160, &stock("k6", "s4", 2_000, 1), "accepted", 0),
-                send(300, &k8, "accepted", 0),
-            ],
-            "accepted-too-late",
-        ),
+        (vec![ahead(150), follows, send(300, &k8, "accepted", 0)], "accepted-too-late"),
     ];
     for (more, name) in cases {
         assert_eq!(check(&PROMISES, &whole(more)), found(name), "{name}");
     }
     let mut foreign = send(300, &k8, "accepted", 0);
-    foreign.6["id"] = json!("k1");
+    foreign.output["id"] = json!("k1");
     assert_eq!(check(&PROMISES, &whole(vec![foreign])), found("answered-otherwise"));
 }
 
@@ -258,8 +236,7 @@ fn event_time_only_advances_with_real_time_while_no_event_is_accepted() {
     assert_eq!(check(&PROMISES, &after_quiet(1_010 + 480 - 100)), found("watermark-too-high"));
     let mut busy = after_quiet(1_010 + 450 - 100);
     for n in 0..9 {
-        let n_th = ["a0", "a1", "a2", "a3", "a4", "a5", "a6", "a7", "a8"][n as usize];
-        busy.push(send(150 + 50 * n, &stock(n_th, "s1", 1_015, 1), "accepted", 0));
+        busy.push(send(150 + 50 * n, &stock(&format!("a{n}"), "s1", 1_015, 1), "accepted", 0));
     }
     assert_eq!(check(&PROMISES, &busy), found("watermark-too-high"));
 }
@@ -278,7 +255,7 @@ fn wrong_outcomes_are_found() {
         (but(2, outcome("rejected", None, None, Some("missing-dependency"))), "wrong-outcome"),
     ];
     for (story, name) in cases {
-        assert!(check(&OUTCOMES, &with(&story)).1.contains(&name.to_owned()), "{name}");
+        assert_includes(check(&OUTCOMES, &with(&story)), name);
     }
     let confirmed = all[2].1.clone();
     let nothing = outcome("none", None, None, None);
@@ -306,18 +283,11 @@ fn overdue_orders_are_found_by_event_time() {
     };
     let seen = || read_order(500, "o1", story()[2].1.clone(), Some(2));
     let lines = |at, id| whole([later(300), vec![buffered(at, id), seen()]].concat());
-    assert_eq!(check(&delays_checker(2), &lines(310, "o2")), found("overdue"));
-    assert_eq!(
-        check(&delays_checker(2), &lines(302, "o2")),
-        VALID,
-        "the later events were not acknowledged yet"
-    );
-    assert_eq!(check(&delays_checker(2), &lines(310, "o1")), VALID, "o1 may wait for two windows");
-    assert_eq!(check(&delays_checker(2), &lines(310, "o3")), VALID);
-    assert_eq!(
-        check(&delays_checker(2), &whole(vec![seen(), status("n1", 9_100, 1_100, 1)])),
-        found("buffer-not-drained")
-    );
+    assert_eq!(delays(&lines(310, "o2")), found("overdue"));
+    assert_eq!(delays(&lines(302, "o2")), VALID, "the later events were not acknowledged yet");
+    assert_eq!(delays(&lines(310, "o1")), VALID, "o1 may wait for two windows");
+    assert_eq!(delays(&lines(310, "o3")), VALID);
+    assert_eq!(delays(&whole(vec![seen(), status("n1", 9_100, 1_100, 1)])), found("buffer-not-drained"));
 }
 
 #[test]

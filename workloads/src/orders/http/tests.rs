@@ -6,10 +6,11 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use ordeal_core::EventKind::{Fail, Info};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::mock::{JsonResponse, refused, spawn};
+use crate::mock::{JsonResponse, ending, ok, refused, spawn};
 use crate::orders::{Event, What};
 
 fn event(id: &str) -> Event {
@@ -32,11 +33,9 @@ async fn send(Json(body): Json<Value>) -> JsonResponse {
         "full" => refused(StatusCode::TOO_MANY_REQUESTS, true),
         "other" => refused(StatusCode::CONFLICT, true),
         "failing" => refused(StatusCode::GATEWAY_TIMEOUT, false),
-        "garbled" => (StatusCode::OK, Json(json!({"status": "accepted"}))),
-        "late" => {
-            (StatusCode::OK, Json(json!({"id": id, "status": "late", "watermark": 9, "reason": "too late"})))
-        }
-        _ => (StatusCode::OK, Json(json!({"id": id, "status": "accepted", "watermark": 5}))),
+        "garbled" => ok(json!({"status": "accepted"})),
+        "late" => ok(json!({"id": id, "status": "late", "watermark": 9, "reason": "too late"})),
+        _ => ok(json!({"id": id, "status": "accepted", "watermark": 5})),
     }
 }
 
@@ -85,9 +84,7 @@ async fn client_of_script() -> Box<dyn Client> {
 #[tokio::test]
 async fn responses_are_parsed_as_in_the_contract() {
     let mut client = client_of_script().await;
-    let mut read = confirmed();
-    read["order"] = json!("o1");
-    read["position"] = json!(1);
+    let Json(read) = order(Path("o1".to_owned())).await;
     let cases = [
         (OrderOp::Send(event("o1")), json!({"id": "o1", "status": "accepted", "watermark": 5})),
         (OrderOp::Send(event("late")), json!({"id": "late", "status": "late", "watermark": 9})),
@@ -108,12 +105,7 @@ async fn responses_are_parsed_as_in_the_contract() {
 #[tokio::test]
 async fn refusals_are_definite_and_failures_are_not() {
     let mut client = client_of_script().await;
-    for (id, definite) in [("full", true), ("other", true), ("failing", false), ("garbled", false)] {
-        let outcome = client.invoke(&OrderOp::Send(event(id)).into()).await;
-        let as_expected = match definite {
-            true => matches!(outcome, Outcome::Fail(_)),
-            false => matches!(outcome, Outcome::Info(_)),
-        };
-        assert!(as_expected, "{id}: {outcome:?}");
+    for (id, expected) in [("full", Fail), ("other", Fail), ("failing", Info), ("garbled", Info)] {
+        assert_eq!(ending(&mut client, OrderOp::Send(event(id))).await, expected, "{id}");
     }
 }

@@ -7,11 +7,12 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{Json, Router};
-use ordeal_core::Key;
+use ordeal_core::EventKind::{Fail, Info};
+use ordeal_core::{Key, Op};
 use serde_json::json;
 
 use super::*;
-use crate::mock::{JsonResponse, spawn};
+use crate::mock::{JsonResponse, ending, ok, spawn};
 
 #[derive(Default)]
 struct Record {
@@ -36,7 +37,7 @@ async fn append(State(all): State<Records>, Path(id): Path<String>, Json(body): 
     let entry = text(&body, "request_id");
     let mut all = all.lock().unwrap();
     all.entry(id).or_default().entries.insert(entry.clone(), body);
-    (StatusCode::OK, Json(json!({"entry": entry})))
+    ok(json!({"entry": entry}))
 }
 
 async fn entries(State(all): State<Records>, Path(id): Path<String>) -> Json<Value> {
@@ -70,40 +71,38 @@ async fn serve() -> SocketAddr {
     spawn(router).await
 }
 
-async fn ask(client: &mut Box<dyn Client>, f: &'static str, patient: &str, value: Value) -> Outcome {
-    client.invoke(&Op::new(f, Key::Text(patient.to_owned()), value)).await
+fn op(f: &'static str, patient: &str, value: Value) -> Op {
+    Op::new(f, Key::Text(patient.to_owned()), value)
 }
 
 #[tokio::test]
 async fn written_records_can_be_read() {
     let mut client = client(serve().await);
-    let ok = Outcome::Ok;
-    assert_eq!(ask(&mut client, "read-entries", "p1", Value::Null).await, ok(json!([])));
-    assert_eq!(ask(&mut client, "read-summary", "p1", Value::Null).await, ok(Value::Null));
-    for entry in ["e1", "e22", "e333"] {
-        let appended = ask(&mut client, "append-entry", "p1", json!(entry)).await;
-        assert_eq!(appended, ok(json!(entry)));
+    for (op, output) in [
+        (op("read-entries", "p1", Value::Null), json!([])),
+        (op("read-summary", "p1", Value::Null), Value::Null),
+        (op("append-entry", "p1", json!("e1")), json!("e1")),
+        (op("append-entry", "p1", json!("e22")), json!("e22")),
+        (op("append-entry", "p1", json!("e333")), json!("e333")),
+        (op("write-summary", "p1", json!("s1")), json!("s1")),
+        (op("read-entries", "p1", Value::Null), json!(["e1", "e22", "e333"])),
+        (op("read-summary", "p1", Value::Null), json!("s1")),
+        (op("read-summary", "p2", Value::Null), Value::Null),
+    ] {
+        assert_eq!(client.invoke(&op).await, Outcome::Ok(output), "{op:?}");
     }
-    let written = ask(&mut client, "write-summary", "p1", json!("s1")).await;
-    assert_eq!(written, ok(json!("s1")));
-    let entries = ask(&mut client, "read-entries", "p1", Value::Null).await;
-    assert_eq!(entries, ok(json!(["e1", "e22", "e333"])));
-    assert_eq!(ask(&mut client, "read-summary", "p1", Value::Null).await, ok(json!("s1")));
-    assert_eq!(ask(&mut client, "read-summary", "p2", Value::Null).await, ok(Value::Null));
 }
 
 #[tokio::test]
 async fn refusals_are_definite_and_timeouts_are_not() {
     let mut client = client(serve().await);
-    for (patient, definite) in [("absent", true), ("no-quorum", true), ("slow-quorum", false)] {
-        let outcome = ask(&mut client, "append-entry", patient, json!("e1")).await;
-        match definite {
-            true => assert!(matches!(outcome, Outcome::Fail(_)), "{outcome:?}"),
-            false => assert!(matches!(outcome, Outcome::Info(_)), "{outcome:?}"),
-        }
+    for (patient, expected) in [("absent", Fail), ("no-quorum", Fail), ("slow-quorum", Info)] {
+        assert_eq!(
+            ending(&mut client, op("append-entry", patient, json!("e1"))).await,
+            expected,
+            "{patient}"
+        );
     }
-    let garbled = ask(&mut client, "read-summary", "garbled", Value::Null).await;
-    assert!(matches!(garbled, Outcome::Fail(_)), "{garbled:?}");
-    let foreign = ask(&mut client, "erase", "p1", Value::Null).await;
-    assert!(matches!(foreign, Outcome::Fail(_)), "{foreign:?}");
+    assert_eq!(ending(&mut client, op("read-summary", "garbled", Value::Null)).await, Fail);
+    assert_eq!(ending(&mut client, op("erase", "p1", Value::Null)).await, Fail);
 }

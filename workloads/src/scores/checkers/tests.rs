@@ -4,41 +4,31 @@ use ordeal_core::{Checker, Finding, History, Verdict};
 use serde_json::json;
 
 use super::*;
-use crate::by_hand::{self, CheckResult, VALID, Written, found, verdict_of};
-
-/// `(client, f, input, from ms, kind, output)` of operations on one match, each of 5 ms.
-type Line = (u64, &'static str, Value, u64, &'static str, Value);
-
-fn history(lines: &[Line]) -> History {
-    let written = lines.iter().map(|(process, f, input, from, kind, output)| {
-        let (key, ms) = (Some("m1"), (*from, from + 5));
-        Written { process: *process, node: "n2", f, key, input, ms, kind, output }
-    });
-    by_hand::history(written, Vec::new())
-}
-
-fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
-    verdict_of(checker, &history(lines))
-}
+use crate::by_hand::{Line, VALID, assert_includes, check, found, history};
 
 /// The score after the `n`-th goal is n : 0.
 fn score(n: u64) -> Value {
     json!([n, 0, format!("g{n}")])
 }
 
-fn goal(client: u64, from: u64, n: u64, sequence: u64, kind: &'static str) -> Line {
-    (client, "goal", score(n), from, kind, json!([sequence, score(n)]))
+fn goal(client: u64, from: u64, n: u64, sequence: u64, kind: &str) -> Line {
+    Line::new(from, "goal", score(n), json!([sequence, score(n)])).on("m1").by(client).ended(kind)
+}
+
+fn read_of(from: u64, output: Value) -> Line {
+    Line::new(from, "read", Value::Null, output).on("m1")
 }
 
 fn read(client: u64, from: u64, n: u64, hit: bool) -> Line {
-    (client, "read", Value::Null, from, "ok", json!([n, if n == 0 { Value::Null } else { score(n) }, hit]))
+    let shown = if n == 0 { Value::Null } else { score(n) };
+    read_of(from, json!([n, shown, hit])).by(client)
 }
 
 /// A read that returns these goals as events, numbered from `first` on.
 fn events(from: u64, first: u64, goals: &[u64]) -> Line {
     let told = |(sequence, n): (u64, &u64)| json!([sequence, score(*n), format!("g{n}")]);
     let told: Vec<Value> = (first..).zip(goals).map(told).collect();
-    (9, "events", json!(first), from, "ok", json!(told))
+    Line::new(from, "events", json!(first), json!(told)).on("m1")
 }
 
 #[test]
@@ -62,36 +52,28 @@ fn correct_streams_are_valid() {
 fn without_goals_or_streams_the_verdict_is_vacuous() {
     assert_eq!(check(&FEEDS, &[events(0, 1, &[])]).0, Verdict::Vacuous);
     assert_eq!(check(&FEEDS, &[goal(1, 0, 1, 1, "ok"), events(10, 2, &[])]).0, Verdict::Vacuous);
-    assert_eq!(check(&FEEDS, &[(1, "read", Value::Null, 0, "ok", json!(5))]).0, Verdict::Unknown);
+    assert_eq!(check(&FEEDS, &[read_of(0, json!(5))]).0, Verdict::Unknown);
 }
 
 #[test]
 fn wrong_streams_are_found() {
     let told = |kind| goal(1, 0, 1, 1, kind);
+    let unknown = || goal(2, 0, 2, 0, "info");
     let cases: [(&str, Vec<Line>); 8] = [
         ("lost-goal", vec![told("ok"), events(10, 1, &[])]),
-        ("misplaced-goal", vec![told("ok"), goal(2, 0, 2, 0, "info"), events(10, 1, &[2, 1])]),
+        ("misplaced-goal", vec![told("ok"), unknown(), events(10, 1, &[2, 1])]),
         ("repeated-goal", vec![told("ok"), events(10, 1, &[1, 1])]),
         ("refused-goal", vec![told("fail"), events(10, 1, &[1])]),
         ("unknown-goal", vec![told("ok"), events(10, 1, &[1, 7])]),
-        ("event-gap", vec![told("ok"), (9, "events", json!(1), 10, "ok", json!([[2, score(1), "g1"]]))]),
-        (
-            "event-changed",
-            vec![told("info"), goal(2, 0, 2, 0, "info"), events(10, 1, &[1]), events(20, 1, &[2])],
-        ),
+        ("event-gap", vec![told("ok"), Line { input: json!(1), ..events(10, 2, &[1]) }]),
+        ("event-changed", vec![told("info"), unknown(), events(10, 1, &[1]), events(20, 1, &[2])]),
         (
             "score-not-in-stream",
-            vec![
-                told("info"),
-                goal(2, 0, 2, 0, "info"),
-                events(10, 1, &[1, 2]),
-                (3, "read", Value::Null, 20, "ok", json!([2, score(1), true])),
-            ],
+            vec![told("info"), unknown(), events(10, 1, &[1, 2]), read_of(20, json!([2, score(1), true]))],
         ),
     ];
     for (name, lines) in cases {
-        let (verdict, names) = check(&FEEDS, &lines);
-        assert!(verdict == Verdict::Invalid && names.iter().any(|found| found == name), "{name}: {names:?}");
+        assert_includes(check(&FEEDS, &lines), name);
     }
 }
 
@@ -111,7 +93,7 @@ fn scores_that_never_go_back_are_valid() {
     ];
     assert_eq!(check(&VIEWERS, &lines), VALID);
     assert_eq!(check(&VIEWERS, &[]).0, Verdict::Vacuous);
-    assert_eq!(check(&VIEWERS, &[(1, "read", Value::Null, 0, "ok", json!([1]))]).0, Verdict::Unknown);
+    assert_eq!(check(&VIEWERS, &[read_of(0, json!([1]))]).0, Verdict::Unknown);
 }
 
 #[test]
@@ -126,8 +108,9 @@ fn a_score_that_goes_back_is_found_for_one_client_and_for_all() {
 #[test]
 fn without_cache_hits_the_verdict_is_vacuous() {
     assert_eq!(check(&HITS, &[read(1, 0, 0, false)]).0, Verdict::Vacuous);
-    assert_eq!(check(&HITS, &[(1, "read", Value::Null, 0, "ok", json!([0, null]))]).0, Verdict::Unknown);
-    let finding = HITS.check(&history(&[read(1, 0, 0, false), read(1, 10, 0, true), read(1, 20, 0, true)]));
+    assert_eq!(check(&HITS, &[read_of(0, json!([0, null]))]).0, Verdict::Unknown);
+    let finding =
+        HITS.check(&history(&[read(1, 0, 0, false), read(1, 10, 0, true), read(1, 20, 0, true)], vec![]));
     assert_eq!((finding.verdict, &finding.measurements["hit_ratio"]), (Verdict::Valid, &json!(0.667)));
     assert_eq!(finding.measurements["miss_latency_ms"], json!({ "p50": 5.0, "p99": 5.0 }));
 }
@@ -143,5 +126,5 @@ fn cache_hits_are_hidden_from_other_checkers() {
             Finding::new("shows", Verdict::Valid, history.events[1].value.to_string())
         }
     }
-    assert_eq!(answered(Shows).check(&history(&[read(1, 0, 1, true)])).summary, r#"[1,[1,0,"g1"]]"#);
+    assert_eq!(answered(Shows).check(&history(&[read(1, 0, 1, true)], vec![])).summary, r#"[1,[1,0,"g1"]]"#);
 }

@@ -6,10 +6,10 @@ use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::routing::{get, put};
 use axum::{Json, Router};
-use ordeal_core::Key;
+use ordeal_core::{Key, Op};
 
 use super::*;
-use crate::mock::{JsonResponse, spawn};
+use crate::mock::{JsonResponse, ok, refused, spawn};
 
 /// Request ids in order of arrival.
 type Asked = Arc<Mutex<Vec<String>>>;
@@ -19,14 +19,11 @@ async fn tell(State(asked): State<Asked>, Path(of): Path<String>, Json(body): Js
     assert_eq!(body["request_id"], body["event"]);
     asked.push(body["request_id"].as_str().unwrap().to_owned());
     let score = json!({ "home": body["home"], "away": body["away"], "event": body["event"] });
-    let error = |status, definite| (status, Json(json!({ "error": "", "definite": definite })));
     match (of.as_str(), asked.len()) {
-        ("late-once", 1) | ("late-then-refused", 1) | ("late", _) => {
-            error(StatusCode::GATEWAY_TIMEOUT, false)
-        }
-        ("late-then-refused" | "refused", _) => error(StatusCode::SERVICE_UNAVAILABLE, true),
-        ("garbled", _) => (StatusCode::OK, Json(json!({ "sequence": 3 }))),
-        _ => (StatusCode::OK, Json(json!({ "sequence": 3, "score": score }))),
+        ("late-once" | "late-then-refused", 1) | ("late", _) => refused(StatusCode::GATEWAY_TIMEOUT, false),
+        ("late-then-refused" | "refused", _) => refused(StatusCode::SERVICE_UNAVAILABLE, true),
+        ("garbled", _) => ok(json!({ "sequence": 3 })),
+        _ => ok(json!({ "sequence": 3, "score": score })),
     }
 }
 

@@ -1,34 +1,27 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_checkers::Staleness;
 use ordeal_checkers::models::RegisterNames;
-use ordeal_core::{History, Verdict};
+use ordeal_checkers::{Linearizable, Register, Staleness};
+use ordeal_core::Verdict;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{self, Written, event, found, verdict_of};
+use crate::by_hand::{CheckResult, Line, VALID, fault, found, history, verdict_of};
 
-/// `(node, f, input, from ms, to ms, kind, output)` of operations on one symbol, each by its own client.
-type Line = (&'static str, &'static str, Value, u64, u64, &'static str, Value);
-
-fn history(lines: &[Line], others: Vec<Value>) -> History {
-    let written = lines.iter().enumerate().map(|(process, (node, f, input, from, to, kind, output))| {
-        let (process, key) = (process as u64, Some("s1"));
-        Written { process, node, f, key, input, ms: (*from, *to), kind, output }
-    });
-    by_hand::history(written, others)
+fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
+    verdict_of(checker, &history(lines, Vec::new()))
 }
 
-fn acquire(node: &'static str, from: u64, token: u64) -> Line {
-    (node, "acquire", Value::Null, from, from + 5, "ok", json!(token))
+fn acquire(node: &str, from: u64, token: u64) -> Line {
+    Line::new(from, "acquire", Value::Null, json!(token)).on("s1").at(node)
 }
 
-fn update(node: &'static str, from: u64, token: u64, price: u64, kind: &'static str) -> Line {
-    (node, "update", json!([token, price]), from, from + 5, kind, json!([token, price]))
+fn update(node: &str, from: u64, token: u64, price: u64, kind: &str) -> Line {
+    Line::new(from, "update", json!([token, price]), json!([token, price])).on("s1").at(node).ended(kind)
 }
 
-fn read(node: &'static str, from: u64, token: u64, price: u64) -> Line {
-    (node, "read", Value::Null, from, from + 5, "ok", json!([token, price]))
+fn read(node: &str, from: u64, token: u64, price: u64) -> Line {
+    Line::new(from, "read", Value::Null, json!([token, price])).on("s1").at(node)
 }
 
 #[test]
@@ -36,18 +29,18 @@ fn increasing_tokens_are_valid() {
     let lines = [
         acquire("n4", 0, 7),
         update("n4", 10, 7, 1, "ok"),
-        ("n4", "renew", json!(7), 20, 25, "ok", json!(7)),
+        Line::new(20, "renew", json!(7), json!(7)).on("s1").at("n4"),
         // This read overlaps with the takeover by another node.
         read("n4", 30, 7, 1),
         acquire("n5", 32, 9),
         update("n4", 40, 7, 2, "fail"),
         update("n4", 40, 7, 3, "info"),
         read("n6", 50, 9, 1),
-        ("n1", "lookup", Value::Null, 60, 65, "ok", json!([9, "n5"])),
-        ("n1", "lookup", Value::Null, 70, 75, "ok", Value::Null),
+        lookup(60, json!([9, "n5"])),
+        lookup(70, Value::Null),
     ];
-    assert_eq!(verdict_of(&FENCING_TOKENS, &history(&lines, vec![])), (Verdict::Valid, vec![]));
-    assert_eq!(verdict_of(&FENCING_TOKENS, &history(&[], vec![])).0, Verdict::Vacuous);
+    assert_eq!(check(&FENCING_TOKENS, &lines), VALID);
+    assert_eq!(check(&FENCING_TOKENS, &[]).0, Verdict::Vacuous);
 }
 
 #[test]
@@ -55,19 +48,18 @@ fn the_use_of_an_older_token_is_found() {
     let cases = [
         (update("n4", 20, 7, 1, "ok"), "older-token-accepted"),
         (read("n6", 20, 7, 1), "older-holder-served"),
-        (("n4", "renew", json!(7), 20, 25, "ok", json!(7)), "lost-lease-renewed"),
-        (("n1", "lookup", Value::Null, 20, 25, "ok", json!([7, "n4"])), "older-lease-shown"),
+        (Line::new(20, "renew", json!(7), json!(7)).on("s1").at("n4"), "lost-lease-renewed"),
+        (lookup(20, json!([7, "n4"])), "older-lease-shown"),
         (acquire("n6", 20, 8), "token-not-growing"),
         (acquire("n4", 20, 9), "token-of-two"),
     ];
     for (line, name) in cases {
-        let found = verdict_of(&FENCING_TOKENS, &history(&[acquire("n5", 10, 9), line], vec![]));
-        assert_eq!(found, (Verdict::Invalid, vec![name.to_owned()]));
+        assert_eq!(check(&FENCING_TOKENS, &[acquire("n5", 10, 9), line]), found(name));
     }
 }
 
-fn feed(node: &'static str, entries: Value) -> Line {
-    (node, "audit", Value::Null, 900, 905, "ok", entries)
+fn feed(node: &str, entries: Value) -> Line {
+    Line::new(900, "audit", Value::Null, entries).on("s1").at(node)
 }
 
 #[test]
@@ -83,18 +75,10 @@ fn incomplete_feeds_are_valid_if_together_they_are_complete() {
         feed("n5", json!([[7, 1], [9, 3]])),
         feed("n6", json!([])),
     ];
-    assert_eq!(verdict_of(&audit_checker(3), &history(&lines, vec![])), (Verdict::Valid, vec![]));
-    assert_eq!(
-        verdict_of(&audit_checker(3), &history(&lines[..6], vec![])).0,
-        Verdict::Unknown,
-        "one feed is too few"
-    );
-    assert_eq!(
-        verdict_of(&audit_checker(3), &history(&lines[..7], vec![])).0,
-        Verdict::Valid,
-        "two are enough"
-    );
-    assert_eq!(verdict_of(&audit_checker(3), &history(&[], vec![])).0, Verdict::Vacuous);
+    assert_eq!(check(&audit_checker(3), &lines), VALID);
+    assert_eq!(check(&audit_checker(3), &lines[..6]).0, Verdict::Unknown, "one feed is too few");
+    assert_eq!(check(&audit_checker(3), &lines[..7]).0, Verdict::Valid, "two are enough");
+    assert_eq!(check(&audit_checker(3), &[]).0, Verdict::Vacuous);
 }
 
 #[test]
@@ -114,37 +98,25 @@ fn feeds_that_contradict_the_updates_are_found() {
             feed("n4", entries),
             feed("n5", json!([])),
         ];
-        let found = verdict_of(&audit_checker(3), &history(&lines, vec![]));
-        assert_eq!(found, (Verdict::Invalid, vec![name.to_owned()]));
+        assert_eq!(check(&audit_checker(3), &lines), found(name));
     }
-}
-
-fn fault(fault: &str, nodes: &Value, from: u64, to: u64) -> Vec<Value> {
-    let nemesis = &json!("nemesis");
-    let proof = json!({"fault": fault, "installed": {"nodes": nodes}, "proved": true});
-    vec![
-        event(from, nemesis, "invoke", "inject", &json!({"fault": fault, "args": {}})),
-        event(from + 1, nemesis, "info", "inject", &proof),
-        event(to - 1, nemesis, "invoke", "heal", &json!({"fault": fault})),
-        event(to, nemesis, "info", "heal", &json!({"fault": fault, "proved": true})),
-    ]
 }
 
 const TAKEOVER: Takeover = Takeover { lease_ms: 1_500, price_nodes: 3 };
 
-fn refused(node: &'static str, from: u64) -> Line {
-    (node, "acquire", Value::Null, from, from + 5, "fail", Value::Null)
+fn refused(node: &str, from: u64) -> Line {
+    Line::new(from, "acquire", Value::Null, Value::Null).on("s1").at(node).ended("fail")
 }
 
 fn lookup(from: u64, lease: Value) -> Line {
-    ("n1", "lookup", Value::Null, from, from + 5, "ok", lease)
+    Line::new(from, "lookup", Value::Null, lease).on("s1")
 }
 
 #[test]
 fn only_lookups_prove_that_no_node_took_over() {
     let verdict = |takeover: Takeover, later: &[Line]| {
         let lines = [&[acquire("n4", 10, 7)], later].concat();
-        verdict_of(&takeover, &history(&lines, fault("kill", &json!([3]), 100, 20_000))).0
+        verdict_of(&takeover, &history(&lines, fault("kill", &json!({"nodes": [3]}), 100, 20_000))).0
     };
     assert_eq!(verdict(TAKEOVER, &[refused("n6", 9_500), lookup(12_000, json!([9, "n5"]))]), Verdict::Valid);
     let free = [lookup(9_500, Value::Null), lookup(9_600, Value::Null), lookup(12_000, Value::Null)];
@@ -156,27 +128,26 @@ fn only_lookups_prove_that_no_node_took_over() {
 #[test]
 fn a_takeover_is_measured() {
     let lines = [acquire("n4", 10, 7), refused("n5", 1_000), acquire("n5", 1_900, 9)];
-    let finding = TAKEOVER.check(&history(&lines, fault("kill", &json!([3]), 100, 20_000)));
+    let finding = TAKEOVER.check(&history(&lines, fault("kill", &json!({"nodes": [3]}), 100, 20_000)));
     assert_eq!((finding.verdict, &finding.measurements["takeover_ms_max"]), (Verdict::Valid, &json!(1805.0)));
-    let other = TAKEOVER.check(&history(&lines, fault("kill", &json!([4]), 100, 20_000)));
+    let other = TAKEOVER.check(&history(&lines, fault("kill", &json!({"nodes": [4]}), 100, 20_000)));
     assert_eq!(other.measurements["takeovers"], json!(0), "the killed node was not the holder");
 }
 
 #[test]
 fn a_late_takeover_with_another_explanation_is_no_violation() {
     let lines = [acquire("n4", 10, 7), lookup(9_500, json!([7, "n4"]))];
-    let hit = |from, to| fault("pause", &json!([3]), from, to);
-    let late = verdict_of(&TAKEOVER, &history(&lines, hit(100, 20_000)));
-    assert_eq!(late, (Verdict::Invalid, vec!["no-takeover".to_owned()]));
+    let hit = |from, to| fault("pause", &json!({"nodes": [3]}), from, to);
+    assert_eq!(verdict_of(&TAKEOVER, &history(&lines, hit(100, 20_000))), found("no-takeover"));
     let fine = [
         hit(100, 5_000),
         hit(2_000, 20_000),
-        [hit(100, 20_000), fault("partition", &json!(null), 5_000, 6_000)].concat(),
-        fault("pause", &json!([3, 4]), 100, 20_000),
-        fault("pause", &json!([0]), 100, 20_000),
+        [hit(100, 20_000), fault("partition", &json!({}), 5_000, 6_000)].concat(),
+        fault("pause", &json!({"nodes": [3, 4]}), 100, 20_000),
+        fault("pause", &json!({"nodes": [0]}), 100, 20_000),
     ];
     for faults in fine {
-        assert_eq!(verdict_of(&TAKEOVER, &history(&lines, faults)), (Verdict::Valid, vec![]));
+        assert_eq!(verdict_of(&TAKEOVER, &history(&lines, faults)), VALID);
     }
     let taken = [lines[0].clone(), lines[1].clone(), acquire("n6", 3_000, 9)];
     assert_eq!(verdict_of(&TAKEOVER, &history(&taken, hit(100, 20_000))).0, Verdict::Valid);
@@ -184,16 +155,14 @@ fn a_late_takeover_with_another_explanation_is_no_violation() {
 
 #[test]
 fn register_checkers_see_prices_without_tokens() {
-    use ordeal_checkers::models::RegisterNames;
-    use ordeal_checkers::{Linearizable, Register};
     let names = RegisterNames { read: "read".into(), write: "update".into(), cas: None };
     let checker = || prices(Linearizable::new(Register { names: names.clone(), ..Register::default() }));
-    let unread = ("n4", "read", Value::Null, 0, 5, "ok", json!([7, null]));
+    let unread = Line::new(0, "read", Value::Null, json!([7, null])).on("s1").at("n4");
     let mut lines =
         vec![unread, update("n4", 10, 7, 1, "ok"), update("n4", 20, 7, 2, "fail"), read("n4", 30, 7, 1)];
-    assert_eq!(verdict_of(&checker(), &history(&lines, vec![])), (Verdict::Valid, vec![]));
+    assert_eq!(check(&checker(), &lines), VALID);
     lines.extend([update("n5", 40, 9, 3, "ok"), read("n4", 50, 7, 1)]);
-    let (verdict, names) = verdict_of(&checker(), &history(&lines, vec![]));
+    let (verdict, names) = check(&checker(), &lines);
     assert_eq!((verdict, &*names[0]), (Verdict::Invalid, "nonlinearizable"));
 }
 
@@ -201,12 +170,11 @@ fn register_checkers_see_prices_without_tokens() {
 fn local_reads_of_old_prices_are_found() {
     let names = RegisterNames { read: "read-local".into(), write: "update".into(), cas: None };
     let bounded = prices(Staleness::new(names).max_ms(Some(1_000)));
-    let read = |from, price: u64| ("n6", "read-local", Value::Null, from, from + 5, "ok", json!(price));
-    let checked = |lines: &[Line]| verdict_of(&bounded, &history(lines, vec![]));
+    let read = |from, price: u64| Line::new(from, "read-local", Value::Null, json!(price)).on("s1").at("n6");
     let (first, then) = (update("n4", 10, 7, 1, "ok"), update("n4", 20, 7, 2, "ok"));
-    assert_eq!(checked(&[first.clone(), then.clone(), read(900, 1)]).0, Verdict::Valid);
-    assert_eq!(checked(&[first.clone(), then, read(1_100, 1)]), found("stale-too-long"));
+    assert_eq!(check(&bounded, &[first.clone(), then.clone(), read(900, 1)]).0, Verdict::Valid);
+    assert_eq!(check(&bounded, &[first.clone(), then, read(1_100, 1)]), found("stale-too-long"));
     // Whichever of the two overlapping updates came first, its price is read for too long.
     let overlaps = update("n5", 12, 9, 2, "ok");
-    assert_eq!(checked(&[first, overlaps, read(1_100, 1), read(1_200, 2)]), found("not-in-time"));
+    assert_eq!(check(&bounded, &[first, overlaps, read(1_100, 1), read(1_200, 2)]), found("not-in-time"));
 }

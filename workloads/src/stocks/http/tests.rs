@@ -4,9 +4,10 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use ordeal_core::EventKind::{Fail, Info};
 
 use super::*;
-use crate::mock::{JsonResponse, ok, refused, spawn};
+use crate::mock::{JsonResponse, ending, ok, refused, spawn};
 
 async fn acquire(Path(symbol): Path<String>) -> JsonResponse {
     match &*symbol {
@@ -87,12 +88,9 @@ async fn responses_are_parsed_as_in_the_contract() {
 #[tokio::test]
 async fn refusals_are_definite_and_timeouts_are_not() {
     let mut client = client_of_script().await;
-    let held = client.invoke(&StockOp::Acquire.on("held".to_owned())).await;
-    assert!(matches!(held, Outcome::Fail(_)), "{held:?}");
-    let slow = client.invoke(&StockOp::Acquire.on("slow".to_owned())).await;
-    assert!(matches!(slow, Outcome::Info(_)), "{slow:?}");
-    let unread = client.invoke(&StockOp::Lookup.on("garbled".to_owned())).await;
-    assert!(matches!(unread, Outcome::Fail(_)), "{unread:?}");
+    assert_eq!(ending(&mut client, StockOp::Acquire.on("held".to_owned())).await, Fail);
+    assert_eq!(ending(&mut client, StockOp::Acquire.on("slow".to_owned())).await, Info);
+    assert_eq!(ending(&mut client, StockOp::Lookup.on("garbled".to_owned())).await, Fail);
     let gap = client.invoke(&StockOp::Audit.on("gap".to_owned())).await;
     assert!(matches!(&gap, Outcome::Ok(feed) if feed["mismatch"]["field"] == "position"), "{gap:?}");
 }

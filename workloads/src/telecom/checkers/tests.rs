@@ -1,38 +1,21 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
 use ordeal_checkers::{AppendList, Linearizable};
-use ordeal_core::{Finding, History, Verdict};
+use ordeal_core::{History, Verdict};
 
 use super::*;
-use crate::by_hand::{self, CheckResult, VALID, Written, checked, found, phase, verdict_of};
-
-/// `(process, f, customer, input, from ms, kind, output)` of operations of 5 ms each.
-type Line = (u64, &'static str, Option<&'static str>, Value, u64, &'static str, Value);
+use crate::by_hand::{self, CheckResult, Line, VALID, assert_includes, checked, found, phase, verdict_of};
 
 /// All faults are healed after 10 s, and the final reads begin after 20 s.
 fn history(lines: &[Line]) -> History {
-    let written = lines.iter().map(|(process, f, key, input, from, kind, output)| Written {
-        process: *process,
-        node: "n1",
-        f,
-        key: *key,
-        input,
-        ms: (*from, from + 5),
-        kind,
-        output,
-    });
-    by_hand::history(written, vec![phase(10_000, "settle"), phase(20_000, "final-reads")])
-}
-
-fn look(checker: &impl Checker, lines: &[Line]) -> Finding {
-    checked(checker, &history(lines))
+    by_hand::history(lines, vec![phase(10_000, "settle"), phase(20_000, "final-reads")])
 }
 
 fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
     verdict_of(checker, &history(lines))
 }
 
-const A: Option<&str> = Some("r1/a");
+const A: &str = "r1/a";
 
 fn by(node: &str, epoch: u64) -> Value {
     json!({"node": node, "shard": 1, "epoch": epoch})
@@ -48,24 +31,18 @@ fn with(mut value: Value, more: &Value) -> Value {
 /// A call of 10 cents at this time, with its number among the customer's calls.
 fn put(from: u64, request: u64, version: u64, by: Value) -> Line {
     let done = json!({"version": version, "plan": format!("p{request}"), "balance": -10 * version as i64});
-    (from, "put", A, json!([request, 10]), from, "ok", with(by, &done))
+    Line::new(from, "put", json!([request, 10]), with(by, &done)).on(A)
 }
 
 fn read(from: u64, calls: &[u64], by: Value) -> Line {
     let plan = calls.last().map(|call| format!("p{call}"));
     let customer =
         json!({"version": calls.len(), "plan": plan, "balance": -10 * calls.len() as i64, "calls": calls});
-    (from, "read", A, Value::Null, from, "ok", with(by, &customer))
+    Line::new(from, "read", Value::Null, with(by, &customer)).on(A)
 }
 
-fn ended(kind: &'static str, mut line: Line) -> Line {
-    line.5 = kind;
-    line
-}
-
-fn called(f: &'static str, mut line: Line) -> Line {
-    line.1 = f;
-    line
+fn called(f: &str, line: Line) -> Line {
+    Line { f: f.to_owned(), ..line }
 }
 
 fn life() -> Vec<Line> {
@@ -89,25 +66,25 @@ fn every_call_is_recorded_once_and_adds_up() {
     assert_eq!(check(&RECORDS, &and(read(60, &[1, 2, 9], by("n5", 2)))), found("unasked-call"));
     let early = [put(100, 3, 3, by("n5", 2)), read(60, &[1, 2, 3], by("n5", 2))];
     assert_eq!(check(&RECORDS, &[life(), early.to_vec()].concat()), found("unasked-call"));
-    let failed = [ended("fail", put(55, 3, 3, by("n5", 2))), read(60, &[1, 2, 3], by("n5", 2))];
+    let failed = [put(55, 3, 3, by("n5", 2)).ended("fail"), read(60, &[1, 2, 3], by("n5", 2))];
     assert_eq!(check(&RECORDS, &[life(), failed.to_vec()].concat()), found("unasked-call"));
-    let unknown = [ended("info", put(55, 3, 3, by("n5", 2))), read(60, &[1, 2, 3], by("n5", 2))];
+    let unknown = [put(55, 3, 3, by("n5", 2)).ended("info"), read(60, &[1, 2, 3], by("n5", 2))];
     assert_eq!(check(&RECORDS, &[life(), unknown.to_vec()].concat()), VALID);
     let mut wrong = read(60, &[1, 2], by("n5", 2));
-    wrong.6["balance"] = json!(-10);
+    wrong.output["balance"] = json!(-10);
     assert_eq!(check(&RECORDS, &and(wrong)), found("wrong-record"));
     let mut miscounted = read(60, &[1, 2], by("n5", 2));
-    miscounted.6["version"] = json!(3);
+    miscounted.output["version"] = json!(3);
     assert_eq!(check(&RECORDS, &and(miscounted)), found("wrong-record"));
     for (field, told) in [("balance", json!(-10)), ("plan", json!("p1"))] {
         let mut mistold = life();
-        mistold[3].6[field] = told;
+        mistold[3].output[field] = told;
         assert_eq!(check(&RECORDS, &mistold), found("wrong-record"), "in the response to a call");
     }
     let again = called("put-again", put(60, 1, 3, by("n5", 2)));
     assert_eq!(check(&RECORDS, &and(again)), found("retry-done-again"));
     let mut unreadable = read(60, &[], by("n5", 2));
-    unreadable.6 = json!({"calls": "?"});
+    unreadable.output = json!({"calls": "?"});
     assert_eq!(check(&RECORDS, &and(unreadable)).0, Verdict::Unknown);
 }
 
@@ -116,7 +93,7 @@ fn the_calls_of_a_customer_are_checked_as_a_list() {
     let list = || as_list(Linearizable::new(AppendList).only(|f| matches!(f, "append" | "read")));
     let mut lines = life();
     assert_eq!(check(&list(), &lines), VALID);
-    lines.push((70, "final-read", A, Value::Null, 70, "ok", Value::Null));
+    lines.push(Line::new(70, "final-read", Value::Null, Value::Null).on(A));
     assert_eq!(check(&list(), &lines), VALID, "a read without a response is ignored");
     lines.push(called("final-read", read(80, &[2, 1], by("n5", 2))));
     assert_eq!(check(&list(), &lines).0, Verdict::Invalid);
@@ -140,7 +117,7 @@ fn shard(n: u64, from: Option<&str>, to: Option<&str>, node: &str) -> Value {
 
 fn routing(from: u64, epoch: u64, shards: &[Value]) -> Line {
     let told = json!({"epoch": epoch, "shards": shards, "nodes": ["n4", "n5"]});
-    (from, "routing", None, Value::Null, from, "ok", told)
+    Line::new(from, "routing", Value::Null, told)
 }
 
 fn halves() -> Vec<Value> {
@@ -164,7 +141,7 @@ fn a_routing_table_has_each_customer_once_and_never_goes_back() {
 
 fn visit(from: u64, part: u64, served: &Value, unserved: u64) -> Line {
     let visited = json!({"served": served, "unserved": unserved});
-    (from, "visit", None, json!([part, []]), from, "ok", visited)
+    Line::new(from, "visit", json!([part, []]), visited)
 }
 
 /// The number of a part that is always in the second half of the visits.
@@ -194,7 +171,7 @@ fn the_load_is_balanced_at_the_end_after_a_move() {
     assert_eq!(check_parts(&[run(uneven()), told(&halves())].concat()), found("uneven-load"));
     // A single customer makes a balanced load impossible.
     let mut one = late(json!({"n4": 20}), 0);
-    one.3 = json!([LATE, ["r1/a", "r1/a", "r1/b"]]);
+    one.input = json!([LATE, ["r1/a", "r1/a", "r1/b"]]);
     assert_eq!(check_parts(&run([early(), vec![one]].concat())).0, Verdict::Unknown);
     for visits in [early(), vec![late(json!({"n4": 20}), 5)]] {
         assert_eq!(check_parts(&run(visits)).0, Verdict::Unknown, "too few visits were served");
@@ -208,7 +185,7 @@ fn held(n: u64, state: &str) -> Value {
 fn load(from: u64, d1: Vec<Value>, d2: Vec<Value>, age_ms: Option<u64>) -> Line {
     let node = |name: &str, shards, age_ms| json!({"node": name, "capacity": 150.0, "rate": 1.0, "age_ms": age_ms, "shards": shards});
     let nodes = [node("n4", d1, Some(1)), node("n5", d2, age_ms)];
-    (from, "load", None, Value::Null, from, "ok", json!({"nodes": nodes}))
+    Line::new(from, "load", Value::Null, json!({"nodes": nodes}))
 }
 
 #[test]
@@ -225,29 +202,27 @@ fn interrupted_moves_leave_nothing_behind() {
     assert_eq!(run(vec![moving(16_000), moving(22_000)]), found("leftover-copy"));
     let goes_late = vec![moving(16_000), moving(22_000), clean(23_000)];
     assert_eq!(run(goes_late), found("leftover-copy"), "the difference lasted too long");
-    let (verdict, names) = run(vec![orphan(16_000), orphan(22_000)]);
-    assert_eq!((verdict, names.contains(&"orphan-shard".to_owned())), (Verdict::Invalid, true));
+    assert_includes(run(vec![orphan(16_000), orphan(22_000)]), "orphan-shard");
     assert_eq!(run(vec![orphan(16_000), orphan(18_500)]).0, Verdict::Unknown, "observed too briefly");
     let unheard = |from| load(from, vec![held(1, "owned")], vec![], Some(5_000));
     assert_eq!(run(vec![unheard(16_000), unheard(22_000)]).0, Verdict::Unknown);
-    let unread = (9, "final-read", A, Value::Null, 21_000, "ok", Value::Null);
+    let unread = Line::new(21_000, "final-read", Value::Null, Value::Null).on(A);
     let lines = [told(), vec![clean(16_000), clean(22_000), unread]].concat();
     assert_eq!(check(&LEFTOVERS, &lines), found("customer-unreachable"));
     let then = called("final-read", read(21_010, &[], by("n4", 1)));
     assert_eq!(check(&LEFTOVERS, &[lines, vec![then]].concat()), VALID, "the second read was served");
     let nobody = [told(), vec![clean(16_000), clean(22_000)]].concat();
     assert_eq!(check(&LEFTOVERS, &nobody).0, Verdict::Unknown, "there are no final reads");
-    let mut other = read(30, &[], by("n5", 1));
-    other.2 = Some("r2/b");
+    let other = read(30, &[], by("n5", 1)).on("r2/b");
     assert_eq!(run(vec![clean(16_000), clean(22_000), other]).0, Verdict::Unknown, "r2/b was not read");
 }
 
 #[test]
 fn the_unavailability_of_customers_is_measured() {
     let mut lines = life();
-    lines.insert(3, ended("fail", read(22, &[], by("n4", 1))));
-    lines.insert(4, ended("fail", read(26, &[], by("n4", 1))));
-    let finding = look(&HANDOVERS, &lines);
+    lines.insert(3, read(22, &[], by("n4", 1)).ended("fail"));
+    lines.insert(4, read(26, &[], by("n4", 1)).ended("fail"));
+    let finding = checked(&HANDOVERS, &history(&lines));
     assert_eq!((finding.verdict, &finding.measurements["changes"]), (Verdict::Valid, &json!(1)));
     // From the first request after the last response of the old node until the first response of the new one.
     assert_eq!(finding.measurements["unavailable_ms_max"], json!(9.0));

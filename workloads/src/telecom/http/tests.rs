@@ -7,11 +7,12 @@ use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{Json, Router};
+use ordeal_core::EventKind::{Fail, Info};
 use serde_json::json;
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::mock::{JsonResponse, refused};
+use crate::mock::{JsonResponse, closed_port, ending, ok, refused};
 
 /// A node: its name, the node to which it redirects, if any, the owner in its routing table, and the number of requests
 /// for customers that it received.
@@ -37,7 +38,7 @@ impl Script {
             "failing-once" if times == 0 => refused(StatusCode::INTERNAL_SERVER_ERROR, false),
             "failing" => refused(StatusCode::INTERNAL_SERVER_ERROR, false),
             "reused" => refused(StatusCode::CONFLICT, true),
-            _ => (StatusCode::OK, Json(done)),
+            _ => ok(done),
         }
     }
 
@@ -153,27 +154,25 @@ async fn responses_are_parsed_as_in_the_contract() {
 
 #[tokio::test]
 async fn temporary_errors_are_retried_and_unknown_outcomes_stay_unknown() {
-    for (id, wanted) in [("stale", true), ("moving", true), ("failing-once", true)] {
+    for id in ["stale", "moving", "failing-once"] {
         let (mut client, _, _) = cluster().await;
-        assert_eq!(client.invoke(&new_call(id).into()).await == Outcome::Ok(done()), wanted, "{id}");
+        assert_eq!(client.invoke(&new_call(id).into()).await, Outcome::Ok(done()), "{id}");
     }
-    for (id, definite, attempts) in [("gone", true, ATTEMPTS_MAX), ("reused", true, 1), ("failing", false, 2)]
+    for (id, expected, attempts) in [("gone", Fail, ATTEMPTS_MAX), ("reused", Fail, 1), ("failing", Info, 2)]
     {
         let (mut client, _, owner) = cluster().await;
-        let outcome = client.invoke(&new_call(id).into()).await;
-        assert_eq!(matches!(outcome, Outcome::Fail(_)), definite, "{id}: {outcome:?}");
-        assert_eq!(matches!(outcome, Outcome::Info(_)), !definite, "{id}: {outcome:?}");
+        assert_eq!(ending(&mut client, new_call(id)).await, expected, "{id}");
         assert_eq!(owner.asked.load(Ordering::Relaxed), attempts, "{id}");
     }
     let (mut client, _, _) = cluster().await;
-    let outcome = client.invoke(&TelecomOp::Read("r1/failing".to_owned()).into()).await;
-    assert!(matches!(outcome, Outcome::Fail(_)), "{outcome:?}");
+    assert_eq!(ending(&mut client, TelecomOp::Read("r1/failing".to_owned())).await, Fail);
 }
 
 #[tokio::test]
 async fn a_refused_connection_has_no_effect() {
-    let mut client = client("127.0.0.1:9".parse().unwrap());
+    let (_socket, address) = closed_port();
+    let mut client = client(address);
     for op in [new_call("a"), TelecomOp::Routing] {
-        assert!(matches!(client.invoke(&op.into()).await, Outcome::Fail(_)));
+        assert_eq!(ending(&mut client, op).await, Fail);
     }
 }

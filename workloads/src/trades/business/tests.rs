@@ -10,37 +10,23 @@ fn found(lines: &[Line]) -> Vec<String> {
     anomalies(&Business, &Plan::nothing(NAME, "app"), lines, Vec::new())
 }
 
-fn request(from: u64, f: &'static str, status: &str) -> Line {
+fn request(from: u64, f: &str, status: &str) -> Line {
     let details = json!({ "price": 1, "volume": 10, "counterparty": "p1" });
     let input = if f == "submit" { details.clone() } else { Value::Null };
-    (
-        from,
-        "n1",
-        f,
-        Some("t1"),
-        input,
-        "ok",
-        json!({ "correlation_id": "t1", "status": status, "details": details }),
-    )
+    let output = json!({ "correlation_id": "t1", "status": status, "details": details });
+    Line::new(from, f, input, output).on("t1")
 }
 
-/// A final ledger with these trades, volumes and positions.
-fn ledger(bookings: &[(&str, u64, u64)]) -> Line {
+/// A ledger with these trades, volumes and positions.
+fn ledger(from: u64, bookings: &[(&str, u64, u64)]) -> Line {
     let booking = |(trade, volume, position): &(&str, u64, u64)| json!({ "correlation_id": trade, "counterparty": "p1", "volume": volume, "position": position });
-    (
-        950,
-        "n2",
-        "ledger",
-        None,
-        Value::Null,
-        "ok",
-        json!({ "bookings": Vec::from_iter(bookings.iter().map(booking)) }),
-    )
+    let output = json!({ "bookings": Vec::from_iter(bookings.iter().map(booking)) });
+    Line::new(from, "ledger", Value::Null, output).at("n2")
 }
 
 #[test]
 fn the_ledger_has_each_confirmed_trade_once() {
-    let after = |status, bookings: &[_]| found(&[request(0, "submit", status), ledger(bookings)]);
+    let after = |status, bookings: &[_]| found(&[request(0, "submit", status), ledger(950, bookings)]);
     assert_eq!(after("confirmed", &[("t1", 10, 10)]), NONE);
     assert_eq!([after("pending", &[("t1", 10, 10)]), after("rejected", &[])], [NONE, NONE]);
     assert_eq!(after("confirmed", &[]), ["not-executed"]);
@@ -68,9 +54,9 @@ fn an_accepted_request_is_decided_in_the_end() {
 #[test]
 fn a_trade_in_the_ledger_exists() {
     let ending = |last| {
-        let (mut submit, mut earlier) = (request(0, "submit", "none"), ledger(&[("t1", 10, 10)]));
-        (submit.5, submit.6, earlier.0) = ("info", Value::Null, 100);
-        found(&[submit, earlier, request(910, "read", last), ledger(&[("t1", 10, 10)])])
+        let submit = request(0, "submit", "none").ended("info");
+        let earlier = ledger(100, &[("t1", 10, 10)]);
+        found(&[submit, earlier, request(910, "read", last), ledger(950, &[("t1", 10, 10)])])
     };
     assert_eq!(ending("confirmed"), NONE);
     assert_eq!(ending("none"), ["executed-otherwise"]);

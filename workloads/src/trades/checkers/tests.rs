@@ -1,14 +1,10 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::{Checker, Verdict};
+use ordeal_core::Verdict;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{CheckResult, Line, VALID, found, of_lines, verdict_of};
-
-fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
-    verdict_of(checker, &of_lines(lines, Vec::new()))
-}
+use crate::by_hand::{Line, VALID, assert_includes, check, found};
 
 fn details(price: u64) -> Value {
     json!({"price": price, "volume": 10, "counterparty": "p1"})
@@ -23,20 +19,15 @@ fn answer(trade: &str, status: &str, price: u64) -> Value {
 /// Submits the trade `t1` with this price at this time; the response has this status.
 fn submit(from: u64, price: u64, status: &str) -> Line {
     let response = answer("t1", status, price);
-    (from, "n1", "submit", Some("t1"), details(price), "ok", response)
-}
-
-fn ended(kind: &'static str, mut line: Line) -> Line {
-    line.5 = kind;
-    line
+    Line::new(from, "submit", details(price), response).on("t1")
 }
 
 fn read(from: u64, status: &str, price: u64) -> Line {
-    (from, "n2", "read", Some("t1"), Value::Null, "ok", answer("t1", status, price))
+    Line::new(from, "read", Value::Null, answer("t1", status, price)).on("t1").at("n2")
 }
 
 fn settle(from: u64, status: &str) -> Line {
-    (from, "n2", "settle", Some("t1"), Value::Null, "ok", answer("t1", status, 1))
+    Line::new(from, "settle", Value::Null, answer("t1", status, 1)).on("t1").at("n2")
 }
 
 #[test]
@@ -51,7 +42,7 @@ fn decisions_about_trades_are_final() {
     assert_eq!(check(&DECISIONS, &facts()[..1]).0, Verdict::Vacuous, "nothing was confirmed");
     // Accepting a request again says nothing about the decision, and the outcome of the last request is unknown.
     let pending =
-        with(vec![submit(50, 1, "pending"), settle(60, "pending"), ended("info", submit(70, 1, ""))]);
+        with(vec![submit(50, 1, "pending"), settle(60, "pending"), submit(70, 1, "").ended("info")]);
     assert_eq!(check(&DECISIONS, &pending), VALID);
     // This read overlaps with the confirmation.
     assert_eq!(check(&DECISIONS, &with(vec![read(12, "pending", 0)])), VALID);
@@ -66,19 +57,18 @@ fn decisions_about_trades_are_final() {
         assert_eq!(check(&DECISIONS, &with(vec![line])), found(name));
     }
     let unasked = [
-        ended("fail", submit(8, 2, "")),
+        submit(8, 2, "").ended("fail"),
         submit(10, 1, "pending"),
         read(20, "confirmed", 2),
         settle(30, "settled"),
     ];
-    let names = check(&DECISIONS, &unasked).1;
-    assert!(names.contains(&"confirmed-unasked".to_owned()), "{names:?}");
+    assert_includes(check(&DECISIONS, &unasked), "confirmed-unasked");
     let later = [read(20, "confirmed", 1), submit(40, 1, "confirmed"), settle(50, "settled")];
     assert_eq!(check(&DECISIONS, &later), found("confirmed-unasked"));
     let rejected = [submit(10, 1, "rejected"), read(20, "pending", 0)];
     assert_eq!(check(&DECISIONS, &rejected), found("went-back"));
     let mut garbled = settle(60, "settled");
-    garbled.6 = json!("done");
+    garbled.output = json!("done");
     assert_eq!(check(&DECISIONS, &with(vec![garbled])).0, Verdict::Unknown);
 }
 
@@ -93,13 +83,13 @@ fn every_client_gets_the_response_to_its_own_request() {
     assert_eq!(check(&ANSWERS, &lines), VALID);
     assert_eq!(check(&ANSWERS, &[]).0, Verdict::Vacuous);
     let mut of_another = lines.clone();
-    of_another[0].6 = answer("t2", "confirmed", 1);
+    of_another[0].output = answer("t2", "confirmed", 1);
     assert_eq!(check(&ANSWERS, &of_another), found("swapped-reply"));
     // The other checkers ignore this response.
     assert_eq!(check(&DECISIONS, &of_another[..1]).0, Verdict::Vacuous);
     for response in [answer("t1", "confirmed", 2), answer("t1", "confirmed", 0), answer("t1", "pending", 2)] {
         let mut other_details = lines.clone();
-        other_details[0].6 = response;
+        other_details[0].output = response;
         assert_eq!(check(&ANSWERS, &other_details), found("swapped-reply"));
     }
 }
@@ -114,10 +104,10 @@ fn copy(status: &str, price: u64, vote: u64, settlement_confirmed: bool) -> Valu
 /// The final copies of `t1` at three nodes, of which the last is a settlement node. Null means no copy.
 fn final_copies(of: [Value; 3]) -> Vec<Line> {
     let nodes = ["n1", "n2", "n3"].into_iter().zip(["trading", "clearing", "settlement"]);
-    let line = |((node, role), copy): ((&'static str, &str), Value)| {
+    let line = |((node, role), copy): ((&str, &str), Value)| {
         let all = if copy.is_null() { json!({}) } else { json!({"t1": copy}) };
         let answer = json!({"node": node, "role": role, "copies": all});
-        (950, node, "copies", None, Value::Null, "ok", answer)
+        Line::new(950, "copies", Value::Null, answer).at(node)
     };
     nodes.zip(of).map(line).collect()
 }
@@ -150,12 +140,7 @@ fn copies_agree_with_responses() {
         ([settled(1, false), settled(1, false), copy("settled", 2, 2, true)], "copies-disagree"),
     ];
     for (of, name) in cases {
-        let (verdict, names) = check(&copies_checker(3), &with(of));
-        assert_eq!(
-            (verdict, names.contains(&name.to_owned())),
-            (Verdict::Invalid, true),
-            "{name}: {names:?}"
-        );
+        assert_includes(check(&copies_checker(3), &with(of)), name);
     }
     // The node that did not respond may have confirmed it.
     let mut unheard = missing_one();
@@ -164,9 +149,9 @@ fn copies_agree_with_responses() {
 }
 
 /// A node's own copy of `t1` at this time.
-fn own_copy(from: u64, node: &'static str, role: &str, mut copy: Value) -> Line {
+fn own_copy(from: u64, node: &str, role: &str, mut copy: Value) -> Line {
     copy["role"] = json!(role);
-    (from, node, "copy", Some("t1"), Value::Null, "ok", copy)
+    Line::new(from, "copy", Value::Null, copy).on("t1").at(node)
 }
 
 #[test]
@@ -179,30 +164,21 @@ fn copies_count_from_the_moment_a_client_was_informed() {
     let confirmed = |vote| copy("confirmed", 1, vote, false);
     // These are valid: no client had been informed yet; only one node lacks the trade; or the node that has not
     // confirmed the settlement is no settlement node.
-    assert_eq!(
-        with(&[own_copy(12, "n1", "trading", nothing()), own_copy(13, "n2", "clearing", nothing())]),
-        VALID
-    );
-    assert_eq!(
-        with(&[own_copy(16, "n2", "clearing", nothing()), own_copy(17, "n2", "clearing", nothing())]),
-        VALID
-    );
-    assert_eq!(
-        with(&[own_copy(30, "n1", "trading", confirmed(1)), own_copy(22, "n3", "settlement", nothing())]),
-        VALID
-    );
+    for early in [
+        [own_copy(12, "n1", "trading", nothing()), own_copy(13, "n2", "clearing", nothing())],
+        [own_copy(16, "n2", "clearing", nothing()), own_copy(17, "n2", "clearing", nothing())],
+        [own_copy(30, "n1", "trading", confirmed(1)), own_copy(22, "n3", "settlement", nothing())],
+    ] {
+        assert_eq!(with(&early), VALID, "{early:?}");
+    }
     let minority = [own_copy(16, "n1", "trading", nothing()), own_copy(40, "n2", "clearing", confirmed(2))];
     assert_eq!(with(&minority), found("confirmed-without-majority"));
-    assert_eq!(
-        with(&[own_copy(26, "n3", "settlement", confirmed(1))]),
-        found("settled-below-high-water-mark")
-    );
-    assert_eq!(
-        with(&[own_copy(26, "n1", "trading", copy("rejected", 0, 1, false))]),
-        found("copies-disagree")
-    );
+    let unsettled = own_copy(26, "n3", "settlement", confirmed(1));
+    assert_eq!(with(&[unsettled]), found("settled-below-high-water-mark"));
+    let rejected = own_copy(26, "n1", "trading", copy("rejected", 0, 1, false));
+    assert_eq!(with(&[rejected]), found("copies-disagree"));
     let mut garbled = own_copy(30, "n1", "trading", confirmed(1));
-    garbled.6 = json!("all");
+    garbled.output = json!("all");
     assert_eq!(with(&[garbled]).0, Verdict::Unknown);
 }
 
@@ -212,7 +188,7 @@ fn accepted_requests_are_decided_in_the_end() {
     let undecided = || final_copies([pending(), pending(), pending()]);
     let with = |told: Line, of: Vec<Line>| check(&copies_checker(3), &[vec![told], of].concat());
     assert_eq!(with(submit(10, 1, "pending"), undecided()), found("accepted-then-forgotten"));
-    assert_eq!(with(ended("info", submit(10, 1, "")), undecided()).0, Verdict::Vacuous, "not acknowledged");
+    assert_eq!(with(submit(10, 1, "").ended("info"), undecided()).0, Verdict::Vacuous, "not acknowledged");
     let rejected = || copy("rejected", 0, 1, false);
     let decided = || final_copies([rejected(), pending(), pending()]);
     assert_eq!(with(submit(10, 1, "pending"), decided()).0, Verdict::Vacuous);
@@ -226,7 +202,7 @@ fn accepted_requests_are_decided_in_the_end() {
 fn ledger(lines: &[(&str, u64, u64)]) -> Line {
     let booking = |(trade, volume, position): &(&str, u64, u64)| json!({"correlation_id": trade, "counterparty": "p1", "volume": volume, "position": position});
     let bookings: Vec<Value> = lines.iter().map(booking).collect();
-    (960, "n1", "ledger", None, Value::Null, "ok", json!({"node": "n1", "bookings": bookings}))
+    Line::new(960, "ledger", Value::Null, json!({"node": "n1", "bookings": bookings}))
 }
 
 #[test]
@@ -234,7 +210,7 @@ fn every_node_executes_a_confirmed_trade_once() {
     let at_one = |ledger: Line| {
         let copies = json!({"t1": copy("confirmed", 1, 1, false), "t2": copy("rejected", 0, 1, false)});
         let copies = json!({"node": "n1", "role": "trading", "copies": copies});
-        check(&ledgers_checker(1), &[(950, "n1", "copies", None, Value::Null, "ok", copies), ledger])
+        check(&ledgers_checker(1), &[Line::new(950, "copies", Value::Null, copies), ledger])
     };
     assert_eq!(at_one(ledger(&[("t1", 10, 10)])), VALID);
     assert_eq!(at_one(ledger(&[("t1", 10, 10), ("t1", 10, 20)])), found("executed-twice"));
@@ -242,7 +218,7 @@ fn every_node_executes_a_confirmed_trade_once() {
     assert_eq!(at_one(ledger(&[])), found("not-executed"));
     assert_eq!(at_one(ledger(&[("t1", 10, 10), ("t2", 5, 15)])), found("executed-otherwise"));
     assert_eq!(at_one(ledger(&[("t1", 11, 11)])), found("executed-otherwise"));
-    let other = (10, "n1", "read", Some("t1"), Value::Null, "ok", answer("t1", "none", 0));
+    let other = Line::new(10, "read", Value::Null, answer("t1", "none", 0)).on("t1");
     assert_eq!(check(&ledgers_checker(1), &[other]).0, Verdict::Unknown);
 }
 
@@ -250,17 +226,17 @@ fn waiting(from: u64, ages_ms: &[u64]) -> Line {
     let entry = |age_ms: &u64| json!({"correlation_id": "t1", "waits_for": "confirmation", "age_ms": age_ms});
     let pending: Vec<Value> = ages_ms.iter().map(entry).collect();
     let answer = json!({"expiry_ms": 800, "pending": pending});
-    (from, "n1", "waiting-list", None, Value::Null, "ok", answer)
+    Line::new(from, "waiting-list", Value::Null, answer)
 }
 
 #[test]
 fn no_request_waits_too_long_or_at_the_end() {
     assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[3]), waiting(950, &[])]), found("invented-entry"));
-    let request: [Line; 1] = [(1, "n1", "settle", Some("t1"), Value::Null, "info", Value::Null)];
-    let check = |checker: &_, lines: &[Line]| check(checker, &[&request[..], lines].concat());
-    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[3, 800]), waiting(950, &[])]), VALID);
-    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[1_301]), waiting(950, &[])]), found("entry-too-old"));
-    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[]), waiting(950, &[5])]), found("entry-leaked"));
-    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[3])]).0, Verdict::Unknown, "there are no final reads");
-    assert_eq!(check(&WAITING_LISTS, &[waiting(10, &[]), waiting(950, &[])]).0, Verdict::Vacuous);
+    let request: [Line; 1] = [Line::new(1, "settle", Value::Null, Value::Null).on("t1").ended("info")];
+    let after = |lines: &[Line]| check(&WAITING_LISTS, &[&request[..], lines].concat());
+    assert_eq!(after(&[waiting(10, &[3, 800]), waiting(950, &[])]), VALID);
+    assert_eq!(after(&[waiting(10, &[1_301]), waiting(950, &[])]), found("entry-too-old"));
+    assert_eq!(after(&[waiting(10, &[]), waiting(950, &[5])]), found("entry-leaked"));
+    assert_eq!(after(&[waiting(10, &[3])]).0, Verdict::Unknown, "there are no final reads");
+    assert_eq!(after(&[waiting(10, &[]), waiting(950, &[])]).0, Verdict::Vacuous);
 }

@@ -4,9 +4,10 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use ordeal_core::EventKind::{Fail, Info};
 
 use super::*;
-use crate::mock::{JsonResponse, refused, spawn};
+use crate::mock::{JsonResponse, ending, ok, refused, spawn};
 
 fn details() -> Details {
     Details { price: 7, volume: 10, counterparty: "p1".to_owned() }
@@ -21,10 +22,10 @@ fn answered(name: &str) -> JsonResponse {
         "other-details" => refused(StatusCode::CONFLICT, true),
         "no-majority" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
         "failing" => refused(StatusCode::INTERNAL_SERVER_ERROR, false),
-        "garbled" => (StatusCode::OK, Json(json!({"status": "confirmed"}))),
-        "t2" => (StatusCode::OK, Json(trade(name, "settled", Some(&details())))),
+        "garbled" => ok(json!({"status": "confirmed"})),
+        "t2" => ok(trade(name, "settled", Some(&details()))),
         "slow" => (StatusCode::ACCEPTED, Json(trade(name, "pending", Some(&details())))),
-        _ => (StatusCode::OK, Json(trade(name, "confirmed", Some(&details())))),
+        _ => ok(trade(name, "confirmed", Some(&details()))),
     }
 }
 
@@ -36,9 +37,9 @@ async fn submit(Json(body): Json<Value>) -> JsonResponse {
 
 async fn read(Path(name): Path<String>, Query(query): Query<BTreeMap<String, String>>) -> JsonResponse {
     if query.get("from").is_some_and(|from| from == "local") {
-        return (StatusCode::OK, Json(own_copy(&name, Some("settlement"))));
+        return ok(own_copy(&name, Some("settlement")));
     }
-    if name == "unheard-of" { (StatusCode::OK, Json(trade(&name, "none", None))) } else { answered(&name) }
+    if name == "unheard-of" { ok(trade(&name, "none", None)) } else { answered(&name) }
 }
 
 async fn settle(Path(name): Path<String>, body: String) -> JsonResponse {
@@ -121,19 +122,12 @@ async fn responses_are_parsed_as_in_the_contract() {
 #[tokio::test]
 async fn refusals_are_definite_and_failures_are_not() {
     let mut client = client_of_script().await;
-    for (name, definite) in
-        [("other-details", true), ("no-majority", true), ("failing", false), ("garbled", false)]
+    for (name, expected) in
+        [("other-details", Fail), ("no-majority", Fail), ("failing", Info), ("garbled", Info)]
     {
         for op in [TradeOp::Submit(name.to_owned(), details()), TradeOp::Settle(name.to_owned())] {
-            let outcome = client.invoke(&op.into()).await;
-            let as_expected = if definite {
-                matches!(outcome, Outcome::Fail(_))
-            } else {
-                matches!(outcome, Outcome::Info(_))
-            };
-            assert!(as_expected, "{name}: {outcome:?}");
+            assert_eq!(ending(&mut client, op).await, expected, "{name}");
         }
-        let read = client.invoke(&TradeOp::Read(name.to_owned()).into()).await;
-        assert!(matches!(read, Outcome::Fail(_)), "{name}: {read:?}");
+        assert_eq!(ending(&mut client, TradeOp::Read(name.to_owned())).await, Fail, "{name}");
     }
 }

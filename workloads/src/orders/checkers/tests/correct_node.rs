@@ -39,10 +39,10 @@ fn correct_node(rng: &mut Rng) -> Vec<Line> {
         let late = timestamp <= watermark;
         let line = send(from, &event, if late { "late" } else { "accepted" }, watermark);
         if !late && rng.chance(0.1) {
-            lines.push(ended("fail", line));
+            lines.push(line.ended("fail"));
             continue;
         }
-        lines.push(if rng.chance(0.15) { ended("info", line) } else { line });
+        lines.push(if rng.chance(0.15) { line.ended("info") } else { line });
         if !late {
             last_ms = at_ms;
             let mark = marks.entry(source).or_insert(0);

@@ -25,35 +25,21 @@ fn waiting_events_are_only_reported_after_the_quiet_period() {
     let near = stock("k7", "s1", 1_300, 1);
     // Two sources have reached 1030, and the window is 100.
     let far = stock("k7", "s1", 1_030 + 3 * WINDOW_MS, 1);
-    for (lines, decided) in [
-        (ending(&near, 9_005 + 3_000, false), true),
-        (ending(&near, 9_005 + 2_980, false), false),
-        (ending(&far, 20_000, false), false),
-    ] {
-        let (sequences, delays) = (check(&sequences_checker(2), &lines), check(&delays_checker(2), &lines));
-        if decided {
-            assert_eq!(sequences, found("accepted-not-processed"));
-            assert_eq!(delays, found("buffer-not-drained"));
-        } else {
-            assert_eq!((sequences, delays), (UNDECIDED, UNDECIDED));
-        }
+    let overdue = ending(&near, 9_005 + 3_000, false);
+    assert_eq!(sequences(&overdue), found("accepted-not-processed"));
+    assert_eq!(delays(&overdue), found("buffer-not-drained"));
+    for lines in [ending(&near, 9_005 + 2_980, false), ending(&far, 20_000, false)] {
+        assert_eq!(sequences(&lines), UNDECIDED);
+        assert_eq!(delays(&lines), UNDECIDED);
     }
-    assert_eq!(check(&sequences_checker(2), &ending(&near, 9_010, true)), VALID);
-    assert_eq!(check(&delays_checker(2), &ending(&near, 9_010, true)), VALID);
-    let mut longer = ending(&near, 9_005 + 3_000, false);
-    for line in longer.iter_mut().filter(|line| line.1 == "status") {
-        line.6["window_ms"] = json!(501);
+    assert_eq!(sequences(&ending(&near, 9_010, true)), VALID);
+    assert_eq!(delays(&ending(&near, 9_010, true)), VALID);
+    let mut longer = overdue.clone();
+    for line in longer.iter_mut().filter(|line| line.f == "status") {
+        line.output["window_ms"] = json!(501);
     }
-    assert_eq!(
-        check(&delays_checker(2), &longer),
-        UNDECIDED,
-        "the quiet period is six windows, which are longer"
-    );
-    let settling = by_hand::history([], vec![phase(9_500, "settle")]);
-    let mut settled = history(&ending(&near, 9_005 + 3_000, false));
-    settled.events.extend(settling.events);
-    settled.events.sort_by_key(|event| event.time);
-    (0..).zip(&mut settled.events).for_each(|(index, event)| event.index = index);
+    assert_eq!(delays(&longer), UNDECIDED, "the quiet period is six windows, which are longer");
+    let settled = by_hand::history(&overdue, vec![phase(9_000, "final-reads"), phase(9_500, "settle")]);
     assert_eq!(verdict_of(&delays_checker(2), &settled), UNDECIDED, "the faults were only healed at 9500 ms");
 }
 
@@ -61,17 +47,16 @@ fn waiting_events_are_only_reported_after_the_quiet_period() {
 fn any_event_may_wait_before_there_are_two_sources() {
     let alone = stock("k1", "s1", 1_000, 5);
     let lines = [vec![send(100, &alone, "accepted", 0)], ends(&[]), vec![status("n1", 9_015, 0, 1)]].concat();
-    assert_eq!(check(&sequences_checker(2), &lines), UNDECIDED);
-    assert_eq!(check(&delays_checker(2), &lines), UNDECIDED);
+    assert_eq!(sequences(&lines), UNDECIDED);
+    assert_eq!(delays(&lines), UNDECIDED);
 }
 
 #[test]
 fn node_names_in_responses_are_ignored_and_buffers_may_be_full() {
     let mut anonymous = whole(seen());
-    anonymous.iter_mut().filter(|line| line.1 == "status").for_each(|line| line.6["node"] = json!("me"));
-    assert_eq!(check(&delays_checker(2), &anonymous), VALID);
-    let full =
-        |buffered| check(&delays_checker(2), &whole([seen(), vec![status("n1", 170, 0, buffered)]].concat()));
+    anonymous.iter_mut().filter(|line| line.f == "status").for_each(|line| line.output["node"] = json!("me"));
+    assert_eq!(delays(&anonymous), VALID);
+    let full = |buffered| delays(&whole([seen(), vec![status("n1", 170, 0, buffered)]].concat()));
     assert_eq!((full(9), full(10)), (VALID, found("buffer-over-capacity")));
 }
 
@@ -79,7 +64,7 @@ fn node_names_in_responses_are_ignored_and_buffers_may_be_full() {
 fn the_status_of_an_unprocessed_order_agrees_with_earlier_responses() {
     let read_as = |from, id, status| read_order(from, id, outcome(status, None, None, None), None);
     let late = || send(300, &order("o9", 900, 1, &[]), "late", 910);
-    let refused = || ended("fail", send(300, &order("o9", 900, 1, &[]), "", 0));
+    let refused = || send(300, &order("o9", 900, 1, &[]), "", 0).ended("fail");
     let cases = [
         (vec![late(), read_as(302, "o9", "none")], None),
         (vec![late(), read_as(310, "o9", "late")], None),
@@ -103,15 +88,15 @@ fn the_status_of_an_unprocessed_order_agrees_with_earlier_responses() {
     let further = ["s1", "s3"].map(|source| send(300, &stock(source, source, 1_120, 1), "accepted", 0));
     for status in ["none", "late", "buffered"] {
         let lines = whole([seen(), further.to_vec(), vec![read_as(310, "o2", status)]].concat());
-        assert!(check(&delays_checker(2), &lines).1.contains(&"overdue".to_owned()), "{status}");
+        assert!(delays(&lines).1.contains(&"overdue".to_owned()), "{status}");
     }
 }
 
 #[test]
 fn a_read_is_about_the_requested_object() {
     let mut swapped = [read_order(400, "o1", story()[3].1.clone(), Some(3)), read_stock(400, 0, 3)];
-    swapped[0].6["order"] = json!("o2");
-    swapped[1].6["sku"] = json!("p2");
+    swapped[0].output["order"] = json!("o2");
+    swapped[1].output["sku"] = json!("p2");
     for line in swapped {
         assert_eq!(check(&OUTCOMES, &whole(vec![line, read_stock(410, 3, 3)])), found("answered-otherwise"));
     }
@@ -123,14 +108,14 @@ fn event_time_advances_after_the_idle_time_even_before_any_response() {
     // The agreed time is 1010 from 140 ms on, and possibly no event is accepted from then until 205 ms.
     let at = |idle_ms| {
         let mut lines = whole(vec![send(200, &k8, "late", 1_030 + 40 - WINDOW_MS)]);
-        for line in lines.iter_mut().filter(|line| line.1 == "status") {
-            line.6["idle_ms"] = json!(idle_ms);
+        for line in lines.iter_mut().filter(|line| line.f == "status") {
+            line.output["idle_ms"] = json!(idle_ms);
         }
         check(&PROMISES, &lines)
     };
     assert_eq!((at(50), at(500)), (VALID, found("watermark-too-high")));
     // No response confirmed that these were accepted.
-    let unheard = ["s1", "s2"].map(|source| ended("info", send(10, &stock(source, source, 2_000, 1), "", 0)));
+    let unheard = ["s1", "s2"].map(|source| send(10, &stock(source, source, 2_000, 1), "", 0).ended("info"));
     let start = [unheard.to_vec(), vec![status("n1", 90, 2_000 + 80 - WINDOW_MS, 2)]].concat();
     let lines: Vec<Line> = [start, vec![send(100, &stock("k4", "s1", 3_000, 1), "accepted", 1_980)]].concat();
     assert_eq!(check(&PROMISES, &lines).1, Vec::<String>::new());
