@@ -123,8 +123,9 @@ mod tests {
             match (parse(line), serde_json::from_str::<Event>(line)) {
                 (Ok((ours, _)), Ok(theirs)) => {
                     // The two differ on purpose about numbers that fit no machine word.
-                    let exact = !line.contains(['.', 'e', 'E']) || ours == theirs || line.contains("e");
-                    assert!(exact, "{line}");
+                    let mut numbers = line.split([':', ',', '[', ']', '}', ' ']);
+                    let is_inexact = |text: &str| text.parse::<f64>().is_ok() && text.parse::<i64>().is_err();
+                    assert!(ours == theirs || numbers.any(is_inexact), "{line}: {ours:?} but {theirs:?}");
                     accepted += 1;
                 }
                 (Err(_), Err(_)) => refused += 1,

@@ -36,7 +36,7 @@ enum Due {
 }
 
 /// An operation that has begun, and its state so far.
-struct Running {
+struct OpenOperation {
     op: Simulated,
     client: usize,
     complete: bool,
@@ -56,7 +56,7 @@ pub(crate) struct Simulation {
     /// The number of operations begun.
     begun: u64,
     /// Operations that were not yielded yet, in order.
-    running: VecDeque<Running>,
+    running: VecDeque<OpenOperation>,
     /// Open operations that were yielded, and will still take effect.
     late: HashMap<u64, Simulated>,
     dropped: bool,
@@ -125,7 +125,7 @@ impl Simulation {
             }
             self.plan(op.returned_at, Due::End(number));
         }
-        self.running.push_back(Running { op, client, complete: open });
+        self.running.push_back(OpenOperation { op, client, complete: open });
     }
 
     fn effect(&mut self, number: u64) {
@@ -135,7 +135,7 @@ impl Simulation {
             self.store.apply(&mut op, choose);
             return;
         }
-        let Some(Running { op, .. }) = slot(&mut self.running, number) else {
+        let Some(OpenOperation { op, .. }) = slot(&mut self.running, number) else {
             return;
         };
         let place = self.parameters.operations * self.parameters.at_percent / 100;
@@ -161,7 +161,7 @@ impl Simulation {
 }
 
 /// The entry of an operation that was not yielded yet.
-fn slot(running: &mut VecDeque<Running>, number: u64) -> Option<&mut Running> {
+fn slot(running: &mut VecDeque<OpenOperation>, number: u64) -> Option<&mut OpenOperation> {
     let first = running.front()?.op.number;
     running.get_mut(usize::try_from(number.checked_sub(first)?).ok()?)
 }
