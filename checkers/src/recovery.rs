@@ -113,37 +113,23 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
+    use crate::testing::{event, numbered};
 
-    fn event(time_ms: u64, process: Process, kind: EventKind, f: &str, value: Value) -> Event {
-        Event {
-            index: 0,
-            time: time_ms * 1_000_000,
-            process,
-            kind,
-            f: f.to_owned().into(),
-            value,
-            key: None,
-            node: None,
-            error: None,
-        }
-    }
+    /// An event of the nemesis: its time in milliseconds, its kind, its function and its value.
+    type Doing = (u64, EventKind, &'static str, Value);
 
     /// Ten reads a second, except during `stops_ms`, and the events of the nemesis.
-    fn history(stops_ms: &[(u64, u64)], doings: &[(u64, EventKind, &str, Value)]) -> History {
-        let nemesis = || Process::Named("nemesis".to_owned().into());
-        let mut events: Vec<Event> = doings
-            .iter()
-            .map(|(at, kind, f, value)| event(*at, nemesis(), *kind, f, value.clone()))
-            .chain(
-                (0..400)
-                    .map(|n| n * 100)
-                    .filter(|at| !stops_ms.iter().any(|(from, to)| (from..to).contains(&at)))
-                    .map(|at| event(at, Process::Client(0), EventKind::Ok, "read", json!(1))),
-            )
-            .collect();
+    fn history(stops_ms: &[(u64, u64)], doings: Vec<Doing>) -> History {
+        let of_nemesis = |(at, kind, f, value): Doing| Event {
+            process: Process::nemesis(),
+            ..event(at * 1_000_000, 0, kind, f, value)
+        };
+        let mut events: Vec<Event> = doings.into_iter().map(of_nemesis).collect();
+        let works = |at: &u64| !stops_ms.iter().any(|(from, to)| (from..to).contains(&at));
+        let read = |at: u64| event(at * 1_000_000, 0, EventKind::Ok, "read", json!(1));
+        events.extend((0..40_000).step_by(100).filter(works).map(read));
         events.sort_by_key(|e| e.time);
-        (0..).zip(&mut events).for_each(|(n, e)| e.index = n);
-        History { events, truncated: None }
+        numbered(events)
     }
 
     #[test]
@@ -158,19 +144,12 @@ mod tests {
         };
         let inject = |at| of(&kill, at);
         let load = [phase(0, "warm-up"), phase(2_000, "load")];
-        let back = |stops: &[(u64, u64)], more: &[&[(u64, EventKind, &'static str, Value)]]| {
-            let doings = [&load[..], &more.concat()].concat();
-            let history = history(stops, &doings);
-            let ok: Vec<u64> =
-                history.events.iter().filter(|e| e.kind == EventKind::Ok).map(|e| e.time).collect();
-            let of = Throughput::of(
-                &Timeline::of(&history.events),
-                &crate::series::Ranked::of(ok.iter().map(|ns| (*ns, 1))),
-            );
-            (
-                of.back_ns.iter().map(|ns| ns / 1_000_000).collect::<Vec<_>>(),
-                of.not_back + of.not_back_in_time,
-            )
+        let back = |stops: &[(u64, u64)], more: &[&[Doing]]| {
+            let events = history(stops, [&load[..], &more.concat()].concat()).events;
+            let ok_ns = events.iter().filter(|e| e.kind == EventKind::Ok).map(|e| (e.time, 1));
+            let of = Throughput::of(&Timeline::of(&events), &crate::series::Ranked::of(ok_ns));
+            let back_ms: Vec<u64> = of.back_ns.iter().map(|ns| ns / 1_000_000).collect();
+            (back_ms, of.not_back + of.not_back_in_time)
         };
         let end = [phase(30_000, "settle")];
         assert_eq!(back(&[(3_000, 5_500)], &[&inject(3_000), &[heal(4_000)], &end]), (vec![1_500], 0));

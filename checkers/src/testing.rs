@@ -1,25 +1,13 @@
-//! Shared test helpers: random small histories, and a brute-force search of all orders.
+//! Shared test helpers: random small histories, and comparisons with a brute-force search.
 
-use ordeal_core::{Answer, Event, EventKind, History, Model, Operation, Process, Rng, Timed};
-use serde_json::Value;
+mod histories;
+mod reference;
+
+use ordeal_core::{Answer, Model, Operation, Rng, Timed};
 
 use crate::verify::{Proof, verify};
-
-/// Appends a client's event, later than all before it.
-pub(crate) fn record(history: &mut History, client: u64, kind: EventKind, f: &'static str, value: Value) {
-    let (index, process, f) = (history.events.len() as u64, Process::Client(client), f.into());
-    history.events.push(Event {
-        index,
-        time: index,
-        process,
-        kind,
-        f,
-        value,
-        key: None,
-        node: None,
-        error: None,
-    });
-}
+pub(crate) use histories::{event, numbered, record, text};
+pub(crate) use reference::{Bare, brute_force};
 
 /// Random times of `n` calls, sorted by begin time, all distinct, with at most `width` calls at once. With probability
 /// `p_open` a call's end is unknown.
@@ -41,20 +29,45 @@ pub(crate) fn intervals(rng: &mut Rng, n: usize, width: usize, p_open: f64) -> V
     times
 }
 
-/// Whether some order explains the calls; tries all of them.
-pub(crate) fn brute_force<M: Model>(model: &M, calls: &[Timed<M::Call>]) -> bool {
-    try_all(model, calls, &model.init(), 0)
+/// Divides all known times by `grain`, so that some calls begin at the very moment at which others end.
+pub(crate) fn coarsen(times: &mut [(u64, u64)], grain: u64) {
+    let all = times.iter_mut().flat_map(|(start, end)| [start, end]);
+    all.filter(|time| **time != Operation::OPEN).for_each(|time| *time /= grain);
 }
 
-fn try_all<M: Model>(model: &M, calls: &[Timed<M::Call>], state: &M::State, placed: u64) -> bool {
-    let waiting = |&i: &usize| placed & (1 << i) == 0;
-    let ends = (0..calls.len()).filter(waiting).map(|i| calls[i].end);
-    let first_end = ends.min().unwrap_or(Operation::OPEN);
-    first_end == Operation::OPEN
-        || (0..calls.len()).filter(waiting).filter(|&i| calls[i].start <= first_end).any(|i| {
-            let mut after = model.step(state, &calls[i].call).into_iter();
-            after.any(|after| try_all(model, calls, &after, placed | 1 << i))
-        })
+/// The positions of calls in a random order in which they can take effect. `latest` maps the begin of an open call to
+/// the last moment for its effect.
+pub(crate) fn effect_order(rng: &mut Rng, times: &[(u64, u64)], latest: impl Fn(u64) -> u64) -> Vec<usize> {
+    let until = |start, end| if end == Operation::OPEN { latest(start) } else { end };
+    let moments: Vec<u64> = times.iter().map(|&(start, end)| rng.between(start, until(start, end))).collect();
+    let mut order: Vec<usize> = (0..times.len()).collect();
+    order.sort_by_key(|&at| moments[at]);
+    order
+}
+
+/// The calls that are there, each with its times.
+pub(crate) fn with_times<C>(calls: Vec<Option<C>>, times: &[(u64, u64)]) -> Vec<Timed<C>> {
+    calls
+        .into_iter()
+        .zip(times)
+        .filter_map(|(call, &(start, end))| Some(Timed { call: call?, start, end }))
+        .collect()
+}
+
+/// Asserts that an answer says whether the calls are `legal`, and that the verifier accepts it.
+#[track_caller]
+pub(crate) fn assert_proven<M: Model>(model: &M, calls: &[Timed<M::Call>], answer: &Answer, legal: bool) {
+    assert_eq!(matches!(answer, Answer::Legal(_)), legal, "{answer:?}\n{calls:?}");
+    assert_eq!(verify(model, calls, answer), Proof::Holds, "{answer:?}\n{calls:?}");
+}
+
+/// Asserts that the monitor finds exactly this core, in any order, and that the verifier accepts it.
+#[track_caller]
+pub(crate) fn assert_core<M: Model>(model: &M, calls: &[Timed<M::Call>], core: &[u32]) {
+    let Some(Answer::Illegal(mut found)) = model.monitor(calls) else { panic!("not illegal: {calls:?}") };
+    found.sort_unstable();
+    assert_eq!(found, core, "{calls:?}");
+    assert_proven(model, calls, &Answer::Illegal(found), false);
 }
 
 /// How often a monitor gave each answer.
@@ -81,9 +94,7 @@ pub(crate) fn differential<M: Model>(
             continue;
         };
         let legal = brute_force(model, &calls);
-        assert_eq!(matches!(answer, Answer::Legal(_)), legal, "seed {seed}: {answer:?}\n{calls:#?}");
-        let proof = verify(model, &calls, &answer);
-        assert_eq!(proof, Proof::Holds, "seed {seed}: {answer:?}\n{calls:#?}");
+        assert_proven(model, &calls, &answer, legal);
         tally.legal += u64::from(legal);
         tally.illegal += u64::from(!legal);
     }
@@ -107,8 +118,7 @@ pub(crate) fn orders_missed<M: Model>(
             missed += u64::from(is_legal);
             continue;
         };
-        assert_eq!(verify(model, &calls, &answer), Proof::Holds, "seed {seed}: {answer:?} {calls:#?}");
-        assert_eq!(is_legal, matches!(answer, Answer::Legal(_)), "seed {seed}");
+        assert_proven(model, &calls, &answer, is_legal);
         answered += 1;
     }
     assert!(

@@ -14,7 +14,7 @@ use super::search::{Runners, search};
 use super::verify::{Proof, verify};
 use super::work::{Plan, check_all};
 use crate::models::{Atom, Register, RegisterAction};
-use crate::testing::{brute_force, intervals};
+use crate::testing::{Bare, brute_force, coarsen, effect_order, intervals, with_times};
 
 /// Histories for each model and search.
 const HISTORIES: u64 = 30_000;
@@ -127,14 +127,8 @@ impl Model for Leaky {
         match *call {
             LeakyCall::Put(n) => vec![Some(n), None, Some(n)],
             LeakyCall::Swap(n, seen) if seen == *state => vec![*state, Some(n)],
-            LeakyCall::Swap(..) => Vec::new(),
-            LeakyCall::Look(seen) => {
-                if seen == *state {
-                    vec![seen]
-                } else {
-                    Vec::new()
-                }
-            }
+            LeakyCall::Look(seen) if seen == *state => vec![seen],
+            LeakyCall::Swap(..) | LeakyCall::Look(_) => Vec::new(),
         }
     }
 
@@ -158,16 +152,11 @@ fn draw<M: Model>(rng: &mut Rng, model: &M, ask: Ask<'_, M>) -> Vec<Timed<M::Cal
     let p_open = *rng.pick(&[0.0, 0.2, 0.5, 0.8]);
     let p_released = *rng.pick(&[0.0, 0.0, 0.3]);
     let p_wrong = *rng.pick(&[0.0, 0.3, 0.6]);
-    let times = intervals(rng, n, width, p_open);
+    let mut times = intervals(rng, n, width, p_open);
     let last = times.iter().map(|t| t.0).max().unwrap_or(0) + 10;
-    let mut moments: Vec<(u64, usize)> = Vec::new();
-    for (at, &(start, end)) in times.iter().enumerate() {
-        moments.push((rng.between(start, if end == Operation::OPEN { last } else { end }), at));
-    }
-    moments.sort_unstable();
     let mut state = model.init();
     let mut calls: Vec<Option<M::Call>> = vec![None; n];
-    for (_, at) in moments {
+    for at in effect_order(rng, &times, |_| last) {
         let right = !rng.chance(p_wrong);
         let call = ask(rng, &state, right);
         let next: Vec<M::State> = model.step(&state, &call).into_iter().collect();
@@ -177,31 +166,23 @@ fn draw<M: Model>(rng: &mut Rng, model: &M, ask: Ask<'_, M>) -> Vec<Timed<M::Cal
         }
         calls[at] = Some(call);
     }
-    let coarse = *rng.pick(&[1, 1, 1, 2, 3]);
-    let time = |t| if t == Operation::OPEN { t } else { t / coarse };
-    let mut timed: Vec<Timed<M::Call>> = Vec::with_capacity(n);
-    for (call, &(start, end)) in calls.into_iter().flatten().zip(&times) {
-        let released = rng.chance(p_released);
-        let (start, end) = if released { (0, Operation::OPEN) } else { (time(start), time(end)) };
-        timed.push(Timed { call, start, end });
-    }
+    coarsen(&mut times, *rng.pick(&[1, 1, 1, 2, 3]));
+    times.iter_mut().filter(|_| rng.chance(p_released)).for_each(|times| *times = (0, Operation::OPEN));
+    let mut timed = with_times(calls, &times);
     timed.sort_by_key(|call| call.start);
     timed
 }
 
-fn limits<'a>(unwanted: &'a (dyn Fn() -> bool + Sync)) -> Limits<'a> {
-    Limits { deadline: None, memory_bytes: 1 << 28, configurations: u64::MAX, unwanted }
-}
+const LIMITS: Limits<'static> =
+    Limits { deadline: None, memory_bytes: 1 << 28, configurations: u64::MAX, unwanted: &|| false };
 
 /// Compares a search with a brute-force search on random histories.
 fn agrees<M: Model>(model: &M, histories: u64, runners: Runners, ask: Ask<'_, M>) {
-    let wanted = || false;
-    let limits = limits(&wanted);
     let (mut legal, mut illegal) = (0, 0);
     for seed in 0..histories {
         let calls = draw(&mut Rng::fork(seed, model.name()), model, ask);
         let object = Typed::new(model, &calls);
-        let (outcome, _) = search(&Problem::new(&object), &limits, runners);
+        let (outcome, _) = search(&Problem::new(&object), &LIMITS, runners);
         let expected = brute_force(model, &calls);
         let shown = || format!("{runners:?}, seed {seed}: {outcome:?}\n{calls:#?}");
         match &outcome {
@@ -249,8 +230,9 @@ fn ask_register(rng: &mut Rng, state: &Atom, right: bool) -> RegisterAction {
     }
 }
 
-fn ask_count(rng: &mut Rng, state: &i64, right: bool, lowest: i64, highest: u64) -> Count {
-    match rng.below(highest) {
+/// Additions are at least `lowest`. `kinds` of 8 gives reads and additions; 9 adds `Set`, 10 `Double`.
+fn ask_count(lowest: i64, kinds: u64) -> impl Fn(&mut Rng, &i64, bool) -> Count {
+    move |rng, state, right| match rng.below(kinds) {
         0..4 => Count::Read(if right { *state } else { *state + rng.between(0, 4) as i64 - 2 }),
         4..8 => Count::Add(lowest + rng.below(4) as i64),
         8 => Count::Set(rng.below(4) as i64),
@@ -275,55 +257,23 @@ fn register_with_repeated_values() {
 
 #[test]
 fn counter_that_never_decreases() {
-    every_search_agrees(&Counter { hints: true }, HISTORIES, &|r, s, right| ask_count(r, s, right, 0, 8));
+    every_search_agrees(&Counter { hints: true }, HISTORIES, &ask_count(0, 8));
 }
 
 #[test]
 fn counter_with_all_kinds_of_calls() {
-    every_search_agrees(&Counter { hints: true }, HISTORIES, &|r, s, right| ask_count(r, s, right, -1, 10));
-    every_search_agrees(&Counter { hints: true }, HISTORIES, &|r, s, right| ask_count(r, s, right, 1, 9));
+    every_search_agrees(&Counter { hints: true }, HISTORIES, &ask_count(-1, 10));
+    every_search_agrees(&Counter { hints: true }, HISTORIES, &ask_count(1, 9));
 }
 
 #[test]
 fn counter_without_hints() {
-    every_search_agrees(&Counter { hints: false }, HISTORIES / 3, &|r, s, right| {
-        ask_count(r, s, right, -1, 10)
-    });
+    every_search_agrees(&Counter { hints: false }, HISTORIES / 3, &ask_count(-1, 10));
 }
 
 #[test]
 fn nondeterministic_model() {
     every_search_agrees(&Leaky, HISTORIES, &ask_leaky);
-}
-
-/// A model without a monitor or any hints.
-#[derive(Clone, Copy, Debug)]
-struct Bare<M>(M);
-
-impl<M: Model> Model for Bare<M> {
-    type State = M::State;
-    type Call = M::Call;
-    type Next = M::Next;
-
-    fn name(&self) -> &'static str {
-        self.0.name()
-    }
-
-    fn init(&self) -> M::State {
-        self.0.init()
-    }
-
-    fn call(&self, op: &Operation<'_>) -> Result<Option<M::Call>, String> {
-        self.0.call(op)
-    }
-
-    fn step(&self, state: &M::State, call: &M::Call) -> M::Next {
-        self.0.step(state, call)
-    }
-
-    fn describe(&self, call: &M::Call) -> String {
-        self.0.describe(call)
-    }
 }
 
 #[test]
@@ -378,7 +328,7 @@ fn decisions_prove<M: Model>(model: &M, histories: u64, ask: Ask<'_, M>) {
 #[test]
 fn orders_are_valid_and_cores_are_minimal() {
     decisions_prove(&Register::default(), 10_000, &ask_register);
-    decisions_prove(&Counter { hints: true }, 10_000, &|r, s, right| ask_count(r, s, right, -1, 10));
+    decisions_prove(&Counter { hints: true }, 10_000, &ask_count(-1, 10));
     decisions_prove(&Leaky, 10_000, &ask_leaky);
 }
 
@@ -423,8 +373,8 @@ fn the_verifier_refuses_wrong_orders() {
 fn every_search_agrees_on_ten_million_histories() {
     let n = 1_000_000;
     every_search_agrees(&Register::default(), n, &ask_register);
-    every_search_agrees(&Counter { hints: true }, n, &|r, s, right| ask_count(r, s, right, 0, 8));
-    every_search_agrees(&Counter { hints: true }, n, &|r, s, right| ask_count(r, s, right, -1, 10));
-    every_search_agrees(&Counter { hints: true }, n, &|r, s, right| ask_count(r, s, right, 1, 9));
+    every_search_agrees(&Counter { hints: true }, n, &ask_count(0, 8));
+    every_search_agrees(&Counter { hints: true }, n, &ask_count(-1, 10));
+    every_search_agrees(&Counter { hints: true }, n, &ask_count(1, 9));
     every_search_agrees(&Leaky, n, &ask_leaky);
 }

@@ -22,14 +22,7 @@ pub struct FencedLock;
 
 /// A call on a lock with tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FencedCall(Action);
-
-impl FencedCall {
-    #[cfg(test)]
-    pub(crate) fn new(action: Action) -> Self {
-        FencedCall(action)
-    }
-}
+pub struct FencedCall(pub(crate) Action);
 
 /// The state of the lock.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]

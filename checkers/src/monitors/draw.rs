@@ -2,7 +2,7 @@
 
 use ordeal_core::{Operation, Rng, Timed};
 
-use crate::testing::intervals;
+use crate::testing::{coarsen, intervals, with_times};
 
 /// What a random call may do.
 #[derive(Clone, Copy)]
@@ -23,7 +23,7 @@ pub(super) fn history<C>(
     let n = rng.between(2, most) as usize;
     let width = rng.between(1, 6) as usize;
     let p_open = *rng.pick(&[0.0, 0.1, 0.3]);
-    let times = intervals(rng, n, width, p_open);
+    let mut times = intervals(rng, n, width, p_open);
     let grain = if rng.chance(0.2) { 2 } else { 1 };
     let last = 2 * n as u64 + 1;
     let mut points: Vec<(u64, u64, usize)> = Vec::with_capacity(n);
@@ -38,9 +38,6 @@ pub(super) fn history<C>(
         let effect = !open || rng.chance(0.7);
         calls[i] = Some(act(rng, Turn { open, effect }));
     }
-    let at = |time: u64| if time == Operation::OPEN { time } else { time / grain };
-    let timed = calls.into_iter().zip(times);
-    timed
-        .filter_map(|(call, (start, end))| Some(Timed { call: call?, start: at(start), end: at(end) }))
-        .collect()
+    coarsen(&mut times, grain);
+    with_times(calls, &times)
 }

@@ -1,11 +1,12 @@
 //! Random small histories of queues and stacks for tests: mostly what a correct object could have answered, with one or
 //! two results changed. Also helpers for hand-written histories.
 
-use ordeal_core::{Answer, Model, Operation, Rng, Timed};
+use ordeal_core::{Model, Operation, Rng, Timed};
 
 use crate::models::{Atom, ContainerCall};
-use crate::testing::{brute_force, differential, intervals};
-use crate::verify::{Proof, verify};
+use crate::testing::{
+    assert_core, assert_proven, brute_force, coarsen, differential, effect_order, intervals, with_times,
+};
 
 type Call = Timed<ContainerCall>;
 
@@ -35,20 +36,13 @@ pub(super) const OPEN: u64 = Operation::OPEN;
 /// Asserts that the calls are legal and the monitor finds an order.
 pub(super) fn legal<M: Model<Call = ContainerCall>>(model: &M, calls: &[Call]) {
     assert!(brute_force(model, calls), "{calls:#?}");
-    let answer = model.monitor(calls).unwrap();
-    assert!(matches!(answer, Answer::Legal(_)), "{answer:?}");
-    assert_eq!(verify(model, calls, &answer), Proof::Holds, "{answer:?}");
+    assert_proven(model, calls, &model.monitor(calls).unwrap(), true);
 }
 
 /// Asserts that the calls are illegal and the monitor names these.
 pub(super) fn illegal<M: Model<Call = ContainerCall>>(model: &M, calls: &[Call], core: &[u32]) {
     assert!(!brute_force(model, calls), "{calls:#?}");
-    let Some(Answer::Illegal(mut named)) = model.monitor(calls) else {
-        panic!("not illegal: {calls:#?}");
-    };
-    named.sort_unstable();
-    assert_eq!(named, core, "{calls:#?}");
-    assert_eq!(verify(model, calls, &Answer::Illegal(named)), Proof::Holds);
+    assert_core(model, calls, core);
 }
 
 /// Violations that all containers have in common.
@@ -68,7 +62,7 @@ pub(super) fn common_violations<M: Model<Call = ContainerCall>>(model: &M) {
 
 /// Compares a monitor with a brute-force search on random histories of up to nine calls. `peeks`: some calls only look.
 pub(super) fn compare<M: Model<Call = ContainerCall>>(model: &M, peeks: bool) {
-    let tally = differential(model, 200_000, |rng| Draw { longest: 9, peeks }.calls(model, rng));
+    let tally = differential(model, 200_000, |rng| draw(model, rng, 9, peeks));
     assert!(tally.outside < 2_000, "{tally:?}");
 }
 
@@ -76,94 +70,64 @@ pub(super) fn compare<M: Model<Call = ContainerCall>>(model: &M, peeks: bool) {
 pub(super) fn compare_at_length<M: Model<Call = ContainerCall>>(model: &M, peeks: bool) {
     let tally = differential(model, 10_000_000, |rng| {
         let longest = if rng.chance(0.02) { 12 } else { 9 };
-        Draw { longest, peeks }.calls(model, rng)
+        draw(model, rng, longest, peeks)
     });
     assert!(tally.outside < 100_000, "{tally:?}");
 }
 
-/// Parameters of random histories.
-#[derive(Clone, Copy)]
-struct Draw {
-    /// The most calls a history has.
-    longest: u64,
-    /// Whether there are calls that look without taking out.
-    peeks: bool,
+/// Two to `longest` calls on the object specified by `model`.
+fn draw<M: Model<Call = ContainerCall>>(model: &M, rng: &mut Rng, longest: u64, peeks: bool) -> Vec<Call> {
+    let n = rng.between(2, longest) as usize;
+    let p_open = *rng.pick(&[0.0, 0.0, 0.1, 0.3, 0.6]);
+    let width = rng.between(2, 6) as usize;
+    let mut times = intervals(rng, n, width, p_open);
+    if rng.chance(0.2) {
+        coarsen(&mut times, 2);
+    }
+    let mut calls = answered(model, rng, &times, peeks);
+    for _ in 0..*rng.pick(&[0, 0, 1, 1, 2, 4]) {
+        spoil(rng, &mut calls);
+    }
+    calls
 }
 
-impl Draw {
-    /// The calls of one history on the object specified by `model`.
-    fn calls<M: Model<Call = ContainerCall>>(self, model: &M, rng: &mut Rng) -> Vec<Timed<M::Call>> {
-        let n = rng.between(2, self.longest) as usize;
-        let p_open = *rng.pick(&[0.0, 0.0, 0.1, 0.3, 0.6]);
-        let width = rng.between(2, 6) as usize;
-        let mut times = intervals(rng, n, width, p_open);
-        if rng.chance(0.2) {
-            times.iter_mut().for_each(|t| *t = (t.0 / 2, if t.1 == Operation::OPEN { t.1 } else { t.1 / 2 }));
-        }
-        let calls = self.answered(model, rng, &times);
-        let mut calls: Vec<Timed<ContainerCall>> = calls
-            .into_iter()
-            .zip(&times)
-            .filter_map(|(call, &(start, end))| Some(Timed { call: call?, start, end }))
-            .collect();
-        for _ in 0..*rng.pick(&[0, 0, 1, 1, 2, 4]) {
-            spoil(rng, &mut calls);
-        }
-        calls
-    }
-
-    /// The object's answers if each call takes effect at some time while it runs; `None` for calls that the history
-    /// omits.
-    fn answered<M: Model<Call = ContainerCall>>(
-        self,
-        model: &M,
-        rng: &mut Rng,
-        times: &[(u64, u64)],
-    ) -> Vec<Option<ContainerCall>> {
-        let mut order: Vec<(u64, usize)> = times
-            .iter()
-            .enumerate()
-            .map(|(at, &(start, end))| match end {
-                Operation::OPEN => (rng.between(start, start + 12), at),
-                end => (rng.between(start, end), at),
-            })
-            .collect();
-        order.sort_unstable();
-        let mut values: Vec<i64> = (1..=times.len() as i64).collect();
-        rng.shuffle(&mut values);
-        let mut calls = vec![None; times.len()];
-        let mut state = model.init();
-        let puts = *rng.pick(&[0.4, 0.5, 0.7]);
-        for (_, at) in order {
-            let open = times[at].1 == Operation::OPEN;
-            let found = |state: &M::State, call: fn(Atom) -> ContainerCall| {
-                let call = |&v: &i64| Some(call(Atom::int(v)));
-                let mut possible: Vec<ContainerCall> = values.iter().filter_map(call).collect();
-                possible.retain(|call| model.step(state, call).into_iter().next().is_some());
-                possible
-            };
-            let take = |possible: Vec<ContainerCall>, rng: &mut Rng, nothing| match possible.is_empty() {
-                true => nothing,
-                false => *rng.pick(&possible),
-            };
-            let call = if rng.chance(puts) {
-                ContainerCall::Put(Atom::int(values[at]))
-            } else if self.peeks && rng.chance(0.5) {
-                if open {
-                    continue;
-                }
-                take(found(&state, ContainerCall::Peek), rng, ContainerCall::PeekNothing)
-            } else {
-                take(found(&state, ContainerCall::Take), rng, ContainerCall::TakeNothing)
-            };
-            if !open || rng.chance(0.5) {
-                state = model.step(&state, &call).into_iter().next().unwrap_or(state);
+/// The object's answers if each call takes effect at some time while it runs. Open peeks are omitted.
+fn answered<M: Model<Call = ContainerCall>>(
+    model: &M,
+    rng: &mut Rng,
+    times: &[(u64, u64)],
+    peeks: bool,
+) -> Vec<Call> {
+    let order = effect_order(rng, times, |start| start + 12);
+    let mut values: Vec<Atom> = (1..=times.len() as i64).map(Atom::int).collect();
+    rng.shuffle(&mut values);
+    let mut calls = vec![None; times.len()];
+    let mut state = model.init();
+    let puts = *rng.pick(&[0.4, 0.5, 0.7]);
+    for at in order {
+        let open = times[at].1 == Operation::OPEN;
+        let answer = |rng: &mut Rng, found: fn(Atom) -> ContainerCall, nothing| {
+            let mut possible: Vec<ContainerCall> = values.iter().copied().map(found).collect();
+            possible.retain(|call| model.step(&state, call).into_iter().next().is_some());
+            if possible.is_empty() { nothing } else { *rng.pick(&possible) }
+        };
+        let call = if rng.chance(puts) {
+            ContainerCall::Put(values[at])
+        } else if peeks && rng.chance(0.5) {
+            if open {
+                continue;
             }
-            let taken = matches!(call, ContainerCall::Take(_) | ContainerCall::TakeNothing);
-            calls[at] = Some(if open && taken { ContainerCall::TakeUnknown } else { call });
+            answer(rng, ContainerCall::Peek, ContainerCall::PeekNothing)
+        } else {
+            answer(rng, ContainerCall::Take, ContainerCall::TakeNothing)
+        };
+        if !open || rng.chance(0.5) {
+            state = model.step(&state, &call).into_iter().next().unwrap_or(state);
         }
-        calls
+        let taken = matches!(call, ContainerCall::Take(_) | ContainerCall::TakeNothing);
+        calls[at] = Some(if open && taken { ContainerCall::TakeUnknown } else { call });
     }
+    with_times(calls, times)
 }
 
 /// Changes the result of a call, or swaps the results of two.

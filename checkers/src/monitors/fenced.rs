@@ -98,13 +98,13 @@ pub(crate) fn monitor<C>(calls: &[Timed<C>], action: impl Fn(&C) -> Action) -> O
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Model, Operation, Rng};
+    use ordeal_core::{Operation, Rng};
 
     use super::super::draw::history;
     use super::*;
     use crate::models::FencedLock;
     use crate::models::fenced_lock::FencedCall;
-    use crate::testing::differential;
+    use crate::testing::{differential, timed};
 
     fn draw(rng: &mut Rng, most: u64) -> Vec<Timed<FencedCall>> {
         let (mut held, mut last) = (None, 0);
@@ -126,7 +126,7 @@ mod tests {
                     Action::Acquire(Some(last).filter(|_| !rng.chance(p_unknown)))
                 }
             };
-            FencedCall::new(action)
+            FencedCall(action)
         })
     }
 
@@ -143,11 +143,7 @@ mod tests {
     }
 
     fn checked(calls: &[(Action, u64, u64)]) -> Option<Answer> {
-        let calls: Vec<_> = calls
-            .iter()
-            .map(|&(action, start, end)| Timed { call: FencedCall::new(action), start, end })
-            .collect();
-        FencedLock.monitor(&calls)
+        monitor(&timed(calls), |action| *action)
     }
 
     fn get(token: i64) -> Action {

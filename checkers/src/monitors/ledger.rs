@@ -359,28 +359,16 @@ fn place(links: &mut Vec<(u32, u32)>, before: u32, call: u32) -> u32 {
 mod tests {
     use super::*;
     use crate::models::Ledger;
-    use crate::testing::{intervals, orders_missed};
+    use crate::models::ledger::LedgerCall;
+    use crate::testing::{effect_order, intervals, orders_missed, with_times};
     use ordeal_core::Operation;
 
     /// Random transfers and reads that some order explains, except that a read is sometimes wrong.
-    fn history(
-        rng: &mut Rng,
-        n: usize,
-        width: usize,
-        wrong: f64,
-    ) -> Vec<Timed<crate::models::ledger::LedgerCall>> {
-        use crate::models::ledger::LedgerCall;
+    fn history(rng: &mut Rng, n: usize, width: usize, wrong: f64) -> Vec<Timed<LedgerCall>> {
         let times = intervals(rng, n, width, 0.1);
-        let mut order: Vec<(u64, usize)> = (0..n)
-            .map(|i| {
-                let (start, end) = times[i];
-                (rng.between(start, if end == Operation::OPEN { start + 6 } else { end }), i)
-            })
-            .collect();
-        order.sort_unstable();
         let mut balances = [5_i64; 3];
         let mut calls: Vec<Option<LedgerCall>> = vec![None; n];
-        for (_, i) in order {
+        for i in effect_order(rng, &times, |start| start + 6) {
             let open = times[i].1 == Operation::OPEN;
             if rng.chance(0.5) && !open {
                 if rng.chance(wrong) {
@@ -402,13 +390,7 @@ mod tests {
             let name = |n: u64| Atom::int(n as i64);
             calls[i] = Some(LedgerCall::Transfer { from: name(from), to: name(to), amount });
         }
-        let mut timed: Vec<_> = calls
-            .into_iter()
-            .zip(times)
-            .map(|(call, (start, end))| Timed { call: call.unwrap(), start, end })
-            .collect();
-        timed.sort_by_key(|call| call.start);
-        timed
+        with_times(calls, &times)
     }
 
     #[test]

@@ -349,11 +349,7 @@ mod tests {
         illegal(&PriorityQueue, &calls, &[0, 1, 2, 3, 4, 5]);
         // 3 can only be taken out after 9.
         let calls = [put(3, 0, 1), put(9, 0, 1), take(3, 2, 5), take(9, 3, 4), peek(3, 4, 9)];
-        illegal(
-            &PriorityQueue,
-            &[calls[0].clone(), calls[1].clone(), calls[2].clone(), take(9, 6, 7)],
-            &[0, 1, 2, 3],
-        );
+        illegal(&PriorityQueue, &[&calls[..3], &[take(9, 6, 7)]].concat(), &[0, 1, 2, 3]);
         legal(&PriorityQueue, &calls);
     }
 

@@ -360,7 +360,8 @@ mod tests {
     use crate::models::lock::LockCall;
     use crate::models::set::SetCall;
     use crate::models::{Atom, Lock, Set};
-    use crate::testing::{brute_force, differential, intervals};
+    use crate::monitors::mapped;
+    use crate::testing::{brute_force, differential, intervals, timed};
 
     /// Calls on one element: `p_put` of them blind.
     fn draw(rng: &mut Rng, most: u64) -> Vec<Timed<SetCall>> {
@@ -443,10 +444,7 @@ mod tests {
         for seed in 0..20_000 {
             let mut rng = Rng::fork(seed, "release");
             let calls: Vec<Timed<SetCall>> = draw(&mut rng, 7);
-            let actions: Vec<Timed<Action>> = calls
-                .iter()
-                .filter_map(|c| Some(Timed { call: c.call.action()?, start: c.start, end: c.end }))
-                .collect();
+            let actions = mapped(&calls, |call| call.action().unwrap());
             let kept: Vec<u32> = (0..calls.len() as u32).filter(|_| rng.chance(0.6)).collect();
             let free = |at: u32| kept.binary_search(&at).is_err();
             let mut released: Vec<Timed<SetCall>> = (0..)
@@ -464,8 +462,7 @@ mod tests {
     }
 
     fn checked(calls: &[(Action, u64, u64)]) -> Option<Answer> {
-        let calls: Vec<_> = calls.iter().map(|&(call, start, end)| Timed { call, start, end }).collect();
-        monitor(&calls)
+        monitor(&timed(calls))
     }
 
     #[test]

@@ -227,7 +227,7 @@ mod tests {
 
     use super::*;
     use crate::models::VersionedRegister;
-    use crate::testing::{differential, intervals};
+    use crate::testing::{assert_core, coarsen, differential, effect_order, intervals, with_times};
 
     /// Calls that take effect at some time while they run, with some results changed afterwards.
     fn draw(rng: &mut Rng, values: u64) -> Vec<Timed<RegisterCall>> {
@@ -235,22 +235,15 @@ mod tests {
         let (width, open) = (*rng.pick(&[2, 3, 9]), *rng.pick(&[0.0, 0.2, 0.5]));
         let mut times = intervals(rng, n, width, open);
         if rng.chance(0.15) {
-            let all = times.iter_mut().flat_map(|t| [&mut t.0, &mut t.1]);
-            all.filter(|t| **t != Operation::OPEN).for_each(|t| *t /= 2);
+            coarsen(&mut times, 2);
         }
         let some = |rng: &mut Rng| match rng.below(8) {
             0 => Atom::NULL,
             _ => Atom::int(rng.below(values) as i64),
         };
-        let mut order: Vec<(u64, usize)> = Vec::new();
-        for (i, &(start, end)) in times.iter().enumerate() {
-            let last = if end == Operation::OPEN { 2 * n as u64 } else { end };
-            order.push((rng.between(start, last.max(start)), i));
-        }
-        order.sort_unstable();
         let (mut version, mut value) = (0, Atom::NULL);
         let mut calls: Vec<Option<RegisterCall>> = vec![None; n];
-        for (_, i) in order {
+        for i in effect_order(rng, &times, |_| 2 * n as u64) {
             let open = times[i].1 == Operation::OPEN;
             let action = match rng.below(10) {
                 0..5 if !open => RegisterAction::Read(value),
@@ -268,8 +261,7 @@ mod tests {
             calls[i] =
                 Some(RegisterCall { action, version: (!open).then_some(version), echo: echo.flatten() });
         }
-        let calls = calls.into_iter().flatten().zip(times);
-        let mut calls: Vec<_> = calls.map(|(call, (start, end))| Timed { call, start, end }).collect();
+        let mut calls = with_times(calls, &times);
         if rng.chance(0.4) {
             let call = &mut calls[rng.below(n as u64) as usize].call;
             match (&mut call.action, &mut call.version) {
@@ -319,11 +311,7 @@ mod tests {
             (&[call(write(a), 1, 0, 1), call(RegisterAction::Cas(b, a), 2, 2, 3)], &[0, 1]),
         ];
         for (calls, core) in cases {
-            let Some(Answer::Illegal(mut found)) = VersionedRegister::default().monitor(calls) else {
-                panic!("{calls:?} are illegal");
-            };
-            found.sort_unstable();
-            assert_eq!(found, core, "{calls:?}");
+            assert_core(&VersionedRegister::default(), calls, core);
         }
         let filled = [call(write(a), 0, 0, open), call(write(b), 2, 1, 2), call(read(b), 2, 3, 4)];
         let answer = VersionedRegister::default().monitor(&filled);

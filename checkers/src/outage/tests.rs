@@ -2,6 +2,7 @@ use ordeal_core::{FaultReport, History, Process};
 use serde_json::Value;
 
 use super::*;
+use crate::testing::{event, numbered};
 
 /// Three clients, each on its own node, send a request every 10 ms for 10 s. `outcome` maps a node and a time in
 /// milliseconds to the outcome.
@@ -19,29 +20,22 @@ fn history(outcome: impl Fn(usize, u64) -> EventKind) -> History {
     for at_ms in (0..10_000).step_by(10) {
         for node in 0..3 {
             let event = |time_ms: u64, kind| Event {
-                index: 0,
-                time: time_ms * 1_000_000,
-                process: Process::Client(node as u64),
-                kind,
-                f: "read".into(),
-                value: Value::Null,
-                key: None,
                 node: Some(format!("n{}", node + 1).into()),
-                error: None,
+                ..event(time_ms * 1_000_000, node as u64, kind, "read", Value::Null)
             };
             events.extend([event(at_ms, EventKind::Invoke), event(at_ms + 5, outcome(node, at_ms))]);
         }
     }
     events.sort_by_key(|event| event.time);
-    (0..).zip(&mut events).for_each(|(index, event)| event.index = index);
-    History { events, truncated: None }
+    numbered(events)
+}
+
+fn failing(fails: impl Fn(usize, u64) -> bool) -> History {
+    history(|node, at_ms| if fails(node, at_ms) { EventKind::Fail } else { EventKind::Ok })
 }
 
 fn out(nodes: usize, from_ms: u64, to_ms: u64) -> History {
-    history(move |node, at_ms| match node < nodes && (from_ms..to_ms).contains(&at_ms) {
-        true => EventKind::Fail,
-        false => EventKind::Ok,
-    })
+    failing(|node, at_ms| node < nodes && (from_ms..to_ms).contains(&at_ms))
 }
 
 #[test]
@@ -93,8 +87,7 @@ fn lasting(mut history: History, ms: impl Fn(usize, u64) -> u64) -> History {
         history.events.push(event);
     }
     history.events.sort_by_key(|event| event.time);
-    (0..).zip(&mut history.events).for_each(|(index, event)| event.index = index);
-    history
+    numbered(history.events)
 }
 
 #[test]
@@ -135,10 +128,6 @@ fn an_undecided_run_says_why() {
     assert_eq!(finding.verdict, Verdict::Unknown);
     let why = "2.5 s count towards the limit of 2.4 s and may be measured up to 0.2 s too long: repeat";
     assert!(finding.summary.contains(why), "{}", finding.summary);
-}
-
-fn failing(fails: impl Fn(usize, u64) -> bool) -> History {
-    history(|node, at_ms| if fails(node, at_ms) { EventKind::Fail } else { EventKind::Ok })
 }
 
 /// Changes the events of clients, given the time of their invocation in milliseconds.
@@ -228,8 +217,7 @@ fn injected_latency_excuses_what_it_forces_and_no_more() {
         }
         let started = |node: &str| HarnessEvent::NodeStarted { node: node.to_owned(), version: None }.at(0);
         history.events.splice(0..0, ["n1", "n2", "n3"].map(started));
-        (0..).zip(&mut history.events).for_each(|(index, event)| event.index = index);
-        Outage::new(Some(1_000)).with_op_timeout_ms(2_000).check(&history).verdict
+        Outage::new(Some(1_000)).with_op_timeout_ms(2_000).check(&numbered(history.events)).verdict
     };
     let slow = || lasting(out(0, 0, 0), |_, at_ms| if (3_000..5_000).contains(&at_ms) { 300 } else { 5 });
     assert_eq!([verdict(slow(), 100), verdict(slow(), 1)], [Verdict::Valid, Verdict::Invalid]);
@@ -250,8 +238,7 @@ fn a_long_history_is_thinned_out_and_has_the_same_outages() {
         events
             .extend((0..50).map(|copy| Event { process: Process::Client(node + 3 * copy), ..event.clone() }));
     }
-    (0..).zip(&mut events).for_each(|(index, event)| event.index = index);
-    let history = History { events, truncated: None };
+    let history = numbered(events);
     let mut log = AvailabilityLog::new(Outage::new(None), &|_| false);
     history.operations().unwrap().iter().for_each(|op| log.take(op));
     assert!(log.operations.len() < 101_000, "of 150,000: {}", log.operations.len());

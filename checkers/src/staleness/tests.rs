@@ -1,11 +1,11 @@
-use ordeal_core::{Operation, Rng, Timed};
-use serde_json::Value;
+use ordeal_core::{Checker, EventKind, History, Operation, Rng, Verdict};
 
+use super::Staleness;
 use super::reads::{Cluster, Stale, measure};
 use super::zones::{Zone, atomicity, by_effect, conflict, delta, two_atomic};
 use crate::models::{Atom, Register, RegisterAction};
 use crate::recall::OpRecord;
-use crate::testing::{brute_force, intervals};
+use crate::testing::{brute_force, intervals, record, timed};
 
 /// A small history: each operation with its write; 0 is the initial value, other writes are identified by their number.
 struct Small {
@@ -44,10 +44,6 @@ fn draw(rng: &mut Rng, most: u64) -> Small {
     Small { times, ops, writes }
 }
 
-fn seen(call: u64, ret: u64) -> OpRecord {
-    OpRecord::at(call, ret)
-}
-
 impl Small {
     fn clusters(&self) -> Vec<Cluster> {
         let none = Cluster { zone: Zone { s: 0, f: 0, g: None }, began_ns: 0, effect_ns: 0 };
@@ -60,7 +56,7 @@ impl Small {
         }
         for (&(call, ret), &(write, is_write)) in self.times.iter().zip(&self.ops) {
             if !is_write {
-                clusters[write as usize].was_read(&seen(call, ret));
+                clusters[write as usize].was_read(&OpRecord::at(call, ret));
             }
         }
         clusters
@@ -68,7 +64,7 @@ impl Small {
 
     fn reads(&self) -> Vec<(u32, OpRecord)> {
         let all = self.times.iter().zip(&self.ops).filter(|(_, op)| !op.1);
-        all.map(|(&(call, ret), op)| (op.0, seen(call, ret))).collect()
+        all.map(|(&(call, ret), op)| (op.0, OpRecord::at(call, ret))).collect()
     }
 
     /// Tries every order in which each read comes after its write, and passes the staleness of each read, in versions,
@@ -105,20 +101,11 @@ impl Small {
             0 => Atom::NULL,
             write => Atom::int(write.into()),
         };
-        let mut calls: Vec<Timed<RegisterAction>> = (self.times.iter().zip(&self.ops))
-            .map(|(&(start, end), &(write, is_write))| match is_write {
-                true => Timed {
-                    call: RegisterAction::Write(value(write)),
-                    start: start + 100,
-                    end: end.saturating_add(100),
-                },
-                false => Timed {
-                    call: RegisterAction::Read(value(write)),
-                    start: (start + 100).saturating_sub(sooner),
-                    end: end + 100,
-                },
-            })
-            .collect();
+        let call = |(&(start, end), &(write, is_write)): (&(u64, u64), &(u32, bool))| match is_write {
+            true => (RegisterAction::Write(value(write)), start + 100, end.saturating_add(100)),
+            false => (RegisterAction::Read(value(write)), (start + 100).saturating_sub(sooner), end + 100),
+        };
+        let mut calls = timed(&Vec::from_iter(self.times.iter().zip(&self.ops).map(call)));
         calls.sort_by_key(|call| call.start);
         brute_force(&Register::default(), &calls)
     }
@@ -200,19 +187,12 @@ fn two_atomicity_of_long_histories_is_decided() {
 
 #[test]
 fn a_bound_in_versions_is_judged_by_what_is_certain() {
-    use super::Staleness;
-    use ordeal_core::{Checker, History, Verdict};
-    let line = |index: u64, time: u64, kind: &str, f: &str, value: Value| {
-        format!(r#"{{"index":{index},"time":{time},"process":0,"type":"{kind}","f":"{f}","value":{value}}}"#)
-    };
-    let mut text = String::new();
-    let ops = [("write", 1), ("write", 2), ("write", 3), ("read", 1)];
-    for (i, (f, value)) in (0_u64..).zip(ops) {
-        let at = 2_000_000 * i;
-        text += &(line(2 * i, at, "invoke", f, value.into()) + "\n");
-        text += &(line(2 * i + 1, at + 1_000_000, "ok", f, value.into()) + "\n");
+    let mut history = History::default();
+    for (f, value) in [("write", 1), ("write", 2), ("write", 3), ("read", 1)] {
+        record(&mut history, 0, EventKind::Invoke, f, value.into());
+        record(&mut history, 0, EventKind::Ok, f, value.into());
     }
-    let history = History::parse(&text).unwrap();
+    history.events.iter_mut().for_each(|event| event.time *= 1_000_000);
     let verdict = |checker: Staleness| checker.check(&history).verdict;
     let checker = Staleness::default;
     assert_eq!(verdict(checker()), Verdict::Valid);

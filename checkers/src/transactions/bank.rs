@@ -243,19 +243,17 @@ fn anomaly(kind: usize, txn: &Txn, message: &str) -> Anomaly {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Checker, History};
+    use ordeal_core::{Checker, HarnessEvent, History, Phase};
 
     use super::*;
+    use crate::testing::{numbered, record};
     use crate::transactions::testing::names;
 
     fn history(reads: &[Value]) -> History {
         let mut history = History::default();
-        for (i, read) in reads.iter().enumerate() {
-            for (kind, value) in [("invoke", &Value::Null), ("ok", read)] {
-                let index = history.events.len();
-                let event = json!({ "index": index, "time": index, "process": i, "type": kind, "f": "read", "value": value });
-                history.events.push(serde_json::from_value(event).unwrap());
-            }
+        for (client, read) in (0..).zip(reads) {
+            record(&mut history, client, EventKind::Invoke, "read", Value::Null);
+            record(&mut history, client, EventKind::Ok, "read", read.clone());
         }
         history
     }
@@ -313,12 +311,9 @@ mod tests {
                 event.node = Some(node.into());
             }
             if is_final {
-                history
-                    .events
-                    .insert(2, ordeal_core::HarnessEvent::Phase(ordeal_core::Phase::FinalReads).at(2));
-                (0..).zip(&mut history.events).for_each(|(index, event)| event.index = index);
+                history.events.insert(2, HarnessEvent::Phase(Phase::FinalReads).at(2));
             }
-            assert_eq!(bank.check(&history).verdict, expected, "{node} {second} {is_final}");
+            assert_eq!(bank.check(&numbered(history.events)).verdict, expected, "{node} {second} {is_final}");
         }
         assert_eq!(bank.check(&history(&[none])).verdict, Verdict::Vacuous);
     }

@@ -42,6 +42,15 @@ fn key_of(step: &Value) -> u64 {
     step[1].as_u64().unwrap()
 }
 
+/// Whether the order of time requires `a` to come before `b`.
+fn precedes(time: Time, a: &Operation<'_>, b: &Operation<'_>) -> bool {
+    match time {
+        Time::Any => false,
+        Time::Session => a.process() == b.process() && a.ret != Operation::OPEN && a.call < b.call,
+        Time::Real => a.ret < b.call,
+    }
+}
+
 /// The initial values of keys, where exactly one value was read that nobody wrote.
 fn guessed(ops: &[Operation<'_>]) -> BTreeMap<u64, Value> {
     let all = || ops.iter().flat_map(|op| op.input().as_array().unwrap());
@@ -112,10 +121,7 @@ impl Definition {
                 written.push(step[2].clone());
             }
             for j in 0..n {
-                d.so[j][i] = time == Time::Session
-                    && ops[i].process() == ops[j].process()
-                    && ops[j].call < ops[i].call
-                    && ops[j].ret != Operation::OPEN;
+                d.so[j][i] = precedes(time, ops[j], ops[i]);
             }
         }
         for i in (0..n).filter(|&i| ops[i].output().is_some()) {
@@ -199,12 +205,8 @@ impl Definition {
 
     fn satisfies(&self, axiom: Axiom, order: &[usize]) -> bool {
         let at = |t: usize| order.iter().position(|&o| o == t).unwrap() as i32;
-        let mut reaches = vec![vec![false; self.n]; self.n];
-        for (i, row) in reaches.iter_mut().enumerate() {
-            for (j, reaches) in row.iter_mut().enumerate() {
-                *reaches = self.so[i][j] || self.wr[i][j];
-            }
-        }
+        let row = |i: usize| Vec::from_iter((0..self.n).map(|j| self.so[i][j] || self.wr[i][j]));
+        let mut reaches = Vec::from_iter((0..self.n).map(row));
         for k in 0..self.n {
             for i in 0..self.n {
                 for j in 0..self.n {
@@ -239,14 +241,9 @@ pub(super) fn explained(history: &History, level: Level) -> bool {
         guess && value.is_number() && !written.contains(&json!(["w", key, value]))
     };
     let ops: Vec<_> = ops.into_iter().filter(|op| op.kind() != EventKind::Fail).collect();
-    let before = |a: &Operation<'_>, b: &Operation<'_>| match level.time() {
-        Time::Any => false,
-        Time::Session => a.process() == b.process() && a.ret != Operation::OPEN && a.call < b.call,
-        Time::Real => a.ret < b.call,
-    };
     fn place(
         ops: &[Operation<'_>],
-        before: &impl Fn(&Operation<'_>, &Operation<'_>) -> bool,
+        time: Time,
         guessed: &impl Fn(&Value, &Value) -> bool,
         done: u32,
         state: &BTreeMap<u64, Value>,
@@ -256,14 +253,14 @@ pub(super) fn explained(history: &History, level: Level) -> bool {
             return true;
         }
         left().any(|i| {
-            if left().any(|j| j != i && before(&ops[j], &ops[i])) {
+            if left().any(|j| j != i && precedes(time, &ops[j], &ops[i])) {
                 return false;
             }
             let mut after = state.clone();
-            execute(&ops[i], &mut after, guessed) && place(ops, before, guessed, done | 1 << i, &after)
+            execute(&ops[i], &mut after, guessed) && place(ops, time, guessed, done | 1 << i, &after)
         })
     }
-    place(&ops, &before, &guessed, 0, &BTreeMap::new())
+    place(&ops, level.time(), &guessed, 0, &BTreeMap::new())
 }
 
 fn execute(
@@ -334,7 +331,9 @@ impl<'h> Snapshots<'h> {
         let begins = |i: usize| {
             if so.running.contains_key(&i)
                 || so.committed.contains(&i)
-                || all.clone().any(|j| !so.committed.contains(&j) && self.before(j, i))
+                || all
+                    .clone()
+                    .any(|j| !so.committed.contains(&j) && precedes(self.time, &self.ops[j], &self.ops[i]))
             {
                 return false;
             }
@@ -360,33 +359,11 @@ impl<'h> Snapshots<'h> {
         so.running.iter().any(commits) || all.clone().any(begins)
     }
 
-    fn before(&self, a: usize, b: usize) -> bool {
-        let (a, b) = (&self.ops[a], &self.ops[b]);
-        match self.time {
-            Time::Any => false,
-            Time::Session => a.process() == b.process() && a.ret != Operation::OPEN && a.call < b.call,
-            Time::Real => a.ret < b.call,
-        }
-    }
-
     /// The transaction's writes if it reads from this snapshot; `None` if its recorded reads contradict that.
     fn execute(&self, i: usize, snapshot: &BTreeMap<u64, Value>) -> Option<BTreeMap<u64, Value>> {
-        let (mut now, mut writes) = (snapshot.clone(), BTreeMap::new());
-        for step in steps(&self.ops[i]) {
-            let value = now.entry(key_of(step)).or_insert(Value::Null);
-            match step[0].as_str().unwrap() {
-                "r" if self.ops[i].output().is_none() => continue,
-                "r" if *value == step[2] || (value.is_null() && step[2] == json!([])) => continue,
-                "r" => return None,
-                "w" => *value = step[2].clone(),
-                _ => {
-                    let mut list = value.as_array().cloned().unwrap_or_default();
-                    list.push(step[2].clone());
-                    *value = json!(list);
-                }
-            }
-            writes.insert(key_of(step), value.clone());
-        }
-        Some(writes)
+        let mut now = snapshot.clone();
+        let written = steps(&self.ops[i]).iter().filter(|step| step[0] != "r").map(key_of);
+        execute(&self.ops[i], &mut now, &|_, _| false)
+            .then(|| written.map(|key| (key, now[&key].clone())).collect())
     }
 }

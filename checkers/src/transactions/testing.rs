@@ -9,38 +9,35 @@ use serde_json::{Value, json};
 use super::Level;
 use super::definitions::{explained, keeps_to};
 use super::level::Visibility;
-use crate::testing::{intervals, record};
+use crate::testing::{intervals, record, text};
 use crate::wording::first_sentence;
-
-/// A history of transactions, written event by event.
-#[derive(Default)]
-pub(super) struct Script(pub(super) History);
-
-impl Script {
-    pub(super) fn event(&mut self, process: u64, kind: EventKind, value: Value) {
-        record(&mut self.0, process, kind, "txn", value);
-    }
-
-    /// Adds a complete transaction, with its results.
-    pub(super) fn txn(&mut self, process: u64, steps: Value) {
-        self.event(process, EventKind::Invoke, steps.clone());
-        self.event(process, EventKind::Ok, steps);
-    }
-}
 
 /// A history with each line as `process kind steps`, e.g. `0 ok [["w",1,2]]`; `-` for both events at once.
 pub(super) fn script(lines: &[(u64, &str, Value)]) -> History {
-    let mut script = Script::default();
+    let mut history = History::default();
     for (process, kind, steps) in lines {
-        match *kind {
-            "-" => script.txn(*process, steps.clone()),
-            kind => {
-                let kind = serde_json::from_value(json!(kind)).unwrap();
-                script.event(*process, kind, steps.clone());
-            }
+        let kinds = if *kind == "-" { &["invoke", "ok"][..] } else { std::slice::from_ref(kind) };
+        for kind in kinds {
+            record(
+                &mut history,
+                *process,
+                serde_json::from_value(json!(kind)).unwrap(),
+                "txn",
+                steps.clone(),
+            );
         }
     }
-    script.0
+    history
+}
+
+/// The lines for [`script`] of transactions that all overlap, each of its own process, given with their results.
+pub(super) fn concurrent(txns: &[Value]) -> Vec<(u64, &'static str, Value)> {
+    let request = |step: &Value| if step[0] == "r" { json!(["r", step[1], null]) } else { step.clone() };
+    let invoke = |(process, steps): (u64, &Value)| {
+        (process, "invoke", steps.as_array().unwrap().iter().map(request).collect())
+    };
+    let complete = |(process, steps): (u64, &Value)| (process, "ok", steps.clone());
+    (0..).zip(txns).map(invoke).chain((0..).zip(txns).map(complete)).collect()
 }
 
 /// The names of the anomalies, after checking the first sentence of each.
@@ -144,7 +141,7 @@ fn write_down(
         }
     }
     events.sort_unstable();
-    let mut script = Script::default();
+    let mut history = History::default();
     // A process runs one transaction at a time; one of unknown outcome is its last.
     let mut free: Vec<u64> = Vec::new();
     let mut next = 0;
@@ -155,19 +152,19 @@ fn write_down(
                 true => (EventKind::Fail, &inputs[i]),
                 false => (EventKind::Ok, &results[i]),
             };
-            script.event(process[i], kind, json!(value));
+            record(&mut history, process[i], kind, "txn", json!(value));
             free.push(process[i]);
         } else {
             process[i] = free.pop().unwrap_or_else(|| {
                 next += 1;
                 next - 1
             });
-            script.event(process[i], EventKind::Invoke, json!(inputs[i]));
+            record(&mut history, process[i], EventKind::Invoke, "txn", json!(inputs[i]));
         }
-        let event = script.0.events.last_mut().unwrap();
+        let event = history.events.last_mut().unwrap();
         event.time = if touching { time / 2 } else { time + 1 };
     }
-    script.0
+    history
 }
 
 /// Asserts that a finding is decided and agrees with `holds`, and counts how often that was true and false.
@@ -229,9 +226,4 @@ pub(super) fn differential(
         }
     }
     (valid, invalid, unknown)
-}
-
-pub(super) fn text(history: &History) -> String {
-    let lines = history.events.iter().map(|e| serde_json::to_string(e).unwrap());
-    lines.collect::<Vec<_>>().join("\n")
 }

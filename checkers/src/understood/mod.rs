@@ -294,22 +294,19 @@ impl Intake for GuardedIntake<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::record;
     use crate::{Options, judge_named};
 
-    fn verdict(model: &str, renamed: &[(&str, &str)], ops: &[(&str, &str, &str, &str)]) -> Finding {
-        let mut text = String::new();
-        for (n, (f, kind, input, output)) in ops.iter().enumerate() {
-            let event = |index: usize, kind: &str, value: &str| {
-                format!(
-                    r#"{{"index":{index},"time":{index},"process":0,"type":"{kind}","f":"{f}","value":{value}}}"#
-                ) + "\n"
-            };
-            text += &event(2 * n, "invoke", input);
-            text += &event(2 * n + 1, kind, output);
+    fn verdict(model: &str, renamed: &[(&str, &str)], ops: &[(&'static str, &str, &str, &str)]) -> Finding {
+        let mut history = History::default();
+        for (f, kind, input, output) in ops {
+            let kind = serde_json::from_value((*kind).into()).unwrap();
+            record(&mut history, 0, EventKind::Invoke, f, input.parse().unwrap());
+            record(&mut history, 0, kind, f, output.parse().unwrap());
         }
         let renamed = renamed.iter().map(|(from, to)| ((*from).to_owned(), (*to).to_owned())).collect();
         let checker = judge_named(model).unwrap().held(&Options::default(), renamed).unwrap();
-        checker.check(&History::parse(&text).unwrap())
+        checker.check(&history)
     }
 
     #[test]

@@ -8,49 +8,62 @@ use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::verify::{Proof, verify};
 use ordeal_checkers::{GrowSet, Linearizable, Options, Register, VersionedRegister};
 use ordeal_core::{
-    Answer, Checker, Event, EventKind, Finding, History, Key, Model, Operation, Process, Rng, Timed, Verdict,
+    Answer, Checker, Event, EventKind, Finding, History, Key, Model, Operation, Rng, Timed, Verdict,
 };
 use serde_json::{Value, json};
+
+use crate::histories::{self, numbered, text};
+use crate::reference::{Bare, brute_force};
 
 /// The number of histories per model.
 const HISTORIES: u64 = 200_000;
 
-/// Whether some order of the calls explains them: tries every order, without a memo.
-pub(crate) fn legal<M: Model>(model: &M, ops: &[(M::Call, u64, u64)], state: &M::State, done: u32) -> bool {
-    let waiting = |i: usize| done & (1 << i) == 0;
-    let must = (0..ops.len()).filter(|&i| waiting(i) && ops[i].2 != Operation::OPEN);
-    let Some(first_end) = must.map(|i| ops[i].2).min() else {
-        return true;
-    };
-    (0..ops.len()).any(|i| {
-        let (call, start, _) = &ops[i];
-        let mut after = model.step(state, call).into_iter();
-        waiting(i) && *start <= first_end && after.any(|after| legal(model, ops, &after, done | 1 << i))
-    })
-}
-
-/// The calls of a history; operations for which `keep` does not hold are released.
-fn calls<M: Model>(model: &M, history: &History, keep: impl Fn(u64) -> bool) -> Vec<(M::Call, u64, u64)> {
+/// Whether some order explains a history; operations for which `keep` does not hold are released.
+fn is_legal<M: Model>(model: &M, history: &History, keep: impl Fn(u64) -> bool) -> bool {
     let mut calls = Vec::new();
-    for op in history.operations().unwrap() {
-        if op.kind() == EventKind::Fail {
-            continue;
-        }
+    for op in history.operations().unwrap().into_iter().filter(|op| op.kind() != EventKind::Fail) {
         let op = if keep(op.index()) { op } else { Operation { call: 0, ret: Operation::OPEN, ..op } };
-        if let Some(call) = model.call(&op).unwrap() {
-            calls.push((call, op.call, op.ret));
-        }
+        calls.extend(model.call(&op).unwrap().map(|call| Timed { call, start: op.call, end: op.ret }));
     }
-    calls
+    brute_force(model, &calls)
 }
 
-fn brute_force<M: Model>(model: &M, history: &History, keep: impl Fn(u64) -> bool) -> bool {
-    legal(model, &calls(model, history, keep), &model.init(), 0)
+/// Asserts that a finding is decided, and invalid if and only if no order explains the history.
+pub(crate) fn assert_agrees<M: Model>(model: &M, history: &History, finding: &Finding, seed: u64) {
+    assert_ne!(finding.verdict, Verdict::Unknown, "seed {seed}: {finding:?}");
+    let expected = is_legal(model, history, |_| true);
+    assert_eq!(finding.verdict != Verdict::Invalid, expected, "seed {seed}: {finding:?}\n{}", text(history));
+}
+
+/// An event on key 1 at n1.
+pub(crate) fn event(process: u64, kind: EventKind, f: &'static str, time: u64, value: Value) -> Event {
+    Event {
+        key: Some(Key::Int(1)),
+        node: Some("n1".into()),
+        ..histories::event(time, process, kind, f, value)
+    }
+}
+
+/// The history of these events, in which an invocation comes before other events of the same time.
+pub(crate) fn by_time(mut events: Vec<Event>) -> History {
+    events.sort_by_key(|event| (event.time, event.kind != EventKind::Invoke));
+    numbered(events)
 }
 
 /// A simulated object: the generator sends it requests, and it answers correctly.
 trait Simulated: Default {
-    fn ask(rng: &mut Rng) -> (&'static str, Value);
+    /// By default a request to a register.
+    fn ask(rng: &mut Rng) -> (&'static str, Value) {
+        match rng.below(10) {
+            0..4 => ("read", Value::Null),
+            4..7 => ("write", small(rng)),
+            _ => {
+                let from = if rng.chance(0.3) { Value::Null } else { small(rng) };
+                ("cas", json!([from, small(rng)]))
+            }
+        }
+    }
+
     fn apply(&mut self, f: &str, input: &Value) -> Result<Value, ()>;
     fn corrupt(rng: &mut Rng, f: &str, output: &mut Value);
 }
@@ -59,25 +72,10 @@ fn small(rng: &mut Rng) -> Value {
     json!(rng.between(1, 3))
 }
 
-fn ask_register(rng: &mut Rng) -> (&'static str, Value) {
-    match rng.below(10) {
-        0..4 => ("read", Value::Null),
-        4..7 => ("write", small(rng)),
-        _ => {
-            let from = if rng.chance(0.3) { Value::Null } else { small(rng) };
-            ("cas", json!([from, small(rng)]))
-        }
-    }
-}
-
 #[derive(Default)]
 struct Plain(Value);
 
 impl Simulated for Plain {
-    fn ask(rng: &mut Rng) -> (&'static str, Value) {
-        ask_register(rng)
-    }
-
     fn apply(&mut self, f: &str, input: &Value) -> Result<Value, ()> {
         match f {
             "write" => self.0 = input.clone(),
@@ -98,10 +96,6 @@ impl Simulated for Plain {
 struct Counted<const VERSIONS: u8>(u64, Plain);
 
 impl<const VERSIONS: u8> Simulated for Counted<VERSIONS> {
-    fn ask(rng: &mut Rng) -> (&'static str, Value) {
-        ask_register(rng)
-    }
-
     fn apply(&mut self, f: &str, input: &Value) -> Result<Value, ()> {
         let value = self.1.apply(f, input)?;
         self.0 += u64::from(f != "read");
@@ -194,31 +188,19 @@ fn random_history<S: Simulated>(rng: &mut Rng, max: u64) -> History {
             S::corrupt(rng, op.f, output);
         }
     }
-    let mut events: Vec<(u64, bool, Event)> = Vec::new();
+    let mut events = Vec::new();
     for (process, (_, op)) in (0_u64..).zip(ops) {
-        let event = |kind, time, value| Event {
-            index: 0,
-            time,
-            process: Process::Client(process),
-            kind,
-            f: op.f.into(),
-            value,
-            key: Some(Key::Int(1)),
-            node: Some("n1".into()),
-            error: None,
-        };
-        events.push((op.from, false, event(EventKind::Invoke, op.from, op.input.clone())));
+        let event = |kind, time, value| event(process, kind, op.f, time, value);
+        events.push(event(EventKind::Invoke, op.from, op.input.clone()));
         let end = match op.result {
             _ if op.open && rng.chance(0.5) => continue,
             _ if op.open => event(EventKind::Info, op.to, Value::Null),
             Ok(output) => event(EventKind::Ok, op.to, output),
             Err(()) => event(EventKind::Fail, op.to, Value::Null),
         };
-        events.push((op.to, true, end));
+        events.push(end);
     }
-    events.sort_by_key(|e| (e.0, e.1));
-    let events = (0..).zip(events).map(|(index, (_, _, event))| Event { index, ..event });
-    History { events: events.collect(), truncated: None }
+    by_time(events)
 }
 
 /// Checks the core reported for a violation: it is contradictory with everything else released, and no longer is
@@ -229,15 +211,11 @@ fn check_core<M: Model>(model: &M, history: &History, finding: &Finding) {
         core["operations"].as_array().unwrap().iter().map(|op| op["invoked"].as_u64().unwrap()).collect();
     assert_eq!(core["minimal"], json!(true));
     assert!(!kept.is_empty());
-    assert!(!brute_force(model, history, |i| kept.contains(&i)), "{history:?}");
+    assert!(!is_legal(model, history, |i| kept.contains(&i)), "{history:?}");
     for spared in &kept {
         let keep = |i: u64| kept.contains(&i) && i != *spared;
-        assert!(brute_force(model, history, keep), "{spared} could be removed: {finding:?}");
+        assert!(is_legal(model, history, keep), "{spared} could be removed: {finding:?}");
     }
-}
-
-fn agree<M: Model + Clone + 'static, S: Simulated>(model: &M, name: &str) {
-    agree_on::<M, S>(model, name, HISTORIES);
 }
 
 /// Checks the order reported for a valid history: replayed, it explains every answer.
@@ -259,31 +237,20 @@ fn check_order<M: Model>(model: &M, history: &History, finding: &Finding) {
         more => panic!("one key, {} orders", more.len()),
     };
     let proof = verify(model, &timed, &Answer::Legal(order));
-    assert_eq!(proof, Proof::Holds, "{finding:?}\n{}", lines(history));
+    assert_eq!(proof, Proof::Holds, "{finding:?}\n{}", text(history));
 }
 
-fn agree_on<M: Model + Clone + 'static, S: Simulated>(model: &M, name: &str, histories: u64) {
+fn agree<M: Model + Clone + 'static, S: Simulated>(model: &M, name: &str, histories: u64) {
     let options = Options { order: true, ..Options::default() };
     let checker = Linearizable::new(model.clone()).with_options(&options);
-    let (mut valid, mut invalid, mut vacuous) = (0, 0, 0);
+    let (mut valid, mut invalid) = (0, 0);
     for seed in 0..histories {
         let mut rng = Rng::fork(seed, name);
         let history = random_history::<S>(&mut rng, 7);
         let finding = checker.check(&history);
-        let expected = brute_force(model, &history, |_| true);
-        match finding.verdict {
-            Verdict::Valid => valid += 1,
-            Verdict::Vacuous => vacuous += 1,
-            Verdict::Invalid => invalid += 1,
-            Verdict::Unknown => panic!("seed {seed}: {finding:?}"),
-        }
-        assert_eq!(
-            finding.verdict != Verdict::Invalid,
-            expected,
-            "{name}, seed {seed}: {:?}\n{}",
-            finding,
-            lines(&history)
-        );
+        assert_agrees(model, &history, &finding, seed);
+        valid += u64::from(finding.verdict == Verdict::Valid);
+        invalid += u64::from(finding.verdict == Verdict::Invalid);
         if finding.verdict == Verdict::Invalid && seed % 10 == 0 {
             check_core(model, &history, &finding);
         }
@@ -291,17 +258,12 @@ fn agree_on<M: Model + Clone + 'static, S: Simulated>(model: &M, name: &str, his
             check_order(model, &history, &finding);
         }
     }
-    assert!(valid > histories / 10 && invalid > histories / 10, "{name}: {valid}, {invalid}, {vacuous}");
-}
-
-fn lines(history: &History) -> String {
-    let lines = history.events.iter().map(|e| serde_json::to_string(e).unwrap());
-    lines.collect::<Vec<_>>().join("\n")
+    assert!(valid > histories / 10 && invalid > histories / 10, "{name}: {valid}, {invalid}");
 }
 
 #[test]
 fn register() {
-    agree::<_, Plain>(&Register::default(), "register");
+    agree::<_, Plain>(&Register::default(), "register", HISTORIES);
 }
 
 #[test]
@@ -318,64 +280,35 @@ fn register_under_other_names() {
 
 #[test]
 fn versioned_register() {
-    agree::<_, Counted<1>>(&VersionedRegister::default(), "versioned");
+    agree::<_, Counted<1>>(&VersionedRegister::default(), "versioned", HISTORIES);
 }
 
 #[test]
 fn versioned_register_without_versions() {
-    agree::<_, Counted<0>>(&VersionedRegister::default(), "unversioned");
+    agree::<_, Counted<0>>(&VersionedRegister::default(), "unversioned", HISTORIES);
 }
 
 #[test]
 fn versioned_register_with_versions_in_some_answers() {
-    agree::<_, Counted<2>>(&VersionedRegister::default(), "half-versioned");
+    agree::<_, Counted<2>>(&VersionedRegister::default(), "half-versioned", HISTORIES);
 }
 
 #[test]
 fn grow_set() {
-    agree::<_, Set>(&GrowSet::default(), "set");
+    agree::<_, Set>(&GrowSet::default(), "set", HISTORIES);
 }
 
-/// A model without any hints: every open operation is unique, and no call is known to be a read.
-#[derive(Clone, Debug, Default)]
-struct Hintless(VersionedRegister);
-
-impl Model for Hintless {
-    type State = <VersionedRegister as Model>::State;
-    type Call = <VersionedRegister as Model>::Call;
-    type Next = Option<Self::State>;
-
-    fn name(&self) -> &'static str {
-        "hintless"
-    }
-
-    fn init(&self) -> Self::State {
-        self.0.init()
-    }
-
-    fn call(&self, op: &Operation<'_>) -> Result<Option<Self::Call>, String> {
-        self.0.call(op)
-    }
-
-    fn step(&self, state: &Self::State, call: &Self::Call) -> Option<Self::State> {
-        self.0.step(state, call)
-    }
-
-    fn describe(&self, call: &Self::Call) -> String {
-        self.0.describe(call)
-    }
-}
-
+/// Every open operation is unique, and no call is known to be a read.
 #[test]
 fn a_model_without_hints() {
-    agree::<_, Counted<2>>(&Hintless::default(), "hintless");
+    agree::<_, Counted<2>>(&Bare(VersionedRegister::default()), "hintless", HISTORIES);
 }
 
 #[test]
 #[ignore = "long"]
 fn all_models_on_ten_million_histories() {
-    agree_on::<_, Plain>(&Register::default(), "register", 2_500_000);
-    agree_on::<_, Counted<1>>(&VersionedRegister::default(), "versioned", 2_500_000);
-    agree_on::<_, Counted<2>>(&VersionedRegister::default(), "half-versioned", 2_500_000);
-    agree_on::<_, Set>(&GrowSet::default(), "set", 2_500_000);
+    agree::<_, Plain>(&Register::default(), "register", 2_500_000);
+    agree::<_, Counted<1>>(&VersionedRegister::default(), "versioned", 2_500_000);
+    agree::<_, Counted<2>>(&VersionedRegister::default(), "half-versioned", 2_500_000);
+    agree::<_, Set>(&GrowSet::default(), "set", 2_500_000);
 }

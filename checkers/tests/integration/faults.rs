@@ -4,8 +4,10 @@ use ordeal_checkers::Faults;
 use ordeal_core::{Checker, Effects, FaultReport, Finding, HarnessEvent, History, InjectionId, Verdict};
 use serde_json::json;
 
+use crate::histories::numbered;
+
 const FULL: &str = "backup at n1: sh failed (exit status: 7): copying\n50 %\nthe backup store is full";
-const TOLD: &str = "backup at n1: sh failed (exit status: 7): copying … the backup store is full";
+const FULL_IN_SUMMARY: &str = "backup at n1: sh failed (exit status: 7): copying … the backup store is full";
 
 /// An injection of an action and its healing, each with its error if it failed.
 fn action(name: &str, run: Option<&str>, undo: Option<&str>) -> Vec<HarnessEvent> {
@@ -25,13 +27,8 @@ fn action(name: &str, run: Option<&str>, undo: Option<&str>) -> Vec<HarnessEvent
 }
 
 fn judged(parts: &[Vec<HarnessEvent>]) -> Finding {
-    let events = parts.iter().flatten().zip(0..).map(|(event, index)| {
-        let mut event = event.at(index);
-        event.index = index;
-        serde_json::to_string(&event).unwrap_or_default()
-    });
-    let history = History::parse(&events.collect::<Vec<_>>().join("\n"));
-    Faults::new(vec!["action".to_owned(), "kill".to_owned()]).check(&history.unwrap_or_default())
+    let history = numbered(parts.iter().flatten().zip(0..).map(|(event, time)| event.at(time)));
+    Faults::new(vec!["action".to_owned(), "kill".to_owned()]).check(&history)
 }
 
 fn kill() -> Vec<HarnessEvent> {
@@ -43,7 +40,7 @@ fn kill() -> Vec<HarnessEvent> {
 fn an_action_that_never_worked_is_named_although_another_did() {
     let finding = judged(&[kill(), action("backup", Some(FULL), None), action("mark", None, None)]);
     assert_eq!(finding.verdict, Verdict::Vacuous);
-    assert_eq!(finding.summary, format!("never verified to have taken effect: {TOLD}"));
+    assert_eq!(finding.summary, format!("never verified to have taken effect: {FULL_IN_SUMMARY}"));
     let counted = json!({
         "backup": { "tried": 1, "injected": 0, "proved": 0 },
         "kill": { "tried": 1, "injected": 1, "proved": 1 },
@@ -58,14 +55,14 @@ fn an_action_that_failed_once_is_named_in_a_valid_run() {
     assert_eq!(finding.verdict, Verdict::Valid);
     let summary =
         "2 kinds of fault took effect, 2 of 3 injections verified, all healed; 1 injection failed: ";
-    assert_eq!(finding.summary, format!("{summary}{TOLD}"));
+    assert_eq!(finding.summary, format!("{summary}{FULL_IN_SUMMARY}"));
 }
 
 #[test]
 fn the_error_of_an_action_comes_before_that_of_its_undoing() {
     let finding = judged(&[kill(), action("backup", Some(FULL), Some("backup at n1: there is no backup"))]);
     assert_eq!(finding.verdict, Verdict::Unknown);
-    let first = format!("1 injection failed: {TOLD}; a fault may not have been healed: backup: ");
+    let first = format!("1 injection failed: {FULL_IN_SUMMARY}; a fault may not have been healed: backup: ");
     assert!(finding.summary.starts_with(&first), "{}", finding.summary);
     assert!(finding.summary.ends_with("there is no backup"), "{}", finding.summary);
 }
@@ -84,11 +81,7 @@ fn actions_that_were_skipped_or_have_the_name_of_a_fault_are_kinds_too() {
     let finding = judged(&[kill(), during]);
     assert_eq!(finding.verdict, Verdict::Vacuous);
     assert_eq!(finding.summary, "mark was not injected: the load ended");
-    let kinds: Vec<String> = finding.measurements["by_kind"]
-        .as_object()
-        .into_iter()
-        .flat_map(|kinds| kinds.keys().cloned())
-        .collect();
+    let kinds = Vec::from_iter(finding.measurements["by_kind"].as_object().unwrap().keys());
     assert_eq!(kinds, ["action(kill)", "kill", "mark"]);
     assert!(judged(&[kill()]).summary.ends_with("action (never injected)"));
 }

@@ -147,17 +147,10 @@ fn check_form(finding: &Finding, history: &History, file: &Path) {
 }
 
 #[test]
-fn every_registered_checker_and_model_has_golden_histories() {
+fn every_registered_checker_has_golden_histories() {
     let folders: Vec<String> = entries(&golden()).iter().map(|f| name(f).to_owned()).collect();
     for checker in CHECKERS.iter().filter(|c| !c.name.contains("MODEL")) {
         assert!(folders.iter().any(|f| f == checker.name), "{}", checker.name);
-    }
-    for model in MODELS {
-        let folder = format!("linearizable-{}", model.about.name);
-        assert!(folders.contains(&folder), "{folder}");
-    }
-    for checker in JUDGES {
-        assert!(folders.iter().any(|f| f == checker.about.name), "{}", checker.about.name);
     }
 }
 

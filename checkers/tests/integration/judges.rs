@@ -11,8 +11,12 @@ use ordeal_checkers::{
     Convergence, CounterBounds, JUDGES, LockExclusivity, LogPrefix, MODELS, Options, SetDurability, SetFull,
     Staleness, TotalQueue, UniqueIds, judge_named,
 };
-use ordeal_core::{Checker, Event, EventKind, Finding, History, Key, Process, Rng, Verdict};
+use ordeal_core::{Checker, Event, EventKind, Finding, HarnessEvent, History, Key, Phase, Rng, Verdict};
 use serde_json::{Value, json};
+
+use crate::brute_force::by_time;
+use crate::histories::event;
+use crate::transactions_corpora::{jepsen, maps};
 
 /// The number of histories of each kind.
 const HISTORIES: u64 = 20_000;
@@ -33,6 +37,22 @@ struct Step {
 }
 
 impl Step {
+    /// A successful operation without values, which takes effect when it begins.
+    fn new(process: u64, f: &'static str, begin: u64, end: u64) -> Step {
+        let kind = EventKind::Ok;
+        Step {
+            process,
+            node: None,
+            f,
+            input: Value::Null,
+            begin,
+            effect: begin,
+            end,
+            kind,
+            output: Value::Null,
+        }
+    }
+
     fn is(&self, f: &str) -> bool {
         self.f == f && self.kind == EventKind::Ok
     }
@@ -58,8 +78,7 @@ fn steps(rng: &mut Rng, n: usize, p_info: f64) -> Vec<Step> {
             next_process += 1;
         }
         let kind = if info { EventKind::Info } else { EventKind::Ok };
-        let (f, input, output, node) = ("", Value::Null, Value::Null, None);
-        steps.push(Step { process, node, f, input, begin, effect, end, kind, output });
+        steps.push(Step { effect, kind, ..Step::new(process, "", begin, end) });
     }
     steps.sort_by_key(|s| (s.effect, s.begin));
     steps
@@ -70,30 +89,20 @@ fn after(steps: &[Step]) -> u64 {
     steps.iter().map(|s| s.end.max(s.effect)).max().unwrap_or(0) + 5
 }
 
-fn event(time: u64, process: Process, kind: EventKind, f: &'static str, value: Value) -> Event {
-    let f = Cow::Borrowed(f);
-    Event { index: 0, time: time * 1000, process, kind, f, value, key: None, node: None, error: None }
-}
-
-/// The history that clients record.
-fn history(steps: &[Step], marks: &[(u64, &str)]) -> History {
+/// The history that clients record, with the time at which the final reads begin.
+fn history(steps: &[Step], final_reads: Option<u64>) -> History {
     let mut events: Vec<Event> = Vec::new();
     for step in steps {
-        let process = Process::Client(step.process);
-        let value = if step.kind == EventKind::Ok { &step.output } else { &step.input };
-        let begin = event(step.begin, process.clone(), EventKind::Invoke, step.f, step.input.clone());
-        for mut e in [begin, event(step.end, process, step.kind, step.f, value.clone())] {
-            e.key = Some(Key::Int(1));
-            e.node = step.node.map(Cow::Borrowed);
-            events.push(e);
+        let result = if step.kind == EventKind::Ok { &step.output } else { &step.input };
+        for (time, kind, value) in
+            [(step.begin, EventKind::Invoke, &step.input), (step.end, step.kind, result)]
+        {
+            let event = event(time * 1000, step.process, kind, step.f, value.clone());
+            events.push(Event { key: Some(Key::Int(1)), node: step.node.map(Cow::Borrowed), ..event });
         }
     }
-    for (time, name) in marks {
-        events.push(event(*time, Process::nemesis(), EventKind::Info, "phase", json!(name)));
-    }
-    events.sort_by_key(|e| (e.time, e.kind != EventKind::Invoke));
-    (0..).zip(&mut events).for_each(|(index, e)| e.index = index);
-    History { events, truncated: None }
+    events.extend(final_reads.map(|time| HarnessEvent::Phase(Phase::FinalReads).at(time * 1000)));
+    by_time(events)
 }
 
 /// The names of the anomalies, after checking the first sentence of each.
@@ -110,18 +119,17 @@ fn trial(
     checker: &dyn Checker,
     draw: impl Fn(&mut Rng) -> Vec<Step>,
     fault: &str,
-    plant: impl Fn(&mut Rng, &mut Vec<Step>) -> bool,
+    plant: impl Fn(&mut Vec<Step>) -> Option<()>,
 ) {
     let (mut valid, mut planted) = (0, 0);
     for seed in 0..HISTORIES {
-        let mut rng = Rng::fork(seed, fault);
-        let mut steps = draw(&mut rng);
-        let finding = checker.check(&history(&steps, &[]));
+        let mut steps = draw(&mut Rng::fork(seed, fault));
+        let finding = checker.check(&history(&steps, None));
         assert_ne!(finding.verdict, Verdict::Invalid, "seed {seed}: {finding:#?}\n{steps:#?}");
         valid += u64::from(finding.verdict == Verdict::Valid);
-        if plant(&mut rng, &mut steps) {
+        if plant(&mut steps).is_some() {
             planted += 1;
-            let finding = checker.check(&history(&steps, &[]));
+            let finding = checker.check(&history(&steps, None));
             assert_eq!(finding.verdict, Verdict::Invalid, "seed {seed}: {finding:#?}\n{steps:#?}");
             assert!(names(&finding).contains(&fault), "seed {seed}: {finding:#?}\n{steps:#?}");
         }
@@ -165,60 +173,45 @@ fn remove(output: &mut Value, element: &Value) {
 #[test]
 fn sets_over_time() {
     let checker = SetFull::default().linearizable(true);
-    trial(&checker, set, "lost-element", |_, steps| {
-        let Some((element, read)) = added_and_read(steps) else {
-            return false;
-        };
+    trial(&checker, set, "lost-element", |steps| {
+        let (element, read) = added_and_read(steps)?;
         let from = steps[read].begin;
         let later = steps.iter_mut().filter(|s| s.is("read") && s.end >= from);
         later.for_each(|s| remove(&mut s.output, &element));
-        true
+        Some(())
     });
-    trial(&checker, set, "stale-element", |_, steps| {
-        let Some((element, last)) = added_and_read(steps) else {
-            return false;
-        };
+    trial(&checker, set, "stale-element", |steps| {
+        let (element, last) = added_and_read(steps)?;
         let added = steps.iter().find(|s| s.input == element).unwrap().end;
         let limit = steps[last].begin;
-        let between = steps.iter_mut().find(|s| s.is("read") && s.begin > added && s.end < limit);
-        between.is_some_and(|s| {
-            remove(&mut s.output, &element);
-            true
-        })
+        let between = steps.iter_mut().find(|s| s.is("read") && s.begin > added && s.end < limit)?;
+        remove(&mut between.output, &element);
+        Some(())
     });
-    trial(&checker, set, "duplicate-element", |_, steps| {
-        let read = steps.iter_mut().find(|s| s.is("read") && s.output[0].is_u64());
-        read.is_some_and(|s| {
-            let again = s.output[0].clone();
-            s.output.as_array_mut().unwrap().push(again);
-            true
-        })
+    trial(&checker, set, "duplicate-element", |steps| {
+        let read = steps.iter_mut().find(|s| s.is("read") && s.output[0].is_u64())?;
+        let again = read.output[0].clone();
+        read.output.as_array_mut().unwrap().push(again);
+        Some(())
     });
-    trial(&checker, set, "unexpected-element", |_, steps| {
-        let read = steps.iter_mut().find(|s| s.is("read"));
-        read.is_some_and(|s| {
-            s.output.as_array_mut().unwrap().push(json!("never"));
-            true
-        })
+    trial(&checker, set, "unexpected-element", |steps| {
+        let read = steps.iter_mut().find(|s| s.is("read"))?;
+        read.output.as_array_mut().unwrap().push(json!("never"));
+        Some(())
     });
 }
 
 #[test]
 fn the_last_read_of_a_set() {
     let checker = SetDurability::new("add", "read").last_read();
-    trial(&checker, set, "lost-element", |_, steps| {
-        let last = (0..steps.len()).filter(|&r| steps[r].is("read")).max_by_key(|&r| steps[r].begin);
-        let Some(last) = last else {
-            return false;
-        };
+    trial(&checker, set, "lost-element", |steps| {
+        let last = (0..steps.len()).filter(|&r| steps[r].is("read")).max_by_key(|&r| steps[r].begin)?;
         let begin = steps[last].begin;
-        let Some(add) = steps.iter().find(|s| s.is("add") && s.end < begin) else {
-            return false;
-        };
+        let add = steps.iter().find(|s| s.is("add") && s.end < begin)?;
         let element = add.input.clone();
         let finals = steps.iter_mut().filter(|s| s.is("read") && s.begin == begin);
         finals.for_each(|s| remove(&mut s.output, &element));
-        true
+        Some(())
     });
 }
 
@@ -232,11 +225,11 @@ fn a_set_in_a_field_of_the_answer() {
         if let Some((element, read)) = added_and_read(&steps).filter(|_| seed % 2 == 0) {
             remove(&mut steps[read].output, &element);
         }
-        let expected = plain.check(&history(&steps, &[]));
+        let expected = plain.check(&history(&steps, None));
         for step in steps.iter_mut().filter(|s| s.f == "read") {
             step.output = json!({ "elements": step.output, "version": seed });
         }
-        let found = checker.check(&history(&steps, &[]));
+        let found = checker.check(&history(&steps, None));
         assert_eq!((found.verdict, names(&found)), (expected.verdict, names(&expected)), "seed {seed}");
     }
 }
@@ -268,19 +261,7 @@ fn queue(rng: &mut Rng) -> Vec<Step> {
             (false, first) => ("dequeue", first.map_or(Value::Null, |v| json!(v))),
         };
         let last = at_once || output.is_null();
-        let (begin, effect, end) = (now, now, now + 1);
-        let kind = EventKind::Ok;
-        steps.push(Step {
-            process: 1000,
-            node: None,
-            f,
-            input: Value::Null,
-            begin,
-            effect,
-            end,
-            kind,
-            output,
-        });
+        steps.push(Step { output, ..Step::new(1000, f, now, now + 1) });
         now += 2;
         if last {
             return steps;
@@ -295,31 +276,23 @@ fn queues() {
         let acknowledged = |v: &Value| steps.iter().any(|s| s.is("enqueue") && s.input == *v);
         (0..steps.len()).find(|&i| steps[i].is("dequeue") && acknowledged(&steps[i].output))
     };
-    trial(&checker, queue, "lost-value", |_, steps| {
+    trial(&checker, queue, "lost-value", |steps| {
         let open = steps.iter().any(|s| s.f == "dequeue" && s.kind == EventKind::Info);
-        let Some(at) = taken(steps).filter(|_| !open) else {
-            return false;
-        };
+        let at = taken(steps).filter(|_| !open)?;
         steps[at].output = Value::Null;
-        true
+        Some(())
     });
-    trial(&checker, queue, "duplicate-value", |_, steps| {
-        let Some(at) = taken(steps) else {
-            return false;
-        };
+    trial(&checker, queue, "duplicate-value", |steps| {
+        let at = taken(steps)?;
         let (value, end) = (steps[at].output.clone(), steps[at].end);
-        let empty = steps.iter_mut().find(|s| s.is("dequeue") && s.output.is_null() && s.begin > end);
-        empty.is_some_and(|s| {
-            s.output = value;
-            true
-        })
+        let empty = steps.iter_mut().find(|s| s.is("dequeue") && s.output.is_null() && s.begin > end)?;
+        empty.output = value;
+        Some(())
     });
-    trial(&checker, queue, "unexpected-value", |_, steps| {
-        let Some(at) = taken(steps) else {
-            return false;
-        };
+    trial(&checker, queue, "unexpected-value", |steps| {
+        let at = taken(steps)?;
         steps[at].output = json!("never");
-        true
+        Some(())
     });
 }
 
@@ -346,13 +319,11 @@ fn counter(rng: &mut Rng) -> Vec<Step> {
 fn counters() {
     let checker = CounterBounds::default();
     for (fault, by) in [("read-too-high", 1000), ("read-too-low", -1000)] {
-        trial(&checker, counter, fault, |_, steps| {
+        trial(&checker, counter, fault, |steps| {
             let adds = steps.iter().any(|s| s.is("add"));
-            let read = steps.iter_mut().filter(|_| adds).find(|s| s.is("read"));
-            read.is_some_and(|s| {
-                s.output = json!(s.output.as_i64().unwrap() + by);
-                true
-            })
+            let read = steps.iter_mut().filter(|_| adds).find(|s| s.is("read"))?;
+            read.output = json!(read.output.as_i64().unwrap() + by);
+            Some(())
         });
     }
 }
@@ -367,13 +338,13 @@ fn identifiers() {
         }
         steps
     };
-    trial(&UniqueIds::default(), draw, "duplicate-identifier", |_, steps| {
+    trial(&UniqueIds::default(), draw, "duplicate-identifier", |steps| {
         let given: Vec<usize> = (0..steps.len()).filter(|&i| steps[i].is("generate")).collect();
         let [first, .., last] = given[..] else {
-            return false;
+            return None;
         };
         steps[last].output = steps[first].output.clone();
-        true
+        Some(())
     });
 }
 
@@ -388,17 +359,13 @@ fn lock(rng: &mut Rng) -> Vec<Step> {
         let begin = rng.between(from.max(now.saturating_sub(8)), from.max(now));
         let taken = now.max(begin) + rng.between(0, 3);
         let end = taken + rng.between(0, 3);
-        let node = None;
-        let output = json!(token);
-        let (f, input, effect, kind) = ("acquire", Value::Null, taken, EventKind::Ok);
-        steps.push(Step { process, node, f, input, begin, effect, end, kind, output });
+        steps.push(Step { effect: taken, output: json!(token), ..Step::new(process, "acquire", begin, end) });
         let begin = end + rng.between(1, 8);
         let effect = begin + rng.between(0, 4);
         let end = effect + rng.between(0, 4);
         let info = rng.chance(0.1);
-        let (f, input, output) = ("release", json!(token), Value::Null);
         let kind = if info { EventKind::Info } else { EventKind::Ok };
-        steps.push(Step { process, node, f, input, begin, effect, end, kind, output });
+        steps.push(Step { input: json!(token), effect, kind, ..Step::new(process, "release", begin, end) });
         free[at] = (if info { next_process } else { process }, end + 1);
         next_process += u64::from(info);
         now = effect;
@@ -409,45 +376,31 @@ fn lock(rng: &mut Rng) -> Vec<Step> {
 #[test]
 fn locks() {
     let checker = LockExclusivity::default();
-    trial(&checker, lock, "two-holders", |_, steps| {
+    trial(&checker, lock, "two-holders", |steps| {
         let wide = |i: &usize| steps[*i].is("acquire") && steps[*i].end + 3 < steps[*i + 1].begin;
-        let Some(at) = (0..steps.len()).find(wide) else {
-            return false;
-        };
+        let at = (0..steps.len()).find(wide)?;
         let mut rival = steps[at].clone();
         (rival.process, rival.begin, rival.end) = (1000, steps[at].end + 1, steps[at].end + 2);
         rival.output = Value::Null;
         steps.push(rival);
-        true
+        Some(())
     });
-    trial(&checker, lock, "token-not-growing", |_, steps| {
+    trial(&checker, lock, "token-not-growing", |steps| {
         let acquired: Vec<usize> = (0..steps.len()).filter(|&i| steps[i].is("acquire")).collect();
         let apart = acquired.windows(2).find(|pair| steps[pair[0]].end < steps[pair[1]].begin);
-        let Some([first, then]) = apart.map(|pair| [pair[0], pair[1]]) else {
-            return false;
-        };
+        let [first, then] = apart.map(|pair| [pair[0], pair[1]])?;
         let token = std::mem::take(&mut steps[first].output);
         steps[first].output = std::mem::replace(&mut steps[then].output, token);
-        true
+        Some(())
     });
 }
 
 #[test]
 fn a_lease_ends_a_holding() {
     let checker = |lease_ms| LockExclusivity::default().lease_ms(lease_ms);
-    let step = |process, begin, end| Step {
-        process,
-        node: None,
-        f: "acquire",
-        input: Value::Null,
-        begin,
-        effect: begin,
-        end,
-        kind: EventKind::Ok,
-        output: Value::Null,
-    };
     // In microseconds: the second holder acquires the lock 50 ms after the first one began to.
-    let history = history(&[step(0, 0, 1_000), step(1, 49_000, 50_000)], &[]);
+    let history =
+        history(&[Step::new(0, "acquire", 0, 1_000), Step::new(1, "acquire", 49_000, 50_000)], None);
     assert_eq!(checker(None).check(&history).verdict, Verdict::Invalid);
     assert_eq!(checker(Some(51)).check(&history).verdict, Verdict::Invalid);
     assert_eq!(checker(Some(50)).check(&history).verdict, Verdict::Valid);
@@ -504,7 +457,7 @@ fn no_input_makes_a_checker_panic() {
                 step.kind = EventKind::Fail;
             }
         }
-        let mut history = history(&steps, &[(rng.below(30), "final-reads")]);
+        let mut history = history(&steps, Some(rng.below(30)));
         if rng.chance(0.1) {
             history.events.iter_mut().for_each(|e| e.time = 0);
         }
@@ -512,17 +465,14 @@ fn no_input_makes_a_checker_panic() {
             history.events.iter_mut().for_each(|e| e.index = u64::MAX);
         }
         let checker = &checkers[seed as usize % checkers.len()];
-        {
-            let finding = checker.check(&history);
-            assert_eq!(
-                finding.verdict == Verdict::Invalid,
-                !finding.anomalies.is_empty(),
-                "seed {seed}: {finding:#?}"
-            );
-            let cites = finding.anomalies.iter().all(|a| !a.events.is_empty());
-            assert!(cites, "seed {seed}: {finding:#?}");
-            names(&finding);
-        }
+        let finding = checker.check(&history);
+        assert_eq!(
+            finding.verdict == Verdict::Invalid,
+            !finding.anomalies.is_empty(),
+            "seed {seed}: {finding:#?}"
+        );
+        assert!(finding.anomalies.iter().all(|a| !a.events.is_empty()), "seed {seed}: {finding:#?}");
+        names(&finding);
     }
 }
 
@@ -533,39 +483,6 @@ fn checkers_and_models_have_unique_names() {
     for (i, name) in names.iter().enumerate() {
         assert!(!names[..i].contains(name), "{name}");
     }
-}
-
-/// Reads the EDN lines of these corpora: flat maps of `:key value` with numbers, vectors of numbers, and keywords.
-fn from_edn(text: &str) -> History {
-    let mut events = Vec::new();
-    for line in text.lines().map(|l| l.trim().trim_matches(['[', ']', ',', '{', '}'])) {
-        let field = |name: &str| {
-            let from = line.find(name)? + name.len();
-            let rest = line[from..].trim_start();
-            let end = if rest.starts_with('[') {
-                rest.find(']')? + 1
-            } else {
-                rest.find([',', '}']).unwrap_or(rest.len())
-            };
-            Some(rest[..end].trim())
-        };
-        let Some(kind) = field(":type ") else {
-            continue;
-        };
-        let value = field(":value ").unwrap_or("nil").replace(' ', ",").replace("nil", "null");
-        let f = match field(":f ").unwrap() {
-            ":add" => "add",
-            ":read" => "read",
-            other => panic!("{other}"),
-        };
-        let kind = serde_json::from_value(json!(kind.trim_start_matches(':'))).unwrap();
-        let process = Process::Client(field(":process ").unwrap().parse().unwrap());
-        let mut e = event(0, process, kind, f, serde_json::from_str(&value).unwrap());
-        e.time = field(":time ").unwrap().parse().unwrap();
-        e.index = field(":index ").unwrap().trim_end_matches('}').parse().unwrap();
-        events.push(e);
-    }
-    History { events, truncated: None }
 }
 
 #[test]
@@ -579,9 +496,14 @@ fn jepsens_own_histories() {
         ("counter-bounds", "counter.edn", Verdict::Vacuous),
     ];
     for (checker, file, verdict) in expected {
-        let text = std::fs::read_to_string(folder.join("jepsen").join(file)).unwrap();
+        let maps = maps(&folder.join("jepsen").join(file));
+        let mut history = jepsen(&maps);
+        for (event, map) in history.events.iter_mut().zip(&maps) {
+            event.time = map["time"].as_u64().unwrap();
+            event.index = map["index"].as_u64().unwrap();
+        }
         let checker = (judge_named(checker).unwrap().judge)(&Options::default()).unwrap();
-        let finding = checker.check(&from_edn(&text));
+        let finding = checker.check(&history);
         assert_eq!(finding.verdict, verdict, "{file}: {finding:#?}");
     }
     let text = std::fs::read_to_string(folder.join("knossos/mutex/bad/etcd.json")).unwrap();

@@ -1,10 +1,11 @@
 //! The search on histories that are too large for brute force, and at the limits of its budget.
 
 use ordeal_checkers::{Budget, GrowSet, Linearizable, Options, Register, VersionedRegister};
-use ordeal_core::{
-    Checker, Event, EventKind, Finding, History, Key, Model, Operation, Process, Rng, Verdict,
-};
+use ordeal_core::{Checker, Event, EventKind, Finding, History, Key, Model, Operation, Rng, Verdict};
 use serde_json::{Value, json};
+
+use crate::histories::event;
+use crate::reference::Bare;
 
 /// Writes histories by hand. Events are one millisecond apart.
 #[derive(Default)]
@@ -15,14 +16,9 @@ impl Script {
         let index = self.0.events.len() as u64;
         self.0.events.push(Event {
             index,
-            time: (index + 1) * 1_000_000,
-            process: Process::Client(process),
-            kind,
-            f: f.into(),
-            value,
             key: Some(Key::Int(key)),
             node: Some(format!("n{}", process % 3 + 1).into()),
-            error: None,
+            ..event((index + 1) * 1_000_000, process, kind, f, value)
         });
     }
 
@@ -104,13 +100,11 @@ fn long_concurrent_registers_are_decided() {
 fn a_wrong_read_deep_in_a_long_history_gets_a_small_core() {
     let mut rng = Rng::fork(2, "register");
     let mut script = concurrent(&mut rng, 1_000, 5, 0.0, &mut register_ops(0));
-    let reads = script.0.events.iter_mut().filter(|e| e.kind == EventKind::Ok && e.f == "read");
+    let reads: Vec<&Event> =
+        script.0.events.iter().filter(|e| e.kind == EventKind::Ok && e.f == "read").collect();
     // More than five operations earlier, another value was current.
-    let (old, late) = {
-        let reads: Vec<&mut Event> = reads.collect();
-        let old = reads[20].value.clone();
-        (old, reads[200].index)
-    };
+    let old = reads[20].value.clone();
+    let late = reads[200].index;
     script.0.events[late as usize].value = old;
     let finding = check(Register::default(), &script);
     assert_eq!(finding.verdict, Verdict::Invalid);
@@ -210,35 +204,6 @@ fn more_than_64_concurrent_operations_are_supported() {
     assert_eq!(check(Register::default(), &script).verdict, Verdict::Invalid);
 }
 
-/// A set without hints or monitor: only the search can decide it.
-struct Plain(GrowSet);
-
-impl Model for Plain {
-    type State = <GrowSet as Model>::State;
-    type Call = <GrowSet as Model>::Call;
-    type Next = Option<Self::State>;
-
-    fn name(&self) -> &'static str {
-        "plain"
-    }
-
-    fn init(&self) -> Self::State {
-        self.0.init()
-    }
-
-    fn call(&self, op: &Operation<'_>) -> Result<Option<Self::Call>, String> {
-        self.0.call(op)
-    }
-
-    fn step(&self, state: &Self::State, call: &Self::Call) -> Self::Next {
-        self.0.step(state, call)
-    }
-
-    fn describe(&self, call: &Self::Call) -> String {
-        self.0.describe(call)
-    }
-}
-
 /// Thirty concurrent additions to a set, and a read that shows an element which nobody added.
 fn explosive() -> Script {
     let mut script = Script::default();
@@ -246,18 +211,17 @@ fn explosive() -> Script {
         script.event(i, EventKind::Invoke, "add", 1, json!(i));
     }
     script.op(100, "read", 1, Value::Null, json!([999]));
+    // The additions complete, so none of them can be omitted.
+    for i in 0..30 {
+        script.event(i, EventKind::Ok, "add", 1, Value::Null);
+    }
     script
 }
 
 #[test]
 fn a_search_that_runs_out_of_memory_is_undecided() {
     let budget = Budget { time_ms: 30_000, memory_bytes: 4 << 20, shrink_ms: 1_000 };
-    // The additions complete, so none of them can be omitted.
-    let mut script = explosive();
-    for i in 0..30 {
-        script.event(i, EventKind::Ok, "add", 1, Value::Null);
-    }
-    let finding = Linearizable::new(Plain(GrowSet::default())).with_budget(budget).check(&script.0);
+    let finding = Linearizable::new(Bare(GrowSet::default())).with_budget(budget).check(&explosive().0);
     assert_eq!(finding.verdict, Verdict::Unknown);
     assert!(finding.summary.contains("out of memory budget after 0 of 31"), "{}", finding.summary);
     assert_eq!(finding.anomalies, []);
@@ -267,12 +231,9 @@ fn a_search_that_runs_out_of_memory_is_undecided() {
 fn an_undecided_key_does_not_mask_a_violation() {
     let budget = Budget { time_ms: 30_000, memory_bytes: 4 << 20, shrink_ms: 1_000 };
     let mut script = explosive();
-    for i in 0..30 {
-        script.event(i, EventKind::Ok, "add", 1, Value::Null);
-    }
     script.op(200, "read", 2, Value::Null, json!([1]));
     let options = Options { budget, all: true, ..Options::default() };
-    let finding = Linearizable::new(Plain(GrowSet::default())).with_options(&options).check(&script.0);
+    let finding = Linearizable::new(Bare(GrowSet::default())).with_options(&options).check(&script.0);
     assert_eq!(finding.verdict, Verdict::Invalid);
     assert_eq!(finding.measurements["keys_undecided"], 1);
     assert_eq!(finding.anomalies[0].key, Some(Key::Int(2)));

@@ -10,9 +10,13 @@ mod faults;
 mod following;
 mod fuzz;
 mod golden;
+#[path = "../../src/testing/histories.rs"]
+mod histories;
 mod judges;
 mod linearizability;
 mod models;
+#[path = "../../src/testing/reference.rs"]
+mod reference;
 mod simulated;
 mod transactions_corpora;
 

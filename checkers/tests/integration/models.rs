@@ -5,8 +5,10 @@ use ordeal_checkers::Linearizable;
 use ordeal_checkers::models::{
     AppendList, Claim, Counter, FencedLock, KeyValue, Ledger, Lock, Machine, MultiRegister, Set, Trade,
 };
-use ordeal_core::{Checker, Event, EventKind, History, Key, Model, Operation, Process, Rng, Verdict};
+use ordeal_core::{Checker, EventKind, History, Model, Operation, Rng, Verdict};
 use serde_json::{Value, json};
+
+use crate::brute_force::{assert_agrees, by_time, event};
 
 /// The number of histories per model.
 const HISTORIES: u64 = 8_000;
@@ -22,21 +24,6 @@ fn asked(f: &'static str, input: Value, answers: impl IntoIterator<Item = Value>
     Asked { f, input, answers: answers.into_iter().collect() }
 }
 
-fn event(process: u64, kind: EventKind, f: &'static str, time: u64, value: Value) -> Event {
-    let (node, key) = (Some("n1".into()), Some(Key::Int(1)));
-    Event {
-        index: 0,
-        time,
-        process: Process::Client(process),
-        kind,
-        f: f.into(),
-        value,
-        key,
-        node,
-        error: None,
-    }
-}
-
 /// A random history: each operation is applied to the model at a moment while it runs, and returns the first answer
 /// that the model allows there, or occasionally an arbitrary one.
 fn random_history<M: Model>(model: &M, rng: &mut Rng, ask: fn(&mut Rng) -> Asked) -> History {
@@ -47,13 +34,8 @@ fn random_history<M: Model>(model: &M, rng: &mut Rng, ask: fn(&mut Rng) -> Asked
         let from = rng.below(40);
         let to = from + rng.below(spread);
         let open = rng.chance(p_open);
-        drawn.push((
-            if open { rng.between(from, 80) } else { rng.between(from, to) },
-            process,
-            from,
-            to,
-            open,
-        ));
+        let at = rng.between(from, if open { 80 } else { to });
+        drawn.push((at, process, from, to, open));
     }
     drawn.sort_unstable();
     let mut state = model.init();
@@ -81,12 +63,9 @@ fn random_history<M: Model>(model: &M, rng: &mut Rng, ask: fn(&mut Rng) -> Asked
             assert!(!applied.iter().any(|earlier| model.contradict(earlier, &call)), "{applied:?} {call:?}");
             applied.push(call);
         }
-        events.push((from, false, invoke));
-        events.push((to, true, end));
+        events.extend([invoke, end]);
     }
-    events.sort_by_key(|e| (e.0, e.1));
-    let events = (0..).zip(events).map(|(index, (_, _, event))| Event { index, ..event });
-    History { events: events.collect(), truncated: None }
+    by_time(events)
 }
 
 fn agree<M: Model + Clone + 'static>(model: &M, ask: fn(&mut Rng) -> Asked) {
@@ -94,15 +73,8 @@ fn agree<M: Model + Clone + 'static>(model: &M, ask: fn(&mut Rng) -> Asked) {
     let (mut valid, mut invalid) = (0, 0);
     for seed in 0..HISTORIES {
         let history = random_history(model, &mut Rng::fork(seed, model.name()), ask);
-        let ops = history.operations().unwrap();
-        let checked = ops.iter().filter(|op| op.kind() != EventKind::Fail);
-        let calls = checked.filter_map(|op| Some((model.call(op).unwrap()?, op.call, op.ret)));
-        let expected = crate::brute_force::legal(model, &calls.collect::<Vec<_>>(), &model.init(), 0);
         let finding = checker.check(&history);
-        let text =
-            || history.events.iter().map(|e| serde_json::to_string(e).unwrap() + "\n").collect::<String>();
-        assert_ne!(finding.verdict, Verdict::Unknown, "seed {seed}: {finding:?}");
-        assert_eq!(finding.verdict != Verdict::Invalid, expected, "seed {seed}: {finding:?}\n{}", text());
+        assert_agrees(model, &history, &finding, seed);
         valid += u64::from(finding.verdict == Verdict::Valid);
         invalid += u64::from(finding.verdict == Verdict::Invalid);
     }

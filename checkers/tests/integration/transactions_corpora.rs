@@ -8,6 +8,8 @@ use ordeal_checkers::{Level, Options, judge_named};
 use ordeal_core::{Event, EventKind, History, Process, Verdict};
 use serde_json::{Map, Value, json};
 
+use crate::histories::record;
+
 /// The part of EDN that these files need: keywords become strings.
 struct Edn<'a>(&'a str);
 
@@ -63,7 +65,8 @@ impl Edn<'_> {
     }
 }
 
-fn jepsen(path: &Path) -> History {
+/// The events in a file of Jepsen.
+pub(crate) fn maps(path: &Path) -> Vec<Value> {
     let text = fs::read_to_string(path).unwrap();
     let mut maps = match path.extension().unwrap().to_str() {
         Some("json") => serde_json::from_str::<Vec<Value>>(&text).unwrap(),
@@ -72,6 +75,11 @@ fn jepsen(path: &Path) -> History {
     if let [Value::Array(all)] = maps.as_slice() {
         maps = all.clone();
     }
+    maps
+}
+
+/// The history of these events, whose positions serve as indices and times.
+pub(crate) fn jepsen(maps: &[Value]) -> History {
     let event = |(index, map): (u64, &Value)| Event {
         index,
         time: index,
@@ -87,7 +95,7 @@ fn jepsen(path: &Path) -> History {
         node: None,
         error: None,
     };
-    History { events: (0..).zip(&maps).map(event).collect(), truncated: None }
+    History { events: (0..).zip(maps).map(event).collect(), truncated: None }
 }
 
 /// Sessions are separated by `=====`, transactions by `-----`; steps are `r key value` and `w key value`.
@@ -106,18 +114,7 @@ fn awdit(path: &Path) -> History {
                 })
                 .collect();
             for kind in [EventKind::Invoke, EventKind::Ok] {
-                let index = history.events.len() as u64;
-                history.events.push(Event {
-                    index,
-                    time: index,
-                    process: Process::Client(process),
-                    kind,
-                    f: "txn".into(),
-                    value: json!(steps),
-                    key: None,
-                    node: None,
-                    error: None,
-                });
+                record(&mut history, process, kind, "txn", json!(steps));
             }
         }
     }
@@ -150,7 +147,7 @@ fn elle_and_jepsen_histories_get_their_verdicts() {
         ("elle-cli/jepsen/bank-tidb.edn", "bank", None, Verdict::Invalid),
     ];
     for (file, checker, level, expected) in cases {
-        let history = jepsen(&corpora.join(file));
+        let history = jepsen(&maps(&corpora.join(file)));
         assert_eq!(verdict(checker, level, &history), expected, "{file} {level:?}");
     }
 }

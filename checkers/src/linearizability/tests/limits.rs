@@ -47,8 +47,6 @@ fn wrong_answers_of_a_monitor_are_rejected() {
     let (write, read) = (|n| RegisterAction::Write(Atom::int(n)), |n| RegisterAction::Read(Atom::int(n)));
     let right = [call(write(1), 0, 1), call(write(2), 2, 5), call(read(1), 3, 4)];
     let wrong = [call(write(1), 0, 1), call(write(2), 2, 3), call(read(1), 4, 5)];
-    let unwanted = || false;
-    let limits = limits(&unwanted);
     let answers = [
         None,
         Some(Answer::Legal(vec![0, 1, 2])),
@@ -60,19 +58,19 @@ fn wrong_answers_of_a_monitor_are_rejected() {
     ];
     for says in answers {
         let model = Stubborn { says };
-        let found = decide_object(&Typed::new(&model, &right), &limits);
+        let found = decide_object(&Typed::new(&model, &right), &LIMITS);
         assert_eq!(found.monitor, Monitor::Rejected, "{model:?}");
         assert!(
             matches!(found.result, Ok(Ruling::Legal(Some(ref order))) if *order == [0, 2, 1]),
             "{found:?}"
         );
-        let found = decide_object(&Typed::new(&model, &wrong), &limits);
+        let found = decide_object(&Typed::new(&model, &wrong), &LIMITS);
         assert_eq!(found.monitor, Monitor::Rejected, "{model:?}");
         assert!(matches!(found.result, Ok(Ruling::Illegal { .. })), "{found:?}");
     }
     // A right answer is accepted, and shrunk.
     let model = Stubborn { says: Some(Answer::Illegal(vec![0, 1, 2])) };
-    let found = decide_object(&Typed::new(&model, &wrong), &limits);
+    let found = decide_object(&Typed::new(&model, &wrong), &LIMITS);
     assert_eq!((found.monitor, found.explored), (Monitor::Proven, 0));
 }
 

@@ -6,9 +6,13 @@ use super::calls::Calls;
 use super::values::Values;
 use super::{monitor, refute, search, zones};
 use crate::models::{Atom, Register, RegisterAction};
-use crate::testing::{Tally, brute_force, differential, intervals};
+use crate::testing::{
+    assert_core, assert_proven, brute_force, coarsen, differential, effect_order, intervals,
+};
 use crate::verify::{Proof, verify};
 use std::collections::HashSet;
+
+const OPEN: u64 = Operation::OPEN;
 
 type History = Vec<Timed<RegisterAction>>;
 
@@ -53,11 +57,7 @@ fn draw(rng: &mut Rng, shape: Shape) -> History {
     let (width, open) = (*rng.pick(shape.widths), *rng.pick(shape.open));
     let mut times = intervals(rng, n, width, open);
     if rng.chance(0.15) {
-        times
-            .iter_mut()
-            .flat_map(|t| [&mut t.0, &mut t.1])
-            .filter(|t| **t != Operation::OPEN)
-            .for_each(|t| *t /= 2);
+        coarsen(&mut times, 2);
     }
     let some = |rng: &mut Rng| match (shape.values, rng.chance(0.1)) {
         (_, true) => Atom::NULL,
@@ -93,14 +93,9 @@ fn draw(rng: &mut Rng, shape: Shape) -> History {
 
 /// Sets the results of reads and compare-and-sets; open calls take effect within this time, or not at all.
 fn simulate(rng: &mut Rng, calls: &mut History, within: u64) {
-    let mut order: Vec<(u64, usize)> = Vec::new();
-    for (i, call) in calls.iter().enumerate() {
-        let end = if call.is_open() { call.start + within } else { call.end };
-        order.push((2 * rng.between(call.start, end.max(call.start)) + 1, i));
-    }
-    order.sort_unstable();
+    let times: Vec<_> = calls.iter().map(|call| (call.start, call.end)).collect();
     let mut value = Atom::NULL;
-    for (_, i) in order {
+    for i in effect_order(rng, &times, |start| start + within) {
         let open = calls[i].is_open();
         match &mut calls[i].call {
             RegisterAction::Read(seen) => *seen = value,
@@ -120,25 +115,22 @@ fn simulate(rng: &mut Rng, calls: &mut History, within: u64) {
     }
 }
 
+fn prepared(calls: &[Timed<RegisterAction>]) -> Calls {
+    Calls::of(calls, &Values::of(Atom::NULL, calls))
+}
+
 /// Tests the search alone, even where a faster monitor would suffice.
-fn search_agrees(shape: Shape, histories: u64) -> Tally {
+fn search_agrees(shape: Shape, histories: u64) {
     let model = Register::default();
-    let mut tally = Tally::default();
     for seed in 0..histories {
         let calls = draw(&mut Rng::fork(seed, "search"), shape);
-        let ready = Calls::of(&calls, &Values::of(Atom::NULL, &calls));
+        let ready = prepared(&calls);
         let answer = search::monitor(&ready).unwrap_or_else(|| panic!("seed {seed}: no answer\n{calls:?}"));
-        let legal = brute_force(&model, &calls);
-        assert_eq!(matches!(answer, Answer::Legal(_)), legal, "seed {seed}: {answer:?}\n{calls:?}");
-        assert_eq!(verify(&model, &calls, &answer), Proof::Holds, "seed {seed}: {answer:?}\n{calls:?}");
+        assert_proven(&model, &calls, &answer, brute_force(&model, &calls));
         if let Some(core) = refute::find(&ready) {
-            let answer = Answer::Illegal(core);
-            assert_eq!(verify(&model, &calls, &answer), Proof::Holds, "seed {seed}: {answer:?}\n{calls:?}");
+            assert_proven(&model, &calls, &Answer::Illegal(core), false);
         }
-        tally.legal += u64::from(legal);
-        tally.illegal += u64::from(!legal);
     }
-    tally
 }
 
 fn all_agree(histories: u64) {
@@ -236,8 +228,7 @@ fn longer_agree(histories: u64) {
                 calls.retain(|c| !c.is_open());
             }
             let expected = by_memory(&calls);
-            let ready = Calls::of(&calls, &Values::of(Atom::NULL, &calls));
-            for answer in [monitor(Atom::NULL, &calls), search::monitor(&ready)] {
+            for answer in [monitor(Atom::NULL, &calls), search::monitor(&prepared(&calls))] {
                 let answer = answer.unwrap();
                 assert_eq!(
                     matches!(answer, Answer::Legal(_)),
@@ -245,7 +236,7 @@ fn longer_agree(histories: u64) {
                     "seed {seed}: {answer:?}\n{calls:?}"
                 );
                 if expected {
-                    assert_eq!(verify(&Register::default(), &calls, &answer), Proof::Holds, "seed {seed}");
+                    assert_proven(&Register::default(), &calls, &answer, true);
                 }
             }
             legal += u64::from(expected);
@@ -269,87 +260,66 @@ fn timed(call: RegisterAction, start: u64, end: u64) -> Timed<RegisterAction> {
     Timed { call, start, end }
 }
 
-/// The core that a monitor finds for these calls; all of it must be needed.
-fn core_of(calls: &[Timed<RegisterAction>]) -> Vec<u32> {
-    let Some(Answer::Illegal(mut core)) = monitor(Atom::NULL, calls) else {
-        panic!("{calls:?} are illegal");
-    };
-    core.sort_unstable();
-    let answer = Answer::Illegal(core.clone());
-    assert_eq!(verify(&Register::default(), calls, &answer), Proof::Holds, "{calls:?}");
-    core
+fn write(value: i64, start: u64, end: u64) -> Timed<RegisterAction> {
+    timed(RegisterAction::Write(Atom::int(value)), start, end)
+}
+
+fn read(value: i64, start: u64, end: u64) -> Timed<RegisterAction> {
+    timed(RegisterAction::Read(Atom::int(value)), start, end)
+}
+
+fn cas([from, to]: [i64; 2], start: u64, end: u64) -> Timed<RegisterAction> {
+    timed(RegisterAction::Cas(Atom::int(from), Atom::int(to)), start, end)
 }
 
 #[test]
 fn violations_of_unique_values_name_the_contradictory_calls() {
-    use RegisterAction::{Cas, Read, Write};
-    let v = Atom::int;
-    let open = Operation::OPEN;
-    let phantom = [timed(Write(v(1)), 0, 1), timed(Read(v(2)), 2, 3)];
-    assert_eq!(core_of(&phantom), [1]);
-    let from_nowhere = [timed(Cas(v(5), v(6)), 0, 1), timed(Write(v(1)), 2, 3)];
-    assert_eq!(core_of(&from_nowhere), [0]);
-    let before_it_began = [timed(Read(v(1)), 0, 1), timed(Write(v(1)), 2, open)];
-    assert_eq!(core_of(&before_it_began), [0, 1]);
-    let fork =
-        [timed(Cas(Atom::NULL, v(1)), 0, 9), timed(Cas(Atom::NULL, v(2)), 1, open), timed(Read(v(2)), 2, 8)];
-    assert_eq!(core_of(&fork), [0, 2], "the read proves that the open one took effect");
-    let circle = [timed(Cas(v(1), v(2)), 0, 9), timed(Cas(v(2), v(1)), 1, 8)];
-    assert_eq!(core_of(&circle).len(), 1);
-    let stale = [timed(Write(v(1)), 0, 1), timed(Write(v(2)), 2, 3), timed(Read(v(1)), 4, 5)];
-    assert_eq!(core_of(&stale), [0, 1, 2]);
-    let initial = [timed(Write(v(1)), 0, 1), timed(Read(Atom::NULL), 2, 3)];
-    assert_eq!(core_of(&initial), [0, 1]);
-    let overlap = [
-        timed(Write(v(1)), 0, 20),
-        timed(Write(v(2)), 1, 21),
-        timed(Read(v(1)), 2, 3),
-        timed(Read(v(2)), 4, 5),
-        timed(Read(v(1)), 6, 7),
-        timed(Read(v(2)), 8, 9),
-    ];
-    assert_eq!(core_of(&overlap), [2, 3, 4, 5]);
-    let inversion = [
-        timed(Write(v(1)), 0, 9),
-        timed(Cas(v(1), v(2)), 1, 9),
-        timed(Read(v(2)), 2, 3),
-        timed(Read(v(1)), 4, 5),
-    ];
-    assert_eq!(core_of(&inversion), [2, 3]);
+    let model = Register::default();
+    let phantom = [write(1, 0, 1), read(2, 2, 3)];
+    assert_core(&model, &phantom, &[1]);
+    let from_nowhere = [cas([5, 6], 0, 1), write(1, 2, 3)];
+    assert_core(&model, &from_nowhere, &[0]);
+    let before_it_began = [read(1, 0, 1), write(1, 2, OPEN)];
+    assert_core(&model, &before_it_began, &[0, 1]);
+    let first = |to| RegisterAction::Cas(Atom::NULL, Atom::int(to));
+    let fork = [timed(first(1), 0, 9), timed(first(2), 1, OPEN), read(2, 2, 8)];
+    // The read proves that the open one took effect.
+    assert_core(&model, &fork, &[0, 2]);
+    let circle = [cas([1, 2], 0, 9), cas([2, 1], 1, 8)];
+    let answer = model.monitor(&circle).unwrap();
+    assert!(matches!(&answer, Answer::Illegal(core) if core.len() == 1), "{answer:?}");
+    assert_proven(&model, &circle, &answer, false);
+    let stale = [write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)];
+    assert_core(&model, &stale, &[0, 1, 2]);
+    let initial = [write(1, 0, 1), timed(RegisterAction::Read(Atom::NULL), 2, 3)];
+    assert_core(&model, &initial, &[0, 1]);
+    let overlap =
+        [write(1, 0, 20), write(2, 1, 21), read(1, 2, 3), read(2, 4, 5), read(1, 6, 7), read(2, 8, 9)];
+    assert_core(&model, &overlap, &[2, 3, 4, 5]);
+    let inversion = [write(1, 0, 9), cas([1, 2], 1, 9), read(2, 2, 3), read(1, 4, 5)];
+    assert_core(&model, &inversion, &[2, 3]);
 }
 
 #[test]
 fn violations_of_repeated_values_name_the_contradictory_calls() {
-    use RegisterAction::{Cas, NotCas, Read, Write};
-    let v = Atom::int;
-    let open = Operation::OPEN;
-    let stale = [
-        timed(Write(v(1)), 0, 1),
-        timed(Write(v(1)), 0, 2),
-        timed(Write(v(2)), 3, 4),
-        timed(Read(v(1)), 5, 6),
-    ];
-    assert_eq!(core_of(&stale), [0, 1, 2, 3]);
-    let used_up = [
-        timed(Write(v(1)), 0, open),
-        timed(Write(v(2)), 1, 2),
-        timed(Write(v(2)), 3, 4),
-        timed(Read(v(1)), 5, 6),
-        timed(Write(v(2)), 7, 8),
-        timed(Read(v(1)), 9, 10),
-    ];
-    assert_eq!(core_of(&used_up), [3, 4, 5], "an open write takes effect once");
-    let refused = [timed(Write(v(1)), 0, 1), timed(NotCas(v(1)), 2, 3), timed(Write(v(1)), 4, 5)];
-    assert_eq!(core_of(&refused), [0, 1]);
-    let both = [timed(Write(v(1)), 0, 1), timed(Cas(v(1), v(2)), 2, 9), timed(Cas(v(1), v(2)), 3, 8)];
-    assert_eq!(core_of(&both), [1, 2], "the value is written once");
+    let model = Register::default();
+    let stale = [write(1, 0, 1), write(1, 0, 2), write(2, 3, 4), read(1, 5, 6)];
+    assert_core(&model, &stale, &[0, 1, 2, 3]);
+    let used_up =
+        [write(1, 0, OPEN), write(2, 1, 2), write(2, 3, 4), read(1, 5, 6), write(2, 7, 8), read(1, 9, 10)];
+    // An open write takes effect once.
+    assert_core(&model, &used_up, &[3, 4, 5]);
+    let refused = [write(1, 0, 1), timed(RegisterAction::NotCas(Atom::int(1)), 2, 3), write(1, 4, 5)];
+    assert_core(&model, &refused, &[0, 1]);
+    let both = [write(1, 0, 1), cas([1, 2], 2, 9), cas([1, 2], 3, 8)];
+    // The value is written once.
+    assert_core(&model, &both, &[1, 2]);
 }
 
 #[test]
 fn malformed_calls_get_no_answer() {
-    let write = RegisterAction::Write(Atom::int(1));
-    assert_eq!(monitor(Atom::NULL, &[timed(write, 5, 2)]), None, "it ends before it begins");
-    assert_eq!(monitor(Atom::NULL, &[timed(write, 5, 6), timed(write, 1, 2)]), None, "not in order");
+    assert_eq!(monitor(Atom::NULL, &[write(1, 5, 2)]), None, "it ends before it begins");
+    assert_eq!(monitor(Atom::NULL, &[write(1, 5, 6), write(1, 1, 2)]), None, "not in order");
     assert_eq!(monitor(Atom::NULL, &[]), Some(Answer::Legal(vec![])));
     let text = |s: &str| Atom::from(&serde_json::Value::from(s));
     let far = [text("a"), Atom::int(i64::MAX), Atom::int(i64::MIN), Atom::int(-1)];
@@ -373,56 +343,44 @@ fn long_histories_of_few_values_have_an_order() {
             .map(|(start, end)| Timed { call: draw(&mut rng, shape)[0].call, start, end })
             .collect();
         simulate(&mut rng, &mut calls, 100);
-        let answer = monitor(Atom::NULL, &calls).unwrap();
-        assert!(matches!(answer, Answer::Legal(_)), "{width} clients");
-        assert_eq!(verify(&Register::default(), &calls, &answer), Proof::Holds);
+        assert_proven(&Register::default(), &calls, &monitor(Atom::NULL, &calls).unwrap(), true);
     }
 }
 
 /// The second open write of a value may have begun too late to replace the first.
 #[test]
 fn equal_open_writes_are_told_apart_by_their_start() {
-    use RegisterAction::{Cas, Read, Write};
-    let v = Atom::int;
-    let open = Operation::OPEN;
     let calls = [
-        timed(Write(v(1)), 0, open),
-        timed(Cas(v(0), v(2)), 2, open),
-        timed(Cas(v(1), v(2)), 3, 11),
-        timed(Cas(v(1), v(2)), 4, 5),
-        timed(Write(v(1)), 6, open),
-        timed(Cas(v(2), v(1)), 9, 10),
-        timed(Cas(v(1), v(0)), 12, 15),
-        timed(Read(v(0)), 13, 14),
+        write(1, 0, OPEN),
+        cas([0, 2], 2, OPEN),
+        cas([1, 2], 3, 11),
+        cas([1, 2], 4, 5),
+        write(1, 6, OPEN),
+        cas([2, 1], 9, 10),
+        cas([1, 0], 12, 15),
+        read(0, 13, 14),
     ];
-    let answer = search::monitor(&Calls::of(&calls, &Values::of(Atom::NULL, &calls))).unwrap();
-    assert!(matches!(answer, Answer::Legal(_)), "{answer:?}");
-    assert_eq!(verify(&Register::default(), &calls, &answer), Proof::Holds);
+    assert_proven(&Register::default(), &calls, &search::monitor(&prepared(&calls)).unwrap(), true);
 }
 
 /// The last read proves that `Cas(2, 3)` came before the second write, which requires an open call that found 1; but
 /// the first of the two is used after it, and the second began too late.
 #[test]
 fn equal_open_compare_and_sets_are_told_apart_by_their_start() {
-    use RegisterAction::{Cas, Read, Write};
-    let v = Atom::int;
-    let open = Operation::OPEN;
     let mut calls = vec![
-        timed(Cas(v(1), v(2)), 0, open),
-        timed(Write(v(1)), 1, 18),
-        timed(Cas(v(2), v(3)), 2, 19),
-        timed(Write(v(1)), 3, 10),
-        timed(Read(v(2)), 11, 12),
-        timed(Cas(v(2), v(4)), 13, 14),
-        timed(Read(v(4)), 15, 16),
-        timed(Cas(v(1), v(2)), 17, open),
-        timed(Read(v(4)), 20, 21),
+        cas([1, 2], 0, OPEN),
+        write(1, 1, 18),
+        cas([2, 3], 2, 19),
+        write(1, 3, 10),
+        read(2, 11, 12),
+        cas([2, 4], 13, 14),
+        read(4, 15, 16),
+        cas([1, 2], 17, OPEN),
+        read(4, 20, 21),
     ];
     for (start, legal) in [(17, false), (4, true)] {
         calls[7].start = start;
         calls.sort_by_key(|call| call.start);
-        let answer = search::monitor(&Calls::of(&calls, &Values::of(Atom::NULL, &calls))).unwrap();
-        assert_eq!(matches!(answer, Answer::Legal(_)), legal, "{answer:?}");
-        assert_eq!(verify(&Register::default(), &calls, &answer), Proof::Holds);
+        assert_proven(&Register::default(), &calls, &search::monitor(&prepared(&calls)).unwrap(), legal);
     }
 }

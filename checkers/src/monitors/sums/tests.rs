@@ -4,7 +4,7 @@ use super::super::draw::history;
 use super::*;
 use crate::models::Counter;
 use crate::models::counter::CounterCall;
-use crate::testing::{brute_force, differential};
+use crate::testing::{brute_force, differential, timed};
 
 fn draw(rng: &mut Rng, most: u64) -> Vec<Timed<CounterCall>> {
     let mut sum = 0;
@@ -43,24 +43,19 @@ fn agrees_with_brute_force_if_most_additions_overlap() {
     let draw = |rng: &mut Rng| {
         let n = rng.between(4, 9);
         let largest = *rng.pick(&[2, 3, 6]);
-        let mut calls: Vec<Timed<CounterCall>> = Vec::new();
+        let mut calls = Vec::new();
         let mut time = 0;
         for _ in 0..n {
             time += rng.below(3);
             let end = time + rng.below(9);
             if rng.chance(0.7) {
                 let end = if rng.chance(0.3) { Operation::OPEN } else { end };
-                calls.push(Timed {
-                    call: CounterCall::Add(rng.between(1, largest) as i64),
-                    start: time,
-                    end,
-                });
+                calls.push((CounterCall::Add(rng.between(1, largest) as i64), time, end));
             } else {
-                let value = rng.below(2 * largest + time) as i64;
-                calls.push(Timed { call: CounterCall::Read(value), start: time, end });
+                calls.push((CounterCall::Read(rng.below(2 * largest + time) as i64), time, end));
             }
         }
-        calls
+        timed(&calls)
     };
     let tally = differential(&Counter::default(), 100_000, draw);
     assert_eq!(tally.outside, 0);
@@ -84,8 +79,7 @@ fn agrees_with_brute_force_on_released_calls() {
 }
 
 fn checked(calls: &[(Action, u64, u64)]) -> Option<Answer> {
-    let calls: Vec<_> = calls.iter().map(|&(call, start, end)| Timed { call, start, end }).collect();
-    monitor(&calls, 0)
+    monitor(&timed(calls), 0)
 }
 
 use Action::{Add, Read};

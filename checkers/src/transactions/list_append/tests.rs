@@ -2,7 +2,7 @@ use ordeal_core::{Checker, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::transactions::testing::{by_level, differential, names, script};
+use crate::transactions::testing::{by_level, concurrent, differential, names, script};
 
 fn checked(lines: &[(u64, &str, Value)]) -> Finding {
     ListAppend::new(Level::Strict).check(&script(lines))
@@ -82,40 +82,32 @@ fn intermediate_reads_are_violations() {
 
 #[test]
 fn cycles_are_classified() {
-    let g0 = checked(&[
-        (0, "invoke", json!([["append", 1, 1], ["append", 2, 1]])),
-        (1, "invoke", json!([["append", 1, 2], ["append", 2, 2]])),
-        (0, "ok", json!([["append", 1, 1], ["append", 2, 1]])),
-        (1, "ok", json!([["append", 1, 2], ["append", 2, 2]])),
-        (2, "-", json!([["r", 1, [1, 2]], ["r", 2, [2, 1]]])),
+    let mut lines = concurrent(&[
+        json!([["append", 1, 1], ["append", 2, 1]]),
+        json!([["append", 1, 2], ["append", 2, 2]]),
     ]);
+    lines.push((2, "-", json!([["r", 1, [1, 2]], ["r", 2, [2, 1]]])));
+    let g0 = checked(&lines);
     assert_eq!(names(&g0), ["G0"]);
     assert_eq!(g0.measurements["levels_kept"], json!([]));
-    let g1c = checked(&[
-        (0, "invoke", json!([["append", 1, 1], ["r", 2, null]])),
-        (1, "invoke", json!([["append", 2, 1], ["r", 1, null]])),
-        (0, "ok", json!([["append", 1, 1], ["r", 2, [1]]])),
-        (1, "ok", json!([["append", 2, 1], ["r", 1, [1]]])),
-    ]);
+    let g1c = checked(&concurrent(&[
+        json!([["append", 1, 1], ["r", 2, [1]]]),
+        json!([["append", 2, 1], ["r", 1, [1]]]),
+    ]));
     assert_eq!(names(&g1c), ["G1c"]);
-    let lost_update = checked(&[
-        (0, "invoke", json!([["r", 1, null], ["append", 1, 1]])),
-        (1, "invoke", json!([["r", 1, null], ["append", 1, 2]])),
-        (0, "ok", json!([["r", 1, []], ["append", 1, 1]])),
-        (1, "ok", json!([["r", 1, []], ["append", 1, 2]])),
-        (2, "-", json!([["r", 1, [1, 2]]])),
-    ]);
+    let mut lines =
+        concurrent(&[json!([["r", 1, []], ["append", 1, 1]]), json!([["r", 1, []], ["append", 1, 2]])]);
+    lines.push((2, "-", json!([["r", 1, [1, 2]]])));
+    let lost_update = checked(&lines);
     assert_eq!(names(&lost_update), ["G-single"]);
     assert_eq!(
         lost_update.measurements["levels_kept"],
         json!(["read-uncommitted", "read-committed", "read-atomic", "causal"])
     );
-    let write_skew = checked(&[
-        (0, "invoke", json!([["r", 1, null], ["append", 2, 1]])),
-        (1, "invoke", json!([["r", 2, null], ["append", 1, 1]])),
-        (0, "ok", json!([["r", 1, []], ["append", 2, 1]])),
-        (1, "ok", json!([["r", 2, []], ["append", 1, 1]])),
-    ]);
+    let write_skew = checked(&concurrent(&[
+        json!([["r", 1, []], ["append", 2, 1]]),
+        json!([["r", 2, []], ["append", 1, 1]]),
+    ]));
     assert_eq!(names(&write_skew), ["G2-item"]);
 }
 

@@ -1,8 +1,9 @@
-use ordeal_core::{Checker, Rng, Verdict};
+use ordeal_core::{Checker, EventKind, History, Key, Rng, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::transactions::testing::{by_level, differential, names, script};
+use crate::testing::record;
+use crate::transactions::testing::{by_level, concurrent, differential, names, script};
 
 fn checker(level: Level) -> Box<dyn Checker> {
     Box::new(RwRegister::new(level))
@@ -61,26 +62,13 @@ fn cycles_are_classified() {
     let finding = checked(&stale);
     assert_eq!(names(&finding), ["G-single-realtime"]);
     assert_eq!(RwRegister::new(Level::StrongSession).check(&script(&stale)).verdict, Verdict::Valid);
-    let lost_update = checked(&[
-        (0, "invoke", json!([["r", 1, null], ["w", 1, 1]])),
-        (1, "invoke", json!([["r", 1, null], ["w", 1, 2]])),
-        (0, "ok", json!([["r", 1, null], ["w", 1, 1]])),
-        (1, "ok", json!([["r", 1, null], ["w", 1, 2]])),
-    ]);
+    let lost_update =
+        checked(&concurrent(&[json!([["r", 1, null], ["w", 1, 1]]), json!([["r", 1, null], ["w", 1, 2]])]));
     assert_eq!(names(&lost_update), ["G2-item"], "each read what the other overwrote");
-    let skew = checked(&[
-        (0, "invoke", json!([["r", 1, null], ["w", 2, 1]])),
-        (1, "invoke", json!([["r", 2, null], ["w", 1, 1]])),
-        (0, "ok", json!([["r", 1, null], ["w", 2, 1]])),
-        (1, "ok", json!([["r", 2, null], ["w", 1, 1]])),
-    ]);
+    let skew =
+        checked(&concurrent(&[json!([["r", 1, null], ["w", 2, 1]]), json!([["r", 2, null], ["w", 1, 1]])]));
     assert_eq!(names(&skew), ["G2-item"]);
-    let g1c = checked(&[
-        (0, "invoke", json!([["w", 1, 1], ["r", 2, null]])),
-        (1, "invoke", json!([["w", 2, 1], ["r", 1, null]])),
-        (0, "ok", json!([["w", 1, 1], ["r", 2, 1]])),
-        (1, "ok", json!([["w", 2, 1], ["r", 1, 1]])),
-    ]);
+    let g1c = checked(&concurrent(&[json!([["w", 1, 1], ["r", 2, 1]]), json!([["w", 2, 1], ["r", 1, 1]])]));
     assert_eq!(names(&g1c), ["G1c"]);
 }
 
@@ -112,12 +100,8 @@ fn every_choice_is_tried_before_giving_up() {
         json!([["r", 1, 1], ["r", 2, 1]]),
         json!([["r", 1, 2], ["r", 2, 2]]),
     ];
-    let lines = |txns: &[Value]| -> Vec<(u64, &str, Value)> {
-        let both = |kind| txns.iter().enumerate().map(move |(i, t)| (i as u64, kind, t.clone()));
-        both("invoke").chain(both("ok")).collect()
-    };
-    assert_eq!(checked(&lines(&txns)).verdict, Verdict::Invalid);
-    assert_eq!(checked(&lines(&txns[..5])).verdict, Verdict::Valid);
+    assert_eq!(checked(&concurrent(&txns)).verdict, Verdict::Invalid);
+    assert_eq!(checked(&concurrent(&txns[..5])).verdict, Verdict::Valid);
 }
 
 #[test]
@@ -137,25 +121,14 @@ fn a_value_written_twice_does_not_mask_other_violations() {
 
 #[test]
 fn sequential_consistency_is_checked_across_registers() {
-    let plain = |lines: &[(u64, &'static str, u64, Value)]| {
-        let mut history = script(&[]);
-        for (process, f, key, value) in lines {
-            for kind in [ordeal_core::EventKind::Invoke, ordeal_core::EventKind::Ok] {
-                let index = history.events.len() as u64;
-                let read = *f == "read" && kind == ordeal_core::EventKind::Invoke;
-                history.events.push(ordeal_core::Event {
-                    index,
-                    time: index,
-                    process: ordeal_core::Process::Client(*process),
-                    kind,
-                    f: (*f).into(),
-                    value: if read { Value::Null } else { value.clone() },
-                    key: Some(ordeal_core::Key::Int(*key as i64)),
-                    node: None,
-                    error: None,
-                });
-            }
+    let plain = |lines: &[(u64, &'static str, i64, Value)]| {
+        let mut history = History::default();
+        for (process, f, _, value) in lines {
+            let input = if *f == "read" { Value::Null } else { value.clone() };
+            record(&mut history, *process, EventKind::Invoke, f, input);
+            record(&mut history, *process, EventKind::Ok, f, value.clone());
         }
+        (0..).zip(&mut history.events).for_each(|(at, event)| event.key = Some(Key::Int(lines[at / 2].2)));
         RwRegister::sequential().check(&history)
     };
     // Stale, but in order.

@@ -2,7 +2,8 @@ use ordeal_core::{Checker, History, Rng};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::transactions::testing::{names, script, text};
+use crate::testing::text;
+use crate::transactions::testing::{names, script};
 
 const NAMES: [&str; 4] = [READ_YOUR_WRITES, MONOTONIC_READS, MONOTONIC_WRITES, WRITES_FOLLOW_READS];
 
@@ -152,13 +153,13 @@ fn compare(histories: std::ops::Range<u64>) -> [(u64, u64); 4] {
         for (name, tally) in NAMES.iter().zip(&mut tally) {
             let kept = definition.kept(name);
             let reported = finding.measurements[*name].as_str().unwrap();
-            let right = match reported {
-                "valid" => kept,
-                "invalid" => !kept,
-                // It includes the guarantee that is violated already.
-                _ => !kept,
-            };
-            assert!(right, "seed {seed}: {name} {reported}\n{finding:#?}\n{}", text(&history));
+            // An unknown one includes the guarantee that is violated already.
+            assert_eq!(
+                reported == "valid",
+                kept,
+                "seed {seed}: {name} {reported}\n{finding:#?}\n{}",
+                text(&history)
+            );
             assert_eq!(reported == "invalid", names(&finding).contains(name), "{seed}");
             tally.0 += u64::from(kept);
             tally.1 += u64::from(!kept);

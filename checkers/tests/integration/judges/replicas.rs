@@ -34,37 +34,26 @@ fn logs() {
         let reads = (0..steps.len()).filter(|&i| steps[i].is("read"));
         reads.filter(|i| length(i) >= least).collect::<Vec<_>>()
     };
-    trial(&checker, log, "log-fork", |_, steps| {
-        let reads = long(steps, 2);
-        if reads.len() < 2 {
-            return false;
-        }
+    trial(&checker, log, "log-fork", |steps| {
+        let reads = Some(long(steps, 2)).filter(|reads| reads.len() > 1)?;
         steps[reads[0]].output.as_array_mut().unwrap().swap(0, 1);
-        true
+        Some(())
     });
-    trial(&checker, log, "log-shrunk", |_, steps| {
+    trial(&checker, log, "log-shrunk", |steps| {
         let reads = long(steps, 1);
-        let pair = reads
-            .iter()
-            .flat_map(|&a| reads.iter().map(move |&b| (a, b)))
-            .find(|&(a, b)| steps[a].node == steps[b].node && steps[a].end < steps[b].begin);
-        pair.is_some_and(|(_, b)| {
-            steps[b].output = json!([]);
-            true
-        })
+        let mut pairs = reads.iter().flat_map(|&a| reads.iter().map(move |&b| (a, b)));
+        let (_, b) = pairs.find(|&(a, b)| steps[a].node == steps[b].node && steps[a].end < steps[b].begin)?;
+        steps[b].output = json!([]);
+        Some(())
     });
-    trial(&checker, log, "entry-moved", |_, steps| {
-        let Some(&read) = long(steps, 2).first() else {
-            return false;
-        };
-        let first_two = [&steps[read].output[0], &steps[read].output[1]]
-            .map(|entry| steps.iter().position(|s| s.is("append") && s.input == *entry));
-        let [Some(a), Some(b)] = first_two else {
-            return false;
-        };
+    trial(&checker, log, "entry-moved", |steps| {
+        let read = *long(steps, 2).first()?;
+        let append_of = |entry: &Value| steps.iter().position(|s| s.is("append") && s.input == *entry);
+        let a = append_of(&steps[read].output[0])?;
+        let b = append_of(&steps[read].output[1])?;
         let position = std::mem::take(&mut steps[a].output);
         steps[a].output = std::mem::replace(&mut steps[b].output, position);
-        true
+        Some(())
     });
 }
 
@@ -80,11 +69,10 @@ fn final_reads_of_logs() {
             .collect::<Vec<_>>();
         let now = after(&steps);
         for (node, process) in NODES.iter().zip(5000..) {
-            let (begin, effect, end, kind) = (now + 1, now + 1, now + 2, EventKind::Ok);
-            let (f, input, output) = ("read", Value::Null, json!(longest));
-            steps.push(Step { process, node: Some(node), f, input, begin, effect, end, kind, output });
+            let read = Step::new(process, "read", now + 1, now + 2);
+            steps.push(Step { node: Some(node), output: json!(longest), ..read });
         }
-        let checked = checker.check(&history(&steps, &[(now, "final-reads")]));
+        let checked = checker.check(&history(&steps, Some(now)));
         assert_ne!(checked.verdict, Verdict::Invalid, "seed {seed}: {checked:#?}\n{steps:#?}");
         valid += u64::from(checked.verdict == Verdict::Valid);
         let Some(entry) = longest.last() else {
@@ -98,7 +86,7 @@ fn final_reads_of_logs() {
             continue;
         }
         let open = steps.iter().any(|s| s.f == "append" && s.input == *entry && s.kind == EventKind::Info);
-        let checked = checker.check(&history(&steps, &[(now, "final-reads")]));
+        let checked = checker.check(&history(&steps, Some(now)));
         let expected = if open { Verdict::Unknown } else { Verdict::Invalid };
         assert_eq!(checked.verdict, expected, "seed {seed}: {checked:#?}\n{steps:#?}");
         unknown += u64::from(open);
@@ -131,35 +119,18 @@ fn register(rng: &mut Rng, behind: u64, lag: u64) -> Vec<Step> {
 #[test]
 fn registers() {
     let strict = Staleness::default().max_versions(Some(0)).max_ms(Some(0));
-    trial(
-        &strict,
-        |rng| register(rng, 0, 0),
-        "unwritten-value",
-        |_, steps| {
-            let read = steps.iter_mut().find(|s| s.is("read"));
-            read.is_some_and(|s| {
-                s.output = json!("never");
-                true
-            })
-        },
-    );
-    trial(
-        &strict,
-        |rng| register(rng, 0, 0),
-        "too-stale",
-        |_, steps| {
-            let writes: Vec<Step> = steps.iter().filter(|s| s.is("write")).cloned().collect();
-            let apart = writes.windows(2).find(|pair| pair[0].end < pair[1].begin);
-            let Some((old, new)) = apart.map(|pair| (&pair[0], &pair[1])) else {
-                return false;
-            };
-            let read = steps.iter_mut().find(|s| s.is("read") && s.begin > new.end);
-            read.is_some_and(|s| {
-                s.output = old.input.clone();
-                true
-            })
-        },
-    );
+    let fresh = |rng: &mut Rng| register(rng, 0, 0);
+    trial(&strict, fresh, "unwritten-value", |steps| {
+        steps.iter_mut().find(|s| s.is("read"))?.output = json!("never");
+        Some(())
+    });
+    trial(&strict, fresh, "too-stale", |steps| {
+        let writes: Vec<Step> = steps.iter().filter(|s| s.is("write")).cloned().collect();
+        let apart = writes.windows(2).find(|pair| pair[0].end < pair[1].begin)?;
+        let read = steps.iter_mut().find(|s| s.is("read") && s.begin > apart[1].end)?;
+        read.output = apart[0].input.clone();
+        Some(())
+    });
 }
 
 #[test]
@@ -169,7 +140,7 @@ fn a_register_within_its_bounds_causes_no_false_positive() {
         let mut rng = Rng::fork(seed, "staleness");
         let behind = rng.below(4);
         let steps = register(&mut rng, behind, 0);
-        let finding = Staleness::default().max_versions(Some(behind)).check(&history(&steps, &[]));
+        let finding = Staleness::default().max_versions(Some(behind)).check(&history(&steps, None));
         assert_ne!(finding.verdict, Verdict::Invalid, "seed {seed}: {finding:#?}\n{steps:#?}");
         assert!(finding.measurements["k_atomic_at_least"].as_u64().unwrap() <= behind + 1);
         stale += u64::from(finding.measurements["k_atomic_at_least"].as_u64().unwrap() > 2);
@@ -178,7 +149,7 @@ fn a_register_within_its_bounds_causes_no_false_positive() {
         for step in &mut steps {
             (step.begin, step.end) = (step.begin * 1000, step.end * 1000);
         }
-        let finding = Staleness::default().max_ms(Some(30)).check(&history(&steps, &[]));
+        let finding = Staleness::default().max_ms(Some(30)).check(&history(&steps, None));
         assert!(finding.verdict <= Verdict::Vacuous, "seed {seed}: {finding:#?}\n{steps:#?}");
         late += u64::from(finding.measurements["delta_atomic_ms"].as_f64().is_some_and(|ms| ms > 0.0));
     }
@@ -187,25 +158,16 @@ fn a_register_within_its_bounds_causes_no_false_positive() {
 
 #[test]
 fn a_replica_that_differs_is_named_with_the_difference() {
-    let step = |node, output: Value| Step {
-        process: NODES.iter().position(|n| *n == node).unwrap() as u64,
-        node: Some(node),
-        f: "read",
-        input: Value::Null,
-        begin: 10,
-        effect: 10,
-        end: 11,
-        kind: EventKind::Ok,
-        output,
-    };
+    let step =
+        |at: usize, output| Step { node: Some(NODES[at]), output, ..Step::new(at as u64, "read", 10, 11) };
     let many: Vec<u64> = (0..100).collect();
     let mut accounts: serde_json::Map<String, Value> =
         many.iter().map(|i| (format!("a{i}"), json!(i))).collect();
     let first = Value::Object(accounts.clone());
     accounts["a7"] = json!(0);
     accounts.remove("a8");
-    let steps = [step("n1", first.clone()), step("n2", Value::Object(accounts)), step("n3", first)];
-    let finding = Convergence::new(["read"]).check(&history(&steps, &[(5, "final-reads")]));
+    let steps = [step(0, first.clone()), step(1, Value::Object(accounts)), step(2, first)];
+    let finding = Convergence::new(["read"]).check(&history(&steps, Some(5)));
     let message = &finding.anomalies[0].message;
     assert!(message.ends_with("n2 lacks a8 and has a7 = 0 instead of 7."), "{message}");
 }
@@ -213,27 +175,17 @@ fn a_replica_that_differs_is_named_with_the_difference() {
 /// A write of unknown outcome may take effect between two final reads: then it is not known whether nodes differ.
 #[test]
 fn a_write_that_may_take_effect_late_is_no_false_positive() {
-    let step = |node: &'static str, f: &'static str, begin: u64, kind, input: Value, output: Value| Step {
-        process: begin,
-        node: Some(node),
-        f,
-        input,
-        begin,
-        effect: begin,
-        end: begin + 1,
-        kind,
-        output,
-    };
+    let step = |node, f, begin| Step { node: Some(node), ..Step::new(begin, f, begin, begin + 1) };
     let late = json!([2, 1, "g2"]);
     let stream = |last: &Value| json!([[1, [1, 1, "g1"], "g1"], [2, last, last[2]]]);
     let before = json!([[1, [1, 1, "g1"], "g1"]]);
     let verdict = |longer: Value, written: &Value| {
         let steps = [
-            step("n1", "goal", 1, EventKind::Info, written.clone(), Value::Null),
-            step("n1", "events", 10, EventKind::Ok, Value::Null, before.clone()),
-            step("n2", "events", 12, EventKind::Ok, Value::Null, longer),
+            Step { kind: EventKind::Info, input: written.clone(), ..step("n1", "goal", 1) },
+            Step { output: before.clone(), ..step("n1", "events", 10) },
+            Step { output: longer, ..step("n2", "events", 12) },
         ];
-        Convergence::new(["events"]).check(&history(&steps, &[(5, "final-reads")])).verdict
+        Convergence::new(["events"]).check(&history(&steps, Some(5))).verdict
     };
     assert_eq!(verdict(before.clone(), &late), Verdict::Valid);
     assert_eq!(verdict(stream(&late), &late), Verdict::Unknown);
