@@ -24,17 +24,12 @@ const READS: u64 = 100;
 fn operation(name: &str, i: u64) -> (&'static str, Value, Value) {
     let none = Value::Null;
     match name {
-        "set-full" | "set-final" if i % (OPERATIONS / READS) == OPERATIONS / READS - 1 => {
+        "set-full" | "set-final" | "log-prefix" if i % (OPERATIONS / READS) == OPERATIONS / READS - 1 => {
             let began = i - i % CLIENTS;
             let elements = (0..began).filter(|j| j % (OPERATIONS / READS) != OPERATIONS / READS - 1);
             ("read", none, elements.map(Value::from).collect())
         }
         "set-full" | "set-final" => ("add", json!(i), none),
-        "log-prefix" if i % (OPERATIONS / READS) == OPERATIONS / READS - 1 => {
-            let began = i - i % CLIENTS;
-            let entries = (0..began).filter(|j| j % (OPERATIONS / READS) != OPERATIONS / READS - 1);
-            ("read", none, entries.map(Value::from).collect())
-        }
         "log-prefix" => ("append", json!(i), json!(i)),
         "total-queue" if i == OPERATIONS => ("dequeue", none, Value::Null),
         "total-queue" if i % 20 < 10 => ("enqueue", json!(i), none),

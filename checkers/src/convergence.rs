@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::{Anomaly, EarlyAnomaly, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, cut, listed, of_key, quoted};
@@ -216,13 +216,8 @@ impl Convergence {
             let missing = listed(&missing, 3, "; ");
             (Verdict::Unknown, format!("not every node answered every final read: {missing}"))
         } else if !late.is_empty() {
-            let late = listed(&late, 3, "; ");
-            (
-                Verdict::Unknown,
-                format!(
-                    "nodes differ only by operations of unknown outcome, which may have taken effect late: {late}"
-                ),
-            )
+            let why = "nodes differ only by operations of unknown outcome, which may have taken effect late";
+            (Verdict::Unknown, format!("{why}: {}", listed(&late, 3, "; ")))
         } else if compared == 0 {
             let why = match (skipped, answering.len()) {
                 (0, 0) => format!("no node answered a read in the phase `{FINAL_READS}`"),
@@ -233,14 +228,13 @@ impl Convergence {
             let nodes = count(answering.len(), "node");
             (Verdict::Valid, format!("{nodes} agree on {}", count(compared, "object")))
         };
-        let mut finding = Finding::new(ABOUT.name, verdict, summary)
+        let finding = Finding::new(ABOUT.name, verdict, summary)
             .with("objects_compared", compared)
             .with("objects_changed_meanwhile", skipped)
             .with("objects_divergent", divergent)
             .with("nodes_answering", answering.len())
             .with("objects_not_answered_by_all", missing.len());
-        finding.anomalies = anomalies;
-        finding
+        Finding { anomalies, ..finding }
     }
 }
 
@@ -321,54 +315,34 @@ fn is_short(answer: &Value) -> bool {
 /// How `answer` differs from `reference`: the answer itself, or for long arrays and maps e.g. `lacks 3, 4`, with at
 /// most `named` elements.
 fn difference(reference: &Value, answer: &Value, named: usize) -> String {
-    if is_short(reference) && is_short(answer) {
-        return format!("answered {answer}");
-    }
-    match (reference, answer) {
-        (Value::Array(a), Value::Array(b)) => difference_of_arrays(a, b, named),
-        (Value::Object(a), Value::Object(b)) => difference_of_maps(a, b, named),
-        _ => format!("answered {answer}"),
-    }
-}
-
-fn difference_of_maps(a: &Map<String, Value>, b: &Map<String, Value>, named: usize) -> String {
-    let lacks: Vec<&String> = a.keys().filter(|k| !b.contains_key(*k)).collect();
-    let besides: Vec<String> =
-        b.iter().filter(|(k, _)| !a.contains_key(*k)).map(|(k, v)| format!("{k} = {v}")).collect();
-    let other = b.iter().filter_map(|(k, v)| Some((k, v, a.get(k).filter(|there| *there != v)?)));
-    let other: Vec<String> = other.map(|(k, v, there)| format!("{k} = {v} instead of {there}")).collect();
-    let mut parts = Vec::new();
-    if !lacks.is_empty() {
-        parts.push(format!("lacks {}", listed(&lacks, named, ", ")));
-    }
-    if !besides.is_empty() {
-        parts.push(format!("has {} besides", listed(&besides, named, ", ")));
-    }
-    if !other.is_empty() {
-        parts.push(format!("has {}", listed(&other, named, ", ")));
-    }
-    parts.join(" and ")
-}
-
-fn difference_of_arrays(a: &[Value], b: &[Value], named: usize) -> String {
-    let a_set: BTreeSet<Atom> = a.iter().map(Atom::from).collect();
-    let b_set: BTreeSet<Atom> = b.iter().map(Atom::from).collect();
-    let spell = |atoms: Vec<&Atom>| {
-        let names: Vec<String> = atoms.iter().map(ToString::to_string).collect();
-        listed(&names, named, ", ")
+    let (lacks, besides, other) = match (reference, answer) {
+        _ if is_short(reference) && is_short(answer) => return format!("answered {answer}"),
+        (Value::Array(a), Value::Array(b)) => {
+            let lacks = only_in(a, b);
+            let besides = only_in(b, a);
+            if lacks.is_empty() && besides.is_empty() {
+                let at = a.iter().zip(b).take_while(|(x, y)| x == y).count();
+                return format!("has the same elements in another order or number, from position {at}");
+            }
+            (lacks, besides, Vec::new())
+        }
+        (Value::Object(a), Value::Object(b)) => {
+            let lacks = a.keys().filter(|k| !b.contains_key(*k)).cloned();
+            let besides = b.iter().filter(|(k, _)| !a.contains_key(*k)).map(|(k, v)| format!("{k} = {v}"));
+            let other = b.iter().filter_map(|(k, v)| Some((k, v, a.get(k).filter(|there| *there != v)?)));
+            let other = other.map(|(k, v, there)| format!("{k} = {v} instead of {there}"));
+            (lacks.collect(), besides.collect(), other.collect())
+        }
+        _ => return format!("answered {answer}"),
     };
-    let lacks: Vec<&Atom> = a_set.difference(&b_set).collect();
-    let extra: Vec<&Atom> = b_set.difference(&a_set).collect();
-    let mut parts = Vec::new();
-    if !lacks.is_empty() {
-        parts.push(format!("lacks {}", spell(lacks)));
-    }
-    if !extra.is_empty() {
-        parts.push(format!("has {} besides", spell(extra)));
-    }
-    if parts.is_empty() {
-        let at = a.iter().zip(b).take_while(|(x, y)| x == y).count();
-        parts.push(format!("has the same elements in another order or number, from position {at}"));
-    }
-    parts.join(" and ")
+    let parts = [("lacks", lacks, ""), ("has", besides, " besides"), ("has", other, "")];
+    let parts = parts.iter().filter(|(_, items, _)| !items.is_empty());
+    let parts = parts.map(|(verb, items, end)| format!("{verb} {}{end}", listed(items, named, ", ")));
+    parts.collect::<Vec<_>>().join(" and ")
+}
+
+/// The distinct elements of one array that the other lacks, in order.
+fn only_in(one: &[Value], other: &[Value]) -> Vec<String> {
+    let set = |values: &[Value]| -> BTreeSet<Atom> { values.iter().map(Atom::from).collect() };
+    set(one).difference(&set(other)).map(ToString::to_string).collect()
 }

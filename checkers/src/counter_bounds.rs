@@ -147,8 +147,7 @@ impl Streaming for CounterBounds {
             .with("reads", reads)
             .with("reads_out_of_bounds", out);
         finding = with_counts(finding, "width_of_bounds", windows);
-        finding.anomalies = anomalies;
-        finding
+        Finding { anomalies, ..finding }
     }
 }
 

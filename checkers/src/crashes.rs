@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::About;
 use crate::format::{count, cut, listed};
-use crate::internal::at_time;
+use crate::internal::{at_time, keyless_anomaly};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -101,10 +101,8 @@ impl Intake for CrashReports {
         } else {
             (Verdict::Valid, "no node crashed".to_owned())
         };
-        let (restarted, by_node) = (
-            restarts.values().sum(),
-            Vec::from_iter(restarts.iter().map(|(node, times)| format!("{times} of {node}"))),
-        );
+        let restarted = restarts.values().sum();
+        let by_node = Vec::from_iter(restarts.iter().map(|(node, times)| format!("{times} of {node}")));
         let summary = match restarted {
             0 => summary,
             _ => format!(
@@ -122,16 +120,9 @@ impl Intake for CrashReports {
 fn crash(name: &str, exit: &NodeExit, event: &Event) -> Anomaly {
     let status = exit.status.as_deref().unwrap_or("status unknown");
     let last = exit.log.last().map_or_else(String::new, |line| format!(" The last line of its log: {line}"));
-    Anomaly {
-        name: "crash".to_owned(),
-        message: format!(
-            "{name} ended by itself{}, though no fault was to end it ({status}).{last}",
-            at_time(event.time)
-        ),
-        key: None,
-        events: vec![event.index],
-        details: event.value.clone(),
-    }
+    let at = at_time(event.time);
+    let message = format!("{name} ended by itself{at}, though no fault was to end it ({status}).{last}");
+    keyless_anomaly("crash", message, vec![event.index], event.value.clone())
 }
 
 /// Whether a line reports that a process, or a thread of it, crashed.
@@ -174,17 +165,10 @@ pub fn panics_in_log(node: &str, text: &str) -> Vec<Anomaly> {
         // Backticks would end the quotation early.
         let panic_line = line.trim().trim_end_matches('.').replace('`', "'");
         let end = quiet_until.min(lines.len());
-        anomalies.push(Anomaly {
-            name: "panic".to_owned(),
-            message: format!(
-                "{node} panicked, as line {} of its log says: {}.",
-                at + 1,
-                cut(&panic_line, SHOWN)
-            ),
-            key: None,
-            events: Vec::new(),
-            details: json!({"node": node, "line": at + 1, "log": &lines[at..end]}),
-        });
+        let message =
+            format!("{node} panicked, as line {} of its log says: {}.", at + 1, cut(&panic_line, SHOWN));
+        let details = json!({"node": node, "line": at + 1, "log": &lines[at..end]});
+        anomalies.push(keyless_anomaly("panic", message, Vec::new(), details));
         if anomalies.len() == INCIDENTS {
             break;
         }

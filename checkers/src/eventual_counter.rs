@@ -110,14 +110,10 @@ impl Streaming for EventualCounter {
                 let counter = work.kept.of(op.key());
                 counter.last_asked = counter.last_asked.max(op.call);
                 if let Some(value) = work.malformed.sum(op, self.initial) {
-                    let (is_null, last) =
-                        (answer.is_some_and(Value::is_null), work.phases.is_final(op.invoke));
-                    counter.reads.push(Read {
-                        op: work.who.remember(op),
-                        value: value.into(),
-                        is_null,
-                        last,
-                    });
+                    let is_null = answer.is_some_and(Value::is_null);
+                    let last = work.phases.is_final(op.invoke);
+                    let op = work.who.remember(op);
+                    counter.reads.push(Read { op, value: value.into(), is_null, last });
                 }
             }
             _ => {}
@@ -168,12 +164,11 @@ impl Streaming for EventualCounter {
         } else {
             (Verdict::Valid, format!("the final reads include every acknowledged addition: {checked}"))
         };
-        let mut finding = Finding::new(ABOUT.name, verdict, summary)
+        let finding = Finding::new(ABOUT.name, verdict, summary)
             .with("additions", adds)
             .with("final_reads", last)
             .with("reads_wrong", wrong);
-        finding.anomalies = anomalies;
-        finding
+        Finding { anomalies, ..finding }
     }
 }
 

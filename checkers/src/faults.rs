@@ -136,12 +136,15 @@ impl Checker for Faults {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(self.work())
+        let planned = |kind: &String| (kind.clone(), Tally { planned: true, ..Tally::default() });
+        let tallies = self.planned.iter().map(planned).collect();
+        Some(Box::new(InjectionTallies { planned: &self.planned, tallies, ..InjectionTallies::default() }))
     }
 }
 
+#[derive(Default)]
 struct InjectionTallies<'a> {
-    checker: &'a Faults,
+    planned: &'a [String],
     tallies: BTreeMap<String, Tally>,
     /// The action of each injection that runs one, by kind of fault and id.
     actions: BTreeMap<(String, Option<InjectionId>), String>,
@@ -157,7 +160,7 @@ impl InjectionTallies<'_> {
         let Some(action) = report.args["action"].as_str().or(begun.map(String::as_str)) else {
             return self.tallies.entry(fault.clone()).or_default();
         };
-        let planned = &self.checker.planned;
+        let planned = self.planned;
         // Manifests could once give an action the name of a fault.
         let kind = match planned.iter().any(|kind| kind == action) {
             true => format!("{fault}({action})"),
@@ -200,7 +203,7 @@ impl Intake for InjectionTallies<'_> {
         if let Some(fault) = self.tallies.values().find_map(|tally| tally.run_by.clone()) {
             self.tallies.remove(&fault);
         }
-        let finding = self.checker.conclude(&self.tallies);
+        let finding = self.conclude();
         match self.versions.values().any(|ran| ran.len() > 1) {
             true => finding.with("versions", json!(self.versions)),
             false => finding,
@@ -208,19 +211,9 @@ impl Intake for InjectionTallies<'_> {
     }
 }
 
-impl Faults {
-    fn work(&self) -> Box<InjectionTallies<'_>> {
-        let planned = |kind: &String| (kind.clone(), Tally { planned: true, ..Tally::default() });
-        let tallies = self.planned.iter().map(planned).collect();
-        Box::new(InjectionTallies {
-            checker: self,
-            tallies,
-            actions: BTreeMap::new(),
-            versions: BTreeMap::new(),
-        })
-    }
-
-    fn conclude(&self, tallies: &BTreeMap<String, Tally>) -> Finding {
+impl InjectionTallies<'_> {
+    fn conclude(&self) -> Finding {
+        let tallies = &self.tallies;
         let unhealed: Vec<String> = tallies
             .iter()
             .filter_map(|(kind, t)| Some(format!("{kind}: {}", t.unhealed.values().next()?)))

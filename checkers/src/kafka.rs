@@ -101,7 +101,7 @@ impl Streaming for Kafka {
         let CheckState { who, kept: mut all, .. } = work;
         sorting::sort_by_number(&mut all, |did| did.op.index());
         let logs = Log::all(&all, &who);
-        let mut violations = Violations::new(who);
+        let mut violations = Violations { who, ..Violations::default() };
         for (key, log) in &logs {
             violations.log(key, log);
         }
@@ -132,11 +132,10 @@ impl Streaming for Kafka {
             (Verdict::Valid, format!("nothing lost, duplicated or skipped: {what}"))
         };
         let sent: usize = logs.values().map(|log| log.sent.len()).sum();
-        let mut finding = Finding::new(ABOUT.name, verdict, summary)
+        let finding = Finding::new(ABOUT.name, verdict, summary)
             .with("messages_sent", sent)
             .with("messages_polled", polled);
-        finding.anomalies = violations.anomalies;
-        finding
+        Finding { anomalies: violations.anomalies, ..finding }
     }
 }
 

@@ -21,9 +21,9 @@ use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
 use crate::About;
-use crate::format::{count, ms, of_key, seconds};
+use crate::format::{count, ms, seconds};
 use crate::models::{Atom, was_declined};
-use crate::recall::{Keyed, OpRecord, Witnesses, anomaly_of, distinct, with_quantiles};
+use crate::recall::{Keyed, OpRecord, Witnesses, anomaly_of, with_quantiles};
 use crate::streaming::{CheckState, Streaming, impl_checker};
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
 
@@ -226,8 +226,9 @@ impl Total {
     /// Checks the fencing tokens of one lock. `acquired` is in order of invocation.
     fn tokens(&mut self, who: &Witnesses, key: Option<&Key>, acquired: &[Act]) {
         self.acquired += acquired.len();
-        let token = |i: u32| acquired[i as usize].token.as_int();
-        let op = |i: u32| &acquired[i as usize].op;
+        let act = |i: u32| &acquired[i as usize];
+        let token = |i: u32| act(i).token.as_int();
+        let op = |i: u32| &act(i).op;
         let with_token: Vec<u32> = (0..acquired.len() as u32).filter(|&i| token(i).is_some()).collect();
         self.tokens += with_token.len();
         let mut order = with_token.clone();
@@ -240,24 +241,12 @@ impl Total {
             }
             // Equal tokens are reported below, once, whether the acquisitions overlap or not.
             if let Some(before) = greatest.filter(|&before| token(before) > token(i)) {
-                self.bad_token(
-                    who,
-                    key,
-                    "token-not-growing",
-                    &acquired[before as usize],
-                    &acquired[i as usize],
-                );
+                self.bad_token(who, key, "token-not-growing", act(before), act(i));
             }
         }
         order.sort_unstable_by_key(|&i| (token(i), op(i).call, op(i).index()));
         for pair in order.windows(2).filter(|pair| token(pair[0]) == token(pair[1])) {
-            self.bad_token(
-                who,
-                key,
-                "token-repeated",
-                &acquired[pair[0] as usize],
-                &acquired[pair[1] as usize],
-            );
+            self.bad_token(who, key, "token-repeated", act(pair[0]), act(pair[1]));
         }
     }
 
@@ -300,8 +289,7 @@ impl Total {
             .with("fencing_tokens", self.tokens)
             .with("bad_fencing_tokens", self.bad_tokens);
         finding = with_quantiles(finding, "held", self.held_ns);
-        finding.anomalies = self.anomalies;
-        finding
+        Finding { anomalies: self.anomalies, ..finding }
     }
 }
 
@@ -309,22 +297,14 @@ impl Total {
 fn overlap(who: &Witnesses, key: Option<&Key>, first: &Holding, then: &Holding) -> Anomaly {
     let until = first.end.map_or_else(|| "on".to_owned(), |end| format!("to {}", seconds(end.began_ns)));
     let message = format!(
-        "{}{}, while {} held it from {} {until}.",
-        of_key(key),
+        "{}, while {} held it from {} {until}.",
         who.asked(&then.by.op).client_did("got the lock"),
         who.asked(&first.by.op).client(),
         seconds(first.by.op.ended_ns()),
     );
-    let events = [Some(first.by.op), Some(then.by.op), first.end, then.end];
-    Anomaly {
-        name: "two-holders".to_owned(),
-        message,
-        key: key.cloned(),
-        events: distinct(events.into_iter().flatten().flat_map(|op| op.cite())),
-        details: json!({ "holders": [holder(first), holder(then)] }),
-    }
-    .blaming(then.by.op.index())
-    .time_bound()
+    let cited = Vec::from_iter([first.by.op, then.by.op].into_iter().chain(first.end).chain(then.end));
+    let details = json!({ "holders": [holder(first), holder(then)] });
+    anomaly_of("two-holders", key, &message, &cited, details).blaming(then.by.op.index()).time_bound()
 }
 
 fn holder(holding: &Holding) -> Value {

@@ -160,21 +160,16 @@ impl Streaming for LogOffsets {
             sorting::sort_by_key(&mut log.reused, |(offset, _, op)| (op.index(), *offset));
             for (offset, other, op) in &log.reused {
                 let (first, by) = &log.entries[offset];
-                let message = format!(
-                    "offset {offset} holds {first} for {}, but {other} for {}.",
-                    work.who.asked(by).client_at(),
-                    work.who.asked(op).client_at(),
-                    first = quoted(first),
-                    other = quoted(other)
-                );
+                let shown =
+                    |entry: &Atom, op| format!("{} for {}", quoted(entry), work.who.asked(op).client_at());
+                let message =
+                    format!("offset {offset} holds {}, but {}.", shown(first, by), shown(other, op));
                 report(anomaly("offset-reused", key, &message, &[by, op], *offset));
             }
             sorting::sort_by_number(&mut log.disordered, OpRecord::index);
             for poll in &log.disordered {
-                let message = format!(
-                    "{} with offsets that do not grow.",
-                    work.who.asked(poll).did("answered", "poll")
-                );
+                let message =
+                    work.who.asked(poll).did("answered", "poll") + " with offsets that do not grow.";
                 report(anomaly("poll-disordered", key, &message, &[poll], 0));
             }
         }
@@ -184,10 +179,9 @@ impl Streaming for LogOffsets {
             (0, _) => (Verdict::Valid, checked),
             _ => (Verdict::Invalid, format!("{} ({checked})", count(found, "contradiction"))),
         };
-        let mut finding =
+        let finding =
             Finding::new(ABOUT.name, verdict, summary).with("polls", polls).with("offsets", offsets);
-        finding.anomalies = anomalies;
-        finding
+        Finding { anomalies, ..finding }
     }
 }
 

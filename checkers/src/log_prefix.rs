@@ -26,6 +26,7 @@ use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, listed, quoted};
+use crate::models::Atom;
 use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses, anomaly_of, name_of};
 use crate::streaming::{CheckState, Streaming, impl_checker};
 use log::Log;
@@ -224,13 +225,12 @@ impl Total<'_> {
             let ((position, a, first), (again, b, then)) = (pair[0], pair[1]);
             if position == again {
                 self.note(Wrong::PositionRepeated, key, &[first, then], |this| {
-                    let (first, then) = (this.who.asked(&first), this.who.asked(&then));
+                    let of =
+                        |entry: Atom, op| format!("{} of {}", quoted(entry), this.who.asked(op).client_at());
                     let message = format!(
-                        "position {position} was given to {b} of {}, and to {a} of {}.",
-                        then.client_at(),
-                        first.client_at(),
-                        b = quoted(b),
-                        a = quoted(a)
+                        "position {position} was given to {}, and to {}.",
+                        of(b, &then),
+                        of(a, &first)
                     );
                     (message, json!({ "position": position }))
                 });

@@ -23,6 +23,7 @@ use serde_json::json;
 
 use crate::About;
 use crate::format::ms;
+use crate::internal::keyless_anomaly;
 use causes::by_fault;
 use figures::{Baseline, error_class, figures};
 use forced::forced;
@@ -205,11 +206,8 @@ impl<'c> AvailabilityLog<'c> {
         }
         let Some(baseline) = baseline else {
             let verdict = if self.limit_ms.is_some() { Verdict::Unknown } else { Verdict::Valid };
-            return Finding::new(
-                ABOUT.name,
-                verdict,
-                "no operation succeeded outside faults, so there is no baseline",
-            );
+            let why = "no operation succeeded outside faults, so there is no baseline";
+            return Finding::new(ABOUT.name, verdict, why);
         };
         let slices = self.slices(load, |seen| baseline.is_bad(seen));
         let measure = |scope: Scope| {
@@ -248,12 +246,8 @@ impl<'c> AvailabilityLog<'c> {
         let mut slices = Slices::new(load, self.nodes.len());
         for seen in &self.operations {
             let bad = is_bad(seen);
-            slices.add(
-                usize::from(seen.node),
-                if bad { seen.span() } else { (seen.from_ns, seen.to_ns) },
-                bad,
-                seen.weight,
-            );
+            let span = if bad { seen.span() } else { (seen.from_ns, seen.to_ns) };
+            slices.add(usize::from(seen.node), span, bad, seen.weight);
         }
         slices
     }
@@ -380,13 +374,8 @@ impl<'c> AvailabilityLog<'c> {
         let mut events: Vec<u64> =
             self.events.iter().filter(around).map(|event| event.index).chain(bad).collect();
         events.sort_unstable();
-        let anomaly = Anomaly {
-            name: "outage-too-long".to_owned(),
-            message: sentence::too_long(scope, span, limit_ms, faults),
-            key: None,
-            events,
-            details: json!({ "from_ms": ms(span.0), "to_ms": ms(span.1) }),
-        };
-        Some(anomaly.time_bound())
+        let message = sentence::too_long(scope, span, limit_ms, faults);
+        let details = json!({ "from_ms": ms(span.0), "to_ms": ms(span.1) });
+        Some(keyless_anomaly("outage-too-long", message, events, details).time_bound())
     }
 }

@@ -92,13 +92,8 @@ impl SetDurability {
             (Wrong::Resurrected, Some(add)) => {
                 format!("{} certainly failed{}, but {final_read} shows it", add.named(added), add.at_time())
             }
-            (Wrong::Duplicate, _) => {
-                format!("{final_read} shows {element} more than once", element = quoted(element))
-            }
-            _ => format!(
-                "{final_read} shows {element}, which nobody had added by then",
-                element = quoted(element)
-            ),
+            (Wrong::Duplicate, _) => format!("{final_read} shows {} more than once", quoted(element)),
+            _ => format!("{final_read} shows {}, which nobody had added by then", quoted(element)),
         }
     }
 }

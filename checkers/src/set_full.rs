@@ -294,11 +294,7 @@ impl SetFull {
                 format!("{add} certainly failed, but {} shows it", read(shown))
             }
             (_, Fate::Invented(_, shown)) => {
-                format!(
-                    "{} shows {element}, which nobody had begun to add",
-                    read(shown),
-                    element = quoted(element)
-                )
+                format!("{} shows {}, which nobody had begun to add", read(shown), quoted(element))
             }
             // These are never violations.
             (_, Fate::Unknown | Fate::NeverRead | Fate::Stable) => String::new(),

@@ -131,10 +131,9 @@ impl Staleness {
             (false, Value::Array(pair)) if pair.len() == 2 => &pair[1],
             (false, other) => return Err(format!("`{}` takes [from, to], not {other}", op.f())),
         };
-        let version = match op.output() {
-            None | Some(Value::Null) => None,
-            Some(output) if self.versioned => self.answer(output)?.0,
-            Some(_) => None,
+        let version = match op.output().filter(|output| self.versioned && !output.is_null()) {
+            Some(output) => self.answer(output)?.0,
+            None => None,
         };
         Ok(Some(Access { op: who.remember(op), value: Atom::from(written), version, failed }))
     }
@@ -168,10 +167,12 @@ impl Streaming for Staleness {
     }
 
     fn conclude(&self, work: CheckState<Keyed<Register>>) -> Finding {
-        let mut report = Report::new(self.name(), self.bounds, work.who, &self.names);
+        let mut report = Report::new(self.name(), self.bounds, work.who, &self.names.read);
         for (key, mut register) in work.kept.sorted() {
             sort_by_number(&mut register.writes, |write| write.op.index());
             sort_by_number(&mut register.reads, |read| read.op.index());
+            report.writes += register.writes.iter().filter(|w| !w.failed).count();
+            report.reads += register.reads.len();
             match self.versioned {
                 true => versions::check(key.as_ref(), &register, &mut report),
                 false => register::check(key.as_ref(), &register, Atom::from(&self.initial), &mut report),

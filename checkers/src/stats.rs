@@ -44,6 +44,7 @@ impl Checker for Stats {
 }
 
 /// The operations of one function in one phase.
+#[derive(Default)]
 struct Tally {
     f: String,
     /// `None` before the first phase, and in histories without phases.
@@ -68,15 +69,7 @@ impl Intake for OutcomeTallies {
         let phase = self.phases.at(op.invoke);
         let known = self.tallies.iter().position(|tally| tally.phase == phase && tally.f == op.f());
         let at = known.unwrap_or_else(|| {
-            let f = op.f().to_owned();
-            self.tallies.push(Tally {
-                f,
-                phase,
-                ok: 0,
-                fail: 0,
-                info: 0,
-                latencies_ns: Latencies::default(),
-            });
+            self.tallies.push(Tally { f: op.f().to_owned(), phase, ..Tally::default() });
             self.tallies.len() - 1
         });
         let tally = &mut self.tallies[at];

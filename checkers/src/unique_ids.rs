@@ -94,14 +94,13 @@ impl Streaming for UniqueIds {
             (Verdict::Valid, format!("{ids}, no two the same"))
         };
         let bound = |id: Option<Atom>| id.map_or(Value::Null, |id| Value::String(id.to_string()));
-        let mut finding = Finding::new(ABOUT.name, verdict, summary)
+        let finding = Finding::new(ABOUT.name, verdict, summary)
             .with("identifiers_asked_for", asked)
             .with("identifiers", answers)
             .with("duplicate_identifiers", duplicated)
             .with("lowest_identifier", bound(range.map(|r| r.0)))
             .with("highest_identifier", bound(range.map(|r| r.1)));
-        finding.anomalies = anomalies;
-        finding
+        Finding { anomalies, ..finding }
     }
 }
 

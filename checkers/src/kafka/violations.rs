@@ -15,18 +15,15 @@ use crate::recall::{OpRecord, Witnesses, anomaly_of};
 const REPORTED: usize = 10;
 
 /// The violations found.
+#[derive(Default)]
 pub(super) struct Violations {
+    /// The clients and nodes that messages name.
     pub(super) who: Witnesses,
     pub(super) found: BTreeMap<&'static str, usize>,
     pub(super) anomalies: Vec<Anomaly>,
 }
 
 impl Violations {
-    /// Starts without violations. `who` contains the clients and nodes that messages name.
-    pub(super) fn new(who: Witnesses) -> Self {
-        Violations { who, found: BTreeMap::new(), anomalies: Vec::new() }
-    }
-
     /// Reports a violation, and blames the last of these operations.
     pub(super) fn report(&mut self, name: &'static str, key: &Key, ops: &[&OpRecord], message: &str) {
         let found = self.found.entry(name).or_default();
@@ -40,18 +37,10 @@ impl Violations {
     pub(super) fn log(&mut self, key: &Key, log: &Log) {
         for (offset, other, op) in &log.others {
             let (first, by) = &log.entries[offset];
-            self.report(
-                "inconsistent-offsets",
-                key,
-                &[by, op],
-                &format!(
-                    "offset {offset} holds {first} for {}, but {other} for {}",
-                    self.who.asked(by).client_at(),
-                    self.who.asked(op).client_at(),
-                    first = quoted(first),
-                    other = quoted(other)
-                ),
-            );
+            let shown =
+                |value: &Atom, op| format!("{} for {}", quoted(value), self.who.asked(op).client_at());
+            let message = format!("offset {offset} holds {}, but {}", shown(first, by), shown(other, op));
+            self.report("inconsistent-offsets", key, &[by, op], &message);
         }
         let highest = log.polled.iter().filter_map(|(value, op)| {
             // A consumer that got the message has certainly reached its first offset.
@@ -66,11 +55,8 @@ impl Violations {
             if offsets.len() > log.begun.get(value).map_or(1, |(_, times)| (*times).max(1)) {
                 let all: Vec<String> = offsets.iter().map(u64::to_string).collect();
                 let seen_by = by.iter().map(|op| self.who.asked(op).client_at()).next().unwrap_or_default();
-                let message = format!(
-                    "{value} of {seen_by} is at several offsets: {}",
-                    all.join(", "),
-                    value = quoted(value)
-                );
+                let message =
+                    format!("{} of {seen_by} is at several offsets: {}", quoted(value), all.join(", "));
                 self.report("duplicate", key, &by, &message);
             }
             if let (Some((op, EventKind::Ok)), Some((reached, last, by)), Some(at)) =
@@ -137,12 +123,11 @@ impl Violations {
                 if let Some((before, op)) = sent.insert((client, key), (*offset, did.op))
                     && before >= *offset
                 {
-                    let message = format!(
-                        "{}, after offset {before} for an earlier message",
-                        self.who
-                            .asked(&did.op)
-                            .client_did(format!("got offset {offset} for {}", quoted(value)))
-                    );
+                    let got = self
+                        .who
+                        .asked(&did.op)
+                        .client_did(format!("got offset {offset} for {}", quoted(value)));
+                    let message = format!("{got}, after offset {before} for an earlier message");
                     self.report("nonmonotonic-send", key, &[&op, &did.op], &message);
                 }
             }

@@ -185,18 +185,12 @@ mod tests {
 
     #[test]
     fn a_completion_far_away_or_before_its_invocation_is_still_cited() {
-        use ordeal_core::{Event, EventKind, Process};
-        let event = |index| Event {
-            index,
-            time: 5,
-            process: Process::Client(u64::MAX),
-            kind: EventKind::Ok,
-            f: "f".into(),
-            value: Value::Null,
-            key: None,
+        use ordeal_core::{Event, EventKind};
+        let on_n = Event {
             node: Some("n".into()),
-            error: None,
+            ..crate::testing::event(5, u64::MAX, EventKind::Ok, "f", Value::Null)
         };
+        let event = |index| Event { index, ..on_n.clone() };
         let mut citations = Citations::default();
         for (invoked, completed) in [(7, 8), (3, 3 + (1 << 40)), (9, 2), (0, u64::from(FAR))] {
             let (invoke, complete) = (event(invoked), event(completed));

@@ -5,7 +5,7 @@
 //! completed call names is irrelevant. Open calls of unknown result that take something out differ only in when they
 //! began.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::fmt;
 
 use ordeal_core::{Open, Operation};
@@ -95,16 +95,9 @@ pub(super) fn assume(calls: &[ContainerCall], open: &[usize]) -> Vec<Open> {
     let is_open: HashSet<usize> = open.iter().copied().collect();
     let closed = calls.iter().enumerate().filter(|(i, _)| !is_open.contains(i));
     let named: HashSet<Atom> = closed.filter_map(|(_, call)| call.value()).collect();
-    let mut classes: HashMap<ContainerCall, u32> = HashMap::new();
-    let hint = |&i: &usize| {
-        let call = calls[i];
-        if call.reads_only() || call.value().is_some_and(|v| !named.contains(&v)) {
-            return Open::Irrelevant;
-        }
-        let next = classes.len() as u32;
-        Open::Class(*classes.entry(call).or_insert(next))
-    };
-    open.iter().map(hint).collect()
+    let matters =
+        |call: &ContainerCall| !call.reads_only() && call.value().is_none_or(|v| named.contains(&v));
+    super::classes_by(open, |i| Some(calls[i]).filter(matters))
 }
 
 /// The memory of one link of a chain, which is all that a state adds to its predecessor.

@@ -1,11 +1,10 @@
 //! A counter: `add` adds a number, `read` returns the sum.
 
-use std::collections::HashMap;
-
 use ordeal_core::{Answer, Model, Open, Operation, Timed};
 use serde_json::Value;
 
 use crate::About;
+use crate::monitors::mapped;
 use crate::monitors::sums::{self, Action};
 
 /// Registry entry.
@@ -84,26 +83,17 @@ impl Model for Counter {
     }
 
     fn open_calls(&self, calls: &[CounterCall], open: &[usize]) -> Vec<Open> {
-        let mut classes: HashMap<i64, u32> = HashMap::new();
-        let hint = |&i: &usize| match calls[i] {
-            CounterCall::Add(0) | CounterCall::Read(_) => Open::Irrelevant,
-            CounterCall::Add(n) => {
-                let next = classes.len() as u32;
-                Open::Class(*classes.entry(n).or_insert(next))
-            }
-        };
-        open.iter().map(hint).collect()
+        super::classes_by(open, |i| match calls[i] {
+            CounterCall::Add(0) | CounterCall::Read(_) => None,
+            CounterCall::Add(n) => Some(n),
+        })
     }
 
     fn monitor(&self, calls: &[Timed<CounterCall>]) -> Option<Answer> {
-        let actions = calls.iter().map(|call| Timed {
-            call: match call.call {
-                CounterCall::Add(n) => Action::Add(n),
-                CounterCall::Read(n) => Action::Read(n),
-            },
-            start: call.start,
-            end: call.end,
+        let actions = mapped(calls, |call| match *call {
+            CounterCall::Add(n) => Action::Add(n),
+            CounterCall::Read(n) => Action::Read(n),
         });
-        sums::monitor(&actions.collect::<Vec<_>>(), self.initial)
+        sums::monitor(&actions, self.initial)
     }
 }

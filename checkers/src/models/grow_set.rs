@@ -137,20 +137,12 @@ impl Model for GrowSet {
             GrowSetCall::Read(seen) => Some(&**seen),
             GrowSetCall::Add(_) => None,
         }));
-        let mut classes: HashMap<(u32, Option<Atom>), u32> = HashMap::new();
-        let class_of = |&i: &usize| {
-            let GrowSetCall::Add(element) = calls[i] else {
-                return Open::Irrelevant;
-            };
-            let block = blocks.binary_search_by_key(&element.word(), |block| block.0.word());
-            let Some(&(_, block)) = block.ok().and_then(|at| blocks.get(at)) else {
-                return Open::Irrelevant;
-            };
+        super::classes_by(open, |i| {
+            let GrowSetCall::Add(element) = calls[i] else { return None };
+            let at = blocks.binary_search_by_key(&element.word(), |block| block.0.word()).ok()?;
             let once = added.get(&element) == Some(&1);
-            let next = classes.len() as u32;
-            Open::Class(*classes.entry((block, (!once).then_some(element))).or_insert(next))
-        };
-        open.iter().map(class_of).collect()
+            Some((blocks[at].1, (!once).then_some(element)))
+        })
     }
 
     fn monitor(&self, calls: &[Timed<GrowSetCall>]) -> Option<Answer> {

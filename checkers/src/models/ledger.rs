@@ -10,6 +10,7 @@ use serde_json::{Map, Value};
 use super::value::Atom;
 use crate::About;
 use crate::monitors::ledger::{self, Action};
+use crate::monitors::mapped;
 
 /// Registry entry.
 pub const ABOUT: About =
@@ -170,17 +171,10 @@ impl Model for Ledger {
     }
 
     fn monitor_until(&self, calls: &[Timed<LedgerCall>], enough: &dyn Fn() -> bool) -> Option<Answer> {
-        let actions: Vec<Timed<Action<'_>>> = calls
-            .iter()
-            .map(|call| Timed {
-                call: match &call.call {
-                    LedgerCall::Transfer { from, to, amount } => Action::Move(*from, *to, *amount),
-                    LedgerCall::Read(seen) => Action::Read(seen),
-                },
-                start: call.start,
-                end: call.end,
-            })
-            .collect();
+        let actions = mapped(calls, |call| match call {
+            LedgerCall::Transfer { from, to, amount } => Action::Move(*from, *to, *amount),
+            LedgerCall::Read(seen) => Action::Read(seen),
+        });
         ledger::monitor(&actions, &self.initial, self.negative, enough)
     }
 }

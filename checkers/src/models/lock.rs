@@ -7,6 +7,7 @@
 use ordeal_core::{Answer, Model, Open, Operation, Timed};
 
 use crate::About;
+use crate::monitors::mapped;
 use crate::monitors::switch::{self, Action};
 
 /// Registry entry.
@@ -64,11 +65,6 @@ impl Model for Lock {
     }
 
     fn monitor(&self, calls: &[Timed<LockCall>]) -> Option<Answer> {
-        let actions = calls.iter().map(|call| Timed {
-            call: Action::Turn(call.call == LockCall::Acquire),
-            start: call.start,
-            end: call.end,
-        });
-        switch::monitor(&actions.collect::<Vec<_>>())
+        switch::monitor(&mapped(calls, |call| Action::Turn(*call == LockCall::Acquire)))
     }
 }

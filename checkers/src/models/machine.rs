@@ -101,10 +101,8 @@ impl Machine {
 /// In degrees Celsius, millimetres per second and kilowatts.
 impl Default for Machine {
     fn default() -> Self {
-        let threshold = |(kind, alert, shutdown): (&str, _, _)| {
-            let kind = kind.to_owned();
-            Threshold { kind, alert, shutdown }
-        };
+        let threshold =
+            |(kind, alert, shutdown): (&str, _, _)| Threshold { kind: kind.into(), alert, shutdown };
         let kinds = [("temperature", 80.0, 120.0), ("vibration", 7.0, 11.0), ("energy", 50.0, 80.0)];
         Machine::new(kinds.into_iter().map(threshold).collect())
     }

@@ -62,14 +62,19 @@ pub(crate) fn was_declined(op: &Operation<'_>) -> bool {
     op.output().is_some_and(|answer| *answer == false)
 }
 
-/// Equal open calls are interchangeable in every model.
-fn alike<C: Eq + Hash>(calls: &[C], open: &[usize]) -> Vec<Open> {
-    let mut classes: HashMap<&C, u32> = HashMap::new();
+/// Open calls with equal keys are interchangeable; those without a key are irrelevant.
+fn classes_by<K: Eq + Hash>(open: &[usize], mut key_of: impl FnMut(usize) -> Option<K>) -> Vec<Open> {
+    let mut classes: HashMap<K, u32> = HashMap::new();
     let hint = |&i: &usize| {
         let next = classes.len() as u32;
-        Open::Class(*classes.entry(&calls[i]).or_insert(next))
+        key_of(i).map_or(Open::Irrelevant, |key| Open::Class(*classes.entry(key).or_insert(next)))
     };
     open.iter().map(hint).collect()
+}
+
+/// Equal open calls are interchangeable in every model.
+fn alike<C: Eq + Hash>(calls: &[C], open: &[usize]) -> Vec<Open> {
+    classes_by(open, |i| Some(&calls[i]))
 }
 
 /// The name of an account or register. JSON object keys are strings; one that looks like a number becomes a number.

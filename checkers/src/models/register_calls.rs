@@ -125,18 +125,12 @@ pub(super) fn action(
 ) -> Result<Option<RegisterAction>, String> {
     let f = op.f();
     if f == names.read {
-        return match op.output() {
-            Some(value) => Ok(Some(RegisterAction::Read(returned(value)?))),
-            None => Ok(None),
-        };
+        return Ok(op.output().map(returned).transpose()?.map(RegisterAction::Read));
     }
     if f == names.write {
         return Ok(Some(RegisterAction::Write(op.input().into())));
     }
-    if names.cas.as_ref().is_none_or(|cas| f != *cas) {
-        return Ok(None);
-    }
-    if super::was_declined(op) {
+    if names.cas.as_ref().is_none_or(|cas| f != *cas) || super::was_declined(op) {
         return Ok(None);
     }
     match op.input().as_array().map(Vec::as_slice) {
@@ -175,20 +169,13 @@ pub(super) fn assume(calls: &[RegisterAction], open: &[usize], versions: bool) -
         fresh.extend(starts.copied().filter(|&from| observed.insert(from)));
     }
     // Equal operations are interchangeable, and so are all whose new value nobody can see.
-    let mut classes: HashMap<(Option<Atom>, Option<Atom>), u32> = HashMap::new();
-    open.iter()
-        .map(|&i| {
-            let (from, to) = match calls[i] {
-                RegisterAction::Read(_) | RegisterAction::NotCas(_) => return Open::Irrelevant,
-                RegisterAction::Write(to) => (None, to),
-                RegisterAction::Cas(from, to) => (Some(from), to),
-            };
-            let visible = observed.contains(&to);
-            if !visible && !counted {
-                return Open::Irrelevant;
-            }
-            let next = classes.len() as u32;
-            Open::Class(*classes.entry((from, visible.then_some(to))).or_insert(next))
-        })
-        .collect()
+    super::classes_by(open, |i| {
+        let (from, to) = match calls[i] {
+            RegisterAction::Read(_) | RegisterAction::NotCas(_) => return None,
+            RegisterAction::Write(to) => (None, to),
+            RegisterAction::Cas(from, to) => (Some(from), to),
+        };
+        let visible = observed.contains(&to);
+        (visible || counted).then_some((from, visible.then_some(to)))
+    })
 }

@@ -3,7 +3,6 @@
 //! `add` may return whether the element was missing before, `remove` whether it was present; other answers are ignored.
 //! Elements are independent and checked separately, unless the whole set is read.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use ordeal_core::{Answer, Model, Open, Operation, Timed};
@@ -133,20 +132,11 @@ impl Model for Set {
 
     fn open_calls(&self, calls: &[SetCall], open: &[usize]) -> Vec<Open> {
         // Classes by element and change.
-        let mut classes: HashMap<(Atom, bool, bool), u32> = HashMap::new();
-        let hint = |&i: &usize| {
-            let (Some(element), Some(action)) = (calls[i].element(), calls[i].action()) else {
-                return Open::Irrelevant;
-            };
-            let (to, certain) = match action {
-                Action::Turn(to) => (to, true),
-                Action::Put(to) => (to, false),
-                Action::See(_) => return Open::Irrelevant,
-            };
-            let next = classes.len() as u32;
-            Open::Class(*classes.entry((element, to, certain)).or_insert(next))
-        };
-        open.iter().map(hint).collect()
+        super::classes_by(open, |i| match calls[i].action()? {
+            Action::Turn(to) => Some((calls[i].element(), to, true)),
+            Action::Put(to) => Some((calls[i].element(), to, false)),
+            Action::See(_) => None,
+        })
     }
 
     fn monitor(&self, calls: &[Timed<SetCall>]) -> Option<Answer> {

@@ -107,12 +107,9 @@ impl Model for Trade {
 
     fn step(&self, state: &Self::State, call: &TradeCall) -> Option<Self::State> {
         match (*call, *state) {
-            (TradeCall::Submit(details, certain), None) => {
-                let status = if certain { TradeStatus::Confirmed } else { TradeStatus::Pending };
-                Some(Some(TradeState { status, details }))
-            }
-            (TradeCall::Submit(details, certain), Some(trade)) => {
+            (TradeCall::Submit(details, certain), trade) => {
                 let least = if certain { TradeStatus::Confirmed } else { TradeStatus::Pending };
+                let trade = trade.unwrap_or(TradeState { status: least, details });
                 let status = trade.status.max(least);
                 (details == trade.details).then_some(Some(TradeState { status, ..trade }))
             }

@@ -146,12 +146,7 @@ impl Resumable<Versioned, RegisterCall> for VersionedRegister {
             call.version.is_none() && call.echo.is_none_or(|echo| Some(echo) == call.action.after())
         };
         if calls.iter().all(|timed| is_plain(&timed.call)) {
-            let plain = calls.iter().map(|timed| Timed {
-                call: timed.call.action,
-                start: timed.start,
-                end: timed.end,
-            });
-            return monitors::register::monitor(state.value, &plain.collect::<Vec<_>>());
+            return monitors::register::monitor(state.value, &monitors::mapped(calls, |call| call.action));
         }
         if state.version == 0 {
             return monitors::versioned_register::monitor(state.value, calls);

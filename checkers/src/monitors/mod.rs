@@ -27,3 +27,13 @@ pub(crate) mod sums;
 pub(crate) mod switch;
 pub(crate) mod unordered_queue;
 pub(crate) mod versioned_register;
+
+use ordeal_core::Timed;
+
+/// The same calls in the form that a monitor takes.
+pub(crate) fn mapped<'c, C, A>(calls: &'c [Timed<C>], action: impl Fn(&'c C) -> A) -> Vec<Timed<A>> {
+    calls
+        .iter()
+        .map(|timed| Timed { call: action(&timed.call), start: timed.start, end: timed.end })
+        .collect()
+}

@@ -21,9 +21,7 @@ struct Resolved<'r> {
 }
 
 /// Checks one register that initially held `initial`.
-pub(super) fn check(key: Option<&Key>, register: &Register, initial: Atom, report: &mut Report<'_>) {
-    report.writes += register.writes.iter().filter(|w| !w.failed).count();
-    report.reads += register.reads.len();
+pub(super) fn check(key: Option<&Key>, register: &Register, initial: Atom, report: &mut Report) {
     let resolved = match Resolved::of(key, register, initial, report) {
         Ok(resolved) => resolved,
         Err(why) => return report.undecided(key, &why),
@@ -42,7 +40,7 @@ impl<'r> Resolved<'r> {
         key: Option<&Key>,
         register: &'r Register,
         initial: Atom,
-        report: &mut Report<'_>,
+        report: &mut Report,
     ) -> Result<Self, String> {
         let never = Zone { s: 0, f: 0, g: None };
         let mut clusters = vec![Cluster { zone: never, began_ns: 0, effect_ns: 0 }];
@@ -92,22 +90,17 @@ impl<'r> Resolved<'r> {
 
     /// The writes of two conflicting clusters, and the latest read of each, which show the conflict.
     fn conflicting(&self, pair: (u32, u32)) -> Vec<OpRecord> {
-        let latest = |write: u32| {
-            let of = self.reads.iter().filter(move |(of, _)| *of == write);
-            of.map(|(_, op)| *op).max_by_key(|op| (op.call, op.index()))
-        };
+        let reads = |write: u32| self.reads.iter().filter(move |(of, _)| *of == write).map(|(_, op)| *op);
+        let latest = |write| reads(write).max_by_key(|op| (op.call, op.index()));
         let write = |number: u32| self.writes[number as usize].map(|write| write.op);
         // Also the read that ended first: by then the value was there.
-        let earliest = |write: u32| {
-            let of = self.reads.iter().filter(move |(of, _)| *of == write);
-            of.map(|(_, op)| *op).min_by_key(|op| (op.ret, op.index()))
-        };
+        let earliest = |write| reads(write).min_by_key(|op| (op.ret, op.index()));
         let (a, b) = pair;
         let ops = [write(a), write(b), earliest(a), earliest(b), latest(a), latest(b)];
         ops.into_iter().flatten().collect()
     }
 
-    fn report_versions(&self, key: Option<&Key>, measured: &[Stale], report: &mut Report<'_>) {
+    fn report_versions(&self, key: Option<&Key>, measured: &[Stale], report: &mut Report) {
         let sorted = by_effect(self.clusters.iter().map(|cluster| cluster.zone));
         let most = measured.iter().map(|stale| stale.versions_low).max().unwrap_or(0);
         let Atomicity { low, high } = atomicity(&sorted, most);
@@ -127,7 +120,7 @@ impl<'r> Resolved<'r> {
         }
     }
 
-    fn report_time(&self, key: Option<&Key>, measured: &[Stale], report: &mut Report<'_>) {
+    fn report_time(&self, key: Option<&Key>, measured: &[Stale], report: &mut Report) {
         if report.without_times(key, self.register) {
             return;
         }

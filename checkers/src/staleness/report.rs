@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::accesses::{Access, Register};
 use super::reads::Stale;
 use crate::format::{count, lasting, listed, ms, of_key, quoted, seconds};
-use crate::models::{Atom, RegisterNames};
+use crate::models::Atom;
 use crate::recall::{OpRecord, Witnesses, anomaly_of, with_counts, with_quantiles};
 
 /// The number of violations that get an anomaly; the rest are only counted.
@@ -49,11 +49,13 @@ impl Unexplained {
 }
 
 /// The finding under construction.
-pub(super) struct Report<'c> {
+#[derive(Default)]
+pub(super) struct Report {
     checker: String,
     pub(super) bounds: Bounds,
     who: Witnesses,
-    names: &'c RegisterNames,
+    /// The function that reads.
+    read: String,
     pub(super) writes: usize,
     pub(super) reads: usize,
     versions_low: Vec<u64>,
@@ -69,26 +71,9 @@ pub(super) struct Report<'c> {
     anomalies: Vec<Anomaly>,
 }
 
-impl<'c> Report<'c> {
-    pub(super) fn new(checker: String, bounds: Bounds, who: Witnesses, names: &'c RegisterNames) -> Self {
-        Report {
-            checker,
-            bounds,
-            who,
-            names,
-            writes: 0,
-            reads: 0,
-            versions_low: Vec::new(),
-            versions_high: Vec::new(),
-            ns_low: Vec::new(),
-            ns_high: Vec::new(),
-            stalest: Vec::new(),
-            k: (0, 0),
-            delta_ns: None,
-            undecided: Vec::new(),
-            found: 0,
-            anomalies: Vec::new(),
-        }
+impl Report {
+    pub(super) fn new(checker: String, bounds: Bounds, who: Witnesses, read: &str) -> Self {
+        Report { checker, bounds, who, read: read.to_owned(), ..Report::default() }
     }
 
     /// The number of violations found so far.
@@ -163,7 +148,7 @@ impl<'c> Report<'c> {
     /// `` n2 answered `read 3` at 20.775 s ``.
     fn answered(&self, op: &OpRecord, value: Option<Atom>) -> String {
         let value = value.map_or_else(|| "the initial value".to_owned(), |value| value.to_string());
-        self.who.asked(op).did("answered", format!("{} {value}", self.names.read))
+        self.who.asked(op).did("answered", format!("{} {value}", self.read))
     }
 
     /// A sentence that names the write which replaced a value.
@@ -312,7 +297,6 @@ impl<'c> Report<'c> {
         finding = with_counts(finding, "versions_stale_at_most", self.versions_high);
         finding = with_quantiles(finding, "stale_at_least", self.ns_low);
         finding = with_quantiles(finding, "stale_at_most", self.ns_high);
-        finding.anomalies = self.anomalies;
-        finding
+        Finding { anomalies: self.anomalies, ..finding }
     }
 }

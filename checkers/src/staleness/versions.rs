@@ -14,9 +14,7 @@ use super::report::Report;
 use ordeal_core::sorting::sort_by_numbers;
 
 /// Checks one register.
-pub(super) fn check(key: Option<&Key>, register: &Register, report: &mut Report<'_>) {
-    report.writes += register.writes.iter().filter(|w| !w.failed).count();
-    report.reads += register.reads.len();
+pub(super) fn check(key: Option<&Key>, register: &Register, report: &mut Report) {
     report.without_times(key, register);
     let answered = |access: &&Access| access.version.is_some() && !access.failed;
     let mut seen: Vec<&Access> = register.writes.iter().chain(&register.reads).filter(answered).collect();

@@ -8,10 +8,11 @@
 use std::collections::HashMap;
 
 use ordeal_core::{Anomaly, EventKind, Finding, Operation, Verdict};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::steps::Txn;
 use crate::format::{count, listed};
+use crate::internal::keyless_anomaly;
 use crate::models::{Atom, whole_number};
 use crate::streaming::{CheckState, Streaming, impl_checker};
 use crate::{About, Options};
@@ -136,12 +137,8 @@ impl Streaming for Bank {
         let (verdict, summary) = if !found.is_empty() {
             (Verdict::Invalid, format!("{} ({what})", found.join(", ")))
         } else if given.is_none() && reads.len() == 1 {
-            (
-                Verdict::Vacuous,
-                format!(
-                    "a single read has nothing to be compared with: specify the initial balances ({what})"
-                ),
-            )
+            let why = "a single read has nothing to be compared with: specify the initial balances";
+            (Verdict::Vacuous, format!("{why} ({what})"))
         } else {
             (Verdict::Valid, format!("every total is {total} ({what})"))
         };
@@ -191,10 +188,8 @@ impl Bank {
         let mut wrong = Vec::new();
         let found = sum(balances);
         if found != total {
-            wrong.push((
-                0,
-                format!("a total of {found} instead of {total} ({})", more_or_less(found - total)),
-            ));
+            let difference = more_or_less(found - total);
+            wrong.push((0, format!("a total of {found} instead of {total} ({difference})")));
         }
         let negative = balances.iter().filter(|b| b.1.is_some_and(|n| n < 0)).map(show);
         let negative: Vec<String> = negative.collect();
@@ -231,19 +226,14 @@ fn more_or_less(difference: i128) -> String {
 }
 
 fn anomaly(kind: usize, txn: &Txn, message: &str) -> Anomaly {
-    Anomaly {
-        name: KINDS[kind].to_owned(),
-        message: format!("{} read {message},{}.", txn.client(), txn.at_time()),
-        key: None,
-        events: txn.events().collect(),
-        details: json!(null),
-    }
-    .blaming(txn.index)
+    let message = format!("{} read {message},{}.", txn.client(), txn.at_time());
+    keyless_anomaly(KINDS[kind], message, txn.events().collect(), Value::Null).blaming(txn.index)
 }
 
 #[cfg(test)]
 mod tests {
     use ordeal_core::{Checker, HarnessEvent, History, Phase};
+    use serde_json::json;
 
     use super::*;
     use crate::testing::{numbered, record};

@@ -15,6 +15,7 @@ use serde_json::json;
 use super::steps::{Step, Txn, steps};
 use crate::About;
 use crate::format::count;
+use crate::internal::keyless_anomaly;
 use crate::models::Atom;
 use crate::recall::MalformedOps;
 use ordeal_core::sorting::sort_by_numbers;
@@ -134,33 +135,27 @@ impl Intake for GroupReads {
             (_, 0) => (Verdict::Valid, format!("no long fork ({what})")),
             _ => (Verdict::Invalid, format!("{} ({what})", count(forks, "long fork"))),
         };
-        let mut finding = Finding::new(ABOUT.name, verdict, summary)
+        let finding = Finding::new(ABOUT.name, verdict, summary)
             .with("groups", groups.len())
             .with("reads", reads)
             .with("reads_before_all_writes", early)
             .with("reads_after_all_writes", late);
-        finding.anomalies = anomalies;
-        self.skipped.qualify(finding)
+        self.skipped.qualify(Finding { anomalies, ..finding })
     }
 }
 
 fn fork(keys: &[Atom], first: &GroupRead, second: &GroupRead, a: usize, b: usize) -> Anomaly {
     let (one, other) = (first.txn, second.txn);
     let (a, b) = (keys[a], keys[b]);
-    Anomaly {
-        name: ABOUT.name.to_owned(),
-        message: format!(
-            "{} saw the write to key {a} and not that to key {b}, and {} the reverse,{}: they disagree \
-             on which came first.",
-            one.full_name(),
-            other.full_name(),
-            other.at_time()
-        ),
-        key: None,
-        events: first.txn.events().chain(second.txn.events()).collect(),
-        details: json!({ "keys": keys.iter().map(Atom::to_string).collect::<Vec<_>>() }),
-    }
-    .blaming(other.index)
+    let message = format!(
+        "{} saw the write to key {a} and not that to key {b}, and {} the reverse,{}: they disagree on which came first.",
+        one.full_name(),
+        other.full_name(),
+        other.at_time()
+    );
+    let details = json!({ "keys": keys.iter().map(Atom::to_string).collect::<Vec<_>>() });
+    keyless_anomaly(ABOUT.name, message, one.events().chain(other.events()).collect(), details)
+        .blaming(other.index)
 }
 
 #[cfg(test)]

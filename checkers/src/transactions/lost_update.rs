@@ -85,16 +85,14 @@ impl Streaming for LostUpdate {
             version.updaters.len() > (version.writes + usize::from(*value == self.initial)).max(1)
         });
         sorting::sort_by_key(&mut lost, |(version, _)| *version);
-        let mut finding = match lost.len() {
-            0 => Finding::new(ABOUT.name, Verdict::Valid, format!("no lost update ({updates})")),
-            n => {
-                Finding::new(ABOUT.name, Verdict::Invalid, format!("{} ({updates})", count(n, "lost update")))
-            }
+        let (verdict, summary) = match lost.len() {
+            0 => (Verdict::Valid, format!("no lost update ({updates})")),
+            n => (Verdict::Invalid, format!("{} ({updates})", count(n, "lost update"))),
         };
         let reported = lost.into_iter().take(REPORTED);
-        finding.anomalies =
+        let anomalies =
             reported.map(|((key, value), version)| describe(key, value, version.updaters)).collect();
-        finding
+        Finding { anomalies, ..Finding::new(ABOUT.name, verdict, summary) }
     }
 }
 
@@ -102,11 +100,11 @@ fn describe(key: Atom, value: Atom, mut updaters: Vec<Txn>) -> Anomaly {
     sort_by_number(&mut updaters, |txn| txn.index);
     let (first, last) = (updaters[0], updaters[updaters.len() - 1]);
     let message = format!(
-        "key {key}: {} read the version {} and replaced it{}, but so did {}.",
+        "{} read the version {} and replaced it{}, but so did {}.",
         last.full_name(),
         quoted(value),
         last.at_time(),
         first.full_name()
     );
-    anomaly(ABOUT.name, key, message, &[first, last])
+    anomaly(ABOUT.name, key, &message, &[first, last])
 }

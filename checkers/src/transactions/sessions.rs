@@ -141,8 +141,7 @@ fn conclude(raw: &Raw, versions: &Versions, operations: usize, memory_bytes: usi
     for (name, verdict) in verdicts {
         finding = finding.with(name, verdict.as_str());
     }
-    finding.anomalies = anomalies;
-    finding
+    Finding { anomalies, ..finding }
 }
 
 /// Checks the two guarantees that include monotonic reads, which must hold. Writes follow reads is the stronger and, if

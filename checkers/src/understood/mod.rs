@@ -17,12 +17,13 @@ use ordeal_core::{
 };
 use serde_json::Value;
 
-use crate::format::{count, listed};
+use crate::format::count;
 use crate::transactions::is_list_of_steps;
 pub(crate) use start::suspected_initial;
 use start::{InitialForm, Start};
 use stored::Stored;
 pub use unknown_operations::UnknownOperations;
+use unknown_operations::with_counts;
 
 /// The operations that a checker supports.
 #[derive(Clone, Copy, Debug)]
@@ -141,8 +142,6 @@ impl Understood {
     fn believe(&self, mut finding: Finding, caveats: &Caveats) -> Finding {
         let unknown = &caveats.unknown;
         if !unknown.is_empty() {
-            let listed_functions: Vec<String> =
-                unknown.iter().map(|(f, n)| format!("`{f}` ({})", count(*n, "operation"))).collect();
             let knows = match self.functions {
                 Functions::Named(names) => names.join(", "),
                 Functions::Transactions | Functions::All => PLAIN.join(", "),
@@ -151,10 +150,7 @@ impl Understood {
                 unknown.keys().filter_map(|f| Some(format!("{f}={}", self.functions.likely(f)?))).collect();
             let advice =
                 if likely.is_empty() { String::new() } else { format!("; try `--as {}`", likely.join(",")) };
-            let why = format!(
-                "the checker does not support {}, only {knows}{advice}",
-                listed(&listed_functions, 5, ", ")
-            );
+            let why = format!("the checker does not support {}, only {knows}{advice}", with_counts(unknown));
             return Finding::new(finding.checker, Verdict::Unknown, why);
         }
         if finding.verdict == Verdict::Invalid && caveats.stored_unknown > 0 {

@@ -80,13 +80,14 @@ impl Intake for OperationCounts<'_> {
             return Finding::new(NAME, Verdict::Valid, "every operation belongs to an object")
                 .with(AMBIGUOUS, self.ambiguous);
         }
-        let listed_functions: Vec<String> =
-            self.unknown.iter().map(|(f, n)| format!("`{f}` ({})", count(*n, "operation"))).collect();
-        let why = format!(
-            "the workload does not support {}, only {}",
-            listed(&listed_functions, 5, ", "),
-            self.checker.known.join(", ")
-        );
+        let known = self.checker.known.join(", ");
+        let why = format!("the workload does not support {}, only {known}", with_counts(&self.unknown));
         Finding::new(NAME, Verdict::Unknown, why)
     }
+}
+
+/// Functions, each with the number of its operations.
+pub(super) fn with_counts(functions: &BTreeMap<String, usize>) -> String {
+    let each = functions.iter().map(|(f, n)| format!("`{f}` ({})", count(*n, "operation")));
+    listed(&each.collect::<Vec<_>>(), 5, ", ")
 }

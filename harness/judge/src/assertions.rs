@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::{count, cut, listed, quoted};
-use ordeal_checkers::internal::at_time;
+use ordeal_checkers::internal::{at_time, keyless_anomaly};
 use ordeal_core::assertions::{Assertion, Demand};
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, RunEvent, Verdict};
 
@@ -31,11 +31,7 @@ pub(crate) fn finding(history: &History) -> Option<Finding> {
         all.insert(name);
     }
     let with = |wanted: bool| -> Vec<String> {
-        coverage
-            .iter()
-            .filter(|(_, is_covered)| **is_covered == wanted)
-            .map(|(name, _)| name.clone())
-            .collect()
+        coverage.keys().filter(|name| coverage[*name] == wanted).cloned().collect()
     };
     let failed = anomalies.iter().map(|anomaly| &anomaly.name).collect::<BTreeSet<_>>().len();
     let mut summary = format!("{failed} of {} failed", count(all.len(), "assertion"));
@@ -64,13 +60,8 @@ fn anomaly(Assertion { demand, message, by, place, details, .. }: &Assertion, ev
     } else {
         format!(", with `{}`", cut(&details.to_string().replace('`', "'"), DETAILS_CHARS))
     };
-    Anomaly {
-        name: format!("failed-assertion-{name}"),
-        message: format!("{by} {what} `{}`{place}{}{with}.", demand.as_str(), at_time(event.time)),
-        key: None,
-        events: vec![event.index],
-        details: event.value.clone(),
-    }
+    let message = format!("{by} {what} `{}`{place}{}{with}.", demand.as_str(), at_time(event.time));
+    keyless_anomaly(&format!("failed-assertion-{name}"), message, vec![event.index], event.value.clone())
 }
 
 /// The assertions of a run that need a result in some run, such as `sometimes`, each with whether it had it here.

@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::quoted;
-use ordeal_checkers::internal::at_time;
+use ordeal_checkers::internal::{at_time, keyless_anomaly};
 use ordeal_core::internal::{self, Settings, TimeBound};
 use ordeal_core::{
-    Anomaly, CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase,
-    Phases, Plan, Promise, Timeline, Verdict,
+    CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase, Phases,
+    Plan, Promise, Timeline, Verdict,
 };
 
 /// The promise, which every workload accepts.
@@ -146,13 +146,9 @@ impl Intake for Outcomes {
             return finding;
         }
         finding.verdict = Verdict::Invalid;
-        let anomaly = Anomaly {
-            name: "unavailable".to_owned(),
-            message: format!("{node} did not serve {}{}. Only {counts}.", first.text, at_time(first.from_ns)),
-            key: None,
-            events: first.events.to_vec(),
-            details: Default::default(),
-        };
+        let message =
+            format!("{node} did not serve {}{}. Only {counts}.", first.text, at_time(first.from_ns));
+        let anomaly = keyless_anomaly("unavailable", message, first.events.to_vec(), Default::default());
         finding.anomalies.push(anomaly.time_bound());
         finding
     }

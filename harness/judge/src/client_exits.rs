@@ -90,13 +90,8 @@ impl Intake for Observations {
         } else if let Some(error) = end.error.as_ref().filter(|error| error.starts_with(CLIENT_EXITED)) {
             let since_ns = program.started_ns.max(*entry(&mut program.succeeded_ns, op.f()));
             let (node, f) = (node.to_owned(), op.f().to_owned());
-            self.exits.push(Exit {
-                node,
-                f,
-                error: cut(error, QUOTED_CHARS).to_string(),
-                at_ns: end.time,
-                since_ns,
-            });
+            let error = cut(error, QUOTED_CHARS).to_string();
+            self.exits.push(Exit { node, f, error, at_ns: end.time, since_ns });
             self.programs.remove(&op.process());
         }
     }
@@ -123,11 +118,8 @@ impl Intake for Observations {
         let unexplained = Vec::from_iter(self.exits.iter().filter(|exit| !is_explained(exit)));
         let Some(first) = unexplained.iter().min_by_key(|exit| exit.at_ns) else {
             let exits = count(self.exits.len(), "exit");
-            return Finding::new(
-                NAME,
-                Verdict::Valid,
-                format!("{exits} of clients, each when a fault may have cut its connection"),
-            );
+            let summary = format!("{exits} of clients, each when a fault may have cut its connection");
+            return Finding::new(NAME, Verdict::Valid, summary);
         };
         let why = format!(
             "{} of clients that no fault explains may hide a violation: make the client answer every operation. The \

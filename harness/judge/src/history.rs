@@ -81,7 +81,7 @@ impl<'c> Streamed<'c> {
         let checks = checkers.iter().map(|checker| RunningCheck::of(&**checker)).collect::<Option<_>>()?;
         Some(Streamed {
             checks,
-            of_harness: History { events: Vec::new(), truncated: None },
+            of_harness: History::default(),
             operations: drawn.then(Operations::default),
             began: Instant::now(),
         })

@@ -48,6 +48,8 @@ fn is_alarming(line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use ordeal_checkers::internal::keyless_anomaly;
+
     use super::*;
 
     #[test]
@@ -63,13 +65,7 @@ mod tests {
         let event = r#"{"index":4,"time":8900000000,"process":0,"type":"ok","f":"read","value":1}"#;
         let history = History::parse(&format!("{event}\n")).unwrap();
         let mut finding = ordeal_core::Finding::new("x", ordeal_core::Verdict::Invalid, "");
-        finding.anomalies.push(ordeal_core::Anomaly {
-            name: "lost".to_owned(),
-            message: String::new(),
-            key: None,
-            events: vec![4],
-            details: serde_json::Value::Null,
-        });
+        finding.anomalies.push(keyless_anomaly("lost", String::new(), vec![4], serde_json::Value::Null));
         let lines = shown(&run, &Judgement::of(vec![finding]), &history);
         let texts: Vec<&str> = lines.iter().map(|line| &*line.text).collect();
         assert_eq!(texts, ["WARN of it", "late"]);

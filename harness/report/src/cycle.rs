@@ -103,17 +103,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::testing::anomaly;
 
     #[test]
     fn every_dependency_is_drawn_and_explained() {
         let edge = |from, to| json!({ "from": from, "to": to, "kind": "rw", "why": format!("{from} missed <{to}>") });
-        let mut anomaly = Anomaly {
-            name: "G2".to_owned(),
-            message: String::new(),
-            key: None,
-            events: Vec::new(),
-            details: json!({ "cycle": [edge("T1", "T2"), edge("T2", "T1")] }),
-        };
+        let mut anomaly = anomaly("", &[], json!({ "cycle": [edge("T1", "T2"), edge("T2", "T1")] }));
         let page = drawn(&anomaly).into_string();
         assert_eq!(
             (page.matches("<rect class=\"box").count(), page.matches("class=\"edge\"").count()),

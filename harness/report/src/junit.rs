@@ -96,16 +96,14 @@ fn xml(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Anomaly, History, Judgement};
+    use ordeal_core::{History, Judgement};
 
     use super::*;
-    use crate::testing::anomaly;
+    use crate::testing::{invalid, named};
 
     #[test]
     fn the_name_of_an_anomaly_is_not_repeated() {
-        let mut bad = Finding::new("elle", Verdict::Invalid, "1 cycle");
-        let missed = anomaly("G-single: T1 missed what T2 wrote", &[], serde_json::Value::Null);
-        bad.anomalies.push(Anomaly { name: "G-single".to_owned(), ..missed });
+        let bad = invalid("elle", "1 cycle", named("G-single", "G-single: T1 missed what T2 wrote"));
         let (history, judgement) = (History::parse("").unwrap(), Judgement::of(vec![bad]));
         let xml = junit(&Judged::of_file(&history, &judgement));
         assert!(xml.contains(">G-single: T1 missed what T2 wrote\n</failure>"), "{xml}");

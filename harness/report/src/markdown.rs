@@ -69,9 +69,10 @@ fn code(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Anomaly, Finding, History, Judgement};
+    use ordeal_core::{Finding, History, Judgement};
 
     use super::*;
+    use crate::testing::{invalid, named};
 
     #[test]
     fn long_and_many_findings_fit_into_a_step_summary() {
@@ -88,14 +89,8 @@ mod tests {
 
     #[test]
     fn output_of_systems_is_escaped_in_markdown_and_xml() {
-        let mut bad = Finding::new("logs", Verdict::Invalid, "<script> `x` | @somebody \u{1b}[31m");
-        bad.anomalies.push(Anomaly {
-            name: "panic".to_owned(),
-            message: "\"</failure>\" \u{1b}[31m".to_owned(),
-            key: None,
-            events: Vec::new(),
-            details: serde_json::Value::Null,
-        });
+        let panic = named("panic", "\"</failure>\" \u{1b}[31m");
+        let bad = invalid("logs", "<script> `x` | @somebody \u{1b}[31m", panic);
         let judgement = Judgement::of(vec![bad, Finding::new("stats", Verdict::Unknown, "late")]);
         let history = History::parse("").unwrap();
         let judged = Judged::of_file(&history, &judgement);

@@ -91,13 +91,12 @@ pub(crate) struct Packed {
 
 impl Default for Operations {
     fn default() -> Self {
-        let (functions, nodes) = (Names::default(), Names::default());
         Operations {
             marks: Vec::new(),
             every: [1; OUTCOMES],
             seen: [0; OUTCOMES],
-            functions,
-            nodes,
+            functions: Names::default(),
+            nodes: Names::default(),
             stamped: false,
         }
     }
@@ -163,7 +162,9 @@ impl Operations {
     /// numbers: the time since the previous start; the duration plus 1, or 0 if it has no end; the difference to the
     /// previous index (zigzag); client; node; function times 3 plus outcome.
     pub(crate) fn packed(&self, cited: &[Operation<'_>]) -> Packed {
-        let mut all = Operations { marks: Vec::new(), ..self.clone_names() };
+        let functions = self.functions.clone();
+        let nodes = self.nodes.clone();
+        let mut all = Operations { functions, nodes, stamped: self.stamped, ..Operations::default() };
         let mut left_out: BTreeMap<u64, &Operation<'_>> = cited.iter().map(|op| (op.index(), op)).collect();
         // The recorded marks take precedence: the completion of a cited operation may not be among the events kept.
         self.marks.iter().for_each(|mark| _ = left_out.remove(&mark.index));
@@ -212,11 +213,6 @@ impl Operations {
             nodes: all.nodes.0,
             stamped: all.stamped,
         }
-    }
-
-    fn clone_names(&self) -> Operations {
-        let (functions, nodes) = (self.functions.clone(), self.nodes.clone());
-        Operations { functions, nodes, stamped: self.stamped, ..Operations::default() }
     }
 }
 

@@ -168,23 +168,17 @@ fn measurements(findings: &[Finding]) -> Markup {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Judgement, Verdict};
+    use ordeal_core::{Anomaly, Judgement};
 
     use super::*;
+    use crate::testing::{invalid, named};
 
     #[test]
     fn output_of_systems_is_escaped_in_html() {
         let line = r#"{"index":0,"time":1,"process":0,"type":"invoke","f":"write","value":"</script><script>\u001b","key":"a&b","node":"n1"}"#;
         let history = History::parse(&format!("{line}\n")).unwrap();
-        let mut finding = Finding::new("x", Verdict::Invalid, "`<b>` and `");
-        finding.anomalies.push(ordeal_core::Anomaly {
-            name: "<i>".to_owned(),
-            message: "<script>\u{1b}".to_owned(),
-            key: None,
-            events: vec![0],
-            details: serde_json::Value::Null,
-        });
-        let judgement = Judgement::of(vec![finding]);
+        let anomaly = Anomaly { events: vec![0], ..named("<i>", "<script>\u{1b}") };
+        let judgement = Judgement::of(vec![invalid("x", "`<b>` and `", anomaly)]);
         let judged = Judged::of_file(&history, &judgement);
         let page = page(&judged, &Operations::of(&history));
         assert!(page.contains("<td><code>&lt;b&gt;</code> and `</td>"), "{page}");

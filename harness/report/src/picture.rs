@@ -264,15 +264,13 @@ fn px(length: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Finding, History, Judgement, Totals, Verdict};
+    use ordeal_core::{History, Judgement, Totals};
 
     use super::*;
-    use crate::testing::{anomaly, history};
+    use crate::testing::{anomaly, history, invalid};
 
-    fn picture(history: &History, totals: Option<Totals>, message: &str, events: &[u64]) -> String {
-        let mut finding = Finding::new("x", Verdict::Invalid, "");
-        finding.anomalies.push(anomaly(message, events, Value::Null).blaming(events[events.len() - 2]));
-        let judgement = Judgement::of(vec![finding]);
+    fn picture(history: &History, totals: Option<Totals>, anomaly: Anomaly) -> String {
+        let judgement = Judgement::of(vec![invalid("x", "", anomaly)]);
         let judged = Judged { totals, ..Judged::of_file(history, &judgement) };
         drawn(&Scene::of(&judged, &[]), &judgement.findings[0].anomalies[0]).into_string()
     }
@@ -287,7 +285,8 @@ mod tests {
 
     #[test]
     fn an_operation_is_drawn_to_its_end_even_if_only_its_start_is_cited() {
-        let page = picture(&history(&ADD_AND_READ), None, MESSAGE, &[0, 2, 3]);
+        let page =
+            picture(&history(&ADD_AND_READ), None, anomaly(MESSAGE, &[0, 2, 3], Value::Null).blaming(2));
         assert!(page.contains("box ok") && !page.contains("box info"), "{page}");
         assert_eq!(page.matches("box impossible").count(), 1, "{page}");
     }
@@ -296,14 +295,10 @@ mod tests {
     fn the_read_that_lacks_an_element_is_marked_and_not_its_addition() {
         let mut history = history(&ADD_AND_READ);
         history.events[3].value = serde_json::json!([7]);
-        let mut finding = Finding::new("x", Verdict::Invalid, "");
         let elements = serde_json::json!({ "elements": [{ "element": "100" }] });
         let message =
             "n1 acknowledged `add 100` at 0.002 s, but the final `read` on n1 at 0.004 s misses it.";
-        finding.anomalies.push(anomaly(message, &[0, 1, 2, 3], elements));
-        let judgement = Judgement::of(vec![finding]);
-        let judged = Judged::of_file(&history, &judgement);
-        let page = drawn(&Scene::of(&judged, &[]), &judgement.findings[0].anomalies[0]).into_string();
+        let page = picture(&history, None, anomaly(message, &[0, 1, 2, 3], elements));
         let (add, read) = page.split_once("read without 100").unwrap();
         assert!(
             add.contains("box ok") && add.contains("box impossible") && !read.contains("<rect"),
@@ -317,19 +312,15 @@ mod tests {
         let mut history = history(&ADD_AND_READ);
         (1..).zip(&mut history.events[1..]).for_each(|(nth, event)| event.index = 90 + nth);
         let totals = Some(Totals { ok: 50, ..Totals::default() });
-        let page = picture(&history, totals, MESSAGE, &[0, 92, 93]);
+        let page = picture(&history, totals, anomaly(MESSAGE, &[0, 92, 93], Value::Null).blaming(92));
         assert!(!page.contains("box ok") && !page.contains("box info"), "{page}");
         assert!(page.contains("stroke-dasharray") && page.contains("knows only the start"), "{page}");
     }
 
     #[test]
     fn without_times_operations_are_in_order() {
-        let page = picture(
-            &history(&ADD_AND_READ.map(|event| (0, event.1, event.2, event.3))),
-            None,
-            "",
-            &[0, 1, 2, 3],
-        );
+        let untimed = history(&ADD_AND_READ.map(|event| (0, event.1, event.2, event.3)));
+        let page = picture(&untimed, None, anomaly("", &[0, 1, 2, 3], Value::Null).blaming(2));
         let places: BTreeSet<&str> = page
             .split("<rect")
             .skip(1)

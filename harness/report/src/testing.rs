@@ -1,6 +1,6 @@
 //! Small histories and anomalies for tests.
 
-use ordeal_core::{Anomaly, History};
+use ordeal_core::{Anomaly, Finding, History, Verdict};
 use serde_json::{Value, json};
 
 /// A history of events on node n1: time, client, type and function.
@@ -16,11 +16,15 @@ pub(crate) fn history(events: &[(u64, u64, &str, &str)]) -> History {
 
 /// An anomaly that cites these events.
 pub(crate) fn anomaly(message: &str, events: &[u64], details: Value) -> Anomaly {
-    Anomaly {
-        name: "wrong".to_owned(),
-        message: message.to_owned(),
-        key: None,
-        events: events.to_vec(),
-        details,
-    }
+    Anomaly { name: "wrong".into(), message: message.into(), key: None, events: events.to_vec(), details }
+}
+
+/// An anomaly of this name without events or details.
+pub(crate) fn named(name: &str, message: &str) -> Anomaly {
+    Anomaly { name: name.to_owned(), ..anomaly(message, &[], Value::Null) }
+}
+
+/// A finding with one anomaly.
+pub(crate) fn invalid(checker: &str, summary: &str, anomaly: Anomaly) -> Finding {
+    Finding { anomalies: vec![anomaly], ..Finding::new(checker, Verdict::Invalid, summary) }
 }

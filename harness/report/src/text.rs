@@ -79,11 +79,8 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
         write_finding(out, judged, finding, style)?;
     }
     if let Some(cut) = &judged.history.truncated {
-        writeln!(
-            out,
-            "  the last line was cut off and is ignored: {}",
-            line(&format::shorten(&cut.as_str().into()))
-        )?;
+        let cut = line(&format::shorten(&cut.as_str().into()));
+        writeln!(out, "  the last line was cut off and is ignored: {cut}")?;
     }
     if let Some(dir) = judged.dir {
         let (command, dir) = (line(&format::run_again(dir)), line(&dir.to_string_lossy()));
@@ -114,24 +111,14 @@ fn write_verdict(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fm
 
 fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
     let Totals { ok, fail, info, time_ns_max } = format::totals(judged);
-    write!(out, "  {} operations", format::thousands(ok + fail + info))?;
-    write!(
-        out,
-        ": {} ok, {} failed, {} unknown",
-        format::thousands(ok),
-        format::thousands(fail),
-        format::thousands(info)
-    )?;
+    let [all, ok, fail, info] = [ok + fail + info, ok, fail, info].map(format::thousands);
+    write!(out, "  {all} operations: {ok} ok, {fail} failed, {info} unknown")?;
     if judged.totals.is_none() || time_ns_max > 0 {
         write!(out, "; {} s", format::seconds(time_ns_max))?;
     }
     if let Some(plan) = judged.plan {
-        write!(
-            out,
-            ", {}, {}",
-            format::nodes(plan, judged.history),
-            format::count(plan.concurrency as u64, "client")
-        )?;
+        let clients = format::count(plan.concurrency as u64, "client");
+        write!(out, ", {}, {clients}", format::nodes(plan, judged.history))?;
     }
     writeln!(out)?;
     let faults = format::faults(judged);
@@ -224,6 +211,7 @@ mod tests {
     use ordeal_core::{History, Judgement, Plan};
 
     use super::*;
+    use crate::testing::{invalid, named};
 
     #[test]
     fn long_lines_are_broken_between_words_and_nothing_is_lost() {
@@ -235,14 +223,7 @@ mod tests {
 
     #[test]
     fn a_violation_comes_last_and_output_of_nodes_is_escaped() {
-        let mut bad = Finding::new("logs", Verdict::Invalid, "1 panic");
-        bad.anomalies.push(Anomaly {
-            name: "panic".to_owned(),
-            message: "n1 broke down: \u{1b}[31mred\u{7}".to_owned(),
-            key: None,
-            events: Vec::new(),
-            details: serde_json::Value::Null,
-        });
+        let bad = invalid("logs", "1 panic", named("panic", "n1 broke down: \u{1b}[31mred\u{7}"));
         let judgement = Judgement::of(vec![bad, Finding::new("stats", Verdict::Valid, "fine")]);
         let history = History::parse("").unwrap();
         let judged = Judged::of_file(&history, &judgement);
@@ -270,14 +251,10 @@ mod tests {
     fn the_most_severe_finding_comes_first_and_events_are_cited() {
         let line = r#"{"index":7,"time":1500000000,"process":3,"type":"ok","f":"read","value":[1,2],"key":"p1","node":"n2"}"#;
         let history = History::parse(&format!("{line}\n")).unwrap();
-        let mut bad = Finding::new("linearizable(register)", Verdict::Invalid, "1 of 2 keys");
-        bad.anomalies.push(Anomaly {
-            name: "nonlinearizable".to_owned(),
-            message: "the read cannot be placed".to_owned(),
-            key: Some(ordeal_core::Key::Text("p1".to_owned())),
-            events: vec![7],
-            details: serde_json::Value::Null,
-        });
+        let key = Some(ordeal_core::Key::Text("p1".to_owned()));
+        let anomaly =
+            Anomaly { key, events: vec![7], ..named("nonlinearizable", "the read cannot be placed") };
+        let bad = invalid("linearizable(register)", "1 of 2 keys", anomaly);
         let judgement = Judgement::of(vec![Finding::new("stats", Verdict::Valid, "fine"), bad]);
         let judged = Judged::of_file(&history, &judgement);
         let text = text(&judged, Style::default());

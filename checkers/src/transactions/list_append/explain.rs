@@ -142,7 +142,7 @@ impl Analysis {
         self.lists.keys[key as usize].key
     }
 
-    fn anomaly(&self, name: &str, key: u32, message: String, of: &[Txn]) -> Anomaly {
+    fn anomaly(&self, name: &str, key: u32, message: &str, of: &[Txn]) -> Anomaly {
         anomaly(name, self.key(key), message, of)
     }
 
@@ -155,15 +155,14 @@ impl Analysis {
         let list = &self.lists.keys[odd.key as usize].list;
         let (txn, other) = (self.txn(odd.txn), self.txn(odd.other));
         let message = format!(
-            "key {}: {} read `{}`{}, but {} read `{}`, and neither list begins with the other.",
-            self.key(odd.key),
+            "{} read `{}`{}, but {} read `{}`, and neither list begins with the other.",
             txn.full_name(),
             until(&odd.list, odd.at),
             txn.at_time(),
             other.full_name(),
             until(list, odd.at),
         );
-        self.anomaly("incompatible-order", odd.key, message, &[*other, *txn])
+        self.anomaly("incompatible-order", odd.key, &message, &[*other, *txn])
     }
 
     fn element(&self, key: u32, place: u32) -> Atom {
@@ -175,58 +174,45 @@ impl Analysis {
         let reader = self.txn(self.lists.keys[key as usize].reader);
         let element = self.element(key, place);
         let message = format!(
-            "key {}: {} read {element} twice in one list{}, but it was appended once.",
-            self.key(key),
+            "{} read {element} twice in one list{}, but it was appended once.",
             reader.full_name(),
             reader.at_time(),
             element = quoted(element)
         );
-        self.anomaly("duplicate-elements", key, message, &[*reader])
+        self.anomaly("duplicate-elements", key, &message, &[*reader])
     }
 
     fn unwritten(&self, key: u32, place: u32) -> Anomaly {
         let reader = self.txn(self.lists.keys[key as usize].reader);
         let element = self.element(key, place);
-        let (name, read) = (
-            self.key(key),
-            format!("{} read {element}{}", reader.full_name(), reader.at_time(), element = quoted(element)),
-        );
+        let read = format!("{} read {}{}", reader.full_name(), quoted(element), reader.at_time());
         match self.lists.failed.get(&(key, element)) {
             Some(failed) => {
-                let message = format!("key {name}: {read}, which {} failed to append.", failed.full_name());
-                self.anomaly("G1a", key, message, &[*failed, *reader])
+                let message = format!("{read}, which {} failed to append.", failed.full_name());
+                self.anomaly("G1a", key, &message, &[*failed, *reader])
             }
             None => {
-                let message = format!("key {name}: {read}, which nobody appended.");
-                self.anomaly("unwritten-read", key, message, &[*reader])
+                let message = format!("{read}, which nobody appended.");
+                self.anomaly("unwritten-read", key, &message, &[*reader])
             }
         }
     }
 
     fn direct(&self, direct: &Direct) -> Anomaly {
         match *direct {
-            Direct::Unrepeatable { txn, step } => {
-                let key = self.lists.steps[step].key;
-                let message = format!(
-                    "key {}: {} read two different lists, as others had appended in between,{}. It did \
-                     {}.",
-                    self.key(key),
-                    self.txn(txn).full_name(),
-                    self.txn(txn).at_time(),
-                    self.did(txn)
-                );
-                self.anomaly("internal", key, message, &[*self.txn(txn)])
-            }
-            Direct::Internal { txn, step } => {
-                let key = self.lists.steps[step].key;
-                let message = format!(
-                    "key {}: what {} read{} contradicts what it had appended itself. Its steps: {}.",
-                    self.key(key),
-                    self.txn(txn).full_name(),
-                    self.txn(txn).at_time(),
-                    self.did(txn)
-                );
-                self.anomaly("internal", key, message, &[*self.txn(txn)])
+            Direct::Unrepeatable { txn, step } | Direct::Internal { txn, step } => {
+                let who = self.txn(txn).full_name();
+                let at = self.txn(txn).at_time();
+                let what = match direct {
+                    Direct::Internal { .. } => {
+                        format!("what {who} read{at} contradicts what it had appended itself. Its steps:")
+                    }
+                    _ => format!(
+                        "{who} read two different lists, as others had appended in between,{at}. It did"
+                    ),
+                };
+                let message = format!("{what} {}.", self.did(txn));
+                self.anomaly("internal", self.lists.steps[step].key, &message, &[*self.txn(txn)])
             }
             Direct::OutOfOrder { txn, step } | Direct::Lost { txn, step } => {
                 let key = self.lists.steps[step].key;
@@ -245,23 +231,22 @@ impl Analysis {
                 };
                 let read =
                     format!("{} read `{}`{}", reader.full_name(), shown(&longest.list), reader.at_time());
-                let message = format!("key {}: {read}, {why} {}.", self.key(key), self.did(txn));
-                self.anomaly(name, key, message, &[*self.txn(txn), *reader])
+                let message = format!("{read}, {why} {}.", self.did(txn));
+                self.anomaly(name, key, &message, &[*self.txn(txn), *reader])
             }
             Direct::Intermediate { txn, place } => {
                 let key = self.places.key(place);
                 let writer = self.places.writer[place as usize];
                 let message = format!(
-                    "key {}: {} read a list that ends with {}{}, although {} appended more behind it in the same \
+                    "{} read a list that ends with {}{}, although {} appended more behind it in the same \
                      transaction. Its steps: {}.",
-                    self.key(key),
                     self.txn(txn).full_name(),
                     quoted(self.element(key, place)),
                     self.txn(txn).at_time(),
                     self.txn(writer).full_name(),
                     self.did(writer)
                 );
-                self.anomaly("G1b", key, message, &[*self.txn(writer), *self.txn(txn)])
+                self.anomaly("G1b", key, &message, &[*self.txn(writer), *self.txn(txn)])
             }
         }
     }

@@ -152,11 +152,10 @@ impl Analysis {
                 let names = titles(&anomalies).join(", ");
                 let summary = format!("not {} ({what}): {names}{others}", level.name());
                 let direct = self.direct_anomalies(level.visibility()).0;
-                let mut finding = finding(Verdict::Invalid, summary)
+                let finding = finding(Verdict::Invalid, summary)
                     .with("anomalies_direct", direct)
                     .with("cycles", found - direct);
-                finding.anomalies = anomalies;
-                finding
+                Finding { anomalies, ..finding }
             }
             LevelResult::Holds | LevelResult::Unclear(_) => {
                 finding(Verdict::Valid, format!("{} ({what}){others}", level.name()))

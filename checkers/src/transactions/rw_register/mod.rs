@@ -145,8 +145,7 @@ impl RwRegister {
                 if direct > 0 {
                     finding = finding.with("anomalies_direct", direct);
                 }
-                finding.anomalies = anomalies;
-                finding
+                Finding { anomalies, ..finding }
             }
             LevelResult::Unclear(why) => self.finding(raw, Verdict::Unknown, format!("{why} ({what})")),
         };

@@ -44,30 +44,29 @@ impl Versions {
         match fault {
             Fault::Unwritten => match raw.failed.get(&(key, value)) {
                 Some(failed) => {
-                    let message =
-                        format!("key {name}: {read}, which {} failed to write.", failed.full_name());
-                    anomaly("G1a", name, message, &[*failed, of])
+                    let message = format!("{read}, which {} failed to write.", failed.full_name());
+                    anomaly("G1a", name, &message, &[*failed, of])
                 }
                 None => {
-                    let message = format!("key {name}: {read}, which nobody wrote.");
-                    anomaly("unwritten-read", name, message, &[of])
+                    let message = format!("{read}, which nobody wrote.");
+                    anomaly("unwritten-read", name, &message, &[of])
                 }
             },
             Fault::Intermediate => {
                 let writer = self.writer[self.of_step[step] as usize];
                 let message = format!(
-                    "key {name}: {read}, which {} itself overwrote before it ended. Its steps: {}.",
+                    "{read}, which {} itself overwrote before it ended. Its steps: {}.",
                     raw.txns[writer as usize].full_name(),
                     raw.did(writer)
                 );
-                anomaly("G1b", name, message, &[raw.txns[writer as usize], of])
+                anomaly("G1b", name, &message, &[raw.txns[writer as usize], of])
             }
             Fault::Internal => {
                 let message = format!(
-                    "key {name}: {read}, which contradicts what it had written itself. Its steps: {}.",
+                    "{read}, which contradicts what it had written itself. Its steps: {}.",
                     raw.did(txn)
                 );
-                anomaly("internal", name, message, &[of])
+                anomaly("internal", name, &message, &[of])
             }
         }
     }
@@ -78,13 +77,13 @@ impl Versions {
             let key = raw.keys[raw.steps[step].key as usize];
             let of = &raw.txns[txn as usize];
             let message = format!(
-                "key {key}: {} read two different values, which somebody else wrote in between,{}. It \
+                "{} read two different values, which somebody else wrote in between,{}. It \
                  did {}.",
                 of.full_name(),
                 of.at_time(),
                 raw.did(txn)
             );
-            anomaly(name, key, message, &[raw.txns[txn as usize]])
+            anomaly(name, key, &message, &[raw.txns[txn as usize]])
         });
         (self.unrepeatable.len(), described.collect())
     }
@@ -102,8 +101,9 @@ impl Versions {
     }
 }
 
-/// An anomaly about one key, which blames the last of these transactions.
-pub(crate) fn anomaly(name: &str, key: Atom, message: String, of: &[Txn]) -> Anomaly {
+/// An anomaly about one key, whose message follows that key. It blames the last of these transactions.
+pub(crate) fn anomaly(name: &str, key: Atom, message: &str, of: &[Txn]) -> Anomaly {
+    let message = format!("key {key}: {message}");
     let key = match key {
         Atom::NULL => None,
         key => Some(key.as_int().map_or_else(|| Key::Text(key.to_string()), Key::Int)),

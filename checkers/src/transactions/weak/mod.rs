@@ -197,9 +197,8 @@ impl Case<'_> {
             let mut names: Vec<&str> = anomalies.iter().map(|a| a.name.as_str()).collect();
             names.dedup();
             let summary = format!("not {name} ({what}): {}", names.join(", "));
-            let mut finding = finding(Verdict::Invalid, summary).with("violations", violations);
-            finding.anomalies = anomalies;
-            return finding;
+            let finding = finding(Verdict::Invalid, summary).with("violations", violations);
+            return Finding { anomalies, ..finding };
         }
         match self.versions.why_ambiguous(self.raw) {
             Some(why) => finding(Verdict::Unknown, why),
@@ -340,7 +339,7 @@ impl Case<'_> {
         let (value, key) = self.value(d.version);
         let (writer, reader) = (self.raw.txns[d.from as usize], self.raw.txns[d.reader as usize]);
         let message = format!(
-            "key {key}: {} read {value}, the initial value,{}, though it depended on {}, which had \
+            "{} read {value}, the initial value,{}, though it depended on {}, which had \
              written another. Their steps: {}; {}.",
             reader.full_name(),
             reader.at_time(),
@@ -349,6 +348,6 @@ impl Case<'_> {
             self.raw.did(d.reader),
             value = quoted(value)
         );
-        anomaly(name, key, message, &[writer, reader])
+        anomaly(name, key, &message, &[writer, reader])
     }
 }
