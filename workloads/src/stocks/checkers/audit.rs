@@ -3,7 +3,7 @@
 //! A price is acknowledged once a majority of the price nodes has accepted it, so any set of nodes that omits less than
 //! a majority has it in at least one feed. Only the last feed of each node counts.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
 use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation};
@@ -62,7 +62,7 @@ fn entries(feed: &Value) -> Option<Vec<(u64, u64)>> {
 }
 
 fn check_symbol(price_nodes: usize, key: Option<&Key>, symbol: &Symbol<'_>, total: &mut Total) {
-    let asked: HashMap<(u64, u64), &Operation<'_>> =
+    let asked: BTreeMap<(u64, u64), &Operation<'_>> =
         symbol.updates.iter().filter_map(|op| Some((two_numbers(op.input())?, op))).collect();
     let mut audited: BTreeSet<(u64, u64)> = BTreeSet::new();
     for feed in symbol.feeds.values() {
@@ -100,7 +100,7 @@ fn check_feed(
     key: Option<&Key>,
     feed: &Operation<'_>,
     entries: &[(u64, u64)],
-    asked: &HashMap<(u64, u64), &Operation<'_>>,
+    asked: &BTreeMap<(u64, u64), &Operation<'_>>,
     report: &mut Report,
 ) {
     let mut seen = BTreeSet::new();
