@@ -1,27 +1,37 @@
-//! What only the tests of Ordeal's own nodes share. It may change in any release.
+//! What only Ordeal's own nodes share. It may change in any release.
 
-/// A deterministic random number generator (SplitMix64), from its seed.
-pub struct TestRng(pub u64);
+pub mod tables;
+#[cfg(feature = "testing")]
+pub mod testing;
 
-impl TestRng {
-    /// A number in `0..bound`.
-    pub fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (z ^ (z >> 31)) % bound
-    }
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-    /// An index into a list of this length.
-    pub fn index(&mut self, length: usize) -> usize {
-        self.below(length as u64) as usize
-    }
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
-    /// Puts the items into a random order.
-    pub fn shuffle<T>(&mut self, items: &mut [T]) {
-        for last in (1..items.len()).rev() {
-            items.swap(last, self.index(last + 1));
-        }
-    }
+use crate::{ApiError, PeerClient, PeerError, encode};
+
+/// What a handler returns: a JSON body, or an error response.
+pub type JsonResult<T> = Result<axum::Json<T>, ApiError>;
+
+/// Locks a mutex, even if a thread panicked while holding it.
+pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// 64-bit FNV-1a: unlike the standard library's hasher, it is the same on all nodes and in all releases.
+pub fn fnv1a(text: &str) -> u64 {
+    let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    text.bytes().fold(0xcbf2_9ce4_8422_2325, step)
+}
+
+/// Encodes a message and [posts](PeerClient::post) it to one peer.
+pub async fn post_json<A: DeserializeOwned>(
+    peers: &PeerClient,
+    peer: usize,
+    path: &str,
+    message: &impl Serialize,
+) -> Result<A, PeerError> {
+    let body = encode(message).map_err(|why| PeerError::NoAnswer(why.to_string()))?;
+    peers.post(peer, path, body).await
 }

@@ -14,7 +14,6 @@ mod compat;
 mod error;
 mod extract;
 mod id;
-#[cfg(feature = "testing")]
 #[doc(hidden)]
 pub mod internal;
 pub mod lease;

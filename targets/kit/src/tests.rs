@@ -111,17 +111,7 @@ async fn a_peer_that_does_not_answer_costs_bounded_time_and_requests() {
 #[tokio::test]
 async fn errors_are_json_with_the_reason() {
     let server = server().await;
-    let response = reqwest::Client::builder()
-        .no_proxy()
-        .build()
-        .unwrap()
-        .post(format!("http://{}/echo", server.address))
-        .body("{")
-        .send()
-        .await
-        .unwrap();
-    assert_eq!(response.status(), 400);
-    let body: Value = response.json().await.unwrap();
-    assert_eq!(body["definite"], true);
-    assert!(body["error"].as_str().unwrap().contains("EOF"), "{body}");
+    let http = reqwest::Client::builder().no_proxy().build().unwrap();
+    let request = http.post(format!("http://{}/echo", server.address)).body("{");
+    testing::assert_refused(request, 400, "EOF").await;
 }

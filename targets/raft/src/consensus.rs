@@ -8,7 +8,7 @@ use std::marker::PhantomData;
 use axum::Router;
 use tokio::sync::watch;
 
-use crate::log::Log;
+use crate::log::{Log, LogOptions};
 use crate::machine::{Machine, MachineType};
 use crate::node::{Node, Status};
 use crate::options::{Options, Refused, StartError};
@@ -41,7 +41,7 @@ impl<M: Machine> Consensus<M> {
     /// # Errors
     /// See [`StartError`]; among others, if the log or the snapshot is damaged.
     pub async fn start(options: Options) -> Result<Self, StartError> {
-        let log = Node::open_log(&options)?;
+        let log = Log::open(&options.dir, LogOptions { lazy: options.defects.lazy_log })?;
         Self::start_on(log, options).await
     }
 
@@ -79,14 +79,14 @@ impl<M: Machine> Consensus<M> {
 
     /// Reads this node's copy of the machine, which may be stale.
     pub fn local<T>(&self, look: impl FnOnce(&M) -> T) -> T {
-        let replica = self.node.replica();
+        let replica = self.node.shared.replica();
         let machine: &dyn Any = &*replica.machine;
         look(machine.downcast_ref().expect("the machine has the type that the node was started with"))
     }
 
     /// Watches the index of the last entry that this node has applied.
     pub fn follow(&self) -> watch::Receiver<u64> {
-        self.node.follow()
+        self.node.shared.follow()
     }
 
     /// This node's view of the cluster.

@@ -16,11 +16,12 @@ use std::io;
 use std::ops::RangeBounds;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::JoinHandle;
 
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
+use ordeal_kit::internal::locked;
 use ordeal_kit::store::open_database;
 use redb::{Database, Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use serde::Serialize;
@@ -127,7 +128,7 @@ struct Writer(Mutex<Option<(SyncSender<Request>, JoinHandle<()>)>>);
 impl Writer {
     /// Rejects further requests, and waits until the queued ones are on disk and the file is closed.
     fn close(&self) {
-        let open = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let open = locked(&self.0).take();
         if let Some((requests, thread)) = open {
             drop(requests);
             // If the writer panicked, all waiting requests have failed.
@@ -176,20 +177,16 @@ impl Log {
 
     /// The last purged entry.
     pub(crate) fn purged(&self) -> Option<LogId> {
-        self.memory().purged
+        locked(&self.memory).purged
     }
 
     /// The last entry, even if it has been purged.
     pub(crate) fn last(&self) -> Option<LogId> {
-        self.memory().last()
-    }
-
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.memory).last()
     }
 
     fn send(&self, request: Request) -> io::Result<()> {
-        let writer = self.writer.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let writer = locked(&self.writer.0);
         let (requests, _) = writer.as_ref().ok_or_else(stopped)?;
         match requests.try_send(request) {
             Ok(()) => Ok(()),
@@ -322,7 +319,7 @@ impl RaftLogReader<Types> for Log {
         &mut self,
         range: RB,
     ) -> Result<Vec<Entry>, StorageError> {
-        Ok(self.memory().entries.range(range).map(|(_, entry)| entry.clone()).collect())
+        Ok(locked(&self.memory).entries.range(range).map(|(_, entry)| entry.clone()).collect())
     }
 }
 
@@ -334,7 +331,7 @@ impl RaftLogStorage<Types> for Log {
     type LogReader = Log;
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
-        let memory = self.memory();
+        let memory = locked(&self.memory);
         Ok(LogState { last_purged_log_id: memory.purged, last_log_id: memory.last() })
     }
 
@@ -344,24 +341,24 @@ impl RaftLogStorage<Types> for Log {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         let row = row(vote).map_err(|e| failed(&e))?;
-        self.memory().vote = Some(*vote);
+        locked(&self.memory).vote = Some(*vote);
         self.request(|done| Request::Vote(row, done))
             .await
             .map_err(|e| openraft::StorageIOError::write_vote(&e).into())
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        Ok(self.memory().vote)
+        Ok(locked(&self.memory).vote)
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         let row = row(&committed).map_err(|e| failed(&e))?;
-        self.memory().committed = committed;
+        locked(&self.memory).committed = committed;
         self.send(Request::Committed(row)).map_err(|e| failed(&e))
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        let memory = self.memory();
+        let memory = locked(&self.memory);
         // The row may refer to entries that were truncated later, or never reached the disk.
         Ok(memory.committed.min(memory.last()))
     }
@@ -374,13 +371,13 @@ impl RaftLogStorage<Types> for Log {
         let mut rows = Vec::new();
         for entry in entries {
             rows.push((entry.log_id.index, row(&entry).map_err(|e| failed(&e))?));
-            self.memory().entries.insert(entry.log_id.index, entry);
+            locked(&self.memory).entries.insert(entry.log_id.index, entry);
         }
         self.send(Request::Append(rows, callback)).map_err(|e| failed(&e))
     }
 
     async fn truncate(&mut self, from: LogId) -> Result<(), StorageError> {
-        drop(self.memory().entries.split_off(&from.index));
+        drop(locked(&self.memory).entries.split_off(&from.index));
         self.request(|done| Request::Truncate(from.index, done)).await.map_err(|e| failed(&e))
     }
 
@@ -395,7 +392,7 @@ impl RaftLogStorage<Types> for Log {
         }
         let row = row(&Some(upto)).map_err(|e| failed(&e))?;
         {
-            let mut memory = self.memory();
+            let mut memory = locked(&self.memory);
             memory.entries = memory.entries.split_off(&(upto.index + 1));
             memory.purged = Some(upto);
         }

@@ -12,10 +12,11 @@ use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, Cursor, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use openraft::storage::RaftStateMachine;
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use ordeal_kit::internal::locked;
 use serde::de::DeserializeOwned;
 use serde::ser::Error as _;
 use serde::{Deserialize, Serialize, Serializer};
@@ -213,7 +214,7 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(crate) fn replica(&self) -> MutexGuard<'_, Replica> {
-        self.replica.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.replica)
     }
 
     /// The index of the last applied entry; 0 before the first.
@@ -230,7 +231,7 @@ impl Shared {
     async fn save(self: &Arc<Self>, snapshot: Saved) -> io::Result<()> {
         let shared = Arc::clone(self);
         let saving = tokio::task::spawn_blocking(move || {
-            let mut newest = shared.saved.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut newest = locked(&shared.saved);
             if snapshot.meta.last_log_id >= *newest {
                 save(&shared.dir, &snapshot)?;
                 *newest = snapshot.meta.last_log_id;
@@ -249,7 +250,7 @@ impl Shared {
 
     /// The last entry covered by the saved snapshot. Blocks while one is being saved.
     pub(crate) fn saved(&self) -> Option<LogId> {
-        *self.saved.lock().unwrap_or_else(PoisonError::into_inner)
+        *locked(&self.saved)
     }
 
     /// Watches what the saved snapshot covers.

@@ -13,7 +13,7 @@
 //! Nothing here depends on the type of the machine, so openraft is compiled only once.
 
 use std::fmt::Debug;
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::DefaultBodyLimit;
@@ -22,14 +22,15 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use openraft::error::{ClientWriteError, RaftError};
 use openraft::{BasicNode, Config, ServerState, SnapshotPolicy};
-use ordeal_kit::{BoxFuture, PeerClient, PeerError, PeerOptions, encode};
+use ordeal_kit::internal::post_json;
+use ordeal_kit::{BoxFuture, PeerClient, PeerError, PeerOptions};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
-use crate::log::{Log, LogError, LogOptions};
-use crate::machine::{MachineDefects, MachineType, Replica, Shared, Store};
+use crate::log::{Log, LogError};
+use crate::machine::{MachineDefects, MachineType, Shared, Store};
 use crate::network::{self, MESSAGE_BYTES_MAX, Network};
 use crate::options::{Defects, Options, Refused, StartError};
 use crate::types::{Applied, Envelope, LogId, Position, Raft};
@@ -61,7 +62,7 @@ pub(crate) struct Node {
     log: Log,
     /// The last log entry when the node started.
     last_at_start: Option<LogId>,
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
     proposals: Arc<Semaphore>,
     peers: Arc<PeerClient>,
     options: Arc<Options>,
@@ -100,11 +101,6 @@ fn raft_error(e: impl Debug) -> StartError {
 }
 
 impl Node {
-    /// Opens the log in the options' directory.
-    pub(crate) fn open_log(options: &Options) -> Result<Log, StartError> {
-        Ok(Log::open(&options.dir, LogOptions { lazy: options.defects.lazy_log })?)
-    }
-
     /// Opens the snapshot, replays the entries known to be committed, and joins the cluster.
     pub(crate) fn start_on(
         log: Log,
@@ -230,15 +226,6 @@ impl Node {
         })
     }
 
-    /// This node's copy of the machine, which may be stale.
-    pub(crate) fn replica(&self) -> MutexGuard<'_, Replica> {
-        self.shared.replica()
-    }
-
-    pub(crate) fn follow(&self) -> watch::Receiver<u64> {
-        self.shared.follow()
-    }
-
     pub(crate) fn status(&self) -> Status {
         let metrics = self.raft.metrics().borrow().clone();
         Status {
@@ -296,7 +283,7 @@ impl Node {
     async fn read_index_of_leader(&self) -> Option<u64> {
         match self.leader()? {
             leader if leader == self.options.own => self.read_index().await,
-            leader => self.peers.post(leader, READ, encode(&()).ok()?).await.ok()?,
+            leader => post_json(&self.peers, leader, READ, &()).await.ok()?,
         }
     }
 
@@ -356,11 +343,7 @@ impl Node {
     }
 
     async fn forward(&self, leader: usize, envelope: &Envelope) -> Proposed {
-        let body = match encode(envelope) {
-            Ok(body) => body,
-            Err(e) => return Proposed::MaybeDone(e.to_string()),
-        };
-        match self.peers.post(leader, PROPOSE, body).await {
+        match post_json(&self.peers, leader, PROPOSE, envelope).await {
             Ok(passed) => passed,
             // Nothing was sent.
             Err(e @ (PeerError::Busy | PeerError::Unreachable)) => Proposed::Refused(e.to_string()),

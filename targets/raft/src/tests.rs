@@ -135,6 +135,18 @@ async fn all(node: &Node) -> Vec<u64> {
     node.consensus.read(|numbers| numbers.0.clone()).await.unwrap()
 }
 
+async fn assert_all_read(nodes: &[Node], expected: &[u64]) {
+    for node in nodes {
+        assert_eq!(all(node).await, expected);
+    }
+}
+
+async fn stop(nodes: impl IntoIterator<Item = Node>) {
+    for node in nodes {
+        node.stop().await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_accepts_proposals_and_reads() {
     let cluster = Cluster::new(3, Defects::default()).await;
@@ -143,9 +155,7 @@ async fn every_node_accepts_proposals_and_reads() {
         let done = node.consensus.propose(&format!("r{n}"), &n).await.unwrap();
         assert_eq!(done.answer as u64, n + 1);
     }
-    for node in &nodes {
-        assert_eq!(all(node).await, [0, 1, 2]);
-    }
+    assert_all_read(&nodes, &[0, 1, 2]).await;
     assert_eq!(nodes.iter().filter(|node| node.consensus.leads()).count(), 1);
     for (node, peer) in nodes.iter().zip(&cluster.peers) {
         let status: Status = get(peer.address, "/raft/status").await;
@@ -154,9 +164,7 @@ async fn every_node_accepts_proposals_and_reads() {
         let health: serde_json::Value = get(peer.address, "/health").await;
         assert_eq!(health["ready"], true);
     }
-    for node in nodes {
-        node.stop().await;
-    }
+    stop(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -169,9 +177,7 @@ async fn a_request_repeated_on_any_node_has_one_effect_and_one_answer() {
         assert_eq!(node.consensus.propose("same", &7).await.unwrap(), first);
     }
     assert_eq!(all(&nodes[2]).await, [7, 8]);
-    for node in nodes {
-        node.stop().await;
-    }
+    stop(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -191,18 +197,12 @@ async fn acknowledged_commands_survive_a_restart_of_all_nodes() {
     for n in 0..50 {
         nodes[n % 3].consensus.propose(&format!("r{n}"), &(n as u64)).await.unwrap();
     }
-    for node in nodes {
-        node.stop().await;
-    }
+    stop(nodes).await;
     let nodes = cluster.start_all().await;
-    for node in &nodes {
-        assert_eq!(all(node).await, (0..50).collect::<Vec<_>>());
-    }
+    assert_all_read(&nodes, &(0..50).collect::<Vec<_>>()).await;
     // Request ids survive too, although a snapshot has replaced the log.
     assert_eq!(nodes[0].consensus.propose("r3", &3).await.unwrap().answer, 4);
-    for node in nodes {
-        node.stop().await;
-    }
+    stop(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -219,9 +219,7 @@ async fn a_lagging_node_catches_up_from_a_snapshot() {
     let expected: Vec<u64> = std::iter::once(1_000).chain(0..100).collect();
     assert_eq!(all(&back).await, expected);
     nodes.push(back);
-    for node in nodes {
-        node.stop().await;
-    }
+    stop(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -230,9 +228,7 @@ async fn without_a_majority_nothing_is_answered() {
     cluster.timeout = Duration::from_secs(1);
     let mut nodes = cluster.start_all().await;
     while nodes[0].consensus.propose("r", &1).await.is_err() {}
-    for node in nodes.drain(1..) {
-        node.stop().await;
-    }
+    stop(nodes.drain(1..)).await;
     let alone = nodes.remove(0);
     // An answer would need a majority.
     let leads = alone.consensus.leads();
@@ -252,18 +248,12 @@ async fn a_simultaneous_restart_of_a_majority_loses_nothing() {
     let cluster = Cluster::new(3, Defects::default()).await;
     let mut nodes = cluster.start_all().await;
     nodes[0].consensus.propose("r1", &1).await.unwrap();
-    for node in nodes.drain(1..) {
-        node.stop().await;
-    }
+    stop(nodes.drain(1..)).await;
     nodes.push(cluster.start(1).await);
     nodes.push(cluster.start(2).await);
     nodes[1].consensus.propose("r2", &2).await.unwrap();
-    for node in &nodes {
-        assert_eq!(all(node).await, [1, 2]);
-    }
-    for node in nodes {
-        node.stop().await;
-    }
+    assert_all_read(&nodes, &[1, 2]).await;
+    stop(nodes).await;
 }
 
 /// Simulates a follower that answers heartbeats but accepts no entries.
@@ -286,17 +276,13 @@ async fn a_leader_restarted_within_its_term_answers_no_stale_reads() {
     let mut nodes = cluster.start_all().await;
     nodes[0].consensus.propose("r0", &0).await.unwrap();
     // After this read, all nodes follow the same leader.
-    for node in &nodes {
-        assert_eq!(all(node).await, [0]);
-    }
+    assert_all_read(&nodes, &[0]).await;
     for n in 1..5 {
         nodes[0].consensus.propose(&format!("r{n}"), &n).await.unwrap();
     }
     let own = nodes.iter().position(|node| node.consensus.leads()).unwrap();
     nodes.swap(0, own);
-    for node in nodes {
-        node.stop().await;
-    }
+    stop(nodes).await;
     let mut log = Log::open(&cluster.dir(own), LogOptions::default()).unwrap();
     let committed = log.read_committed().await.unwrap().unwrap();
     log.save_committed(Some(LogId { index: committed.index - 2, ..committed })).await.unwrap();
@@ -322,12 +308,8 @@ async fn a_leader_restarted_within_its_term_answers_no_stale_reads() {
     }
     cluster.timeout = TIMEOUT;
     let nodes = cluster.start_all().await;
-    for node in &nodes {
-        assert_eq!(all(node).await, [0, 1, 2, 3, 4]);
-    }
-    for node in nodes {
-        node.stop().await;
-    }
+    assert_all_read(&nodes, &[0, 1, 2, 3, 4]).await;
+    stop(nodes).await;
 }
 
 /// A disk that can be made full.

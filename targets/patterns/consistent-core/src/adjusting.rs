@@ -99,10 +99,7 @@ impl Adjuster {
             let command = Command::Acquire { adjustment, expired };
             // If the lease was granted but the answer is lost, it expires like any other.
             let done = self.core.propose(&request, &command).await.map_err(not_done)?;
-            let acquired = match done.answer {
-                Answer::Acquired(acquired) => acquired,
-                _ => return Err(unexpected()),
-            };
+            let Answer::Acquired(acquired) = done.answer else { return Err(unexpected()) };
             let Acquired::Held(hold) = acquired else { return Ok(acquired) };
             if Instant::now() >= deadline {
                 return Ok(acquired);

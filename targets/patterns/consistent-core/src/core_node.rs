@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use ordeal_kit::ApiError;
 use ordeal_raft::Consensus;
-use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -13,7 +12,7 @@ use crate::adjusting::{Adjuster, Adjustment};
 use crate::claim::Rule;
 use crate::errors::{refuse, unexpected};
 use crate::machine::{Answer, Command, Core, Refusal};
-use crate::messages::{CoreRequest, Fetched, Watched};
+use crate::messages::{CoreRequest, Watched};
 
 /// Concurrent adjustments on this node.
 const ADJUSTMENTS_MAX: usize = 32;
@@ -43,7 +42,8 @@ impl CoreNode {
                 self.propose(&id, &Command::PutPolicy { policy, holder, premium }).await
             }
             CoreRequest::Policy { policy } => {
-                json(self.core.read(|core| core.policy(policy.as_str())).await?)
+                let policy = self.core.read(|core| core.policy(policy.as_str())).await?;
+                Ok(json!(policy))
             }
             CoreRequest::Submit { claim, request_id, policy, amount } => {
                 let id = format!("claim-{claim}-{request_id}");
@@ -57,7 +57,7 @@ impl CoreNode {
             }
             CoreRequest::Claim { claim } => {
                 let claim = self.core.read(|core| core.claim(claim.as_str())).await?;
-                json(claim.ok_or_else(|| refuse(Refusal::NoClaim))?)
+                Ok(json!(claim.ok_or_else(|| refuse(Refusal::NoClaim))?))
             }
             CoreRequest::Adjust { request_id, amount, policies } => {
                 self.adjust(Adjustment { id: request_id, amount, policies }).await
@@ -67,8 +67,8 @@ impl CoreNode {
 
     async fn propose(&self, id: &str, command: &Command) -> Result<Value, ApiError> {
         match self.core.propose(id, command).await?.answer {
-            Answer::Policy(policy) => json(policy),
-            Answer::Claim(claim) => json(claim),
+            Answer::Policy(policy) => Ok(json!(policy)),
+            Answer::Claim(claim) => Ok(json!(claim)),
             Answer::Refused(refusal) => Err(refuse(refusal)),
             _ => Err(unexpected()),
         }
@@ -84,7 +84,7 @@ impl CoreNode {
             adjuster.adjust(&wanted).await
         });
         let adjusted = adjusting.await.map_err(|e| ApiError::internal(e.to_string()))?;
-        json(adjusted?)
+        Ok(json!(adjusted?))
     }
 
     /// Returns the changes after this version; waits for the first one up to [`WATCH_TIMEOUT`].
@@ -101,14 +101,4 @@ impl CoreNode {
         let _ = timeout(WATCH_TIMEOUT, news).await;
         Watched { changes: self.core.local(|core| core.changes_after(after)) }
     }
-
-    /// All policies.
-    pub(crate) fn fetch(&self) -> Fetched {
-        self.core.local(|core| core.policies().clone())
-    }
-}
-
-/// Encodes a response body.
-pub(crate) fn json(answer: impl Serialize) -> Result<Value, ApiError> {
-    serde_json::to_value(answer).map_err(|e| ApiError::internal(e.to_string()))
 }

@@ -1,7 +1,8 @@
 //! A data node: stores documents and a copy of the core's policies. Its answers are never older than the core version
 //! that a request or a document requires.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::http::StatusCode;
@@ -37,58 +38,46 @@ pub(crate) struct DataNode {
 
 /// The node's copy of the core's policies; changes are on disk before they appear here.
 pub(crate) struct View {
-    policies: Mutex<Policies>,
-    version: watch::Sender<u64>,
+    policies: watch::Sender<Policies>,
     /// The node has a copy, or has contacted the core.
-    ready: watch::Sender<bool>,
+    ready: AtomicBool,
 }
 
 impl View {
     /// Starts with the policies from disk.
     pub(crate) fn new(policies: Policies) -> Self {
-        let ready = policies.version > 0;
-        View {
-            version: watch::Sender::new(policies.version),
-            policies: Mutex::new(policies),
-            ready: watch::Sender::new(ready),
-        }
+        let ready = AtomicBool::new(policies.version > 0);
+        View { policies: watch::Sender::new(policies), ready }
     }
 
-    pub(crate) fn policies(&self) -> MutexGuard<'_, Policies> {
-        self.policies.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn policies(&self) -> watch::Ref<'_, Policies> {
+        self.policies.borrow()
     }
 
     /// Publishes a change of the policies.
     pub(crate) fn update(&self, change: impl FnOnce(&mut Policies)) {
-        let version = {
-            let mut policies = self.policies();
-            change(&mut policies);
-            policies.version
-        };
-        self.version.send_replace(version);
+        self.policies.send_modify(change);
     }
 
     /// A core node has answered, even if without changes.
     pub(crate) fn set_ready(&self) {
-        self.ready.send_replace(true);
+        self.ready.store(true, Ordering::Relaxed);
     }
 
     /// Whether the node can answer requests.
     pub(crate) fn ready(&self) -> bool {
-        *self.ready.borrow()
+        self.ready.load(Ordering::Relaxed)
     }
 
     /// Waits until the copy has reached this version.
     async fn reach(&self, wanted: u64) -> Result<(), ApiError> {
-        let mut version = self.version.subscribe();
-        let reached = timeout(REACH_TIMEOUT, version.wait_for(|version| *version >= wanted)).await;
-        match reached {
-            Ok(Ok(_)) => Ok(()),
-            _ => {
-                let has = *self.version.borrow();
-                Err(ApiError::unavailable(format!("this node is at core version {has}, not yet at {wanted}")))
-            }
+        let mut policies = self.policies.subscribe();
+        let reached = policies.wait_for(|policies| policies.version >= wanted);
+        if let Ok(Ok(_)) = timeout(REACH_TIMEOUT, reached).await {
+            return Ok(());
         }
+        let has = self.policies().version;
+        Err(ApiError::unavailable(format!("this node is at core version {has}, not yet at {wanted}")))
     }
 }
 

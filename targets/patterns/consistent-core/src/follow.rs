@@ -4,12 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::{PeerClient, PeerError, encode};
+use ordeal_kit::PeerError;
+use ordeal_kit::internal::post_json;
 use tokio::time::sleep;
 
 use crate::data_node::DataNode;
 use crate::machine::Policies;
-use crate::messages::{FETCH, Fetched, WATCH, Watch, Watched};
+use crate::messages::{FETCH, WATCH, Watch, Watched};
 use ordeal_kit::store::StoreError;
 
 /// The pause between requests; changes made in the meantime share one sync.
@@ -24,8 +25,6 @@ enum FollowError {
     Peer(#[from] PeerError),
     #[error("{0}")]
     Store(#[from] StoreError),
-    #[error("{0}")]
-    Encode(#[from] serde_json::Error),
 }
 
 /// Follows the core, whose size is `core`, forever. `ignore_gaps` is the bug `watch-gap`.
@@ -49,7 +48,7 @@ pub(crate) async fn follow(node: Arc<DataNode>, core: usize, ignore_gaps: bool) 
 /// Requests changes from a core node once; returns whether there were any.
 async fn poll(node: &DataNode, at: usize, ignore_gaps: bool) -> Result<bool, FollowError> {
     let after = node.view.policies().version;
-    let watched: Watched = node.peers.post(at, WATCH, encode(&Watch { after })?).await?;
+    let watched: Watched = post_json(&node.peers, at, WATCH, &Watch { after }).await?;
     node.view.set_ready();
     let next = node.view.policies().next(watched.changes, ignore_gaps);
     match next {
@@ -65,7 +64,7 @@ async fn poll(node: &DataNode, at: usize, ignore_gaps: bool) -> Result<bool, Fol
                 received = gap.received,
                 "changes are missing; fetching all policies"
             );
-            let policies = fetch(&node.peers, at).await?;
+            let policies: Policies = post_json(&node.peers, at, FETCH, &()).await?;
             if policies.version <= after {
                 return Ok(false);
             }
@@ -74,9 +73,4 @@ async fn poll(node: &DataNode, at: usize, ignore_gaps: bool) -> Result<bool, Fol
             Ok(true)
         }
     }
-}
-
-async fn fetch(peers: &PeerClient, at: usize) -> Result<Policies, FollowError> {
-    let fetched: Fetched = peers.post(at, FETCH, encode(&())?).await?;
-    Ok(fetched)
 }

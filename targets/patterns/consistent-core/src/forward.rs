@@ -18,6 +18,24 @@ pub(crate) enum Role {
     Data(Arc<DataNode>),
 }
 
+impl Role {
+    /// The core node, or the error for a request that needs one.
+    pub(crate) fn core(&self) -> Result<&CoreNode, ApiError> {
+        let Role::Core(core) = self else { return Err(wrong_role()) };
+        Ok(core)
+    }
+
+    /// The data node, or the error for a request that needs one.
+    pub(crate) fn data(&self) -> Result<&DataNode, ApiError> {
+        let Role::Data(data) = self else { return Err(wrong_role()) };
+        Ok(data)
+    }
+}
+
+fn wrong_role() -> ApiError {
+    ApiError::malformed("this node has another role")
+}
+
 /// A node.
 pub(crate) struct Node {
     pub(crate) own: usize,
@@ -73,10 +91,9 @@ impl Node {
 
     /// Answers a request locally.
     pub(crate) async fn answer(&self, request: Request) -> Result<Value, ApiError> {
-        match (&self.role, request) {
-            (Role::Core(core), Request::Core(request)) => core.answer(request).await,
-            (Role::Data(data), Request::Data(request)) => data.answer(request).await,
-            _ => Err(ApiError::malformed("this node has another role")),
+        match request {
+            Request::Core(request) => self.role.core()?.answer(request).await,
+            Request::Data(request) => self.role.data()?.answer(request).await,
         }
     }
 

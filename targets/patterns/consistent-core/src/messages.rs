@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::claim::{Department, Verdict};
-use crate::machine::{Change, Policies};
+use crate::machine::Change;
 
 /// Forwards a client's request to a node that can answer it.
 pub(crate) const FORWARD: &str = "/node/ask";
 /// Returns the core's changes after a version.
 pub(crate) const WATCH: &str = "/core/watch";
-/// Returns all policies of the core.
+/// Returns all [`Policies`](crate::machine::Policies) of the core.
 pub(crate) const FETCH: &str = "/core/fetch";
 /// Sends a document to another home of its policy.
 pub(crate) const STORE: &str = "/data/store";
@@ -94,9 +94,6 @@ pub(crate) struct Watch {
 pub(crate) struct Watched {
     pub(crate) changes: Vec<Change>,
 }
-
-/// The answer to [`FETCH`].
-pub(crate) type Fetched = Policies;
 
 /// Body of [`STORE`]; the answer is `Result<(), Failure>`.
 #[derive(Clone, Debug, Serialize, Deserialize)]

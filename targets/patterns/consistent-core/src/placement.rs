@@ -3,6 +3,8 @@
 //! Writes and reads need a majority of the homes. Two majorities overlap, so acknowledged documents are found while one
 //! of three homes is down.
 
+use ordeal_kit::internal::fnv1a;
+
 /// Copies of a document; fewer if there are fewer data nodes.
 const COPIES: usize = 3;
 
@@ -27,11 +29,7 @@ impl Placement {
 
     /// A policy's homes, as indices of peers.
     pub(crate) fn homes(self, policy: &str) -> impl Iterator<Item = usize> + use<> {
-        // FNV-1a, implemented here because the result must be the same on all nodes and in all releases.
-        let hash = policy.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-        });
-        let start = (hash % self.count.max(1) as u64) as usize;
+        let start = (fnv1a(policy) % self.count.max(1) as u64) as usize;
         (0..self.copies()).map(move |n| self.first + (start + n) % self.count)
     }
 

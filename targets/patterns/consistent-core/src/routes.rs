@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::{get, post, put};
 use axum::{Json as Answer, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Failure, Id, InFlight, Json, Path, Query, strict};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -12,9 +13,10 @@ use serde_json::{Value, json};
 use crate::adjusting::PREMIUM_MAX;
 use crate::claim::{Department, Verdict};
 use crate::forward::{Node, Role};
+use crate::machine::Policies;
 use crate::messages::{
-    CoreRequest, DataRequest, Document, FETCH, FORWARD, Fetched, HELD, Held, Reply, Request, STORE, Store,
-    WATCH, Watch, Watched,
+    CoreRequest, DataRequest, Document, FETCH, FORWARD, HELD, Held, Reply, Request, STORE, Store, WATCH,
+    Watch, Watched,
 };
 
 /// The longest body of a client's request.
@@ -78,7 +80,7 @@ async fn put_policy(
     State(node): Shared,
     Path(policy): Path<Id>,
     Json(new): Json<NewPolicy>,
-) -> Result<Answer<Value>, ApiError> {
+) -> JsonResult<Value> {
     let NewPolicy { request_id, holder, premium } = new;
     if holder.len() > HOLDER_BYTES_MAX {
         return Err(ApiError::too_large(format!("the holder is longer than {HOLDER_BYTES_MAX} bytes")));
@@ -112,7 +114,7 @@ async fn policy(
     State(node): Shared,
     Path(policy): Path<Id>,
     Query(query): Query<PolicyQuery>,
-) -> Result<Answer<Value>, ApiError> {
+) -> JsonResult<Value> {
     let request = match query.from {
         // The core is always at least at a version that it has returned.
         From::Core => Request::Core(CoreRequest::Policy { policy }),
@@ -134,20 +136,17 @@ async fn add_document(
     State(node): Shared,
     Path(policy): Path<Id>,
     Json(new): Json<NewDocument>,
-) -> Result<Answer<Value>, ApiError> {
+) -> JsonResult<Value> {
     let NewDocument { request_id, version, text } = new;
     let document = Document { document: request_id, version, text };
     node.handle(Request::Data(DataRequest::AddDocument { policy, document })).await.map(Answer)
 }
 
-async fn documents(State(node): Shared, Path(policy): Path<Id>) -> Result<Answer<Value>, ApiError> {
+async fn documents(State(node): Shared, Path(policy): Path<Id>) -> JsonResult<Value> {
     node.handle(Request::Data(DataRequest::Documents { policy })).await.map(Answer)
 }
 
-async fn document(
-    State(node): Shared,
-    Path((policy, document)): Path<(Id, Id)>,
-) -> Result<Answer<Value>, ApiError> {
+async fn document(State(node): Shared, Path((policy, document)): Path<(Id, Id)>) -> JsonResult<Value> {
     node.handle(Request::Data(DataRequest::Document { policy, document })).await.map(Answer)
 }
 
@@ -160,12 +159,12 @@ struct NewClaim {
     amount: u64,
 }
 
-async fn submit(State(node): Shared, Json(new): Json<NewClaim>) -> Result<Answer<Value>, ApiError> {
+async fn submit(State(node): Shared, Json(new): Json<NewClaim>) -> JsonResult<Value> {
     let NewClaim { request_id, claim, policy, amount } = new;
     node.handle(Request::Core(CoreRequest::Submit { claim, request_id, policy, amount })).await.map(Answer)
 }
 
-async fn claim(State(node): Shared, Path(claim): Path<Id>) -> Result<Answer<Value>, ApiError> {
+async fn claim(State(node): Shared, Path(claim): Path<Id>) -> JsonResult<Value> {
     node.handle(Request::Core(CoreRequest::Claim { claim })).await.map(Answer)
 }
 
@@ -181,7 +180,7 @@ async fn confirm(
     State(node): Shared,
     Path(claim): Path<Id>,
     Json(new): Json<Confirmation>,
-) -> Result<Answer<Value>, ApiError> {
+) -> JsonResult<Value> {
     let Confirmation { request_id, department, verdict } = new;
     node.handle(Request::Core(CoreRequest::Confirm { claim, request_id, department, verdict }))
         .await
@@ -196,7 +195,7 @@ struct NewAdjustment {
     policies: Vec<Id>,
 }
 
-async fn adjust(State(node): Shared, Json(new): Json<NewAdjustment>) -> Result<Answer<Value>, ApiError> {
+async fn adjust(State(node): Shared, Json(new): Json<NewAdjustment>) -> JsonResult<Value> {
     let NewAdjustment { request_id, amount, policies } = new;
     if policies.len() > ADJUSTED_MAX {
         return Err(ApiError::too_large(format!("an adjustment can name at most {ADJUSTED_MAX} policies")));
@@ -215,39 +214,18 @@ async fn forwarded(State(node): Shared, Json(request): Json<Request>) -> Answer<
     Answer(node.answer(request).await.map_err(Failure::from))
 }
 
-async fn watch(State(node): Shared, Json(watch): Json<Watch>) -> Result<Answer<Watched>, ApiError> {
-    match &node.role {
-        Role::Core(core) => Ok(Answer(core.watch(watch.after).await)),
-        Role::Data(_) => Err(wrong_role()),
-    }
+async fn watch(State(node): Shared, Json(watch): Json<Watch>) -> JsonResult<Watched> {
+    Ok(Answer(node.role.core()?.watch(watch.after).await))
 }
 
-async fn fetch(State(node): Shared) -> Result<Answer<Fetched>, ApiError> {
-    match &node.role {
-        Role::Core(core) => Ok(Answer(core.fetch())),
-        Role::Data(_) => Err(wrong_role()),
-    }
+async fn fetch(State(node): Shared) -> JsonResult<Policies> {
+    Ok(Answer(node.role.core()?.core.local(|core| core.policies().clone())))
 }
 
-async fn store(State(node): Shared, Json(new): Json<Store>) -> Result<Answer<Result<(), Failure>>, ApiError> {
-    match &node.role {
-        Role::Data(data) => {
-            Ok(Answer(data.store_copy(new.policy, new.document).await.map_err(Failure::from)))
-        }
-        Role::Core(_) => Err(wrong_role()),
-    }
+async fn store(State(node): Shared, Json(new): Json<Store>) -> JsonResult<Result<(), Failure>> {
+    Ok(Answer(node.role.data()?.store_copy(new.policy, new.document).await.map_err(Failure::from)))
 }
 
-async fn held(
-    State(node): Shared,
-    Json(held): Json<Held>,
-) -> Result<Answer<Result<Vec<Document>, Failure>>, ApiError> {
-    match &node.role {
-        Role::Data(data) => Ok(Answer(data.held(&held).map_err(Failure::from))),
-        Role::Core(_) => Err(wrong_role()),
-    }
-}
-
-fn wrong_role() -> ApiError {
-    ApiError::malformed("this node has another role")
+async fn held(State(node): Shared, Json(held): Json<Held>) -> JsonResult<Result<Vec<Document>, Failure>> {
+    Ok(Answer(node.role.data()?.held(&held).map_err(Failure::from)))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use ordeal_kit::internal::tables::{put_json, range_json, read_table};
 use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
 use ordeal_kit::{ApiError, Id};
 use redb::{ReadableTable, Table, TableDefinition, WriteTransaction};
@@ -71,17 +72,11 @@ impl Store {
 
     /// The documents of a policy, sorted by name, or only the one of this name.
     pub(crate) fn documents(&self, policy: &Id, only: Option<&Id>) -> Result<Vec<Document>, StoreError> {
-        let reading = self.storage.read()?;
-        let documents = reading.open_table(DOCUMENTS).map_err(database_error)?;
+        let documents = read_table(&self.storage, DOCUMENTS)?;
         let policy = policy.as_str();
         // Names are ASCII letters, digits and some punctuation, which all sort before U+007F.
         let (first, last) = only.map_or(("", "\u{7f}"), |id| (id.as_str(), id.as_str()));
-        let rows = documents.range((policy, first)..=(policy, last)).map_err(database_error)?;
-        rows.map(|row| {
-            let (_, document) = row.map_err(database_error)?;
-            Ok(serde_json::from_slice(document.value())?)
-        })
-        .collect()
+        range_json(&documents, (policy, first)..=(policy, last), usize::MAX)
     }
 
     /// Stores a document durably; storing it again has no effect.
@@ -163,8 +158,7 @@ impl<'t> Tables<'t> {
 
     fn put_policies(&mut self, version: u64, rows: &BTreeMap<String, Policy>) -> Result<(), StoreError> {
         for (id, policy) in rows {
-            let row = serde_json::to_vec(policy)?;
-            self.policies.insert(id.as_str(), &*row).map_err(database_error)?;
+            put_json(&mut self.policies, id.as_str(), policy)?;
         }
         self.marks.insert(VERSION, version).map_err(database_error)?;
         Ok(())
@@ -173,11 +167,9 @@ impl<'t> Tables<'t> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use ordeal_kit::internal::testing::id;
 
-    fn id(text: &str) -> Id {
-        text.parse().unwrap()
-    }
+    use super::*;
 
     fn document(name: &str, text: &str) -> Document {
         Document { document: id(name), version: 3, text: text.to_owned() }

@@ -1,5 +1,6 @@
 //! Tests of the contract on a cluster of three core and three data nodes.
 
+use ordeal_kit::internal::testing::{assert_definite, assert_ok};
 use ordeal_kit::testing::Nodes;
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -33,9 +34,7 @@ impl TestCluster {
 
     async fn put(&self, node: usize, policy: &str, holder: &str) -> Value {
         let body = json!({ "request_id": holder, "holder": holder, "premium": 100 });
-        let (status, body) = self.ask(Method::PUT, node, &format!("/policies/{policy}"), body).await;
-        assert_eq!(status, StatusCode::OK, "{body}");
-        body
+        assert_ok(self.ask(Method::PUT, node, &format!("/policies/{policy}"), body).await)
     }
 
     async fn confirm(&self, node: usize, department: &str, verdict: &str) -> (StatusCode, Value) {
@@ -71,8 +70,7 @@ async fn every_node_accepts_every_request() {
     assert_eq!(cluster.confirm(3, "finance", "approve").await.1["status"], "submitted");
     assert_eq!(cluster.confirm(0, "approval", "reject").await.1["status"], "submitted");
     assert_eq!(cluster.confirm(5, "policyholder", "approve").await.1["status"], "approved");
-    let (status, refused) = cluster.confirm(2, "finance", "reject").await;
-    assert_eq!((status, &refused["definite"]), (StatusCode::CONFLICT, &json!(true)));
+    assert_definite(cluster.confirm(2, "finance", "reject").await, StatusCode::CONFLICT);
     for node in 0..NODES {
         assert_eq!(cluster.get(node, "/claims/c1").await.1["status"], "approved");
         assert_eq!(cluster.get(node, "/claims/c2").await.0, StatusCode::NOT_FOUND);
@@ -81,7 +79,7 @@ async fn every_node_accepts_every_request() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_adjustment_repeated_on_any_node_takes_effect_once() {
-    let cluster = TestCluster::start(None).await;
+    let cluster = Arc::new(TestCluster::start(None).await);
     let policies = ["p1", "p2", "p3", "p4", "p5"];
     for policy in policies {
         cluster.put(0, policy, "h").await;
@@ -92,41 +90,21 @@ async fn an_adjustment_repeated_on_any_node_takes_effect_once() {
         assert_eq!(cluster.adjust(node, "a1", &policies).await.1, first);
     }
     // Concurrent adjustments on all nodes wait for each other.
-    let ids: Vec<String> = (0..NODES).map(|node| format!("b{node}")).collect();
-    let mut asked = Vec::new();
-    for (node, id) in ids.iter().enumerate() {
-        asked.push(cluster.adjust(node, id, &policies[..3]));
+    let mut asked = JoinSet::new();
+    for node in 0..NODES {
+        let cluster = Arc::clone(&cluster);
+        asked.spawn(async move { cluster.adjust(node, &format!("b{node}"), &policies[..3]).await });
     }
-    for (status, body) in join_all(asked).await {
-        assert_eq!(status, StatusCode::OK, "{body}");
+    for answer in asked.join_all().await {
+        assert_ok(answer);
     }
     let premium = async |policy: &str| {
         cluster.get(5, &format!("/policies/{policy}")).await.1["policy"]["premium"].clone()
     };
     assert_eq!((premium("p1").await, premium("p5").await), (json!(107 + 7 * NODES), json!(107)));
-    let (status, absent) = cluster.adjust(1, "a2", &["p1", "p9"]).await;
-    assert_eq!((status, &absent["definite"]), (StatusCode::NOT_FOUND, &json!(true)));
+    assert_definite(cluster.adjust(1, "a2", &["p1", "p9"]).await, StatusCode::NOT_FOUND);
     assert_eq!(cluster.adjust(1, "a3", &["p1", "p1"]).await.0, StatusCode::BAD_REQUEST);
     assert_eq!(premium("p1").await, json!(107 + 7 * NODES));
-}
-
-/// Runs the futures concurrently and returns their results.
-async fn join_all<T>(all: Vec<impl Future<Output = T>>) -> Vec<T> {
-    let mut all: Vec<_> = all.into_iter().map(Box::pin).collect();
-    let mut done: Vec<Option<T>> = all.iter().map(|_| None).collect();
-    std::future::poll_fn(|context| {
-        for (future, done) in all.iter_mut().zip(&mut done).filter(|(_, done)| done.is_none()) {
-            if let std::task::Poll::Ready(value) = future.as_mut().poll(context) {
-                *done = Some(value);
-            }
-        }
-        match done.iter().all(Option::is_some) {
-            true => std::task::Poll::Ready(()),
-            false => std::task::Poll::Pending,
-        }
-    })
-    .await;
-    done.into_iter().flatten().collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -142,15 +120,14 @@ async fn a_document_is_found_while_one_of_its_homes_is_down() {
     }
     let other = json!({ "request_id": "d1", "version": version, "text": "other" });
     assert_eq!(cluster.post(2, "/policies/p1/documents", other).await.0, StatusCode::CONFLICT);
-    let (status, absent) = cluster.post(2, "/policies/p9/documents", document("d9", &version)).await;
-    assert_eq!((status, &absent["definite"]), (StatusCode::NOT_FOUND, &json!(true)));
+    let refused = cluster.post(2, "/policies/p9/documents", document("d9", &version)).await;
+    assert_definite(refused, StatusCode::NOT_FOUND);
     // No node has reached this version.
-    let (status, ahead) = cluster.post(3, "/policies/p1/documents", document("d9", &json!(10_000))).await;
-    assert_eq!((status, &ahead["definite"]), (StatusCode::SERVICE_UNAVAILABLE, &json!(true)));
+    let refused = cluster.post(3, "/policies/p1/documents", document("d9", &json!(10_000))).await;
+    assert_definite(refused, StatusCode::SERVICE_UNAVAILABLE);
     cluster.nodes.stop(4).await;
     for node in [0, 2, 3, 5] {
-        let (status, list) = cluster.get(node, "/policies/p1/documents").await;
-        assert_eq!(status, StatusCode::OK, "{list}");
+        let list = assert_ok(cluster.get(node, "/policies/p1/documents").await);
         let names: Vec<&Value> =
             list["documents"].as_array().unwrap().iter().map(|d| &d["document"]).collect();
         assert_eq!(names, ["d0", "d1", "d2", "d3", "d4", "d5"]);
@@ -201,10 +178,8 @@ async fn without_a_majority_the_core_rejects_requests_and_data_nodes_answer_from
     for node in 0..3 {
         cluster.nodes.stop(node).await;
     }
-    let (status, body) = cluster.get(3, "/policies/p1").await;
-    assert_eq!((status, &body["definite"]), (StatusCode::SERVICE_UNAVAILABLE, &json!(true)));
-    let (status, body) = cluster.adjust(4, "a1", &["p1"]).await;
-    assert_eq!((status, &body["definite"]), (StatusCode::SERVICE_UNAVAILABLE, &json!(true)));
+    assert_definite(cluster.get(3, "/policies/p1").await, StatusCode::SERVICE_UNAVAILABLE);
+    assert_definite(cluster.adjust(4, "a1", &["p1"]).await, StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(copy(&cluster, version).await.1["policy"], put["policy"]);
     assert_eq!(copy(&cluster, version + 1).await.0, StatusCode::SERVICE_UNAVAILABLE);
 }

@@ -1,13 +1,11 @@
 //! The mapping from accounts to partitions, which never changes, and the assignment of partitions to nodes, which moves
 //! as few partitions as balance requires. Without I/O.
 
-/// The partition of an account, by 64-bit FNV-1a: unlike the standard library's hasher, it is the same in all versions
-/// of this program.
+use ordeal_kit::internal::fnv1a;
+
+/// The partition of an account.
 pub(crate) fn partition_of(account: &str, partitions: usize) -> usize {
-    let hash = account.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    });
-    (hash % partitions.max(1) as u64) as usize
+    (fnv1a(account) % partitions.max(1) as u64) as usize
 }
 
 /// Balances partitions after nodes have joined. `current` is the previous assignment, to nodes in `nodes` only. In the

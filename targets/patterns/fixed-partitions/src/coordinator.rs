@@ -4,8 +4,9 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_kit::ApiError;
+use ordeal_kit::internal::post_json;
 use ordeal_kit::store::StoreError;
-use ordeal_kit::{ApiError, PeerError, encode};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::ledger::{self, Begun, Location, Order, Receipt, Refusal};
@@ -127,9 +128,8 @@ impl Node {
             account: order.to.clone(),
             amount: order.amount,
         };
-        let body = encode(&prepare).map_err(|e| e.to_string())?;
         let limit = deadline.min(Instant::now() + VOTE_TIMEOUT);
-        match timeout_at(limit, self.peers.post::<Vote>(to.node, PREPARE, body)).await {
+        match timeout_at(limit, post_json(&self.peers, to.node, PREPARE, &prepare)).await {
             Ok(Ok(vote)) => Ok(vote),
             Ok(Err(e)) => Err(e.to_string()),
             Err(_) => Err("the payee's owner did not answer in time".to_owned()),
@@ -149,8 +149,8 @@ impl Node {
 
     /// Sends the decision to the participant. Once it has applied a commit, the coordinator deletes its record.
     pub(crate) async fn send_decision(&self, tx: String, participant: usize, committed: bool) {
-        let Ok(body) = encode(&Finish { tx: tx.clone(), committed }) else { return };
-        let confirmed: Result<(), PeerError> = self.peers.post(participant, FINISH, body).await;
+        let finish = Finish { tx: tx.clone(), committed };
+        let confirmed = post_json::<()>(&self.peers, participant, FINISH, &finish).await;
         if confirmed.is_ok()
             && committed
             && let Err(why) = self.store.step(move |rows| ledger::forget(rows, &tx)).await

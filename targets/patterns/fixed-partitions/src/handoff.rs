@@ -3,8 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_kit::ApiError;
+use ordeal_kit::internal::post_json;
 use ordeal_kit::store::StoreError;
-use ordeal_kit::{ApiError, encode};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -71,7 +74,7 @@ impl Node {
     async fn hand_off(&self, to: Location) -> Result<(), ApiError> {
         let Location { node, part } = to;
         // Draining rejects transfers, so it must not start for a node that is down.
-        if !self.is_reachable(node).await? {
+        if self.ask::<()>(node, PING, &()).await.is_none() {
             tracing::debug!(part.partition, node, "the next owner does not answer");
             return Ok(());
         }
@@ -95,14 +98,10 @@ impl Node {
     /// Whether a node that leaves can be removed: it owns no partition, and no open transfer depends on it.
     pub(crate) async fn can_be_removed(self: &Arc<Self>, leaver: usize, map: &Map) -> Result<bool, ApiError> {
         let asked = Leaver { node: leaver, version: map.version };
-        let body = encode(&asked).map_err(|e| ApiError::internal(e.to_string()))?;
         let mut answers = JoinSet::new();
         for node in map.members().into_iter().chain([leaver]).filter(|node| *node != self.own) {
-            let (this, body) = (Arc::clone(self), body.clone());
-            answers.spawn(async move {
-                let answer = timeout(STAGE_TIMEOUT, this.peers.post::<bool>(node, CAN_REMOVE, body)).await;
-                matches!(answer, Ok(Ok(true)))
-            });
+            let this = Arc::clone(self);
+            answers.spawn(async move { this.ask(node, CAN_REMOVE, &asked).await == Some(true) });
         }
         let mut free = self.no_longer_needs(asked).await?;
         while let Some(answer) = answers.join_next().await {
@@ -131,10 +130,9 @@ impl Node {
         Ok(!handed && in_doubt.iter().all(|(_, promise)| promise.coordinator != node))
     }
 
-    async fn is_reachable(&self, node: usize) -> Result<bool, ApiError> {
-        let body = encode(&()).map_err(|e| ApiError::internal(e.to_string()))?;
-        let answer = timeout(STAGE_TIMEOUT, self.peers.post::<()>(node, PING, body)).await;
-        Ok(matches!(answer, Ok(Ok(()))))
+    /// Sends a message to a node; `None` if it does not answer within [`STAGE_TIMEOUT`].
+    async fn ask<A: DeserializeOwned>(&self, node: usize, path: &str, message: &impl Serialize) -> Option<A> {
+        timeout(STAGE_TIMEOUT, post_json(&self.peers, node, path, message)).await.ok()?.ok()
     }
 
     async fn resume(&self, partition: usize) -> Result<(), StoreError> {
@@ -157,9 +155,7 @@ impl Node {
         let Location { node, part } = to;
         let rows = ownership::copy(&self.store.read()?, part.partition, self.bug)?;
         let stage = Stage { part: Part { epoch: part.epoch + 1, ..part }, attempt, rows };
-        let body = encode(&stage).map_err(|e| ApiError::internal(e.to_string()))?;
-        let kept = timeout(STAGE_TIMEOUT, self.peers.post::<bool>(node, STAGE, body)).await;
-        Ok(matches!(kept, Ok(Ok(true))))
+        Ok(self.ask(node, STAGE, &stage).await == Some(true))
     }
 
     /// Changes the owner of a sealed partition in the map. If the next owner has left the cluster, this node serves the

@@ -139,12 +139,7 @@ pub(crate) fn open(rows: &mut dyn Rows, part: Part, id: &Id, balance: i64) -> St
 }
 
 /// Reads an account.
-pub(crate) fn read(
-    rows: &(impl ReadRows + ?Sized),
-    part: Part,
-    id: &Id,
-    bug: Option<Bug>,
-) -> Step<Option<Account>> {
+pub(crate) fn read(rows: &dyn ReadRows, part: Part, id: &Id, bug: Option<Bug>) -> Step<Option<Account>> {
     if !readable(rows, part, bug)? {
         return Ok(Err(Refusal::NotServed));
     }
@@ -196,11 +191,8 @@ pub(crate) fn transfer(
         let same = (&known.from.id, &known.to.id, known.amount) == (&order.from, &order.to, order.amount);
         return Ok(if same { Ok(Begun::Made(known)) } else { Err(Refusal::RequestReused) });
     }
-    let payer = match unlocked(rows, from, &order.from, bug)? {
-        Ok(account) => account,
-        Err(refusal) => return Ok(Err(refusal)),
-    };
-    let from_after = match add(payer, -order.amount) {
+    let payer = unlocked(rows, from, &order.from, bug)?;
+    let from_after = match payer.and_then(|payer| add(payer, -order.amount)) {
         Ok(account) => account,
         Err(refusal) => return Ok(Err(refusal)),
     };
@@ -286,7 +278,7 @@ pub(crate) fn abort(rows: &mut dyn Rows, tx: &str) -> Result<(), StoreError> {
 }
 
 /// The state of a transaction that this node coordinates.
-pub(crate) fn outcome(rows: &(impl ReadRows + ?Sized), tx: &str) -> Result<Outcome, StoreError> {
+pub(crate) fn outcome(rows: &dyn ReadRows, tx: &str) -> Result<Outcome, StoreError> {
     Ok(match get::<Outgoing>(rows, &format!("{OUTGOING}{tx}"))? {
         None => Outcome::Aborted,
         Some(outgoing) if outgoing.committed => Outcome::Committed,
@@ -312,14 +304,14 @@ pub(crate) fn forget(rows: &mut dyn Rows, tx: &str) -> Result<(), StoreError> {
 }
 
 /// Commit decisions that participants may not have applied yet.
-pub(crate) fn undelivered(rows: &(impl ReadRows + ?Sized)) -> Result<Vec<(String, Outgoing)>, StoreError> {
+pub(crate) fn undelivered(rows: &dyn ReadRows) -> Result<Vec<(String, Outgoing)>, StoreError> {
     let mut all = under::<Outgoing>(rows, OUTGOING)?;
     all.retain(|(_, outgoing)| outgoing.committed);
     Ok(all)
 }
 
 /// Transactions for which this participant has voted yes and knows no decision.
-pub(crate) fn in_doubt(rows: &(impl ReadRows + ?Sized)) -> Result<Vec<(String, Incoming)>, StoreError> {
+pub(crate) fn in_doubt(rows: &dyn ReadRows) -> Result<Vec<(String, Incoming)>, StoreError> {
     under(rows, INCOMING)
 }
 

@@ -33,6 +33,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use ordeal_kit::{BoxFuture, NodeArgs, PeerClient, PeerOptions, RequestIds, Server};
 use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 pub use bugs::{BUGS, Bug};
@@ -84,10 +85,18 @@ async fn start(args: &Args) -> anyhow::Result<Arc<Node>> {
     let store = Store::open(data_dir, id, lazy, |rows| ledger::recover(rows, partitions, *bug))
         .with_context(|| format!("cannot open the store in {}", data_dir.display()))?;
     let consensus = if own < founders { Some(start_consensus(args, founders).await?) } else { None };
+    let map_cache = MapCache {
+        own,
+        initial_members: founders,
+        partitions,
+        consensus,
+        peers: Arc::clone(&peers),
+        newest: watch::Sender::default(),
+    };
     Ok(Arc::new(Node {
         own,
         names: all.iter().map(|peer| peer.id.clone()).collect(),
-        map_cache: MapCache::new(own, founders, partitions, consensus, Arc::clone(&peers)),
+        map_cache,
         peers,
         store,
         transactions: RequestIds::new(id),

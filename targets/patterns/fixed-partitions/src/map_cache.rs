@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::{ApiError, PeerClient, PeerError, encode};
+use ordeal_kit::internal::post_json;
+use ordeal_kit::{ApiError, PeerClient, PeerError};
 use ordeal_raft::Consensus;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::map::{Answer, Command, Map};
-use crate::messages::{DECIDE, Decide, DecideAnswer, Failure, MAP, MapAnswer};
+use crate::messages::{DECIDE, Decide, DecideAnswer, Failure, MAP};
 
 /// The interval at which nodes refresh their copy.
 const POLL: Duration = Duration::from_millis(50);
@@ -25,20 +26,10 @@ pub(crate) struct MapCache {
     /// Only on an initial member.
     pub(crate) consensus: Option<Consensus<Map>>,
     pub(crate) peers: Arc<PeerClient>,
-    newest: watch::Sender<Arc<Map>>,
+    pub(crate) newest: watch::Sender<Arc<Map>>,
 }
 
 impl MapCache {
-    pub(crate) fn new(
-        own: usize,
-        initial_members: usize,
-        partitions: usize,
-        consensus: Option<Consensus<Map>>,
-        peers: Arc<PeerClient>,
-    ) -> Self {
-        MapCache { own, initial_members, partitions, consensus, peers, newest: watch::Sender::default() }
-    }
-
     /// The newest map that this node has received.
     pub(crate) fn map(&self) -> Option<Arc<Map>> {
         Some(Arc::clone(&self.newest.borrow())).filter(|map| !map.owners.is_empty())
@@ -104,9 +95,8 @@ impl MapCache {
             let map = consensus.read(Map::clone).await.ok()?;
             return Some(map).filter(|map| !map.owners.is_empty());
         }
-        let body = encode(&()).ok()?;
         for member in self.reachable_first() {
-            if let Ok(Some(map)) = self.peers.post::<MapAnswer>(member, MAP, body.clone()).await {
+            if let Ok(Some(map)) = post_json(&self.peers, member, MAP, &()).await {
                 return Some(map);
             }
         }
@@ -118,10 +108,9 @@ impl MapCache {
         if let Some(consensus) = &self.consensus {
             return Ok(consensus.propose(&decide.request, &decide.command).await?.answer);
         }
-        let body = encode(&decide).map_err(|e| ApiError::internal(e.to_string()))?;
         let (mut last, mut unknown_outcome) = (Failure::retryable("no initial member can be reached"), false);
         for member in self.reachable_first() {
-            last = match self.peers.post::<DecideAnswer>(member, DECIDE, body.clone()).await {
+            last = match post_json::<DecideAnswer>(&self.peers, member, DECIDE, &decide).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(failure)) => failure,
                 Err(e @ (PeerError::Busy | PeerError::Unreachable)) => Failure::retryable(e.to_string()),

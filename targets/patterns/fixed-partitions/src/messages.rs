@@ -6,8 +6,8 @@ use ordeal_kit::{ApiError, Id};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::ledger::{Account, Order, Outcome, Refusal};
-use crate::map::{Answer, Command, Map, Part};
+use crate::ledger::{Account, Order, Refusal};
+use crate::map::{Answer, Command, Part};
 use crate::rows::Row;
 
 /// Forwards a client's request to the owner of an account. The answer is a [`Reply`].
@@ -16,7 +16,7 @@ pub(crate) const FORWARD: &str = "/node/ask";
 pub(crate) const PREPARE: &str = "/node/prepare";
 /// Sends the coordinator's decision. The answer, `()`, confirms that the participant has applied it.
 pub(crate) const FINISH: &str = "/node/finish";
-/// Requests the coordinator's decision. The answer is an [`Outcome`].
+/// Requests the coordinator's decision. The answer is an [`Outcome`](crate::ledger::Outcome).
 pub(crate) const OUTCOME: &str = "/node/outcome";
 /// Reads accounts of one owner at one moment. The answer is an [`AccountsAnswer`].
 pub(crate) const READ_ACCOUNTS: &str = "/node/look";
@@ -148,9 +148,6 @@ pub(crate) struct GetOutcome {
     pub(crate) tx: String,
 }
 
-/// The answer to [`OUTCOME`].
-pub(crate) type OutcomeAnswer = Outcome;
-
 /// Body of [`READ_ACCOUNTS`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ReadAccounts {
@@ -176,9 +173,6 @@ pub(crate) struct Stage {
     pub(crate) attempt: u64,
     pub(crate) rows: Vec<Row>,
 }
-
-/// The answer to [`MAP`].
-pub(crate) type MapAnswer = Option<Map>;
 
 /// Body of [`DECIDE`].
 #[derive(Clone, Debug, Serialize, Deserialize)]

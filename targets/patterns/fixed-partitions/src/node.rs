@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::{ApiError, Id, PeerClient, PeerError, RequestIds, encode};
-use serde_json::Value;
+use ordeal_kit::internal::post_json;
+use ordeal_kit::{ApiError, Id, PeerClient, PeerError, RequestIds};
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::assign::partition_of;
@@ -90,8 +91,7 @@ impl Node {
         if node == self.own {
             return self.answer(asked).await;
         }
-        let body = encode(&asked).map_err(|e| ApiError::internal(e.to_string()))?;
-        match self.peers.post::<Reply>(node, FORWARD, body).await {
+        match post_json(&self.peers, node, FORWARD, &asked).await {
             Ok(reply) => reply,
             Err(e @ (PeerError::Busy | PeerError::Unreachable)) => Err(Failure::retryable(e.to_string())),
             Err(e) => Err(Failure::unknown_outcome(e.to_string())),
@@ -104,14 +104,15 @@ impl Node {
         let deadline = Instant::now() + Duration::from_millis(within_ms);
         match request {
             Request::Open { id, balance } => {
-                json(self.store.step(move |rows| ledger::open(rows, part, &id, balance)).await??)
+                let opened = self.store.step(move |rows| ledger::open(rows, part, &id, balance)).await??;
+                Ok(json!(opened))
             }
             Request::Read { id } => self.read(&id, part, deadline).await,
             Request::Transfer(order) => {
                 // Continues if the client gives up, so that no lock remains.
                 let node = Arc::clone(self);
                 let made = tokio::spawn(async move { node.transfer(order, part, deadline).await });
-                json(made.await.map_err(|e| ApiError::internal(e.to_string()))??)
+                Ok(json!(made.await.map_err(|e| ApiError::internal(e.to_string()))??))
             }
         }
     }
@@ -121,12 +122,8 @@ impl Node {
         loop {
             match ledger::read(&self.store.read()?, part, id, self.bug)? {
                 Err(Refusal::Locked) if Instant::now() + LOCK_POLL < deadline => sleep(LOCK_POLL).await,
-                read => return json(read?.ok_or_else(|| Refusal::NoAccount(id.clone()))?),
+                read => return Ok(json!(read?.ok_or_else(|| Refusal::NoAccount(id.clone()))?)),
             }
         }
     }
-}
-
-fn json(answer: impl serde::Serialize) -> Reply {
-    Ok(serde_json::to_value(answer).map_err(|e| ApiError::internal(e.to_string()))?)
 }

@@ -44,19 +44,12 @@ pub(crate) struct Ownership {
 }
 
 /// This node's record of a partition.
-pub(crate) fn own(
-    rows: &(impl ReadRows + ?Sized),
-    partition: usize,
-) -> Result<Option<Ownership>, StoreError> {
+pub(crate) fn own(rows: &dyn ReadRows, partition: usize) -> Result<Option<Ownership>, StoreError> {
     get(rows, &rows::own(partition))
 }
 
 /// Whether this node may change the partition at this epoch.
-pub(crate) fn serves(
-    rows: &(impl ReadRows + ?Sized),
-    part: Part,
-    bug: Option<Bug>,
-) -> Result<bool, StoreError> {
+pub(crate) fn serves(rows: &dyn ReadRows, part: Part, bug: Option<Bug>) -> Result<bool, StoreError> {
     let unfenced = bug == Some(Bug::HandoffWithoutFencing);
     let may = |own: Ownership| match own.stage {
         Stage::Serving => true,
@@ -67,18 +60,14 @@ pub(crate) fn serves(
 }
 
 /// Whether this node may read the partition at this epoch.
-pub(crate) fn readable(
-    rows: &(impl ReadRows + ?Sized),
-    part: Part,
-    bug: Option<Bug>,
-) -> Result<bool, StoreError> {
+pub(crate) fn readable(rows: &dyn ReadRows, part: Part, bug: Option<Bug>) -> Result<bool, StoreError> {
     let draining = own(rows, part.partition)?;
     let draining = draining.is_some_and(|own| own.stage == Stage::Draining && own.epoch == part.epoch);
     Ok(draining || serves(rows, part, bug)?)
 }
 
 /// This node's records of all partitions.
-pub(crate) fn all(rows: &(impl ReadRows + ?Sized)) -> Result<BTreeMap<usize, Ownership>, StoreError> {
+pub(crate) fn all(rows: &dyn ReadRows) -> Result<BTreeMap<usize, Ownership>, StoreError> {
     let rows = under::<Ownership>(rows, rows::OWN)?;
     // The keys are always numbers.
     Ok(rows.into_iter().filter_map(|(partition, own)| Some((partition.parse().ok()?, own))).collect())
@@ -143,7 +132,7 @@ fn outdated_at(own: Ownership, epoch: u64) -> bool {
 
 /// Whether this node has no data that others need. Staged copies on a leaving node are not needed, because it can no
 /// longer become an owner.
-pub(crate) fn has_nothing(rows: &(impl ReadRows + ?Sized)) -> Result<bool, StoreError> {
+pub(crate) fn has_nothing(rows: &dyn ReadRows) -> Result<bool, StoreError> {
     Ok(all(rows)?.values().all(|own| matches!(own.stage, Stage::Gone | Stage::Staged)))
 }
 
@@ -165,7 +154,7 @@ pub(crate) fn drain(rows: &mut dyn Rows, part: Part, to: usize) -> Result<Option
 }
 
 /// Whether no transfer of the partition is undecided.
-pub(crate) fn drained(rows: &(impl ReadRows + ?Sized), partition: usize) -> Result<bool, StoreError> {
+pub(crate) fn drained(rows: &dyn ReadRows, partition: usize) -> Result<bool, StoreError> {
     Ok(rows.rows(&rows::locks(partition))?.is_empty())
 }
 
@@ -180,11 +169,7 @@ pub(crate) fn undrain(rows: &mut dyn Rows, partition: usize) -> Result<(), Store
 }
 
 /// Step 2 at the source: all rows of the partition.
-pub(crate) fn copy(
-    rows: &(impl ReadRows + ?Sized),
-    partition: usize,
-    bug: Option<Bug>,
-) -> Result<Vec<Row>, StoreError> {
+pub(crate) fn copy(rows: &dyn ReadRows, partition: usize, bug: Option<Bug>) -> Result<Vec<Row>, StoreError> {
     let mut copied = rows.rows(&rows::partition(partition))?;
     if bug == Some(Bug::RequestsLeftBehind) {
         let requests = rows::requests(partition);

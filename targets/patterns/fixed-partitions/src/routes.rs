@@ -7,17 +7,18 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json as Answer, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Id, InFlight, Json, Path, Query, strict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::bugs::Bug;
-use crate::ledger::{self, Account, Order};
-use crate::map::{Command, Map, Part};
+use crate::ledger::{self, Account, Order, Outcome};
+use crate::map::{Command, Map, Owner, Part};
 use crate::messages::{
     AccountsAnswer, CAN_REMOVE, DECIDE, Decide, DecideAnswer, FINISH, FORWARD, Failure, Finish, Forwarded,
-    GetOutcome, Leaver, MAP, MapAnswer, OUTCOME, OutcomeAnswer, PING, PREPARE, Prepare, READ_ACCOUNTS,
-    ReadAccounts, Reply, Request, STAGE, Stage, Vote,
+    GetOutcome, Leaver, MAP, OUTCOME, PING, PREPARE, Prepare, READ_ACCOUNTS, ReadAccounts, Reply, Request,
+    STAGE, Stage, Vote,
 };
 use crate::node::Node;
 use crate::ownership;
@@ -94,12 +95,12 @@ struct NewAccount {
     balance: i64,
 }
 
-async fn open(State(node): Shared, Json(new): Json<NewAccount>) -> Result<Answer<Value>, ApiError> {
+async fn open(State(node): Shared, Json(new): Json<NewAccount>) -> JsonResult<Value> {
     let balance = amount(new.balance, 0)?;
     node.handle(Request::Open { id: new.id, balance }).await.map(Answer)
 }
 
-async fn account(State(node): Shared, Path(id): Path<Id>) -> Result<Answer<Value>, ApiError> {
+async fn account(State(node): Shared, Path(id): Path<Id>) -> JsonResult<Value> {
     node.handle(Request::Read { id }).await.map(Answer)
 }
 
@@ -112,7 +113,7 @@ struct NewTransfer {
     amount: i64,
 }
 
-async fn transfer(State(node): Shared, Json(new): Json<NewTransfer>) -> Result<Answer<Value>, ApiError> {
+async fn transfer(State(node): Shared, Json(new): Json<NewTransfer>) -> JsonResult<Value> {
     let NewTransfer { request_id, from, to, amount: cents } = new;
     if from == to {
         return Err(ApiError::malformed("a transfer needs two different accounts"));
@@ -148,10 +149,7 @@ struct BalancesAnswer {
     balances: BTreeMap<Id, Option<Account>>,
 }
 
-async fn balances(
-    State(node): Shared,
-    Query(accounts): Query<Accounts>,
-) -> Result<Answer<BalancesAnswer>, ApiError> {
+async fn balances(State(node): Shared, Query(accounts): Query<Accounts>) -> JsonResult<BalancesAnswer> {
     let ids = accounts.read()?;
     if ids.is_empty() {
         return Err(ApiError::malformed("name at least one account: ids=a1,a2"));
@@ -159,37 +157,17 @@ async fn balances(
     Ok(Answer(BalancesAnswer { balances: node.balances(&ids).await? }))
 }
 
-#[derive(Serialize)]
-struct PartitionsAnswer<'a> {
-    partitions: Vec<PartitionAt<'a>>,
-    nodes: Vec<&'a str>,
-    accounts: BTreeMap<String, usize>,
-}
-
-#[derive(Serialize)]
-struct PartitionAt<'a> {
-    partition: usize,
-    node: &'a str,
-    epoch: u64,
-}
-
-async fn partitions(
-    State(node): Shared,
-    Query(accounts): Query<Accounts>,
-) -> Result<Answer<Value>, ApiError> {
+async fn partitions(State(node): Shared, Query(accounts): Query<Accounts>) -> JsonResult<Value> {
     let ids = accounts.read()?;
     let unconfirmed = || ApiError::unavailable("no initial member can confirm the partition map");
     let map = node.map_cache.latest().await.ok_or_else(unconfirmed)?;
     let name = |at: usize| node.names[at].as_str();
-    let owners = map.owners.iter().enumerate();
-    let answer = PartitionsAnswer {
-        partitions: owners
-            .map(|(partition, owner)| PartitionAt { partition, node: name(owner.node), epoch: owner.epoch })
-            .collect(),
-        nodes: map.members().into_iter().map(name).collect(),
-        accounts: node.partitions_of(&ids, &map),
-    };
-    serde_json::to_value(answer).map(Answer).map_err(|e| ApiError::internal(e.to_string()))
+    let shown = |(partition, owner): (usize, &Owner)| json!({ "partition": partition, "node": name(owner.node), "epoch": owner.epoch });
+    let partitions: Vec<Value> = map.owners.iter().enumerate().map(shown).collect();
+    let nodes: Vec<&str> = map.members().into_iter().map(name).collect();
+    Ok(Answer(
+        json!({ "partitions": partitions, "nodes": nodes, "accounts": node.partitions_of(&ids, &map) }),
+    ))
 }
 
 #[derive(Deserialize)]
@@ -216,7 +194,7 @@ async fn change_members(node: &Node, request: String, command: Command) -> Resul
     node.map_cache.latest().await.ok_or_else(unconfirmed)
 }
 
-async fn join(State(node): Shared, Json(new): Json<OfNode>) -> Result<Answer<Value>, ApiError> {
+async fn join(State(node): Shared, Json(new): Json<OfNode>) -> JsonResult<Value> {
     let index = new.index(&node)?;
     // The first map has only the initial members: an earlier join would be lost, but its retry would count as done.
     if node.map_cache.map().is_none() {
@@ -236,7 +214,7 @@ async fn join(State(node): Shared, Json(new): Json<OfNode>) -> Result<Answer<Val
 }
 
 /// Removes a node; succeeds once the others no longer need it.
-async fn leave(State(node): Shared, Json(leaving): Json<OfNode>) -> Result<Answer<Value>, ApiError> {
+async fn leave(State(node): Shared, Json(leaving): Json<OfNode>) -> JsonResult<Value> {
     let (index, at_once) = (leaving.index(&node)?, node.bug == Some(Bug::LeaverNotEmptied));
     if index < node.map_cache.initial_members {
         return Err(ApiError::conflict(format!("{} is an initial member and cannot leave", leaving.id)));
@@ -260,25 +238,19 @@ async fn forwarded(State(node): Shared, Json(forwarded): Json<Forwarded>) -> Ans
     Answer(node.answer(forwarded).await)
 }
 
-async fn prepare(State(node): Shared, Json(prepare): Json<Prepare>) -> Result<Answer<Vote>, ApiError> {
+async fn prepare(State(node): Shared, Json(prepare): Json<Prepare>) -> JsonResult<Vote> {
     Ok(Answer(node.prepare(prepare).await?))
 }
 
-async fn finish(State(node): Shared, Json(finish): Json<Finish>) -> Result<Answer<()>, ApiError> {
+async fn finish(State(node): Shared, Json(finish): Json<Finish>) -> JsonResult<()> {
     Ok(Answer(node.finish(finish).await?))
 }
 
-async fn outcome(
-    State(node): Shared,
-    Json(which): Json<GetOutcome>,
-) -> Result<Answer<OutcomeAnswer>, ApiError> {
+async fn outcome(State(node): Shared, Json(which): Json<GetOutcome>) -> JsonResult<Outcome> {
     Ok(Answer(ledger::outcome(&node.store.read()?, &which.tx)?))
 }
 
-async fn read_accounts(
-    State(node): Shared,
-    Json(at): Json<ReadAccounts>,
-) -> Result<Answer<AccountsAnswer>, ApiError> {
+async fn read_accounts(State(node): Shared, Json(at): Json<ReadAccounts>) -> JsonResult<AccountsAnswer> {
     Ok(Answer(node.read_own(&at)?))
 }
 
@@ -286,11 +258,11 @@ async fn hello(Json(()): Json<()>) -> Answer<()> {
     Answer(())
 }
 
-async fn free(State(node): Shared, Json(leaver): Json<Leaver>) -> Result<Answer<bool>, ApiError> {
+async fn free(State(node): Shared, Json(leaver): Json<Leaver>) -> JsonResult<bool> {
     Ok(Answer(node.no_longer_needs(leaver).await?))
 }
 
-async fn stage(State(node): Shared, Json(stage): Json<Stage>) -> Result<Answer<bool>, ApiError> {
+async fn stage(State(node): Shared, Json(stage): Json<Stage>) -> JsonResult<bool> {
     let Stage { part, attempt, rows: copied } = stage;
     let Part { partition, epoch } = part;
     let kept = node.store.step(move |rows| ownership::stage(rows, part, attempt, &copied)).await?;
@@ -298,7 +270,7 @@ async fn stage(State(node): Shared, Json(stage): Json<Stage>) -> Result<Answer<b
     Ok(Answer(kept))
 }
 
-async fn map(State(node): Shared) -> Answer<MapAnswer> {
+async fn map(State(node): Shared) -> Answer<Option<Map>> {
     Answer(match &node.map_cache.consensus {
         Some(_) => node.map_cache.latest().await,
         None => None,

@@ -30,10 +30,7 @@ pub(crate) trait Rows: ReadRows {
 }
 
 /// Reads a row.
-pub(crate) fn get<T: DeserializeOwned>(
-    rows: &(impl ReadRows + ?Sized),
-    key: &str,
-) -> Result<Option<T>, StoreError> {
+pub(crate) fn get<T: DeserializeOwned>(rows: &dyn ReadRows, key: &str) -> Result<Option<T>, StoreError> {
     Ok(rows.row(key)?.map(|row| serde_json::from_str(&row)).transpose()?)
 }
 
@@ -44,7 +41,7 @@ pub(crate) fn put(rows: &mut dyn Rows, key: &str, value: &impl Serialize) -> Res
 
 /// Reads all rows with this key prefix; the returned keys lack it.
 pub(crate) fn under<T: DeserializeOwned>(
-    rows: &(impl ReadRows + ?Sized),
+    rows: &dyn ReadRows,
     prefix: &str,
 ) -> Result<Vec<(String, T)>, StoreError> {
     let rows = rows.rows(prefix)?;

@@ -5,15 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_kit::ApiError;
+use ordeal_kit::internal::post_json;
 use ordeal_kit::store::StoreError;
-use ordeal_kit::{ApiError, encode};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::bugs::Bug;
 use crate::ledger::{self, Incoming, Outcome};
-use crate::messages::{Finish, GetOutcome, OUTCOME, OutcomeAnswer, Prepare, Vote};
+use crate::messages::{Finish, GetOutcome, OUTCOME, Prepare, Vote};
 use crate::node::Node;
 use crate::rows::Rows;
 
@@ -112,8 +113,8 @@ impl Node {
     /// Requests the decision from the coordinator and applies it. Until the coordinator answers, the account stays
     /// locked: the known weakness of two-phase commit.
     async fn resolve(&self, tx: String, incoming: Incoming, since: Instant) {
-        let Ok(body) = encode(&GetOutcome { tx: tx.clone() }) else { return };
-        let asked = self.peers.post::<OutcomeAnswer>(incoming.coordinator, OUTCOME, body);
+        let which = GetOutcome { tx: tx.clone() };
+        let asked = post_json(&self.peers, incoming.coordinator, OUTCOME, &which);
         let committed = match timeout(ANSWER_TIMEOUT, asked).await {
             Ok(Ok(Outcome::Committed)) => true,
             Ok(Ok(Outcome::Aborted)) => false,

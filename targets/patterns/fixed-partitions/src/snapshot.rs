@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::{ApiError, Id, encode};
+use ordeal_kit::internal::post_json;
+use ordeal_kit::{ApiError, Id};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -93,8 +94,7 @@ impl Node {
         let seen = if owner == self.own {
             self.read_own(&at).map_err(|e| e.reason)?
         } else {
-            let body = encode(&at).map_err(|e| e.to_string())?;
-            self.peers.post::<AccountsAnswer>(owner, READ_ACCOUNTS, body).await.map_err(|e| e.to_string())?
+            post_json(&self.peers, owner, READ_ACCOUNTS, &at).await.map_err(|e| e.to_string())?
         };
         seen.map_err(|refusal| refusal.to_string())
     }

@@ -3,8 +3,9 @@
 
 use std::path::Path;
 
+use ordeal_kit::internal::tables::read_table;
 use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
-use redb::{ReadOnlyTable, ReadableTable, Table, TableDefinition, WriteTransaction};
+use redb::{ReadableTable, Table, TableDefinition, WriteTransaction};
 
 use crate::rows::{ReadRows, Row, Rows};
 
@@ -32,8 +33,7 @@ impl Store {
 
     /// The rows of the last commit.
     pub(crate) fn read(&self) -> Result<impl ReadRows + use<>, StoreError> {
-        let table = self.storage.read()?.open_table(ROWS).map_err(database_error)?;
-        Ok(Read(table))
+        Ok(Stored { table: read_table(&self.storage, ROWS)?, changed: false })
     }
 
     /// Runs a step, and returns its answer once it is durable.
@@ -64,14 +64,14 @@ impl ordeal_kit::store::Writer for Writer {
     }
 }
 
-/// Rows in a read transaction.
-struct Read(ReadOnlyTable<&'static str, &'static str>);
-
-/// Rows in a write transaction.
-struct Written<'t> {
-    table: Table<'t, &'static str, &'static str>,
+/// Rows in a table.
+struct Stored<T> {
+    table: T,
     changed: bool,
 }
+
+/// Rows in a write transaction.
+type Written<'t> = Stored<Table<'t, &'static str, &'static str>>;
 
 impl<'t> Written<'t> {
     fn open(transaction: &'t WriteTransaction) -> Result<Self, StoreError> {
@@ -79,45 +79,21 @@ impl<'t> Written<'t> {
     }
 }
 
-fn row(
-    table: &impl ReadableTable<&'static str, &'static str>,
-    key: &str,
-) -> Result<Option<String>, StoreError> {
-    Ok(table.get(key).map_err(database_error)?.map(|row| row.value().to_owned()))
-}
+impl<T: ReadableTable<&'static str, &'static str>> ReadRows for Stored<T> {
+    fn row(&self, key: &str) -> Result<Option<String>, StoreError> {
+        Ok(self.table.get(key).map_err(database_error)?.map(|row| row.value().to_owned()))
+    }
 
-fn rows(
-    table: &impl ReadableTable<&'static str, &'static str>,
-    prefix: &str,
-) -> Result<Vec<Row>, StoreError> {
-    let mut found = Vec::new();
-    for row in table.range(prefix..).map_err(database_error)? {
-        let (key, value) = row.map_err(database_error)?;
-        if !key.value().starts_with(prefix) {
-            break;
+    fn rows(&self, prefix: &str) -> Result<Vec<Row>, StoreError> {
+        let mut found = Vec::new();
+        for row in self.table.range(prefix..).map_err(database_error)? {
+            let (key, value) = row.map_err(database_error)?;
+            if !key.value().starts_with(prefix) {
+                break;
+            }
+            found.push((key.value().to_owned(), value.value().to_owned()));
         }
-        found.push((key.value().to_owned(), value.value().to_owned()));
-    }
-    Ok(found)
-}
-
-impl ReadRows for Read {
-    fn row(&self, key: &str) -> Result<Option<String>, StoreError> {
-        row(&self.0, key)
-    }
-
-    fn rows(&self, prefix: &str) -> Result<Vec<Row>, StoreError> {
-        rows(&self.0, prefix)
-    }
-}
-
-impl ReadRows for Written<'_> {
-    fn row(&self, key: &str) -> Result<Option<String>, StoreError> {
-        row(&self.table, key)
-    }
-
-    fn rows(&self, prefix: &str) -> Result<Vec<Row>, StoreError> {
-        rows(&self.table, prefix)
+        Ok(found)
     }
 }
 

@@ -1,5 +1,6 @@
 //! Tests of the contract on a cluster of three initial members and two nodes that join.
 
+use ordeal_kit::internal::testing::{assert_definite, assert_maybe_done};
 use ordeal_kit::testing::{Nodes, PATIENCE};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -63,13 +64,6 @@ impl TestCluster {
         }
     }
 
-    /// Retries a join or leave that a later request has undone.
-    async fn assert_undone(&self, path: &str, request: &Value, reason: &str) {
-        let (status, late) = self.post(0, path, request).await;
-        assert_eq!((status, &late["definite"]), (StatusCode::GATEWAY_TIMEOUT, &json!(false)), "{late}");
-        assert!(late["error"].as_str().unwrap().contains(reason), "{late}");
-    }
-
     async fn join(&self, asked: usize, node: usize) {
         let id = format!("n{}", node + 1);
         self.until_done(asked, "/nodes", json!({ "request_id": format!("join-{id}"), "id": id })).await;
@@ -125,10 +119,9 @@ async fn every_node_accepts_every_request_and_a_retry_has_no_further_effect() {
             );
         }
     }
-    let too_much = cluster.post(0, "/transfers", &order("t", "a0", "a1", 101)).await;
-    assert_eq!((too_much.0, &too_much.1["definite"]), (StatusCode::CONFLICT, &json!(true)));
-    let nobody = cluster.post(1, "/transfers", &order("t", "a0", "nobody", 1)).await;
-    assert_eq!((nobody.0, &nobody.1["definite"]), (StatusCode::NOT_FOUND, &json!(true)));
+    assert_definite(cluster.post(0, "/transfers", &order("t", "a0", "a1", 101)).await, StatusCode::CONFLICT);
+    let refused = cluster.post(1, "/transfers", &order("t", "a0", "nobody", 1)).await;
+    assert_definite(refused, StatusCode::NOT_FOUND);
     let otherwise = cluster.post(2, "/transfers", &order("t0", "a0", "a1", 2)).await;
     assert_eq!(otherwise.0, StatusCode::CONFLICT);
     assert_eq!(cluster.get(0, "/accounts/nobody").await.0, StatusCode::NOT_FOUND);
@@ -171,8 +164,8 @@ async fn nodes_that_join_take_their_share_and_nothing_else_moves() {
         assert_eq!(total(&cluster.snapshot(node).await), 600);
         assert_eq!(cluster.until_done(node, "/transfers", order("t1", "a0", "a1", 10)).await, made);
     }
-    let unknown = cluster.post(0, "/nodes", &json!({ "request_id": "j", "id": "n9" })).await;
-    assert_eq!((unknown.0, &unknown.1["definite"]), (StatusCode::NOT_FOUND, &json!(true)));
+    let refused = cluster.post(0, "/nodes", &json!({ "request_id": "j", "id": "n9" })).await;
+    assert_definite(refused, StatusCode::NOT_FOUND);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -187,7 +180,7 @@ async fn a_node_leaves_after_handing_off_its_partitions_and_can_be_replaced() {
     let map = cluster.get(0, "/partitions").await.1;
     assert_eq!(map["nodes"], json!(["n1", "n2", "n3"]));
     let join = json!({ "request_id": "join-n4", "id": "n4" });
-    cluster.assert_undone("/nodes", &join, "n4 has left").await;
+    assert_maybe_done(cluster.post(0, "/nodes", &join).await, "n4 has left");
     let args: NodeArgs<Bug> = cluster.nodes.args(3, None);
     cluster.nodes.stop(3).await;
     std::fs::remove_dir_all(&args.data_dir).unwrap();
@@ -195,11 +188,11 @@ async fn a_node_leaves_after_handing_off_its_partitions_and_can_be_replaced() {
 
     cluster.start_node(3).await;
     cluster.until_done(0, "/nodes", json!({ "request_id": "again", "id": "n4" })).await;
-    cluster.assert_undone("/leaving", &leave, "n4 has joined again").await;
+    assert_maybe_done(cluster.post(0, "/leaving", &leave).await, "n4 has joined again");
     cluster.balanced(3, &[2, 2, 2, 2]).await;
     assert_eq!(total(&cluster.snapshot(3).await), 600);
-    let founder = cluster.post(0, "/leaving", &json!({ "request_id": "l2", "id": "n1" })).await;
-    assert_eq!((founder.0, &founder.1["definite"]), (StatusCode::CONFLICT, &json!(true)));
+    let refused = cluster.post(0, "/leaving", &json!({ "request_id": "l2", "id": "n1" })).await;
+    assert_definite(refused, StatusCode::CONFLICT);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,12 +1,12 @@
 //! A coordinator: proposes lease commands to the replicated log, and expires leases.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::StatusCode;
 use axum::routing::{any, get, post};
 use axum::{Json as Answered, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::lease::{Clock, Terms};
 use ordeal_kit::{ApiError, Id, InFlight, Json, Path, RequestIds};
 use ordeal_raft::{COMMAND_BYTES_MAX, Consensus, Refused};
@@ -14,7 +14,8 @@ use ordeal_raft::{COMMAND_BYTES_MAX, Consensus, Refused};
 use crate::bugs::Bug;
 use crate::coordinators::{Outcome, PROPOSE, Proposal, TABLE};
 use crate::expiry::Watch;
-use crate::leases::{Answer, Command, Lease, Leases};
+use crate::leases::{Answer, Command, Leases};
+use crate::maintenance::every;
 use crate::routes::{LeaseAnswer, REQUESTS_MAX};
 
 /// How often leases are checked, relative to their duration.
@@ -59,8 +60,7 @@ impl Coordinator {
     pub(crate) async fn expire(self: Arc<Self>) {
         let forgets = self.bug == Some(Bug::LeasesForgottenOnRestart);
         let mut watch = Watch::new(if forgets { self.leases.status().last } else { 0 });
-        let mut ticks = tokio::time::interval((self.terms.lease / CHECKS_PER_LEASE).max(TICK_MIN));
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut ticks = every(self.terms.lease / CHECKS_PER_LEASE);
         loop {
             ticks.tick().await;
             // The clock is read after the leases, so that a renewal is never seen too early.
@@ -77,13 +77,7 @@ impl Coordinator {
             }
         }
     }
-
-    async fn lookup(&self, symbol: &Id) -> Result<Option<Lease>, Refused> {
-        self.leases.read(|leases| leases.0.get(symbol).cloned()).await
-    }
 }
-
-const TICK_MIN: Duration = Duration::from_millis(5);
 
 /// All routes of a coordinator: lease lookups of clients, and commands of price nodes.
 pub(crate) fn router(coordinator: Arc<Coordinator>) -> Router {
@@ -105,6 +99,8 @@ pub(crate) fn router(coordinator: Arc<Coordinator>) -> Router {
         .merge(InFlight::new(REQUESTS_MAX).around(nodes))
 }
 
+type Shared = State<Arc<Coordinator>>;
+
 fn not_a_price_node() -> ApiError {
     ApiError::refused(
         StatusCode::MISDIRECTED_REQUEST,
@@ -112,20 +108,14 @@ fn not_a_price_node() -> ApiError {
     )
 }
 
-async fn lookup(
-    State(coordinator): State<Arc<Coordinator>>,
-    Path(symbol): Path<Id>,
-) -> Result<Answered<LeaseAnswer>, ApiError> {
-    Ok(Answered(coordinator.lookup(&symbol).await?.into()))
+async fn lookup(State(coordinator): Shared, Path(symbol): Path<Id>) -> JsonResult<LeaseAnswer> {
+    Ok(Answered(coordinator.leases.read(|leases| leases.0.get(&symbol).cloned()).await?.into()))
 }
 
-async fn propose(
-    State(coordinator): State<Arc<Coordinator>>,
-    Json(proposal): Json<Proposal>,
-) -> Answered<Outcome> {
+async fn propose(State(coordinator): Shared, Json(proposal): Json<Proposal>) -> Answered<Outcome> {
     Answered(coordinator.propose(proposal).await)
 }
 
-async fn table(State(coordinator): State<Arc<Coordinator>>) -> Answered<Option<Leases>> {
+async fn table(State(coordinator): Shared) -> Answered<Option<Leases>> {
     Answered(coordinator.leases.read(Clone::clone).await.ok())
 }

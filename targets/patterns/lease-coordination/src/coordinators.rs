@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ordeal_kit::{ApiError, Id, Peer, PeerClient, PeerError, PeerOptions, RequestIds, encode};
+use ordeal_kit::internal::post_json;
+use ordeal_kit::{ApiError, Id, Peer, PeerClient, PeerError, PeerOptions, RequestIds};
 use serde::{Deserialize, Serialize};
 
 use crate::leases::{Answer, Command, Leases};
@@ -64,12 +65,9 @@ impl Coordinators {
     /// Proposes a command: tries each coordinator at most once, with the same request id.
     pub(crate) async fn propose(&self, command: Command) -> Outcome {
         let asked = Proposal { request: self.request_ids.next(), command };
-        let Ok(body) = encode(&asked) else {
-            return Outcome::NotDone("cannot encode the command".to_owned());
-        };
         let mut maybe = false;
         for at in self.preferred_first() {
-            match self.peers.post(at, PROPOSE, body.clone()).await {
+            match post_json(&self.peers, at, PROPOSE, &asked).await {
                 Ok(Outcome::Done(answer)) => {
                     self.preferred.store(at, Ordering::Relaxed);
                     return Outcome::Done(answer);
@@ -86,9 +84,8 @@ impl Coordinators {
 
     /// Reads all leases linearizably.
     pub(crate) async fn table(&self) -> Option<Leases> {
-        let body = encode(&()).ok()?;
         for at in self.preferred_first() {
-            if let Ok(Some(leases)) = self.peers.post::<Option<Leases>>(at, TABLE, body.clone()).await {
+            if let Ok(Some(leases)) = post_json(&self.peers, at, TABLE, &()).await {
                 self.preferred.store(at, Ordering::Relaxed);
                 return Some(leases);
             }

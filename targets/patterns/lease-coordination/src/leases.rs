@@ -117,11 +117,9 @@ impl Leases {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use ordeal_kit::internal::testing::id;
 
-    fn id(text: &str) -> Id {
-        text.parse().unwrap()
-    }
+    use super::*;
 
     struct Log(Leases, u64);
 

@@ -2,10 +2,11 @@
 //! holders.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ordeal_kit::Id;
+use ordeal_kit::internal::locked;
 use tokio::task::JoinSet;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
@@ -19,7 +20,7 @@ const RENEWALS_PER_LEASE: u32 = 3;
 /// How often prices are copied, relative to the maximum age for local reads.
 const POLLS_PER_STALENESS: u32 = 5;
 
-fn every(time: Duration) -> Interval {
+pub(crate) fn every(time: Duration) -> Interval {
     let mut ticks = interval(time.max(Duration::from_millis(5)));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks
@@ -84,7 +85,7 @@ impl Copies {
         if let Some(quote) = self.price_node.quote(symbol) {
             return Some(quote);
         }
-        let (quote, at) = *self.lock().get(symbol)?;
+        let (quote, at) = *locked(&self.copies).get(symbol)?;
         let age = self.price_node.clock.now().saturating_sub(at);
         let fresh = age <= self.price_node.terms.shortened(self.staleness);
         (fresh || self.price_node.bug == Some(Bug::LocalReadsOfAnyAge)).then_some(quote)
@@ -107,17 +108,13 @@ impl Copies {
             let Some(quotes) = self.price_node.replicas.post::<Quotes>(node, FOLLOW, &()).await else {
                 continue;
             };
-            let mut copies = self.lock();
+            let mut copies = locked(&self.copies);
             for (symbol, quote) in quotes {
                 if copies.get(&symbol).is_none_or(|(_, at)| *at <= requested_at) {
                     copies.insert(symbol, (quote, requested_at));
                 }
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Id, (Quote, Duration)>> {
-        self.copies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

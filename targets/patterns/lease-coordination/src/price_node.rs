@@ -6,10 +6,11 @@
 //!   holder take effect in the order of their versions.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use ordeal_kit::internal::locked;
 use ordeal_kit::lease::{Clock, Terms};
 use ordeal_kit::{ApiError, Id};
 use serde::Serialize;
@@ -59,10 +60,6 @@ pub(crate) struct PriceNode {
     write_locks: Mutex<HashMap<Id, Arc<tokio::sync::Mutex<()>>>>,
     /// The leases as last read from the coordinators, with the time of that read.
     known_leases: Mutex<Option<(Leases, Duration)>>,
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl PriceNode {

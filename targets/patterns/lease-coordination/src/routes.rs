@@ -1,11 +1,11 @@
 //! The HTTP routes of a price node: the contract of the workload `stocks`, and messages between price nodes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::{get, post, put};
 use axum::{Json as Answer, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Id, InFlight, Json, PageQuery, Path, Query};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::leases::Lease;
 use crate::maintenance::Copies;
 use crate::price_node::{Grant, PriceNode};
-use crate::prices::Holding;
+use crate::prices::{Cell, Holding};
 use crate::replicas::{
     ACCEPT, Accept, FENCE, FOLLOW, Fence, MESSAGE_BYTES_MAX, Quote, Quotes, READ, ReplicaAnswer,
 };
@@ -72,13 +72,13 @@ async fn health(State(node): Shared) -> Answer<Value> {
     Answer(json!({ "id": node.price_node.id, "ready": node.price_node.is_ready() }))
 }
 
-async fn lookup(State(node): Shared, Path(symbol): Path<Id>) -> Result<Answer<LeaseAnswer>, ApiError> {
+async fn lookup(State(node): Shared, Path(symbol): Path<Id>) -> JsonResult<LeaseAnswer> {
     let unknown = || ApiError::unavailable("no coordinator can be reached");
     let mut leases = node.price_node.fetch_leases().await.ok_or_else(unknown)?;
     Ok(Answer(leases.0.remove(&symbol).into()))
 }
 
-async fn acquire(State(node): Shared, Path(symbol): Path<Id>) -> Result<Answer<Grant>, ApiError> {
+async fn acquire(State(node): Shared, Path(symbol): Path<Id>) -> JsonResult<Grant> {
     node.price_node.acquire(&symbol).await.map(Answer)
 }
 
@@ -93,7 +93,7 @@ async fn renew(
     State(node): Shared,
     Path(symbol): Path<Id>,
     Json(Token { token }): Json<Token>,
-) -> Result<Answer<Grant>, ApiError> {
+) -> JsonResult<Grant> {
     node.price_node.renew_one(&symbol, token).await.map(Answer)
 }
 
@@ -101,7 +101,7 @@ async fn release(
     State(node): Shared,
     Path(symbol): Path<Id>,
     Json(Token { token }): Json<Token>,
-) -> Result<Answer<Value>, ApiError> {
+) -> JsonResult<Value> {
     node.price_node.release(&symbol, token).await?;
     Ok(Answer(json!({ "released": token })))
 }
@@ -118,7 +118,7 @@ async fn update(
     State(node): Shared,
     Path(symbol): Path<Id>,
     Json(NewPrice { request_id, price, token }): Json<NewPrice>,
-) -> Result<Answer<Value>, ApiError> {
+) -> JsonResult<Value> {
     let token = node.price_node.update(&symbol, token, price, request_id).await?;
     Ok(Answer(json!({ "token": token })))
 }
@@ -142,7 +142,7 @@ async fn read(
     State(node): Shared,
     Path(symbol): Path<Id>,
     Query(query): Query<ReadQuery>,
-) -> Result<Answer<Quote>, ApiError> {
+) -> JsonResult<Quote> {
     let quote = match query.consistency {
         Consistency::Strong => read_strong(&node.price_node, &symbol).await,
         Consistency::Local => node.copies.read(&symbol),
@@ -161,36 +161,22 @@ async fn read_strong(price_node: &PriceNode, symbol: &Id) -> Option<Quote> {
     price_node.replicas.post::<Option<Quote>>(at, READ, symbol).await?
 }
 
-#[derive(Serialize)]
-struct AuditEntry {
-    position: u64,
-    token: u64,
-    price: u64,
-    request_id: Id,
-}
-
 async fn audit(
     State(node): Shared,
     Path(symbol): Path<Id>,
     Query(PageQuery { from }): Query<PageQuery>,
-) -> Result<Answer<Value>, ApiError> {
+) -> JsonResult<Value> {
     let read = tokio::task::spawn_blocking(move || node.price_node.store.audit(&symbol, from, AUDITED_MAX));
-    let entries = match read.await {
-        Ok(Ok(entries)) => entries,
-        Ok(Err(why)) => return Err(ApiError::internal(why.to_string())),
-        Err(why) => return Err(ApiError::internal(why.to_string())),
+    let entries = read.await.map_err(|why| ApiError::internal(why.to_string()))??;
+    let entry = |Audited { position, cell }: Audited| {
+        let Cell { version, price, request_id } = cell;
+        json!({ "position": position, "token": version.token, "price": price, "request_id": request_id })
     };
-    let entry = |Audited { position, cell }: Audited| AuditEntry {
-        position,
-        token: cell.version.token,
-        price: cell.price,
-        request_id: cell.request_id,
-    };
-    let entries: Vec<AuditEntry> = entries.into_iter().map(entry).collect();
+    let entries: Vec<Value> = entries.into_iter().map(entry).collect();
     Ok(Answer(json!({ "entries": entries })))
 }
 
-fn replica_answer<T>(stored: Result<T, Rejected>) -> Result<Answer<ReplicaAnswer<T>>, ApiError> {
+fn replica_answer<T>(stored: Result<T, Rejected>) -> JsonResult<ReplicaAnswer<T>> {
     match stored {
         Ok(done) => Ok(Answer(Ok(done))),
         Err(Rejected::Fenced(fenced)) => Ok(Answer(Err(fenced))),
@@ -198,17 +184,11 @@ fn replica_answer<T>(stored: Result<T, Rejected>) -> Result<Answer<ReplicaAnswer
     }
 }
 
-async fn fence(
-    State(node): Shared,
-    Json(message): Json<Fence>,
-) -> Result<Answer<ReplicaAnswer<Holding>>, ApiError> {
+async fn fence(State(node): Shared, Json(message): Json<Fence>) -> JsonResult<ReplicaAnswer<Holding>> {
     replica_answer(node.price_node.store.fence(&message.symbol, message.token).await)
 }
 
-async fn accept(
-    State(node): Shared,
-    Json(message): Json<Accept>,
-) -> Result<Answer<ReplicaAnswer<()>>, ApiError> {
+async fn accept(State(node): Shared, Json(message): Json<Accept>) -> JsonResult<ReplicaAnswer<()>> {
     replica_answer(node.price_node.store.accept(&message.symbol, message.cell, message.audit).await)
 }
 
@@ -216,7 +196,6 @@ async fn read_here(State(node): Shared, Json(symbol): Json<Id>) -> Answer<Option
     Answer(node.price_node.quote(&symbol))
 }
 
-async fn quotes(State(node): Shared) -> Answer<BTreeMap<Id, Quote>> {
-    let quotes: Quotes = node.price_node.quotes();
-    Answer(quotes)
+async fn quotes(State(node): Shared) -> Answer<Quotes> {
+    Answer(node.price_node.quotes())
 }

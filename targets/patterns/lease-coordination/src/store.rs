@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
+use ordeal_kit::internal::locked;
+use ordeal_kit::internal::tables::{put_json, range_json, read_table};
 use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
 use ordeal_kit::{ApiError, Id};
 use redb::{ReadableTable, TableDefinition, WriteTransaction};
@@ -69,10 +71,6 @@ pub(crate) struct Store {
     storage: Storage<Writer>,
 }
 
-fn lock(symbols: &Symbols) -> MutexGuard<'_, BTreeMap<Id, Symbol>> {
-    symbols.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Store {
     /// Opens the store of this node in the directory. `unchecked` is the bug `token-not-checked`.
     pub(crate) fn open(directory: &Path, node: &str, unchecked: bool) -> Result<Store, StoreError> {
@@ -80,7 +78,7 @@ impl Store {
         let file = StoreFile { directory, name: "prices.redb", node, lazy: false };
         let writer = Writer { symbols: Arc::clone(&symbols), unchecked };
         let (storage, loaded) = Storage::open(file, writer, load)?;
-        *lock(&symbols) = loaded;
+        *locked(&symbols) = loaded;
         Ok(Store { symbols, storage })
     }
 
@@ -106,23 +104,18 @@ impl Store {
 
     /// The newest accepted price, which may not be on disk yet.
     pub(crate) fn newest(&self, symbol: &Id) -> Option<Cell> {
-        lock(&self.symbols).get(symbol)?.holding.cell.clone()
+        locked(&self.symbols).get(symbol)?.holding.cell.clone()
     }
 
     /// All symbols that this node knows.
     pub(crate) fn symbols(&self) -> Vec<Id> {
-        lock(&self.symbols).keys().cloned().collect()
+        locked(&self.symbols).keys().cloned().collect()
     }
 
     /// A part of a symbol's audit feed.
     pub(crate) fn audit(&self, symbol: &Id, from: u64, most: usize) -> Result<Vec<Audited>, StoreError> {
-        let reading = self.storage.read()?;
-        let table = reading.open_table(AUDIT).map_err(database_error)?;
-        let rows =
-            table.range((symbol.as_str(), from)..=(symbol.as_str(), u64::MAX)).map_err(database_error)?;
-        rows.take(most)
-            .map(|row| Ok(serde_json::from_slice(row.map_err(database_error)?.1.value())?))
-            .collect()
+        let feed = (symbol.as_str(), from)..=(symbol.as_str(), u64::MAX);
+        range_json(&read_table(&self.storage, AUDIT)?, feed, most)
     }
 }
 
@@ -166,7 +159,7 @@ impl Writer {
         name: &Id,
         change: &Change,
     ) -> Result<Result<Holding, Rejected>, StoreError> {
-        let mut symbols = lock(&self.symbols);
+        let mut symbols = locked(&self.symbols);
         if symbols.len() >= SYMBOLS_MAX && !symbols.contains_key(name) {
             return Ok(Err(Rejected::Full));
         }
@@ -185,27 +178,23 @@ impl Writer {
         if let Some(cell) = audited {
             let entry = Audited { position: symbol.audited, cell };
             let mut audit = transaction.open_table(AUDIT).map_err(database_error)?;
-            let bytes = serde_json::to_vec(&entry)?;
-            audit.insert((name.as_str(), entry.position), bytes.as_slice()).map_err(database_error)?;
+            put_json(&mut audit, (name.as_str(), entry.position), &entry)?;
             symbol.audited += 1;
             symbol.holding.recent.push(entry.cell.request_id, entry.cell.version);
         }
         let row = Row { fence: symbol.fence, cell: symbol.holding.cell.clone() };
-        let bytes = serde_json::to_vec(&row)?;
         let mut rows = transaction.open_table(SYMBOLS).map_err(database_error)?;
-        rows.insert(name.as_str(), bytes.as_slice()).map_err(database_error)?;
+        put_json(&mut rows, name.as_str(), &row)?;
         Ok(Ok(holding))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use ordeal_kit::internal::testing::id;
+
     use super::*;
     use crate::prices::Version;
-
-    fn id(text: &str) -> Id {
-        text.parse().unwrap()
-    }
 
     fn cell(token: u64, seq: u64) -> Cell {
         Cell { version: Version { token, seq }, price: seq, request_id: id(&format!("r{token}-{seq}")) }

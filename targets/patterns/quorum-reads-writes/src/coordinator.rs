@@ -125,13 +125,13 @@ impl Coordinator {
         let deadline = Instant::now() + self.quorum_timeout;
         let own = self.replicas.store.register(patient, None).map_err(not_done)?;
         let gathered = self.query(own, patient, None, self.quorums.read, deadline).await;
-        let Gathered { answers, late } = gathered.map_err(|why| ApiError::unavailable(why.to_string()))?;
+        let gathered = gathered.map_err(|why| ApiError::unavailable(why.to_string()))?;
         if matches!(self.bug, Some(Bug::NoWriteBack | Bug::RPlusW)) {
-            return Ok(newest(self.order, &answers).cloned());
+            return Ok(newest(self.order, &gathered.answers).cloned());
         }
-        match read_register(self.order, &answers, self.quorums.write) {
+        match read_register(self.order, &gathered.answers, self.quorums.write) {
             RegisterRead::Settled(Some(cell)) => {
-                self.repairs.summary(patient, &cell, answers, late);
+                self.repairs.summary(patient, &cell, gathered);
                 Ok(Some(cell))
             }
             RegisterRead::Settled(None) => Ok(None),
@@ -164,7 +164,7 @@ impl Coordinator {
             }
             match read_set(&gathered.answers, self.quorums.write) {
                 SetRead::Settled(set) => {
-                    self.repairs.entries(patient, &set, gathered.answers, gathered.late);
+                    self.repairs.entries(patient, &set, gathered);
                     return Ok(set);
                 }
                 SetRead::Propose(union) => {

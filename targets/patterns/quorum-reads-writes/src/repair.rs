@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use ordeal_kit::Id;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::Semaphore;
 
-use crate::gather::Answer;
+use crate::gather::Gathered;
 use crate::protocol::{Cell, Entries, Register, Update, VersionOrder, missing};
 use crate::replicas::{EncodedUpdate, Replicas};
 
@@ -27,74 +27,48 @@ impl Repairs {
     }
 
     /// Sends a summary to the replicas that returned an older one.
-    pub(crate) fn summary(
-        &self,
-        patient: &Id,
-        cell: &Cell,
-        answers: Vec<(usize, Register)>,
-        mut late: mpsc::Receiver<Answer<Register>>,
-    ) {
-        let Ok(permit) = Arc::clone(&self.free).try_acquire_owned() else {
-            return;
-        };
-        let (replicas, order, patient, cell) =
-            (Arc::clone(&self.replicas), self.order, patient.clone(), cell.clone());
-        tokio::spawn(async move {
-            let _permit = permit;
-            let mut answers = answers.into_iter();
-            while let Some((node, register)) = next(&mut answers, &mut late).await {
-                if !order.replaces(&cell, register.cell.as_ref()) {
-                    continue;
-                }
-                let (patient, cell) = (patient.clone(), cell.clone());
-                repair(&replicas, node, Update::Summary { patient, cell }).await;
-            }
+    pub(crate) fn summary(&self, patient: &Id, cell: &Cell, gathered: Gathered<Register>) {
+        let order = self.order;
+        let patient = patient.clone();
+        let cell = cell.clone();
+        self.start(gathered, move |register| {
+            let older = order.replaces(&cell, register.cell.as_ref());
+            older.then(|| Update::Summary { patient: patient.clone(), cell: cell.clone() })
         });
     }
 
     /// Sends entries to the replicas that lack them.
-    pub(crate) fn entries(
+    pub(crate) fn entries(&self, patient: &Id, set: &Arc<Entries>, gathered: Gathered<Arc<Entries>>) {
+        let patient = patient.clone();
+        let set = Arc::clone(set);
+        self.start(gathered, move |held| {
+            let entries = missing(&set, &held);
+            (!entries.is_empty()).then(|| Update::Entries { patient: patient.clone(), entries })
+        });
+    }
+
+    /// Sends each replica the update that its answer lacks: first those of the quorum, then later ones.
+    fn start<T: Send + 'static>(
         &self,
-        patient: &Id,
-        set: &Arc<Entries>,
-        answers: Vec<(usize, Arc<Entries>)>,
-        mut late: mpsc::Receiver<Answer<Arc<Entries>>>,
+        mut gathered: Gathered<T>,
+        lacks: impl Fn(T) -> Option<Update> + Send + Sync + 'static,
     ) {
-        let Ok(permit) = Arc::clone(&self.free).try_acquire_owned() else {
-            return;
-        };
-        let (replicas, patient, set) = (Arc::clone(&self.replicas), patient.clone(), Arc::clone(set));
+        let Ok(permit) = Arc::clone(&self.free).try_acquire_owned() else { return };
+        let replicas = Arc::clone(&self.replicas);
         tokio::spawn(async move {
             let _permit = permit;
-            let mut answers = answers.into_iter();
-            while let Some((node, held)) = next(&mut answers, &mut late).await {
-                let entries = missing(&set, &held);
-                if entries.is_empty() {
-                    continue;
-                }
-                let patient = patient.clone();
-                repair(&replicas, node, Update::Entries { patient, entries }).await;
+            for (node, answer) in gathered.answers {
+                repair(&replicas, node, lacks(answer)).await;
+            }
+            while let Some((node, answer)) = gathered.late.recv().await {
+                repair(&replicas, node, answer.ok().and_then(&lacks)).await;
             }
         });
     }
 }
 
-/// The next answer: first those of the quorum, then later ones.
-async fn next<T>(
-    answers: &mut std::vec::IntoIter<(usize, T)>,
-    late: &mut mpsc::Receiver<Answer<T>>,
-) -> Option<(usize, T)> {
-    if let Some(answer) = answers.next() {
-        return Some(answer);
-    }
-    loop {
-        if let (node, Ok(answer)) = late.recv().await? {
-            return Some((node, answer));
-        }
-    }
-}
-
-async fn repair(replicas: &Replicas, node: usize, update: Update) {
+async fn repair(replicas: &Replicas, node: usize, update: Option<Update>) {
+    let Some(update) = update else { return };
     let outcome = match EncodedUpdate::new(update) {
         Ok(encoded) => replicas.update(node, &encoded).await,
         Err(why) => Err(why.into()),

@@ -4,6 +4,7 @@
 use std::sync::{Arc, OnceLock};
 
 use axum::body::Bytes;
+use ordeal_kit::internal::fnv1a;
 use ordeal_kit::store::StoreError;
 use ordeal_kit::{Id, PeerClient, PeerError, encode};
 use serde::{Deserialize, Serialize};
@@ -73,20 +74,14 @@ pub(crate) enum Updates {
 impl Checked {
     fn new(update: &Bytes) -> Self {
         let update = String::from_utf8_lossy(update).into_owned();
-        Checked { sum: sum(&update), update }
+        Checked { sum: fnv1a(&update), update }
     }
 
     /// The update, if the checksum matches.
     pub(crate) fn open(&self) -> Option<Update> {
-        let whole = sum(&self.update) == self.sum;
+        let whole = fnv1a(&self.update) == self.sum;
         whole.then(|| serde_json::from_str(&self.update).ok()).flatten()
     }
-}
-
-/// FNV-1a, which is the same in every build.
-fn sum(text: &str) -> u64 {
-    let step = |sum: u64, byte: u8| (sum ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-    text.bytes().fold(0xcbf2_9ce4_8422_2325, step)
 }
 
 /// Why a replica did not answer.

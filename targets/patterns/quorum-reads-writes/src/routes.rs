@@ -6,6 +6,7 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json as Answer, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Id, InFlight, Json, Path, Query, strict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -57,7 +58,9 @@ pub(crate) fn router(node: Node) -> Router {
     strict(router)
 }
 
-async fn health(State(node): State<Arc<Node>>) -> Answer<Value> {
+type Shared = State<Arc<Node>>;
+
+async fn health(State(node): Shared) -> Answer<Value> {
     Answer(json!({ "id": node.id, "ready": true }))
 }
 
@@ -70,10 +73,10 @@ struct NewEntry {
 }
 
 async fn append(
-    State(node): State<Arc<Node>>,
+    State(node): Shared,
     Path(patient): Path<Id>,
     Json(new): Json<NewEntry>,
-) -> Result<Answer<Value>, ApiError> {
+) -> JsonResult<Value> {
     let NewEntry { request_id, kind, text } = new;
     node.coordinator.append(patient, request_id.clone(), Entry { kind, text }).await?;
     Ok(Answer(json!({ "entry": request_id })))
@@ -99,7 +102,7 @@ struct EntriesAnswer<T> {
 }
 
 async fn entries(
-    State(node): State<Arc<Node>>,
+    State(node): Shared,
     Path(patient): Path<Id>,
     Query(query): Query<EntriesQuery>,
 ) -> Result<Response, ApiError> {
@@ -120,10 +123,10 @@ struct NewSummary {
 }
 
 async fn put_summary(
-    State(node): State<Arc<Node>>,
+    State(node): Shared,
     Path(patient): Path<Id>,
     Json(new): Json<NewSummary>,
-) -> Result<Answer<Value>, ApiError> {
+) -> JsonResult<Value> {
     let version = node.coordinator.put(patient, new.request_id, new.text).await?;
     Ok(Answer(json!({ "version": version })))
 }
@@ -134,26 +137,17 @@ struct SummaryAnswer {
     version: Option<Version>,
 }
 
-async fn summary(
-    State(node): State<Arc<Node>>,
-    Path(patient): Path<Id>,
-) -> Result<Answer<SummaryAnswer>, ApiError> {
+async fn summary(State(node): Shared, Path(patient): Path<Id>) -> JsonResult<SummaryAnswer> {
     let cell = node.coordinator.summary(&patient).await?;
     let (text, version) = cell.map(|cell| (cell.text, cell.version)).unzip();
     Ok(Answer(SummaryAnswer { text, version }))
 }
 
-async fn query(
-    State(node): State<Arc<Node>>,
-    Json(query): Json<replicas::Query>,
-) -> Result<Answer<Register>, ApiError> {
+async fn query(State(node): Shared, Json(query): Json<replicas::Query>) -> JsonResult<Register> {
     Ok(Answer(node.store.register(&query.patient, query.request_id.as_ref())?))
 }
 
-async fn update(
-    State(node): State<Arc<Node>>,
-    Json(update): Json<Update>,
-) -> Result<Answer<Stored>, ApiError> {
+async fn update(State(node): Shared, Json(update): Json<Update>) -> JsonResult<Stored> {
     if let Update::Summary { cell, .. } = &update
         && cell.version.counter > COUNTER_MAX
     {
@@ -163,15 +157,12 @@ async fn update(
     Ok(Answer(Stored {}))
 }
 
-async fn checked_update(
-    node: State<Arc<Node>>,
-    Json(checked): Json<replicas::Checked>,
-) -> Result<Answer<Stored>, ApiError> {
+async fn checked_update(node: Shared, Json(checked): Json<replicas::Checked>) -> JsonResult<Stored> {
     let whole = checked.open().ok_or_else(|| ApiError::malformed("the checksum of the update is wrong"))?;
     update(node, Json(whole)).await
 }
 
-async fn offer(State(node): State<Arc<Node>>, Json(offer): Json<Offer>) -> Result<Answer<Holding>, ApiError> {
+async fn offer(State(node): Shared, Json(offer): Json<Offer>) -> JsonResult<Holding> {
     let set = handle_offer(&node.store, offer).await?;
     let entries = set.map(|set| Arc::unwrap_or_clone(set.entries));
     Ok(Answer(Holding { entries }))

@@ -4,17 +4,77 @@
 //! - a replica returns only data that is on disk, so it still has it after a crash;
 //! - summaries are replaced only by newer versions, and entries are never removed.
 
-mod tables;
-
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
+use std::sync::Arc;
 
 use ordeal_kit::Id;
-use ordeal_kit::store::{Storage, StoreError, StoreFile};
-use redb::WriteTransaction;
+use ordeal_kit::internal::tables::{get_json, next_position, put_json, read_table};
+use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
+use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
+use serde::{Deserialize, Serialize};
 
-use crate::protocol::{Cell, Entry, Register, Update, VersionOrder};
-pub(crate) use tables::{Digest, Hint, Set};
-use tables::{Reading, Writing};
+use crate::protocol::{Cell, Entries, Entry, Register, Update, Version, VersionOrder, accepts};
+
+/// Patient → the newest summary ([`Cell`] as JSON).
+const SUMMARIES: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("summaries");
+/// Patient, request id → the newest [`Cell`] written by the request, as JSON.
+const REQUESTS: TableDefinition<'_, (&str, &str), &[u8]> = TableDefinition::new("requests");
+/// Patient, request id → [`Entry`] as JSON.
+const ENTRIES: TableDefinition<'_, (&str, &str), &[u8]> = TableDefinition::new("entries");
+/// Patient → the number of entries, two sums of their hashes, and the size of their texts in bytes.
+const DIGESTS: TableDefinition<'_, &str, (u64, u64, u64, u64)> = TableDefinition::new("digests");
+/// Number → [`Hint`] as JSON.
+const HINTS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("hints");
+
+/// A digest of a set of entries: equal digests mean equal sets, unless two 64-bit hashes collide at once. It is a sum
+/// over the entries, so that it can be updated incrementally.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Digest {
+    pub(crate) entries: u64,
+    pub(crate) sums: [u64; 2],
+}
+
+impl Digest {
+    fn add(&mut self, id: &Id, entry: &Entry) {
+        let [a, b] = fingerprint(id, entry);
+        self.entries += 1;
+        self.sums = [self.sums[0].wrapping_add(a), self.sums[1].wrapping_add(b)];
+    }
+}
+
+/// A patient's entries with their digest.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Set {
+    pub(crate) entries: Arc<Entries>,
+    pub(crate) digest: Digest,
+}
+
+impl Set {
+    /// Computes the digest of these entries.
+    pub(crate) fn new(entries: Arc<Entries>) -> Self {
+        let mut digest = Digest::default();
+        entries.iter().for_each(|(id, entry)| digest.add(id, entry));
+        Set { entries, digest }
+    }
+}
+
+/// An update for a peer that could not be reached (bug `hint-counted`).
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Hint {
+    pub(crate) peer: usize,
+    pub(crate) update: Update,
+}
+
+/// The hashes of an entry. The hasher has fixed keys, so all nodes of one build agree. Others just send each other
+/// entire sets instead of digests.
+fn fingerprint(id: &Id, entry: &Entry) -> [u64; 2] {
+    [0_u8, 1].map(|salt| {
+        let mut hasher = DefaultHasher::new();
+        (salt, id, entry).hash(&mut hasher);
+        hasher.finish()
+    })
+}
 
 /// How the counter of a new version is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,41 +105,57 @@ pub(crate) struct Store {
 impl Store {
     /// Opens or creates the store in the directory.
     pub(crate) fn open(directory: &Path, options: StoreOptions) -> Result<Self, StoreError> {
-        let node = options.node.clone();
-        let file = StoreFile { directory, name: "replica.redb", node: &node, lazy: options.lazy_sync };
-        let writer = Writer { options };
-        let (storage, ()) = Storage::open(file, writer, |transaction| Writing::open(transaction).map(drop))?;
+        let own = options.clone();
+        let file = StoreFile { directory, name: "replica.redb", node: &own.node, lazy: own.lazy_sync };
+        let create_tables = |transaction: &WriteTransaction| Commit::open(transaction, &own).map(drop);
+        let (storage, ()) = Storage::open(file, Writer { options }, create_tables)?;
         Ok(Store { storage })
     }
 
     /// The summary, and that written by this request id.
     pub(crate) fn register(&self, patient: &Id, request_id: Option<&Id>) -> Result<Register, StoreError> {
-        self.reading()?.register(patient, request_id)
+        let reading = self.storage.read()?;
+        let summaries = reading.open_table(SUMMARIES).map_err(database_error)?;
+        let known = match request_id {
+            Some(id) => {
+                let requests = reading.open_table(REQUESTS).map_err(database_error)?;
+                get_json(&requests, (patient.as_str(), id.as_str()))?
+            }
+            None => None,
+        };
+        Ok(Register { cell: get_json(&summaries, patient.as_str())?, known })
     }
 
     /// An entry, and the size of all entries' texts.
     pub(crate) fn entry(&self, patient: &Id, id: &Id) -> Result<(Option<Entry>, u64), StoreError> {
-        let reading = self.reading()?;
-        Ok((reading.entry(patient, id)?, reading.digest(patient)?.1))
+        let reading = self.storage.read()?;
+        let entries = reading.open_table(ENTRIES).map_err(database_error)?;
+        Ok((get_json(&entries, (patient.as_str(), id.as_str()))?, digest_in(&reading, patient)?.1))
     }
 
     /// All entries.
     pub(crate) fn set(&self, patient: &Id) -> Result<Set, StoreError> {
-        self.reading()?.set(patient)
+        set_in(&self.storage.read()?, patient)
     }
 
     /// All entries, unless their digest is the known one.
     pub(crate) fn set_unless(&self, patient: &Id, known: Digest) -> Result<Option<Set>, StoreError> {
-        let reading = self.reading()?;
-        if reading.digest(patient)?.0 == known {
+        let reading = self.storage.read()?;
+        if digest_in(&reading, patient)?.0 == known {
             return Ok(None);
         }
-        reading.set(patient).map(Some)
+        set_in(&reading, patient).map(Some)
     }
 
     /// The oldest hints, with their numbers.
     pub(crate) fn hints(&self, limit: usize) -> Result<Vec<(u64, Hint)>, StoreError> {
-        self.reading()?.hints(limit)
+        let table = read_table(&self.storage, HINTS)?;
+        let mut hints = Vec::new();
+        for row in table.range::<u64>(..).map_err(database_error)?.take(limit) {
+            let (number, hint) = row.map_err(database_error)?;
+            hints.push((number.value(), serde_json::from_slice(hint.value())?));
+        }
+        Ok(hints)
     }
 
     /// Stores the update durably.
@@ -113,10 +189,37 @@ impl Store {
     pub(crate) fn failed(&self) -> impl Future<Output = String> + Send + 'static {
         self.storage.failed()
     }
+}
 
-    fn reading(&self) -> Result<Reading, StoreError> {
-        self.storage.read().map(Reading)
+fn digest_at(
+    table: &impl ReadableTable<&'static str, (u64, u64, u64, u64)>,
+    patient: &Id,
+) -> Result<(Digest, u64), StoreError> {
+    let row = table.get(patient.as_str()).map_err(database_error)?;
+    let (entries, a, b, bytes) = row.map_or((0, 0, 0, 0), |row| row.value());
+    let digest = Digest { entries, sums: [a, b] };
+    Ok((digest, bytes))
+}
+
+/// The digest of a patient's entries, and the size of their texts.
+fn digest_in(reading: &ReadTransaction, patient: &Id) -> Result<(Digest, u64), StoreError> {
+    digest_at(&reading.open_table(DIGESTS).map_err(database_error)?, patient)
+}
+
+fn set_in(reading: &ReadTransaction, patient: &Id) -> Result<Set, StoreError> {
+    let table = reading.open_table(ENTRIES).map_err(database_error)?;
+    let mut entries = Entries::new();
+    for row in table.range((patient.as_str(), "")..).map_err(database_error)? {
+        let (key, value) = row.map_err(database_error)?;
+        let (whose, id) = key.value();
+        if whose != patient.as_str() {
+            break;
+        }
+        // All keys are valid ids, so an error means that the row is corrupt.
+        let id: Id = serde_json::from_value(id.into())?;
+        entries.insert(id, serde_json::from_slice(value.value())?);
     }
+    Ok(Set { entries: entries.into(), digest: digest_in(reading, patient)?.0 })
 }
 
 #[derive(Debug)]
@@ -128,7 +231,7 @@ impl ordeal_kit::store::Writer for Writer {
     type Commit<'t> = Commit<'t>;
 
     fn begin<'t>(&'t mut self, transaction: &'t WriteTransaction) -> Result<Commit<'t>, StoreError> {
-        Ok(Commit { tables: Writing::open(transaction)?, options: &self.options, changed: false })
+        Commit::open(transaction, &self.options)
     }
 
     fn end(commit: Commit<'_>) -> Result<bool, StoreError> {
@@ -138,21 +241,34 @@ impl ordeal_kit::store::Writer for Writer {
 
 /// The changes of one commit.
 struct Commit<'t> {
-    tables: Writing<'t>,
+    summaries: Table<'t, &'static str, &'static [u8]>,
+    requests: Table<'t, (&'static str, &'static str), &'static [u8]>,
+    entries: Table<'t, (&'static str, &'static str), &'static [u8]>,
+    digests: Table<'t, &'static str, (u64, u64, u64, u64)>,
+    hints: Table<'t, u64, &'static [u8]>,
     options: &'t StoreOptions,
     /// Whether any change had an effect.
     changed: bool,
 }
 
-impl Commit<'_> {
+impl<'t> Commit<'t> {
+    fn open(transaction: &'t WriteTransaction, options: &'t StoreOptions) -> Result<Self, StoreError> {
+        Ok(Commit {
+            summaries: transaction.open_table(SUMMARIES).map_err(database_error)?,
+            requests: transaction.open_table(REQUESTS).map_err(database_error)?,
+            entries: transaction.open_table(ENTRIES).map_err(database_error)?,
+            digests: transaction.open_table(DIGESTS).map_err(database_error)?,
+            hints: transaction.open_table(HINTS).map_err(database_error)?,
+            options,
+            changed: false,
+        })
+    }
+
     fn update(&mut self, update: &Update) -> Result<(), StoreError> {
-        self.changed |= match update {
-            Update::Summary { patient, cell } => {
-                self.tables.put_summary(patient, cell, self.options.order)?
-            }
-            Update::Entries { patient, entries } => self.tables.merge(patient, entries)?,
-        };
-        Ok(())
+        match update {
+            Update::Summary { patient, cell } => self.put_summary(patient, cell),
+            Update::Entries { patient, entries } => self.merge(patient, entries),
+        }
     }
 
     fn issue(
@@ -162,28 +278,73 @@ impl Commit<'_> {
         text: String,
         counter: Counter,
     ) -> Result<Cell, StoreError> {
-        if let Some(known) = self.tables.known(patient, &request_id)? {
+        if let Some(known) = get_json(&self.requests, (patient.as_str(), request_id.as_str()))? {
             return Ok(known);
         }
-        let held = self.tables.summary(patient)?.map_or(0, |cell| cell.version.counter);
+        let held = get_json(&self.summaries, patient.as_str())?.map_or(0, |cell: Cell| cell.version.counter);
         let counter = match counter {
             Counter::After(floor) => floor.max(held) + 1,
             Counter::Exactly(counter) => counter,
         };
-        let version = crate::protocol::Version { counter, node: self.options.node.clone() };
+        let version = Version { counter, node: self.options.node.clone() };
         let cell = Cell { version, request_id, text };
-        self.changed |= self.tables.put_summary(patient, &cell, self.options.order)?;
+        self.put_summary(patient, &cell)?;
         Ok(cell)
+    }
+
+    /// Stores the summary if it is newer, and its request in any case.
+    fn put_summary(&mut self, patient: &Id, cell: &Cell) -> Result<(), StoreError> {
+        let request = (patient.as_str(), cell.request_id.as_str());
+        if self.options.order.replaces(cell, get_json(&self.requests, request)?.as_ref()) {
+            put_json(&mut self.requests, request, cell)?;
+            self.changed = true;
+        }
+        if self.options.order.replaces(cell, get_json(&self.summaries, patient.as_str())?.as_ref()) {
+            put_json(&mut self.summaries, patient.as_str(), cell)?;
+            self.changed = true;
+        }
+        Ok(())
+    }
+
+    /// Adds new entries.
+    fn merge(&mut self, patient: &Id, offered: &Entries) -> Result<(), StoreError> {
+        let (mut digest, mut bytes) = digest_at(&self.digests, patient)?;
+        let mut changed = false;
+        for (id, entry) in offered {
+            let key = (patient.as_str(), id.as_str());
+            let held: Option<Entry> = get_json(&self.entries, key)?;
+            if !accepts(held.as_ref(), entry) {
+                continue;
+            }
+            put_json(&mut self.entries, key, entry)?;
+            if let Some(held) = held {
+                let [a, b] = fingerprint(id, &held);
+                digest.entries -= 1;
+                digest.sums = [digest.sums[0].wrapping_sub(a), digest.sums[1].wrapping_sub(b)];
+                bytes -= held.text.len() as u64;
+            }
+            digest.add(id, entry);
+            bytes += entry.text.len() as u64;
+            changed = true;
+        }
+        if changed {
+            let row = (digest.entries, digest.sums[0], digest.sums[1], bytes);
+            self.digests.insert(patient.as_str(), row).map_err(database_error)?;
+        }
+        self.changed |= changed;
+        Ok(())
     }
 
     fn add_hint(&mut self, hint: &Hint) -> Result<(), StoreError> {
         self.changed = true;
-        self.tables.add_hint(hint)
+        let number = next_position(&self.hints)?.max(1);
+        put_json(&mut self.hints, number, hint)
     }
 
     fn drop_hint(&mut self, number: u64) -> Result<(), StoreError> {
         self.changed = true;
-        self.tables.drop_hint(number)
+        self.hints.remove(number).map_err(database_error)?;
+        Ok(())
     }
 }
 

@@ -1,8 +1,6 @@
 //! Tests with several nodes: the contract, node failures, and planted bugs.
 
-use std::path::Path;
-
-use ordeal_kit::Id;
+use ordeal_kit::internal::testing::{assert_definite, assert_ok, id};
 use ordeal_kit::testing::{Nodes, PATIENCE, answer, assert_contract, assert_refused};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
@@ -53,17 +51,12 @@ impl TestCluster {
         }
     }
 
-    fn store_options(&self, node: usize) -> StoreOptions {
-        StoreOptions {
-            node: self.args[node].node.id.clone(),
-            order: protocol::VersionOrder::Total,
-            lazy_sync: false,
-        }
-    }
-
     /// Writes an update into the store of a stopped node, as an incomplete write would leave it.
     async fn plant(&self, node: usize, update: Update) {
-        let store = Store::open(&self.args[node].node.data_dir, self.store_options(node)).unwrap();
+        let NodeArgs { id, data_dir, .. } = &self.args[node].node;
+        let options =
+            StoreOptions { node: id.clone(), order: protocol::VersionOrder::Total, lazy_sync: false };
+        let store = Store::open(data_dir, options).unwrap();
         store.update(update).await.unwrap();
     }
 
@@ -78,28 +71,21 @@ impl TestCluster {
     }
 
     async fn entries(&self, node: usize) -> Value {
-        let (status, body) = self.get(node, "/patients/p1/entries").await;
-        assert_eq!(status, StatusCode::OK, "{body}");
-        body["entries"].clone()
+        assert_ok(self.get(node, "/patients/p1/entries").await)["entries"].clone()
     }
 
     async fn summary(&self, node: usize) -> Value {
-        let (status, body) = self.get(node, "/patients/p1/summary").await;
-        assert_eq!(status, StatusCode::OK, "{body}");
-        body["text"].clone()
+        assert_ok(self.get(node, "/patients/p1/summary").await)["text"].clone()
     }
 }
 
-fn id(text: &str) -> Id {
-    text.parse().unwrap()
+fn half_written_cell() -> Cell {
+    let version = Version { counter: 1, node: "n1".to_owned() };
+    Cell { version, request_id: id("r-half"), text: "half".to_owned() }
 }
 
 fn half_written_summary() -> Update {
-    let version = Version { counter: 1, node: "n1".to_owned() };
-    let (request_id, text) = (id("r-half"), "half".to_owned());
-    let cell = Cell { version, request_id, text };
-    let patient = id("p1");
-    Update::Summary { patient, cell }
+    Update::Summary { patient: id("p1"), cell: half_written_cell() }
 }
 
 fn half_written_entry() -> Update {
@@ -167,8 +153,7 @@ async fn a_request_id_cannot_be_reused() {
     assert_eq!(cluster.put(0, "s-1", "one").await.0, StatusCode::OK);
     assert_eq!(cluster.append(0, "r-1").await.0, StatusCode::OK);
     for node in [0, 3] {
-        let (status, body) = cluster.put(node, "s-1", "other").await;
-        assert_eq!((status, &body["definite"]), (StatusCode::CONFLICT, &json!(true)));
+        assert_definite(cluster.put(node, "s-1", "other").await, StatusCode::CONFLICT);
     }
     let other = json!({"request_id": "r-1", "kind": "history", "text": ""});
     let post = cluster.http().post(cluster.url(0, "/patients/p1/entries")).json(&other);
@@ -185,14 +170,11 @@ async fn the_cluster_tolerates_two_failures_and_reports_three() {
 
     cluster.stop([2]).await;
     for path in ["/patients/p1/entries", "/patients/p1/summary"] {
-        let (status, body) = cluster.get(0, path).await;
-        assert_eq!((status, &body["definite"]), (StatusCode::SERVICE_UNAVAILABLE, &json!(true)), "{body}");
+        assert_definite(cluster.get(0, path).await, StatusCode::SERVICE_UNAVAILABLE);
     }
-    let (status, body) = cluster.put(0, "s-2", "two").await;
-    assert_eq!((status, &body["definite"]), (StatusCode::SERVICE_UNAVAILABLE, &json!(true)));
+    assert_definite(cluster.put(0, "s-2", "two").await, StatusCode::SERVICE_UNAVAILABLE);
     // The node now knows which peers it cannot reach, so it rejects the append before storing it.
-    let (status, body) = cluster.append(0, "r-2").await;
-    assert_eq!((status, &body["definite"]), (StatusCode::SERVICE_UNAVAILABLE, &json!(true)));
+    assert_definite(cluster.append(0, "r-2").await, StatusCode::SERVICE_UNAVAILABLE);
 
     // Reads bring the two restarted nodes up to date.
     cluster.start([3, 4]).await;
@@ -264,14 +246,9 @@ async fn concurrent_clients_lose_nothing_and_reads_only_grow() {
 
 #[test]
 fn quorums_that_do_not_overlap_are_rejected() {
+    let nodes = Nodes::new(5);
     let args = |id: &str, read, write, bug: Option<&str>| Args {
-        node: NodeArgs {
-            id: id.to_owned(),
-            listen: "127.0.0.1:1".parse().unwrap(),
-            peers: (1..=5).map(|n| format!("n{n}=127.0.0.1:{n}").parse().unwrap()).collect(),
-            data_dir: Path::new("nowhere").to_owned(),
-            bug: bug.map(|name| name.parse().unwrap()),
-        },
+        node: NodeArgs { id: id.to_owned(), ..nodes.args(0, bug) },
         read_quorum: read,
         write_quorum: write,
         node_version: 1,

@@ -181,4 +181,4 @@ pub(crate) fn look(nodes: usize, copies: &[(usize, TradeCopy)]) -> Look {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

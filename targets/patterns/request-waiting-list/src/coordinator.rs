@@ -50,6 +50,10 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
+    fn new(trade: Id, status: Status, details: Details) -> Self {
+        Answer { correlation_id: trade, status, details: Some(details) }
+    }
+
     fn of(decision: Decision, trade: Id, requested: Option<Details>) -> Self {
         let (status, details) = match decision {
             Decision::Confirmed(details) => (Status::Confirmed, Some(details)),
@@ -62,7 +66,7 @@ impl Answer {
     pub(crate) fn local(trade: Id, copy: TradeCopy) -> Self {
         match (copy.decision, copy.vote) {
             (Some(Decision::Confirmed(details)), _) if copy.settled => {
-                Answer { correlation_id: trade, status: Status::Settled, details: Some(details) }
+                Answer::new(trade, Status::Settled, details)
             }
             (Some(decision), vote) => Answer::of(decision, trade, vote),
             (None, vote) => {
@@ -86,10 +90,14 @@ impl Coordinator {
         Coordinator { requests: Arc::new(Requests::new(cluster, bug)), expiry, bug }
     }
 
+    pub(crate) fn cluster(&self) -> &Cluster {
+        &self.requests.cluster
+    }
+
     /// Submits a trade to be decided.
     pub(crate) async fn submit(self: Arc<Self>, trade: Id, details: Details) -> Result<Answer, ApiError> {
         let until = Instant::now() + self.expiry;
-        let held = self.requests.cluster.store.accept(trade.clone(), details.clone()).await?;
+        let held = self.cluster().store.accept(trade.clone(), details.clone()).await?;
         let reply = match (held.decision, held.vote) {
             (Some(decision), _) => Reply { trade, requested: details, outcome: Outcome::Decided(decision) },
             // Proposes this node's own vote, so that a node never supports two different details.
@@ -102,13 +110,7 @@ impl Coordinator {
             Outcome::Decided(decision) => decision,
             _ if self.bug == Some(Bug::ExpiryConfirms) => Decision::Confirmed(requested.clone()),
             _ if self.bug == Some(Bug::ExpiryRejects) => Decision::Rejected,
-            _ => {
-                return Ok(Answer {
-                    correlation_id: trade,
-                    status: Status::Pending,
-                    details: Some(requested),
-                });
-            }
+            _ => return Ok(Answer::new(trade, Status::Pending, requested)),
         };
         if matches!(&decision, Decision::Confirmed(details) if *details != requested) {
             return Err(ApiError::conflict(format!("{trade} has been confirmed with different details")));
@@ -124,7 +126,7 @@ impl Coordinator {
 
     /// Reads the status of a trade from this node's copy.
     pub(crate) fn read_local(&self, trade: Id) -> Result<Answer, ApiError> {
-        let copy = self.requests.cluster.store.copy(&trade).map_err(not_done)?;
+        let copy = self.cluster().store.copy(&trade).map_err(not_done)?;
         let answer = Answer::local(trade, copy);
         let confirmed = matches!(answer.status, Status::Confirmed | Status::Settled);
         Ok(Answer { details: answer.details.filter(|_| confirmed), ..answer })
@@ -143,7 +145,7 @@ impl Coordinator {
                 )));
             }
         };
-        self.requests.cluster.store.accept_settlement(trade.clone()).await?;
+        self.cluster().store.accept_settlement(trade.clone()).await?;
         self.finish_settlement(trade, details, until).await
     }
 
@@ -153,7 +155,7 @@ impl Coordinator {
             return Ok(());
         }
         let until = Instant::now() + self.expiry;
-        let held = self.requests.cluster.store.copy(&trade).map_err(not_done)?;
+        let held = self.cluster().store.copy(&trade).map_err(not_done)?;
         match (request, held) {
             (Request::Trade, TradeCopy { vote: Some(details), .. }) => {
                 self.decide(trade, details.clone(), details, until).await?;
@@ -175,14 +177,12 @@ impl Coordinator {
         requested: Details,
         until: Instant,
     ) -> Result<Reply, ApiError> {
-        let tally = Tally::new(self.requests.cluster.roles.len(), proposed.clone(), self.bug);
+        let tally = Tally::new(self.cluster().roles.len(), proposed.clone(), self.bug);
         let message = Message::Vote(TradeDetails { trade: trade.clone(), details: proposed });
         let (purpose, condition) = (Purpose::Confirmation, Condition::Votes(tally));
-        let nodes = self.requests.cluster.all();
-        let reply = self
-            .requests
-            .wait(Broadcast { trade, requested, purpose, condition, nodes, message, until })
-            .await?;
+        let nodes = self.cluster().all();
+        let broadcast = Broadcast { trade, requested, purpose, condition, nodes, message, until };
+        let reply = self.requests.wait(broadcast).await?;
         if let Outcome::Decided(decision) = &reply.outcome {
             self.learn(&reply.trade, decision.clone(), false).await?;
         }
@@ -196,18 +196,18 @@ impl Coordinator {
         details: Details,
         until: Instant,
     ) -> Result<Answer, ApiError> {
-        let nodes = self.requests.cluster.settlement_nodes();
+        let nodes = self.cluster().settlement_nodes();
         let condition = Condition::Kept(Mark::high_water(nodes.len(), self.bug));
         let message = Message::Settle(TradeDetails { trade: trade.clone(), details: details.clone() });
         let (purpose, requested) = (Purpose::Settlement, details);
         let broadcast = Broadcast { trade, requested, purpose, condition, nodes, message, until };
         let Reply { trade, requested, outcome } = self.requests.wait(broadcast).await?;
         if outcome != Outcome::Reached {
-            return Ok(Answer { correlation_id: trade, status: Status::Pending, details: Some(requested) });
+            return Ok(Answer::new(trade, Status::Pending, requested));
         }
         self.learn(&trade, Decision::Confirmed(requested.clone()), true).await?;
         if self.bug == Some(Bug::SettledUntold) {
-            return Ok(Answer { correlation_id: trade, status: Status::Settled, details: Some(requested) });
+            return Ok(Answer::new(trade, Status::Settled, requested));
         }
         self.inform_majority(trade, requested, until).await
     }
@@ -221,19 +221,19 @@ impl Coordinator {
         let decision = Decision::Confirmed(details.clone());
         let message =
             Message::Learn(Facts { facts: vec![Fact { trade: trade.clone(), decision, settled: true }] });
-        let condition = Condition::Kept(Mark::of(majority(self.requests.cluster.roles.len())));
-        let (purpose, requested, nodes) = (Purpose::SettledKnown, details, self.requests.cluster.all());
+        let condition = Condition::Kept(Mark::of(majority(self.cluster().roles.len())));
+        let (purpose, requested, nodes) = (Purpose::SettledKnown, details, self.cluster().all());
         let broadcast = Broadcast { trade, requested, purpose, condition, nodes, message, until };
         let Reply { trade, requested, outcome } = self.requests.wait(broadcast).await?;
         let status = if outcome == Outcome::Reached { Status::Settled } else { Status::Pending };
-        Ok(Answer { correlation_id: trade, status, details: Some(requested) })
+        Ok(Answer::new(trade, status, requested))
     }
 
     async fn read_until(self: &Arc<Self>, trade: Id, until: Instant) -> Result<Answer, ApiError> {
         if self.bug == Some(Bug::ReadsOwnCopy) {
             return self.read_local(trade);
         }
-        let nodes = self.requests.cluster.roles.len();
+        let nodes = self.cluster().roles.len();
         let copies = self.copies(&trade, until).await?;
         let decision = match look(nodes, &copies) {
             Look::TooFew => return Err(undetermined()),
@@ -260,11 +260,7 @@ impl Coordinator {
             Decision::Confirmed(details) if settled_copies > 0 => {
                 // The next read may use other nodes, so a majority must know it.
                 if settled_copies >= majority(nodes) {
-                    return Ok(Answer {
-                        correlation_id: trade,
-                        status: Status::Settled,
-                        details: Some(details),
-                    });
+                    return Ok(Answer::new(trade, Status::Settled, details));
                 }
                 let answer = self.inform_majority(trade, details, until).await?;
                 if answer.status == Status::Settled { Ok(answer) } else { Err(undetermined()) }
@@ -279,18 +275,18 @@ impl Coordinator {
         trade: &Id,
         until: Instant,
     ) -> Result<Vec<(usize, TradeCopy)>, ApiError> {
-        let own = self.requests.cluster.own;
-        let mut copies = vec![(own, self.requests.cluster.store.copy(trade).map_err(not_done)?)];
+        let own = self.cluster().own;
+        let mut copies = vec![(own, self.cluster().store.copy(trade).map_err(not_done)?)];
         let mut reads = JoinSet::new();
-        for node in self.requests.cluster.all().into_iter().filter(|node| *node != own) {
+        for node in self.cluster().all().into_iter().filter(|node| *node != own) {
             let (this, trade) = (Arc::clone(self), trade.clone());
-            reads.spawn(async move { (node, this.requests.cluster.read_copy(node, &trade).await) });
+            reads.spawn(async move { (node, this.cluster().read_copy(node, &trade).await) });
         }
         let mut deadline = until;
         while let Ok(Some(answer)) = timeout_at(deadline, reads.join_next()).await {
             let Ok((node, Ok(copy))) = answer else { continue };
             copies.push((node, copy));
-            match look(self.requests.cluster.roles.len(), &copies) {
+            match look(self.cluster().roles.len(), &copies) {
                 Look::TooFew => {}
                 Look::Unclear(_) => deadline = deadline.min(Instant::now() + GRACE),
                 Look::Decided(_) | Look::Undecided { .. } => break,
@@ -302,12 +298,7 @@ impl Coordinator {
     async fn learn(&self, trade: &Id, decision: Decision, settled: bool) -> Result<(), ApiError> {
         let fact = Fact { trade: trade.clone(), decision, settled };
         // The request has been accepted, so the error is not definite.
-        self.requests
-            .cluster
-            .store
-            .learn(vec![fact])
-            .await
-            .map_err(|why| ApiError::maybe_done(why.to_string()))
+        self.cluster().store.learn(vec![fact]).await.map_err(|why| ApiError::maybe_done(why.to_string()))
     }
 }
 

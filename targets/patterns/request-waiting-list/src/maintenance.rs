@@ -28,12 +28,7 @@ pub(crate) fn start(coordinator: &Arc<Coordinator>) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     tasks.spawn(expire(Arc::clone(coordinator)));
     tasks.spawn(resume(Arc::clone(coordinator)));
-    let others = coordinator
-        .requests
-        .cluster
-        .all()
-        .into_iter()
-        .filter(|node| *node != coordinator.requests.cluster.own);
+    let others = coordinator.cluster().all().into_iter().filter(|node| *node != coordinator.cluster().own);
     for node in others {
         tasks.spawn(follow(Arc::clone(coordinator), node));
     }
@@ -52,7 +47,7 @@ async fn expire(coordinator: Arc<Coordinator>) {
 async fn resume(coordinator: Arc<Coordinator>) {
     let mut after = None;
     loop {
-        match coordinator.requests.cluster.store.unfinished(after.as_ref(), RESUMED_MAX) {
+        match coordinator.cluster().store.unfinished(after.as_ref(), RESUMED_MAX) {
             Ok(requests) => {
                 after = requests.last().filter(|_| requests.len() == RESUMED_MAX).cloned();
                 let resumed = requests
@@ -87,9 +82,9 @@ async fn follow(coordinator: Arc<Coordinator>, node: usize) {
 async fn learn_from(coordinator: &Coordinator, node: usize, mut from: u64) -> Result<u64, NodeError> {
     loop {
         let LearnedAnswer { facts, next } =
-            coordinator.requests.cluster.peers.post(node, LEARNED, encode(&LearnedQuery { from })?).await?;
+            coordinator.cluster().peers.post(node, LEARNED, encode(&LearnedQuery { from })?).await?;
         if !facts.is_empty() {
-            coordinator.requests.cluster.store.learn(facts).await?;
+            coordinator.cluster().store.learn(facts).await?;
         }
         if next <= from {
             return Ok(from);

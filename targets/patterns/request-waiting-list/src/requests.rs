@@ -1,9 +1,10 @@
 //! Sends messages to other nodes on behalf of requests in the waiting list, and passes on the confirmations.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::body::Bytes;
+use ordeal_kit::internal::locked;
 use ordeal_kit::{ApiError, Id};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -46,12 +47,12 @@ impl Requests {
         // One reading of the clock for both calls, because the process may be paused in between.
         let now = self.began.elapsed();
         self.expire_at(now);
-        self.list().pending(now)
+        locked(&self.list).pending(now)
     }
 
     /// Whether a request for this trade is waiting.
     pub(crate) fn waits_for(&self, trade: &Id) -> bool {
-        self.list().waits_for(trade)
+        locked(&self.list).waits_for(trade)
     }
 
     /// Answers expired requests.
@@ -60,7 +61,7 @@ impl Requests {
     }
 
     fn expire_at(&self, now: Duration) {
-        let expired = self.list().expire(now);
+        let expired = locked(&self.list).expire(now);
         expired.into_iter().for_each(Ready::run);
     }
 
@@ -78,7 +79,7 @@ impl Requests {
         let (sender, receiver) = oneshot::channel();
         // The receiver may have given up.
         let callback = Box::new(move |reply| drop(sender.send(reply)));
-        let added = self.list().add(waiting, callback);
+        let added = locked(&self.list).add(waiting, callback);
         let correlation = added.ok_or_else(|| ApiError::maybe_done("the waiting list is full"))?;
         tokio::spawn(Arc::clone(self).send_repeatedly(correlation, nodes, message, body, until));
         Ok(receiver.await.unwrap_or(expired))
@@ -93,13 +94,13 @@ impl Requests {
         body: Bytes,
         until: Instant,
     ) {
-        while self.list().has(correlation) && Instant::now() < until {
+        while locked(&self.list).has(correlation) && Instant::now() < until {
             for node in nodes.iter().copied() {
                 let (this, message, body) = (Arc::clone(&self), message.clone(), body.clone());
                 tokio::spawn(async move {
                     match this.cluster.send(node, &message, body).await {
                         Ok(confirmation) => {
-                            let ready = this.list().confirm(correlation, node, confirmation);
+                            let ready = locked(&this.list).confirm(correlation, node, confirmation);
                             ready.into_iter().for_each(Ready::run);
                         }
                         Err(why) => tracing::debug!(node, %why, "a node did not confirm"),
@@ -108,9 +109,5 @@ impl Requests {
             }
             tokio::time::sleep(RESEND_INTERVAL).await;
         }
-    }
-
-    fn list(&self) -> MutexGuard<'_, WaitingList> {
-        self.list.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

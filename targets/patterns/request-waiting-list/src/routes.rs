@@ -6,6 +6,7 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json as Answered, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Id, InFlight, Json, PageQuery, Path, Query, strict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -58,8 +59,13 @@ pub(crate) fn router(node: Node) -> Router {
     strict(router)
 }
 
-async fn health(State(node): State<Node>) -> Answered<Value> {
-    let role = node.coordinator.requests.cluster.roles[node.coordinator.requests.cluster.own];
+type Shared = State<Node>;
+
+/// The status is 202 while the request is pending.
+type TradeResponse = Result<(StatusCode, Answered<Answer>), ApiError>;
+
+async fn health(State(node): Shared) -> Answered<Value> {
+    let role = node.coordinator.cluster().roles[node.coordinator.cluster().own];
     Answered(json!({ "id": node.id, "ready": true, "role": role }))
 }
 
@@ -75,16 +81,13 @@ struct NewTrade {
 /// Completes a request even if the client disconnects, because it may have been accepted.
 async fn run_to_completion(
     request: impl Future<Output = Result<Answer, ApiError>> + Send + 'static,
-) -> Result<(StatusCode, Answered<Answer>), ApiError> {
+) -> TradeResponse {
     let answer = tokio::spawn(request).await.map_err(|why| ApiError::internal(why.to_string()))??;
     let status = if answer.status == Status::Pending { StatusCode::ACCEPTED } else { StatusCode::OK };
     Ok((status, Answered(answer)))
 }
 
-async fn submit(
-    State(node): State<Node>,
-    Json(new): Json<NewTrade>,
-) -> Result<(StatusCode, Answered<Answer>), ApiError> {
+async fn submit(State(node): Shared, Json(new): Json<NewTrade>) -> TradeResponse {
     let NewTrade { correlation_id, price, volume, counterparty } = new;
     let amounts = 1..=AMOUNT_MAX;
     if !amounts.contains(&price) || !amounts.contains(&volume) {
@@ -93,10 +96,7 @@ async fn submit(
     run_to_completion(node.coordinator.submit(correlation_id, Details { price, volume, counterparty })).await
 }
 
-async fn settle(
-    State(node): State<Node>,
-    Path(trade): Path<Id>,
-) -> Result<(StatusCode, Answered<Answer>), ApiError> {
+async fn settle(State(node): Shared, Path(trade): Path<Id>) -> TradeResponse {
     run_to_completion(node.coordinator.settle(trade)).await
 }
 
@@ -116,10 +116,10 @@ struct ReadQuery {
 }
 
 async fn read(
-    State(node): State<Node>,
+    State(node): Shared,
     Path(trade): Path<Id>,
     Query(query): Query<ReadQuery>,
-) -> Result<Answered<Value>, ApiError> {
+) -> JsonResult<Value> {
     let requests = &node.coordinator.requests;
     match query.from {
         From::Majority => node.coordinator.read(trade).await.map(|answer| Answered(json!(answer))),
@@ -132,7 +132,7 @@ async fn read(
     }
 }
 
-async fn waiting_list(State(node): State<Node>) -> Answered<Value> {
+async fn waiting_list(State(node): Shared) -> Answered<Value> {
     let expiry_ms = node.coordinator.expiry.as_millis() as u64;
     Answered(json!({ "expiry_ms": expiry_ms, "pending": node.coordinator.requests.pending() }))
 }
@@ -160,59 +160,41 @@ impl CopyOf {
 }
 
 /// The node's own copies of all trades, in pages sorted by name.
-async fn copies(
-    State(node): State<Node>,
-    Query(query): Query<CopiesQuery>,
-) -> Result<Answered<Value>, ApiError> {
+async fn copies(State(node): Shared, Query(query): Query<CopiesQuery>) -> JsonResult<Value> {
     let coordinator = &node.coordinator;
     let after = query.after.as_ref().map_or("", Id::as_str);
-    let copies = coordinator.requests.cluster.store.copies(after, PAGE)?;
+    let copies = coordinator.cluster().store.copies(after, PAGE)?;
     let shown: Vec<CopyOf> = copies.into_iter().map(CopyOf::new).collect();
     let next = if shown.len() == PAGE { shown.last().map(|last| &last.answer.correlation_id) } else { None };
-    let role = coordinator.requests.cluster.roles[coordinator.requests.cluster.own];
+    let role = coordinator.cluster().roles[coordinator.cluster().own];
     Ok(Answered(json!({ "node": node.id, "role": role, "copies": shown, "next": next })))
 }
 
-async fn ledger(
-    State(node): State<Node>,
-    Query(query): Query<PageQuery>,
-) -> Result<Answered<Value>, ApiError> {
-    let bookings = node.coordinator.requests.cluster.store.ledger(query.from, PAGE)?;
+async fn ledger(State(node): Shared, Query(query): Query<PageQuery>) -> JsonResult<Value> {
+    let bookings = node.coordinator.cluster().store.ledger(query.from, PAGE)?;
     let next = (bookings.len() == PAGE).then(|| query.from + PAGE as u64);
     Ok(Answered(json!({ "node": node.id, "bookings": bookings, "next": next })))
 }
 
-async fn vote(
-    State(node): State<Node>,
-    Json(of): Json<TradeDetails>,
-) -> Result<Answered<TradeCopy>, ApiError> {
-    Ok(Answered(node.coordinator.requests.cluster.store.vote(of.trade, of.details).await?))
+async fn vote(State(node): Shared, Json(of): Json<TradeDetails>) -> JsonResult<TradeCopy> {
+    Ok(Answered(node.coordinator.cluster().store.vote(of.trade, of.details).await?))
 }
 
-async fn confirm_settlement(
-    State(node): State<Node>,
-    Json(of): Json<TradeDetails>,
-) -> Result<Answered<Confirmed>, ApiError> {
-    let store = &node.coordinator.requests.cluster.store;
+async fn confirm_settlement(State(node): Shared, Json(of): Json<TradeDetails>) -> JsonResult<Confirmed> {
+    let store = &node.coordinator.cluster().store;
     Ok(Answered(Confirmed { confirmed: store.confirm_settlement(of.trade, of.details).await? }))
 }
 
-async fn learn(State(node): State<Node>, Json(news): Json<Facts>) -> Result<Answered<Kept>, ApiError> {
-    node.coordinator.requests.cluster.store.learn(news.facts).await?;
+async fn learn(State(node): Shared, Json(news): Json<Facts>) -> JsonResult<Kept> {
+    node.coordinator.cluster().store.learn(news.facts).await?;
     Ok(Answered(Kept {}))
 }
 
-async fn read_copy(
-    State(node): State<Node>,
-    Json(requested): Json<ReadCopy>,
-) -> Result<Answered<TradeCopy>, ApiError> {
-    Ok(Answered(node.coordinator.requests.cluster.store.copy(&requested.trade)?))
+async fn read_copy(State(node): Shared, Json(requested): Json<ReadCopy>) -> JsonResult<TradeCopy> {
+    Ok(Answered(node.coordinator.cluster().store.copy(&requested.trade)?))
 }
 
-async fn learned(
-    State(node): State<Node>,
-    Json(since): Json<LearnedQuery>,
-) -> Result<Answered<LearnedAnswer>, ApiError> {
-    let (facts, next) = node.coordinator.requests.cluster.store.learned(since.from, FACTS_MAX)?;
+async fn learned(State(node): Shared, Json(since): Json<LearnedQuery>) -> JsonResult<LearnedAnswer> {
+    let (facts, next) = node.coordinator.cluster().store.learned(since.from, FACTS_MAX)?;
     Ok(Answered(LearnedAnswer { facts, next }))
 }

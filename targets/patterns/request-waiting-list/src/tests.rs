@@ -1,5 +1,6 @@
 //! Tests with several nodes: the contract, failed and restarted nodes, and planted bugs.
 
+use ordeal_kit::internal::testing::{assert_definite, assert_ok};
 use ordeal_kit::testing::{Nodes, PATIENCE, assert_contract, assert_refused};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -61,9 +62,7 @@ impl TestCluster {
     }
 
     async fn status(&self, node: usize, trade: &str) -> Value {
-        let (status, body) = self.get(node, &format!("/trades/{trade}")).await;
-        assert_eq!(status, StatusCode::OK, "{body}");
-        body["status"].clone()
+        assert_ok(self.get(node, &format!("/trades/{trade}")).await)["status"].clone()
     }
 
     /// Waits until the node's own copy of the trade has this status.
@@ -93,8 +92,7 @@ async fn every_node_serves_the_contract() {
     let confirmed = (StatusCode::OK, trade("t1", "confirmed", 7));
     assert_eq!(cluster.submit(0, "t1", 7).await, confirmed);
     assert_eq!(cluster.submit(3, "t1", 7).await, confirmed, "a retry elsewhere");
-    let (status, body) = cluster.submit(4, "t1", 8).await;
-    assert_eq!((status, &body["definite"]), (StatusCode::CONFLICT, &json!(true)));
+    assert_definite(cluster.submit(4, "t1", 8).await, StatusCode::CONFLICT);
     for node in 0..NODES {
         assert_eq!(cluster.get(node, "/trades/t1").await, confirmed);
     }
@@ -150,8 +148,7 @@ async fn two_nodes_may_be_down_and_confirmed_trades_survive() {
     assert_eq!(cluster.status(1, "t1").await, "confirmed");
     cluster.stop([0, 1]).await;
     for path in ["/trades/t1", "/trades/t2"] {
-        let (status, body) = cluster.get(2, path).await;
-        assert_eq!((status, &body["definite"]), (StatusCode::SERVICE_UNAVAILABLE, &json!(true)));
+        assert_definite(cluster.get(2, path).await, StatusCode::SERVICE_UNAVAILABLE);
     }
     // One of the three nodes that voted is up, and two that do not know the trade.
     cluster.start([3, 4]).await;
@@ -248,16 +245,7 @@ async fn bugs_execute_a_trade_again() {
 
 #[test]
 fn too_few_nodes_for_all_roles_are_rejected() {
-    let args = |nodes: usize| Args {
-        node: NodeArgs {
-            id: "n1".to_owned(),
-            listen: "127.0.0.1:1".parse().unwrap(),
-            peers: (1..=nodes).map(|n| format!("n{n}=127.0.0.1:{n}").parse().unwrap()).collect(),
-            data_dir: "nowhere".into(),
-            bug: None,
-        },
-        expiry_ms: 400,
-    };
+    let args = |nodes: usize| Args { node: Nodes::new(nodes).args(0, None), expiry_ms: 400 };
     assert!(Place::new(&args(2)).unwrap_err().to_string().contains("at least 3 nodes"));
     assert_eq!(Place::new(&args(3)).unwrap().roles, roles(3));
 }

@@ -1,10 +1,11 @@
 //! A data node: serves the customers of its shards, carries out the metadata nodes' orders, and copies shards.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use ordeal_kit::internal::{locked, post_json};
 use ordeal_kit::store::StoreError;
-use ordeal_kit::{ApiError, PeerClient, PeerError, encode};
+use ordeal_kit::{ApiError, PeerClient};
 use tokio::task::JoinHandle;
 
 use crate::bugs::Bug;
@@ -75,12 +76,12 @@ impl DataNode {
 
     /// The routing that this node uses.
     pub(crate) fn table(&self) -> Table {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        locked(&self.table).clone()
     }
 
     /// Adopts a routing if it is newer.
     pub(crate) fn learn(&self, table: Table) {
-        let mut known = self.table.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = locked(&self.table);
         if table.epoch > known.epoch {
             *known = table;
         }
@@ -148,7 +149,7 @@ impl DataNode {
 
     /// Makes sure that this copy is in progress.
     fn copy(self: &Arc<Self>, shard: ShardId, epoch: u64, source: String) {
-        let mut copying = self.copying.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut copying = locked(&self.copying);
         match &*copying {
             Some((this, task)) if *this == (shard, epoch) && !task.is_finished() => {}
             other => {
@@ -164,7 +165,7 @@ impl DataNode {
 
     /// Stops the copy in progress.
     pub(crate) fn stop(&self) {
-        if let Some((_, task)) = self.copying.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some((_, task)) = locked(&self.copying).take() {
             task.abort();
         }
     }
@@ -199,8 +200,7 @@ impl DataNode {
         let mut behind = 0;
         let mut first = None;
         loop {
-            let body = encode(&of).map_err(|why| why.to_string())?;
-            let page: Result<Page, PeerError> = self.peers.post(source, ROWS, body).await;
+            let page = post_json(&self.peers, source, ROWS, &of).await;
             let Page { mut rows, next, seq, frozen } = page.map_err(|why| why.to_string())?;
             // The round ends at the sequence number of its first page: the next round copies all later changes.
             let (seq, frozen) = *first.get_or_insert((seq, frozen));

@@ -68,10 +68,10 @@ impl Range {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
-    fn key(text: &str) -> Key {
+    pub(crate) fn key(text: &str) -> Key {
         Key::try_from(text.to_owned()).unwrap()
     }
 

@@ -42,14 +42,12 @@ use tokio::task::JoinSet;
 
 pub use bugs::{BUGS, Bug};
 use data_node::DataNode;
+pub use metadata_node::METADATA_NODES;
 use metadata_node::MetadataNode;
 use node::{Node, Role};
 use routing::Routing;
 pub use steps::STEPS;
 use store::Store;
-
-/// The number of metadata nodes, which come first.
-pub const METADATA_NODES: usize = 3;
 
 /// How long a node waits for another's answer: short enough to ask a second node before a client gives up.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(700);
@@ -104,7 +102,6 @@ async fn start(args: &Args) -> anyhow::Result<(Arc<Node>, JoinSet<()>)> {
             addresses: all.iter().map(|peer| (peer.id.clone(), peer.address)).collect(),
             first: names[METADATA_NODES..founders].to_vec(),
             names,
-            metadata: METADATA_NODES,
             regions: args.regions.clone(),
             capacity: args.capacity,
             request_ids: RequestIds::new(id),
@@ -120,7 +117,7 @@ async fn start(args: &Args) -> anyhow::Result<(Arc<Node>, JoinSet<()>)> {
         Role::Data(Arc::new(DataNode::new(names, store, client()?, *bug)))
     };
     let initial_member = own < founders;
-    let node = Node { id: id.clone(), role, metadata: METADATA_NODES, peers: client()?, initial_member };
+    let node = Node { id: id.clone(), role, peers: client()?, initial_member };
     Ok((Arc::new(node), background))
 }
 

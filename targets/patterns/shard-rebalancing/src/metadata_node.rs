@@ -3,18 +3,21 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
-use ordeal_kit::{ApiError, Failure, Id, PeerClient, RequestIds, encode};
+use ordeal_kit::internal::{locked, post_json};
+use ordeal_kit::{ApiError, Failure, Id, PeerClient, RequestIds};
 use ordeal_raft::Consensus;
-use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::Notify;
 
 use crate::bugs::Bug;
 use crate::memory::Memory;
 use crate::messages::{ASK, Ask, Load, Table, node_load};
 use crate::routing::{Command, Routing};
+
+/// The number of metadata nodes, which come first.
+pub const METADATA_NODES: usize = 3;
 
 /// A metadata node.
 pub(crate) struct MetadataNode {
@@ -24,8 +27,6 @@ pub(crate) struct MetadataNode {
     pub(crate) addresses: BTreeMap<String, SocketAddr>,
     /// The names of all nodes, in the order of the peers.
     pub(crate) names: Vec<String>,
-    /// The number of metadata nodes, which come first.
-    pub(crate) metadata: usize,
     /// The initial data nodes, and the regions that start with a shard each.
     pub(crate) first: Vec<String>,
     pub(crate) regions: Vec<Id>,
@@ -40,7 +41,7 @@ pub(crate) struct MetadataNode {
 
 impl MetadataNode {
     pub(crate) fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.memory)
     }
 
     /// Answers a request for metadata nodes.
@@ -94,7 +95,7 @@ impl MetadataNode {
 
     fn is_data_node(&self, node: &str) -> Result<(), ApiError> {
         let place = self.names.iter().position(|name| name == node);
-        match place.is_some_and(|place| place >= self.metadata) {
+        match place.is_some_and(|place| place >= METADATA_NODES) {
             true => Ok(()),
             false => Err(ApiError::malformed(format!("{node} is not a data node in --peers"))),
         }
@@ -111,7 +112,7 @@ impl MetadataNode {
 
     /// The routing as clients see it.
     fn table(&self, routing: &Routing) -> Result<Value, ApiError> {
-        json(&Table::of(routing, &self.addresses))
+        Ok(json!(Table::of(routing, &self.addresses)))
     }
 
     /// What the data nodes reported to the leader.
@@ -121,7 +122,7 @@ impl MetadataNode {
                 self.core.local(|routing| (routing.epoch, routing.nodes.iter().cloned().collect::<Vec<_>>()));
             let memory = self.memory();
             let node = |name: &String| node_load(name, self.capacity, memory.seen(name));
-            return json(&Load { epoch, nodes: nodes.iter().map(node).collect() });
+            return Ok(json!(Load { epoch, nodes: nodes.iter().map(node).collect() }));
         }
         let leader = self.core.status().leader;
         let leader = leader.and_then(|leader| self.names.iter().position(|name| *name == leader));
@@ -132,15 +133,9 @@ impl MetadataNode {
     }
 }
 
-fn json(value: &impl Serialize) -> Result<Value, ApiError> {
-    serde_json::to_value(value).map_err(|why| ApiError::internal(why.to_string()))
-}
-
 /// Forwards a request to a metadata node.
 pub(crate) async fn pass_on(peers: &PeerClient, to: usize, ask: &Ask) -> Result<Value, ApiError> {
-    let body = encode(ask).map_err(|why| ApiError::internal(why.to_string()))?;
-    let answer: Result<Result<Value, Failure>, _> = peers.post(to, ASK, body).await;
-    match answer {
+    match post_json::<Result<Value, Failure>>(peers, to, ASK, ask).await {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(failure)) => Err(failure.into()),
         // Indefinite even if nothing was sent: a join or leave can be repeated safely.

@@ -1,8 +1,10 @@
 //! Each customer's recent request rate, in a sliding window of monotonic time.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
+
+use ordeal_kit::internal::locked;
 
 use crate::key::Key;
 
@@ -25,7 +27,7 @@ impl Meter {
 
     /// Counts a served request.
     pub(crate) fn count(&self, key: &Key, now: Instant) {
-        let mut slices = self.slices.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slices = locked(&self.slices);
         if slices.back().is_none_or(|(begun, _)| now.duration_since(*begun) >= SLICE) {
             slices.push_back((now, HashMap::new()));
             slices.retain(|(begun, _)| now.duration_since(*begun) < WINDOW + SLICE);
@@ -37,7 +39,7 @@ impl Meter {
 
     /// Requests per second by customer, in order, and whether a whole window has passed.
     pub(crate) fn rates(&self, now: Instant) -> (Vec<(Key, f64)>, bool) {
-        let slices = self.slices.lock().unwrap_or_else(PoisonError::into_inner);
+        let slices = locked(&self.slices);
         let mut counts: BTreeMap<&Key, u32> = BTreeMap::new();
         for (_, slice) in slices.iter().filter(|(begun, _)| now.duration_since(*begun) < WINDOW) {
             for (key, count) in slice {

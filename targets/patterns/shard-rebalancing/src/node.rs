@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::data_node::DataNode;
 use crate::messages::{Ask, Table};
-use crate::metadata_node::{MetadataNode, pass_on};
+use crate::metadata_node::{METADATA_NODES, MetadataNode, pass_on};
 
 /// The role of a node.
 pub(crate) enum Role {
@@ -19,8 +19,6 @@ pub(crate) enum Role {
 pub(crate) struct Node {
     pub(crate) id: String,
     pub(crate) role: Role,
-    /// The number of metadata nodes, which come first.
-    pub(crate) metadata: usize,
     pub(crate) peers: PeerClient,
     /// Whether it is an initial member.
     pub(crate) initial_member: bool,
@@ -49,7 +47,7 @@ impl Node {
         let mut last = ApiError::unavailable("no metadata node answers");
         let mut in_doubt = false;
         // Nodes that answered last time come first.
-        let (well, ill): (Vec<_>, Vec<_>) = (0..self.metadata).partition(|node| self.peers.answering(*node));
+        let (well, ill): (Vec<_>, Vec<_>) = (0..METADATA_NODES).partition(|node| self.peers.answering(*node));
         for metadata in well.into_iter().chain(ill) {
             last = match pass_on(&self.peers, metadata, &ask).await {
                 Ok(answer) => return Ok(answer),

@@ -7,6 +7,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json as Answer, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Failure, Id, InFlight, Json, Path, Query, strict};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -144,11 +145,11 @@ async fn redirect(node: &Node, key: &Key) -> Result<Response, ApiError> {
     Ok((StatusCode::TEMPORARY_REDIRECT, [(header::LOCATION, location)], Answer(body)).into_response())
 }
 
-async fn routing(State(node): Shared) -> Result<Answer<Value>, ApiError> {
+async fn routing(State(node): Shared) -> JsonResult<Value> {
     node.ask(Ask::Routing).await.map(Answer)
 }
 
-async fn load(State(node): Shared) -> Result<Answer<Value>, ApiError> {
+async fn load(State(node): Shared) -> JsonResult<Value> {
     node.ask(Ask::Load { passed_on: false }).await.map(Answer)
 }
 
@@ -159,26 +160,26 @@ struct NodeRequest {
     id: Id,
 }
 
-async fn join(State(node): Shared, Json(new): Json<NodeRequest>) -> Result<Answer<Value>, ApiError> {
+async fn join(State(node): Shared, Json(new): Json<NodeRequest>) -> JsonResult<Value> {
     let NodeRequest { request_id, id } = new;
     node.ask(Ask::Join { request_id: request_id.into(), node: id.into() }).await.map(Answer)
 }
 
 /// Answers once the node has no shards left.
-async fn leave(State(node): Shared, Json(leaving): Json<NodeRequest>) -> Result<Answer<Value>, ApiError> {
+async fn leave(State(node): Shared, Json(leaving): Json<NodeRequest>) -> JsonResult<Value> {
     let NodeRequest { request_id, id } = leaving;
     node.ask(Ask::Leave { request_id: request_id.into(), node: id.into() }).await.map(Answer)
 }
 
-async fn tell(State(node): Shared, Json(tell): Json<Tell>) -> Result<Answer<Report>, ApiError> {
+async fn tell(State(node): Shared, Json(tell): Json<Tell>) -> JsonResult<Report> {
     Ok(Answer(node.data().ok_or_else(not_mine)?.obey(tell).await?))
 }
 
-async fn rows(State(node): Shared, Json(of): Json<RowsOf>) -> Result<Answer<Page>, ApiError> {
+async fn rows(State(node): Shared, Json(of): Json<RowsOf>) -> JsonResult<Page> {
     Ok(Answer(node.data().ok_or_else(not_mine)?.rows(&of)?))
 }
 
-async fn ask(State(node): Shared, Json(ask): Json<Ask>) -> Result<Answer<Result<Value, Failure>>, ApiError> {
+async fn ask(State(node): Shared, Json(ask): Json<Ask>) -> JsonResult<Result<Value, Failure>> {
     let Role::Metadata(metadata) = &node.role else { return Err(not_mine()) };
     Ok(Answer(metadata.answer(ask).await.map_err(Failure::from)))
 }

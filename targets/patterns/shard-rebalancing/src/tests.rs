@@ -1,5 +1,6 @@
 //! Tests of the contract on a cluster of three metadata nodes and three data nodes, the last of which joins later.
 
+use ordeal_kit::internal::testing::{assert_definite, assert_maybe_done};
 use ordeal_kit::testing::{Nodes, PATIENCE, assert_contract, assert_refused};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -72,13 +73,6 @@ impl TestCluster {
             assert!(begun.elapsed() < PATIENCE, "{answer}");
         }
     }
-
-    /// Retries a join or leave that a later request has undone.
-    async fn assert_undone(&self, path: &str, request: &Value, reason: &str) {
-        let (status, late) = self.ask(Method::POST, 0, path, request.clone()).await;
-        assert_eq!((status, &late["definite"]), (StatusCode::GATEWAY_TIMEOUT, &json!(false)), "{late}");
-        assert!(late["error"].as_str().unwrap().contains(reason), "{late}");
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -95,8 +89,7 @@ async fn every_node_answers_or_redirects_every_request() {
         let again = cluster.put(1, customer, "c0", 10).await;
         assert_eq!(again["version"], 1, "a retry has no further effect");
         let reused = json!({"request_id": "c0", "plan": "c0", "cost": 11});
-        let (status, refused) = cluster.ask(Method::PUT, 4, &path(customer), reused).await;
-        assert_eq!((status, &refused["definite"]), (StatusCode::CONFLICT, &json!(true)));
+        assert_definite(cluster.ask(Method::PUT, 4, &path(customer), reused).await, StatusCode::CONFLICT);
         assert_eq!(cluster.calls(0, customer).await.0, ["c0", "c1", "c2", "c3", "c4"]);
     }
     assert_eq!(owners.len(), 2);
@@ -113,8 +106,7 @@ async fn every_node_answers_or_redirects_every_request() {
     }
     // An epoch that is not the owner's is refused.
     let owner = if cluster.calls(0, "r1/a").await.1.contains("n4") { 3 } else { 4 };
-    let (status, refused) = cluster.get(owner, "/customers/r1/a?epoch=0").await;
-    assert_eq!((status, &refused["definite"]), (StatusCode::MISDIRECTED_REQUEST, &json!(true)));
+    assert_definite(cluster.get(owner, "/customers/r1/a?epoch=0").await, StatusCode::MISDIRECTED_REQUEST);
     assert_eq!(cluster.get(owner, "/customers/r1/a?epoch=9").await.0, StatusCode::SERVICE_UNAVAILABLE);
     let malformed = [
         (Method::PUT, "/customers/r1/a", json!({"request_id": "r", "plan": "p", "cost": -1})),
@@ -181,7 +173,7 @@ async fn a_node_leaves_after_its_shards_have_moved() {
     assert_eq!(cluster.ask(Method::POST, 0, "/nodes", join.clone()).await.0, StatusCode::OK);
     let leave = json!({"request_id": "l", "id": "n5"});
     assert_eq!(cluster.leave(3, &leave).await["nodes"], json!(["n4"]));
-    cluster.assert_undone("/nodes", &join, "n5 has left").await;
+    assert_maybe_done(cluster.ask(Method::POST, 0, "/nodes", join).await, "n5 has left");
     for customer in ["r1/a", "r2/b"] {
         assert_eq!(cluster.calls(1, customer).await, (vec!["c0".to_owned()], "\"n4\"".to_owned()));
     }
@@ -190,7 +182,7 @@ async fn a_node_leaves_after_its_shards_have_moved() {
     assert_refused(refused, 503, "n4 is the only data node").await;
     let again = json!({"request_id": "j2", "id": "n5"});
     assert_eq!(cluster.ask(Method::POST, 0, "/nodes", again).await.0, StatusCode::OK);
-    cluster.assert_undone("/leaving", &leave, "n5 has joined again").await;
+    assert_maybe_done(cluster.ask(Method::POST, 0, "/leaving", leave).await, "n5 has joined again");
     // The refused request was not remembered.
     assert_eq!(cluster.leave(0, &last).await["nodes"], json!(["n5"]));
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, State as Node};
 use axum::routing::{get, post};
 use axum::{Json as Answer, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Id, InFlight, Json, Path, Query};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -52,7 +53,7 @@ async fn reading(
     Node(node): Node<Shared>,
     Path(machine): Path<Id>,
     Json(new): Json<NewReading>,
-) -> Result<Answer<Done>, ApiError> {
+) -> JsonResult<Done> {
     let NewReading { request_id, sensor, kind, value } = new;
     let value = thousandths(value).map_err(ApiError::malformed)?;
     propose(&node, request_id, machine, Action::Reading { sensor: sensor.into(), kind, value }).await
@@ -68,7 +69,7 @@ async fn reset(
     Node(node): Node<Shared>,
     Path(machine): Path<Id>,
     Json(new): Json<NewReset>,
-) -> Result<Answer<Done>, ApiError> {
+) -> JsonResult<Done> {
     propose(&node, new.request_id, machine, Action::Reset).await
 }
 
@@ -81,12 +82,7 @@ struct Done {
     term: u64,
 }
 
-async fn propose(
-    node: &Shared,
-    request_id: Id,
-    machine: Id,
-    action: Action,
-) -> Result<Answer<Done>, ApiError> {
+async fn propose(node: &Shared, request_id: Id, machine: Id, action: Action) -> JsonResult<Done> {
     let command = Command { request_id: request_id.into(), machine: machine.into(), action };
     if !node.consensus.local(|factory| factory.has_room(&command.machine, MACHINES_MAX)) {
         return Err(ApiError::too_large(format!("the factory already has {MACHINES_MAX} machines")));
@@ -102,7 +98,7 @@ async fn propose(
     Ok(Answer(Done { machine, state: after, index, term }))
 }
 
-async fn machine(Node(node): Node<Shared>, Path(id): Path<Id>) -> Result<Answer<Value>, ApiError> {
+async fn machine(Node(node): Node<Shared>, Path(id): Path<Id>) -> JsonResult<Value> {
     let status = node.consensus.read(|factory| factory.machine(id.as_str())).await?;
     Ok(Answer(json!({ "machine": id, "state": status.state, "index": status.index })))
 }
@@ -143,14 +139,14 @@ impl PageQuery {
     }
 }
 
-async fn log(Node(node): Node<Shared>, Query(query): Query<PageQuery>) -> Result<Answer<Value>, ApiError> {
+async fn log(Node(node): Node<Shared>, Query(query): Query<PageQuery>) -> JsonResult<Value> {
     let limit = query.limit()?;
     let page = query.look(&node, |factory| factory.log(query.from, limit)).await?;
     let Page { from, next, applied, items } = page.map_err(gone)?;
     Ok(Answer(json!({ "from": from, "next": next, "applied": applied, "entries": items })))
 }
 
-async fn events(Node(node): Node<Shared>, Query(query): Query<PageQuery>) -> Result<Answer<Value>, ApiError> {
+async fn events(Node(node): Node<Shared>, Query(query): Query<PageQuery>) -> JsonResult<Value> {
     let limit = query.limit()?;
     let page = query.look(&node, |factory| node.published(factory, query.from, limit)).await?;
     let Page { from, next, applied, items } = page.map_err(gone)?;

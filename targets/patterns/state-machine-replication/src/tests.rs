@@ -1,5 +1,6 @@
 //! Tests of the contract with a single node on the loopback interface.
 
+use ordeal_kit::internal::testing::assert_ok;
 use ordeal_kit::testing::{Nodes, PATIENCE};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -22,9 +23,7 @@ async fn serving_node() -> Nodes {
 
 async fn send_reading(nodes: &Nodes, request: &str, value: f64) -> Value {
     let body = json!({ "request_id": request, "sensor": "s1", "kind": "temperature", "value": value });
-    let (status, answer) = nodes.ask(Method::POST, 0, "/machines/m1/readings", body).await;
-    assert_eq!(status, StatusCode::OK, "{answer}");
-    answer
+    assert_ok(nodes.ask(Method::POST, 0, "/machines/m1/readings", body).await)
 }
 
 #[tokio::test]

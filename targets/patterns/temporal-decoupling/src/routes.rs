@@ -6,6 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::{get, post};
 use axum::{Json as Answered, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Id, InFlight, Json, Path, Query, RequestIds};
 use ordeal_raft::Consensus;
 use serde::Deserialize;
@@ -50,7 +51,7 @@ pub(crate) fn router(node: Arc<Node>) -> Router {
     InFlight::new(REQUESTS_MAX).around(routes)
 }
 
-async fn submit(State(node): Shared, Json(event): Json<Event>) -> Result<Answered<Value>, ApiError> {
+async fn submit(State(node): Shared, Json(event): Json<Event>) -> JsonResult<Value> {
     if let Some(reason) = event.invalid_because() {
         return Err(ApiError::malformed(reason));
     }
@@ -83,11 +84,11 @@ impl Node {
     }
 }
 
-async fn order(State(node): Shared, Path(id): Path<Id>) -> Result<Answered<Order>, ApiError> {
+async fn order(State(node): Shared, Path(id): Path<Id>) -> JsonResult<Order> {
     Ok(Answered(node.consensus.read(|sale| sale.order(&id)).await?))
 }
 
-async fn stock(State(node): Shared, Path(sku): Path<Id>) -> Result<Answered<Value>, ApiError> {
+async fn stock(State(node): Shared, Path(sku): Path<Id>) -> JsonResult<Value> {
     let (level, processed) = node.consensus.read(|sale| (sale.level(&sku), sale.processed())).await?;
     Ok(Answered(json!({ "sku": sku, "level": level, "processed": processed })))
 }
@@ -100,7 +101,7 @@ struct PageQuery {
     limit: Option<usize>,
 }
 
-async fn processed(State(node): Shared, Query(query): Query<PageQuery>) -> Result<Answered<Value>, ApiError> {
+async fn processed(State(node): Shared, Query(query): Query<PageQuery>) -> JsonResult<Value> {
     let limit = query.limit.unwrap_or(PAGE_MAX);
     if !(1..=PAGE_MAX).contains(&limit) {
         return Err(ApiError::malformed(format!("`limit` must be from 1 to {PAGE_MAX}")));

@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_kit::internal::post_json;
 use ordeal_kit::store::StoreError;
-use ordeal_kit::{Id, PeerClient, PeerError, encode};
+use ordeal_kit::{Id, PeerClient, PeerError};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
@@ -47,8 +48,6 @@ enum PullError {
     Peer(#[from] PeerError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("cannot encode the pull: {0}")]
-    Encode(#[from] serde_json::Error),
     #[error("an update's number is out of range")]
     OutOfRange,
 }
@@ -108,7 +107,7 @@ impl Exchange {
     async fn pull(&self, peer: usize) -> Result<(), PullError> {
         loop {
             let seen = self.store.vectors()?;
-            let Pulled { news } = self.peers.post(peer, PULL, encode(&Pull { seen })?).await?;
+            let Pulled { news } = post_json(&self.peers, peer, PULL, &Pull { seen }).await?;
             if !news.iter().all(News::in_range) {
                 return Err(PullError::OutOfRange);
             }

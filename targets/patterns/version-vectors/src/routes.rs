@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::{get, post, put};
 use axum::{Json as Answer, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Id, InFlight, Json, PageQuery, Path, Query, strict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -53,7 +54,9 @@ pub(crate) fn router(node: Node) -> Router {
     strict(router)
 }
 
-async fn health(State(node): State<Arc<Node>>) -> Answer<Value> {
+type Shared = State<Arc<Node>>;
+
+async fn health(State(node): Shared) -> Answer<Value> {
     Answer(json!({ "id": node.id, "ready": true }))
 }
 
@@ -65,10 +68,10 @@ struct Movement {
 }
 
 async fn move_stock(
-    State(node): State<Arc<Node>>,
+    State(node): Shared,
     Path(sku): Path<Id>,
     Json(movement): Json<Movement>,
-) -> Result<Answer<Done>, ApiError> {
+) -> JsonResult<Done> {
     let Movement { request_id, delta } = movement;
     if !(-AMOUNT_MAX..=AMOUNT_MAX).contains(&delta) {
         return Err(ApiError::malformed(format!("a movement is at most {AMOUNT_MAX} in either direction")));
@@ -83,11 +86,7 @@ struct Count {
     level: i64,
 }
 
-async fn count_stock(
-    State(node): State<Arc<Node>>,
-    Path(sku): Path<Id>,
-    Json(count): Json<Count>,
-) -> Result<Answer<Done>, ApiError> {
+async fn count_stock(State(node): Shared, Path(sku): Path<Id>, Json(count): Json<Count>) -> JsonResult<Done> {
     let Count { request_id, level } = count;
     if !(0..=AMOUNT_MAX).contains(&level) {
         return Err(ApiError::malformed(format!("the level must be from 0 to {AMOUNT_MAX}")));
@@ -106,7 +105,7 @@ struct Done {
 
 impl Node {
     /// Needs only this node's store, so a partitioned warehouse can do it too.
-    async fn update(&self, sku: Id, request_id: Id, update: Update) -> Result<Answer<Done>, ApiError> {
+    async fn update(&self, sku: Id, request_id: Id, update: Update) -> JsonResult<Done> {
         if self.exchange.bug == Some(Bug::MajorityNeeded) && !self.exchange.majority() {
             return Err(ApiError::unavailable("no majority of the warehouses can be reached"));
         }
@@ -143,7 +142,7 @@ impl From<&StockTake> for Sibling {
     }
 }
 
-async fn stock(State(node): State<Arc<Node>>, Path(sku): Path<Id>) -> Result<Answer<StockAnswer>, ApiError> {
+async fn stock(State(node): Shared, Path(sku): Path<Id>) -> JsonResult<StockAnswer> {
     let stock = node.exchange.store.stock(&sku)?;
     let rule = rule_of(&sku, &node.priorities);
     let level = rule.level(&stock, node.exchange.bug);
@@ -158,15 +157,12 @@ struct ConflictsAnswer {
     next: Option<u64>,
 }
 
-async fn conflicts(
-    State(node): State<Arc<Node>>,
-    Query(query): Query<PageQuery>,
-) -> Result<Answer<ConflictsAnswer>, ApiError> {
+async fn conflicts(State(node): Shared, Query(query): Query<PageQuery>) -> JsonResult<ConflictsAnswer> {
     let conflicts = node.exchange.store.conflicts(query.from, CONFLICTS_MAX)?;
     let next = (conflicts.len() == CONFLICTS_MAX).then(|| query.from.saturating_add(CONFLICTS_MAX as u64));
     Ok(Answer(ConflictsAnswer { conflicts, next }))
 }
 
-async fn pull(State(node): State<Arc<Node>>, Json(pull): Json<Pull>) -> Result<Answer<Pulled>, ApiError> {
+async fn pull(State(node): Shared, Json(pull): Json<Pull>) -> JsonResult<Pulled> {
     Ok(Answer(node.exchange.answer(&pull)?))
 }

@@ -1,5 +1,6 @@
 //! Tests with several nodes: the contract, isolated and restarted nodes, and planted bugs.
 
+use ordeal_kit::internal::testing::assert_ok;
 use ordeal_kit::testing::{Nodes, PATIENCE, answer, assert_contract, assert_refused};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
@@ -44,9 +45,7 @@ impl TestCluster {
     }
 
     async fn get(&self, node: usize, path: &str) -> Value {
-        let (status, body) = self.nodes.get(node, path).await;
-        assert_eq!(status, StatusCode::OK, "{body}");
-        body
+        assert_ok(self.nodes.get(node, path).await)
     }
 
     async fn move_by(&self, node: usize, sku: &str, request_id: &str, delta: i64) -> (StatusCode, Value) {

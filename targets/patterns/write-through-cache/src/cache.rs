@@ -1,12 +1,11 @@
 //! A cache node: it serves its copies while its lease lasts, and forwards everything else to the database.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use ordeal_kit::internal::{locked, post_json};
 use ordeal_kit::lease::{Clock, Terms};
-use ordeal_kit::{ApiError, Id, PeerClient, PeerError, encode};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use ordeal_kit::{ApiError, Id, PeerClient, PeerError};
 
 use crate::bugs::Bug;
 use crate::copies::Copies;
@@ -35,12 +34,8 @@ pub(crate) struct Cache {
 }
 
 impl Cache {
-    fn copies(&self) -> MutexGuard<'_, Copies> {
-        self.copies.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn holder(&self) -> Holder {
-        Holder { cache: self.own, session: self.copies().session() }
+        Holder { cache: self.own, session: locked(&self.copies).session() }
     }
 
     /// The score of a match, and whether it was a hit: answered without the database.
@@ -53,7 +48,7 @@ impl Cache {
 
     /// This cache's copy, if it may be served now.
     fn hit(&self, of: &Id) -> Option<CurrentScore> {
-        let copies = self.copies();
+        let copies = locked(&self.copies);
         // The time is read under the lock: the lease may expire while a thread waits for it.
         copies.hit(of, self.clock.now())
     }
@@ -61,7 +56,9 @@ impl Cache {
     /// Reads the match from the database, and keeps the answer as a copy.
     pub(crate) async fn read_database(&self, of: Id) -> Result<CurrentScore, ApiError> {
         let holder = self.holder();
-        let found: Found = self.ask(READ, &AskRead { of: of.clone(), holder }).await.map_err(not_read)?;
+        let found: Found = post_json(&self.database, DATABASE, READ, &AskRead { of: of.clone(), holder })
+            .await
+            .map_err(not_read)?;
         self.keep(&of, &found, holder);
         Ok(found.standing)
     }
@@ -84,7 +81,8 @@ impl Cache {
     async fn write_through(&self, of: Id, request_id: Id, score: Score) -> Result<CurrentScore, ApiError> {
         let holder = self.holder();
         let ask = AskWrite { of: of.clone(), request_id, score, holder };
-        let written: Result<Found, Refusal> = self.ask(WRITE, &ask).await.map_err(not_written)?;
+        let written: Result<Found, Refusal> =
+            post_json(&self.database, DATABASE, WRITE, &ask).await.map_err(not_written)?;
         let found = written.map_err(refused)?;
         self.keep(&of, &found, holder);
         Ok(found.standing)
@@ -92,7 +90,7 @@ impl Cache {
 
     /// The bug `write-back`: changes this cache's copy, if there is one, and writes to the database later.
     fn write_back(self: &Arc<Self>, of: &Id, request_id: &Id, score: &Score) -> Option<CurrentScore> {
-        let mut copies = self.copies();
+        let mut copies = locked(&self.copies);
         let copy = copies.hit(of, self.clock.now())?;
         let session = copies.session()?;
         let standing = CurrentScore { sequence: copy.sequence + 1, score: Some(score.clone()) };
@@ -105,23 +103,18 @@ impl Cache {
 
     /// The events of a match, which are never copied.
     pub(crate) async fn events(&self, ask: &AskEvents) -> Result<Events, ApiError> {
-        self.ask(EVENTS, ask).await.map_err(not_read)
+        post_json(&self.database, DATABASE, EVENTS, ask).await.map_err(not_read)
     }
 
     /// Drops copies older than the event that is about to be written.
     pub(crate) fn invalidate(&self, message: &Invalidate) {
-        self.copies().invalidate(&message.of, message.sequence);
+        locked(&self.copies).invalidate(&message.of, message.sequence);
     }
 
     fn keep(&self, of: &Id, found: &Found, holder: Holder) {
         if let Some(session) = holder.session.filter(|_| found.may_copy) {
-            self.copies().fill(of, found.standing.clone(), session);
+            locked(&self.copies).fill(of, found.standing.clone(), session);
         }
-    }
-
-    async fn ask<T: DeserializeOwned>(&self, path: &str, message: &impl Serialize) -> Result<T, PeerError> {
-        let message = encode(message).map_err(|_| PeerError::Busy)?;
-        self.database.post(DATABASE, path, message).await
     }
 
     /// Keeps the lease renewed. Never returns.
@@ -136,17 +129,16 @@ impl Cache {
     async fn renew(&self) -> bool {
         // Read before the request is sent, and so before the database grants the lease.
         let asked = self.clock.now();
-        let ask = AskLease { cache: self.own, session: self.copies().session() };
-        let Ok(message) = encode(&ask) else { return false };
-        match self.lease_client.post::<Granted>(DATABASE, LEASE, message).await {
+        let ask = AskLease { cache: self.own, session: locked(&self.copies).session() };
+        match post_json::<Granted>(&self.lease_client, DATABASE, LEASE, &ask).await {
             Ok(Some(session)) => {
                 let from = if self.bug == Some(Bug::LeaseFromAnswer) { self.clock.now() } else { asked };
-                self.copies().granted(session, ask.session, from);
+                locked(&self.copies).granted(session, ask.session, from);
                 true
             }
             Ok(None) => {
                 tracing::info!(session = ask.session, "the lease has expired");
-                self.copies().end();
+                locked(&self.copies).end();
                 false
             }
             Err(why) => {

@@ -6,10 +6,11 @@
 //! afterwards nobody does, because no old copy is left. A crash in between only leaves caches with fewer copies.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::body::Bytes;
+use ordeal_kit::internal::locked;
 use ordeal_kit::lease::Clock;
 use ordeal_kit::store::StoreError;
 use ordeal_kit::{ApiError, Id, PeerClient, encode};
@@ -59,10 +60,6 @@ impl Database {
         Database { store, clock, leases: Mutex::new(leases), peers, nodes, write_locks, write_slots, bug }
     }
 
-    fn leases(&self) -> MutexGuard<'_, Leases> {
-        self.leases.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Refuses an index that no node of this cluster has.
     pub(crate) fn known(&self, node: usize) -> Result<(), ApiError> {
         match node < self.nodes {
@@ -76,7 +73,7 @@ impl Database {
 
     /// Grants a lease, unless the session to be renewed is over.
     pub(crate) fn lease(&self, ask: &AskLease) -> Granted {
-        let mut leases = self.leases();
+        let mut leases = locked(&self.leases);
         // The time is read under the lock, as everywhere, so that decisions are in the order of their times.
         let now = self.clock.now();
         match ask.session {
@@ -88,7 +85,7 @@ impl Database {
     /// Reads a match for a cache.
     pub(crate) fn read(&self, ask: &AskRead) -> Result<Found, StoreError> {
         // In this order, so that the cache gets an invalidation for any write between the two.
-        let may_copy = self.leases().may_copy(&ask.of, ask.holder, self.clock.now());
+        let may_copy = locked(&self.leases).may_copy(&ask.of, ask.holder, self.clock.now());
         Ok(Found { standing: self.store.standing(&ask.of)?, may_copy })
     }
 
@@ -126,16 +123,16 @@ impl Database {
         let sequence = self.store.standing(&of)?.sequence + 1;
         self.invalidate(&of, sequence).await?;
         let written = self.store.write(of.clone(), request_id, score).await;
-        self.leases().end_write(&of);
+        locked(&self.leases).end_write(&of);
         let standing: CurrentScore = written.map(Event::into)?;
-        let may_copy = self.leases().may_copy(&of, holder, self.clock.now());
+        let may_copy = locked(&self.leases).may_copy(&of, holder, self.clock.now());
         Ok(Ok(Found { standing, may_copy }))
     }
 
     /// Returns when no cache can serve anything older than the event with this number.
     async fn invalidate(self: &Arc<Self>, of: &Id, sequence: u64) -> Result<(), StoreError> {
         let message = encode(&Invalidate { of: of.clone(), sequence })?;
-        let holders = self.leases().begin_write(of, self.clock.now());
+        let holders = locked(&self.leases).begin_write(of, self.clock.now());
         let mut invalidations = JoinSet::new();
         for holder in holders {
             let (database, message) = (Arc::clone(self), message.clone());
@@ -161,7 +158,7 @@ impl Database {
             }
             // A closed lease is not renewed, so the earliest expiry that this returns is final.
             let closed_until = {
-                let mut leases = self.leases();
+                let mut leases = locked(&self.leases);
                 leases.close(holder, self.clock.now())
             };
             until = until.min(closed_until);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::{get, post, put};
 use axum::{Json as Answer, Router};
+use ordeal_kit::internal::JsonResult;
 use ordeal_kit::{ApiError, Id, InFlight, Json, PageQuery, Path, Query, strict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -64,7 +65,9 @@ pub(crate) fn router(node: Node) -> Router {
     strict(router)
 }
 
-async fn health(State(node): State<Arc<Node>>) -> Answer<Value> {
+type Shared = State<Arc<Node>>;
+
+async fn health(State(node): Shared) -> Answer<Value> {
     let leads = matches!(node.role, Role::Database(_));
     Answer(json!({ "id": node.id, "ready": true, "leads": leads }))
 }
@@ -93,10 +96,10 @@ struct ReadAnswer {
 }
 
 async fn standing(
-    State(node): State<Arc<Node>>,
+    State(node): Shared,
     Path(of): Path<Id>,
     Query(query): Query<ReadQuery>,
-) -> Result<Answer<ReadAnswer>, ApiError> {
+) -> JsonResult<ReadAnswer> {
     let (standing, hit) = match (&node.role, query.from) {
         (Role::Database(database), _) => (database.store.standing(&of)?, false),
         (Role::Cache(cache), Source::Any) => cache.read(of).await?,
@@ -115,10 +118,10 @@ struct Write {
 }
 
 async fn write(
-    State(node): State<Arc<Node>>,
+    State(node): Shared,
     Path(of): Path<Id>,
     Json(write): Json<Write>,
-) -> Result<Answer<CurrentScore>, ApiError> {
+) -> JsonResult<CurrentScore> {
     let Write { request_id, home, away, event } = write;
     if home.max(away) > GOALS_MAX {
         return Err(ApiError::malformed(format!("a side has at most {GOALS_MAX} goals")));
@@ -146,10 +149,10 @@ struct EventsAnswer {
 }
 
 async fn events(
-    State(node): State<Arc<Node>>,
+    State(node): Shared,
     Path(of): Path<Id>,
     Query(PageQuery { from }): Query<PageQuery>,
-) -> Result<Answer<EventsAnswer>, ApiError> {
+) -> JsonResult<EventsAnswer> {
     let ask = AskEvents { of, from, limit: EVENTS_MAX };
     let events = match &node.role {
         Role::Database(database) => database.events(&ask)?,
@@ -160,6 +163,8 @@ async fn events(
     Ok(Answer(EventsAnswer { events, next }))
 }
 
+type SharedDatabase = State<Arc<Database>>;
+
 fn database_routes(database: Arc<Database>) -> Router {
     Router::new()
         .route(LEASE, post(lease))
@@ -169,34 +174,25 @@ fn database_routes(database: Arc<Database>) -> Router {
         .with_state(database)
 }
 
-async fn lease(
-    State(database): State<Arc<Database>>,
-    Json(ask): Json<AskLease>,
-) -> Result<Answer<Granted>, ApiError> {
+async fn lease(State(database): SharedDatabase, Json(ask): Json<AskLease>) -> JsonResult<Granted> {
     database.known(ask.cache)?;
     Ok(Answer(database.lease(&ask)))
 }
 
-async fn read_for_cache(
-    State(database): State<Arc<Database>>,
-    Json(ask): Json<AskRead>,
-) -> Result<Answer<Found>, ApiError> {
+async fn read_for_cache(State(database): SharedDatabase, Json(ask): Json<AskRead>) -> JsonResult<Found> {
     database.known(ask.holder.cache)?;
     Ok(Answer(database.read(&ask)?))
 }
 
 async fn write_for_cache(
-    State(database): State<Arc<Database>>,
+    State(database): SharedDatabase,
     Json(ask): Json<AskWrite>,
-) -> Result<Answer<Result<Found, Refusal>>, ApiError> {
+) -> JsonResult<Result<Found, Refusal>> {
     database.known(ask.holder.cache)?;
     Ok(Answer(database.write(ask).await?))
 }
 
-async fn events_for_cache(
-    State(database): State<Arc<Database>>,
-    Json(ask): Json<AskEvents>,
-) -> Result<Answer<Events>, ApiError> {
+async fn events_for_cache(State(database): SharedDatabase, Json(ask): Json<AskEvents>) -> JsonResult<Events> {
     Ok(Answer(database.events(&ask)?))
 }
 

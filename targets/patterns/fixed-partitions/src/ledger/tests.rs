@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_kit::internal::TestRng;
+use ordeal_kit::internal::testing::{TestRng, id};
 
 use super::*;
 use crate::map::{Map, Owner};
@@ -13,10 +13,6 @@ use crate::ownership;
 type Disk = BTreeMap<String, String>;
 
 const OPENING: i64 = 100;
-
-fn id(text: &str) -> Id {
-    text.parse().unwrap()
-}
 
 fn part(node: usize) -> Part {
     Part { partition: node, epoch: 1 }

@@ -3,16 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordeal_kit::internal::TestRng;
+use ordeal_kit::internal::testing::{TestRng, id};
 
 use super::*;
 
 const N: usize = 5;
 const W: usize = 3;
-
-fn id(text: &str) -> Id {
-    text.parse().unwrap()
-}
 
 fn cell(counter: u64, node: &str, text: &str) -> Cell {
     Cell {

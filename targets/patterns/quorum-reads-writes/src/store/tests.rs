@@ -1,14 +1,9 @@
 //! Tests of the store: durability, versions, digests, and the bug `ack-before-sync`.
 
-use std::path::Path;
-use std::sync::Arc;
+use ordeal_kit::internal::testing::id;
 
 use super::*;
-use crate::protocol::{Entries, Entry, Kind, Version};
-
-fn id(text: &str) -> Id {
-    text.parse().unwrap()
-}
+use crate::protocol::Kind;
 
 fn options(node: &str) -> StoreOptions {
     StoreOptions { node: node.to_owned(), order: VersionOrder::Total, lazy_sync: false }

@@ -100,11 +100,9 @@ async fn wall_clock_versions_lose_writes_after_one_from_a_fast_clock() {
         let mut cluster = TestCluster::new(bug).await;
         for node in 0..5 {
             // The clock of the node that wrote this version was an hour ahead.
-            let Update::Summary { patient, mut cell } = half_written_summary() else {
-                unreachable!();
-            };
+            let mut cell = half_written_cell();
             cell.version.counter = in_an_hour.as_micros() as u64;
-            cluster.plant(node, Update::Summary { patient, cell }).await;
+            cluster.plant(node, Update::Summary { patient: id("p1"), cell }).await;
         }
         cluster.start([0, 1, 2, 3, 4]).await;
         assert_eq!(cluster.put(0, "s-2", "later").await.0, StatusCode::OK);
@@ -117,15 +115,13 @@ async fn version_ties_leave_replicas_different() {
     for (bug, same) in [(None, true), (Some("version-ties"), false)] {
         let mut cluster = TestCluster::new(bug).await;
         for node in 0..5 {
-            let Update::Summary { patient, mut cell } = half_written_summary() else {
-                unreachable!();
-            };
+            let mut cell = half_written_cell();
             // Two coordinators issued the same counter, and each reached different nodes first.
             if node >= 3 {
                 let (node, text) = ("n5".to_owned(), "other".to_owned());
                 (cell.version.node, cell.text, cell.request_id) = (node, text, id("r-other"));
             }
-            cluster.plant(node, Update::Summary { patient, cell }).await;
+            cluster.plant(node, Update::Summary { patient: id("p1"), cell }).await;
         }
         cluster.start([0, 1, 2, 3, 4]).await;
         let (low, high) = (cluster.summary(0).await, cluster.summary(4).await);

@@ -1,6 +1,6 @@
 //! Votes in chosen and in random order.
 
-use ordeal_kit::internal::TestRng;
+use ordeal_kit::internal::testing::TestRng;
 
 use super::*;
 
@@ -12,11 +12,11 @@ fn some(draw: &mut TestRng, n: usize, least: usize) -> Vec<usize> {
     all
 }
 
-fn details(price: u64) -> Details {
+pub(crate) fn details(price: u64) -> Details {
     Details { price, volume: 1, counterparty: "p".parse().unwrap() }
 }
 
-fn voted(price: u64) -> TradeCopy {
+pub(crate) fn voted(price: u64) -> TradeCopy {
     TradeCopy { vote: Some(details(price)), ..TradeCopy::default() }
 }
 

@@ -3,14 +3,11 @@
 use std::sync::{Arc, Mutex};
 
 use super::*;
+use crate::condition::tests::{details, voted};
 use crate::condition::{Mark, Tally};
-use crate::trade::{Decision, TradeCopy};
+use crate::trade::Decision;
 
 type Replies = Arc<Mutex<Vec<(usize, Reply)>>>;
-
-fn details(price: u64) -> Details {
-    Details { price, volume: 1, counterparty: "p".parse().unwrap() }
-}
 
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
@@ -41,7 +38,7 @@ fn votes(n: usize) -> Condition {
 }
 
 fn vote(n: usize) -> Confirmation {
-    Confirmation::Held(TradeCopy { vote: Some(details(n as u64)), ..TradeCopy::default() })
+    Confirmation::Held(voted(n as u64))
 }
 
 fn run(ready: impl IntoIterator<Item = Ready>) {

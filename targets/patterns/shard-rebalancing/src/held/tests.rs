@@ -1,8 +1,5 @@
 use super::*;
-
-fn key(text: &str) -> Key {
-    Key::try_from(text.to_owned()).unwrap()
-}
+use crate::key::tests::key;
 
 /// A node that has owned everything since the first epoch.
 fn owner() -> Held {

@@ -1,4 +1,5 @@
 use super::*;
+use crate::key::tests::key;
 
 fn begun() -> Routing {
     let mut routing = Routing::default();
@@ -10,10 +11,6 @@ fn begun() -> Routing {
 
 fn apply(routing: &mut Routing, command: Command) -> bool {
     routing.apply(Position::default(), command)
-}
-
-fn key(text: &str) -> Key {
-    Key::try_from(text.to_owned()).unwrap()
 }
 
 fn moving(routing: &Routing, shard: ShardId, to: &str) -> Command {

@@ -2,7 +2,8 @@
 
 use std::ops::ControlFlow;
 
-use ordeal_kit::store::{StoreError, database_error, parsed};
+use ordeal_kit::internal::tables::{get_json, put_json};
+use ordeal_kit::store::{StoreError, database_error};
 use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 
@@ -30,10 +31,6 @@ const PAGE_BYTES: usize = 1 << 20;
 pub(super) struct Stored {
     pub(super) seq: u64,
     pub(super) customer: Customer,
-}
-
-fn read_held(table: &impl ReadableTable<&'static str, &'static [u8]>) -> Result<Held, StoreError> {
-    Ok(parsed(table.get(ONLY).map_err(database_error)?)?.unwrap_or_default())
 }
 
 /// The table key at which a range starts.
@@ -83,12 +80,12 @@ pub(super) struct Reading(pub(super) ReadTransaction);
 
 impl Reading {
     pub(super) fn held(&self) -> Result<Held, StoreError> {
-        read_held(&self.0.open_table(HELD).map_err(database_error)?)
+        Ok(get_json(&self.0.open_table(HELD).map_err(database_error)?, ONLY)?.unwrap_or_default())
     }
 
     pub(super) fn customer(&self, key: &Key) -> Result<Stored, StoreError> {
         let table = self.0.open_table(CUSTOMERS).map_err(database_error)?;
-        Ok(parsed(table.get(begin(Some(key))).map_err(database_error)?)?.unwrap_or_default())
+        Ok(get_json(&table, begin(Some(key)))?.unwrap_or_default())
     }
 
     pub(super) fn count(&self, range: &Range) -> Result<u64, StoreError> {
@@ -150,26 +147,24 @@ impl<'t> Writing<'t> {
     }
 
     pub(super) fn held(&self) -> Result<Held, StoreError> {
-        read_held(&self.held)
+        Ok(get_json(&self.held, ONLY)?.unwrap_or_default())
     }
 
     pub(super) fn put_held(&mut self, held: &Held) -> Result<(), StoreError> {
-        self.held.insert(ONLY, &*serde_json::to_vec(held)?).map_err(database_error)?;
-        Ok(())
+        put_json(&mut self.held, ONLY, held)
     }
 
     pub(super) fn customer(&self, key: &Key) -> Result<Stored, StoreError> {
-        Ok(parsed(self.customers.get(begin(Some(key))).map_err(database_error)?)?.unwrap_or_default())
+        Ok(get_json(&self.customers, begin(Some(key)))?.unwrap_or_default())
     }
 
     pub(super) fn put_customer(&mut self, key: &Key, stored: &Stored) -> Result<(), StoreError> {
-        self.customers.insert(begin(Some(key)), &*serde_json::to_vec(stored)?).map_err(database_error)?;
-        Ok(())
+        put_json(&mut self.customers, begin(Some(key)), stored)
     }
 
     pub(super) fn receipt(&self, key: &Key, request: &str) -> Result<Option<Receipt>, StoreError> {
         let (region, id) = begin(Some(key));
-        parsed(self.receipts.get((region, id, request)).map_err(database_error)?)
+        get_json(&self.receipts, (region, id, request))
     }
 
     pub(super) fn put_receipt(
@@ -179,9 +174,7 @@ impl<'t> Writing<'t> {
         receipt: &Receipt,
     ) -> Result<(), StoreError> {
         let (region, id) = begin(Some(key));
-        let row = serde_json::to_vec(receipt)?;
-        self.receipts.insert((region, id, request), &*row).map_err(database_error)?;
-        Ok(())
+        put_json(&mut self.receipts, (region, id, request), receipt)
     }
 
     /// Replaces a customer.

@@ -1,4 +1,4 @@
-use ordeal_kit::internal::TestRng;
+use ordeal_kit::internal::testing::TestRng;
 
 use super::*;
 

@@ -1,10 +1,8 @@
+use ordeal_kit::internal::testing::id;
+
 use super::*;
 
 const WINDOW_MS: u64 = 100;
-
-fn id(name: &str) -> Id {
-    name.parse().unwrap()
-}
 
 fn saw(watermark: &mut Watermark, source: &str, timestamp: u64) -> u64 {
     watermark.saw(&id(source), timestamp, WINDOW_MS, SOURCES_NEEDED);
@@ -37,7 +35,7 @@ fn idle_time_is_added_to_the_agreed_time() {
 
 #[test]
 fn the_watermark_never_goes_back_and_two_sources_are_always_ahead_of_it() {
-    let mut draws = ordeal_kit::internal::TestRng(7);
+    let mut draws = ordeal_kit::internal::testing::TestRng(7);
     for _ in 0..100 {
         let mut watermark = Watermark::default();
         let mut seen: BTreeMap<u64, u64> = BTreeMap::new();

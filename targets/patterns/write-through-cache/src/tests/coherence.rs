@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ordeal_kit::Id;
-use ordeal_kit::internal::TestRng;
+use ordeal_kit::internal::testing::TestRng;
 use ordeal_kit::lease::Terms;
 
 use crate::bugs::Bug;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ordeal_kit::internal::testing::{assert_definite, assert_ok};
 use ordeal_kit::testing::{Nodes, PATIENCE};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -53,8 +54,7 @@ async fn every_node_returns_the_score_and_caches_answer_from_copies() {
     let (_, nothing) = cluster.get(1, "/matches/m1").await;
     assert_eq!((&nothing["sequence"], &nothing["score"]), (&json!(0), &Value::Null));
     for (node, home) in [(1, 1), (2, 2), (0, 3)] {
-        let (status, written) = cluster.put(node, &format!("r{home}"), home).await;
-        assert_eq!(status, StatusCode::OK, "{written}");
+        let written = assert_ok(cluster.put(node, &format!("r{home}"), home).await);
         assert_eq!(written["sequence"], home);
         for reader in 0..3 {
             let (_, read) = cluster.get(reader, "/matches/m1").await;
@@ -77,8 +77,7 @@ async fn a_retry_has_no_further_effect_and_a_request_id_cannot_be_reused() {
     for node in [1, 2, 0] {
         let (status, written) = cluster.put(node, "r1", 1).await;
         assert_eq!((status, &written["sequence"]), (StatusCode::OK, &json!(1)));
-        let (status, refused) = cluster.put(node, "r1", 2).await;
-        assert_eq!((status, &refused["definite"]), (StatusCode::CONFLICT, &json!(true)));
+        assert_definite(cluster.put(node, "r1", 2).await, StatusCode::CONFLICT);
     }
 }
 
@@ -117,8 +116,7 @@ async fn without_the_database_a_cache_serves_copies_until_its_lease_expires() {
         assert!(std::time::Instant::now() < until, "it never stops serving");
     };
     assert_eq!((refused.0, &refused.1["definite"]), (StatusCode::SERVICE_UNAVAILABLE, &json!(true)));
-    let (status, refused) = cluster.put(1, "r2", 2).await;
-    assert_eq!((status, &refused["definite"]), (StatusCode::SERVICE_UNAVAILABLE, &json!(true)));
+    assert_definite(cluster.put(1, "r2", 2).await, StatusCode::SERVICE_UNAVAILABLE);
     cluster.start(0).await;
     assert_eq!(cluster.hit(1).await["sequence"], 1);
     assert_eq!(cluster.put(1, "r2", 2).await.1["sequence"], 2);
