@@ -4,7 +4,7 @@ use ordeal_testing::{need_program, skip};
 
 use crate::custom::System;
 
-const SHORT: [&str; 4] = ["--faults", "none", "--for", "2s"];
+const SHORT: &str = "--faults none --for 2s";
 
 pub(crate) fn need_postgresql_and(modules: &str) {
     need_program("/usr/lib/postgresql/15/bin/postgres", "postgresql-15");
@@ -17,18 +17,18 @@ pub(crate) fn need_postgresql_and(modules: &str) {
 
 /// A copy of a system that comes with Ordeal, in the folder `mine`.
 fn copy(name: &str) -> System {
-    let system = System::of(&[], &[]);
-    system.expect(&["new", "target", "mine", "--from", name], 0, &[]);
+    let system = System::of(&[]);
+    system.expect(&format!("new target mine --from {name}"), 0, &[]);
     system
 }
 
 #[test]
 fn the_reference_targets_keep_their_business_cores() {
-    let system = System::of(&[], &[]);
+    let system = System::of(&[]);
     for workload in ["claims", "inventory", "trades"] {
-        let args = [&["run", workload, "--promise", "pattern=false", "--out", workload], &SHORT[..]].concat();
+        let args = format!("run {workload} --promise pattern=false --out {workload} {SHORT}");
         system.expect(&args, 0, &["only the business rules were checked"]);
-        system.expect(&["check", workload], 0, &["only the business rules were checked"]);
+        system.expect(&format!("check {workload}"), 0, &["only the business rules were checked"]);
     }
 }
 
@@ -49,19 +49,18 @@ ordeal.serve_client(perform)
 fn a_use_case_accepts_a_client_program() {
     need_postgresql_and("psycopg2");
     let package = include_str!("../../../python/src/ordeal/_programs.py");
-    let system = System::of(&[("client.py", CLIENT), ("ordeal.py", package)], &[]);
-    system.expect(&["new", "target", "mine", "--from", "postgresql-app"], 0, &[]);
-    system.expect(&["target", "check", "./mine"], 0, &["ok adjust", "ok ledger", "ok count"]);
-    let manifest = system
-        .read("mine/target.toml")
-        .replace("port = 8080", "port = 8080\nclient = [\"../client.py\", \"{ip}\"]");
-    std::fs::write(system.0.path().join("mine/target.toml"), manifest).unwrap();
-    let run = |more: &[&'static str]| {
-        [&["run", "inventory", "--target", "./mine", "--keys", "2"], &SHORT[..], more].concat()
-    };
-    system.expect(&run(&["--out", "correct"]), 0, &["totals"]);
-    system.expect(&run(&["--out", "flawed", "-o", "flaw=retry"]), 1, &["contradictory-responses"]);
-    system.expect(&run(&["--out", "whole", "--promise", "pattern=true"]), 4, &["missing field"]);
+    let system = System::of(&[("client.py", CLIENT), ("ordeal.py", package)]);
+    system.expect("new target mine --from postgresql-app", 0, &[]);
+    system.expect("target check ./mine", 0, &["ok adjust", "ok ledger", "ok count"]);
+    system.dir.replace(
+        "mine/target.toml",
+        "port = 8080",
+        "port = 8080\nclient = [\"../client.py\", \"{ip}\"]",
+    );
+    let run = |more| format!("run inventory --target ./mine --keys 2 {SHORT} {more}");
+    system.expect(&run("--out correct"), 0, &["totals"]);
+    system.expect(&run("--out flawed -o flaw=retry"), 1, &["contradictory-responses"]);
+    system.expect(&run("--out whole --promise pattern=true"), 4, &["missing field"]);
 }
 
 #[test]
@@ -69,12 +68,10 @@ fn the_shop_ships_every_paid_order_unless_it_has_no_outbox() {
     need_postgresql_and("psycopg2, redis");
     need_program("redis-server", "redis-server");
     let system = copy("shop");
-    let run = |more: &[&'static str]| {
-        [&["run", "--target", "./mine", "--faults", "kill(queue, on-heal) at 1s for 2s", "--for", "4s"], more]
-            .concat()
-    };
-    system.expect(&run(&["--out", "correct"]), 0, &["linearizable(model)", "invariants"]);
-    system.expect(&run(&["--out", "flawed", "-o", "flaw=no-outbox"]), 1, &["Paid but not shipped (key"]);
+    let run =
+        |more| format!("run --target ./mine --faults 'kill(queue, on-heal) at 1s for 2s' --for 4s {more}");
+    system.expect(&run("--out correct"), 0, &["linearizable(model)", "invariants"]);
+    system.expect(&run("--out flawed -o flaw=no-outbox"), 1, &["Paid but not shipped (key"]);
 }
 
 #[test]
@@ -83,10 +80,8 @@ fn sqlite_without_syncs_loses_only_its_latest_commits() {
         skip(why);
     }
     let system = copy("sqlite");
-    let run = |more: &[&'static str]| {
-        let faults = ["--faults", "power-loss at 1s for 200ms", "--for", "3s", "-o", "synchronous=NORMAL"];
-        [&["run", "--target", "./mine"], &faults[..], more].concat()
-    };
-    system.expect(&run(&["--out", "strict"]), 1, &["Lost element"]);
-    system.expect(&run(&["--out", "weak", "--promise", "loss=latest"]), 0, &["only-latest-lost"]);
+    let faults = "--faults 'power-loss at 1s for 200ms' --for 3s -o synchronous=NORMAL";
+    let run = |more| format!("run --target ./mine {faults} {more}");
+    system.expect(&run("--out strict"), 1, &["Lost element"]);
+    system.expect(&run("--out weak --promise loss=latest"), 0, &["only-latest-lost"]);
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antithesis_sdk::prelude::*;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::custom::System;
 
@@ -43,35 +43,34 @@ fn system() -> System {
         "#,
         std::env::current_exe().unwrap()
     );
-    System::of(&[("target.toml", &manifest)], &[])
+    System::of(&[("target.toml", &manifest)])
 }
 
 #[test]
 fn a_failed_assertion_is_a_violation_on_the_timeline() {
     let system = system();
     system.run(
-        &[],
+        "",
         0,
         &[
             "0 of 5 assertions failed",
             "never true: reachable `the lucky number`, sometimes `the store is full`",
         ],
     );
-    system.run(&["-o", "stock=77"], 1, &["Failed assertion the impossible: n"]);
+    system.run("-o stock=77", 1, &["Failed assertion the impossible: n"]);
     let headline =
         ["Failed assertion stock is never negative: n", "`always` in `assertions.rs:", r#"{"stock":-2}"#];
-    system.run(&["-o", "stock=-2"], 1, &headline);
-    let verdict: Value = serde_json::from_str(&system.read("run/verdict.json")).unwrap();
+    system.run("-o stock=-2", 1, &headline);
+    let verdict = system.dir.json("run/verdict.json");
     let finding =
         verdict["findings"].as_array().unwrap().iter().find(|it| it["checker"] == "assertions").unwrap();
     assert_eq!(finding["anomalies"].as_array().unwrap().len(), 2, "one for each node");
-    assert!(system.read("run/report.html").contains("Show this on the timeline"));
+    assert!(system.dir.read("run/report.html").contains("Show this on the timeline"));
 }
 
 #[test]
 fn a_search_lists_what_never_held() {
-    let args =
-        ["search", "--target", "./", "--faults", "none", "--budget", "1s", "--jobs", "1", "--out", "search"];
+    let args = "search --target ./ --faults none --budget 1s --jobs 1 --out search";
     let listed = "made true: reachable `the lucky number` sometimes `the store is full`";
-    assert!(!system().expect(&args, 0, &[listed]).contains("one is left"));
+    assert!(!system().expect(args, 0, &[listed]).contains("one is left"));
 }

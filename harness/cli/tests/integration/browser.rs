@@ -3,14 +3,10 @@
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
-use crate::common::{output, stderr};
+use crate::common::{Folder, wait_for};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
-
-/// The timeout for asynchronous changes of a page.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 struct Browser {
     driver: Child,
@@ -75,11 +71,7 @@ impl Browser {
 
     /// Waits until an expression is true.
     fn wait_for(&self, condition: &str) {
-        let begun = Instant::now();
-        while self.ask(&format!("return Boolean({condition})")) != true {
-            assert!(begun.elapsed() < PATIENCE, "timed out waiting for {condition}");
-            std::thread::sleep(Duration::from_millis(50));
-        }
+        wait_for(condition, || self.ask(&format!("return Boolean({condition})")) == true);
     }
 
     /// Moves the mouse to these positions, relative to the upper left corner of an element. `held`: with the button
@@ -132,21 +124,18 @@ impl Drop for Browser {
 }
 
 /// A run of the in-memory target.
-fn run(dir: &Path, name: &str, arguments: &[&str], code: i32) -> std::path::PathBuf {
-    let out = dir.join(name);
-    let fixed = ["run", "register", "--target", "memory", "--seed", "3", "--out", out.to_str().unwrap()];
-    let ran = output(&[&fixed, arguments].concat());
-    assert_eq!(ran.status.code(), Some(code), "{}", stderr(&ran));
-    out.join("report.html")
+fn run(dir: &Folder, name: &str, more: &str, code: i32) -> std::path::PathBuf {
+    dir.call(&format!("run register --target memory --seed 3 --out {name} {more}")).exits(code);
+    dir.path(name).join("report.html")
 }
 
 const AXIS_IS_THERE: &str = "document.querySelector('#axis').dataset.ready";
 
 #[test]
 fn a_violation_is_drawn_and_found_on_the_time_axis() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     let browser = Browser::start(1280, false);
-    let page = run(dir.path(), "bad", &["--for", "1s", "--rate", "2000", "--bug", "stale-read"], 1);
+    let page = run(&dir, "bad", "--for 1s --rate 2000 --bug stale-read", 1);
     browser.open(&page);
     browser.wait_for(AXIS_IS_THERE);
     browser.is_in_order();
@@ -192,16 +181,15 @@ fn a_violation_is_drawn_and_found_on_the_time_axis() {
 
 #[test]
 fn long_runs_are_displayed_in_a_narrow_window() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     let browser = Browser::start(400, true);
-    let page = run(dir.path(), "long", &["--for", "3s", "--rate", "max"], 0);
+    let page = run(&dir, "long", "--for 3s --rate max", 0);
     let bytes = page.metadata().unwrap().len();
     assert!(bytes < 10_000_000, "{bytes} bytes");
     browser.open(&page);
     browser.wait_for(AXIS_IS_THERE);
     let drawn = browser.ask("return Number(document.querySelector('#axis').dataset.ready)").as_u64().unwrap();
-    let verdict = std::fs::read_to_string(page.with_file_name("verdict.json")).unwrap();
-    let verdict: Value = serde_json::from_str(&verdict).unwrap();
+    let verdict = dir.json("long/verdict.json");
     let all: u64 =
         ["ok", "fail", "info"].iter().map(|outcome| verdict["totals"][outcome].as_u64().unwrap()).sum();
     // Only a part of more than a million operations is drawn.
@@ -210,7 +198,7 @@ fn long_runs_are_displayed_in_a_narrow_window() {
     assert_eq!(browser.ask("return getComputedStyle(document.body).backgroundColor"), "rgb(13, 17, 23)");
 
     // The drawing is wider than the window, but begins at the impossible read.
-    let page = run(dir.path(), "bad", &["--for", "1s", "--rate", "2000", "--bug", "stale-read"], 1);
+    let page = run(&dir, "bad", "--for 1s --rate 2000 --bug stale-read", 1);
     browser.open(&page);
     browser.wait_for(AXIS_IS_THERE);
     let seen = "const {left} = document.querySelector('rect.impossible').getBoundingClientRect(); \
@@ -224,22 +212,18 @@ fn long_runs_are_displayed_in_a_narrow_window() {
 
 #[test]
 fn an_empty_history_and_the_list_of_runs_are_displayed() {
-    let dir = tempfile::tempdir().unwrap();
+    let dir = Folder::new();
     let browser = Browser::start(1280, false);
-    let empty = dir.path().join("empty.jsonl");
-    std::fs::write(&empty, "\n").unwrap();
-    let made = output(&["report", empty.to_str().unwrap(), "--model", "register"]);
-    let page = dir.path().join("empty.jsonl.html");
-    assert!(page.exists(), "{}", stderr(&made));
+    dir.write("empty.jsonl", "\n");
+    let made = dir.call("report empty.jsonl --model register");
+    let page = dir.path("empty.jsonl.html");
+    assert!(page.exists(), "{made}");
     browser.open(&page);
     browser.wait_for(AXIS_IS_THERE);
     browser.is_in_order();
 
-    let ran = crate::common::ordeal(&["audit", "memory", "--runs", "1", "--for", "200ms"])
-        .current_dir(dir.path())
-        .output();
-    assert!(ran.is_ok());
-    browser.open(&dir.path().join("results/index.html"));
+    dir.call("audit memory --runs 1 --for 200ms");
+    browser.open(&dir.path("results/index.html"));
     let rows = "return [...document.querySelectorAll('tbody tr')].filter(row => !row.hidden).length";
     let all = browser.ask(rows).as_u64().unwrap();
     let choose = "const one = document.querySelector('[name=verdict]'); one.value = 'valid'; one.dispatchEvent(new Event('input'))";

@@ -4,150 +4,83 @@
 mod library;
 
 use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::common::{ordeal, output, stderr, stdout};
+use crate::common::{Folder, Printed, call, is_in_use, wait_for};
 
-fn code(output: &Output) -> i32 {
-    output.status.code().unwrap_or(-1)
-}
+const RUN: &str = "run register --target memory --for 1s --warmup 200ms --rate 2000";
 
-fn text(path: &Path) -> &str {
-    path.to_str().unwrap()
-}
-
-fn json(path: &Path) -> Value {
-    serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
-}
-
-/// A run of a register with a planted bug, or of an unmodified one.
-fn run(dir: &Path, name: &str, bug: &str) -> PathBuf {
-    let out = dir.join(name);
-    let mut args = vec!["run", "register", "--target", "memory", "--for", "1s", "--warmup", "200ms"];
-    args.extend(["--rate", "2000", "--seed", "7", "--bug", bug, "--out", text(&out)]);
-    let ran = output(&args);
-    assert_eq!(code(&ran), i32::from(bug != "none"), "{}{}", stdout(&ran), stderr(&ran));
-    out
+/// A folder with a run of a register in `failing`, which shows a planted bug.
+fn with_failing_run() -> Folder {
+    let dir = Folder::new();
+    dir.call(&format!("{RUN} --seed 7 --bug stale-read --out failing")).exits(1);
+    dir
 }
 
 #[test]
 fn options_override_a_plan() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("plan.json");
-    let plan = |args: &[&str]| {
-        let printed = output(&[&["run", "--dry-run"], args].concat());
-        assert_eq!(code(&printed), 0, "{}", stderr(&printed));
-        (serde_json::from_str::<Value>(&stdout(&printed)).unwrap(), stdout(&printed), stderr(&printed))
-    };
-    let asked = [
-        "patients",
-        "--seed",
-        "3",
-        "--for",
-        "20s",
-        "--faults",
-        "kill(n1) at 1s for 2s; pause(n5) at 9s for 1s",
-    ];
-    let (before, text_before, _) = plan(&asked);
-    std::fs::write(&file, text_before).unwrap();
-    let changed = |more: &[&str]| plan(&[&["--plan", text(&file)], more].concat());
-    assert_eq!(changed(&[]).0, before);
-    let (after, _, printed) =
-        changed(&["--for", "2s", "--rate", "50", "--keys", "2", "--seed", "9", "--warmup", "0s"]);
+    let faults = "kill(n1) at 1s for 2s; pause(n5) at 9s for 1s";
+    let before = call(&format!("run --dry-run patients --seed 3 --for 20s --faults '{faults}'")).exits(0);
+    let dir = Folder::with(&[("plan.json", &before.stdout)]);
+    let changed = |more: &str| dir.call(&format!("run --dry-run --plan plan.json {more}"));
+    assert_eq!(changed("").exits(0).json(), before.json());
+    let shorter = changed("--for 2s --rate 50 --keys 2 --seed 9 --warmup 0s").exits(0);
+    let after = shorter.logs("1 of the plan's 2 faults start after the load").json();
     assert_eq!(after["faults"].as_array().unwrap().len(), 1, "{after}");
-    assert_eq!(
-        (after["faults"][0]["for_ms"].as_u64(), after["fault_kinds"][0].as_str()),
-        (Some(1_000), Some("kill"))
-    );
-    assert!(printed.contains("1 of the plan's 2 faults start after the load"), "{printed}");
+    assert_eq!(after["faults"][0]["for_ms"], 1_000);
+    assert_eq!(after["fault_kinds"][0], "kill");
     for (name, value) in
         [("rate", 50.0), ("keys", 2.0), ("seed", 9.0), ("warmup_ms", 0.0), ("concurrency", 20.0)]
     {
         assert_eq!(after[name].as_f64(), Some(value), "{name}");
     }
-    let (other, _, _) = changed(&["--faults", "partition", "--bug", "hint-counted", "--concurrency", "3"]);
-    assert_eq!(
-        (other["fault_kinds"][0].as_str(), other["bug"].as_str()),
-        (Some("partition"), Some("hint-counted"))
-    );
-    assert_eq!(changed(&["--faults", "none"]).0["faults"].as_array().unwrap().len(), 0);
-    let refused = output(&["run", "--dry-run", "--plan", text(&file), "--nodes", "3"]);
-    assert_eq!(code(&refused), 2);
-    assert!(
-        stderr(&refused).contains("there is no node n5") && stderr(&refused).contains("--faults"),
-        "{}",
-        stderr(&refused)
-    );
+    let other = changed("--faults partition --bug hint-counted --concurrency 3").exits(0).json();
+    assert_eq!(other["fault_kinds"][0], "partition");
+    assert_eq!(other["bug"], "hint-counted");
+    assert_eq!(changed("--faults none").exits(0).json()["faults"], json!([]));
+    changed("--nodes 3").exits(2).logs("there is no node n5").logs("--faults");
 }
 
 #[test]
 fn repeat_reports_how_often_a_plan_fails() {
-    let dir = tempfile::tempdir().unwrap();
-    let failing = run(dir.path(), "run", "stale-read");
-    let out = dir.path().join("again");
-    let printed = output(&["repeat", text(&failing), "--runs", "4", "--jobs", "2", "--out", text(&out)]);
-    assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
-    assert!(
-        stdout(&printed).starts_with("4 of 4 runs fail with `nonlinearizable`; above 47 %"),
-        "{}",
-        stdout(&printed)
-    );
-    assert!((1..=4).all(|n| out.join(n.to_string()).join("verdict.json").exists()));
-    let fixed = output(&[
-        "repeat",
-        text(&failing),
-        "--runs",
-        "2",
-        "--out",
-        text(&dir.path().join("fixed")),
-        "--",
-        "--bug",
-        "none",
-    ]);
-    assert_eq!(code(&fixed), 0, "{}{}", stdout(&fixed), stderr(&fixed));
-    assert!(stdout(&fixed).starts_with("0 of 2 runs fail with `nonlinearizable`"), "{}", stdout(&fixed));
+    let dir = with_failing_run();
+    let again = dir.call("repeat failing --runs 4 --jobs 2 --out again");
+    again.exits(1).begins("4 of 4 runs fail with `nonlinearizable`; above 47 %");
+    assert!((1..=4).all(|n| dir.path(&format!("again/{n}/verdict.json")).exists()));
+    let fixed = dir.call("repeat failing --runs 2 --out fixed -- --bug none");
+    fixed.exits(0).begins("0 of 2 runs fail with `nonlinearizable`");
 }
 
 #[test]
 fn a_failing_run_shrinks_to_a_smaller_plan_that_fails() {
-    let dir = tempfile::tempdir().unwrap();
-    let failing = run(dir.path(), "run", "stale-read");
-    let out = dir.path().join("small plan");
-    let shrink = || output(&["shrink", text(&failing), "--budget", "5m", "--jobs", "2", "--out", text(&out)]);
-    let printed = shrink();
-    assert_eq!(code(&printed), 0, "{}{}", stdout(&printed), stderr(&printed));
-    assert!(
-        stdout(&printed).starts_with("Without any fault: ")
-            && stdout(&printed).contains("runs fail with `nonlinearizable`"),
-        "{}",
-        stdout(&printed)
-    );
-    assert!(stdout(&printed).contains(&format!("--plan '{}/plan.json'", text(&out))), "{}", stdout(&printed));
-    let (before, after) = (json(&failing.join("plan.json")), json(&out.join("plan.json")));
-    let is_smaller = |plan: &Value| {
-        ["concurrency", "keys", "duration_ms"].iter().all(|name| plan[name].as_f64() < before[name].as_f64())
+    let dir = with_failing_run();
+    let out = dir.path("small plan").display().to_string();
+    let shrink = || dir.call(&format!("shrink failing --budget 5m --jobs 2 --out '{out}'")).exits(0);
+    shrink()
+        .begins("Without any fault: ")
+        .prints("runs fail with `nonlinearizable`")
+        .prints(&format!("--plan '{out}/plan.json'"));
+    let assert_smaller = || {
+        let [before, after] = ["failing/plan.json", "small plan/plan.json"].map(|file| dir.json(file));
+        for name in ["concurrency", "keys", "duration_ms"] {
+            assert!(after[name].as_f64() < before[name].as_f64(), "{after}");
+        }
     };
-    assert!(is_smaller(&after), "{after}");
-    assert!(stdout(&output(&["show", text(&out)])).starts_with("INVALID"));
-    assert!(std::fs::read_to_string(out.join("README.md")).unwrap().contains("ordeal run --plan plan.json"));
-    assert!(out.join("report.html").exists());
+    assert_smaller();
+    dir.call("show 'small plan'").begins("INVALID");
+    assert!(dir.read("small plan/README.md").contains("ordeal run --plan plan.json"));
+    assert!(dir.path("small plan/report.html").exists());
     // The search continues from its journal. Failure rates are measured again, so the result may differ.
-    let again = shrink();
-    assert_eq!(code(&again), 0, "{}{}", stdout(&again), stderr(&again));
-    let after = json(&out.join("plan.json"));
-    assert!(is_smaller(&after), "{after}");
+    shrink();
+    assert_smaller();
 }
 
 #[test]
 fn an_interrupted_search_keeps_the_smallest_plan_so_far() {
-    let dir = tempfile::tempdir().unwrap();
-    let failing = run(dir.path(), "run", "stale-read");
-    let out = dir.path().join("small");
-    let mut search = ordeal(&["shrink", text(&failing), "--jobs", "1", "--out", text(&out)]);
+    let dir = with_failing_run();
+    let mut search = dir.command("shrink failing --jobs 1 --out small");
     let mut search = search.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut printed = BufReader::new(search.stderr.take().unwrap()).lines().map(Result::unwrap);
     assert!(
@@ -158,129 +91,91 @@ fn an_interrupted_search_keeps_the_smallest_plan_so_far() {
     assert!(
         printed.any(|line| line.contains("interrupted; `ordeal shrink") && line.ends_with("` continues"))
     );
-    let ended = search.wait_with_output().unwrap();
-    assert_eq!(code(&ended), 3);
-    assert!(stdout(&ended).contains("runs fail with `nonlinearizable`"), "{}", stdout(&ended));
-    assert!(stdout(&output(&["show", text(&out)])).starts_with("INVALID"));
-    assert_ne!(json(&out.join("plan.json")), json(&failing.join("plan.json")));
+    Printed::from(search.wait_with_output().unwrap()).exits(3).prints("runs fail with `nonlinearizable`");
+    dir.call("show small").begins("INVALID");
+    assert_ne!(dir.json("small/plan.json"), dir.json("failing/plan.json"));
 }
 
 #[test]
 fn unusable_input_is_refused_with_the_reason() {
-    let dir = tempfile::tempdir().unwrap();
-    let valid = run(dir.path(), "valid", "none");
-    let failing = run(dir.path(), "failing", "stale-read");
-    let moved = dir.path().join("moved");
-    std::fs::create_dir(&moved).unwrap();
-    for file in ["verdict.json", "history.jsonl"] {
-        std::fs::copy(failing.join(file), moved.join(file)).unwrap();
+    let dir = with_failing_run();
+    dir.call(&format!("{RUN} --seed 7 --bug none --out valid")).exits(0);
+    for file in ["verdict.json", "history.jsonl", "plan.json"] {
+        dir.write(&format!("moved/{file}"), dir.read(&format!("failing/{file}")));
     }
-    let plan = std::fs::read_to_string(failing.join("plan.json")).unwrap();
-    std::fs::write(moved.join("plan.json"), plan.replace("\"memory\"", "\"/nonexistent/target.toml\""))
-        .unwrap();
-    for (args, why) in [
-        (vec!["shrink", text(&valid)], "has no violation to reproduce"),
-        (vec!["shrink", text(dir.path())], "has no plan.json; name the directory of a run"),
-        (vec!["shrink", text(&failing), "--anomaly", "lost"], "has no `lost`; it has: nonlinearizable"),
-        (vec!["shrink", text(&failing), "--out", text(&valid)], "exists, and holds no search"),
-        (vec!["shrink", text(&moved)], "/nonexistent/target.toml"),
-        (vec!["repeat", "/nonexistent"], "/nonexistent"),
-        (vec!["repeat", text(&failing), "--", "--out", "x"], "leave out --out"),
-        (vec!["search", "register", "--target", "memory", "--", "--seed", "1"], "leave out"),
-        (vec!["merge", text(&valid)], "neither a search nor an audit"),
+    dir.replace("moved/plan.json", "\"memory\"", "\"/nonexistent/target.toml\"");
+    for (line, why) in [
+        ("shrink valid", "has no violation to reproduce"),
+        ("shrink .", "has no plan.json; name the directory of a run"),
+        ("shrink failing --anomaly lost", "has no `lost`; it has: nonlinearizable"),
+        ("shrink failing --out valid", "exists, and holds no search"),
+        ("shrink moved", "/nonexistent/target.toml"),
+        ("repeat /nonexistent", "/nonexistent"),
+        ("repeat failing -- --out x", "leave out --out"),
+        ("search register --target memory -- --seed 1", "leave out"),
+        ("merge valid", "neither a search nor an audit"),
     ] {
-        let printed = output(&args);
-        assert_eq!(code(&printed), 2, "{args:?}: {}", stderr(&printed));
-        assert!(stderr(&printed).contains(why), "{args:?}: {}", stderr(&printed));
+        dir.call(line).exits(2).logs(why);
     }
 }
 
 #[test]
 fn parts_of_a_search_are_merged() {
-    let dir = tempfile::tempdir().unwrap();
-    let search = |name: &str, shard: &str| {
-        let out = dir.path().join(name);
-        let mut args = vec![
-            "search", "register", "--target", "memory", "--budget", "3s", "--jobs", "1", "--shard", shard,
-        ];
-        args.extend(["--out", text(&out), "--", "--bug", "stale-read"]);
-        let printed = output(&args);
-        assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
-        assert!(stdout(&printed).contains("`nonlinearizable` in "), "{}", stdout(&printed));
-        (json(&out.join("search.json"))["found"]["runs"].as_u64().unwrap(), out)
-    };
-    let (first, second) = (search("a", "1/3"), search("b", "2/3"));
-    let printed = output(&["merge", text(&first.1), text(&second.1), text(&first.1)]);
-    assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
-    assert!(stdout(&printed).contains(&format!("in {} runs", first.0 + second.0)), "{}", stdout(&printed));
-    assert!(stderr(&printed).contains("duplicate part 1/3"), "{}", stderr(&printed));
-    assert!(stderr(&printed).contains("missing parts: 3/3"), "{}", stderr(&printed));
+    let dir = Folder::new();
+    let [first, second] = [1, 2].map(|part| {
+        let search = "search register --target memory --budget 3s --jobs 1";
+        let printed = dir.call(&format!("{search} --shard {part}/3 --out {part} -- --bug stale-read"));
+        printed.exits(1).prints("`nonlinearizable` in ");
+        dir.json(&format!("{part}/search.json"))["found"]["runs"].as_u64().unwrap()
+    });
+    let merged = dir.call("merge 1 2 1").exits(1).prints(&format!("in {} runs", first + second));
+    merged.logs("duplicate part 1/3").logs("missing parts: 3/3");
     // A search without `--shard` is its own only part.
-    let (whole, mut contents) = (dir.path().join("whole"), json(&first.1.join("search.json")));
-    contents["shard"] = Value::Null;
-    std::fs::create_dir(&whole).unwrap();
-    std::fs::write(whole.join("search.json"), contents.to_string()).unwrap();
-    let twice = output(&["merge", text(&whole), text(&whole)]);
-    assert!(stdout(&twice).contains(&format!("in {} runs;", first.0)), "{}", stdout(&twice));
-    let mixed = output(&["merge", text(&whole), text(&second.1)]);
-    assert_eq!(code(&mixed), 2, "{}", stdout(&mixed));
-    assert!(stderr(&mixed).contains("may share runs"), "{}", stderr(&mixed));
+    let mut whole = dir.json("1/search.json");
+    whole["shard"] = Value::Null;
+    dir.write("whole/search.json", whole.to_string());
+    dir.call("merge whole whole").prints(&format!("in {first} runs;"));
+    dir.call("merge whole 2").exits(2).logs("may share runs");
 }
 
 #[test]
 fn a_search_ends_by_shrinking_and_confirming_what_it_found() {
-    let dir = tempfile::tempdir().unwrap();
-    let (out, file) = (dir.path().join("search"), dir.path().join("search/search.json"));
+    let dir = Folder::new();
     let search = |budget: &str| {
-        let args = ["search", "register", "--target", "memory", "--jobs", "2", "--budget", budget];
-        let printed = output(&[&args[..], &["--out", text(&out), "--", "--bug", "stale-read"]].concat());
-        assert_eq!(code(&printed), 1, "{}{}", stdout(&printed), stderr(&printed));
-        stdout(&printed)
+        let search = "search register --target memory --jobs 2 --out search";
+        dir.call(&format!("{search} --budget {budget} -- --bug stale-read")).exits(1)
     };
-    assert!(search("1s").contains("ordeal shrink"));
+    search("1s").prints("ordeal shrink");
     // Continues as if only the time for shrinking were left.
-    let mut saved = json(&file);
+    let mut saved = dir.json("search/search.json");
     saved["seconds"] = json!(3_000);
-    std::fs::write(&file, saved.to_string()).unwrap();
-    let printed = search("1h");
-    let shrunk = &json(&file)["explored"]["shrunk"]["nonlinearizable"];
-    assert!(
-        shrunk["is_confirmed"] == true && printed.contains("runs fail with `nonlinearizable`"),
-        "{printed}"
-    );
-    let plan = json(&out.join(shrunk["run"].as_str().unwrap()).join("plan.json"));
+    dir.write("search/search.json", saved.to_string());
+    let printed = search("1h").prints("runs fail with `nonlinearizable`");
+    let shrunk = &dir.json("search/search.json")["explored"]["shrunk"]["nonlinearizable"];
+    assert_eq!(shrunk["is_confirmed"], true, "{printed}");
+    let plan = dir.json(&format!("search/{}/plan.json", shrunk["run"].as_str().unwrap()));
     assert!(plan["duration_ms"].as_u64().unwrap() < 10_000, "{plan}");
 }
 
 #[test]
 fn a_blind_benchmark_counts_the_runs_to_a_planted_bug() {
-    let printed =
-        output(&["bench", "search", "--blind", "--only-search", "--bug", "lost-write", "--runs", "3"]);
-    assert!(stdout(&printed).contains("| `memory` | `lost-write` | – | – | 1 |"), "{}", stdout(&printed));
+    let printed = call("bench search --blind --only-search --bug lost-write --runs 3");
+    printed.prints("| `memory` | `lost-write` | – | – | 1 |");
 }
 
 #[test]
 fn an_audit_says_how_often_a_bug_is_caught() {
-    let dir = tempfile::tempdir().unwrap();
-    let audit = |shard: &str| {
-        let out = dir.path().join(shard.replace('/', "-"));
-        let mut args =
-            vec!["audit", "memory", "--bug", "stale-read", "--all-runs", "--seed", "5", "--runs", "3"];
-        args.extend(["--for", "1s", "--jobs", "2", "--shard", shard, "--out", text(&out)]);
-        let printed = output(&args);
-        assert_eq!(code(&printed), 0, "{}{}", stdout(&printed), stderr(&printed));
-        out
-    };
-    let parts = ["1/2", "2/2"].map(audit);
-    let printed = output(&["merge", text(&parts[0]), text(&parts[1])]);
-    assert_eq!(code(&printed), 0, "{}{}", stdout(&printed), stderr(&printed));
-    assert!(stdout(&printed).contains("caught in 3 of 3 runs, above 36 %"), "{}", stdout(&printed));
-    assert!(stderr(&printed).is_empty(), "{}", stderr(&printed));
+    let dir = Folder::new();
+    let audit = "audit memory --bug stale-read --all-runs --seed 5 --runs 3 --for 1s --jobs 2";
+    for part in [1, 2] {
+        dir.call(&format!("{audit} --shard {part}/2 --out {part}")).exits(0);
+    }
+    let merged = dir.call("merge 1 2").exits(0).prints("caught in 3 of 3 runs, above 36 %");
+    assert_eq!(merged.stderr, "");
 }
 
 #[test]
 fn a_merge_passes_only_if_it_is_complete_and_mostly_decided() {
-    let dir = tempfile::tempdir().unwrap();
     for (shard, undecided, exit, words) in [
         ("1/1", 1, 0, "0 of 9 runs fail"),
         ("1/1", 400, 3, "400 more runs were undecided"),
@@ -289,23 +184,19 @@ fn a_merge_passes_only_if_it_is_complete_and_mostly_decided() {
     ] {
         let found = json!({"runs": 9, "failed": 0, "undecided": undecided, "violations": []});
         let part = json!({"what": "register", "shard": shard, "seconds": 1, "found": found});
-        std::fs::write(dir.path().join("search.json"), part.to_string()).unwrap();
-        let printed = output(&["merge", text(dir.path())]);
-        let all = stdout(&printed) + &stderr(&printed);
-        assert!(code(&printed) == exit && all.contains(words), "{shard}: {}: {all}", code(&printed));
+        Folder::with(&[("search.json", &part.to_string())]).call("merge .").exits(exit).says(words);
     }
 }
 
 #[test]
 fn a_comparison_claims_only_what_its_runs_support() {
-    let dir = tempfile::tempdir().unwrap();
-    let model = run(dir.path(), "model", "none");
+    let dir = Folder::new();
+    dir.call(&format!("{RUN} --seed 7 --bug none --out model")).exits(0);
     // Five runs: the first letters of their verdicts, their throughput in per cent, and changes of their plans.
     let build = |name: &str, verdicts: &str, percent: u64, changes: &Value| {
         for (seed, (letter, ok)) in verdicts.chars().zip([2_200, 1_500, 1_900, 1_700, 2_050]).enumerate() {
-            let run = dir.path().join(name).join(seed.to_string());
-            std::fs::create_dir_all(&run).unwrap();
-            let [mut plan, mut verdict] = ["plan.json", "verdict.json"].map(|file| json(&model.join(file)));
+            let mut plan = dir.json("model/plan.json");
+            let mut verdict = dir.json("model/verdict.json");
             plan["seed"] = json!(seed);
             plan.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
             verdict["verdict"] =
@@ -313,10 +204,9 @@ fn a_comparison_claims_only_what_its_runs_support() {
             let stats =
                 verdict["findings"].as_array_mut().unwrap().iter_mut().find(|f| f["checker"] == "stats");
             stats.unwrap()["measurements"]["by_phase"]["load"]["ok"] = json!(ok * percent / 100);
-            std::fs::write(run.join("plan.json"), plan.to_string()).unwrap();
-            std::fs::write(run.join("verdict.json"), verdict.to_string()).unwrap();
+            dir.write(&format!("{name}/{seed}/plan.json"), plan.to_string());
+            dir.write(&format!("{name}/{seed}/verdict.json"), verdict.to_string());
         }
-        dir.path().join(name)
     };
     let same = json!({});
     let kill = json!([{"at_ms": 1, "for_ms": 1, "fault": "kill", "args": {}}]);
@@ -330,84 +220,57 @@ fn a_comparison_claims_only_what_its_runs_support() {
         ("vvvvv", "vvvvv", 100, &json!({"faults": kill}), 2, "different faults"),
         ("vvvvv", "vvvvv", 100, &json!({"faults": kill, "seed": 9}), 2, "different schedules"),
     ] {
-        let printed =
-            output(&["compare", text(&build("a", a, 100, &same)), text(&build("b", b, percent, changes))]);
-        let all = stdout(&printed) + &stderr(&printed);
-        assert!(code(&printed) == exit && all.contains(words), "{words}: {}: {all}", code(&printed));
+        build("a", a, 100, &same);
+        build("b", b, percent, changes);
+        dir.call("compare a b").exits(exit).says(words);
     }
     // A load that was planned for 1000 s, but ended after about one.
-    let stopped = build("stopped", "v", 100, &json!({"duration_ms": 1_000_000})).join("0");
+    build("stopped", "v", 100, &json!({"duration_ms": 1_000_000}));
     let is_planned_rate = || {
-        let table = stdout(&output(&["compare", text(&stopped), text(&stopped)]));
+        let table = dir.call("compare stopped/0 stopped/0").stdout;
         table.lines().find(|line| line.starts_with("successful")).unwrap().contains(" 2.2 ")
     };
     assert!(is_planned_rate());
-    std::fs::copy(model.join("history.jsonl"), stopped.join("history.jsonl")).unwrap();
+    dir.write("stopped/0/history.jsonl", dir.read("model/history.jsonl"));
     assert!(!is_planned_rate());
 }
 
 #[test]
 fn the_anomaly_that_ended_the_load_counts_as_one_of_the_run() {
-    let dir = tempfile::tempdir().unwrap();
-    let out = dir.path().join("run");
-    let args = ["run", "register", "--target", "memory", "--bug", "stale-read", "--for", "60s"];
-    assert_eq!(
-        code(&output(&[&args[..], &["--stop-at-violation=nonlinearizable", "--out", text(&out)]].concat())),
-        1
-    );
-    let verdict = out.join("verdict.json");
-    std::fs::write(&verdict, json(&verdict).to_string().replace("nonlinearizable", "later")).unwrap();
-    let printed = stderr(&output(&["shrink", text(&out), "--anomaly", "lost"]));
-    assert!(printed.contains("later") && printed.ends_with(", nonlinearizable\n"), "{printed}");
+    let dir = Folder::new();
+    let run = "run register --target memory --bug stale-read --for 60s --out run";
+    dir.call(&format!("{run} --stop-at-violation=nonlinearizable")).exits(1);
+    dir.replace("run/verdict.json", "nonlinearizable", "later");
+    let printed = dir.call("shrink run --anomaly lost").logs("later");
+    assert!(printed.stderr.ends_with(", nonlinearizable\n"), "{printed}");
 }
 
 #[test]
 fn runs_end_when_their_campaign_is_killed() {
-    let until = |what: &str, condition: &dyn Fn() -> bool| {
-        let start = Instant::now();
-        while !condition() {
-            assert!(start.elapsed() < Duration::from_secs(60), "{what}");
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    };
-    let dir = tempfile::tempdir().unwrap();
-    let (plan, out) = (dir.path().join("plan.json"), dir.path().join("out"));
-    std::fs::write(
-        &plan,
-        output(&["run", "register", "--target", "memory", "--for", "3m", "--dry-run"]).stdout,
-    )
-    .unwrap();
-    let mut campaign = ordeal(&["repeat", text(&plan), "--runs", "1", "--out", text(&out)]);
-    let mut campaign = campaign.stderr(Stdio::null()).spawn().unwrap();
-    let run = out.join("1");
-    let is_running = || {
-        let processes = std::fs::read_dir("/proc").unwrap().flatten();
-        let mut commands =
-            processes.filter_map(|entry| std::fs::read_to_string(entry.path().join("cmdline")).ok());
-        commands.any(|command| command.contains(text(&run)))
-    };
-    until("the run starts", &is_running);
+    let dir = Folder::new();
+    dir.write("plan.json", call("run register --target memory --for 3m --dry-run").stdout);
+    let mut campaign = dir.command("repeat plan.json --runs 1 --out");
+    let mut campaign = campaign.arg(dir.path("out")).stderr(Stdio::null()).spawn().unwrap();
+    wait_for("the run to start", || is_in_use(&dir.path("out/1")));
     campaign.kill().unwrap();
     campaign.wait().unwrap();
-    until("the run ends", &|| !is_running());
+    wait_for("the run to end", || !is_in_use(&dir.path("out/1")));
 }
 
 #[test]
 fn summaries_for_ci_agree_with_the_exit_code() {
-    let dir = tempfile::tempdir().unwrap();
-    let [junit, page] = ["junit.xml", "page.md"].map(|name| dir.path().join(name));
+    let dir = Folder::new();
     for (bug, exit, counts) in [
         ("stale-read", 0, r#"failures="0" errors="0""#),
         ("none", 1, r#"failures="1" errors="0""#),
         ("\u{1b}]0;title\u{7}", 2, r#"failures="0" errors="1""#),
     ] {
-        let out = dir.path().join(exit.to_string());
-        let mut args = vec!["run", "register", "--target", "memory", "--for", "1s", "--warmup", "200ms"];
-        args.extend(["--rate", "2000", "--bug", bug, "--expect", "invalid", "--out", text(&out)]);
-        let printed = output(&[&args[..], &["--junit", text(&junit), "--markdown", text(&page)]].concat());
-        let xml = std::fs::read_to_string(&junit).unwrap();
-        assert!(code(&printed) == exit && xml.contains(counts), "{}: {xml}", code(&printed));
-        assert!(!stderr(&printed).contains(['\u{1b}', '\u{7}']), "{:?}", stderr(&printed));
+        let run =
+            format!("{RUN} --bug {bug} --expect invalid --out {exit} --junit junit.xml --markdown page.md");
+        let printed = dir.call(&run).exits(exit);
+        let xml = dir.read("junit.xml");
+        assert!(xml.contains(counts), "{xml}");
+        assert!(!printed.stderr.contains(['\u{1b}', '\u{7}']), "{:?}", printed.stderr);
     }
-    assert!(std::fs::read_to_string(page).unwrap().contains("## No verdict"));
+    assert!(dir.read("page.md").contains("## No verdict"));
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use crate::common::{need_sandbox, ordeal, stderr, stdout};
+use crate::common::{Folder, need_sandbox};
 
 const MANIFEST: &str = r#"
 name = "tickets"
@@ -62,49 +62,36 @@ ordeal.serve_generator(session)
 "#;
 
 /// A system in a temporary folder.
-pub(crate) struct System(pub(crate) tempfile::TempDir);
+pub(crate) struct System {
+    pub(crate) dir: Folder,
+}
 
 impl System {
-    /// A system of these files, each after these replacements.
-    pub(crate) fn of(files: &[(&str, &str)], changes: &[(&str, &str)]) -> System {
+    pub(crate) fn of(files: &[(&str, &str)]) -> System {
         need_sandbox();
-        let system = System(tempfile::tempdir().unwrap());
-        fs::set_permissions(system.0.path(), PermissionsExt::from_mode(0o755)).unwrap();
-        assert!(changes.iter().all(|(from, _)| files.iter().any(|(_, text)| text.contains(from))));
-        for (name, text) in files {
-            let text = changes.iter().fold((*text).to_owned(), |text, (from, to)| text.replace(from, to));
-            fs::write(system.0.path().join(name), text).unwrap();
-            fs::set_permissions(system.0.path().join(name), PermissionsExt::from_mode(0o755)).unwrap();
-        }
-        system
+        let dir = Folder::with(files);
+        fs::set_permissions(dir.root(), PermissionsExt::from_mode(0o755)).unwrap();
+        System { dir }
     }
 
-    /// Runs `ordeal` in its folder, and expects this exit code and these texts in the output, which it returns.
+    /// Runs `ordeal` in its folder, and expects this exit code and these texts in the output, however it is wrapped.
     #[track_caller]
-    pub(crate) fn expect(&self, args: &[&str], code: i32, texts: &[&str]) -> String {
-        let ran = ordeal(args).current_dir(self.0.path()).output().unwrap();
-        let printed = stdout(&ran) + &stderr(&ran);
+    pub(crate) fn expect(&self, line: &str, code: i32, texts: &[&str]) -> String {
+        let printed = self.dir.call(line).exits(code).both();
         let words = printed.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(
-            ran.status.code() == Some(code) && texts.iter().all(|text| words.contains(text)),
-            "{}\n{printed}",
-            ran.status
-        );
+        assert!(texts.iter().all(|text| words.contains(text)), "{printed}");
         printed
     }
 
     /// The same for `ordeal run` into the folder `run`.
     #[track_caller]
-    pub(crate) fn run(&self, args: &[&str], code: i32, texts: &[&str]) -> String {
-        let _ = fs::remove_dir_all(self.0.path().join("run"));
-        self.expect(&[&["run", "--target", "./", "--out", "run", "--seed", "1"], args].concat(), code, texts)
-    }
-
-    pub(crate) fn read(&self, file: &str) -> String {
-        fs::read_to_string(self.0.path().join(file)).unwrap()
+    pub(crate) fn run(&self, more: &str, code: i32, texts: &[&str]) -> String {
+        let _ = fs::remove_dir_all(self.dir.path("run"));
+        self.expect(&format!("run --target ./ --out run --seed 1 {more}"), code, texts)
     }
 }
 
+/// The system above. Each replacement is made in the first file that has its text.
 fn tickets(changes: &[(&str, &str)]) -> System {
     let package = include_str!("../../../python/src/ordeal/_programs.py");
     let files = [
@@ -114,62 +101,51 @@ fn tickets(changes: &[(&str, &str)]) -> System {
         ("generator.py", GENERATOR),
         ("ordeal.py", package),
     ];
-    System::of(&files, changes)
+    let system = System::of(&files);
+    for (from, to) in changes {
+        let (name, _) = files.iter().find(|(_, text)| text.contains(from)).unwrap();
+        system.dir.replace(name, from, to);
+    }
+    system
 }
 
 #[test]
 fn a_model_checks_a_run_and_is_only_started_again_on_request() {
     let system = tickets(&[]);
-    system.expect(&["target", "check", "./"], 0, &["ok buy", "ok sold"]);
+    system.expect("target check ./", 0, &["ok buy", "ok sold"]);
     // The server keeps nothing on its disk.
-    let faults = ["--faults", "kill after 5 writes for 100ms", "--for", "3s"];
-    system.run(&faults, 1, &["Not linearizable (key", "kill"]);
-    assert!(system.read("run/report.html").contains("The longest valid order"));
-    system.expect(
-        &["run", "--plan", "run/plan.json", "--faults", "none", "--for", "1s", "--out", "again"],
-        0,
-        &[],
-    );
+    system.run("--faults 'kill after 5 writes for 100ms' --for 3s", 1, &["Not linearizable (key", "kill"]);
+    assert!(system.dir.read("run/report.html").contains("The longest valid order"));
+    system.expect("run --plan run/plan.json --faults none --for 1s --out again", 0, &[]);
 
-    let started = system.0.path().join("model.py.started");
+    let started = system.dir.path("model.py.started");
     fs::remove_file(&started).unwrap();
-    system.expect(&["check", "run"], 1, &["Not linearizable (key"]);
-    fs::remove_file(system.0.path().join("again/verdict.json")).unwrap();
-    system.expect(&["check", "again"], 3, &["add `--model PROGRAM`"]);
+    system.expect("check run", 1, &["Not linearizable (key"]);
+    fs::remove_file(system.dir.path("again/verdict.json")).unwrap();
+    system.expect("check again", 3, &["add `--model PROGRAM`"]);
     assert!(!started.exists());
-    system.expect(&["check", "again", "--model", "./model.py"], 0, &["linearizable(model)"]);
-    system.expect(&["check", "run/history.jsonl", "--model", "./model.py"], 1, &["Not linearizable"]);
-    system.expect(&["check", "run/history.jsonl", "--model", "./modle.py"], 2, &["no program ./modle.py"]);
+    system.expect("check again --model ./model.py", 0, &["linearizable(model)"]);
+    system.expect("check run/history.jsonl --model ./model.py", 1, &["Not linearizable"]);
+    system.expect("check run/history.jsonl --model ./modle.py", 2, &["no program ./modle.py"]);
 }
 
 #[test]
 fn a_register_in_python_has_the_verdicts_of_the_built_in_one() {
-    let (system, model) =
-        (System::of(&[], &[]), concat!(env!("CARGO_MANIFEST_DIR"), "/../bench/model/register.py"));
-    for (object, values) in
-        [("register", "0"), ("register", "5"), ("cas-register", "2"), ("cas-register", "20")]
-    {
-        for (violation, code) in [(&[][..], 0), (&["--violation", "stale-read"], 1)] {
-            let values: &[&str] = if values == "0" { &[] } else { &["--values", values] };
-            let generate = [
-                "generate",
-                object,
-                "-n",
-                "300",
-                "--clients",
-                "4",
-                "--open",
-                "5%",
-                "--seed",
-                "1",
-                "-o",
-                "h.jsonl",
-            ];
-            system.expect(&[&generate, values, violation].concat(), 0, &[]);
+    let system = System::of(&[]);
+    let model = concat!(env!("CARGO_MANIFEST_DIR"), "/../bench/model/register.py");
+    for (object, values) in [
+        ("register", ""),
+        ("register", "--values 5"),
+        ("cas-register", "--values 2"),
+        ("cas-register", "--values 20"),
+    ] {
+        for (violation, code) in [("", 0), ("--violation stale-read", 1)] {
+            let generate = format!("generate {object} -n 300 --clients 4 --open 5% --seed 1 -o h.jsonl");
+            system.expect(&format!("{generate} {values} {violation}"), 0, &[]);
             for model in [object, model] {
-                system.expect(&["check", "h.jsonl", "--model", model], code, &[]);
+                system.expect(&format!("check h.jsonl --model '{model}'"), code, &[]);
             }
-            fs::remove_file(system.0.path().join("h.jsonl")).unwrap();
+            fs::remove_file(system.dir.path("h.jsonl")).unwrap();
         }
     }
 }
@@ -177,23 +153,23 @@ fn a_register_in_python_has_the_verdicts_of_the_built_in_one() {
 #[test]
 fn a_request_that_is_executed_twice_is_a_violation() {
     let system = tickets(&[("request and request not in receipts", "request")]);
-    system.run(&["--for", "3s"], 1, &["contradictory-responses"]);
+    system.run("--for 3s", 1, &["contradictory-responses"]);
 }
 
 #[test]
 fn a_model_that_crashes_later_leaves_the_run_undecided() {
     let system = tickets(&[("return sold, sold", "return sold, sold if sold < 4 else {}[sold]")]);
-    system.run(&[], 3, &["the model model.py ended (exit status: 1): KeyError", "line 7, in step"]);
+    system.run("", 3, &["the model model.py ended (exit status: 1): KeyError", "line 7, in step"]);
 }
 
 #[test]
 fn a_generator_chooses_the_operations() {
     let uses_it = ("operations-per-key", "generator = [\"./generator.py\"]\noperations-per-key");
     let system = tickets(&[uses_it]);
-    system.run(&[], 0, &[]);
-    assert!(system.read("run/history.jsonl").contains(r#""seats":100"#));
+    system.run("", 0, &[]);
+    assert!(system.dir.read("run/history.jsonl").contains(r#""seats":100"#));
     let system = tickets(&[uses_it, (r#""f": "sold""#, r#""f": "sould""#)]);
-    system.run(&[], 4, &["the generator generator.py", "did you mean `sold`?"]);
+    system.run("", 4, &["the generator generator.py", "did you mean `sold`?"]);
 }
 
 #[test]
@@ -223,27 +199,28 @@ fn a_mistake_is_reported_before_anything_starts() {
         ),
     ] {
         let system = tickets(&[(from, to)]);
-        system.run(&[], 2, expected);
-        assert!(!system.0.path().join("run").exists());
+        system.run("", 2, expected);
+        assert!(!system.dir.path("run").exists());
     }
 }
 
 #[test]
 fn an_eventual_check_is_repeated_until_its_time_is_up() {
     let system = tickets(&[]);
-    let third_time = "within 60s: echo >>attempts; test $(wc -l <attempts) = 3";
-    system.run(&["--check", third_time], 0, &["s after the healing)"]);
-    assert_eq!(system.read("run/attempts"), "\n\n\n");
-    let never = r#"within 1s: echo '{"anomaly":"unshipped","message":"order 7 waits"}'"#;
-    system.run(&["--check", never], 1, &["s after the healing, order 7 waits"]);
-    system.run(&["--promise", "within-ms=typo=5"], 2, &["no check `typo`"]);
-    system.run(&["--check", "within soon: true"], 2, &["a duration like 15s"]);
+    let third_time = "--check 'within 60s: echo >>attempts; test $(wc -l <attempts) = 3'";
+    system.run(third_time, 0, &["s after the healing)"]);
+    assert_eq!(system.dir.read("run/attempts"), "\n\n\n");
+    let never = r#"--check 'within 1s: echo "{\"anomaly\":\"unshipped\",\"message\":\"order 7 waits\"}"'"#;
+    system.run(never, 1, &["s after the healing, order 7 waits"]);
+    system.run("--promise within-ms=typo=5", 2, &["no check `typo`"]);
+    system.run("--check 'within soon: true'", 2, &["a duration like 15s"]);
 }
 
 #[test]
 fn anomalies_of_a_load_are_findings() {
     let system = tickets(&[]);
-    system.run(&["--load", r#"echo '{"level":"info","anomaly":null}'"#], 0, &[]);
-    let load = r#"echo '{"anomaly":"double-booking","message":"seat 4 was sold twice","key":4}'"#;
-    system.run(&["--load", load], 1, &["Double booking (key 4): seat 4 was sold twice"]);
+    system.run(r#"--load 'echo "{\"level\":\"info\",\"anomaly\":null}"'"#, 0, &[]);
+    let load =
+        r#"--load 'echo "{\"anomaly\":\"double-booking\",\"message\":\"seat 4 was sold twice\",\"key\":4}"'"#;
+    system.run(load, 1, &["Double booking (key 4): seat 4 was sold twice"]);
 }

@@ -1,8 +1,6 @@
 //! Tests what a node may do with damaged files.
 
-use std::fs;
-
-use crate::common::{need_sandbox, ordeal, stderr, stdout};
+use crate::common::{Folder, need_sandbox};
 
 const MANIFEST: &str = r#"
 name = "fragile"
@@ -29,26 +27,18 @@ fn a_system_that_survives_damage_may_refuse_files_but_not_stumble_over_them() {
     if let Some(why) = ordeal_nemesis::machine().no_fuse {
         ordeal_testing::skip(why);
     }
-    let dir = tempfile::tempdir().unwrap();
-    for (name, text) in [("target.toml", MANIFEST), ("node.sh", NODE), ("settings", &"large\n".repeat(1_000))]
-    {
-        fs::write(dir.path().join(name), text).unwrap();
-    }
+    let settings = "large\n".repeat(1_000);
+    let dir = Folder::with(&[("target.toml", MANIFEST), ("node.sh", NODE), ("settings", &settings)]);
     for (fault, more, is_violation) in [
-        ("bit-rot", &[][..], true),
-        ("bit-rot", &["-o", "complaint=wrong checksum"], false),
-        ("bit-rot", &["--promise", "damage=any"], false),
-        ("truncate", &[], false),
+        ("bit-rot", "", true),
+        ("bit-rot", "-o 'complaint=wrong checksum'", false),
+        ("bit-rot", "--promise damage=any", false),
+        ("truncate", "", false),
     ] {
-        let faults = format!("{fault}(n3) at 100ms for 500ms");
-        let mut run = ordeal(&["run", "--target", ".", "--load", "sleep 1", "--faults", &faults]);
-        let ran = run.args(more).current_dir(dir.path()).output().unwrap();
-        let printed = stdout(&ran) + &stderr(&ran);
-        assert!(
-            printed.contains(&format!("{fault} 1 (1 proved)")) && !printed.contains("other settings"),
-            "{printed}"
-        );
-        let found = (ran.status.code() == Some(1), printed.contains("n3 panicked"));
-        assert_eq!(found, (is_violation, is_violation), "{fault} {more:?}: {printed}");
+        let run = format!("run --target . --load 'sleep 1' --faults '{fault}(n3) at 100ms for 500ms' {more}");
+        let printed = dir.call(&run).says(&format!("{fault} 1 (1 proved)"));
+        assert!(!printed.both().contains("other settings"), "{printed}");
+        let found = (printed.code == Some(1), printed.both().contains("n3 panicked"));
+        assert_eq!(found, (is_violation, is_violation), "{printed}");
     }
 }

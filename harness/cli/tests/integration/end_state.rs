@@ -1,8 +1,6 @@
 //! The end of a run, on a system whose replicas lag, lose data, or refuse clients.
 
-use std::fs;
-
-use crate::common::{need_sandbox, output, stderr, stdout};
+use crate::common::{Folder, need_sandbox};
 
 /// A set in a file that all nodes share. Its argument says how it misbehaves.
 const NODE: &str = r#"
@@ -38,22 +36,12 @@ http.server.ThreadingHTTPServer(("", 8080), Handler).serve_forever()
 
 fn expect(habit: &str, more: &str, code: i32, text: &str) {
     need_sandbox();
-    let dir = tempfile::tempdir().unwrap();
-    let (node, out) = (dir.path().join("node.py"), dir.path().join("run"));
-    fs::write(&node, NODE).unwrap();
     let manifest = format!(
-        "name = 'set'\nworkload = 'set'\nprogram = 'python3'\nargs = [{node:?}, '{habit}']\nport = 8080\nready = '/'"
+        "name = 'set'\nworkload = 'set'\nprogram = 'python3'\nargs = ['{{dir}}/node.py', '{habit}']\nport = 8080\nready = '/'"
     );
-    fs::write(dir.path().join("target.toml"), manifest).unwrap();
-    let mut args = vec!["run", "--target", dir.path().to_str().unwrap(), "--out", out.to_str().unwrap()];
-    args.extend(
-        "--nodes 2 --keys 1 --concurrency 2 --rate 20 --warmup 0s --for 1.5s --faults none --seed 1"
-            .split(' '),
-    );
-    args.extend(more.split_whitespace());
-    let ran = output(&args);
-    let printed = stdout(&ran) + &stderr(&ran);
-    assert!(ran.status.code() == Some(code) && printed.contains(text), "{printed}");
+    let dir = Folder::with(&[("target.toml", &manifest), ("node.py", NODE)]);
+    let load = "--nodes 2 --keys 1 --concurrency 2 --rate 20 --warmup 0s --for 1.5s --faults none --seed 1";
+    dir.call(&format!("run --target . --out run {load} {more}")).exits(code).says(text);
 }
 
 #[test]

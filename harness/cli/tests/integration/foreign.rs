@@ -8,7 +8,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::common::{ordeal, output, stderr, stdout};
+use crate::common::{Folder, Printed, call, ordeal, words};
 
 /// A history, the options of the check, the expected exit code, and a part of the output.
 type Case = (&'static str, &'static str, i32, &'static str);
@@ -267,17 +267,13 @@ fn split<'t>(text: &'t str, separator: &str) -> Vec<&'t str> {
 
 #[test]
 fn histories_of_other_tools_get_the_right_verdict_or_advice() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("history.edn");
+    let dir = Folder::new();
     let mut wrong = Vec::new();
     for (operations, options, exit, says) in CASES {
-        std::fs::write(&path, edn(operations)).unwrap();
-        let mut args = vec!["check", path.to_str().unwrap()];
-        args.extend(options.split(' '));
-        let printed = output(&args);
-        let text = stdout(&printed) + &stderr(&printed);
-        if printed.status.code() != Some(*exit) || !text.contains(says) {
-            wrong.push(format!("{operations} {options}: expected {exit} and `{says}`: {text}"));
+        dir.write("history.edn", edn(operations));
+        let printed = dir.call(&format!("check history.edn {options}"));
+        if printed.code != Some(*exit) || !printed.both().contains(says) {
+            wrong.push(format!("{operations}: expected {exit} and `{says}`: {printed}"));
         }
     }
     assert!(wrong.is_empty(), "{} of {}:\n{}", wrong.len(), CASES.len(), wrong.join("\n"));
@@ -291,14 +287,9 @@ fn exit_in_every_syntax(events: &[Value], options: &str) -> i32 {
     }
     let lines = |events: &[Value]| events.iter().map(|event| format!("{event}\n")).collect::<String>();
     let edn = stamped.iter().map(|event| syntaxes::edn(event, false) + "\n").collect();
-    let file = tempfile::NamedTempFile::new().unwrap();
     let exits = [edn, json!(stamped).to_string(), lines(&stamped), lines(events)].map(|text| {
-        std::fs::write(&file, &text).unwrap();
-        let mut check = ordeal(&["check", file.path().to_str().unwrap()]);
-        if text == lines(&stamped) {
-            check.args(["--format", "jepsen-json"]);
-        }
-        check.args(options.split(' ')).output().unwrap().status.code().unwrap()
+        let format = if text == lines(&stamped) { "--format jepsen-json" } else { "" };
+        Folder::with(&[("history", &text)]).call(&format!("check history {format} {options}")).code.unwrap()
     });
     assert_eq!(exits, [exits[0]; 4], "{options}: {events:?}");
     exits[0]
@@ -335,10 +326,8 @@ fn in_the_format_ordeal_a_read_of_null_shows_an_empty_register() {
         (event["index"], event["time"]) = (json!(n), json!(n));
         format!("{event}\n")
     };
-    let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, history.concat().into_iter().zip(0..).map(stamp).collect::<String>()).unwrap();
-    let checked = ordeal(&["check", file.path().to_str().unwrap(), "--model", "register"]).output().unwrap();
-    assert_eq!(checked.status.code(), Some(1));
+    let text: String = history.concat().into_iter().zip(0..).map(stamp).collect();
+    Folder::with(&[("history", &text)]).call("check history --model register").exits(1);
 }
 
 #[test]
@@ -363,25 +352,17 @@ fn whole_floats_are_integers_in_every_syntax() {
 
 #[test]
 fn the_history_in_a_folder_of_jepsen_is_checked() {
-    let store = tempfile::tempdir().unwrap();
-    let test = store.path().join("20260101T000000.000Z");
-    std::fs::create_dir(&test).unwrap();
-    std::fs::write(test.join("jepsen.log"), "").unwrap();
-    std::os::unix::fs::symlink(&test, store.path().join("latest")).unwrap();
-    let judge = || output(&["check", store.path().to_str().unwrap(), "--model", "register"]);
-    let without = judge();
-    assert!(
-        without.status.code() == Some(2) && stderr(&without).contains("without a history"),
-        "{without:?}"
-    );
-    std::fs::write(test.join("history.edn"), edn(":write 1 1, :read nil 1")).unwrap();
-    assert_eq!(judge().status.code(), Some(0));
+    let store = Folder::with(&[("20260101T000000.000Z/jepsen.log", "")]);
+    std::os::unix::fs::symlink(store.path("20260101T000000.000Z"), store.path("latest")).unwrap();
+    store.call("check . --model register").exits(2).logs("without a history");
+    store.write("latest/history.edn", edn(":write 1 1, :read nil 1"));
+    store.call("check . --model register").exits(0);
 }
 
 #[test]
 fn the_help_of_check_fits_on_a_screen() {
-    let help = ordeal(&["check", "--help"]).env("COLUMNS", "100").output().unwrap();
-    assert!(stdout(&help).lines().count() <= 40, "{}", stdout(&help));
+    let help = Printed::of(ordeal(&["check", "--help"]).env("COLUMNS", "100"));
+    assert!(help.stdout.lines().count() <= 40, "{help}");
 }
 
 #[test]
@@ -391,10 +372,8 @@ fn stored_histories_get_the_right_verdict_from_a_file_and_from_standard_input() 
     for (file, options, exit, says) in FILES {
         for path in [file, "-"] {
             let mut check = ordeal(&["check", path]);
-            check.args(options.split(' ')).current_dir(&folder).stdin(File::open(folder.join(file)).unwrap());
-            let printed = check.output().unwrap();
-            let text = stdout(&printed) + &stderr(&printed);
-            assert!(printed.status.code() == Some(*exit) && text.contains(says), "{file} as {path}: {text}");
+            check.args(words(options)).current_dir(&folder).stdin(File::open(folder.join(file)).unwrap());
+            Printed::of(&mut check).exits(*exit).says(says);
         }
     }
 }
@@ -402,7 +381,6 @@ fn stored_histories_get_the_right_verdict_from_a_file_and_from_standard_input() 
 #[test]
 fn every_workload_of_maelstrom_has_a_checker() {
     for workload in ordeal_targets::maelstrom::WORKLOADS {
-        let printed = output(&["check", "/dev/null", "--workload", workload.name]);
-        assert!(stdout(&printed).starts_with("VACUOUS"), "{}: {printed:?}", workload.name);
+        call(&format!("check /dev/null --workload {}", workload.name)).begins("VACUOUS");
     }
 }

@@ -2,12 +2,11 @@
 
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Stdio};
-use std::time::{Duration, Instant};
 
 use ordeal_testing::need_program;
 use serde_json::Value;
 
-use crate::common::{ordeal, stderr};
+use crate::common::{Printed, ordeal, wait_for};
 use crate::user::{IDLE, User, need_disk_and_clock_faults};
 
 const WEB: &str = r#"
@@ -46,8 +45,7 @@ ordeal logs n1
     assert!(!said.contains("unpacking"), "{said}");
     // Root takes another way into the sandbox.
     let mut directly = ordeal(&["up", "--target", "web", "--out", "direct", "--", "true"]);
-    let ran = directly.current_dir(user.path("")).env("ORDEAL_CACHE", user.path("other")).output().unwrap();
-    assert!(ran.status.success(), "{}", stderr(&ran));
+    Printed::of(directly.current_dir(user.path("")).env("ORDEAL_CACHE", user.path("other"))).exits(0);
     user.expect("ordeal image clear; ordeal image list", 0, &["0 images in"]);
 }
 
@@ -146,11 +144,7 @@ fn a_name_is_fetched_once_through_skopeo() {
         User::with(&["busybox-1", "busybox-2"], &[("web/target.toml", WEB), ("registry.yml", &config)]);
     let mut serve = user.shell("exec docker-registry serve registry.yml");
     let registry = Registry(serve.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while TcpStream::connect(address).is_err() {
-        assert!(Instant::now() < deadline, "the registry does not start");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_for("the registry", || TcpStream::connect(address).is_ok());
     let push =
         |tag| format!("skopeo copy --dest-tls-verify=false oci:images:{tag} docker://{address}/web:new");
     let version = format!("ordeal up --target web -o image={address}/web:new -- ordeal logs n1");

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use crate::common::{output, stderr, stdout};
 use crate::stack::Stack;
 
 const WORKER: &str = "echo working; exec sleep 1000\"]";
@@ -19,48 +18,36 @@ fn nodes(stack: &Stack, kind: &str) -> Vec<Option<String>> {
 #[test]
 fn roles_start_in_order_and_clients_use_only_theirs() {
     let stack = Stack::new(&[]);
-    let (code, printed) = stack.ordeal("run", &[]);
-    assert_eq!(code, Some(0), "{printed}");
-    assert!(printed.contains("4 nodes (api: n1 n2; db: n3; worker: n4), 8 clients"), "{printed}");
-    assert!(printed.contains("2 nodes agree"), "{printed}");
+    let printed = stack.ordeal("run", "").exits(0);
+    printed.says("4 nodes (api: n1 n2; db: n3; worker: n4), 8 clients").says("2 nodes agree");
     assert_eq!(nodes(&stack, "ok"), ["n1", "n2"].map(|node| Some(node.to_owned())));
     let plan = stack.plan();
     assert_eq!([&plan["duration_ms"], &plan["rate"], &plan["keys"]], [&json!(2000), &json!(50.0), &json!(3)]);
     assert!([json!(["n1"]), json!(["n2"])].contains(&plan["faults"][0]["args"]["nodes"]), "{plan}");
-    assert!(std::fs::read_to_string(stack.run().join("report.html")).unwrap().contains("n3 db"));
-    let checked = output(&["target", "check", stack.target().to_str().unwrap()]);
-    assert!(checked.status.success(), "{}{}", stdout(&checked), stderr(&checked));
+    assert!(stack.dir.read("run/report.html").contains("n3 db"));
+    stack.dir.call("target check ./stack").exits(0);
 }
 
 #[test]
 fn an_outage_is_excused_if_a_fault_takes_a_whole_role_away() {
     // Operations wait for the end of the pause. A timeout would restart its client, which takes long on a busy machine.
-    let faults = |faults| ["--faults", faults, "--for", "8s", "--max-outage", "3s", "--op-timeout", "30s"];
+    let faults = |faults| format!("--faults '{faults}' --for 8s --max-outage 3s --op-timeout 30s");
     let (proxy, client) = (("proxy.py", "7000), 0.5)", "7000))"), ("client.py", "[2])), 1)", "[2])))"));
-    let stack = Stack::new(&[proxy, client]);
-    let (code, printed) = stack.ordeal("run", &faults("pause(db) at 1s for 5s"));
-    assert_eq!(code, Some(0), "{printed}");
+    Stack::new(&[proxy, client]).ordeal("run", &faults("pause(db) at 1s for 5s")).exits(0);
     // Here the clients depend on one proxy, although the other one is left.
     let stack = Stack::new(&[proxy, client, ("target.toml", r#""{ip}", "8000""#, r#""api-1", "8000""#)]);
-    let (code, printed) = stack.ordeal("run", &faults("pause(api-1) at 1s for 5s"));
-    assert!(code == Some(1) && printed.contains("outage-too-long"), "{printed}");
+    stack.ordeal("run", &faults("pause(api-1) at 1s for 5s")).exits(1).says("outage-too-long");
 }
 
 #[test]
 fn a_restart_policy_counts_exits_but_does_not_excuse_a_panic() {
     let run = |script: &str, policy: &str| {
         let worker = format!("echo working; sleep 0.5; {script}\"]\nrestart = '{policy}'");
-        Stack::new(&[("target.toml", WORKER, &worker)]).ordeal("run", &["--faults", "none"])
+        Stack::new(&[("target.toml", WORKER, &worker)]).ordeal("run", "--faults none")
     };
-    let (code, printed) = run("exit 1", "on-failure");
-    assert!(
-        code == Some(0) && printed.contains("by the restart policy") && printed.contains("of n4 (worker)"),
-        "{printed}"
-    );
-    let (code, printed) = run("exit 1", "never");
-    assert!(code == Some(1) && printed.contains("n4 (worker) ended by itself"), "{printed}");
-    let (code, printed) = run("echo 'panic: no job'; exit 2", "always");
-    assert!(code == Some(1) && printed.contains("n4 panicked"), "{printed}");
+    run("exit 1", "on-failure").exits(0).says("by the restart policy").says("of n4 (worker)");
+    run("exit 1", "never").exits(1).says("n4 (worker) ended by itself");
+    run("echo 'panic: no job'; exit 2", "always").exits(1).says("n4 panicked");
 }
 
 #[test]
@@ -68,8 +55,7 @@ fn a_restart_policy_applies_during_a_fault_that_excuses_exits() {
     let worker = "end=$(($(date +%s) + 1000)); echo working; while [ $(date +%s) -lt $end ]; do sleep 0.1; done; \
                   exit 1\"]\nrestart = 'always'";
     let stack = Stack::new(&[("target.toml", WORKER, worker)]);
-    let (_, printed) =
-        stack.ordeal("run", &["--faults", "clock-step(3600s, worker) at 200ms for 3s", "--for", "4s"]);
+    let printed = stack.ordeal("run", "--faults 'clock-step(3600s, worker) at 200ms for 3s' --for 4s");
     let history = stack.history();
     let load = history.iter().take_while(|event| event["value"] != "settle");
     let starts = load.filter(|event| event["f"] == "node-started" && event["value"]["node"] == "n4");
@@ -83,13 +69,12 @@ fn only_a_routing_client_says_which_node_answered() {
     let wrong = ("server.py", "registers.get(key, \"none\")", "registers.get(key, \"-1\")");
     for (changes, node) in [(&[routes, wrong][..], None), (&[routes, wrong, tells], Some("n2"))] {
         let stack = Stack::new(changes);
-        let (code, printed) = stack.ordeal("run", &["--faults", "none", "--keys", "50"]);
-        assert_eq!(code, Some(1), "{printed}");
+        let printed = stack.ordeal("run", "--faults none --keys 50").exits(1).both();
         assert_eq!(
             (nodes(&stack, "invoke"), nodes(&stack, "ok")),
             (vec![None], vec![node.map(str::to_owned)])
         );
-        let verdict = std::fs::read_to_string(stack.run().join("verdict.json")).unwrap();
+        let verdict = stack.dir.read("run/verdict.json");
         assert_eq!((verdict.contains("n1 "), verdict.contains("n2 ")), (false, node.is_some()), "{verdict}");
         assert!(!printed.contains("nodes agree"), "{printed}");
     }
@@ -97,14 +82,17 @@ fn only_a_routing_client_says_which_node_answered() {
 
 #[test]
 fn a_wrong_role_or_default_is_refused_with_its_source() {
-    for (change, args, expected) in [
-        ("kill(one, api)", &["--faults", "kill(bd)"][..], "roles stand for their nodes (api: n1 n2; db: n3"),
-        ("kill(one, api)", &["--nodes", "3"], "its roles have 4 nodes in all, not 3"),
-        ("kill(3, api)", &[], "the default `faults`: kill: the number of nodes must be between 1 and 2"),
+    let stack = Stack::new(&[]);
+    stack.ordeal("run", "--faults kill(bd)").exits(2).says("roles stand for their nodes (api: n1 n2; db: n3");
+    stack.ordeal("run", "--nodes 3").exits(2).says("its roles have 4 nodes in all, not 3");
+    for (from, to, expected) in [
+        (
+            "kill(one, api)",
+            "kill(3, api)",
+            "the default `faults`: kill: the number of nodes must be between 1 and 2",
+        ),
+        ("rate = 50", "rate = 0", "rate must be from"),
     ] {
-        let (code, printed) = Stack::new(&[("target.toml", "kill(one, api)", change)]).ordeal("run", args);
-        assert!(code == Some(2) && printed.contains(expected), "{printed}");
+        Stack::new(&[("target.toml", from, to)]).ordeal("run", "").exits(2).says(expected);
     }
-    let (code, printed) = Stack::new(&[("target.toml", "rate = 50", "rate = 0")]).ordeal("run", &[]);
-    assert!(code == Some(2) && printed.contains("rate must be from"), "{printed}");
 }

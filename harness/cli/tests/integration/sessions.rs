@@ -1,25 +1,23 @@
 //! Tests clusters that a command, a shell or a test drives.
 
-use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ordeal_client::{Cluster, Control, Error, ErrorCode, NodeState, Outcome, Verdict};
 use serde_json::{Value, json};
 
-use crate::common::{ordeal, output, stderr, stdout};
+use crate::common::{Printed, is_in_use, ordeal, wait_for};
 use crate::stack::Stack;
 
 const ORDEAL: &str = env!("CARGO_BIN_EXE_ordeal");
 
-fn start(stack: &Stack, args: &[&str]) -> Cluster {
-    let builder = Cluster::builder(stack.target()).program(ORDEAL).args(["--out".into(), stack.run()]);
-    builder.args(args).start().unwrap()
+fn start(stack: &Stack) -> Cluster {
+    Cluster::builder(stack.target()).program(ORDEAL).args(["--out".into(), stack.run()]).start().unwrap()
 }
 
 /// Sends a line to the service, as a test's own driver would; empty if there is no answer.
@@ -39,21 +37,13 @@ fn code<T: std::fmt::Debug>(result: Result<T, Error>) -> ErrorCode {
 
 /// Waits until no process has this path in its command line, and the socket is gone.
 fn wait_until_gone(path: &Path, socket: &Path) {
-    let uses_it = |entry: fs::DirEntry| {
-        String::from_utf8_lossy(&fs::read(entry.path().join("cmdline")).unwrap_or_default())
-            .contains(path.to_str().unwrap())
-    };
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while fs::read_dir("/proc").unwrap().flatten().any(uses_it) || socket.exists() {
-        assert!(Instant::now() < deadline, "the cluster has outlived its owner");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_for("the cluster to end with its owner", || !is_in_use(path) && !socket.exists());
 }
 
 #[test]
 fn a_test_drives_its_cluster_and_reaches_it_with_its_own_driver() {
     let stack = Stack::new(&[]);
-    let cluster = start(&stack, &[]);
+    let cluster = start(&stack);
     let api = cluster.address("api-1", 8000).unwrap();
     assert_eq!(ask(api, "set a 5"), "ok");
     let partition = cluster.inject("partition(api | db)").unwrap();
@@ -82,13 +72,13 @@ fn a_test_drives_its_cluster_and_reaches_it_with_its_own_driver() {
     let socket = cluster.socket().to_owned();
     let report = cluster.stop().unwrap();
     assert!(report.verdict == Verdict::Valid && report.report.is_file(), "{report:?}");
-    wait_until_gone(stack.folder(), &socket);
+    wait_until_gone(stack.dir.root(), &socket);
 }
 
 #[test]
 fn a_test_learns_of_a_violation_during_the_session_and_at_its_end() {
     let stack = Stack::new(&[]);
-    let cluster = start(&stack, &[]);
+    let cluster = start(&stack);
     cluster.invoke("api-1", "write", 0, 7).unwrap();
     cluster.exec("db", &["rm", "log"]).unwrap();
     cluster.heal(&cluster.inject("kill(db)").unwrap()).unwrap();
@@ -104,7 +94,7 @@ fn parallel_tests_have_separate_clusters() {
     let stacks = [Stack::new(&[]), Stack::new(&[])];
     // They outlive the threads that started them.
     let [first, second] = std::thread::scope(|scope| {
-        stacks.each_ref().map(|stack| scope.spawn(|| start(stack, &[]))).map(|thread| thread.join().unwrap())
+        stacks.each_ref().map(|stack| scope.spawn(|| start(stack))).map(|thread| thread.join().unwrap())
     });
     assert_eq!(ask(first.address("db", 7000).unwrap(), "set a 5"), "ok");
     first.inject("kill(all)").unwrap();
@@ -114,7 +104,7 @@ fn parallel_tests_have_separate_clusters() {
 #[test]
 fn a_malformed_or_impossible_request_leaves_the_cluster_as_it_was() {
     let stack = Stack::new(&[]);
-    let cluster = start(&stack, &[]);
+    let cluster = start(&stack);
     cluster.inject("pause(worker)").unwrap();
     let before = cluster.status().unwrap();
     for fault in [
@@ -180,40 +170,33 @@ fn a_cluster_ends_when_its_owner_is_killed_although_its_input_stays_open() {
     control.inject("pause(all)").unwrap();
     owner.kill().unwrap();
     owner.wait().unwrap();
-    wait_until_gone(stack.folder(), control.socket());
+    wait_until_gone(stack.dir.root(), control.socket());
     assert!(matches!(control.status(), Err(Error::Connection { .. })));
 }
 
 #[test]
 fn a_command_injects_faults_and_leaves_a_plan_that_repeats_them() {
     let stack = Stack::new(&[]);
-    let script = "ordeal inject 'partition(primary)' && sleep 1 && ordeal heal && ordeal inject 'delay(5ms, api-1)' && \
+    let script = "ordeal inject \"partition(primary)\" && sleep 1 && ordeal heal && ordeal inject \"delay(5ms, api-1)\" && \
                   ordeal status && echo piped | ordeal exec db -- cat && ordeal logs worker";
-    let (code, printed) = stack.ordeal("up", &["--", "sh", "-c", script]);
-    assert_eq!(code, Some(0), "{printed}");
-    for expected in
-        ["injected 1: partition n1 n2 n4 | n3", "running, primary", "fault 2: delay", "piped\n", "working\n"]
-    {
-        assert!(printed.contains(expected), "{expected} is not in: {printed}");
-    }
+    let printed = stack.ordeal("up", &format!("-- sh -c '{script}'")).exits(0);
+    let printed = printed.says("injected 1: partition n1 n2 n4 | n3").says("running, primary");
+    printed.says("fault 2: delay").says("piped\n").says("working\n");
     assert_eq!(stack.plan()["faults"][0]["args"], json!({ "shape": "primary" }));
-    assert!(output(&["check", stack.run().to_str().unwrap()]).status.success());
-    fs::copy(stack.run().join("plan.json"), stack.folder().join("plan.json")).unwrap();
-    let (code, printed) = stack.ordeal("run", &["--plan", "plan.json"]);
-    assert!(code == Some(0) && printed.contains("delay 1 (1 proved), partition 1 (1 proved)"), "{printed}");
+    stack.dir.call("check run").exits(0);
+    stack.dir.write("plan.json", stack.dir.read("run/plan.json"));
+    stack.ordeal("run", "--plan plan.json").exits(0).says("delay 1 (1 proved), partition 1 (1 proved)");
 
-    assert_eq!(stack.ordeal("up", &["--", "sh", "-c", "exit 7"]).0, Some(7));
-    let outside = ordeal(&["inject", "kill"]).env_remove("ORDEAL_CONTROL").output().unwrap();
-    assert!(outside.status.code() == Some(2) && stderr(&outside).contains("inside `ordeal up`"));
+    stack.ordeal("up", "-- sh -c 'exit 7'").exits(7);
+    Printed::of(ordeal(&["inject", "kill"]).env_remove("ORDEAL_CONTROL")).exits(2).logs("inside `ordeal up`");
 }
 
 #[test]
 fn a_load_command_injects_faults_too() {
     let stack = Stack::new(&[]);
-    let script = "ordeal inject 'kill(db)' && ordeal heal --wait && ordeal inject 'loss(100%, worker)'";
-    let (code, printed) =
-        stack.ordeal("run", &["--load", script, "--faults", "none", "--for", "60s", "--prepare", "link"]);
-    assert!(code == Some(0) && printed.contains("kill 1 (1 proved), loss 1 (1 proved)"), "{printed}");
+    let script = r#"ordeal inject "kill(db)" && ordeal heal --wait && ordeal inject "loss(100%, worker)""#;
+    let printed = stack.ordeal("run", &format!("--load '{script}' --faults none --for 60s --prepare link"));
+    printed.exits(0).says("kill 1 (1 proved), loss 1 (1 proved)");
     assert_eq!(
         (&stack.plan()["faults"], &stack.plan()["promise"]),
         (&json!([]), &json!({ "prepare": "link" }))
@@ -223,11 +206,10 @@ fn a_load_command_injects_faults_too() {
 #[test]
 fn a_cluster_whose_setup_failed_can_be_examined_but_not_tested() {
     let stack = Stack::new(&[("target.toml", "keys = 3", "setup = ['sh', '-c', 'echo no schema; exit 1']")]);
-    let (code, printed) = stack.ordeal("up", &["--", "ordeal", "exec", "db", "hostname"]);
-    assert!(code == Some(4) && printed.contains("no schema") && printed.starts_with("n3\n"), "{printed}");
+    stack.ordeal("up", "-- ordeal exec db hostname").exits(4).says("no schema").begins("n3\n");
     let started = Cluster::builder(stack.target())
         .program(ORDEAL)
-        .args(["--out".into(), stack.folder().join("other")])
+        .args(["--out".into(), stack.dir.path("other")])
         .start();
     assert!(matches!(&started, Err(Error::Start(why)) if why.contains("no schema")), "{started:?}");
 }
@@ -262,10 +244,8 @@ fn the_shell_has_the_terminal_and_gives_it_back() {
         ["again\n", "read again"],
     ];
     let mut typist = Command::new("python3");
-    typist.args(["-c", TYPIST]).args(dialogue.concat()).current_dir(stack.folder());
-    let typed =
-        typist.envs([("ORDEAL", ORDEAL), ("SHELL", "bash")]).env("HOME", stack.folder()).output().unwrap();
-    assert!(typed.status.success(), "{}{}", stdout(&typed), stderr(&typed));
+    typist.args(["-c", TYPIST]).args(dialogue.concat()).current_dir(stack.dir.root());
+    Printed::of(typist.envs([("ORDEAL", ORDEAL), ("SHELL", "bash")]).env("HOME", stack.dir.root())).exits(0);
     assert!(stack.run().join("report.html").is_file());
     assert_eq!(stack.plan()["faults"][0]["args"]["nodes"], json!(["n4"]));
 }

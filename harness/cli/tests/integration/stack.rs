@@ -1,11 +1,11 @@
 //! A small system with roles for tests: two proxies in front of the service of `ordeal new target`, and a worker.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::common::{need_sandbox, ordeal, output, stderr, stdout};
+use crate::common::{Folder, Printed, need_sandbox};
 
 const MANIFEST: &str = r#"
 name = "stack"
@@ -58,52 +58,43 @@ Server((sys.argv[1], 8000), Proxy).serve_forever()
 
 /// The folder of the system.
 pub(crate) struct Stack {
-    dir: tempfile::TempDir,
+    pub(crate) dir: Folder,
 }
 
 impl Stack {
     /// The system, with these changes to its files.
     pub(crate) fn new(changes: &[(&str, &str, &str)]) -> Stack {
         need_sandbox();
-        let stack = Stack { dir: tempfile::tempdir().unwrap() };
-        assert!(output(&["new", "target", stack.target().to_str().unwrap()]).status.success());
-        fs::write(stack.target().join("target.toml"), MANIFEST).unwrap();
-        fs::write(stack.target().join("proxy.py"), PROXY).unwrap();
+        let dir = Folder::new();
+        dir.call("new target stack").exits(0);
+        dir.write("stack/target.toml", MANIFEST);
+        dir.write("stack/proxy.py", PROXY);
         for (file, from, to) in changes {
-            let before = fs::read_to_string(stack.target().join(file)).unwrap();
-            assert!(before.contains(from), "{file} has no {from}");
-            fs::write(stack.target().join(file), before.replace(from, to)).unwrap();
+            dir.replace(&format!("stack/{file}"), from, to);
         }
-        stack
-    }
-
-    pub(crate) fn folder(&self) -> &Path {
-        self.dir.path()
+        Stack { dir }
     }
 
     pub(crate) fn target(&self) -> PathBuf {
-        self.folder().join("stack")
+        self.dir.path("stack")
     }
 
     /// The run directory.
     pub(crate) fn run(&self) -> PathBuf {
-        self.folder().join("run")
+        self.dir.path("run")
     }
 
-    /// The exit code and all output of `ordeal run` or `ordeal up`, with a new run directory.
-    pub(crate) fn ordeal(&self, command: &str, args: &[&str]) -> (Option<i32>, String) {
+    /// Calls `ordeal run` or `ordeal up`, with a new run directory.
+    pub(crate) fn ordeal(&self, command: &str, more: &str) -> Printed {
         let _ = fs::remove_dir_all(self.run());
-        let mut ordeal = ordeal(&[command, "--target", "./stack", "--out", "run", "--seed", "1"]);
-        let ran = ordeal.args(args).current_dir(self.folder()).output().unwrap();
-        (ran.status.code(), stdout(&ran) + &stderr(&ran))
+        self.dir.call(&format!("{command} --target ./stack --out run --seed 1 {more}"))
     }
 
     pub(crate) fn history(&self) -> Vec<Value> {
-        let text = fs::read_to_string(self.run().join("history.jsonl")).unwrap();
-        text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+        self.dir.json_lines("run/history.jsonl")
     }
 
     pub(crate) fn plan(&self) -> Value {
-        serde_json::from_str(&fs::read_to_string(self.run().join("plan.json")).unwrap()).unwrap()
+        self.dir.json("run/plan.json")
     }
 }

@@ -1,13 +1,13 @@
 //! An ordinary user with a home folder and container images, for tests that must not depend on root.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::fs::chown;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use ordeal_testing::need_program;
 
-use crate::common::{need_sandbox, stderr, stdout};
+use crate::common::{Folder, Printed, need_sandbox};
 
 /// The user that root becomes.
 const NOBODY: u32 = 65_534;
@@ -23,7 +23,7 @@ exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"
 /// A load that does nothing until its end.
 pub(crate) const IDLE: &str = "trap 'exit 0' TERM; sleep 1000 & wait";
 
-pub(crate) struct User(tempfile::TempDir);
+pub(crate) struct User(Folder);
 
 impl User {
     /// One who has built these images of `targets/images/fixtures` into `./images`, and has these files.
@@ -31,29 +31,23 @@ impl User {
         need_sandbox();
         need_program("umoci", "umoci");
         need_program("busybox", "busybox-static");
-        let user = User(tempfile::tempdir().unwrap());
+        let user = User(Folder::with(files));
         fs::create_dir(user.path("bin")).unwrap();
         std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_ordeal"), user.path("bin/ordeal")).unwrap();
         let build = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../targets/images/fixtures/build");
-        let built = Command::new(build).arg(user.path("images")).args(images).output().unwrap();
-        assert!(built.status.success(), "{}", stderr(&built));
-        for (name, text) in files {
-            fs::create_dir_all(user.path(name).parent().unwrap()).unwrap();
-            fs::write(user.path(name), text).unwrap();
-            fs::set_permissions(user.path(name), fs::Permissions::from_mode(0o755)).unwrap();
-        }
+        Printed::of(Command::new(build).arg(user.path("images")).args(images)).exits(0);
         if nix::unistd::geteuid().is_root() {
-            give_away(user.0.path());
+            give_away(user.0.root());
         }
         user
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
+        self.0.path(name)
     }
 
     pub(crate) fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.path(name)).unwrap()
+        self.0.read(name)
     }
 
     /// A shell that runs a script in the user's home folder. Podman and docker are stand-ins that have no image.
@@ -63,18 +57,16 @@ impl User {
             command.args(["unshare", "--mount", "sh", "-c", AS_NOBODY, env!("CARGO_BIN_EXE_ordeal")]);
         }
         let engines = "mkdir -p tools; for it in podman docker; do [ -e tools/$it ] || ln -s /bin/false tools/$it; done";
-        command.args(["sh", "-ec", &format!("{engines}\n{script}")]).current_dir(self.0.path());
-        let path = format!("{0}/bin:{0}/tools:/usr/sbin:/usr/bin:/sbin:/bin", self.0.path().display());
-        command.env_clear().env("HOME", self.0.path()).env("PATH", path);
+        command.args(["sh", "-ec", &format!("{engines}\n{script}")]).current_dir(self.0.root());
+        let path = format!("{0}/bin:{0}/tools:/usr/sbin:/usr/bin:/sbin:/bin", self.0.root().display());
+        command.env_clear().env("HOME", self.0.root()).env("PATH", path);
         command
     }
 
     /// Runs a script, and checks its exit code and that its output has these parts.
     #[track_caller]
     pub(crate) fn expect(&self, script: &str, code: i32, parts: &[&str]) -> String {
-        let ran = self.shell(script).output().unwrap();
-        let said = stdout(&ran) + &stderr(&ran);
-        assert_eq!(ran.status.code(), Some(code), "{script}\n{said}");
+        let said = Printed::of(&mut self.shell(script)).exits(code).both();
         for part in parts {
             assert!(said.contains(part), "{script}\nlacks `{part}`:\n{said}");
         }

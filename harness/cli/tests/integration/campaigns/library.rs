@@ -10,8 +10,6 @@ use ordeal_executor::{Event, Events, Executor, RunCommand, file};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 
-use crate::common::{output, stdout};
-
 #[test]
 fn a_search_finds_a_violation_that_shrinks() {
     let dir = tempfile::tempdir().unwrap();
@@ -46,20 +44,18 @@ fn a_search_finds_a_violation_that_shrinks() {
 
 #[test]
 fn the_verdict_of_judge_run_is_that_of_ordeal_check() {
-    let temporary = tempfile::tempdir().unwrap();
-    let dir = RunDir::open(&super::run(temporary.path(), "run", "stale-read"));
+    let folder = super::with_failing_run();
+    let dir = RunDir::open(&folder.path("failing"));
     // Only a plan with faults has a finding about its coverage.
     let mut plan = ordeal_planner::read_plan(&dir.plan()).unwrap();
     plan.fault_kinds.push("kill".to_owned());
     std::fs::write(dir.plan(), plan.to_json()).unwrap();
-    let printed = stdout(&output(&["check", super::text(dir.path()), "--json"]));
-    assert!(printed.contains("faults not tried: "), "{printed}");
+    let checked = folder.call("check failing --json").prints("faults not tried: ").json();
     let workload = ordeal_planner::workload_of_run(&dir, &plan, None).unwrap();
     let (reader, _) = file::open(&dir.history(), &ordeal_judge::OPTIONS, &Events::new(|_| {})).unwrap();
     let judged = ordeal_judge::judge_run(&dir, plan, &*workload, reader, &Limits::default()).unwrap();
     // Both are parsed, because that may change the last digit of a number.
-    let texts = [printed, json!(judged.judgement).to_string()];
-    let [checked, judged] = texts.map(|text| serde_json::from_str::<Value>(&text).unwrap());
+    let judged: Value = serde_json::from_str(&json!(judged.judgement).to_string()).unwrap();
     assert_eq!(checked["verdict"], judged["verdict"]);
     assert_eq!(checked["findings"], judged["findings"]);
 }
