@@ -44,8 +44,7 @@ fn main() -> ExitCode {
         }
     };
     // A panic must not look like a verdict.
-    let dispatched = std::panic::catch_unwind(|| dispatch(args));
-    match dispatched {
+    match std::panic::catch_unwind(|| dispatch(args)) {
         Ok(Ok(code)) => code,
         Ok(Err(error)) => exit::report(&error).into(),
         Err(_) => Exit::Harness.into(),

@@ -146,19 +146,11 @@ impl Comparison<'_> {
             let [default, searched] = [0, 1].map(|side| pair[side].text());
             table += &format!("| `{}` | `{}` | {default} | {searched} |\n", target.name, bug.name);
         }
-        let total = |searches: bool| {
-            self.sides
-                .iter()
-                .filter(|side| side.plans.is_some() == searches)
-                .map(|side| side.runs)
-                .sum::<u32>()
-        };
-        table
-            + &format!(
-                "\n{} runs with the default schedule, {} with plans of `ordeal search`\n",
-                total(false),
-                total(true)
-            )
+        let total = |side: usize| self.sides.chunks(2).map(|pair| pair[side].runs).sum::<u32>();
+        let [default, searched] = [0, 1].map(total);
+        format!(
+            "{table}\n{default} runs with the default schedule, {searched} with plans of `ordeal search`\n"
+        )
     }
 }
 

@@ -38,18 +38,17 @@ pub fn check(request: &CheckRequest, events: &Events, show: Show<'_>) -> Result<
         std::fs::metadata(&request.path).map_err(unusable(&request.path))?;
     }
     let program = program::of(request)?;
-    match !is_input && request.path.is_dir() {
-        true if RunDir::open(&request.path).plan().exists() => check_run(request, program, events, show),
-        true => match store::history(&request.path)? {
-            Some(history) => {
-                let history = selection::stored_file(request, history);
-                events.send(Event::StoredHistoryChosen(&history));
-                check_file(request, &history, program, events, show)
-            }
-            None => check_run(request, program, events, show),
-        },
-        false => check_file(request, &request.path, program, events, show),
+    if is_input || !request.path.is_dir() {
+        return check_file(request, &request.path, program, events, show);
     }
+    if !RunDir::open(&request.path).plan().exists()
+        && let Some(history) = store::history(&request.path)?
+    {
+        let history = selection::stored_file(request, history);
+        events.send(Event::StoredHistoryChosen(&history));
+        return check_file(request, &history, program, events, show);
+    }
+    check_run(request, program, events, show)
 }
 
 fn check_run(

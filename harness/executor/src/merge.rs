@@ -52,11 +52,8 @@ pub fn merge(dirs: &[PathBuf], events: &Events) -> Result<Conclusion> {
     }
     let (parts, missing) = once(read, events);
     let whole = combine(parts)?;
-    Ok(if whole.exit == Exit::Valid && missing > 0 {
-        Conclusion { exit: Exit::Undecided, ..whole }
-    } else {
-        whole
-    })
+    let exit = if whole.exit == Exit::Valid && missing > 0 { Exit::Undecided } else { whole.exit };
+    Ok(Conclusion { exit, ..whole })
 }
 
 /// The result of these parts.
@@ -90,12 +87,8 @@ fn read(dir: &Path) -> Result<Part> {
     if file.ends_with(found::FILE) {
         let found = Found::read(&text).ok_or_else(unknown)?;
         let shard = found.shard.unwrap_or(WHOLE);
-        return Ok(Part {
-            dir,
-            shard,
-            what: found.what.clone(),
-            contents: Contents::Search(Box::new(found)),
-        });
+        let what = found.what.clone();
+        return Ok(Part { dir, shard, what, contents: Contents::Search(Box::new(found)) });
     }
     let request: AuditRequest = serde_json::from_str(&text).map_err(|_| unknown())?;
     let shard = request.shard.unwrap_or(WHOLE);

@@ -1,7 +1,6 @@
 //! Carries out the runs of all campaigns, each as its own process.
 
 mod pace;
-
 mod usage;
 
 use std::ffi::OsString;

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ordeal_campaign::explore::{Proposal, Tactic};
-use ordeal_campaign::{Example, Shard, Violations};
+use ordeal_campaign::{Example, Shard};
 use ordeal_core::{Finding, Judgement, Plan, Verdict};
 use ordeal_judge::SkipFinalReads;
 
@@ -111,7 +111,7 @@ impl<'a> Search<'a> {
             _ => {
                 let kinds = plans.sample.fault_kinds.iter().map(|kind| (kind.clone(), 0)).collect();
                 let explored = Explored { schedule: plans.faults().to_owned(), kinds, ..Explored::default() };
-                Found { what, shard: request.shard, seconds: 0, violations: Violations::default(), explored }
+                Found { what, shard: request.shard, explored, ..Found::default() }
             }
         };
         std::fs::create_dir_all(&dir).map_err(unusable(&dir))?;

@@ -16,15 +16,13 @@ pub fn runtime() -> Result<tokio::runtime::Runtime> {
 /// If signals cannot be watched.
 pub fn interrupted(on_signal: impl Fn(bool) + Send + 'static) -> Result<watch::Receiver<bool>> {
     let (interrupt, interrupted) = watch::channel(false);
-    let mut signals = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()]
-        .map(signal)
-        .into_iter()
-        .collect::<Result<Vec<_>, _>>()
-        .context("cannot watch for signals")?;
+    let watch = |kind| signal(kind).context("cannot watch for signals");
+    let mut int = watch(SignalKind::interrupt())?;
+    let mut term = watch(SignalKind::terminate())?;
+    let mut hup = watch(SignalKind::hangup())?;
     tokio::spawn(async move {
         loop {
-            let [a, b, c] = &mut signals[..] else { return };
-            tokio::select! { _ = a.recv() => {}, _ = b.recv() => {}, _ = c.recv() => {} }
+            tokio::select! { _ = int.recv() => {}, _ = term.recv() => {}, _ = hup.recv() => {} }
             on_signal(interrupt.send_replace(true));
         }
     });

@@ -21,7 +21,7 @@ pub(crate) fn main(args: &BenchRunsArgs) -> anyhow::Result<Exit> {
     let (history, run) = (path("history.jsonl"), path("run"));
 
     eprint("ordeal: simulating a history");
-    ordeal(&["generate", "register", "-n", &args.operations.to_string(), "-o", &history])?;
+    timed(&["generate", "register", "-n", &args.operations.to_string(), "-o", &history])?;
     let (check_s, checked) = timed(&["check", &history, "--model", "register", "--timing", "--json"])?;
     row("check FILE", args.operations, check_s, peak_bytes(&checked));
 
@@ -47,19 +47,15 @@ fn row(what: &str, operations: u64, seconds: f64, peak_bytes: Option<u64>) {
     print(&format!("  {what:<30} {operations:>10} operations  {seconds:>10}  {each}\n"));
 }
 
-/// Runs this program with these arguments. The in-memory target is correct, so anything but success is an error.
-fn ordeal(args: &[&str]) -> anyhow::Result<Output> {
+/// Runs this program, and returns the seconds that it took. The in-memory target is correct, so anything but success
+/// is an error.
+fn timed(args: &[&str]) -> anyhow::Result<(f64, Output)> {
+    let began = Instant::now();
     let output = Command::new(this_program()?).args(args).output().context("cannot start this program")?;
     if !output.status.success() {
         let printed = String::from_utf8_lossy(&output.stderr);
         bail!("`ordeal {}` ended with {}: {}", args.join(" "), output.status, printed.trim());
     }
-    Ok(output)
-}
-
-fn timed(args: &[&str]) -> anyhow::Result<(f64, Output)> {
-    let began = Instant::now();
-    let output = ordeal(args)?;
     Ok((began.elapsed().as_secs_f64(), output))
 }
 

@@ -16,14 +16,16 @@ struct Check {
     name: &'static str,
     /// What is available; else the reason, the consequence and the fix.
     found: Result<String, String>,
-    /// Whether no real processes can be tested without it.
-    vital: bool,
 }
 
 pub(crate) fn main() -> anyhow::Result<Exit> {
-    let mut checks = vec![check_sandbox()?];
+    let sandbox = probe("__sandbox-probe", "user, mount, PID, IPC and network namespaces work")?;
+    let speed = probe("__speed-probe", "time can run faster (`--speed`)")?;
+    // Without it, no real processes can be tested.
+    let exit = if sandbox.is_ok() { Exit::Valid } else { Exit::Harness };
+    let mut checks = vec![Check { name: "sandbox", found: sandbox }];
     checks.extend(check_faults());
-    checks.push(check_speed()?);
+    checks.push(Check { name: "speed", found: speed });
     checks.push(check_images());
     checks.extend(ordeal_targets::TARGETS.iter().filter_map(check_system));
     let mut out = String::new();
@@ -35,8 +37,7 @@ pub(crate) fn main() -> anyhow::Result<Exit> {
         writeln!(out, "  {mark} {:<12} {text}", check.name)?;
     }
     print(&out);
-    let fit = checks.iter().all(|check| check.found.is_ok() || !check.vital);
-    Ok(if fit { Exit::Valid } else { Exit::Harness })
+    Ok(exit)
 }
 
 /// Enters a sandbox, builds a small network in it and leaves. `doctor` runs this as its own process.
@@ -64,25 +65,12 @@ pub(crate) fn probe_speed() -> anyhow::Result<Exit> {
     })
 }
 
-fn check_sandbox() -> anyhow::Result<Check> {
-    let found = probe("__sandbox-probe", "user, mount, PID, IPC and network namespaces work")?;
-    Ok(Check { name: "sandbox", found, vital: true })
-}
-
-fn check_speed() -> anyhow::Result<Check> {
-    Ok(Check {
-        name: "speed",
-        found: probe("__speed-probe", "time can run faster (`--speed`)")?,
-        vital: false,
-    })
-}
-
 fn check_images() -> Check {
     let found =
         ordeal_images::installed_tools().next().map(|tool| format!("{tool} gets container images by name"));
     let remedy =
         "no tool gets them by name: `apt-get install skopeo`; until then use archives of `docker save`";
-    Check { name: "images", found: found.ok_or_else(|| remedy.to_owned()), vital: false }
+    Check { name: "images", found: found.ok_or_else(|| remedy.to_owned()) }
 }
 
 /// Runs a hidden command of this program. Returns `success`, or its error.
@@ -97,41 +85,18 @@ fn probe(command: &str, success: &str) -> anyhow::Result<Result<String, String>>
 /// What the faults need of the machine.
 fn check_faults() -> [Check; 4] {
     let machine = ordeal_nemesis::machine();
+    let fallback = "not installed: partitions use the built-in fallback (poisoned neighbour entries), which can drop \
+                    packets but not reject them; `apt-get install iptables`";
     let iptables = machine.iptables_restore.map(|path| format!("{} makes partitions", path.display()));
-    let or = |lack: Option<String>, gift: &str, cost: &str| match lack {
-        None => Ok(gift.to_owned()),
-        Some(why) => Err(format!("{why}; until then {cost}")),
+    let check = |name, lack: Option<String>, ability: &str, group: &str| {
+        let missing = lack.map(|why| format!("{why}; until then `--faults all` leaves out {group} faults"));
+        Check { name, found: missing.map_or_else(|| Ok(ability.to_owned()), Err) }
     };
-    let check = |name, found| Check { name, found, vital: false };
     [
-        check(
-            "iptables",
-            iptables.ok_or_else(|| {
-                "not installed: partitions use the built-in fallback (poisoned neighbour entries), which can drop \
-                 packets but not reject them; `apt-get install iptables`"
-                    .to_owned()
-            }),
-        ),
-        check(
-            "fuse",
-            or(
-                machine.no_fuse,
-                "disks can lose power, fail, fill up and slow down",
-                "`--faults all` leaves out disk faults",
-            ),
-        ),
-        check(
-            "ptrace",
-            or(machine.no_skew, "clocks can be skewed", "`--faults all` leaves out clock faults"),
-        ),
-        check(
-            "packets",
-            or(
-                machine.no_switch,
-                "single links can be slow, lossy and worse",
-                "`--faults all` leaves out link faults",
-            ),
-        ),
+        Check { name: "iptables", found: iptables.ok_or_else(|| fallback.to_owned()) },
+        check("fuse", machine.no_fuse, "disks can lose power, fail, fill up and slow down", "disk"),
+        check("ptrace", machine.no_skew, "clocks can be skewed", "clock"),
+        check("packets", machine.no_switch, "single links can be slow, lossy and worse", "link"),
     ]
 }
 
@@ -153,5 +118,5 @@ fn check_system(entry: &ordeal_targets::Entry) -> Option<Check> {
         Ok(Some(launch)) => Ok(launch.program.display().to_string()),
         Err(e) => Err(format!("{e}; until then it cannot be tested")),
     };
-    Some(Check { name: entry.name, found, vital: false })
+    Some(Check { name: entry.name, found })
 }

@@ -25,9 +25,8 @@ pub(crate) fn main(args: &ExportArgs) -> anyhow::Result<Exit> {
             None => return usage(format!("{} has no history", args.path.display())),
         },
     };
-    let reader = file::open(&path, &ReadOptions { format: args.from, independent: false }, &events())?
-        .0
-        .keeping_floats();
+    let (reader, _) = file::open(&path, &ReadOptions { format: args.from, independent: false }, &events())?;
+    let reader = reader.keeping_floats();
     let mut text = if args.format == ExportFormat::Csv { COLUMNS.to_owned() } else { String::new() };
     let mut write = |event: &Event| {
         match args.format {

@@ -1,5 +1,6 @@
 //! `ordeal list`: prints the registries, as text or as JSON.
 
+use clap::ValueEnum;
 use ordeal_checkers::About;
 use ordeal_executor::Exit;
 use ordeal_nemesis::Severity;
@@ -8,11 +9,8 @@ use serde_json::{Map, Value, json};
 use crate::args::{ListArgs, Listed};
 use crate::exit::print;
 
-const ALL: [Listed; 6] =
-    [Listed::Targets, Listed::Workloads, Listed::Faults, Listed::Checkers, Listed::Bugs, Listed::Violations];
-
 pub(crate) fn main(args: &ListArgs) -> anyhow::Result<Exit> {
-    let listed = args.what.as_ref().map_or(&ALL[..], std::slice::from_ref);
+    let listed = args.what.as_ref().map_or(Listed::value_variants(), std::slice::from_ref);
     let lists = listed.iter().map(|what| (format!("{what:?}").to_lowercase(), List::of(*what)));
     if args.json {
         let lists: Map<String, Value> = lists.map(|(name, list)| (name, list.entries.into())).collect();

@@ -40,10 +40,8 @@ impl Candidate {
 
 /// The subjects that the request selects.
 pub(super) fn candidates(request: &AuditRequest) -> Result<Vec<Candidate>> {
-    let mut targets: Vec<&'static Entry> = TARGETS.iter().collect();
-    if !request.targets.is_empty() {
-        targets.retain(|target| request.targets.iter().any(|name| *name == target.name));
-    }
+    let selects = |names: &[String], name: &str| names.is_empty() || names.iter().any(|other| other == name);
+    let targets = Vec::from_iter(TARGETS.iter().filter(|target| selects(&request.targets, target.name)));
     for name in &request.targets {
         if !targets.iter().any(|target| target.name == *name) {
             let known: Vec<&str> = TARGETS.iter().map(|target| target.name).collect();
@@ -65,23 +63,16 @@ pub(super) fn candidates(request: &AuditRequest) -> Result<Vec<Candidate>> {
         let sound = format!("{}-sound", target.name);
         // With `--bug`, only the bugs named are audited.
         if request.bugs.is_empty() {
-            match &request.faults[..] {
-                [] => add(target, None, None, sound),
-                several => {
-                    for (nth, faults) in (1..).zip(several) {
-                        add(target, None, Some(faults.clone()), format!("{sound}-{nth}"));
-                    }
-                }
+            for (nth, faults) in (1..).zip(&request.faults) {
+                add(target, None, Some(faults.clone()), format!("{sound}-{nth}"));
+            }
+            if request.faults.is_empty() {
+                add(target, None, None, sound);
             }
         }
-        if request.sound {
-            continue;
-        }
-        for bug in target.bugs {
-            if request.bugs.is_empty() || request.bugs.iter().any(|name| name == bug.name) {
-                let name = format!("{}-{}", target.name, bug.name);
-                add(target, Some(bug), (!request.blind).then(|| bug.faults.to_owned()), name);
-            }
+        for bug in target.bugs.iter().filter(|bug| !request.sound && selects(&request.bugs, bug.name)) {
+            let name = format!("{}-{}", target.name, bug.name);
+            add(target, Some(bug), (!request.blind).then(|| bug.faults.to_owned()), name);
         }
     }
     Ok(candidates)

@@ -16,6 +16,7 @@ use crate::{saved, shard};
 /// The file in the directory of a search.
 pub(crate) const FILE: &str = "search.json";
 
+#[derive(Default)]
 pub struct Found {
     /// Identifies the search; equal in all its parts.
     pub(crate) what: String,
@@ -222,13 +223,12 @@ impl Found {
 impl Explored {
     /// Counts runs that this finding left undecided. Returns whether they are the first.
     pub(super) fn add_undecided(&mut self, finding: String, more: Undecided) -> bool {
-        let is_first = !self.undecided.contains_key(&finding);
-        let known = self
-            .undecided
-            .entry(finding)
-            .and_modify(|known| known.runs = known.runs.saturating_add(more.runs));
-        known.or_insert(more);
-        is_first
+        if let Some(known) = self.undecided.get_mut(&finding) {
+            known.runs = known.runs.saturating_add(more.runs);
+            return false;
+        }
+        self.undecided.insert(finding, more);
+        true
     }
 
     pub(super) fn add_assertions(&mut self, assertions: impl IntoIterator<Item = (String, bool)>) {
@@ -281,13 +281,7 @@ mod tests {
             explored.add_undecided(finding.to_owned(), undecided)
         });
         assert_eq!(are_kept, [true, true, false]);
-        let found = Found {
-            what: String::new(),
-            shard: None,
-            seconds: 0,
-            violations: Violations::default(),
-            explored,
-        };
+        let found = Found { explored, ..Found::default() };
         let text = found.text(Path::new("search"));
         assert!(text.contains("Undecided in 2 runs, such as search/3\n   recovery: why\n"), "{text}");
     }
