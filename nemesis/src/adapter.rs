@@ -11,7 +11,7 @@ use ordeal_core::{
 use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 
-use crate::args::ArgsError;
+use crate::args::{ArgsError, parse};
 use crate::disk_faults::adaptive;
 use crate::kinds::{Feature, Spec, Targets};
 use crate::selection::{self, Selection};
@@ -23,6 +23,7 @@ pub trait AnyFault: RefUnwindSafe + Sync {
     fn spec(&self) -> Spec;
     fn effects(&self, args: &Value) -> Vec<Effect>;
     fn need(&self, args: &Value) -> Option<Need>;
+    fn subject(&self, args: &Value) -> Option<Selection>;
     /// `None` if nothing changes.
     fn changed(&self, args: &Value, change: Change<'_>) -> Option<Value>;
     fn narrowed(&self, args: &Value) -> Vec<Value>;
@@ -41,6 +42,10 @@ impl<F: TypedFault> AnyFault for F {
 
     fn need(&self, args: &Value) -> Option<Need> {
         TypedFault::need(self, of_step(self, args)?)
+    }
+
+    fn subject(&self, args: &Value) -> Option<Selection> {
+        TypedFault::subject(self, &of_step(self, args)?)
     }
 
     fn changed(&self, args: &Value, change: Change<'_>) -> Option<Value> {
@@ -133,9 +138,17 @@ impl<F: TypedFault> Adapter<F> {
                 (args, selection::resolve(json, cluster).await.map_err(FaultError::NoTarget)?)
             }
             Targets::Links | Targets::Sides => {
-                let found = selection::take_primaries(json, cluster).await;
-                let (json, primaries) = found.map_err(FaultError::NoTarget)?;
-                (self.parse(&json)?, primaries)
+                let mut planned = json.clone();
+                let aimed = planned.as_object_mut().and_then(|fields| fields.remove(Aim::PRIMARIES));
+                let args = self.parse(&planned)?;
+                let primaries = match (aimed, self.fault.subject(&args)) {
+                    (Some(aimed), _) => parse(&aimed, "a list of nodes")?,
+                    (None, Some(Selection::Primary)) => {
+                        selection::primaries(cluster).await.map_err(FaultError::NoTarget)?
+                    }
+                    (None, _) => Vec::new(),
+                };
+                (args, primaries)
             }
             Targets::Own => (self.parse(json)?, Vec::new()),
         };

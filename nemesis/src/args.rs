@@ -3,7 +3,7 @@
 use nix::sys::signal::Signal;
 use ordeal_core::{Effect, Words, names};
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
 /// Why the arguments of a fault are refused.
@@ -37,6 +37,13 @@ impl From<ArgsError> for String {
 /// Parses a fault's arguments; errors quote `expected`.
 pub(crate) fn parse<T: DeserializeOwned>(args: &Value, expected: &'static str) -> Result<T, ArgsError> {
     T::deserialize(args).map_err(|why| wrong(&why.to_string(), expected, args))
+}
+
+/// Deserializes a field that may be missing, but not `null`.
+pub(crate) fn present<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
+    field: D,
+) -> Result<Option<T>, D::Error> {
+    T::deserialize(field).map(Some)
 }
 
 /// The error for arguments that parse but are invalid.

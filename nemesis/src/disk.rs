@@ -36,8 +36,8 @@ mod writeback;
 use std::collections::BTreeMap;
 use std::fs as files;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
@@ -51,6 +51,7 @@ pub(crate) use self::pattern::{Call, matches};
 pub(crate) use self::rules::{Action, Rule};
 use self::traps::Spring;
 pub(crate) use self::traps::{Trap, TrapHit};
+use crate::mutex::lock;
 use crate::processes::blocking;
 
 /// All nodes' disks, shared by the disk faults of one run.
@@ -60,18 +61,13 @@ pub struct Disks {
     busy: tokio::sync::Mutex<()>,
     /// By node; empty while they are not mounted.
     mounted: Mutex<Vec<Arc<Disk>>>,
-    is_written_back: AtomicBool,
 }
 
 impl Disks {
-    fn mounted(&self) -> MutexGuard<'_, Vec<Arc<Disk>>> {
-        self.mounted.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Mounts a disk at every node's data directory, before the first node starts. Does nothing the second time.
     pub(crate) async fn mount_all(&self, cluster: &dyn Cluster) -> Result<(), String> {
         let _busy = self.busy.lock().await;
-        if !self.mounted().is_empty() {
+        if !lock(&self.mounted).is_empty() {
             return Ok(());
         }
         let directories: Vec<PathBuf> = cluster.spec().nodes.iter().map(|n| n.data_dir.clone()).collect();
@@ -80,16 +76,13 @@ impl Disks {
         if let Some(warning) = few_files(count, before, now) {
             cluster.warn(&warning);
         }
-        *self.mounted() = blocking(move || mount_each(&directories)).await??;
+        *lock(&self.mounted) = blocking(move || mount_each(&directories)).await??;
         Ok(())
     }
 
     /// Stores what the nodes in containers have written so far. Entrypoints write configuration without a sync, and rely
-    /// on the kernel to store it long before the first power loss. Does nothing the second time.
+    /// on the kernel to store it long before the first power loss. A repetition only stores what is new.
     pub(crate) async fn write_back_containers(&self, cluster: &dyn Cluster) -> Result<(), String> {
-        if self.is_written_back.swap(true, Ordering::Relaxed) {
-            return Ok(());
-        }
         let disks: Vec<Arc<Disk>> =
             in_containers(cluster).map(|node| self.of(node)).collect::<Result<_, _>>()?;
         blocking(move || disks.iter().try_for_each(|disk| disk.write_back())).await?
@@ -97,7 +90,7 @@ impl Disks {
 
     /// The disk of a node.
     pub(crate) fn of(&self, node: usize) -> Result<Arc<Disk>, String> {
-        self.mounted()
+        lock(&self.mounted)
             .get(node)
             .cloned()
             .ok_or_else(|| format!("no disk is mounted for {}", names::node(node)))
@@ -106,7 +99,7 @@ impl Disks {
     /// Unmounts the disks, after the last node has exited, and moves the files to the data directories. Idempotent.
     pub(crate) async fn unmount_all(&self, cluster: &dyn Cluster) -> Result<(), String> {
         let _busy = self.busy.lock().await;
-        let (mounted, mut calls) = (std::mem::take(&mut *self.mounted()), BTreeMap::new());
+        let (mounted, mut calls) = (std::mem::take(&mut *lock(&self.mounted)), BTreeMap::new());
         mounted.iter().for_each(|disk| disk.hazards.census.add_to(&mut calls));
         if !calls.is_empty() {
             cluster.note("file-calls", RunEvent::FileCalls(calls).at(0).value);
@@ -231,12 +224,8 @@ impl Disk {
         let core = Core::new(&files, &parked).map_err(|e| fail("open the files", e))?;
         let state = Mutex::new(State { core: Arc::new(core), mounted: None });
         let disk = Disk { point: point.to_path_buf(), files, parked, hazards: Arc::default(), state };
-        let mounted = disk.remount(&mut disk.state());
+        let mounted = disk.remount(&mut lock(&disk.state));
         mounted.map(|()| disk)
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Mounts the disk with a new core.
@@ -250,7 +239,7 @@ impl Disk {
 
     /// Makes all data count as synced, while the node runs. Blocks.
     fn write_back(&self) -> Result<(), String> {
-        let state = self.state();
+        let state = lock(&self.state);
         state.mounted.as_ref().map_or(Ok(()), Mounted::flush)?;
         self.hazards.is_written.store(false, Ordering::Relaxed);
         state
@@ -271,7 +260,7 @@ impl Disk {
     }
 
     fn unmount(&self) -> Result<(), String> {
-        self.sync_and_unmount(&mut self.state())?;
+        self.sync_and_unmount(&mut lock(&self.state))?;
         if !self.files.exists() {
             return Ok(());
         }
@@ -324,14 +313,14 @@ impl Disk {
 
     /// What would be lost in a power loss now.
     pub(crate) fn unsynced(&self) -> Unsynced {
-        self.state().core.unsynced()
+        lock(&self.state).core.unsynced()
     }
 
     /// Simulates a power loss, after the caller has killed every process of the node. Reverts unsynced changes, except
     /// that each unsynced page survives with probability `torn`, and, if `torn` is not 0, a random prefix of the
     /// directory operations. Remounts, so that no cache survives. Blocks.
     pub(crate) fn crash(&self, torn: f64, seed: u64) -> Result<Lost, String> {
-        let mut state = self.state();
+        let mut state = lock(&self.state);
         // Data that the kernel has not written back by now is lost too.
         state.core.die();
         let unmounted = state.mounted.take().map_or(Ok(()), Mounted::unmount);
@@ -344,7 +333,7 @@ impl Disk {
     /// Unmounts the disk of a node that is down, calls `act` with the directory where its files are stored, and
     /// remounts the disk. All data counts as synced. Blocks.
     pub(crate) fn offline<T>(&self, act: impl FnOnce(&Path) -> Result<T, String>) -> Result<T, String> {
-        let mut state = self.state();
+        let mut state = lock(&self.state);
         let acted = self.sync_and_unmount(&mut state).and_then(|()| act(&self.files));
         self.remount(&mut state)?;
         acted

@@ -55,7 +55,7 @@ fn draw_seed(rng: &mut Rng) -> u64 {
 mod tests {
     use std::collections::BTreeSet;
 
-    use ordeal_core::{Applies, Fault, Machine};
+    use ordeal_core::Fault;
 
     use super::*;
 
@@ -115,16 +115,6 @@ mod tests {
                 .collect()
         };
         assert_eq!(Vec::from_iter(&fields("") - &fields("n2")), ["by_file", "signal"]);
-    }
-
-    #[test]
-    fn without_fuse_disk_faults_do_not_apply() {
-        let machine = Machine { no_fuse: Some("no /dev/fuse".to_owned()), ..Machine::default() };
-        for kind in crate::all().iter().filter(|kind| kind.group == crate::Group::Disk) {
-            let fault = fault(kind.name);
-            assert_eq!(fault.applies(&machine, 3), Applies::No("no /dev/fuse".to_owned()));
-            assert_eq!(fault.applies(&Machine::default(), 3), Applies::Yes);
-        }
     }
 
     #[test]

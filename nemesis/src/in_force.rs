@@ -6,11 +6,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use ordeal_core::LinkRule;
 
 use crate::ends::Link;
+use crate::mutex::lock;
 
 /// Why a fault is not proved if others hide it.
 pub(crate) const MASKED: &str =
@@ -44,14 +45,9 @@ impl InForce {
         if self.instance == 0 { name } else { format!("{name}-{}", self.instance).leak() }
     }
 
-    fn rules(&self) -> MutexGuard<'_, BTreeMap<Link, Owners>> {
-        // Every single change leaves the map consistent, so a panic in another thread does no harm.
-        self.rules.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records a fault's rule on these links, and removes its previous rules from all links.
     pub(crate) fn set(&self, owner: &'static str, links: impl IntoIterator<Item = Link>, rule: &LinkRule) {
-        let (mut rules, owner) = (self.rules(), (owner, self.instance));
+        let (mut rules, owner) = (lock(&self.rules), (owner, self.instance));
         rules.values_mut().for_each(|owners| _ = owners.remove(&owner));
         for link in links {
             rules.entry(link).or_default().insert(owner, rule.clone());
@@ -60,7 +56,7 @@ impl InForce {
 
     /// Records permanent delays.
     pub fn delay(&self, delays: impl IntoIterator<Item = (Link, u64)>) {
-        let mut rules = self.rules();
+        let mut rules = lock(&self.rules);
         for (link, delay_us) in delays {
             rules
                 .entry(link)
@@ -76,7 +72,7 @@ impl InForce {
 
     /// The combined rules of all other faults on a link.
     pub(crate) fn others(&self, owner: &str, link: Link) -> LinkRule {
-        let rules = self.rules();
+        let rules = lock(&self.rules);
         let owners = rules.get(&link).into_iter().flatten();
         owners
             .filter(|(name, _)| **name != (owner, self.instance))

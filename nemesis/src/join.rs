@@ -21,8 +21,6 @@ pub const NAME: &str = "join";
 
 /// Without a requested time, nodes join in this first part of the load.
 const JOIN_PART: f64 = 0.5;
-/// Interval between attempts to add a node.
-const ASK_INTERVAL: Duration = Duration::from_millis(50);
 /// The longest wait on heal: all other faults have ended by then, or will soon.
 const HEAL_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -45,12 +43,9 @@ impl Joined {
         deadline: Instant,
     ) -> Result<(), String> {
         while let Some(&node) = unannounced.first() {
-            while let Err(why) = cluster.announce(node).await {
-                if Instant::now() >= deadline {
-                    return Err(format!("{} has not joined yet: {why}", cluster.spec().nodes[node].id));
-                }
-                tokio::time::sleep(ASK_INTERVAL).await;
-            }
+            let announced = leave::retry(deadline, || cluster.announce(node)).await;
+            announced
+                .map_err(|why| format!("{} has not joined yet: {why}", cluster.spec().nodes[node].id))?;
             unannounced.remove(0);
             self.last = Some(node);
         }

@@ -10,7 +10,7 @@
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use ordeal_core::{Cluster, Effect, Probe, Words, names};
+use ordeal_core::{BoxFuture, Cluster, Effect, Probe, Words, names};
 use serde_json::{Value, json};
 
 use crate::FaultContext;
@@ -162,6 +162,19 @@ impl TypedFault for Replace {
     }
 }
 
+/// Asks for a change of the membership until the system accepts it, or the deadline has passed.
+pub(crate) async fn retry<'a>(
+    deadline: Instant,
+    ask: impl Fn() -> BoxFuture<'a, Result<(), String>>,
+) -> Result<(), String> {
+    loop {
+        match ask().await {
+            Err(_) if Instant::now() < deadline => tokio::time::sleep(ASK_INTERVAL).await,
+            answer => return answer,
+        }
+    }
+}
+
 /// The node that will leave. `replaced`: the one that was selected to be replaced, if any.
 fn choose(cluster: &dyn Cluster, replaced: Option<usize>) -> Result<usize, FaultError> {
     let Some(meant) = replaced else {
@@ -217,12 +230,8 @@ impl Departure {
     /// Waits until the system releases the leaving node, and stops it.
     async fn let_go(&mut self, cluster: &dyn Cluster, deadline: Instant) -> Result<(), String> {
         let Progress::Leaving(node) = self.progress else { return Ok(()) };
-        while let Err(why) = cluster.dismiss(node).await {
-            if Instant::now() >= deadline {
-                return Err(format!("{} has not left yet: {why}", names::node(node)));
-            }
-            tokio::time::sleep(ASK_INTERVAL).await;
-        }
+        let dismissed = retry(deadline, || cluster.dismiss(node)).await;
+        dismissed.map_err(|why| format!("{} has not left yet: {why}", names::node(node)))?;
         // It may have exited on its own meanwhile.
         if cluster.init_pid(node).is_some() {
             let termination = Termination { signal: Signal::SIGTERM, timeout: EXIT_TIMEOUT };
@@ -250,12 +259,8 @@ impl Injection for Departure {
         let Progress::Gone(node) = self.progress else { return Ok(probe) };
         if self.is_replaced {
             cluster.start(node).await?;
-            while let Err(why) = cluster.announce(node).await {
-                if Instant::now() >= deadline {
-                    return Err(format!("{} has not joined again yet: {why}", names::node(node)).into());
-                }
-                tokio::time::sleep(ASK_INTERVAL).await;
-            }
+            let announced = retry(deadline, || cluster.announce(node)).await;
+            announced.map_err(|why| format!("{} has not joined again yet: {why}", names::node(node)))?;
             let init = cluster.init_pid(node);
             probe = Probe { proved: init.is_some(), seen: json!({ "node": node, "init_pid": init }) };
         }

@@ -35,8 +35,13 @@ mod limits;
 mod link;
 mod machine;
 mod memory_limit;
+#[cfg(test)]
+mod mock_cluster;
+mod mutex;
 mod netns;
 mod nodes;
+#[cfg(test)]
+mod operator_tests;
 mod partition;
 mod pause;
 mod processes;

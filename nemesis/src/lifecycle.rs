@@ -16,10 +16,10 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{Cluster, Probe, names};
+use ordeal_core::{Cluster, Probe};
 use serde_json::{Value, json};
 
-use crate::nodes::{Incarnation, running};
+use crate::nodes::{Incarnation, running, start};
 use crate::processes::{blocking, main_program, runs, unreadable};
 use crate::typed::{FaultError, Injection, Site};
 
@@ -149,17 +149,15 @@ impl KilledNodes {
             return Err(why);
         }
         gone(cluster, nodes).await?;
-        let died = &mut self.died;
         for &node in nodes {
-            died.entry(node).or_default();
+            self.died.entry(node).or_default();
         }
         Ok(())
     }
 
     /// Records a death.
     fn note(&mut self, death: &Death) {
-        let died = &mut self.died;
-        let of_node = died.entry(death.was.node).or_default();
+        let of_node = self.died.entry(death.was.node).or_default();
         of_node.restarted = false;
         if of_node.deaths.last().is_none_or(|last| last.was.init != death.was.init) {
             of_node.deaths.push(death.clone());
@@ -172,15 +170,14 @@ impl KilledNodes {
     /// # Errors
     /// When one cannot be started.
     pub(crate) async fn restart(&mut self, cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
-        let died = &mut self.died;
         let chosen: BTreeMap<_, _> =
-            died.iter().filter(|(node, _)| nodes.contains(node)).map(|(&n, f)| (n, f.clone())).collect();
+            self.died.iter().filter(|(node, _)| nodes.contains(node)).map(|(&n, f)| (n, f.clone())).collect();
         let (up, seen) = bring_up(cluster, chosen).await?;
         if !up {
             return Err(format!("a node has no init process {START_TIMEOUT:?} after it was started: {seen}"));
         }
         for node in nodes {
-            if let Some(of_node) = died.get_mut(node) {
+            if let Some(of_node) = self.died.get_mut(node) {
                 of_node.restarted = true;
             }
         }
@@ -226,10 +223,9 @@ impl KilledNodes {
     /// # Errors
     /// When one cannot be started.
     pub(crate) async fn revive(&mut self, cluster: &dyn Cluster) -> Result<Probe, String> {
-        let died = &mut self.died;
-        let (proved, seen) = bring_up(cluster, died.clone()).await?;
+        let (proved, seen) = bring_up(cluster, self.died.clone()).await?;
         if proved {
-            died.clear();
+            self.died.clear();
         }
         Ok(Probe { proved, seen })
     }
@@ -244,12 +240,11 @@ impl KilledNodes {
         cluster: &dyn Cluster,
         watch: Duration,
     ) -> Result<BTreeMap<usize, bool>, String> {
-        let died = &mut self.died;
-        for &node in died.keys() {
-            cluster.start(node).await.map_err(|e| format!("cannot start {}: {e}", names::node(node)))?;
+        for &node in self.died.keys() {
+            start(cluster, node).await?;
             cluster.expect_deaths(node);
         }
-        let nodes: Vec<usize> = std::mem::take(&mut *died).into_keys().collect();
+        let nodes: Vec<usize> = std::mem::take(&mut self.died).into_keys().collect();
         let deadline = Instant::now() + watch;
         let down = |&node: &usize| !cluster.init_pid(node).is_some_and(runs);
         while !nodes.is_empty() && !nodes.iter().all(down) && Instant::now() < deadline {
@@ -307,9 +302,7 @@ impl NodeDeaths {
 async fn bring_up(cluster: &dyn Cluster, died: BTreeMap<usize, NodeDeaths>) -> Result<(bool, Value), String> {
     let mut errors = Vec::new();
     for &node in died.keys() {
-        if let Err(e) = cluster.start(node).await {
-            errors.push(format!("cannot start {}: {e}", names::node(node)));
-        }
+        errors.extend(start(cluster, node).await.err());
     }
     if !errors.is_empty() {
         return Err(errors.join("; "));
@@ -329,7 +322,7 @@ async fn bring_up(cluster: &dyn Cluster, died: BTreeMap<usize, NodeDeaths>) -> R
         for (&node, init) in died.keys().zip(&inits) {
             // A dead node that was not reaped yet still looked alive, so it was not started.
             if init.is_none() {
-                cluster.start(node).await.map_err(|e| format!("cannot start {}: {e}", names::node(node)))?;
+                start(cluster, node).await?;
             }
         }
         tokio::time::sleep(POLL).await;

@@ -20,7 +20,7 @@ pub(crate) use self::prlimit::{Resource, descriptors};
 use self::prlimit::{set_soft, soft};
 use crate::args::{ArgsError, parse, wrong};
 use crate::kinds::{Group, Spec};
-use crate::nodes::{Incarnation, some_running};
+use crate::nodes::{Incarnation, some_running, start};
 use crate::processes::{Process, blocking, runs};
 use crate::selection::Selection;
 use crate::sweep;
@@ -178,7 +178,7 @@ impl Injection for Limits {
             let node = of_node.node.node;
             let down = cluster.init_pid(node).is_none();
             if down {
-                cluster.start(node).await.map_err(|e| format!("cannot start {}: {e}", names::node(node)))?;
+                start(cluster, node).await?;
             }
             let up = cluster.init_pid(node).is_some_and(runs);
             proved &= up;

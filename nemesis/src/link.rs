@@ -20,40 +20,40 @@ use std::sync::Arc;
 
 use ordeal_core::{Effect, Effects, End, LinkRule, Probe, Words};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use self::examine::Examination;
-use self::kinds::LinkKind;
 pub(crate) use self::kinds::{
     CORRUPT, CORRUPT_UNDETECTED, DELAY, DUPLICATE, FLAP, LOSS, RATE, REORDER, RESET,
 };
-use crate::args::{ArgsError, unexpected};
+use self::kinds::{Detector, LinkKind};
+use self::which::{Direction, Which};
+use crate::args::{ArgsError, parse, unexpected};
 use crate::ends::{Links, NOT_IN_USE, in_use, names};
 use crate::kinds::{Excludes, Group, Severity, Spec, Targets};
 use crate::processes::blocking;
+use crate::selection::{self, Selection};
 use crate::sockets::Sockets;
 use crate::typed::{Change, Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
-use crate::{FaultContext, in_force, selection};
+use crate::{FaultContext, in_force};
 
 /// A link that drops or resets this share of the packets counts as cut: TCP makes hardly any progress on it.
 const CUT_SHARE: f64 = 0.5;
 
 #[derive(Serialize)]
-pub(crate) struct Args {
-    /// See [`which`].
-    links: Value,
+pub(crate) struct Args<P> {
+    links: Which,
     /// Those of the kind, from which it makes the rule.
     #[serde(flatten)]
-    parameters: Value,
-    #[serde(skip)]
-    rule: LinkRule,
+    parameters: P,
 }
 
 /// The rule of an injection.
 #[derive(Default)]
 pub(crate) struct SetRule {
     /// Its kind, and its owner in the switch, once there is one.
-    owner: Option<(&'static LinkKind, &'static str)>,
+    owner: Option<(Detector, &'static str)>,
     rule: LinkRule,
     /// The links where it is set, or was set and has not been proved to be gone.
     affected: Links,
@@ -61,15 +61,8 @@ pub(crate) struct SetRule {
     sockets: Option<Arc<Sockets>>,
 }
 
-impl LinkKind {
-    fn args(&self, parameters: Value, links: Value) -> Args {
-        // The rule of invalid parameters is never used: `parse` refuses them.
-        Args { rule: (self.rule)(&parameters).unwrap_or_default(), parameters, links }
-    }
-}
-
-impl TypedFault for LinkKind {
-    type Args = Args;
+impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for LinkKind<P> {
+    type Args = Args<P>;
     type Injection = SetRule;
 
     fn spec(&self) -> Spec {
@@ -83,71 +76,80 @@ impl TypedFault for LinkKind {
         (!self.clients && nodes < 2).then_some("it needs at least two nodes; set --nodes")
     }
 
-    fn draw(&self, draw: &mut Draw<'_>) -> Args {
-        self.args((self.draw)(draw.rng), which::draw(draw.rng, draw.nodes, draw.has_primary, self.clients))
+    fn draw(&self, draw: &mut Draw<'_>) -> Args<P> {
+        let parameters = (self.draw)(draw.rng);
+        Args { parameters, links: which::draw(draw.rng, draw.nodes, draw.has_primary, self.clients) }
     }
 
-    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
-        let Args { mut parameters, links, .. } = self.draw(draw);
+    fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args<P>, ArgsError> {
+        let Args { mut parameters, links } = self.draw(draw);
         (self.read)(&mut words, &mut parameters)?;
+        // Refuses what would be invalid in a plan.
+        (self.rule)(&parameters)?;
         let links = which::read(&mut words, draw.rng, draw.nodes, draw.has_primary)?.unwrap_or(links);
         words.finish(&format!("{}; {}", self.words, which::WORDS))?;
-        Ok(self.args(parameters, links))
+        Ok(Args { links, parameters })
     }
 
-    fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
-        let mut parameters = json.clone();
-        let links = parameters.as_object_mut().and_then(|object| object.remove("links"));
+    fn parse(&self, json: &Value) -> Result<Args<P>, ArgsError> {
+        let mut rest = json.clone();
+        let links = rest.as_object_mut().and_then(|object| object.remove("links"));
         let links =
             links.ok_or_else(|| unexpected(r#"{"links": "all", …} and the fault's own arguments"#, json))?;
-        let rule = (self.rule)(&parameters)
-            .map_err(|why| format!("{why}, in {}", ordeal_core::names::named(json)))?;
-        Ok(Args { links, parameters, rule })
+        let invalid = |why: String| format!("{why}, in {}", ordeal_core::names::named(json));
+        let parameters = parse(&rest, self.expected).map_err(|why| invalid(why.into()))?;
+        (self.rule)(&parameters).map_err(invalid)?;
+        Ok(Args { links: Which::parse(&links)?, parameters })
     }
 
-    fn check(&self, args: &Args, _: &FaultContext, nodes: usize) -> Result<(), ArgsError> {
-        which::check(&args.links, nodes).map_err(|why| format!("`links`: {why}").into())
+    fn check(&self, args: &Args<P>, _: &FaultContext, nodes: usize) -> Result<(), ArgsError> {
+        // Any node can stand for the primary here.
+        Ok(args.links.resolve(&[0], nodes).map(drop)?)
     }
 
-    fn effects(&self, args: &Args) -> Vec<Effect> {
+    fn subject(&self, args: &Args<P>) -> Option<Selection> {
+        matches!(args.links, Which::Primary(_)).then_some(Selection::Primary)
+    }
+
+    fn effects(&self, args: &Args<P>) -> Vec<Effect> {
         // Counts corruption that a checksum detects as loss.
-        let rule = in_force::add(&LinkRule::default(), &args.rule);
+        let rule = in_force::add(&LinkRule::default(), &(self.rule)(&args.parameters).unwrap_or_default());
         let cuts = rule.flap_us.is_some() || rule.loss.max(rule.reset) >= CUT_SHARE;
         vec![if cuts { Effect::LinkCut } else { Effect::LinkDegraded }]
     }
 
-    fn change(&self, args: &mut Args, change: Change<'_>) {
+    fn change(&self, args: &mut Args<P>, change: Change<'_>) {
         if let Change::Isolate(node) = change {
-            args.links = which::of_node(node.unwrap_or(0));
+            args.links = Which::of_nodes(vec![node.unwrap_or(0)], Direction::Both);
         }
     }
 
     /// The order of magnitude of a delay.
-    fn variant(&self, args: Args) -> Option<String> {
-        args.rule.delay_us.checked_ilog10().map(|magnitude| magnitude.to_string())
+    fn variant(&self, args: Args<P>) -> Option<String> {
+        (self.rule)(&args.parameters).ok()?.delay_us.checked_ilog10().map(|magnitude| magnitude.to_string())
     }
 
-    async fn apply(&'static self, site: &Site<'_>, request: Request<Args>, set: &mut SetRule) -> Installed {
+    async fn apply(&self, site: &Site<'_>, request: Request<Args<P>>, set: &mut SetRule) -> Installed {
         let Request { args, nodes: primaries, .. } = request;
-        let links = which::resolve(&args.links, &primaries, site.cluster.spec().nodes.len());
-        let links = links.map_err(|why| format!("`links`: {why}"))?;
+        let rule = (self.rule)(&args.parameters)?;
+        let links = args.links.resolve(&primaries, site.cluster.spec().nodes.len())?;
         if !self.clients && links.iter().any(|(from, to)| [from, to].contains(&&End::Clients)) {
             let why = "this fault cannot affect client links: only the kernel's checksum protects them, so no system \
                        could give a client correct answers";
             return Err(ArgsError::Refused(why.to_owned()).into());
         }
-        let (_, owner) = *set.owner.get_or_insert_with(|| (self, site.in_force.unique(self.name)));
-        site.in_force.set(self.name, links.iter().copied(), &args.rule);
+        let (_, owner) = *set.owner.get_or_insert_with(|| (self.detector(), site.in_force.unique(self.name)));
+        site.in_force.set(self.name, links.iter().copied(), &rule);
         // Even after an error, the rule may be set on some links, including those of an injection that was never
         // healed.
         set.affected.extend(links.iter().copied());
-        set.rule = args.rule.clone();
+        set.rule = rule.clone();
         set.is_set = true;
         site.cluster.fabric().clear(owner)?;
         for &(from, to) in &links {
-            site.cluster.fabric().set(owner, from, to, args.rule.clone())?;
+            site.cluster.fabric().set(owner, from, to, rule.clone())?;
         }
-        let mut installed = args.parameters;
+        let mut installed = json!(args.parameters);
         installed["links"] = names(&links);
         set.affected = links;
         let latency_us = set.rule.delay_us + set.rule.jitter_us + set.rule.reorder_us;
@@ -166,7 +168,7 @@ impl SetRule {
     async fn examine<T: Send + 'static>(
         &mut self,
         site: &Site<'_>,
-        kind: &'static LinkKind,
+        kind: Detector,
         look: fn(&Examination<'_>, &Links) -> Result<T, String>,
     ) -> Result<T, String> {
         let sockets = Sockets::cached(&mut self.sockets, site.cluster)?;
@@ -219,22 +221,5 @@ impl Injection for SetRule {
 
     fn successor(self) -> Self {
         SetRule { owner: self.owner, sockets: self.sockets, ..SetRule::default() }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use ordeal_core::{Applies, Machine};
-
-    use super::*;
-
-    #[test]
-    fn without_a_switch_there_are_no_link_faults() {
-        let machine = Machine { no_switch: Some("no packet sockets".to_owned()), ..Machine::default() };
-        for kind in crate::all().iter().filter(|kind| kind.group == Group::Link) {
-            let fault = (kind.build)(&Arc::default());
-            assert_eq!(fault.applies(&Machine::default(), 3), Applies::Yes, "{}", kind.name);
-            assert_eq!(fault.applies(&machine, 3), Applies::No("no packet sockets".to_owned()));
-        }
     }
 }

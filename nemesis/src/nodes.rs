@@ -42,6 +42,11 @@ impl Incarnation {
     }
 }
 
+/// Starts a node, unless it runs.
+pub(crate) async fn start(cluster: &dyn Cluster, node: usize) -> Result<(), String> {
+    cluster.start(node).await.map_err(|e| format!("cannot start {}: {e}", names::node(node)))
+}
+
 /// Splits the nodes into those that run and those that are down.
 pub(crate) async fn running(
     cluster: &dyn Cluster,

@@ -31,10 +31,11 @@ use crate::args::ArgsError;
 use crate::ends::{Links, NOT_IN_USE, in_use, names};
 use crate::in_force::PARTITION;
 use crate::kinds::{Excludes, Feature, Group, Spec, Targets};
-use crate::processes::blocking;
+use crate::processes::blocking_probe;
+use crate::selection::{self, Selection};
 use crate::sockets::Sockets;
 use crate::typed::{Change, Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
-use crate::{FaultContext, InForce, selection};
+use crate::{FaultContext, InForce};
 
 /// The total time in which nodes are reconnected one by one; these steps aren't proved.
 const BACK: Duration = Duration::from_millis(800);
@@ -123,6 +124,14 @@ impl TypedFault for Partition {
         Ok(args.variant.orders(nodes).map(drop)?)
     }
 
+    fn subject(&self, args: &Args) -> Option<Selection> {
+        match args.shape {
+            Shape::Primary {} => Some(Selection::Primary),
+            Shape::ThatNode {} => Some(Selection::ThatNode),
+            _ => None,
+        }
+    }
+
     fn change(&self, args: &mut Args, change: Change<'_>) {
         if let Change::Isolate(node) = change {
             let shape = node.map_or(Shape::Primary {}, |node| Shape::One { node });
@@ -135,7 +144,7 @@ impl TypedFault for Partition {
     }
 
     fn variant(&self, args: Args) -> Option<String> {
-        Some(args.shape.to_args()["shape"].to_string())
+        Some(format!("{:?}", std::mem::discriminant(&args.shape)))
     }
 
     async fn apply(&self, site: &Site<'_>, request: Request<Args>, cut: &mut CutLinks) -> Installed {
@@ -279,9 +288,8 @@ impl CutLinks {
     async fn observe(&mut self, site: &Site<'_>) -> Probe {
         let cuts = self.cuts.clone();
         let healed = if cuts.is_empty() { self.healing.clone() } else { Links::new() };
-        let round =
-            self.with_sockets(site, move |sockets, in_force| probe::round(sockets, in_force, &cuts, &healed));
-        round.await.unwrap_or_else(|why| Probe::failed(&why))
+        self.with_sockets(site, move |sockets, in_force| probe::round(sockets, in_force, &cuts, &healed))
+            .await
     }
 
     /// Calls `act` with the sockets on a blocking thread.
@@ -289,10 +297,10 @@ impl CutLinks {
         &mut self,
         site: &Site<'_>,
         act: impl FnOnce(&Sockets, &InForce) -> Result<Probe, String> + Send + 'static,
-    ) -> Result<Probe, String> {
-        let sockets = Sockets::cached(&mut self.sockets, site.cluster)?;
+    ) -> Probe {
+        let sockets = Sockets::cached(&mut self.sockets, site.cluster);
         let in_force = site.in_force.clone();
-        blocking(move || act(&sockets, &in_force)).await?
+        blocking_probe(move || act(&*sockets?, &in_force)).await
     }
 }
 
@@ -306,9 +314,9 @@ impl Injection for CutLinks {
         }
         if self.reject && !self.cuts.is_empty() {
             let cuts = self.cuts.clone();
-            let refusals =
-                self.with_sockets(site, move |sockets, in_force| probe::refusals(sockets, in_force, &cuts));
-            let refusals = refusals.await.unwrap_or_else(|why| Probe::failed(&why));
+            let refusals = self
+                .with_sockets(site, move |sockets, in_force| probe::refusals(sockets, in_force, &cuts))
+                .await;
             round.proved &= refusals.proved;
             round.seen["connections"] = refusals.seen;
         }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::args::ArgsError;
 use crate::kinds::{Feature, Group, Spec};
 use crate::nodes::{Incarnation, some_running};
-use crate::processes::{Process, blocking};
+use crate::processes::{Process, blocking, blocking_probe};
 use crate::selection::{OnlyNodes, Selection};
 use crate::sweep;
 use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
@@ -66,10 +66,7 @@ impl TypedFault for Pause {
 impl Injection for Paused {
     async fn probe(&mut self, _: &Site<'_>) -> Probe {
         let paused = self.0.clone();
-        blocking(move || observe(&paused))
-            .await
-            .and_then(|observed| observed)
-            .unwrap_or_else(|why| Probe::failed(&why))
+        blocking_probe(move || observe(&paused)).await
     }
 
     async fn heal(&mut self, _: &Site<'_>) -> Result<Probe, FaultError> {

@@ -2,10 +2,13 @@
 //!
 //! Source: proc_pid_stat(5), proc_pid_status(5), pid_namespaces(7).
 
+use std::fmt::Display;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::str::FromStr;
+
+use ordeal_core::Probe;
 
 /// `SIGSTOP` in the signal masks of `/proc/P/status`: bit 18 for signal 19.
 const SIGSTOP_BIT: u64 = 1 << (nix::libc::SIGSTOP - 1);
@@ -51,6 +54,11 @@ pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, String> {
     tokio::task::spawn_blocking(work).await.map_err(|e| e.to_string())
+}
+
+/// The same for a probe, which is not proved after an error.
+pub(crate) async fn blocking_probe(look: impl FnOnce() -> Result<Probe, String> + Send + 'static) -> Probe {
+    blocking(look).await.and_then(|probe| probe).unwrap_or_else(|why| Probe::failed(&why))
 }
 
 /// Why `/proc` could not be read.
@@ -144,13 +152,19 @@ fn as_if_untraced(threads: &mut [(i32, char)]) {
 }
 
 /// The entries of a directory whose names are numbers.
-fn numbers<T: FromStr>(directory: &str) -> io::Result<Vec<T>> {
+pub(crate) fn numbers<T: FromStr>(directory: &str) -> io::Result<Vec<T>> {
     Ok(fs::read_dir(directory)?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect())
 }
 
 /// A file of a process; its command name need not be UTF-8.
 fn read(file: &str) -> Option<String> {
     fs::read(file).ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// The first number in the line of `/proc/P/status` that begins like this; `None` if the process or thread is gone.
+pub(crate) fn status_number<T: FromStr>(pid: impl Display, field: &str) -> Option<T> {
+    let status = read(&format!("/proc/{pid}/status"))?;
+    status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next()?.parse().ok())
 }
 
 /// The relevant fields of `/proc/P/stat`.

@@ -122,6 +122,11 @@ impl Registry {
         Selection::of(&step.args).ok().filter(|_| self.spec(&step.fault).targets == Targets::Nodes)
     }
 
+    /// The nodes that a step is for, however its arguments name them.
+    pub(crate) fn subject(self, step: &FaultStep) -> Option<Selection> {
+        self.selection(step).or_else(|| self.fault(&step.fault)?.subject(&step.args))
+    }
+
     /// Replaces the [selection](Registry::selection) of a step, if it has one.
     pub fn select(self, step: &mut FaultStep, nodes: &Selection) {
         if self.spec(&step.fault).targets == Targets::Nodes {
@@ -221,7 +226,7 @@ pub fn find(name: &str) -> Option<&'static Kind> {
 mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
-    use ordeal_core::{Rng, names};
+    use ordeal_core::{Applies, Machine, Rng, names};
 
     use super::*;
 
@@ -267,9 +272,17 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_accepts_its_example_arguments() {
-        for kind in all() {
-            example(kind, &mut Rng::new(1), 5);
+    fn link_faults_need_a_switch_and_disk_faults_need_fuse() {
+        let why = || "it is missing".to_owned();
+        for (group, machine) in [
+            (Group::Link, Machine { no_switch: Some(why()), ..Machine::default() }),
+            (Group::Disk, Machine { no_fuse: Some(why()), ..Machine::default() }),
+        ] {
+            for kind in all().iter().filter(|kind| kind.group == group) {
+                let fault = (kind.build)(&Arc::default());
+                assert_eq!(fault.applies(&Machine::default(), 3), Applies::Yes, "{}", kind.name);
+                assert_eq!(fault.applies(&machine, 3), Applies::No(why()));
+            }
         }
     }
 

@@ -12,12 +12,13 @@ use ordeal_core::{Cluster, Effect, Probe, Words};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::FaultContext;
 use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse, wrong};
 use crate::kinds::{Group, Spec, Targets};
 use crate::lifecycle::KilledNodes;
 use crate::lifecycle::roll::{Rolling, roll};
+use crate::selection::{self, Selection};
 use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
-use crate::{FaultContext, selection};
 
 const EXPECTED: &str = r#"{"order": ["n3", "n1", "n2"]}, each node once, optionally with "signal": "SIGTERM" or another that ends a node"#;
 const WORDS: &str =
@@ -87,6 +88,10 @@ impl TypedFault for RollingRestart {
 
     fn effects(&self, args: &Args) -> Vec<Effect> {
         args.signal.unwrap_or_default().effects(true)
+    }
+
+    fn subject(&self, args: &Args) -> Option<Selection> {
+        Some(Selection::These(args.order.clone()))
     }
 
     fn aim(&self, _: &dyn Cluster, request: Request<Args>) -> Result<Vec<usize>, FaultError> {

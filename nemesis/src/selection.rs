@@ -220,14 +220,9 @@ pub(crate) fn that_node(cluster: &dyn Cluster) -> Result<usize, String> {
         .ok_or_else(|| format!("`{THAT_NODE}` is the node of a trigger, and this fault has none"))
 }
 
-/// Whether a fault with these arguments hits the node that this word stands for.
-pub(crate) fn is_for(args: &Value, word: &str) -> bool {
-    args["nodes"] == word || args["shape"] == word || !args["links"][word].is_null()
-}
-
 /// The nodes that consider themselves primary; at least one. While there is none, this waits up to [`ELECTION_MS_MAX`]
 /// for the election to end.
-async fn primaries(cluster: &dyn Cluster) -> Result<Vec<usize>, String> {
+pub(crate) async fn primaries(cluster: &dyn Cluster) -> Result<Vec<usize>, String> {
     let deadline = Instant::now() + Duration::from_millis(ELECTION_MS_MAX);
     loop {
         let asked = Instant::now();
@@ -244,21 +239,6 @@ async fn primaries(cluster: &dyn Cluster) -> Result<Vec<usize>, String> {
         }
         tokio::time::sleep(ASK_INTERVAL).await;
     }
-}
-
-/// The arguments of a fault on links as they were planned, and the primaries if it is for them: those that
-/// its aim has added, or else the current ones.
-pub(crate) async fn take_primaries(
-    args: &Value,
-    cluster: &dyn Cluster,
-) -> Result<(Value, Vec<usize>), String> {
-    let mut args = args.clone();
-    let primaries = match args.as_object_mut().and_then(|fields| fields.remove(PRIMARIES)) {
-        Some(found) => crate::args::parse(&found, "a list of nodes")?,
-        None if is_for(&args, PRIMARY) => primaries(cluster).await?,
-        None => Vec::new(),
-    };
-    Ok((args, primaries))
 }
 
 /// The nodes in ascending order, each once, if there are any and all exist.

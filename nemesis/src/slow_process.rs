@@ -21,7 +21,7 @@ use self::beat::{Beat, Slice};
 use crate::args::{ArgsError, parse, wrong};
 use crate::kinds::{Group, Spec};
 use crate::nodes::{Incarnation, some_running};
-use crate::processes::{Process, blocking};
+use crate::processes::{Process, blocking, blocking_probe};
 use crate::selection::Selection;
 use crate::sweep;
 use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
@@ -122,10 +122,7 @@ impl Injection for Slowdown {
     async fn probe(&mut self, _: &Site<'_>) -> Probe {
         let slowed = self.slowed.clone();
         let slice = self.slice;
-        blocking(move || observe(&slowed, slice))
-            .await
-            .and_then(|observed| observed)
-            .unwrap_or_else(|why| Probe::failed(&why))
+        blocking_probe(move || observe(&slowed, slice)).await
     }
 
     async fn heal(&mut self, _: &Site<'_>) -> Result<Probe, FaultError> {

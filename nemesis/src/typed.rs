@@ -36,7 +36,7 @@ pub trait TypedFault: RefUnwindSafe + Sync + 'static {
 
     /// Does the work of [`TypedFault::inject`]. Records each step in `injection` as it goes, so that a failure can be healed too.
     fn apply(
-        &'static self,
+        &self,
         site: &Site<'_>,
         request: Request<Self::Args>,
         injection: &mut Self::Injection,
@@ -45,7 +45,7 @@ pub trait TypedFault: RefUnwindSafe + Sync + 'static {
     /// Injects the fault. Returns the value that probes and heals it, also after a failure. Unless the healing of the
     /// `previous` injection was proved, the new one takes it over, so that nothing is left behind. Must not be cancelled.
     fn inject(
-        &'static self,
+        &self,
         site: &Site<'_>,
         request: Request<Self::Args>,
         previous: Injected<Self::Injection>,
@@ -76,6 +76,11 @@ pub trait TypedFault: RefUnwindSafe + Sync + 'static {
         _duration_ms: u64,
     ) -> Result<Option<Vec<Turn<Self::Args>>>, ArgsError> {
         Ok(None)
+    }
+
+    /// The nodes that it is for, if its arguments name them otherwise than by a selection in the field `nodes`.
+    fn subject(&self, _args: &Self::Args) -> Option<Selection> {
+        None
     }
 
     /// The nodes that an injection would hit now, and must lock.

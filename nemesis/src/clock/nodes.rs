@@ -4,7 +4,7 @@
 //! namespace is the same for all incarnations of a node, so threads without access to the cluster also find the
 //! processes of restarted nodes.
 
-use std::ffi::OsStr;
+use std::fmt::Display;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
@@ -13,6 +13,7 @@ use ordeal_core::Cluster;
 
 use super::page::Page;
 use super::tracee;
+use crate::processes::{numbers, unreadable};
 
 /// Device and inode of a namespace; unique while it exists.
 type Namespace = (u64, u64);
@@ -56,15 +57,12 @@ pub(super) fn name_of(pid: i32) -> String {
 
 /// The processes of these nodes, in ascending order.
 pub(super) fn members(nodes: &[&Node]) -> Result<Vec<Member>, String> {
-    let fail = |e: std::io::Error| format!("cannot read /proc: {e}");
     let own = namespace("self", "pid").ok_or("cannot read this process's own PID namespace")?;
     let mut found = Vec::new();
-    for entry in std::fs::read_dir("/proc").map_err(fail)? {
-        let name = entry.map_err(fail)?.file_name();
-        let Some(pid) = name.to_str().and_then(|name| name.parse::<i32>().ok()) else { continue };
-        let network = namespace(&name, "net");
+    for pid in numbers::<i32>("/proc").map_err(|e| unreadable(&e))? {
+        let network = namespace(pid, "net");
         let node = nodes.iter().find(|node| Some(node.network) == network);
-        if let Some(node) = node.filter(|_| namespace(&name, "pid").is_some_and(|pid| pid != own)) {
+        if let Some(node) = node.filter(|_| namespace(pid, "pid").is_some_and(|pid| pid != own)) {
             found.push(Member { node: node.index, pid });
         }
     }
@@ -73,7 +71,6 @@ pub(super) fn members(nodes: &[&Node]) -> Result<Vec<Member>, String> {
 }
 
 /// `None` if the process has exited, including zombies.
-fn namespace(process: impl AsRef<OsStr>, kind: &str) -> Option<Namespace> {
-    let path = PathBuf::from("/proc").join(process.as_ref()).join("ns").join(kind);
-    path.metadata().ok().map(|at| (at.dev(), at.ino()))
+fn namespace(process: impl Display, kind: &str) -> Option<Namespace> {
+    std::fs::metadata(format!("/proc/{process}/ns/{kind}")).ok().map(|at| (at.dev(), at.ino()))
 }

@@ -10,12 +10,13 @@ use std::fs::OpenOptions;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::ptr::NonNull;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, Ordering, fence};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use nix::sys::mman::{MapFlags, ProtFlags, mmap, munmap};
 
 use super::reading::{ClockId, now_ns};
+use crate::mutex::lock;
 
 /// The size of a memory page and of the control page.
 pub(super) const PAGE_BYTES: usize = 4096;
@@ -108,13 +109,9 @@ impl Page {
         unsafe { self.words.cast::<[AtomicI64; WORDS]>().as_ref() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Setting> {
-        self.setting.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Applies the setting to the node's clocks.
     pub(super) fn set(&self, setting: Setting) {
-        let mut current = self.lock();
+        let mut current = lock(&self.setting);
         let [sequence, rest @ ..] = self.words();
         let before = sequence.load(Ordering::Relaxed) & !1;
         sequence.store(before + 1, Ordering::Relaxed);
@@ -126,7 +123,7 @@ impl Page {
 
     /// The current setting.
     pub(super) fn setting(&self) -> Setting {
-        *self.lock()
+        *lock(&self.setting)
     }
 }
 

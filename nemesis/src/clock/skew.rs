@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use ordeal_core::{ClockOffset, Cluster, LaunchChange, Probe};
@@ -14,6 +14,7 @@ use super::nodes::{Node, members};
 use super::page::Setting;
 use super::watch::{self, Log, Repeated};
 use super::{launch, tracee};
+use crate::mutex::lock;
 
 /// What the clock faults of one run share.
 #[derive(Debug, Default)]
@@ -44,10 +45,6 @@ struct Skew {
     order: Order,
     log: Arc<Log>,
     threads: Vec<Repeated>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Clocks {
@@ -115,8 +112,8 @@ impl Clocks {
             return Err(format!("{} is in force", other.kind));
         }
         // Ends an earlier skew by this fault that was not healed.
-        if let Some(skew) = in_force.remove(&owner) {
-            right_clocks(&prepared, skew);
+        if let Some(mut skew) = in_force.remove(&owner) {
+            right_clocks(&prepared, &mut skew);
         }
         let chosen: Vec<Arc<Node>> =
             nodes.iter().filter_map(|&node| prepared.nodes.get(node).cloned()).collect();
@@ -181,10 +178,7 @@ impl Clocks {
         let Some(skew) = in_force.get_mut(&owner) else {
             return Ok((nothing_skewed(), Vec::new()));
         };
-        skew.threads.clear();
-        let chosen: Vec<&Node> =
-            prepared.nodes.iter().map(AsRef::as_ref).filter(|n| skew.nodes.contains(&n.index)).collect();
-        chosen.iter().for_each(|node| node.page.set(Setting::default()));
+        let chosen = right_clocks(&prepared, skew);
         let probe = check(&chosen, &[], None, Some(&skew.log))?;
         let samples = skew.log.take_samples(owner.kind);
         if probe.proved {
@@ -198,12 +192,13 @@ pub(super) fn nothing_skewed() -> Probe {
     Probe { proved: true, seen: json!([]) }
 }
 
-fn right_clocks(prepared: &Prepared, mut skew: Skew) {
+/// Ends a skew, and returns its nodes.
+fn right_clocks<'a>(prepared: &'a Prepared, skew: &mut Skew) -> Vec<&'a Node> {
     skew.threads.clear();
-    skew.nodes
-        .iter()
-        .filter_map(|&node| prepared.nodes.get(node))
-        .for_each(|node| node.page.set(Setting::default()));
+    let chosen: Vec<&Node> =
+        prepared.nodes.iter().map(AsRef::as_ref).filter(|n| skew.nodes.contains(&n.index)).collect();
+    chosen.iter().for_each(|node| node.page.set(Setting::default()));
+    chosen
 }
 
 /// Whether clocks can be skewed on this kind of processor.

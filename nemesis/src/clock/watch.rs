@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -12,6 +12,7 @@ use ordeal_core::{ClockOffset, names};
 use super::nodes::{Node, members};
 use super::page::Setting;
 use super::tracee::{self, Trouble};
+use crate::mutex::lock;
 
 /// The interval between scans for new processes.
 const SCAN_INTERVAL: Duration = Duration::from_millis(20);
@@ -91,12 +92,8 @@ impl Log {
         Arc::new(Log { start: Instant::now(), inner: Mutex::default() })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn sample(&self, node: usize, offset_ns: i64, monotonic_offset_ns: i64, measured: bool) {
-        let mut inner = self.lock();
+        let mut inner = lock(&self.inner);
         if inner.samples.len() < SAMPLES_MAX {
             inner.samples.push(Sample {
                 node,
@@ -110,7 +107,7 @@ impl Log {
 
     /// Removes and returns the samples, as history events.
     pub(super) fn take_samples(&self, fault: &str) -> Vec<ClockOffset> {
-        let samples = std::mem::take(&mut self.lock().samples);
+        let samples = std::mem::take(&mut lock(&self.inner).samples);
         let noted = |s: Sample| ClockOffset {
             node: names::node(s.node),
             offset_us: s.offset_ns / 1_000,
@@ -124,13 +121,13 @@ impl Log {
 
     /// How many processes were patched, and the longest time that one was stopped.
     pub(super) fn patched(&self) -> (usize, Duration) {
-        let inner = self.lock();
+        let inner = lock(&self.inner);
         (inner.patched, inner.longest_stop)
     }
 
     /// Why the process could not be patched, if that failed.
     pub(super) fn why_not(&self, pid: i32) -> Option<String> {
-        self.lock().failed.get(&pid).map(|(_, why)| why.clone())
+        lock(&self.inner).failed.get(&pid).map(|(_, why)| why.clone())
     }
 }
 
@@ -138,7 +135,7 @@ impl Log {
 pub(super) fn patch_new(nodes: &[&Node], log: &Log) -> Result<usize, String> {
     let unpatched = |pid| tracee::is_patched(pid) == Err(Trouble::Unpatched);
     let tried_lately =
-        |pid: i32| log.lock().failed.get(&pid).is_some_and(|(at, _)| at.elapsed() < RETRY_INTERVAL);
+        |pid: i32| lock(&log.inner).failed.get(&pid).is_some_and(|(at, _)| at.elapsed() < RETRY_INTERVAL);
     let mut new = members(nodes)?;
     new.retain(|member| unpatched(member.pid) && !tried_lately(member.pid));
     if new.is_empty() {
@@ -149,7 +146,7 @@ pub(super) fn patch_new(nodes: &[&Node], log: &Log) -> Result<usize, String> {
         for member in &new {
             let Some(node) = nodes.iter().find(|node| node.index == member.node) else { continue };
             let result = tracee::patch(member.pid, &node.file);
-            let mut inner = log.lock();
+            let mut inner = lock(&log.inner);
             match result {
                 Ok(done) => {
                     patched += 1;
@@ -160,7 +157,7 @@ pub(super) fn patch_new(nodes: &[&Node], log: &Log) -> Result<usize, String> {
                 Err(Trouble::Failed(why)) => _ = inner.failed.insert(member.pid, (Instant::now(), why)),
             }
         }
-        log.lock().patched += patched;
+        lock(&log.inner).patched += patched;
         patched
     };
     tracee::tracing(patch_all)

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use super::Call;
+use crate::mutex::lock;
 
 /// The most patterns that are told apart.
 const PATTERNS_MAX: usize = 200;
@@ -20,8 +21,8 @@ impl Census {
         if !matches!(call, Call::Create | Call::Rename | Call::Unlink | Call::Truncate) {
             return;
         }
-        let (key, mut counts) =
-            ((call, pattern(&path())), self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        let key = (call, pattern(&path()));
+        let mut counts = lock(&self.0);
         if counts.len() < PATTERNS_MAX || counts.contains_key(&key) {
             *counts.entry(key).or_default() += 1;
         }
@@ -29,7 +30,7 @@ impl Census {
 
     /// Adds its counts to these.
     pub(super) fn add_to(&self, all: &mut BTreeMap<String, BTreeMap<String, u64>>) {
-        for ((call, pattern), count) in &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {
+        for ((call, pattern), count) in &*lock(&self.0) {
             let call = serde_json::json!(call).as_str().unwrap_or_default().to_owned();
             *all.entry(call).or_default().entry(pattern.clone()).or_default() += count;
         }

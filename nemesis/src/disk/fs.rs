@@ -10,7 +10,7 @@ mod calls;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use fuser::{
     FopenFlags, INodeNo, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
@@ -24,6 +24,7 @@ use super::census::Census;
 use super::core::Core;
 use super::rules::{Asked, Rules, Strike};
 use super::traps::{Traps, is_doomed};
+use crate::mutex::lock;
 
 /// The maximum number of delayed calls with threads of their own; further ones delay other calls.
 const LATE_MAX: usize = 256;
@@ -190,5 +191,5 @@ impl Served {
 }
 
 fn take<T>(shared: &Mutex<Option<T>>) -> Option<T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner).take()
+    lock(shared).take()
 }

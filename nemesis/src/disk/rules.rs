@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
@@ -14,6 +14,7 @@ use ordeal_core::Rng;
 
 use super::pattern::{Call, is_about};
 use super::traps::is_doomed;
+use crate::mutex::lock;
 
 /// Poll interval for whether a delayed caller has been killed.
 const DOOM_POLL: Duration = Duration::from_millis(20);
@@ -100,12 +101,8 @@ impl Strike {
 }
 
 impl Rules {
-    fn sets(&self) -> MutexGuard<'_, BTreeMap<&'static str, Set>> {
-        self.sets.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn set(&self, owner: &'static str, rules: Vec<Rule>, seed: u64) {
-        let mut sets = self.sets();
+        let mut sets = lock(&self.sets);
         let generation = sets.get(owner).map_or(0, |set| set.generation + 1);
         sets.insert(owner, Set { rules, rng: Rng::new(seed), affected: BTreeMap::new(), generation });
         self.any.store(sets.values().any(|set| !set.rules.is_empty()), Ordering::Release);
@@ -114,7 +111,7 @@ impl Rules {
 
     /// Removes the owner's rules, but keeps their counters.
     pub(super) fn clear(&self, owner: &'static str) {
-        let mut sets = self.sets();
+        let mut sets = lock(&self.sets);
         if let Some(set) = sets.get_mut(owner) {
             set.rules.clear();
             set.generation += 1;
@@ -124,7 +121,7 @@ impl Rules {
     }
 
     pub(super) fn affected(&self, owner: &'static str) -> BTreeMap<Call, u64> {
-        self.sets().get(owner).map(|set| set.affected.clone()).unwrap_or_default()
+        lock(&self.sets).get(owner).map(|set| set.affected.clone()).unwrap_or_default()
     }
 
     /// Whether there are no rules at all.
@@ -134,18 +131,18 @@ impl Rules {
 
     /// Whether this owner's rules affect reads, so that the kernel must not use its cache.
     pub(super) fn touch_reads(&self, owner: &'static str) -> bool {
-        self.sets().get(owner).is_some_and(|set| set.rules.iter().any(touches_reads))
+        lock(&self.sets).get(owner).is_some_and(|set| set.rules.iter().any(touches_reads))
     }
 
     /// The same for all owners.
     pub(super) fn any_touch_reads(&self) -> bool {
-        !self.none() && self.sets().values().any(|set| set.rules.iter().any(touches_reads))
+        !self.none() && lock(&self.sets).values().any(|set| set.rules.iter().any(touches_reads))
     }
 
     /// Whether the disk has no space left.
     pub(super) fn full(&self) -> bool {
         let full = |rule: &Rule| rule.action == Action::Full;
-        !self.none() && self.sets().values().any(|set| set.rules.iter().any(full))
+        !self.none() && lock(&self.sets).values().any(|set| set.rules.iter().any(full))
     }
 
     /// Applies all rules to a call, and counts it.
@@ -154,7 +151,7 @@ impl Rules {
         if self.none() {
             return strike;
         }
-        for (&owner, set) in self.sets().iter_mut() {
+        for (&owner, set) in lock(&self.sets).iter_mut() {
             for rule in &set.rules {
                 let matches = rule.is_about(asked.call, asked.names)
                     && rule.action.can_strike(asked)
@@ -183,7 +180,7 @@ impl Rules {
     pub(super) fn wait(&self, waits: &[Wait], pid: u32) {
         for wait in waits {
             let end = Instant::now() + wait.time;
-            let mut sets = self.sets();
+            let mut sets = lock(&self.sets);
             while sets.get(wait.owner).is_some_and(|set| set.generation == wait.generation) {
                 let left = end.saturating_duration_since(Instant::now());
                 if left.is_zero() || (wait.time > DOOM_POLL && is_doomed(pid)) {

@@ -9,16 +9,14 @@ mod real;
 mod speed;
 mod syncs;
 
-use std::net::Ipv4Addr;
-use std::os::fd::BorrowedFd;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{BoxFuture, Cluster, ClusterSpec, Fabric, Launch, LaunchChange, NodeSpec};
-
 use super::{Disk, Disks, Unsynced, few_files};
+use crate::mock_cluster::MockCluster;
 
 /// The timeout of every wait in a test.
 const BOUND: Duration = Duration::from_secs(10);
@@ -29,6 +27,11 @@ fn sandboxed(body: impl FnOnce()) {
         ordeal_testing::skip(why);
     }
     ordeal_testing::in_namespaces(body);
+}
+
+/// The same with a mounted disk.
+fn with_disk(body: impl FnOnce(&Home)) {
+    sandboxed(|| body(&Home::new()));
 }
 
 /// Prints a line of test output.
@@ -76,10 +79,16 @@ impl Home {
     }
 }
 
-/// Whether python3 is installed and has this module.
-fn has_python(module: &str) -> bool {
+fn append(path: &Path) -> File {
+    File::options().create(true).append(true).open(path).unwrap()
+}
+
+/// Skips the test unless python3 is installed and has this module.
+fn need_python(module: &str) {
     let output = Command::new("python3").args(["-c", &format!("import {module}")]).output();
-    output.is_ok_and(|o| o.status.success())
+    if !output.is_ok_and(|o| o.status.success()) {
+        ordeal_testing::skip(format!("no python3 with {module}"));
+    }
 }
 
 /// Runs a shell script in a directory, and returns its output. Panics if it fails.
@@ -88,63 +97,6 @@ fn shell(script: &str, directory: &Path) -> String {
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "{script}: {}\n{out}\n{err}", output.status);
     out.into_owned()
-}
-
-/// A cluster without processes, which only has the nodes' data directories.
-struct Directories(ClusterSpec);
-
-impl Cluster for Directories {
-    fn spec(&self) -> &ClusterSpec {
-        &self.0
-    }
-
-    fn init_pid(&self, _: usize) -> Option<i32> {
-        None
-    }
-
-    fn network(&self, _: usize) -> BorrowedFd<'_> {
-        nix::fcntl::AT_FDCWD
-    }
-
-    fn fabric(&self) -> &dyn Fabric {
-        panic!("it has no links")
-    }
-
-    fn launch(&self, _: usize) -> Result<Launch, String> {
-        Err("it has no nodes".to_owned())
-    }
-
-    fn change_launch(&self, _: usize, _: &'static str, _: LaunchChange) {}
-
-    fn log_file(&self, _: usize, _: &str) -> PathBuf {
-        PathBuf::new()
-    }
-
-    fn note(&self, _: &'static str, _: serde_json::Value) {}
-
-    fn expect_deaths(&self, _: usize) {}
-
-    fn expect_death(&self, _: usize) {}
-
-    fn gone(&self, _: usize) -> BoxFuture<'_, ()> {
-        Box::pin(std::future::ready(()))
-    }
-
-    fn start(&self, _: usize) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(std::future::ready(Ok(())))
-    }
-
-    fn primaries(&self) -> BoxFuture<'_, Option<Vec<usize>>> {
-        Box::pin(std::future::ready(None))
-    }
-
-    fn last_acknowledged(&self) -> Option<usize> {
-        None
-    }
-
-    fn ready(&self, _: usize) -> BoxFuture<'_, bool> {
-        Box::pin(std::future::ready(false))
-    }
 }
 
 #[test]
@@ -159,17 +111,7 @@ fn a_low_limit_on_open_files_causes_a_warning() {
 fn disks_are_mounted_once_and_keep_existing_files() {
     sandboxed(|| {
         let home = tempfile::tempdir().unwrap();
-        let node = |index: usize| NodeSpec {
-            index,
-            id: format!("n{}", index + 1),
-            ip: Ipv4Addr::LOCALHOST,
-            data_dir: home.path().join(format!("n{}/data", index + 1)),
-        };
-        let cluster = Directories(ClusterSpec {
-            nodes: (0..5).map(node).collect(),
-            founders: 5,
-            clients: Ipv4Addr::LOCALHOST,
-        });
+        let cluster = MockCluster::new(home.path());
         // One node already has data.
         let data = |index: usize| home.path().join(format!("n{}/data", index + 1));
         std::fs::create_dir_all(data(0)).unwrap();

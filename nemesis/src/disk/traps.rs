@@ -5,10 +5,11 @@
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::pattern::{Call, is_about};
+use crate::mutex::lock;
 
 /// The longest wait for the caller to be killed.
 const DOOM_TIMEOUT: Duration = Duration::from_secs(1);
@@ -19,7 +20,7 @@ const SIGKILL_BIT: u64 = 1 << (nix::libc::SIGKILL - 1);
 /// Kills a node at its n-th call of a kind.
 pub(crate) struct Trap {
     pub(crate) call: Call,
-    /// As in [`Rule`].
+    /// As in [`super::rules::Rule`].
     pub(crate) path: Option<String>,
     /// Counted from 1, starting when the trap is armed.
     pub(crate) nth: u64,
@@ -56,16 +57,12 @@ struct State {
 }
 
 impl Spring {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Counts a matching call. Returns whether it is the n-th.
     fn counts(&self, call: Call, names: &[PathBuf]) -> bool {
         if call != self.trap.call || !is_about(self.trap.path.as_deref(), names) {
             return false;
         }
-        let mut state = self.state();
+        let mut state = lock(&self.state);
         state.count += 1;
         state.count == self.trap.nth
     }
@@ -73,14 +70,14 @@ impl Spring {
     fn spring(&self, call: Call, names: &[PathBuf]) {
         (self.trap.kill)();
         let path = names.first().map(|name| name.display().to_string()).unwrap_or_default();
-        let mut state = self.state();
+        let mut state = lock(&self.state);
         state.hit = Some(TrapHit { call, path, count: state.count });
         self.hit.notify_all();
     }
 
     /// Waits until it has killed the node.
     pub(super) fn wait(&self, timeout: Duration) -> Option<TrapHit> {
-        let state = self.state();
+        let state = lock(&self.state);
         let waited = self.hit.wait_timeout_while(state, timeout, |state| state.hit.is_none());
         waited.unwrap_or_else(PoisonError::into_inner).0.hit.clone()
     }
@@ -93,20 +90,16 @@ impl std::fmt::Debug for Spring {
 }
 
 impl Traps {
-    fn armed(&self) -> MutexGuard<'_, Vec<Arc<Spring>>> {
-        self.armed.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn arm(&self, trap: Trap) -> Arc<Spring> {
         let spring = Arc::new(Spring { trap, state: Mutex::default(), hit: Condvar::new() });
-        let mut armed = self.armed();
+        let mut armed = lock(&self.armed);
         armed.push(Arc::clone(&spring));
         self.any.store(true, Ordering::Release);
         spring
     }
 
     pub(super) fn disarm(&self, spring: &Arc<Spring>) {
-        let mut armed = self.armed();
+        let mut armed = lock(&self.armed);
         armed.retain(|other| !Arc::ptr_eq(other, spring));
         self.any.store(!armed.is_empty(), Ordering::Release);
     }
@@ -121,7 +114,7 @@ impl Traps {
         if self.none() {
             return false;
         }
-        let mut springs = self.armed().clone();
+        let mut springs = lock(&self.armed).clone();
         springs.retain(|spring| spring.counts(call, names));
         for spring in &springs {
             spring.spring(call, names);

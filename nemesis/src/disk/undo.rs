@@ -18,12 +18,13 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use nix::fcntl::{FallocateFlags, fallocate};
 use ordeal_core::Rng;
 
 use super::writeback::{Extents, PAGE, Writeback};
+use crate::mutex::lock;
 
 /// The contents of one file, shared by all its names and handles.
 #[derive(Debug)]
@@ -63,29 +64,25 @@ impl Content {
         Arc::new(Content { ino, changes: Mutex::new(changes) })
     }
 
-    fn changes(&self) -> MutexGuard<'_, Changes> {
-        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The current size.
     pub(super) fn size(&self) -> u64 {
-        self.changes().size
+        lock(&self.changes).size
     }
 
     /// Whether a power loss would change nothing.
     pub(super) fn is_clean(&self) -> bool {
-        self.changes().is_clean()
+        lock(&self.changes).is_clean()
     }
 
     /// How many bytes would be lost in a power loss.
     pub(super) fn unsynced_bytes(&self) -> u64 {
-        let changes = self.changes();
+        let changes = lock(&self.changes);
         let changed: usize = changes.before.values().map(|bytes| bytes.len()).sum();
         changed as u64 + changes.size.saturating_sub(changes.synced) + changes.writeback.dropped_bytes()
     }
 
     pub(super) fn write(&self, file: &File, at: u64, data: &[u8]) -> io::Result<()> {
-        let mut changes = self.changes();
+        let mut changes = lock(&self.changes);
         changes.save_synced_pages(file, at, data.len() as u64)?;
         match file.write_all_at(data, at) {
             Ok(()) => changes.size = changes.size.max(at + data.len() as u64),
@@ -99,7 +96,7 @@ impl Content {
     }
 
     pub(super) fn resize(&self, file: &File, to: u64) -> io::Result<()> {
-        let mut changes = self.changes();
+        let mut changes = lock(&self.changes);
         if to < changes.size {
             let gone = changes.size - to;
             changes.save_synced_pages(file, to, gone)?;
@@ -111,7 +108,7 @@ impl Content {
     }
 
     pub(super) fn allocate(&self, file: &File, mode: FallocateFlags, at: u64, bytes: u64) -> io::Result<()> {
-        let mut changes = self.changes();
+        let mut changes = lock(&self.changes);
         if mode.intersects(FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_ZERO_RANGE) {
             changes.save_synced_pages(file, at, bytes)?;
         }
@@ -124,7 +121,7 @@ impl Content {
 
     /// Records that a sync by this thread has failed.
     pub(super) fn fail_sync(&self, thread: u32) {
-        let mut changes = self.changes();
+        let mut changes = lock(&self.changes);
         let mut unsynced = Extents::default();
         for (page, bytes) in changes.before.range(..changes.low.div_ceil(PAGE)) {
             let start = page * PAGE;
@@ -137,7 +134,7 @@ impl Content {
 
     /// Makes the pages of a range durable. If that depends on the file's size, all of its contents become durable.
     pub(super) fn sync_range(&self, at: u64, end: u64, thread: u32) {
-        let mut changes = self.changes();
+        let mut changes = lock(&self.changes);
         if end > changes.low || changes.low < changes.synced {
             drop(changes);
             return self.sync(thread);
@@ -149,7 +146,7 @@ impl Content {
 
     /// Makes the current contents durable, at the request of this thread.
     pub(super) fn sync(&self, thread: u32) {
-        let mut changes = self.changes();
+        let mut changes = lock(&self.changes);
         changes.writeback.synced(thread);
         changes.before.clear();
         changes.synced = changes.size;
@@ -158,7 +155,7 @@ impl Content {
 
     /// Reverts unsynced changes, except that each changed page survives with probability `torn`.
     pub(super) fn roll_back(&self, file: &File, torn: f64, rng: &mut Rng) -> io::Result<Loss> {
-        let mut changes = self.changes();
+        let mut changes = lock(&self.changes);
         let size = changes.size;
         let mut loss = Loss::default();
         let end = if changes.low < changes.synced && !rng.chance(torn) {

@@ -117,6 +117,5 @@ impl Writeback {
 
 /// The process of a thread; `None` if it has exited.
 fn process_of(thread: u32) -> Option<u32> {
-    let status = std::fs::read(format!("/proc/{thread}/status")).ok()?;
-    String::from_utf8_lossy(&status).lines().find_map(|line| line.strip_prefix("Tgid:")?.trim().parse().ok())
+    crate::processes::status_number(thread, "Tgid:")
 }

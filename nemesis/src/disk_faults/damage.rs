@@ -90,21 +90,19 @@ impl Damaged {
 
 impl Injection for Damaged {
     async fn probe(&mut self, site: &Site<'_>) -> Probe {
-        let mut probe = Probe { proved: !self.nodes.is_empty(), seen: json!([]) };
+        let mut proved = !self.nodes.is_empty();
         let mut seen = Vec::new();
         for (life, what) in &self.nodes {
-            let namespace = Arc::clone(&life.namespace);
-            let left = match blocking(move || namespace.processes()).await {
+            let ended = life.clone();
+            let left = match blocking(move || ended.processes()).await {
                 Ok(Ok(left)) => left.len(),
-                Ok(Err(e)) => return Probe::failed(&format!("cannot read /proc: {e}")),
-                Err(why) => return Probe::failed(&why),
+                Ok(Err(why)) | Err(why) => return Probe::failed(&why),
             };
-            probe.proved &= left == 0;
+            proved &= left == 0;
             let runs = site.cluster.init_pid(life.node).is_some_and(runs);
             seen.push(json!({ "node": life.node, "damaged": what, "left": left, "runs": runs }));
         }
-        probe.seen = Value::Array(seen);
-        probe
+        Probe { proved, seen: Value::Array(seen) }
     }
 
     async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {

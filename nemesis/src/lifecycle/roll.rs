@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, Cluster};
+use ordeal_core::Cluster;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
@@ -55,10 +55,8 @@ pub(crate) async fn roll(
 }
 
 /// Waits until the node could serve clients.
-fn ready(cluster: &dyn Cluster, node: usize) -> BoxFuture<'_, ()> {
-    Box::pin(async move {
-        while !cluster.ready(node).await {
-            tokio::time::sleep(ASK_INTERVAL).await;
-        }
-    })
+async fn ready(cluster: &dyn Cluster, node: usize) {
+    while !cluster.ready(node).await {
+        tokio::time::sleep(ASK_INTERVAL).await;
+    }
 }

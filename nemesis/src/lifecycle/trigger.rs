@@ -6,7 +6,7 @@
 //! all nodes, also those that are never killed. When `pull` returns, `SIGKILL` is pending for every process of the
 //! node: none of them executes another instruction of its program.
 
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
@@ -16,6 +16,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, timeout_at};
 
 use super::{KilledNodes, gone, pids};
+use crate::mutex::lock;
 use crate::nodes::Incarnation;
 
 /// The longest wait for the runtime's answer, which is immediate unless the machine is overloaded.
@@ -56,8 +57,7 @@ impl Trigger {
 
     /// Kills the node. Blocks. Does nothing the second time, or if the [`Watch`] was dropped.
     pub(crate) fn pull(&self) {
-        let asking = self.asking.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let Some(asking) = asking else { return };
+        let Some(asking) = lock(&self.asking).take() else { return };
         let (answer, answered) = mpsc::channel();
         let asked = KillRequest { life: self.life.clone(), pids: pids(&self.life), answer };
         if asking.send(asked).is_err() || answered.recv_timeout(ANSWER_TIMEOUT).is_err() {

@@ -5,6 +5,8 @@ use std::io;
 
 use nix::libc;
 
+use crate::processes::{numbers, status_number};
+
 /// What is limited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Resource {
@@ -41,19 +43,14 @@ impl Resource {
 
 /// The size of the process's address space in bytes; `None` if it is gone.
 pub(crate) fn address_space(pid: i32) -> Option<u64> {
-    let status = fs::read(format!("/proc/{pid}/status")).ok()?;
-    let status = String::from_utf8_lossy(&status);
-    let line = status.lines().find_map(|line| line.strip_prefix("VmSize:"))?;
-    Some(line.trim().strip_suffix(" kB")?.parse::<u64>().ok()? * 1024)
+    status_number(pid, "VmSize:").map(|kb: u64| kb * 1024)
 }
 
 /// The numbers of the process's open file descriptors, in ascending order; `None` if it is gone.
 pub(crate) fn descriptors(pid: i32) -> Option<Vec<u64>> {
-    let entries = fs::read_dir(format!("/proc/{pid}/fd")).ok()?;
-    let mut numbers: Vec<u64> =
-        entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect();
-    numbers.sort_unstable();
-    Some(numbers)
+    let mut open = numbers(&format!("/proc/{pid}/fd")).ok()?;
+    open.sort_unstable();
+    Some(open)
 }
 
 /// The soft limit of the process, as `/proc` shows it; `None` if it is gone.
@@ -83,12 +80,9 @@ pub(crate) fn set_soft(resource: Resource, pid: i32, soft: u64) -> Result<bool, 
 /// containers, root can change the limits of a node that it started as another user only as that user.
 fn as_owner(pid: i32, act: impl FnOnce() -> io::Result<()> + Send) -> io::Result<()> {
     const UNCHANGED: libc::c_long = -1;
-    let status = fs::read(format!("/proc/{pid}/status"))?;
-    let status = String::from_utf8_lossy(&status);
     let switched = || {
         for (field, call) in [("Gid:", libc::SYS_setresgid), ("Uid:", libc::SYS_setresuid)] {
-            let real = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
-            let real: libc::c_long = real.and_then(|id| id.parse().ok()).ok_or(io::ErrorKind::InvalidData)?;
+            let real: libc::c_long = status_number(pid, field).ok_or(io::ErrorKind::NotFound)?;
             // SAFETY: the call takes three numbers. The C library's wrapper would change all threads.
             if unsafe { libc::syscall(call, real, UNCHANGED, UNCHANGED) } != 0 {
                 return Err(io::Error::last_os_error());

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::burst::{Burst, Deliveries, Trial};
 use super::judge::{Case, Verdict, loss_by};
-use super::kinds::{LinkKind, Means};
+use super::kinds::{Detector, Means};
 use super::refused::refused;
 use super::segments;
 use crate::ends::{Link, Links, name, names};
@@ -35,7 +35,7 @@ const CALMER: f64 = 4.0;
 
 /// The fault to examine, and the means.
 pub(crate) struct Examination<'a> {
-    pub(crate) kind: &'static LinkKind,
+    pub(crate) kind: Detector,
     pub(crate) rule: &'a LinkRule,
     pub(crate) sockets: &'a Sockets,
     pub(crate) in_force: &'a InForce,

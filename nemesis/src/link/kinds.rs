@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ordeal_core::{LinkRule, Rng, Words};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::burst::{Burst, DATAGRAM_BYTES, Deliveries};
@@ -28,24 +30,39 @@ pub(crate) use reorder::REORDER;
 pub(crate) use reset::RESET;
 pub(crate) use shares::{CORRUPT, CORRUPT_UNDETECTED, DUPLICATE, LOSS};
 
-/// One kind of link fault.
-pub(crate) struct LinkKind {
+/// One kind of link fault. `P`: its parameters, which are all its arguments except the links.
+pub(crate) struct LinkKind<P> {
     pub(crate) name: &'static str,
     pub(crate) about: &'static str,
     /// Whether it may affect client links. Only a fault that no system is expected to survive may not.
     pub(crate) clients: bool,
     /// The words that [`LinkKind::read`] accepts.
     pub(crate) words: &'static str,
-    /// Draws all arguments except the links.
-    pub(crate) draw: fn(&mut Rng) -> Value,
-    /// Takes the fault's own words, and overrides the drawn arguments.
-    pub(crate) read: fn(&mut Words, &mut Value) -> Result<(), String>,
-    /// The rule for these arguments.
-    pub(crate) rule: fn(&Value) -> Result<LinkRule, String>,
+    /// An example of the parameters in a plan.
+    pub(crate) expected: &'static str,
+    pub(crate) draw: fn(&mut Rng) -> P,
+    /// Takes the fault's own words, and overrides the drawn parameters.
+    pub(crate) read: fn(&mut Words, &mut P) -> Result<(), String>,
+    /// The rule for these parameters, if they are valid.
+    pub(crate) rule: fn(&P) -> Result<LinkRule, String>,
     /// How it is measured.
     pub(crate) means: Means,
     /// Judges the measurements.
     pub(crate) judge: fn(&Case<'_>) -> Verdict,
+}
+
+/// The part of a [`LinkKind`] that recognises it.
+#[derive(Clone, Copy)]
+pub(crate) struct Detector {
+    pub(crate) name: &'static str,
+    pub(crate) means: Means,
+    pub(crate) judge: fn(&Case<'_>) -> Verdict,
+}
+
+impl<P> LinkKind<P> {
+    pub(super) fn detector(&self) -> Detector {
+        Detector { name: self.name, means: self.means, judge: self.judge }
+    }
 }
 
 /// How an effect is measured.
@@ -77,123 +94,153 @@ fn spread_out(count: u64, rule: &LinkRule, others: &LinkRule) -> Burst {
     }
 }
 
-/// Checks that a number in a plan is within bounds.
-fn within(name: &str, value: f64, least: f64, most: f64) -> Result<f64, String> {
-    match (least..=most).contains(&value) {
-        true => Ok(value),
-        false => Err(format!("`{name}` is {value}; expected {least} to {most}")),
+/// A number in a plan, which keeps its notation.
+#[derive(Clone, Copy, Serialize)]
+#[serde(untagged)]
+enum Number {
+    Integer(u64),
+    Real(f64),
+}
+
+impl<'de> Deserialize<'de> for Number {
+    fn deserialize<D: Deserializer<'de>>(number: D) -> Result<Self, D::Error> {
+        let number = Value::deserialize(number)?;
+        let real = f64::deserialize(&number).map_err(D::Error::custom)?;
+        Ok(number.as_u64().map_or(Number::Real(real), Number::Integer))
     }
 }
 
-/// Checks a time from a plan, and converts it for the rule.
-fn ms_to_us(name: &str, ms: f64, least_ms: f64) -> Result<u64, String> {
-    /// Far longer than any fault.
-    const MOST_MS: f64 = 60_000.0;
-    within(name, ms, least_ms, MOST_MS).map(|ms| (ms * 1_000.0).round() as u64)
-}
+impl Number {
+    const ZERO: Number = Number::Integer(0);
 
-/// Converts a time for a plan: an integer if it is whole milliseconds.
-fn us_to_ms(us: u64) -> Value {
-    if us.is_multiple_of(1_000) { (us / 1_000).into() } else { (us as f64 / 1_000.0).into() }
+    /// A time in milliseconds: an integer if they are whole.
+    fn ms(us: u64) -> Self {
+        if us.is_multiple_of(1_000) { Number::Integer(us / 1_000) } else { Number::Real(us as f64 / 1_000.0) }
+    }
+
+    fn get(self) -> f64 {
+        match self {
+            Number::Integer(integer) => integer as f64,
+            Number::Real(real) => real,
+        }
+    }
+
+    /// Checks that it is within bounds.
+    fn within(self, name: &str, least: f64, most: f64) -> Result<f64, String> {
+        match (least..=most).contains(&self.get()) {
+            true => Ok(self.get()),
+            false => Err(format!("`{name}` is {}; expected {least} to {most}", self.get())),
+        }
+    }
+
+    /// Checks a time in milliseconds, and converts it for the rule.
+    fn us(self, name: &str, least_ms: f64) -> Result<u64, String> {
+        /// Far longer than any fault.
+        const MOST_MS: f64 = 60_000.0;
+        self.within(name, least_ms, MOST_MS).map(|ms| (ms * 1_000.0).round() as u64)
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use serde::de::DeserializeOwned;
     use serde_json::json;
 
     use super::*;
 
-    pub(super) const ALL: [&LinkKind; 9] =
-        [&DELAY, &LOSS, &DUPLICATE, &REORDER, &CORRUPT, &CORRUPT_UNDETECTED, &RATE, &FLAP, &RESET];
+    /// The rule for the parameters in a plan.
+    pub(super) fn rule<P: DeserializeOwned>(kind: &LinkKind<P>, parameters: Value) -> LinkRule {
+        (kind.rule)(&serde_json::from_value(parameters).unwrap()).unwrap()
+    }
 
     #[test]
     fn drawn_arguments_vary_and_always_have_an_effect() {
-        for effect in ALL {
-            let drawn: Vec<Value> = (0..100).map(|seed| (effect.draw)(&mut Rng::new(seed))).collect();
+        fn check<P: Serialize>(kind: &LinkKind<P>) {
+            let drawn: Vec<P> = (0..100).map(|seed| (kind.draw)(&mut Rng::new(seed))).collect();
             for parameters in &drawn {
-                let rule = (effect.rule)(parameters).unwrap();
-                assert_ne!(rule, LinkRule::default(), "{}: {parameters}", effect.name);
-                match effect.means {
+                let rule = (kind.rule)(parameters).unwrap();
+                assert_ne!(rule, LinkRule::default(), "{}: {}", kind.name, json!(parameters));
+                match kind.means {
                     Means::Datagrams(burst) | Means::Row(burst, _) => {
                         let burst = burst(&rule, &LinkRule::default());
-                        assert!(burst.count > 0 && burst.count <= 5_000, "{}: {burst:?}", effect.name);
+                        assert!(burst.count > 0 && burst.count <= 5_000, "{}: {burst:?}", kind.name);
                     }
                     Means::Segments(count) => assert!(count(&rule) <= 1_000),
                 }
             }
-            assert!(drawn.iter().any(|p| *p != drawn[0]), "{}", effect.name);
+            assert!(drawn.iter().any(|p| json!(p) != json!(drawn[0])), "{}", kind.name);
         }
+        [&LOSS, &DUPLICATE, &CORRUPT, &CORRUPT_UNDETECTED, &RESET].into_iter().for_each(check);
+        check(&DELAY);
+        check(&REORDER);
+        check(&RATE);
+        check(&FLAP);
     }
 
     #[test]
     fn command_line_arguments_are_parsed() {
-        let read = |effect: &LinkKind, text: &str| {
+        fn read<P>(kind: &LinkKind<P>, text: &str) -> Result<LinkRule, String> {
             let mut words = Words::parse(text);
-            let mut parameters = (effect.draw)(&mut Rng::new(1));
-            (effect.read)(&mut words, &mut parameters)?;
-            words.finish(effect.words)?;
-            (effect.rule)(&parameters)
-        };
-        for (effect, text, rule) in [
-            (&LOSS, "10%", LinkRule { loss: 0.1, ..LinkRule::default() }),
-            (&DUPLICATE, "0.5", LinkRule { duplicate: 0.5, ..LinkRule::default() }),
-            (&CORRUPT, "1%", LinkRule { corrupt: 0.01, ..LinkRule::default() }),
-            (
-                &CORRUPT_UNDETECTED,
-                "1%",
-                LinkRule { corrupt: 0.01, corrupt_undetected: true, ..LinkRule::default() },
-            ),
-            (&REORDER, "25%, 20ms", LinkRule { reorder: 0.25, reorder_us: 20_000, ..LinkRule::default() }),
-            (
-                &DELAY,
-                "100ms, jitter=20ms, pareto",
-                LinkRule {
-                    delay_us: 100_000,
-                    jitter_us: 20_000,
-                    distribution: ordeal_core::Distribution::Pareto,
-                    ..LinkRule::default()
-                },
-            ),
-            (
-                &RATE,
-                "256kbit, ramp=3s",
-                LinkRule { rate_bps: Some(256_000), ramp_us: 3_000_000, ..LinkRule::default() },
-            ),
-            (&FLAP, "300ms", LinkRule { flap_us: Some(300_000), ..LinkRule::default() }),
-            (&RESET, "2%", LinkRule { reset: 0.02, ..LinkRule::default() }),
-        ] {
-            assert_eq!(read(effect, text), Ok(rule), "{}({text})", effect.name);
+            let mut parameters = (kind.draw)(&mut Rng::new(1));
+            (kind.read)(&mut words, &mut parameters)?;
+            words.finish(kind.words)?;
+            (kind.rule)(&parameters)
         }
-        for (effect, text) in [
-            (&LOSS, "10%, 20%"),
-            (&LOSS, "0%"),
-            (&DELAY, "10ms, jitter=20ms"),
-            (&DELAY, "0ms"),
-            (&DELAY, "10ms, cauchy"),
-            (&RATE, "0kbit"),
-            (&RATE, "1tbit"),
-            (&FLAP, "1us"),
-            (&FLAP, "2h"),
+        let none = LinkRule::default;
+        assert_eq!(read(&LOSS, "10%"), Ok(LinkRule { loss: 0.1, ..none() }));
+        assert_eq!(read(&DUPLICATE, "0.5"), Ok(LinkRule { duplicate: 0.5, ..none() }));
+        assert_eq!(read(&CORRUPT, "1%"), Ok(LinkRule { corrupt: 0.01, ..none() }));
+        let undetected = LinkRule { corrupt: 0.01, corrupt_undetected: true, ..none() };
+        assert_eq!(read(&CORRUPT_UNDETECTED, "1%"), Ok(undetected));
+        assert_eq!(read(&REORDER, "25%, 20ms"), Ok(LinkRule { reorder: 0.25, reorder_us: 20_000, ..none() }));
+        let distribution = ordeal_core::Distribution::Pareto;
+        let delay = LinkRule { delay_us: 100_000, jitter_us: 20_000, distribution, ..none() };
+        assert_eq!(read(&DELAY, "100ms, jitter=20ms, pareto"), Ok(delay));
+        let rate = LinkRule { rate_bps: Some(256_000), ramp_us: 3_000_000, ..none() };
+        assert_eq!(read(&RATE, "256kbit, ramp=3s"), Ok(rate));
+        assert_eq!(read(&FLAP, "300ms"), Ok(LinkRule { flap_us: Some(300_000), ..none() }));
+        assert_eq!(read(&RESET, "2%"), Ok(LinkRule { reset: 0.02, ..none() }));
+        for (name, text) in [
+            ("loss", "10%, 20%"),
+            ("loss", "0%"),
+            ("delay", "10ms, jitter=20ms"),
+            ("delay", "0ms"),
+            ("delay", "10ms, cauchy"),
+            ("rate", "0kbit"),
+            ("rate", "1tbit"),
+            ("flap", "1us"),
+            ("flap", "2h"),
         ] {
-            assert!(read(effect, text).is_err(), "{}({text})", effect.name);
+            assert!(
+                fault(name).read(Words::parse(text), &mut Rng::new(1), 3, false).is_err(),
+                "{name}({text})"
+            );
         }
+    }
+
+    fn fault(name: &str) -> Box<dyn ordeal_core::Fault> {
+        (crate::find(name).unwrap().build)(&Arc::default())
     }
 
     #[test]
     fn invalid_plans_are_refused() {
-        for (effect, parameters, why) in [
-            (&LOSS, json!({"share": 2}), "expected 0.01 to 1"),
-            (&LOSS, json!({"share": 0.1, "chance": 1}), "unknown field"),
-            (&LOSS, json!({}), "missing field"),
-            (&DELAY, json!({"delay_ms": -1}), "`delay_ms` is -1"),
-            (&DELAY, json!({"delay_ms": 1, "distribution": "cauchy"}), "expected {"),
-            (&RATE, json!({"kbit": 0}), "`kbit` is 0"),
-            (&FLAP, json!({"period_ms": "1s"}), "expected {"),
+        for (name, mut args, why) in [
+            ("loss", json!({"share": 2}), "expected 0.01 to 1"),
+            ("loss", json!({"share": 0.1, "chance": 1}), "unknown field"),
+            ("loss", json!({}), "missing field"),
+            ("delay", json!({"delay_ms": -1}), "`delay_ms` is -1"),
+            ("delay", json!({"delay_ms": 1, "distribution": "cauchy"}), "expected {"),
+            ("delay", json!({"delay_ms": 1, "jitter_ms": null}), "null, expected f64"),
+            ("rate", json!({"kbit": 0}), "`kbit` is 0"),
+            ("flap", json!({"period_ms": "1s"}), "expected {"),
         ] {
-            let error = (effect.rule)(&parameters).unwrap_err();
-            assert!(error.contains(why), "{parameters}: {error}");
+            args["links"] = json!("all");
+            let error = fault(name).check(&args, 3).unwrap_err();
+            assert!(error.contains(why), "{args}: {error}");
         }
-        let half = (DELAY.rule)(&json!({"delay_ms": 0.5})).unwrap();
+        let half = rule(&DELAY, json!({"delay_ms": 0.5}));
         assert_eq!((half.delay_us, half.jitter_us), (500, 0), "fractions are valid, and jitter is optional");
     }
 }

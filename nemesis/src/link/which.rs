@@ -13,6 +13,7 @@ use ordeal_core::{End, Rng, Words, names};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::args::present;
 use crate::ends::{Links, between_nodes, with_clients};
 use crate::selection::{self, Selection};
 
@@ -22,16 +23,16 @@ pub(crate) const WORDS: &str = "links: node names (n1, n3), a number of nodes, o
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Direction {
+pub(crate) enum Direction {
     #[default]
     Both,
     From,
     To,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-enum Which {
+pub(crate) enum Which {
     Word(Word),
     Nodes(Nodes),
     Pairs(Pairs),
@@ -39,72 +40,76 @@ enum Which {
     Primary(Primary),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Word {
+pub(crate) enum Word {
     All,
     Clients,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Nodes {
+pub(crate) struct Nodes {
     nodes: Vec<usize>,
-    #[serde(default)]
-    direction: Direction,
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    direction: Option<Direction>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Pairs {
+pub(crate) struct Pairs {
     pairs: Vec<(usize, usize)>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Clients {
+pub(crate) struct Clients {
     clients: Vec<usize>,
-    #[serde(default)]
-    direction: Direction,
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    direction: Option<Direction>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Primary {
+pub(crate) struct Primary {
     primary: Direction,
 }
 
-/// Selects all links between this node and the others.
-pub(crate) fn of_node(node: usize) -> Value {
-    json!({ "nodes": [node], "direction": Direction::Both })
-}
+impl Which {
+    /// The links between these nodes and the others.
+    pub(crate) fn of_nodes(nodes: Vec<usize>, direction: Direction) -> Self {
+        Which::Nodes(Nodes { nodes, direction: Some(direction) })
+    }
 
-/// Checks a selection before the run, so not what `primary` resolves to.
-pub(crate) fn check(which: &Value, nodes: usize) -> Result<(), String> {
-    // Any node can stand for the primary here.
-    resolve(which, &[0], nodes).map(drop)
-}
+    fn of_clients(clients: Vec<usize>, direction: Direction) -> Self {
+        Which::Clients(Clients { clients, direction: Some(direction) })
+    }
 
-fn expected(why: Option<&str>, which: &Value) -> String {
-    let why = why.map_or_else(String::new, |why| format!("{why}; "));
-    format!("{why}{EXPECTED}, found {}", names::named(which))
-}
+    /// Parses a selection, which users may have edited.
+    pub(crate) fn parse(json: &Value) -> Result<Self, String> {
+        Which::deserialize(json).map_err(|_| format!("`links`: {EXPECTED}, found {}", names::named(json)))
+    }
 
-/// The selected links among this number of nodes; at least one.
-pub(crate) fn resolve(which: &Value, primaries: &[usize], nodes: usize) -> Result<Links, String> {
-    let parsed = Which::deserialize(which).map_err(|_| expected(None, which))?;
-    links(&parsed, primaries, nodes).map_err(|why| expected(Some(&why), which))
+    /// The selected links among this number of nodes; at least one.
+    pub(crate) fn resolve(&self, primaries: &[usize], nodes: usize) -> Result<Links, String> {
+        let invalid = |why| format!("`links`: {why}; {EXPECTED}, found {}", names::named(&json!(self)));
+        links(self, primaries, nodes).map_err(invalid)
+    }
 }
 
 fn links(which: &Which, primaries: &[usize], nodes: usize) -> Result<Links, String> {
     let links: Links = match which {
         Which::Word(Word::All) => between_nodes(nodes).collect(),
         Which::Word(Word::Clients) => with_clients(0..nodes).collect(),
-        Which::Nodes(Nodes { nodes: these, direction }) => of_nodes(these, *direction, nodes)?,
+        Which::Nodes(Nodes { nodes: these, direction }) => {
+            of_nodes(these, direction.unwrap_or_default(), nodes)?
+        }
         Which::Primary(Primary { primary }) => of_nodes(primaries, *primary, nodes)?,
         Which::Clients(Clients { clients, direction }) => {
             let these = selection::checked(clients, nodes)?;
-            with_clients(these).filter(|(from, _)| goes(*direction, *from != End::Clients)).collect()
+            with_clients(these)
+                .filter(|(from, _)| goes(direction.unwrap_or_default(), *from != End::Clients))
+                .collect()
         }
         Which::Pairs(Pairs { pairs }) => {
             for &(from, to) in pairs {
@@ -122,10 +127,8 @@ fn links(which: &Which, primaries: &[usize], nodes: usize) -> Result<Links, Stri
 fn of_nodes(these: &[usize], direction: Direction, nodes: usize) -> Result<Links, String> {
     let these = selection::checked(these, nodes)?;
     let named = |end| matches!(end, End::Node(node) if these.contains(&node));
-    let meant = |&(from, to): &(End, End)| match direction {
-        Direction::Both => named(from) || named(to),
-        Direction::From => named(from),
-        Direction::To => named(to),
+    let meant = |&(from, to): &(End, End)| {
+        named(from) && goes(direction, true) || named(to) && goes(direction, false)
     };
     Ok(between_nodes(nodes).filter(meant).collect())
 }
@@ -140,11 +143,11 @@ fn goes(direction: Direction, leaves: bool) -> bool {
 }
 
 /// Draws mostly all links or those of one node, sometimes client links or a single one.
-pub(crate) fn draw(rng: &mut Rng, nodes: usize, has_primary: bool, with_clients: bool) -> Value {
+pub(crate) fn draw(rng: &mut Rng, nodes: usize, has_primary: bool, with_clients: bool) -> Which {
     let node = rng.below(nodes as u64) as usize;
-    let direction = json!(*rng.pick(&[Direction::Both, Direction::Both, Direction::From, Direction::To]));
+    let direction = *rng.pick(&[Direction::Both, Direction::Both, Direction::From, Direction::To]);
     if nodes < 2 {
-        return json!({ "clients": [node], "direction": direction });
+        return Which::of_clients(vec![node], direction);
     }
     let mut choices = vec!["all", "all", "all", "one", "one", "one", "pair"];
     choices.extend(with_clients.then_some("clients"));
@@ -152,27 +155,27 @@ pub(crate) fn draw(rng: &mut Rng, nodes: usize, has_primary: bool, with_clients:
         choices.extend(["primary", "primary"]);
     }
     match *rng.pick(&choices) {
-        "one" => json!({ "nodes": [node], "direction": direction }),
-        "clients" => json!({ "clients": [node], "direction": direction }),
-        "primary" => json!({ "primary": direction }),
+        "one" => Which::of_nodes(vec![node], direction),
+        "clients" => Which::of_clients(vec![node], direction),
+        "primary" => Which::Primary(Primary { primary: direction }),
         "pair" => {
             let other = (node + rng.between(1, nodes as u64 - 1) as usize) % nodes;
-            json!({ "pairs": [[node, other]] })
+            Which::Pairs(Pairs { pairs: vec![(node, other)] })
         }
-        _ => json!("all"),
+        _ => Which::Word(Word::All),
     }
 }
 
-/// Takes the words that select links, if any. Returns the value of `"links"` in a plan.
+/// Takes the words that select links, if any.
 pub(crate) fn read(
     words: &mut Words,
     rng: &mut Rng,
     nodes: usize,
     has_primary: bool,
-) -> Result<Option<Value>, String> {
+) -> Result<Option<Which>, String> {
     let pairs = read_pairs(words, nodes)?;
     if !pairs.is_empty() {
-        return Ok(Some(json!({ "pairs": pairs })));
+        return Ok(Some(Which::Pairs(Pairs { pairs })));
     }
     let direction = match (words.flag("from"), words.flag("to")) {
         (true, false) => Some(Direction::From),
@@ -181,29 +184,22 @@ pub(crate) fn read(
         (false, false) => None,
     };
     let clients = words.flag("clients");
-    let selection = selection::read(words, rng, nodes, has_primary)?;
-    let mut which = match (selection, clients) {
+    let way = direction.unwrap_or_default();
+    let no_links = |word| format!("`{word}` does not select links; expected {WORDS}");
+    Ok(Some(match (selection::read(words, rng, nodes, has_primary)?, clients) {
         (None, false) if direction.is_none() => return Ok(None),
         (None, false) => return Err(format!("`from` and `to` need nodes; expected {WORDS}")),
-        (None, true) if direction.is_none() => return Ok(Some(json!("clients"))),
-        (None, true) => json!({ "clients": (0..nodes).collect::<Vec<_>>() }),
-        (Some(Selection::LastAcknowledged), _) => {
-            return Err(format!("`last-acknowledged` does not select links; expected {WORDS}"));
-        }
-        (Some(Selection::ThatNode), _) => {
-            return Err(format!("`that-node` does not select links; expected {WORDS}"));
-        }
-        (Some(Selection::These(these)), true) => json!({ "clients": these }),
-        (Some(Selection::These(these)), false) => json!({ "nodes": these }),
+        (None, true) if direction.is_none() => Which::Word(Word::Clients),
+        (None, true) => Which::of_clients((0..nodes).collect(), way),
+        (Some(Selection::LastAcknowledged), _) => return Err(no_links("last-acknowledged")),
+        (Some(Selection::ThatNode), _) => return Err(no_links(selection::THAT_NODE)),
+        (Some(Selection::These(these)), true) => Which::of_clients(these, way),
+        (Some(Selection::These(these)), false) => Which::of_nodes(these, way),
         (Some(_), true) => return Err("with `clients`, select all nodes or name them".to_owned()),
-        (Some(Selection::Primary), false) => {
-            return Ok(Some(json!({ "primary": direction.unwrap_or_default() })));
-        }
-        (Some(Selection::All), false) if direction.is_none() => return Ok(Some(json!("all"))),
+        (Some(Selection::Primary), false) => Which::Primary(Primary { primary: way }),
+        (Some(Selection::All), false) if direction.is_none() => Which::Word(Word::All),
         (Some(Selection::All), false) => return Err("`all` already includes both directions".to_owned()),
-    };
-    which["direction"] = json!(direction.unwrap_or_default());
-    Ok(Some(which))
+    }))
 }
 
 /// Takes all of `n1>n2` and `n1-n2`.
@@ -231,8 +227,7 @@ mod tests {
     use super::*;
 
     fn count(which: &Value, nodes: usize) -> Result<usize, String> {
-        let parsed = Which::deserialize(which).map_err(|e| e.to_string())?;
-        links(&parsed, &[1], nodes).map(|links| links.len())
+        Which::parse(which)?.resolve(&[1], nodes).map(|links| links.len())
     }
 
     #[test]
@@ -272,7 +267,7 @@ mod tests {
     fn drawn_selections_can_be_resolved() {
         for nodes in 1..=7 {
             for seed in 0..200 {
-                let which = draw(&mut Rng::new(seed), nodes, seed % 2 == 0, true);
+                let which = json!(draw(&mut Rng::new(seed), nodes, seed % 2 == 0, true));
                 assert!(count(&which, nodes.max(2)).is_ok(), "{which}");
                 assert!(seed % 2 == 0 || which["primary"].is_null(), "{which}");
             }
@@ -284,7 +279,7 @@ mod tests {
         let read = |text: &str| {
             let mut words = Words::parse(text);
             let which = read(&mut words, &mut Rng::new(1), 5, true)?;
-            words.finish("no more").map(|()| which)
+            words.finish("no more").map(|()| which.map(|which| json!(which)))
         };
         for (text, which) in [
             ("n1, n3", json!({"nodes": [0, 2], "direction": "both"})),

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use ordeal_core::{End, names};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::variants::{OneWay, Variant};
 use crate::args::parts;
@@ -73,12 +73,6 @@ impl Shape {
         Shape::deserialize(args).map_err(|e| format!("{e}; {EXPECTED}; found {}", names::named(args)))
     }
 
-    /// The arguments in a plan, which [`Shape::parse`] reads.
-    pub(crate) fn to_args(&self) -> Value {
-        // Shapes only have numbers, lists and names, so this can't fail.
-        serde_json::to_value(self).unwrap_or_default()
-    }
-
     /// The same shape with one or half of the nodes on a named side, or of its links.
     pub(crate) fn narrowed(&self) -> Vec<Shape> {
         let each = |nodes: &[usize], shape: &dyn Fn(Vec<usize>) -> Shape| -> Vec<Shape> {
@@ -115,9 +109,9 @@ impl Shape {
             }
             Ok(links)
         });
-        let links = links.map_err(|why| format!("{why}; in {}", names::named(&self.to_args())))?;
+        let links = links.map_err(|why| format!("{why}; in {}", names::named(&json!(self))))?;
         if links.is_empty() {
-            return Err(format!("{} cuts no link between {nodes} nodes", names::named(&self.to_args())));
+            return Err(format!("{} cuts no link between {nodes} nodes", names::named(&json!(self))));
         }
         Ok(links)
     }
@@ -263,7 +257,6 @@ pub(crate) fn others(these: &[usize], nodes: usize) -> Vec<usize> {
 #[cfg(test)]
 mod tests {
     use ordeal_core::Rng;
-    use serde_json::json;
 
     use super::*;
 

@@ -1,10 +1,9 @@
 //! Which steps of a schedule exclude each other, so that they can't be active at the same time.
 
 use ordeal_core::{FaultStep, Lock};
-use serde::Deserialize;
 
 use crate::Excludes;
-use crate::kinds::Targets;
+use crate::registry::Registry;
 use crate::selection::Selection;
 
 /// How long, at most, before the nodes go down a fault begins if [`find_alive`] moves it.
@@ -36,14 +35,14 @@ pub(super) fn exclude(drawn: &FaultStep, other: &FaultStep) -> bool {
 /// the run, and the injection waits for its nodes then.
 fn planned_locks(step: &FaultStep) -> Vec<Lock> {
     let Some(spec) = crate::find(&step.fault).map(crate::Kind::spec) else { return Vec::new() };
-    let nodes = match (spec.targets, Selection::of(&step.args)) {
-        _ if spec.queue.is_some() => return vec![Lock::cluster(spec.name)],
-        (Targets::Nodes, Ok(Selection::All)) => return vec![Lock::cluster(spec.resource())],
-        (Targets::Nodes, Ok(Selection::These(nodes))) => nodes,
-        (Targets::Own, _) => Vec::deserialize(&step.args["order"]).unwrap_or_default(),
+    match Registry::BUILT_IN.subject(step) {
+        _ if spec.queue.is_some() => vec![Lock::cluster(spec.name)],
+        Some(Selection::All) => vec![Lock::cluster(spec.resource())],
+        Some(Selection::These(nodes)) => {
+            nodes.into_iter().map(|node| Lock::node(spec.resource(), node)).collect()
+        }
         _ => Vec::new(),
-    };
-    nodes.into_iter().map(|node| Lock::node(spec.resource(), node)).collect()
+    }
 }
 
 /// Whether two steps need the same lock at the same time.

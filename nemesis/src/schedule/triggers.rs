@@ -2,7 +2,8 @@
 
 use ordeal_core::{FaultStep, Trigger, names};
 
-use crate::selection::{self, NO_PRIMARY};
+use crate::registry::Registry;
+use crate::selection::{NO_PRIMARY, Selection, THAT_NODE};
 
 /// How triggers are written, and what they mean.
 pub const TRIGGERS: &[(&str, &str)] = &[
@@ -78,17 +79,14 @@ pub struct RunFacts<'a> {
 /// The first mistake, and what to write instead.
 pub fn check_triggers(steps: &[FaultStep], run: RunFacts<'_>) -> Result<(), String> {
     let wrong = |step: &FaultStep| {
-        let for_primary = selection::is_for(&step.args, selection::PRIMARY) && !run.has_primary;
-        let for_event = selection::is_for(&step.args, selection::THAT_NODE) && step.trigger.is_none();
         let awaited = step.trigger.as_ref().and_then(|trigger| impossible(trigger, run));
-        for_primary.then(|| NO_PRIMARY.to_owned()).or(awaited).or_else(|| {
-            for_event.then(|| {
-                format!(
-                    "`{}` is the node of a trigger, and there is none; add {EXPECTED}",
-                    selection::THAT_NODE
-                )
-            })
-        })
+        match Registry::BUILT_IN.subject(step) {
+            Some(Selection::Primary) if !run.has_primary => Some(NO_PRIMARY.to_owned()),
+            Some(Selection::ThatNode) if step.trigger.is_none() => {
+                Some(format!("`{THAT_NODE}` is the node of a trigger, and there is none; add {EXPECTED}"))
+            }
+            _ => awaited,
+        }
     };
     let wrong = steps.iter().find_map(|step| Some(format!("{}: {}", step.fault, wrong(step)?)));
     wrong.map_or(Ok(()), Err)
@@ -136,30 +134,34 @@ mod tests {
     #[test]
     fn impossible_triggers_are_refused() {
         let run = RunFacts { nodes: 3, has_primary: false, functions: Some(&["read", "transfer"]) };
-        let check = |args: Value, event: Option<&str>, run| {
+        let check = |fault: &str, args: Value, event: Option<&str>, run| {
             let trigger = event.map(|event| {
                 let words: Vec<&str> = event.split(' ').collect();
                 read(words[0], &words[1..]).unwrap()
             });
-            check_triggers(&[FaultStep { at_ms: 0, for_ms: 1, fault: "kill".to_owned(), args, trigger }], run)
+            check_triggers(&[FaultStep { at_ms: 0, for_ms: 1, fault: fault.to_owned(), args, trigger }], run)
         };
-        for (args, event, why) in [
-            (json!({"nodes": "primary"}), None, "name a node"),
-            (json!({"shape": "primary"}), Some("after writes"), "name a node"),
-            (json!({"links": {"primary": "both"}}), None, "name a node"),
-            (json!({"nodes": "that-node"}), None, "there is none"),
-            (json!({}), Some("after 3 transfr"), "did you mean `transfer`?"),
-            (json!({}), Some("during write by n4"), "n1 to n3"),
-            (json!({}), Some("when primary"), "on 'log text'"),
+        for (fault, args, event, why) in [
+            ("kill", json!({"nodes": "primary"}), None, "name a node"),
+            ("partition", json!({"shape": "primary"}), Some("after writes"), "name a node"),
+            ("loss", json!({"links": {"primary": "both"}, "share": 0.1}), None, "name a node"),
+            ("kill", json!({"nodes": "that-node"}), None, "there is none"),
+            ("partition", json!({"shape": "that-node"}), None, "there is none"),
+            ("kill", json!({}), Some("after 3 transfr"), "did you mean `transfer`?"),
+            ("kill", json!({}), Some("during write by n4"), "n1 to n3"),
+            ("kill", json!({}), Some("when primary"), "on 'log text'"),
         ] {
-            let refused = check(args, event, run).unwrap_err();
-            assert!(refused.starts_with("kill: ") && refused.contains(why), "{event:?}: {refused}");
+            let refused = check(fault, args, event, run).unwrap_err();
+            assert!(
+                refused.starts_with(&format!("{fault}: ")) && refused.contains(why),
+                "{event:?}: {refused}"
+            );
         }
         for event in [Some("after 3 transfer"), Some("during write by n3"), Some("on 'x'"), None] {
-            assert_eq!(check(json!({"nodes": [1]}), event, run), Ok(()), "{event:?}");
+            assert_eq!(check("kill", json!({"nodes": [1]}), event, run), Ok(()), "{event:?}");
         }
-        assert_eq!(check(json!({"nodes": "that-node"}), Some("after writes"), run), Ok(()));
+        assert_eq!(check("kill", json!({"nodes": "that-node"}), Some("after writes"), run), Ok(()));
         let command = RunFacts { functions: None, ..run };
-        assert!(check(json!({}), Some("after writes"), command).unwrap_err().contains("command"));
+        assert!(check("kill", json!({}), Some("after writes"), command).unwrap_err().contains("command"));
     }
 }

@@ -9,7 +9,6 @@ mod clock;
 mod cluster;
 mod disk;
 mod links;
-mod operators;
 mod partitions;
 mod process;
 mod real;

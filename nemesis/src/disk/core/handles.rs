@@ -19,6 +19,7 @@ use nix::unistd::{Whence, lseek};
 use super::super::undo::Content;
 use super::super::writeback::PAGE;
 use super::{Core, Entry, Handle};
+use crate::mutex::lock;
 
 /// What a call syncs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -249,7 +250,7 @@ impl Core {
         let _alive = self.alive()?;
         let handle = self.handle(handle)?;
         let Handle::Directory { ino, entries } = &*handle else { return Err(Errno::ENOTDIR) };
-        let mut entries = entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = lock(entries);
         if from_start {
             *entries = Arc::new(self.list(*ino)?);
         }

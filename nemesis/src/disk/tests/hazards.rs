@@ -1,10 +1,9 @@
 //! Rules on a mounted disk.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::Write;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
@@ -12,7 +11,7 @@ use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
 
 use super::super::{Action, Call, Rule};
-use super::{Home, sandboxed, until};
+use super::{Home, append, until, with_disk};
 
 fn rule(calls: &[Call], path: Option<&str>, action: Action) -> Vec<Rule> {
     vec![Rule { calls: calls.to_vec(), path: path.map(str::to_owned), chance: 1.0, action }]
@@ -22,14 +21,9 @@ fn errno<T>(result: std::io::Result<T>) -> Option<Errno> {
     result.err().and_then(|e| e.raw_os_error()).map(Errno::from_raw)
 }
 
-fn append(path: &Path) -> File {
-    OpenOptions::new().create(true).append(true).open(path).unwrap()
-}
-
 #[test]
 fn only_matching_calls_fail() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         fs::create_dir(home.path("d")).unwrap();
         let mut log = append(&home.path("d/x.wal"));
         let error = |errno| Action::Error(errno);
@@ -60,7 +54,7 @@ fn only_matching_calls_fail() {
         ] {
             home.disk.set_rules("t", rule(&[call], None, error(Errno::EROFS)), 1);
             // The kernel may still use its cache, which is invalidated in the background.
-            until("the call fails", || action(&home) == Some(Errno::EROFS));
+            until("the call fails", || action(home) == Some(Errno::EROFS));
             home.disk.clear_rules("t");
             assert_eq!(fs::read(home.path("other")).unwrap(), b"fine", "{call:?}");
             assert!(!home.path("new").exists(), "{call:?}");
@@ -71,8 +65,7 @@ fn only_matching_calls_fail() {
 
 #[test]
 fn a_full_disk_refuses_calls_that_need_space() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         fs::write(home.path("file"), vec![1; 8192]).unwrap();
         let file = File::options().write(true).open(home.path("file")).unwrap();
         home.disk.set_rules("t", rule(&[], None, Action::Full), 1);
@@ -94,8 +87,7 @@ fn a_full_disk_refuses_calls_that_need_space() {
 
 #[test]
 fn delayed_calls_do_not_delay_others() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         let delay = |us: u64| rule(&[Call::Fsync], Some("slow*"), Action::Delay { us });
         // One file each, because the kernel serialises the syncs of a file.
         let slow = |i: usize| home.path(&format!("slow{i}"));
@@ -127,8 +119,7 @@ fn delayed_calls_do_not_delay_others() {
 
 #[test]
 fn bits_flip_in_reads_and_writes_only_while_a_rule_is_set() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         let good = vec![0x55; 16 * 4096];
         fs::write(home.path("file"), &good).unwrap();
         let flipped =
@@ -150,8 +141,7 @@ fn bits_flip_in_reads_and_writes_only_while_a_rule_is_set() {
 
 #[test]
 fn a_delayed_sync_does_not_complete_when_its_caller_is_killed() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         home.disk.set_rules("t", rule(&[Call::Fsync], None, Action::Delay { us: 60_000_000 }), 1);
         let mut writer = std::process::Command::new("dd");
         writer

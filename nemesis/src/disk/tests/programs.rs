@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 use super::super::{Call, Trap, TrapHit};
-use super::{BOUND, Home, has_python, sandboxed, say, shell, until};
+use super::{BOUND, Home, need_python, sandboxed, say, shell, until, with_disk};
 
 /// Starts a program in a process group of its own.
 fn start(program: &str, args: &[&str], home: &Home) -> Child {
@@ -83,9 +83,7 @@ print(db.execute('select count(*) from t').fetchone()[0] if tables else 0)";
 #[test]
 fn sqlite_keeps_synced_transactions() {
     sandboxed(|| {
-        if !has_python("sqlite3") {
-            ordeal_testing::skip("no python3 with sqlite3");
-        }
+        need_python("sqlite3");
         for (synchronous, torn) in [("full", 0.0), ("full", 0.5), ("off", 0.0)] {
             let home = Home::new();
             let mut child = start("python3", &["-c", SQLITE, synchronous], &home);
@@ -141,23 +139,17 @@ os.kill(os.getpid(), 9)";
 
 #[test]
 fn file_locks_work() {
-    sandboxed(|| {
-        if !has_python("fcntl") {
-            ordeal_testing::skip("no python3");
-        }
-        let home = Home::new();
+    with_disk(|home| {
+        need_python("fcntl");
         assert_eq!(shell(&format!("python3 - <<'END'\n{LOCKS}\nEND"), &home.path("")), "ok\n");
     });
 }
 
 #[test]
 fn msync_syncs_changes_of_mapped_files() {
-    sandboxed(|| {
-        if !has_python("mmap") {
-            ordeal_testing::skip("no python3");
-        }
-        let home = Home::new();
-        start("python3", &["-c", MAPPED], &home).wait().unwrap();
+    with_disk(|home| {
+        need_python("mmap");
+        start("python3", &["-c", MAPPED], home).wait().unwrap();
         // The death of the process loses no changes of the shared mapping; only a power loss does.
         let page = |bytes: &[u8], page: usize| bytes.get(page * 4096).copied().map(char::from);
         let bytes = fs::read(home.path("map")).unwrap();
@@ -173,8 +165,7 @@ fn msync_syncs_changes_of_mapped_files() {
 
 #[test]
 fn an_unpacked_archive_is_identical() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         // Hundreds of files, with links, a pipe, a sparse file, and unusual modes and times.
         let source = home.outside("source");
         fs::create_dir(&source).unwrap();
@@ -205,8 +196,7 @@ fn an_unpacked_archive_is_identical() {
 
 #[test]
 fn git_works_on_a_disk() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         if !Command::new("git").arg("--version").output().is_ok_and(|o| o.status.success()) {
             ordeal_testing::skip("no git");
         }

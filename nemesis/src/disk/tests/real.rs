@@ -14,16 +14,11 @@ use nix::fcntl::{AT_FDCWD, FallocateFlags, RenameFlags, fallocate, renameat2};
 use nix::sys::statvfs::statvfs;
 
 use super::super::{Lost, Unsynced};
-use super::{Home, sandboxed, say, shell, until};
-
-fn append(path: &Path) -> File {
-    OpenOptions::new().create(true).append(true).open(path).unwrap()
-}
+use super::{Home, append, sandboxed, say, shell, until, with_disk};
 
 #[test]
 fn a_mounted_disk_is_an_ordinary_file_system() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         // Appends through two handles alternately.
         let (mut one, mut two) = (append(&home.path("log")), append(&home.path("log")));
         for _ in 0..3 {
@@ -115,8 +110,7 @@ fn a_mounted_disk_is_an_ordinary_file_system() {
 
 #[test]
 fn large_directories_are_listed_completely_while_files_are_removed() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         let names: BTreeSet<String> = (0..3_000).map(|i| format!("file-with-a-long-name-{i}")).collect();
         for name in &names {
             File::create(home.path(name)).unwrap();
@@ -138,8 +132,7 @@ fn large_directories_are_listed_completely_while_files_are_removed() {
 
 #[test]
 fn only_synced_records_survive() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         for (name, sync_every, flags, survive) in [
             ("each", 1, 0, 400),
             ("tenth", 10, 0, 400),
@@ -169,8 +162,7 @@ fn only_synced_records_survive() {
 
 #[test]
 fn directory_operations_survive_only_if_a_sync_follows() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         fs::write(home.path("config"), "old").unwrap();
         fs::create_dir(home.path("gone")).unwrap();
         fs::write(home.path("gone/file"), "in it").unwrap();
@@ -196,8 +188,7 @@ fn directory_operations_survive_only_if_a_sync_follows() {
 
 #[test]
 fn fdatasync_after_overwriting_in_place_syncs_no_directory_operations() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         fs::write(home.path("log"), vec![0; 16 * 4096]).unwrap();
         fs::write(home.path("tmp"), "new").unwrap();
         let log = File::options().write(true).open(home.path("log")).unwrap();
@@ -230,8 +221,7 @@ fn fdatasync_after_overwriting_in_place_syncs_no_directory_operations() {
 
 #[test]
 fn torn_writes_keep_some_pages() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         fs::write(home.path("file"), vec![b'A'; 64 * 4096]).unwrap();
         let file = File::options().write(true).open(home.path("file")).unwrap();
         file.sync_all().unwrap();
@@ -250,8 +240,7 @@ fn torn_writes_keep_some_pages() {
 
 #[test]
 fn files_can_be_changed_while_the_disk_is_offline() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         fs::write(home.path("file"), "unsynced").unwrap();
         fs::write(home.path("gone"), "").unwrap();
         fs::remove_file(home.path("gone")).unwrap();
@@ -274,8 +263,7 @@ fn files_can_be_changed_while_the_disk_is_offline() {
 
 #[test]
 fn writes_through_an_old_mount_fail() {
-    sandboxed(|| {
-        let home = Home::new();
+    with_disk(|home| {
         let mut old = append(&home.path("log"));
         old.write_all(b"synced").unwrap();
         old.sync_all().unwrap();

@@ -9,25 +9,24 @@ use std::time::Duration;
 use ordeal_core::arguments::{log_between, time_us};
 use ordeal_core::{Distribution, LinkRule, Rng, Words};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
-use super::{ARRIVAL, LinkKind, Means, ms_to_us, spread_out, us_to_ms};
-use crate::args::parse;
+use super::{ARRIVAL, LinkKind, Means, Number, spread_out};
+use crate::args::present;
 use crate::in_force::delay_us_max;
 use crate::link::burst::Burst;
 use crate::link::judge::{Case, Verdict};
 
-const EXPECTED: &str = r#"{"delay_ms": 100, "jitter_ms": 20, "distribution": "uniform", "normal" or "pareto"}, the last two optional"#;
 /// Fewer arrivals are inconclusive.
 const ARRIVALS_MIN: usize = 5;
 /// How late datagrams may be in addition, on a busy machine.
 const LATE_US_MAX: u64 = 250_000;
 
-pub(crate) static DELAY: LinkKind = LinkKind {
+pub(crate) static DELAY: LinkKind<Parameters> = LinkKind {
     clients: true,
     name: "delay",
     about: "delay packets on some links, with or without jitter",
     words: "a delay (100ms), jitter=TIME, uniform, normal or pareto",
+    expected: r#"{"delay_ms": 100, "jitter_ms": 20, "distribution": "uniform", "normal" or "pareto"}, the last two optional"#,
     draw,
     read,
     rule,
@@ -45,17 +44,17 @@ enum Scatter {
     Pareto,
 }
 
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Parameters {
-    delay_ms: f64,
-    #[serde(default)]
-    jitter_ms: f64,
-    #[serde(default)]
-    distribution: Scatter,
+pub(crate) struct Parameters {
+    delay_ms: Number,
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    jitter_ms: Option<Number>,
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    distribution: Option<Scatter>,
 }
 
-fn draw(rng: &mut Rng) -> Value {
+fn draw(rng: &mut Rng) -> Parameters {
     let delay_us = log_between(rng, 1_000, 500_000);
     // Rounded, to keep plans readable.
     let delay_us = delay_us - delay_us % 100;
@@ -64,33 +63,36 @@ fn draw(rng: &mut Rng) -> Value {
         part => delay_us / [10, 2][part as usize - 1] / 100 * 100,
     };
     let scatter = *rng.pick(&[Scatter::Uniform, Scatter::Normal, Scatter::Pareto]);
-    json!({ "delay_ms": us_to_ms(delay_us), "jitter_ms": us_to_ms(jitter_us), "distribution": scatter })
+    Parameters {
+        delay_ms: Number::ms(delay_us),
+        jitter_ms: Some(Number::ms(jitter_us)),
+        distribution: Some(scatter),
+    }
 }
 
-fn read(words: &mut Words, parameters: &mut Value) -> Result<(), String> {
+fn read(words: &mut Words, parameters: &mut Parameters) -> Result<(), String> {
     if let Some(us) = words.take(time_us) {
-        parameters["delay_ms"] = us_to_ms(us);
+        parameters.delay_ms = Number::ms(us);
         // The jitter was drawn for another delay.
-        parameters["jitter_ms"] = json!(0);
+        parameters.jitter_ms = Some(Number::ZERO);
     }
     if let Some(us) = words.value("jitter", "a time like 20ms", time_us)? {
-        parameters["jitter_ms"] = us_to_ms(us);
+        parameters.jitter_ms = Some(Number::ms(us));
     }
-    if let Some(scatter) = words.take(|word| serde_json::from_value::<Scatter>(json!(word)).ok()) {
-        parameters["distribution"] = json!(scatter);
-    }
-    // Rejects what would be invalid in a plan.
-    rule(parameters).map(drop)
+    let scatter = words.take(|word| serde_json::from_value(word.into()).ok());
+    parameters.distribution = scatter.or(parameters.distribution);
+    Ok(())
 }
 
-fn rule(parameters: &Value) -> Result<LinkRule, String> {
-    let Parameters { delay_ms, jitter_ms, distribution } = parse(parameters, EXPECTED)?;
-    let delay_us = ms_to_us("delay_ms", delay_ms, 0.1)?;
-    let jitter_us = ms_to_us("jitter_ms", jitter_ms, 0.0)?;
+fn rule(parameters: &Parameters) -> Result<LinkRule, String> {
+    let jitter_ms = parameters.jitter_ms.unwrap_or(Number::ZERO);
+    let delay_us = parameters.delay_ms.us("delay_ms", 0.1)?;
+    let jitter_us = jitter_ms.us("jitter_ms", 0.0)?;
     if jitter_us > delay_us {
-        return Err(format!("`jitter_ms` ({jitter_ms}) must not exceed `delay_ms` ({delay_ms})"));
+        let delay_ms = parameters.delay_ms.get();
+        return Err(format!("`jitter_ms` ({}) must not exceed `delay_ms` ({delay_ms})", jitter_ms.get()));
     }
-    let distribution = match distribution {
+    let distribution = match parameters.distribution.unwrap_or_default() {
         Scatter::Uniform => Distribution::Uniform,
         Scatter::Normal => Distribution::Normal,
         Scatter::Pareto => Distribution::Pareto,

@@ -5,28 +5,26 @@
 use std::time::Duration;
 
 use ordeal_core::arguments::{log_between, time_us};
-use ordeal_core::{LinkRule, Rng, Words};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use ordeal_core::{LinkRule, Words};
+use serde::{Deserialize, Serialize};
 
-use super::{ARRIVAL, LinkKind, Means, ms_to_us, us_to_ms};
-use crate::args::parse;
+use super::{ARRIVAL, LinkKind, Means, Number};
 use crate::in_force::delay_us_max;
 use crate::link::burst::{Burst, DATAGRAM_BYTES, Deliveries};
 use crate::link::judge::{Case, Verdict};
 
-const EXPECTED: &str = r#"{"period_ms": 300}"#;
 /// The maximum number of datagrams per period; at most one every two milliseconds.
 const A_TURN: u64 = 60;
 /// Longer periods would take too long to prove.
 const TURN_MS_MAX: f64 = 2_000.0;
 
-pub(crate) static FLAP: LinkKind = LinkKind {
+pub(crate) static FLAP: LinkKind<Parameters> = LinkKind {
     clients: true,
     name: "flap",
     about: "take some links down and up periodically",
     words: "a period (300ms)",
-    draw: |rng: &mut Rng| json!({ "period_ms": log_between(rng, 100, 1_000) }),
+    expected: r#"{"period_ms": 300}"#,
+    draw: |rng| Parameters { period_ms: Number::Integer(log_between(rng, 100, 1_000)) },
     read,
     rule,
     means: Means::Row(turns, |rule, seen| {
@@ -35,25 +33,25 @@ pub(crate) static FLAP: LinkKind = LinkKind {
     judge,
 };
 
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Parameters {
-    period_ms: f64,
+pub(crate) struct Parameters {
+    period_ms: Number,
 }
 
-fn read(words: &mut Words, parameters: &mut Value) -> Result<(), String> {
+fn read(words: &mut Words, parameters: &mut Parameters) -> Result<(), String> {
     if let Some(us) = words.take(time_us) {
-        parameters["period_ms"] = us_to_ms(us);
+        parameters.period_ms = Number::ms(us);
     }
-    rule(parameters).map(drop)
+    Ok(())
 }
 
-fn rule(parameters: &Value) -> Result<LinkRule, String> {
-    let Parameters { period_ms } = parse(parameters, EXPECTED)?;
+fn rule(parameters: &Parameters) -> Result<LinkRule, String> {
+    let period_ms = parameters.period_ms.get();
     if period_ms > TURN_MS_MAX {
         return Err(format!("`period_ms` is {period_ms}; expected 20 to {TURN_MS_MAX}"));
     }
-    Ok(LinkRule { flap_us: Some(ms_to_us("period_ms", period_ms, 20.0)?), ..LinkRule::default() })
+    Ok(LinkRule { flap_us: Some(parameters.period_ms.us("period_ms", 20.0)?), ..LinkRule::default() })
 }
 
 /// For a little over two periods, to see both states.

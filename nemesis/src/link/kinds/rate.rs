@@ -5,17 +5,15 @@
 
 use ordeal_core::arguments::{log_between, time_us};
 use ordeal_core::{LinkRule, Rng, Words};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-use super::{ARRIVAL, LinkKind, Means, ms_to_us, us_to_ms, within};
-use crate::args::parse;
+use super::{ARRIVAL, LinkKind, Means, Number};
+use crate::args::present;
 use crate::in_force::delay_us_max;
 use crate::link::burst::{Burst, DATAGRAM_BYTES, WIRE_BYTES};
 use crate::link::judge::{Case, Verdict, loss_by};
 
-const EXPECTED: &str = r#"{"kbit": 256, "ramp_ms": 3000}, the last one optional"#;
 /// Which multiple of the rate is sent, and for how long.
 const EXCESS: u64 = 4;
 const STREAM: Duration = Duration::from_millis(250);
@@ -32,11 +30,12 @@ const TOLERATED_DATAGRAMS: f64 = 3.0;
 /// The part of a ramp that is measured: its beginning, when hardly anything gets through.
 const RAMP_US_MAX: u64 = 1_000_000;
 
-pub(crate) static RATE: LinkKind = LinkKind {
+pub(crate) static RATE: LinkKind<Parameters> = LinkKind {
     clients: true,
     name: "rate",
     about: "limit the bandwidth of some links, optionally with a slow start; packets that overflow the queue are dropped",
     words: "a rate (256kbit, 8mbit), ramp=TIME",
+    expected: r#"{"kbit": 256, "ramp_ms": 3000}, the last one optional"#,
     draw,
     read,
     rule,
@@ -44,21 +43,21 @@ pub(crate) static RATE: LinkKind = LinkKind {
     judge,
 };
 
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Parameters {
-    kbit: f64,
-    #[serde(default)]
-    ramp_ms: f64,
+pub(crate) struct Parameters {
+    kbit: Number,
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    ramp_ms: Option<Number>,
 }
 
-fn draw(rng: &mut Rng) -> Value {
+fn draw(rng: &mut Rng) -> Parameters {
     let kbit = log_between(rng, 64, 8_000);
     let ramp_ms = if rng.chance(0.25) { log_between(rng, 500, 3_000) } else { 0 };
-    json!({ "kbit": kbit, "ramp_ms": ramp_ms })
+    Parameters { kbit: Number::Integer(kbit), ramp_ms: Some(Number::Integer(ramp_ms)) }
 }
 
-fn read(words: &mut Words, parameters: &mut Value) -> Result<(), String> {
+fn read(words: &mut Words, parameters: &mut Parameters) -> Result<(), String> {
     let kbit = |word: &str| {
         let (number, factor) = match (word.strip_suffix("kbit"), word.strip_suffix("mbit")) {
             (Some(number), _) => (number, 1.0),
@@ -68,20 +67,19 @@ fn read(words: &mut Words, parameters: &mut Value) -> Result<(), String> {
         number.trim().parse::<f64>().ok().map(|number| number * factor)
     };
     if let Some(kbit) = words.take(kbit) {
-        parameters["kbit"] = json!(kbit);
-        parameters["ramp_ms"] = json!(0);
+        parameters.kbit = Number::Real(kbit);
+        parameters.ramp_ms = Some(Number::ZERO);
     }
     if let Some(us) = words.value("ramp", "a time like 3s", time_us)? {
-        parameters["ramp_ms"] = us_to_ms(us);
+        parameters.ramp_ms = Some(Number::ms(us));
     }
-    rule(parameters).map(drop)
+    Ok(())
 }
 
-fn rule(parameters: &Value) -> Result<LinkRule, String> {
-    let Parameters { kbit, ramp_ms } = parse(parameters, EXPECTED)?;
+fn rule(parameters: &Parameters) -> Result<LinkRule, String> {
     // A burst that exceeds a higher rate would disturb the nodes.
-    let rate_bps = (within("kbit", kbit, 16.0, 20_000.0)? * 1_000.0).round() as u64;
-    let ramp_us = ms_to_us("ramp_ms", ramp_ms, 0.0)?;
+    let rate_bps = (parameters.kbit.within("kbit", 16.0, 20_000.0)? * 1_000.0).round() as u64;
+    let ramp_us = parameters.ramp_ms.unwrap_or(Number::ZERO).us("ramp_ms", 0.0)?;
     Ok(LinkRule { rate_bps: Some(rate_bps), ramp_us, ..LinkRule::default() })
 }
 
@@ -145,8 +143,11 @@ fn judge(case: &Case<'_>) -> Verdict {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::link::burst::{Arrival, Deliveries};
+    use crate::link::kinds::tests::rule;
 
     /// Judges a limit of 1 Mbit/s by 100 datagrams, of which each takes 10 ms at that rate. `sent_us`: when the n-th
     /// is sent; `each_us`: how long the link really takes for one; `stall_us`: until when the receiver sleeps.
@@ -160,7 +161,7 @@ mod tests {
                 seen.bytes += 1_250;
             }
         }
-        judge(&Case { rule: &rule(&json!({"kbit": 1_000})).unwrap(), others, seen: &seen })
+        judge(&Case { rule: &rule(&RATE, json!({"kbit": 1_000})), others, seen: &seen })
     }
 
     #[test]
@@ -189,7 +190,7 @@ mod tests {
     #[test]
     fn the_stream_exceeds_any_rate_and_stays_small() {
         for kbit in [16, 64, 256, 1_000, 8_000, 20_000] {
-            let rule = rule(&json!({"kbit": kbit})).unwrap();
+            let rule = rule(&RATE, json!({"kbit": kbit}));
             let burst = stream(&rule, &LinkRule::default());
             let bits = burst.count * (burst.bytes as u64 + WIRE_BYTES) * 8;
             let offered = bits as f64 / burst.spread.as_secs_f64();

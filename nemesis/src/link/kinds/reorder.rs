@@ -5,24 +5,22 @@
 
 use ordeal_core::arguments::{log_between, time_us};
 use ordeal_core::{LinkRule, Rng, Words};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
-use super::shares::{COUNT_MAX, within_bounds};
-use super::{LinkKind, Means, ms_to_us, shares, spread_out, us_to_ms};
-use crate::args::parse;
+use super::shares::{COUNT_MAX, draw_share, read_share, within_bounds};
+use super::{LinkKind, Means, Number, spread_out};
 use crate::link::judge::{Case, Verdict, by_share, enough_for};
 
-const EXPECTED: &str = r#"{"share": 0.25, "reorder_ms": 20}"#;
 /// The minimum number of datagrams, so that their interval is much shorter than the shortest delay.
 const COUNT_MIN: u64 = 150;
 const WAIT_MS_MIN: f64 = 3.0;
 
-pub(crate) static REORDER: LinkKind = LinkKind {
+pub(crate) static REORDER: LinkKind<Parameters> = LinkKind {
     clients: true,
     name: "reorder",
     about: "let a share of the packets on some links overtake earlier ones",
     words: "a share (25%), the delay of the overtaken packets (20ms)",
+    expected: r#"{"share": 0.25, "reorder_ms": 20}"#,
     draw,
     read,
     rule,
@@ -34,32 +32,31 @@ pub(crate) static REORDER: LinkKind = LinkKind {
     judge,
 };
 
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Parameters {
-    share: f64,
-    reorder_ms: f64,
+pub(crate) struct Parameters {
+    share: Number,
+    reorder_ms: Number,
 }
 
-fn draw(rng: &mut Rng) -> Value {
-    let share = log_between(rng, 50, 500) as f64 / 1_000.0;
-    json!({ "share": share, "reorder_ms": log_between(rng, 5, 50) })
+fn draw(rng: &mut Rng) -> Parameters {
+    Parameters { share: draw_share(rng, 50, 500), reorder_ms: Number::Integer(log_between(rng, 5, 50)) }
 }
 
-fn read(words: &mut Words, parameters: &mut Value) -> Result<(), String> {
-    shares::read(words, parameters)?;
+fn read(words: &mut Words, parameters: &mut Parameters) -> Result<(), String> {
+    read_share(words, &mut parameters.share)?;
     if let Some(us) = words.take(time_us) {
-        parameters["reorder_ms"] = us_to_ms(us);
+        parameters.reorder_ms = Number::ms(us);
     }
-    rule(parameters).map(drop)
+    Ok(())
 }
 
-fn rule(parameters: &Value) -> Result<LinkRule, String> {
-    let Parameters { share, reorder_ms } = parse(parameters, EXPECTED)?;
-    if share >= 1.0 {
+fn rule(parameters: &Parameters) -> Result<LinkRule, String> {
+    let Parameters { share, reorder_ms } = *parameters;
+    if share.get() >= 1.0 {
         return Err("`share` must be below 1: if all packets go first, none is overtaken".to_owned());
     }
-    let reorder_us = ms_to_us("reorder_ms", reorder_ms, WAIT_MS_MIN)?;
+    let reorder_us = reorder_ms.us("reorder_ms", WAIT_MS_MIN)?;
     Ok(LinkRule { reorder: within_bounds(share)?, reorder_us, ..LinkRule::default() })
 }
 
@@ -72,12 +69,15 @@ fn judge(case: &Case<'_>) -> Verdict {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::link::burst::{Arrival, Deliveries};
+    use crate::link::kinds::tests::rule;
 
     #[test]
     fn reordering_is_recognised_unless_jitter_explains_it() {
-        let rule = rule(&json!({"share": 0.2, "reorder_ms": 5})).unwrap();
+        let rule = rule(&REORDER, json!({"share": 0.2, "reorder_ms": 5}));
         let arrivals = |numbers: &[u64]| {
             let arrivals = numbers.iter().map(|&number| Arrival { number, sent_us: 0, at_us: 1 });
             Deliveries {

@@ -2,9 +2,7 @@
 //!
 //! Recognised by the harness's own connections, which send one segment at a time.
 
-use ordeal_core::arguments::log_between;
-use ordeal_core::{LinkRule, Rng};
-use serde_json::json;
+use ordeal_core::LinkRule;
 
 use super::{LinkKind, Means, shares};
 use crate::link::judge::{Verdict, by_share, enough_for};
@@ -12,12 +10,13 @@ use crate::link::judge::{Verdict, by_share, enough_for};
 /// The maximum number of segments per link.
 const SEGMENTS_MAX: u64 = 1_000;
 
-pub(crate) static RESET: LinkKind = LinkKind {
+pub(crate) static RESET: LinkKind<shares::Share> = LinkKind {
     clients: true,
     name: "reset",
     about: "replace a share of the TCP segments on some links by a reset to both ends",
     words: "a share (5%)",
-    draw: |rng: &mut Rng| json!({ "share": log_between(rng, 10, 100) as f64 / 1_000.0 }),
+    expected: shares::EXPECTED,
+    draw: |rng| shares::draw(rng, 10, 100),
     read: shares::read,
     rule: |p| Ok(LinkRule { reset: shares::share(p)?, ..LinkRule::default() }),
     means: Means::Segments(|rule| enough_for(rule.reset, SEGMENTS_MAX)),

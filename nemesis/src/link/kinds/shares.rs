@@ -4,23 +4,22 @@
 //! looks like loss, but the receiver's kernel counts the packets that it drops for this reason.
 
 use ordeal_core::{LinkRule, Rng, Words};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
-use super::{LinkKind, Means, spread_out, within};
-use crate::args::parse;
+use super::{LinkKind, Means, Number, spread_out};
 use crate::link::judge::{Case, Verdict, by_share, enough_for, loss_by};
 
 const WORDS: &str = "a share (10% or 0.1)";
-const EXPECTED: &str = r#"{"share": 0.1}"#;
+pub(super) const EXPECTED: &str = r#"{"share": 0.1}"#;
 /// The maximum number of datagrams per burst and link.
 pub(super) const COUNT_MAX: u64 = 400;
 
-pub(crate) static LOSS: LinkKind = LinkKind {
+pub(crate) static LOSS: LinkKind<Share> = LinkKind {
     clients: true,
     name: "loss",
     about: "drop a share of the packets on some links",
     words: WORDS,
+    expected: EXPECTED,
     draw: |rng| draw(rng, 10, 300),
     read,
     rule: |p| Ok(LinkRule { loss: share(p)?, ..LinkRule::default() }),
@@ -28,11 +27,12 @@ pub(crate) static LOSS: LinkKind = LinkKind {
     judge: |c| by_share(c.seen.sent(), c.seen.lost(), c.rule.loss, loss_by(c.others)),
 };
 
-pub(crate) static DUPLICATE: LinkKind = LinkKind {
+pub(crate) static DUPLICATE: LinkKind<Share> = LinkKind {
     clients: true,
     name: "duplicate",
     about: "deliver a share of the packets on some links twice",
     words: WORDS,
+    expected: EXPECTED,
     draw: |rng| draw(rng, 10, 500),
     read,
     rule: |p| Ok(LinkRule { duplicate: share(p)?, ..LinkRule::default() }),
@@ -40,11 +40,12 @@ pub(crate) static DUPLICATE: LinkKind = LinkKind {
     judge: |c| by_share(c.seen.arrived(), c.seen.copies, c.rule.duplicate, Some(0.0)),
 };
 
-pub(crate) static CORRUPT: LinkKind = LinkKind {
+pub(crate) static CORRUPT: LinkKind<Share> = LinkKind {
     clients: true,
     name: "corrupt",
     about: "flip a bit in a share of the packets on some links; the receiver's kernel detects and drops them",
     words: WORDS,
+    expected: EXPECTED,
     draw: |rng| draw(rng, 10, 200),
     read,
     rule: |p| Ok(LinkRule { corrupt: share(p)?, ..LinkRule::default() }),
@@ -52,11 +53,12 @@ pub(crate) static CORRUPT: LinkKind = LinkKind {
     judge: judge_corrupt,
 };
 
-pub(crate) static CORRUPT_UNDETECTED: LinkKind = LinkKind {
+pub(crate) static CORRUPT_UNDETECTED: LinkKind<Share> = LinkKind {
     clients: false,
     name: "corrupt-undetected",
     about: "flip a bit in a share of the packets on some links, undetected by any checksum below the application",
     words: WORDS,
+    expected: EXPECTED,
     draw: |rng| draw(rng, 10, 200),
     read,
     rule: |p| Ok(LinkRule { corrupt: share(p)?, corrupt_undetected: true, ..LinkRule::default() }),
@@ -68,37 +70,41 @@ pub(crate) static CORRUPT_UNDETECTED: LinkKind = LinkKind {
     },
 };
 
-#[derive(Deserialize)]
+/// The parameters of kinds that only have a share.
+#[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Parameters {
-    share: f64,
+pub(crate) struct Share {
+    share: Number,
 }
 
 /// Draws a share from a range in thousandths, log-uniformly.
-fn draw(rng: &mut Rng, least: u64, most: u64) -> Value {
-    json!({ "share": ordeal_core::arguments::log_between(rng, least, most) as f64 / 1_000.0 })
+pub(super) fn draw_share(rng: &mut Rng, least: u64, most: u64) -> Number {
+    Number::Real(ordeal_core::arguments::log_between(rng, least, most) as f64 / 1_000.0)
 }
 
-pub(super) fn read(words: &mut Words, parameters: &mut Value) -> Result<(), String> {
-    if let Some(read) = words.take(ordeal_core::arguments::share) {
-        parameters["share"] = json!(read);
-        within_bounds(read)?;
-    }
-    Ok(())
+pub(super) fn draw(rng: &mut Rng, least: u64, most: u64) -> Share {
+    Share { share: draw_share(rng, least, most) }
 }
 
-/// The share, for kinds without other arguments.
-pub(super) fn share(parameters: &Value) -> Result<f64, String> {
-    let Parameters { share } = parse(parameters, EXPECTED)?;
-    within_bounds(share)
+pub(super) fn read_share(words: &mut Words, share: &mut Number) -> Result<(), String> {
+    *share = words.take(ordeal_core::arguments::share).map_or(*share, Number::Real);
+    within_bounds(*share).map(drop)
+}
+
+pub(super) fn read(words: &mut Words, parameters: &mut Share) -> Result<(), String> {
+    read_share(words, &mut parameters.share)
+}
+
+pub(super) fn share(parameters: &Share) -> Result<f64, String> {
+    within_bounds(parameters.share)
 }
 
 /// A smaller share could not be proved, nor could its healing.
 const SHARE_MIN: f64 = 0.01;
 
 /// Checks that a share can be proved.
-pub(super) fn within_bounds(share: f64) -> Result<f64, String> {
-    within("share", share, SHARE_MIN, 1.0)
+pub(super) fn within_bounds(share: Number) -> Result<f64, String> {
+    share.within("share", SHARE_MIN, 1.0)
 }
 
 fn judge_corrupt(case: &Case<'_>) -> Verdict {
@@ -119,6 +125,8 @@ mod tests {
     use super::*;
     use crate::link::burst::{Arrival, Deliveries};
 
+    const TENTH: Share = Share { share: Number::Real(0.1) };
+
     fn seen(sent: u64, arrived: u64) -> Deliveries {
         let arrivals = (0..arrived).map(|number| Arrival { number, sent_us: 0, at_us: 1 });
         Deliveries { sent_us: vec![0; sent as usize], arrivals: arrivals.collect(), ..Deliveries::default() }
@@ -138,7 +146,7 @@ mod tests {
             (&CORRUPT, vec![&refused]),
             (&CORRUPT_UNDETECTED, vec![&broken]),
         ] {
-            let rule = (effect.rule)(&json!({"share": 0.1})).unwrap();
+            let rule = (effect.rule)(&TENTH).unwrap();
             for seen in [&whole, &lost, &twice, &broken, &refused] {
                 let verdict = (effect.judge)(&Case { rule: &rule, others: &none, seen });
                 let meant = there.iter().any(|s| std::ptr::eq(*s, seen));
@@ -150,7 +158,7 @@ mod tests {
 
     #[test]
     fn corruption_is_distinguished_from_loss_by_another_fault() {
-        let rule = (CORRUPT.rule)(&json!({"share": 0.1})).unwrap();
+        let rule = (CORRUPT.rule)(&TENTH).unwrap();
         let others = LinkRule { loss: 0.2, ..LinkRule::default() };
         let judged = |seen: &Deliveries| judge_corrupt(&Case { rule: &rule, others: &others, seen });
         assert_eq!(judged(&Deliveries { refused: 9, ..seen(100, 72) }), Verdict::There);
