@@ -8,9 +8,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use crate::cluster::{TestCluster, build_in as build, sandboxed, say, until};
+use crate::cluster::{
+    IDLE, TestCluster, build_in as build, make, refuse, sandboxed, say, threads, until, untouched,
+};
 use nix::libc;
-use ordeal_core::{Cluster, Fault, FaultStep, Probe, names};
+use ordeal_core::{Cluster, Fault, FaultStep, Probe};
 use ordeal_nemesis::FaultContext;
 use serde_json::{Value, json};
 
@@ -21,10 +23,9 @@ while True:
     time.sleep(0.002)'";
 
 /// The script of a node that runs this test program, which is dynamically linked, in this role.
-fn rust(role: &str) -> &'static str {
+fn rust(role: &str) -> String {
     let program = std::env::current_exe().expect("this program");
-    let script = format!("exec {} node {role}", program.display());
-    Box::leak(script.into_boxed_str())
+    format!("exec {} node {role}", program.display())
 }
 
 /// The program of nodes with the script [`rust`].
@@ -92,10 +93,6 @@ fn wait_a_second() -> (Duration, i32) {
     (start.elapsed(), error)
 }
 
-fn context() -> Arc<FaultContext> {
-    Arc::new(FaultContext::default())
-}
-
 fn step_of(fault: &dyn Fault, args: &Value) -> FaultStep {
     FaultStep { at_ms: 0, for_ms: 4_000, fault: fault.name().to_owned(), args: args.clone(), trigger: None }
 }
@@ -125,7 +122,7 @@ fn all_processes(probe: &Probe) -> Vec<Value> {
 /// The offsets of a node's clocks when it last printed them, in ms: real time, monotonic time. Too low by the age of
 /// the line, which is a few ms.
 fn printed_ms(cluster: &TestCluster, node: usize) -> Option<(i64, i64)> {
-    let text = std::fs::read_to_string(cluster.log_file(node, "stdout")).ok()?;
+    let text = cluster.stdout(node);
     let line = text
         .lines()
         .rev()
@@ -134,6 +131,13 @@ fn printed_ms(cluster: &TestCluster, node: usize) -> Option<(i64, i64)> {
     let real = words.next()? - now_ns(libc::CLOCK_REALTIME);
     let mono = words.next().map_or(0, |mono| mono - now_ns(libc::CLOCK_MONOTONIC));
     Some((real / 1_000_000, mono / 1_000_000))
+}
+
+/// Starts nodes with this script, and waits until all print their clocks.
+async fn printing(nodes: usize, script: &str) -> TestCluster {
+    let cluster = TestCluster::started(nodes, script);
+    until("all print", || (0..nodes).all(|node| printed_ms(&cluster, node).is_some())).await;
+    cluster
 }
 
 /// Waits until a node prints clocks with about these offsets.
@@ -154,26 +158,16 @@ fn host_ns() -> i64 {
     (0..100).map(read).min().expect("a reading").1
 }
 
-/// The number of this process's threads with this name.
-fn threads(name: &str) -> usize {
-    let tasks = std::fs::read_dir("/proc/self/task").expect("tasks");
-    let comm = |task: std::io::Result<std::fs::DirEntry>| {
-        std::fs::read_to_string(task.ok()?.path().join("comm")).ok()
-    };
-    tasks.filter_map(comm).filter(|comm| comm.trim_end() == name).count()
-}
-
 fn count(path: &str) -> usize {
     std::fs::read_dir(path).expect("a directory").count()
 }
 
-/// Steps the clock of node 0 of two forwards and backwards. Checks both nodes by the fault's probe, and by the clocks
-/// that they print.
-async fn steps_bite_and_heal(cluster: &TestCluster, kind: &str) {
-    let context = context();
-    let fault = build(kind, &context);
-    assert!(!fault.probe(cluster).await.proved, "nothing is skewed yet");
-    assert!(fault.heal(cluster).await.expect("healed").proved, "healing needs no injection");
+/// Steps the clock of node 0 of two with this script forwards and backwards. Checks both nodes by the fault's probe, and
+/// by the clocks that they print.
+async fn steps_bite_and_heal(script: &str) {
+    let cluster = &printing(2, script).await;
+    let fault = make("clock-step");
+    untouched(&*fault, cluster).await;
     let host = host_ns();
     for offset_ms in [60_000, -1_800_000] {
         let probe = inject(&*fault, cluster, json!({"nodes": [0], "offset_ms": offset_ms})).await;
@@ -203,10 +197,8 @@ async fn steps_bite_and_heal(cluster: &TestCluster, kind: &str) {
 #[test]
 fn a_strobe_alternates_between_both_times_until_it_is_healed() {
     sandboxed(async {
-        let cluster = TestCluster::started(2, rust("print"));
-        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
-        let context = context();
-        let fault = build("clock-strobe", &context);
+        let cluster = printing(2, &rust("print")).await;
+        let fault = make("clock-strobe");
         for (offset_ms, period_ms) in [(-3_600_000, 1), (20, 5), (60_000, 100)] {
             let args = json!({"nodes": [1], "offset_ms": offset_ms, "period_ms": period_ms});
             let probe = inject(&*fault, &cluster, args).await;
@@ -227,10 +219,8 @@ fn a_strobe_alternates_between_both_times_until_it_is_healed() {
 #[test]
 fn the_offset_of_a_drift_grows() {
     sandboxed(async {
-        let cluster = TestCluster::started(2, rust("print"));
-        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
-        let context = context();
-        let fault = build("clock-drift", &context);
+        let cluster = printing(2, &rust("print")).await;
+        let fault = make("clock-drift");
         for ppm in [100, -100, 500_000, -500_000] {
             let first = inject(&*fault, &cluster, json!({"nodes": [0], "ppm": ppm})).await;
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -249,8 +239,7 @@ fn the_offset_of_a_drift_grows() {
 #[test]
 fn the_monotonic_clock_is_skewed_on_request() {
     sandboxed(async {
-        let cluster = TestCluster::started(1, rust("print"));
-        until("it prints", || printed_ms(&cluster, 0).is_some()).await;
+        let cluster = printing(1, &rust("print")).await;
         let context = Arc::new(FaultContext { clock_monotonic: true, ..FaultContext::default() });
         let (step, strobe, drift) =
             (build("clock-step", &context), build("clock-strobe", &context), build("clock-drift", &context));
@@ -280,7 +269,7 @@ fn the_monotonic_clock_is_skewed_on_request() {
 fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
     sandboxed(async {
         let cluster = TestCluster::new(2, "while :; do date +%s%N; done");
-        let context = context();
+        let context = Arc::default();
         let (step, strobe, kill) =
             (build("clock-step", &context), build("clock-strobe", &context), build("kill", &context));
         for fault in [&step, &strobe, &step] {
@@ -293,13 +282,12 @@ fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
         }
         until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
         inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": -600_000})).await;
-        let lines =
-            |node| std::fs::read_to_string(cluster.log_file(node, "stdout")).expect("a log").lines().count();
+        let lines = |node| cluster.stdout(node).lines().count();
         let from = lines(0) + 1;
         let start = lines(1);
         until("dates are printed", || lines(0) > from + 200 && lines(1) > start + 200).await;
         for (node, from, off_ms) in [(0, from, -600_000), (1, start, 0)] {
-            let text = std::fs::read_to_string(cluster.log_file(node, "stdout")).expect("a log");
+            let text = cluster.stdout(node);
             let now_ms = now_ns(libc::CLOCK_REALTIME) / 1_000_000;
             for line in text.lines().skip(from).filter(|line| line.len() == 19) {
                 let off = line.parse::<i64>().expect("a number") / 1_000_000 - now_ms - off_ms;
@@ -326,9 +314,9 @@ fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
 fn programs_without_the_preload_library_are_patched() {
     sandboxed(async {
         let script = format!("sleep 1000 & while [ ! -e go ]; do sleep 0.01; done; {}", rust("print"));
-        let cluster = TestCluster::started(1, Box::leak(script.into_boxed_str()));
+        let cluster = TestCluster::started(1, &script);
         until("the sleeper runs", || !cluster.sleepers(0).is_empty()).await;
-        let context = context();
+        let context = Arc::default();
         let (step, kill) = (build("clock-step", &context), build("kill", &context));
         inject(&*step, &cluster, json!({"nodes": "all", "offset_ms": 60_000})).await;
         std::fs::write(cluster.home.path().join("n1/go"), "").expect("written");
@@ -353,13 +341,12 @@ fn programs_without_the_preload_library_are_patched() {
 #[test]
 fn waits_until_absolute_times_have_the_right_length() {
     sandboxed(async {
-        let cluster = TestCluster::new(1, rust("wait"));
-        let context = context();
-        let fault = build("clock-step", &context);
+        let cluster = TestCluster::new(1, &rust("wait"));
+        let fault = make("clock-step");
         fault.prepare(&cluster).await.expect("prepared");
         cluster.start(0).await.expect("started");
         let waits = || -> Vec<u64> {
-            let text = std::fs::read_to_string(cluster.log_file(0, "stdout")).unwrap_or_default();
+            let text = cluster.stdout(0);
             let wait = |line: &str| line.strip_prefix("waited ")?.strip_suffix(" 110")?.parse().ok();
             text.lines().filter_map(wait).collect()
         };
@@ -380,9 +367,8 @@ fn waits_until_absolute_times_have_the_right_length() {
 #[test]
 fn a_paused_node_is_skewed_and_stays_paused() {
     sandboxed(async {
-        let cluster = TestCluster::started(1, rust("print"));
-        until("it prints", || printed_ms(&cluster, 0).is_some()).await;
-        let context = context();
+        let cluster = printing(1, &rust("print")).await;
+        let context = Arc::default();
         let (step, pause) = (build("clock-step", &context), build("pause", &context));
         for _ in 0..3 {
             pause.inject(&cluster, &step_of(&*pause, &json!({"nodes": [0]}))).await.expect("paused");
@@ -404,8 +390,7 @@ fn a_changing_process_tree_is_skewed() {
             while :; do /bin/true; done";
         let cluster = TestCluster::started(2, BUSY);
         until("the whole tree runs", || (0..2).all(|node| cluster.pids(node).len() >= 3)).await;
-        let context = context();
-        let fault = build("clock-step", &context);
+        let fault = make("clock-step");
         for _ in 0..5 {
             let probe = inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
             assert!(probe.seen[0]["processes"].as_array().expect("processes").len() >= 3, "{}", probe.seen);
@@ -417,10 +402,8 @@ fn a_changing_process_tree_is_skewed() {
 #[test]
 fn a_thousand_skews_leave_nothing_behind() {
     sandboxed(async {
-        let cluster = TestCluster::started(1, rust("print"));
-        until("it prints", || printed_ms(&cluster, 0).is_some()).await;
-        let context = context();
-        let fault = build("clock-step", &context);
+        let cluster = printing(1, &rust("print")).await;
+        let fault = make("clock-step");
         let pid = cluster.init_pid(0).expect("runs");
         let state = || {
             let maps = std::fs::read_to_string(format!("/proc/{pid}/maps")).expect("maps").lines().count();
@@ -449,10 +432,9 @@ const MEASUREMENTS: usize = 20;
 #[test]
 fn reading_the_clock_stays_cheap() {
     sandboxed(async {
-        let cluster = TestCluster::started(1, rust("cost"));
+        let cluster = TestCluster::started(1, &rust("cost"));
         let costs = || -> Vec<f64> {
-            let text = std::fs::read_to_string(cluster.log_file(0, "stdout")).unwrap_or_default();
-            text.lines().filter_map(|line| line.strip_prefix("cost ")?.parse().ok()).collect()
+            cluster.stdout(0).lines().filter_map(|line| line.strip_prefix("cost ")?.parse().ok()).collect()
         };
         let cheapest = || async {
             let from = costs().len() + 1;
@@ -460,8 +442,7 @@ fn reading_the_clock_stays_cheap() {
             costs()[from..].iter().copied().fold(f64::MAX, f64::min)
         };
         let plain = cheapest().await;
-        let context = context();
-        let fault = build("clock-step", &context);
+        let fault = make("clock-step");
         inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
         // Other load on the machine may slow down several measurements, but not all.
         let is_cheap = || async {
@@ -483,8 +464,7 @@ fn reading_the_clock_stays_cheap() {
 #[test]
 fn invalid_plans_are_refused_with_the_expected_arguments() {
     sandboxed(async {
-        let cluster = TestCluster::started(1, "exec sleep 1000");
-        let context = context();
+        let cluster = TestCluster::started(1, IDLE);
         let mut seen = BTreeSet::new();
         for (kind, args) in [
             ("clock-step", json!({"nodes": [0]})),
@@ -492,13 +472,7 @@ fn invalid_plans_are_refused_with_the_expected_arguments() {
             ("clock-strobe", json!({"nodes": "every", "offset_ms": 5, "period_ms": 5})),
             ("clock-drift", json!({"nodes": [0], "offset_ms": 5})),
         ] {
-            let fault = build(kind, &context);
-            let error = fault.inject(&cluster, &step_of(&*fault, &args)).await.unwrap_err();
-            assert!(
-                error.contains("expected") && error.contains(&names::named(&args).to_string()),
-                "{error}"
-            );
-            seen.insert(error);
+            seen.insert(refuse(&*make(kind), &cluster, args).await);
         }
         assert_eq!(seen.len(), 4);
     });

@@ -7,9 +7,11 @@ use std::fs;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::cluster::{TestCluster, heal, inject, inject_for, sandboxed, say, until};
-use ordeal_core::{Cluster, Fault, Rng, Words, names};
-use ordeal_nemesis::{FaultContext, Group, find, machine};
+use crate::cluster::{
+    IDLE, TestCluster, heal, inject, inject_for, make, prove, refuse, sandboxed, say, until, untouched,
+};
+use ordeal_core::{Cluster, Fault, Rng, Words};
+use ordeal_nemesis::{FaultContext, Group, machine};
 use serde_json::{Value, json};
 
 /// Waits for a file `go` in its directory, and checks all records in its log `wal`. If one is wrong, it reports that
@@ -84,7 +86,7 @@ struct Bench {
 
 impl Bench {
     /// Mounts all disks, and starts the nodes. `go`: also lets [`WAL`] begin.
-    async fn new(nodes: usize, script: &'static str, go: bool) -> Self {
+    async fn new(nodes: usize, script: &str, go: bool) -> Self {
         let cluster = TestCluster::new(nodes, script);
         let context = Arc::new(FaultContext::default());
         let disks = ordeal_nemesis::all().iter().filter(|kind| kind.group == Group::Disk);
@@ -125,7 +127,7 @@ impl Bench {
 
     /// The number at the end of the last complete line that begins with this word; 0 if there is none.
     fn last(&self, node: usize, word: &str) -> u64 {
-        let log = fs::read_to_string(self.cluster.log_file(node, "stdout")).unwrap_or_default();
+        let log = self.cluster.stdout(node);
         let lines = log.split_inclusive('\n').filter(|line| line.ends_with('\n'));
         let line = lines.rev().find_map(|line| line.trim_end().strip_prefix(word));
         line.and_then(|rest| rest.split_whitespace().last()?.parse().ok()).unwrap_or(0)
@@ -133,8 +135,7 @@ impl Bench {
 
     /// How many lines with this text the node has printed.
     fn lines_with(&self, node: usize, words: &str) -> usize {
-        let log = fs::read_to_string(self.cluster.log_file(node, "stdout")).unwrap_or_default();
-        log.lines().filter(|line| line.contains(words)).count()
+        self.cluster.stdout(node).lines().filter(|line| line.contains(words)).count()
     }
 
     fn acked(&self, node: usize) -> u64 {
@@ -187,18 +188,31 @@ fn with_disks(body: impl Future<Output = ()>) {
     sandboxed(body);
 }
 
+/// The same with nodes that run this script. Unmounts their disks afterwards.
+fn with_bench(nodes: usize, script: &str, body: impl AsyncFnOnce(&Bench)) {
+    with_disks(async {
+        let bench = Bench::new(nodes, script, true).await;
+        body(&bench).await;
+        bench.end().await;
+    });
+}
+
+/// The same with nodes that run [`WAL`], and have begun to write.
+fn with_writers(nodes: usize, body: impl AsyncFnOnce(&Bench)) {
+    with_bench(nodes, WAL, async |bench| {
+        bench.all_write_on().await;
+        body(bench).await;
+    });
+}
+
 #[test]
 fn a_power_loss_keeps_only_synced_data() {
-    with_disks(async {
-        let bench = Bench::new(3, WAL, true).await;
-        bench.all_write_on().await;
+    with_writers(3, async |bench| {
         let fault = bench.fault("power-loss");
-        assert!(!fault.probe(&bench.cluster).await.proved, "no node has been killed yet");
-        assert!(heal(fault, &bench.cluster).await.proved, "healing works without an injection");
+        untouched(fault, &bench.cluster).await;
         for args in [json!({"nodes": "all"}), json!({"nodes": [1]}), json!({"nodes": "all"})] {
             bench.all_write_on().await;
-            let (installed, probe) = inject(fault, &bench.cluster, args).await.unwrap();
-            assert!(probe.proved, "{}", probe.seen);
+            let (installed, _) = prove(fault, &bench.cluster, args).await;
             assert!(installed.get("nothing_unsynced").is_none(), "{installed}");
             for node in serde_json::from_value::<Vec<usize>>(installed["nodes"].clone()).unwrap() {
                 let (acked, kept) = (bench.acked(node), bench.length(node, "wal") / 16);
@@ -212,33 +226,28 @@ fn a_power_loss_keeps_only_synced_data() {
             bench.all_write_on().await;
         }
         assert!((0..3).all(|node| bench.lines_with(node, "damaged") == 0));
-        bench.end().await;
     });
 }
 
 #[test]
 fn a_power_loss_without_unsynced_data_reports_that() {
-    with_disks(async {
-        let bench = Bench::new(2, "exec sleep 1000", true).await;
+    with_bench(2, IDLE, async |bench| {
         let fault = bench.fault("power-loss");
         let (installed, probe) = inject(fault, &bench.cluster, json!({"nodes": [0]})).await.unwrap();
         assert!(probe.proved && installed["nothing_unsynced"] == json!(true), "{installed}");
         let error = inject(fault, &bench.cluster, json!({"nodes": [0]})).await.unwrap_err();
         assert!(error.contains("already down"), "{error}");
         assert!(heal(fault, &bench.cluster).await.proved);
-        bench.end().await;
     });
 }
 
 #[test]
 fn torn_writes_keep_some_pages_completely() {
-    with_disks(async {
-        let bench = Bench::new(1, PAGES, true).await;
+    with_bench(1, PAGES, async |bench| {
         until("all is written", || bench.lines_with(0, "written") == 1).await;
         let fault = bench.fault("torn-write");
         let args = json!({"nodes": "all", "torn": 0.5, "seed": 7});
-        let (installed, probe) = inject(fault, &bench.cluster, args).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let (installed, _) = prove(fault, &bench.cluster, args).await;
         let pages = fs::read(bench.cluster.spec().nodes[0].data_dir.join("pages")).unwrap();
         assert_eq!(pages.len(), 200 * 4096);
         assert!(pages.chunks(4096).all(|page| page.iter().all(|byte| *byte == page[0])), "a page is torn");
@@ -247,15 +256,12 @@ fn torn_writes_keep_some_pages_completely() {
         let lost = &installed["losses"][0]["lost"];
         assert_eq!((&lost["pages_kept"], &lost["pages"]), (&json!(kept), &json!(200 - kept)));
         assert!(heal(fault, &bench.cluster).await.proved);
-        bench.end().await;
     });
 }
 
 #[test]
 fn the_node_sees_disk_errors_until_they_are_healed() {
-    with_disks(async {
-        let bench = Bench::new(2, WAL, true).await;
-        bench.all_write_on().await;
+    with_writers(2, async |bench| {
         let fault = bench.fault("disk-error");
         assert!(heal(fault, &bench.cluster).await.proved, "healing works without an injection");
         let scope = |calls: Value, path: Value, errno: &str, chance: f64| json!({"nodes": [0], "calls": calls, "path": path, "errno": errno, "chance": chance, "seed": 1});
@@ -265,8 +271,7 @@ fn the_node_sees_disk_errors_until_they_are_healed() {
             (json!(["fsync", "write"]), json!("*al"), "EROFS"),
         ] {
             let failed = format!("failed {errno}");
-            let (_, probe) = inject(fault, &bench.cluster, scope(calls, path, errno, 0.5)).await.unwrap();
-            assert!(probe.proved, "{}", probe.seen);
+            prove(fault, &bench.cluster, scope(calls, path, errno, 0.5)).await;
             until("the node has reported the error", || bench.lines_with(0, &failed) == 1).await;
             let acked = bench.acked(0);
             assert!(bench.cluster.deaths_expected.lock().unwrap().contains(&0));
@@ -284,15 +289,12 @@ fn the_node_sees_disk_errors_until_they_are_healed() {
         assert!(heal(fault, &bench.cluster).await.proved);
         assert_ne!(bench.cluster.init_pid(0), init, "healing always restarts the node");
         bench.all_write_on().await;
-        bench.end().await;
     });
 }
 
 #[test]
 fn a_full_disk_is_full_for_the_node_and_the_probe() {
-    with_disks(async {
-        let bench = Bench::new(2, WAL, true).await;
-        bench.all_write_on().await;
+    with_writers(2, async |bench| {
         let fault = bench.fault("disk-full");
         let args = json!({"nodes": [1], "path": null, "seed": 1});
         let (_, probe) = inject(fault, &bench.cluster, args).await.unwrap();
@@ -305,20 +307,16 @@ fn a_full_disk_is_full_for_the_node_and_the_probe() {
         let data = &bench.cluster.spec().nodes[1].data_dir;
         let left = fs::read_dir(data).unwrap().map(|e| e.unwrap().file_name()).collect::<Vec<_>>();
         assert_eq!(left.len(), 2, "the fault has left no files: {left:?}");
-        bench.end().await;
     });
 }
 
 #[test]
 fn a_slow_disk_delays_calls_by_the_requested_time() {
-    with_disks(async {
-        let bench = Bench::new(2, WAL, true).await;
-        bench.all_write_on().await;
+    with_writers(2, async |bench| {
         let fault = bench.fault("slow-disk");
         for calls in [json!(["fsync"]), json!(["write"]), json!([])] {
             let args = json!({"nodes": [0], "calls": calls, "path": null, "delay_us": 50_000, "chance": 1.0, "seed": 1});
-            let (_, probe) = inject(fault, &bench.cluster, args).await.unwrap();
-            assert!(probe.proved, "{}", probe.seen);
+            prove(fault, &bench.cluster, args).await;
             let (acked, other, start) = (bench.acked(0), bench.acked(1), Instant::now());
             until("it has acknowledged some", || bench.acked(0) >= acked + 5).await;
             assert!(start.elapsed() >= Duration::from_millis(200), "{:?}", start.elapsed());
@@ -328,33 +326,28 @@ fn a_slow_disk_delays_calls_by_the_requested_time() {
             bench.all_write_on().await;
         }
         assert!(bench.cluster.deaths_expected.lock().unwrap().is_empty());
-        bench.end().await;
     });
 }
 
 #[test]
 fn bits_flip_only_while_the_fault_is_active() {
-    with_disks(async {
-        let bench = Bench::new(1, READER, true).await;
+    with_bench(1, READER, async |bench| {
         until("it reads", || bench.lines_with(0, "right") > 5).await;
         let fault = bench.fault("bit-flip");
         let args = json!({"nodes": [0], "path": "file", "chance": 1.0, "seed": 1});
-        let (_, probe) = inject(fault, &bench.cluster, args).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        prove(fault, &bench.cluster, args).await;
         until("it notices", || bench.lines_with(0, "flipped") > 3).await;
         let probe = heal(fault, &bench.cluster).await;
         assert!(probe.proved && probe.seen["nodes"][0]["runs"] == json!(true), "{}", probe.seen);
         let (right, flipped) = (bench.lines_with(0, "right"), bench.lines_with(0, "flipped"));
         until("it reads what was written", || bench.lines_with(0, "right") > right + 5).await;
         assert_eq!(bench.lines_with(0, "flipped"), flipped);
-        bench.end().await;
     });
 }
 
 #[test]
 fn fifty_faults_leave_nothing_behind() {
-    with_disks(async {
-        let bench = Bench::new(3, WAL, true).await;
+    with_bench(3, WAL, async |bench| {
         for node in 0..3 {
             fs::write(bench.home(node).join("repair"), "").unwrap();
         }
@@ -391,14 +384,12 @@ fn fifty_faults_leave_nothing_behind() {
         let files = fs::read_dir(bench.home(0)).unwrap().map(|e| e.unwrap().file_name());
         let files: Vec<_> = files.filter(|name| name.to_string_lossy().contains("copy")).collect();
         assert!(files.is_empty(), "{files:?}");
-        bench.end().await;
     });
 }
 
 #[test]
 fn invalid_plans_are_refused_with_the_expected_arguments() {
-    with_disks(async {
-        let bench = Bench::new(2, "exec sleep 1000", true).await;
+    with_bench(2, IDLE, async |bench| {
         for (kind, args) in [
             ("power-loss", json!({"nodes": "all", "torn": 0.5})),
             ("torn-write", json!({"nodes": "all"})),
@@ -425,11 +416,8 @@ fn invalid_plans_are_refused_with_the_expected_arguments() {
                 json!({"nodes": [0], "call": "fsync", "path": null, "nth": 0, "power": true, "torn": 0.0, "seed": 1}),
             ),
         ] {
-            let error = inject(bench.fault(kind), &bench.cluster, args.clone()).await.unwrap_err();
-            let found = names::named(&args).to_string();
-            assert!(error.contains("expected") && error.contains(&found), "{kind}: {error}");
+            refuse(bench.fault(kind), &bench.cluster, args).await;
         }
         assert!((0..2).all(|node| bench.cluster.init_pid(node).is_some()), "no node was affected");
-        bench.end().await;
     });
 }

@@ -3,11 +3,9 @@
 
 use std::sync::Arc;
 
-use crate::cluster::{TestCluster, build_in, heal, inject_for, sandboxed, say};
+use crate::cluster::{IDLE, TestCluster, build_in, heal, inject_for, sandboxed, say, untouched};
 use ordeal_core::{Cluster, Fault, Probe};
 use serde_json::{Value, json};
-
-const IDLE: &str = "exec sleep 1000";
 
 async fn inject(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> Result<(Value, Probe), String> {
     inject_for(fault, cluster, args, 2_000).await
@@ -58,8 +56,7 @@ fn each_kind_is_proved_only_while_its_rule_is_set() {
         let context = Arc::default();
         for (kind, args) in cases() {
             let fault = build_in(kind, &context);
-            assert!(!fault.probe(&cluster).await.proved, "{kind}: nothing is set yet");
-            assert!(heal(&*fault, &cluster).await.proved, "{kind}: healing works without an injection");
+            untouched(&*fault, &cluster).await;
             let (installed, probe) = inject(&*fault, &cluster, args.clone()).await.unwrap();
             let probe = looked_at(probe, async || fault.probe(&cluster).await).await;
             assert!(probe.proved, "{kind} {args}: {}", probe.seen);
@@ -88,8 +85,7 @@ fn effects_of_other_faults_are_neither_claimed_nor_held_against_a_fault() {
         let [loss, delay, partition, corrupt, reorder] =
             ["loss", "delay", "partition", "corrupt", "reorder"].map(|kind| build_in(kind, &context));
         let one = json!({"shape": "one", "node": 0});
-        let on_one = |args: Value| {
-            let mut args = args;
+        let on_one = |mut args: Value| {
             args["links"] = json!({"nodes": [0]});
             args
         };
@@ -111,13 +107,8 @@ fn effects_of_other_faults_are_neither_claimed_nor_held_against_a_fault() {
             (&corrupt, on_one(json!({"share": 0.1}))),
         ];
         // A delay is proved even though reordered datagrams arrive sooner than it allows.
-        assert!(
-            inject(&*reorder, &cluster, on_one(json!({"share": 0.2, "reorder_ms": 5})))
-                .await
-                .unwrap()
-                .1
-                .proved
-        );
+        let reordering = on_one(json!({"share": 0.2, "reorder_ms": 5}));
+        assert!(inject(&*reorder, &cluster, reordering).await.unwrap().1.proved);
         assert!(inject(&*delay, &cluster, all[0].1.clone()).await.unwrap().1.proved);
         assert!(!reorder.probe(&cluster).await.proved, "jitter reorders datagrams too");
         assert!(heal(&*delay, &cluster).await.proved && heal(&*reorder, &cluster).await.proved);

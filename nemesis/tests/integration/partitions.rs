@@ -9,9 +9,8 @@ use ordeal_core::{Cluster, Fault, Machine, Probe};
 use ordeal_nemesis::machine;
 use serde_json::{Value, json};
 
-use crate::cluster::{CLIENT, TestCluster, arrives, heal, inject_for, inside, sandboxed};
+use crate::cluster::{CLIENT, IDLE, TestCluster, arrives, heal, inject_for, inside, sandboxed, untouched};
 
-const IDLE: &str = "exec sleep 1000";
 /// The number of attempts where a busy machine may delay some, but not all.
 const ATTEMPTS: usize = 5;
 /// Shorter than until TCP's first retransmission.
@@ -87,8 +86,7 @@ fn with(mut args: Value, field: &str, value: Value) -> Value {
 async fn bite_and_heal(cluster: &mut TestCluster, machine: &Machine, mechanism: &str, all: Vec<Value>) {
     cluster.primaries = Some(vec![3]);
     let fault = build(machine);
-    assert!(!fault.probe(cluster).await.proved, "nothing is cut yet");
-    assert!(heal(&*fault, cluster).await.proved, "healing works without an injection");
+    untouched(&*fault, cluster).await;
     let sockets = sockets(cluster);
     for args in all {
         let (installed, probe) = inject(&*fault, cluster, &args).await.expect("injected");

@@ -5,10 +5,13 @@ mod limits;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use crate::cluster::{TestCluster, build, heal, inject, inject_for, sandboxed, say, until};
+use crate::cluster::{
+    IDLE, TestCluster, heal, inject, inject_for, make, prove, refuse, sandboxed, say, threads, until,
+    untouched,
+};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ordeal_core::{Cluster, Fault, FaultStep, LaunchChange, Machine, Rng, Words, names};
+use ordeal_core::{Cluster, Fault, FaultStep, LaunchChange, Rng, Words};
 use serde_json::{Value, json};
 
 /// Exits on `SIGTERM` or `SIGINT`, after printing a line.
@@ -56,14 +59,9 @@ while True:
         os._exit(1)
     signal.sigwait({signal.SIGUSR1})'"#;
 
-fn make(kind: &str) -> Box<dyn Fault> {
-    build(kind, &Machine::default())
-}
-
 /// The lines that the node has printed so far.
 fn printed(cluster: &TestCluster, node: usize) -> Vec<String> {
-    let text = std::fs::read_to_string(cluster.log_file(node, "stdout")).unwrap_or_default();
-    text.lines().map(str::to_owned).collect()
+    cluster.stdout(node).lines().map(str::to_owned).collect()
 }
 
 /// The last line that the node has printed.
@@ -96,15 +94,7 @@ fn soft_limits(pid: &str) -> Vec<String> {
 
 /// The number of threads that slow nodes down.
 fn slow_threads() -> usize {
-    let tasks = std::fs::read_dir("/proc/self/task").expect("this process's threads");
-    let names = tasks.flatten().map(|task| std::fs::read_to_string(task.path().join("comm")));
-    names.filter(|name| name.as_ref().is_ok_and(|name| name == "ordeal-slow\n")).count()
-}
-
-/// Probes and heals a fault that has not been injected.
-async fn untouched(fault: &dyn Fault, cluster: &TestCluster) {
-    assert!(!fault.probe(cluster).await.proved, "nothing is injected yet");
-    assert!(heal(fault, cluster).await.proved, "healing works without an injection");
+    threads("ordeal-slow")
 }
 
 fn inits(cluster: &TestCluster) -> Vec<Option<i32>> {
@@ -118,8 +108,7 @@ fn a_kill_can_restart_at_once() {
         let kill = make("kill");
         let before = inits(&cluster);
         let args = json!({"nodes": [0, 2], "restart": "at-once"});
-        let (installed, probe) = inject(&*kill, &cluster, args.clone()).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let (installed, _) = prove(&*kill, &cluster, args.clone()).await;
         assert_eq!(installed["restart"], "at-once");
         let after = inits(&cluster);
         assert!(after.iter().all(Option::is_some));
@@ -147,8 +136,7 @@ fn nodes_can_exit_by_themselves_after_sigterm() {
         // The signal must not arrive before the trap is set. The first `sleep` starts after that.
         until("the traps are set", || (0..2).all(|node| !cluster.sleepers(node).is_empty())).await;
         let args = json!({"nodes": "all", "signal": "SIGTERM"});
-        let (installed, probe) = inject(&*kill, &cluster, args).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let (installed, _) = prove(&*kill, &cluster, args).await;
         assert_eq!((&installed["ended_by_itself"], &installed["killed"]), (&json!([0, 1]), &json!([])));
         assert_eq!(*cluster.deaths_expected.lock().unwrap(), [0, 1]);
         assert_eq!(last(&cluster, 0), "bye");
@@ -180,8 +168,7 @@ fn a_rolling_restart_restarts_one_node_after_another() {
             let before = inits(&cluster);
             cluster.deaths_expected.lock().unwrap().clear();
             let args = json!({"order": [2, 0, 1], "signal": signal});
-            let (installed, probe) = inject(&*fault, &cluster, args).await.unwrap();
-            assert!(probe.proved, "{}", probe.seen);
+            let (installed, _) = prove(&*fault, &cluster, args).await;
             let turns = installed["turns"].as_array().unwrap();
             assert!(turns.iter().all(|turn| turn["ready_ms"].is_u64()), "{installed}");
             assert_eq!(*cluster.deaths_expected.lock().unwrap(), [2, 0, 1], "in this order");
@@ -238,8 +225,7 @@ fn nodes_are_restarted_with_other_arguments_and_programs() {
         let fault = make("restart-with");
         untouched(&*fault, &cluster).await;
         let args = json!({"nodes": [0], "args": ["new", "--flag"], "env": {"COLOUR": "red"}});
-        let (_, probe) = inject(&*fault, &cluster, args).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        prove(&*fault, &cluster, args).await;
         until("it prints its new arguments", || last(&cluster, 0) == "new --flag red").await;
         assert_eq!(printed(&cluster, 1).len(), 1, "the other node was not restarted");
 
@@ -267,8 +253,7 @@ fn nodes_are_restarted_with_other_arguments_and_programs() {
         std::fs::write(&script, "#!/bin/sh\necho other\nwhile :; do sleep 0.01; done\n").unwrap();
         std::fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
         let args = json!({"nodes": "all", "program": script, "signal": "SIGKILL"});
-        let (_, probe) = inject(&*fault, &cluster, args).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        prove(&*fault, &cluster, args).await;
         until("both run the script", || (0..2).all(|node| last(&cluster, node) == "other")).await;
         inject(&*kill, &cluster, json!({"nodes": [1]})).await.unwrap();
         assert!(!fault.probe(&cluster).await.proved, "one is down");
@@ -281,7 +266,7 @@ fn nodes_are_restarted_with_other_arguments_and_programs() {
 #[test]
 fn invalid_plans_are_refused_with_the_expected_arguments() {
     sandboxed(async {
-        let cluster = TestCluster::started(2, "exec sleep 1000");
+        let cluster = TestCluster::started(2, IDLE);
         let before = inits(&cluster);
         for (kind, args) in [
             ("kill", json!({"nodes": [0], "restart": "never"})),
@@ -307,11 +292,7 @@ fn invalid_plans_are_refused_with_the_expected_arguments() {
             ("fd-limit", json!({"nodes": [0]})),
         ] {
             let fault = make(kind);
-            let error = inject(&*fault, &cluster, args.clone()).await.unwrap_err();
-            assert!(
-                error.contains("expected") && error.contains(&names::named(&args).to_string()),
-                "{kind}: {error}"
-            );
+            refuse(&*fault, &cluster, args).await;
             assert!(heal(&*fault, &cluster).await.proved);
         }
         let missing = json!({"nodes": [0], "program": "/no/such/program"});

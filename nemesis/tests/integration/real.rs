@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::cluster::{TestCluster, build, heal, inject, inject_for, sandboxed, until};
-use ordeal_core::{Cluster, Machine, names};
+use crate::cluster::{
+    IDLE, TestCluster, build, build_in, heal, inject, inject_for, make, prove, refuse, sandboxed, until,
+    untouched,
+};
+use ordeal_core::{Cluster, Machine};
 use ordeal_nemesis::FaultContext;
 use serde_json::json;
 
-/// Does nothing.
-const IDLE: &str = "exec sleep 1000";
 /// Four `sleep` processes. Three are in other sessions and process groups, and two of these no longer descend from the
 /// main program.
 const DAEMONS: &str = "setsid sleep 1000 & (setsid sh -c 'sleep 1000 & sleep 1000' &); sleep 1000";
@@ -26,8 +27,7 @@ fn without_working_iptables_the_network_is_cut_and_the_reason_recorded() {
             "partition",
             &Machine { iptables_restore: Some("/bin/false".into()), ..Machine::default() },
         );
-        let (installed, probe) = inject(&*fault, &cluster, json!({"shape": "one", "node": 0})).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let (installed, _) = prove(&*fault, &cluster, json!({"shape": "one", "node": 0})).await;
         assert_eq!(installed["mechanism"], "built-in");
         assert!(installed["iptables"].as_str().unwrap().contains("/bin/false: n1: "), "{installed}");
         assert!(heal(&*fault, &cluster).await.proved);
@@ -40,23 +40,21 @@ fn nodes_join_one_by_one_and_faults_spare_them_before() {
         let cluster = TestCluster::new(4, IDLE).joining(2);
         (0..2).for_each(|node| cluster.spawn(node));
         let context = FaultContext { joining: 2, ..FaultContext::default() };
-        let join = (ordeal_nemesis::find("join").unwrap().build)(&Arc::new(context));
+        let join = build_in("join", &Arc::new(context));
         assert!(!join.probe(&cluster).await.proved, "no node has joined yet");
 
         // An initial member is killed instead of a node that has not joined yet.
-        let kill = build("kill", &Machine::default());
+        let kill = make("kill");
         let (installed, _) = inject(&*kill, &cluster, json!({"nodes": [3]})).await.unwrap();
         assert_eq!(installed["nodes"], json!([1]));
         assert!(heal(&*kill, &cluster).await.proved);
-        let rolling = build("rolling-restart", &Machine::default());
-        let (installed, probe) = inject(&*rolling, &cluster, json!({"order": [3, 1, 2, 0]})).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let rolling = make("rolling-restart");
+        let (installed, _) = prove(&*rolling, &cluster, json!({"order": [3, 1, 2, 0]})).await;
         assert_eq!(installed["order"], json!([1, 0]));
         assert!(heal(&*rolling, &cluster).await.proved);
 
         cluster.refusals.store(2, Ordering::Relaxed);
-        let (installed, probe) = inject(&*join, &cluster, json!({})).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let (installed, probe) = prove(&*join, &cluster, json!({})).await;
         assert_eq!((&installed["node"], &probe.seen["nodes"]), (&json!(2), &json!(3)));
         assert!(cluster.init_pid(2).is_some() && cluster.init_pid(3).is_none());
         assert!(heal(&*join, &cluster).await.proved);
@@ -82,13 +80,11 @@ fn a_kill_ends_all_processes_and_heals() {
         let mut cluster = TestCluster::started(3, DAEMONS);
         let up = |node: usize| cluster.sleepers(node).len() == 4;
         until("all daemons run", || (0..3).all(up)).await;
-        let fault = build("kill", &Machine::default());
-        assert!(!fault.probe(&cluster).await.proved, "no node has been killed yet");
-        assert!(heal(&*fault, &cluster).await.proved, "healing works without an injection");
+        let fault = make("kill");
+        untouched(&*fault, &cluster).await;
 
         let before: Vec<Vec<i32>> = (0..3).map(|node| cluster.sleepers(node)).collect();
-        let (installed, probe) = inject(&*fault, &cluster, json!({"nodes": [2, 0]})).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let (installed, probe) = prove(&*fault, &cluster, json!({"nodes": [2, 0]})).await;
         assert_eq!(installed, json!({"nodes": [0, 2], "already_down": []}));
         let killed: Vec<i32> = serde_json::from_value(probe.seen[0]["killed_pids"].clone()).unwrap();
         assert!(before[0].iter().all(|pid| killed.contains(pid)), "{before:?}, {killed:?}");
@@ -119,15 +115,13 @@ fn a_kill_ends_all_processes_and_heals() {
 fn a_pause_stops_a_busy_tree_and_heals() {
     sandboxed(async {
         let cluster = TestCluster::started(2, BUSY);
-        let fault = build("pause", &Machine::default());
-        assert!(!fault.probe(&cluster).await.proved, "no node is paused yet");
-        assert!(heal(&*fault, &cluster).await.proved, "healing works without an injection");
+        let fault = make("pause");
+        untouched(&*fault, &cluster).await;
         until("the whole tree runs", || (0..2).all(|node| cluster.pids(node).len() >= 3)).await;
 
         // Several times, since the pause may hit a process at any point of starting another.
         for _ in 0..10 {
-            let (_, probe) = inject(&*fault, &cluster, json!({"nodes": [0]})).await.unwrap();
-            assert!(probe.proved, "{}", probe.seen);
+            prove(&*fault, &cluster, json!({"nodes": [0]})).await;
             let (paused, free) = (cluster.usage(0), cluster.usage(1));
             until("the other node still runs", || cluster.usage(1) != free).await;
             assert_eq!(cluster.usage(0), paused);
@@ -146,12 +140,11 @@ fn nodes_can_be_killed_before_and_during_a_pause() {
     sandboxed(async {
         let cluster = TestCluster::started(2, DAEMONS);
         until("all daemons run", || (0..2).all(|node| cluster.sleepers(node).len() == 4)).await;
-        let (kill, pause) = (build("kill", &Machine::default()), build("pause", &Machine::default()));
+        let (kill, pause) = (make("kill"), make("pause"));
         inject(&*kill, &cluster, json!({"nodes": [0]})).await.unwrap();
         let error = inject_for(&*pause, &cluster, json!({"nodes": [0]}), 100).await.unwrap_err();
         assert!(error.contains("is down"), "{error}");
-        let (installed, probe) = inject(&*pause, &cluster, json!({"nodes": "all"})).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let (installed, _) = prove(&*pause, &cluster, json!({"nodes": "all"})).await;
         assert_eq!((&installed["nodes"], &installed["down"]), (&json!([1]), &json!([0])));
 
         // The paused node is killed and restarted. The new incarnation is not paused.
@@ -176,14 +169,9 @@ fn invalid_plans_are_refused_with_the_expected_arguments() {
             ("pause", json!({"nodes": "every"})),
             ("partition", json!({"shape": "circle"})),
         ] {
-            let fault = build(kind, &Machine::default());
-            let error = inject(&*fault, &cluster, args.clone()).await.unwrap_err();
-            assert!(
-                error.contains("expected") && error.contains(&names::named(&args).to_string()),
-                "{error}"
-            );
+            refuse(&*make(kind), &cluster, args).await;
         }
-        let fault = build("kill", &Machine::default());
+        let fault = make("kill");
         let error = inject(&*fault, &cluster, json!({"nodes": "primary"})).await.unwrap_err();
         assert!(error.contains("cannot say which node is primary"), "{error}");
         tokio::time::timeout(Duration::from_secs(1), cluster.ready(0)).await.unwrap();

@@ -4,20 +4,12 @@ use super::*;
 
 #[test]
 fn rust_sees_steps() {
-    sandboxed(async {
-        let cluster = TestCluster::started(2, rust("print"));
-        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
-        steps_bite_and_heal(&cluster, "clock-step").await;
-    });
+    sandboxed(steps_bite_and_heal(&rust("print")));
 }
 
 #[test]
 fn rust_sees_steps_in_busy_and_short_lived_threads() {
-    sandboxed(async {
-        let cluster = TestCluster::started(2, rust("busy"));
-        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
-        steps_bite_and_heal(&cluster, "clock-step").await;
-    });
+    sandboxed(steps_bite_and_heal(&rust("busy")));
 }
 
 #[test]
@@ -26,9 +18,7 @@ fn python_sees_steps() {
         if !Path::new("/usr/bin/python3").exists() {
             ordeal_testing::skip("/usr/bin/python3 is not installed here");
         }
-        let cluster = TestCluster::started(2, PYTHON);
-        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
-        steps_bite_and_heal(&cluster, "clock-step").await;
+        steps_bite_and_heal(PYTHON).await;
     });
 }
 
@@ -44,17 +34,14 @@ fn java_sees_steps() {
                 Thread.sleep(2);
             } } }";
         let script = format!("cat > Clock.java <<'END'\n{SOURCE}\nEND\nexec java -Xmx64m Clock.java");
-        let cluster = TestCluster::started(2, Box::leak(script.into_boxed_str()));
-        until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
-        steps_bite_and_heal(&cluster, "clock-step").await;
+        steps_bite_and_heal(&script).await;
     });
 }
 
 /// Steps the clock of a static program, which prints it, by a minute, and heals that.
 async fn a_step_bites_in(program: &Path) {
-    let cluster = TestCluster::new(1, Box::leak(format!("exec {}", program.display()).into_boxed_str()));
-    let context = context();
-    let fault = build("clock-step", &context);
+    let cluster = TestCluster::new(1, &format!("exec {}", program.display()));
+    let fault = make("clock-step");
     fault.prepare(&cluster).await.expect("prepared");
     cluster.start(0).await.expect("started");
     until("it prints", || printed_ms(&cluster, 0).is_some()).await;
@@ -113,8 +100,7 @@ fn etcd_sees_steps() {
         let cluster = TestCluster::started(1, "exec /usr/bin/etcd --data-dir data/etcd");
         let log = || std::fs::read_to_string(cluster.log_file(0, "stderr")).unwrap_or_default();
         until("etcd serves", || log().contains("ready to serve")).await;
-        let context = context();
-        let fault = build("clock-step", &context);
+        let fault = make("clock-step");
         for offset_ms in [3_600_000, -5_000, -400_000_000] {
             inject(&*fault, &cluster, json!({"nodes": "all", "offset_ms": offset_ms})).await;
             heal(&*fault, &cluster).await;
@@ -140,7 +126,7 @@ fn postgres_and_its_child_processes_see_steps() {
             exec $as {BIN}/postgres -D data -c listen_addresses= -c unix_socket_directories=$PWD",
             home.path().display()
         );
-        let cluster = TestCluster::new(1, Box::leak(script.into_boxed_str()));
+        let cluster = TestCluster::new(1, &script);
         std::fs::set_permissions(cluster.home.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755))
             .expect("chmod");
         cluster.start(0).await.expect("started");
@@ -151,8 +137,7 @@ fn postgres_and_its_child_processes_see_steps() {
             assert!(start.elapsed() < Duration::from_secs(60), "{}", log());
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        let context = context();
-        let fault = build("clock-step", &context);
+        let fault = make("clock-step");
         // The possible offsets of its clock, in ms, given the times of the query and of the answer.
         let ask = || {
             let now_ms = || now_ns(libc::CLOCK_REALTIME) / 1_000_000;

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use nix::sched::{CloneFlags, unshare};
 use ordeal_core::{
     BoxFuture, Cluster, ClusterSpec, End, Fabric, Fault, FaultStep, Launch, LaunchChange, LinkCounters,
-    LinkRule, Machine, NodeSpec, Probe,
+    LinkRule, Machine, NodeSpec, Probe, names,
 };
 use ordeal_nemesis::{FaultContext, find};
 use serde_json::Value;
@@ -31,18 +31,16 @@ pub(crate) const CLIENT: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 254);
 /// The timeout of every wait in a test.
 pub(crate) const BOUND: Duration = Duration::from_secs(10);
 
+/// The script of a node that does nothing.
+pub(crate) const IDLE: &str = "exec sleep 1000";
+
 /// Process 1 of a node: starts the program, reaps orphans, and exits when the program does.
 const INIT: &str = "\"$@\"; exit $?";
 
 /// Runs the body of a test in new namespaces.
 pub(crate) fn sandboxed(body: impl Future<Output = ()>) {
     ordeal_testing::need_program("ip", "iproute2");
-    ordeal_testing::in_namespaces(|| block_on(body));
-}
-
-/// Runs the body of an asynchronous test.
-pub(crate) fn block_on(body: impl Future<Output = ()>) {
-    tokio::runtime::Runtime::new().expect("a runtime").block_on(body);
+    ordeal_testing::in_namespaces(|| tokio::runtime::Runtime::new().expect("a runtime").block_on(body));
 }
 
 /// Prints a line of test output.
@@ -51,7 +49,12 @@ pub(crate) fn say(line: &str) {
     println!("{line}");
 }
 
-/// Builds a fault for this machine.
+/// Builds a fault with a context of its own.
+pub(crate) fn make(kind: &str) -> Box<dyn Fault> {
+    build_in(kind, &Arc::default())
+}
+
+/// The same for this machine.
 pub(crate) fn build(kind: &str, machine: &Machine) -> Box<dyn Fault> {
     let context = FaultContext { machine: machine.clone(), ..FaultContext::default() };
     build_in(kind, &Arc::new(context))
@@ -89,6 +92,34 @@ pub(crate) async fn inject_for(
     Ok((installed, probe))
 }
 
+/// Like [`inject`], for a fault that must be proved.
+pub(crate) async fn prove(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> (Value, Probe) {
+    let (installed, probe) = inject(fault, cluster, args).await.unwrap();
+    assert!(probe.proved, "{installed}: {}", probe.seen);
+    (installed, probe)
+}
+
+/// Checks that an injection is refused with the expected arguments and those found, and returns the error.
+pub(crate) async fn refuse(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> String {
+    let found = names::named(&args).to_string();
+    let error = inject(fault, cluster, args).await.unwrap_err();
+    assert!(error.contains("expected") && error.contains(&found), "{}: {error}", fault.name());
+    error
+}
+
+/// Probes and heals a fault that has not been injected.
+pub(crate) async fn untouched(fault: &dyn Fault, cluster: &TestCluster) {
+    assert!(!fault.probe(cluster).await.proved, "nothing is injected yet");
+    assert!(heal(fault, cluster).await.proved, "healing works without an injection");
+}
+
+/// The number of this process's threads with this name.
+pub(crate) fn threads(name: &str) -> usize {
+    let tasks = std::fs::read_dir("/proc/self/task").expect("this process's threads");
+    let names = tasks.flatten().flat_map(|task| std::fs::read_to_string(task.path().join("comm")));
+    names.filter(|comm| comm.trim_end() == name).count()
+}
+
 /// Heals, and prints how long it took.
 pub(crate) async fn heal(fault: &dyn Fault, cluster: &TestCluster) -> Probe {
     let start = Instant::now();
@@ -114,10 +145,10 @@ fn ip(args: &str) {
 pub(crate) struct TestCluster {
     spec: ClusterSpec,
     networks: Vec<OwnedFd>,
-    /// The network's switch, if it is not the kernel's bridge.
-    switch: Option<Arc<switch::Control>>,
+    /// The rules of the network's switch, if it is not the kernel's bridge.
+    switch: Option<Arc<Mutex<switch::Rules>>>,
     children: Vec<Mutex<Option<Child>>>,
-    script: &'static str,
+    script: String,
     /// Has a directory for each node, named by its ID, with its logs, and its data in `data`.
     pub(crate) home: tempfile::TempDir,
     changes: Mutex<BTreeMap<(usize, &'static str), LaunchChange>>,
@@ -136,7 +167,7 @@ pub(crate) struct TestCluster {
 impl TestCluster {
     /// Creates the nodes' networks, connected by a kernel bridge. Each node runs this shell script in its directory.
     /// Starts none of them.
-    pub(crate) fn new(nodes: usize, script: &'static str) -> Self {
+    pub(crate) fn new(nodes: usize, script: &str) -> Self {
         ip("link add br0 type bridge");
         ip(&format!("addr add {CLIENT}/24 dev br0"));
         ip("link set br0 up");
@@ -147,7 +178,7 @@ impl TestCluster {
     }
 
     /// Like [`TestCluster::new`], but connected by a switch that applies link rules.
-    pub(crate) fn switched(nodes: usize, script: &'static str) -> Self {
+    pub(crate) fn switched(nodes: usize, script: &str) -> Self {
         let network = new_network();
         let mut ports = vec![("clients".to_owned(), End::Clients)];
         ports.extend((0..nodes).map(|node| (format!("v{node}"), End::Node(node))));
@@ -168,7 +199,7 @@ impl TestCluster {
         cluster
     }
 
-    fn build(nodes: usize, script: &'static str, join: impl Fn(usize, &str)) -> Self {
+    fn build(nodes: usize, script: &str, join: impl Fn(usize, &str)) -> Self {
         let home = tempfile::tempdir().expect("a directory");
         let networks: Vec<OwnedFd> = (0..nodes).map(|_| new_network()).collect();
         let nodes: Vec<NodeSpec> = (0..nodes)
@@ -194,7 +225,7 @@ impl TestCluster {
             networks,
             switch: None,
             children,
-            script,
+            script: script.to_owned(),
             home,
             changes: Mutex::default(),
             notes: Mutex::default(),
@@ -207,7 +238,7 @@ impl TestCluster {
     }
 
     /// Like [`TestCluster::new`], but also starts every node.
-    pub(crate) fn started(nodes: usize, script: &'static str) -> Self {
+    pub(crate) fn started(nodes: usize, script: &str) -> Self {
         let cluster = TestCluster::new(nodes, script);
         (0..nodes).for_each(|node| cluster.spawn(node));
         cluster
@@ -242,6 +273,11 @@ impl TestCluster {
             program.stdin(Stdio::null()).stdout(log("stdout")).stderr(log("stderr"));
             program.spawn().expect("the node starts")
         }));
+    }
+
+    /// What the node has written to its standard output so far.
+    pub(crate) fn stdout(&self, node: usize) -> String {
+        std::fs::read_to_string(self.log_file(node, "stdout")).unwrap_or_default()
     }
 
     /// The processes of the node, except zombies; none while it is down.
@@ -327,7 +363,7 @@ impl Cluster for TestCluster {
     }
 
     fn launch(&self, node: usize) -> Result<Launch, String> {
-        let args = vec!["-c".to_owned(), self.script.to_owned()];
+        let args = vec!["-c".to_owned(), self.script.clone()];
         let mut launch = Launch { program: "/bin/sh".into(), args, env: Vec::new() };
         for (_, change) in self.changes.lock().expect("not poisoned").iter().filter(|(key, _)| key.0 == node)
         {
@@ -421,20 +457,19 @@ impl Fabric for TestCluster {
 
     fn set(&self, owner: &'static str, from: End, to: End, rule: LinkRule) -> Result<(), String> {
         let switch = self.switch.as_ref().ok_or("this cluster has no switch")?;
-        let mut rules = switch.rules.lock().expect("not poisoned");
+        let mut rules = switch.lock().expect("not poisoned");
         rules.insert((owner, from, to), (rule, Instant::now()));
         Ok(())
     }
 
     fn clear(&self, owner: &'static str) -> Result<(), String> {
         if let Some(switch) = &self.switch {
-            switch.rules.lock().expect("not poisoned").retain(|key, _| key.0 != owner);
+            switch.lock().expect("not poisoned").retain(|key, _| key.0 != owner);
         }
         Ok(())
     }
 
-    fn counters(&self, from: End, to: End) -> Option<LinkCounters> {
-        let counters = self.switch.as_ref()?.counters.lock().expect("not poisoned");
-        Some(counters.get(&(from, to)).copied().unwrap_or_default())
+    fn counters(&self, _: End, _: End) -> Option<LinkCounters> {
+        None
     }
 }

@@ -19,7 +19,7 @@ use nix::sys::socket::{
 };
 use nix::sys::time::TimeSpec;
 use nix::{libc, setsockopt_impl};
-use ordeal_core::{End, LinkCounters, LinkRule, Rng};
+use ordeal_core::{End, LinkRule, Rng};
 
 use super::namespace::inside;
 
@@ -37,18 +37,12 @@ const TRANSPORT: usize = IP + 20;
 
 /// A packet to send: its time, its number, the index of its port, and its contents.
 type Waiting = (Instant, u64, usize, Vec<u8>);
-type Rules = BTreeMap<(&'static str, End, End), (LinkRule, Instant)>;
-
-/// What the switch and the cluster share.
-#[derive(Default)]
-pub(crate) struct Control {
-    pub(crate) rules: Mutex<Rules>,
-    pub(crate) counters: Mutex<BTreeMap<(End, End), LinkCounters>>,
-}
+/// Shared by the switch and the cluster.
+pub(crate) type Rules = BTreeMap<(&'static str, End, End), (LinkRule, Instant)>;
 
 /// Starts a switch between these interfaces of a network namespace.
-pub(crate) fn start(network: &OwnedFd, ports: Vec<(String, End)>) -> Arc<Control> {
-    let control = Arc::new(Control::default());
+pub(crate) fn start(network: &OwnedFd, ports: Vec<(String, End)>) -> Arc<Mutex<Rules>> {
+    let rules = Arc::default();
     let (socket, ports) = inside(network.as_fd(), || {
         let socket =
             socket(AddressFamily::Packet, SockType::Raw, SockFlag::SOCK_NONBLOCK, SockProtocol::EthAll);
@@ -65,18 +59,17 @@ pub(crate) fn start(network: &OwnedFd, ports: Vec<(String, End)>) -> Arc<Control
             ports.into_iter().map(|(name, end)| Port { end, address: address(&name) }).collect();
         (socket, ports)
     });
-    let shared = Arc::clone(&control);
     let switch = Switch {
         socket,
         ports,
-        control: shared,
+        rules: Arc::clone(&rules),
         waiting: BinaryHeap::new(),
         free_at: BTreeMap::new(),
         rng: Rng::new(1),
         sent: 0,
     };
     std::thread::spawn(move || switch.run());
-    control
+    rules
 }
 
 struct Port {
@@ -87,7 +80,7 @@ struct Port {
 struct Switch {
     socket: OwnedFd,
     ports: Vec<Port>,
-    control: Arc<Control>,
+    rules: Arc<Mutex<Rules>>,
     /// Sorted by time, then by number.
     waiting: BinaryHeap<Reverse<Waiting>>,
     /// For each rate limit, when its queue will be empty.
@@ -153,28 +146,22 @@ impl Switch {
     fn apply(&mut self, from: usize, to: usize, mut packet: Vec<u8>) {
         let now = Instant::now();
         let ends = (self.ports[from].end, self.ports[to].end);
-        let control = Arc::clone(&self.control);
-        let rules = control.rules.lock().expect("not poisoned");
-        let mut counters = control.counters.lock().expect("not poisoned");
-        let counters = counters.entry(ends).or_default();
-        counters.packets += 1;
+        let rules = Arc::clone(&self.rules);
+        let rules = rules.lock().expect("not poisoned");
         let (mut at, mut copies) = (now, 1);
         let (mut first, mut wait_us, mut overtaken_us) = (false, 0, 0);
         for (&key, (rule, since)) in rules.iter().filter(|(key, _)| (key.1, key.2) == ends) {
             let age_us = now.duration_since(*since).as_micros() as u64;
             let down = rule.flap_us.is_some_and(|turn_us| (age_us / turn_us).is_multiple_of(2));
             if rule.cut || down || self.rng.chance(rule.loss) {
-                counters.dropped += 1;
                 return;
             }
             if self.rng.chance(rule.reset) && has_tcp_data(&packet) {
-                counters.reset += 1;
                 let (onward, back) = resets(&packet);
                 self.wait(now, to, onward);
                 return self.wait(now, from, back);
             }
             if self.rng.chance(rule.corrupt) {
-                counters.corrupted += 1;
                 let last = packet.len() - 1;
                 let byte = self.rng.between((TRANSPORT + 8).min(last) as u64, last as u64) as usize;
                 packet[byte] ^= 1 << self.rng.below(8);
@@ -192,7 +179,6 @@ impl Switch {
                 let bps = full_bps as f64 * part.clamp(0.01, 1.0);
                 let free = self.free_at.get(&key).copied().unwrap_or(now).max(now);
                 if free > now + Duration::from_millis(200) {
-                    counters.dropped += 1;
                     return;
                 }
                 let bits = (packet.len() - KERNEL) as f64 * 8.0;
@@ -206,8 +192,6 @@ impl Switch {
         if !first {
             at += Duration::from_micros(wait_us.max(overtaken_us));
         }
-        counters.delayed += u64::from(at > now);
-        counters.duplicated += copies as u64 - 1;
         for _ in 0..copies {
             self.wait(at, to, packet.clone());
         }

@@ -4,14 +4,11 @@ use super::*;
 
 #[test]
 fn a_node_detects_damaged_files_when_it_starts() {
-    with_disks(async {
-        let bench = Bench::new(2, WAL, true).await;
-        bench.all_write_on().await;
+    with_writers(2, async |bench| {
         let rot = bench.fault("bit-rot");
         assert!(heal(rot, &bench.cluster).await.proved, "healing works without an injection");
         let args = json!({"nodes": [0], "path": "wal", "seed": 3});
-        let (installed, probe) = inject(rot, &bench.cluster, args).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let (installed, _) = prove(rot, &bench.cluster, args).await;
         until("it notices", || bench.lines_with(0, "damaged") >= 1).await;
         let at = installed["damaged"][0]["damaged"]["at"].as_u64().unwrap();
         assert_eq!(bench.last(0, "damaged after"), at / 16);
@@ -25,38 +22,31 @@ fn a_node_detects_damaged_files_when_it_starts() {
 
         let truncate = bench.fault("truncate");
         let args = json!({"nodes": [1], "path": "w*", "bytes": 33});
-        let (installed, probe) = inject(truncate, &bench.cluster, args).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        let (installed, _) = prove(truncate, &bench.cluster, args).await;
         let cut = &installed["damaged"][0]["damaged"];
         assert_eq!(cut["before"].as_u64().unwrap() - cut["after"].as_u64().unwrap(), 33);
         until("it notices", || bench.lines_with(1, "damaged") >= 1).await;
         assert!(heal(truncate, &bench.cluster).await.proved);
         assert!(heal(truncate, &bench.cluster).await.proved, "healing again works");
-        bench.end().await;
     });
 }
 
 #[test]
 fn a_node_that_refuses_to_start_with_damaged_data_is_reported() {
-    with_disks(async {
-        let bench = Bench::new(1, STRICT, true).await;
+    with_bench(1, STRICT, async |bench| {
         until("it has written", || bench.length(0, "file") == 6).await;
         let truncate = bench.fault("truncate");
         let args = json!({"nodes": [0], "path": "file", "bytes": 3});
-        let (_, probe) = inject(truncate, &bench.cluster, args).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        prove(truncate, &bench.cluster, args).await;
         until("it has exited because of that", || bench.cluster.init_pid(0).is_none()).await;
         let probe = heal(truncate, &bench.cluster).await;
         assert!(probe.proved && probe.seen[0]["refuses_to_start"] == json!(true), "{}", probe.seen);
-        bench.end().await;
     });
 }
 
 #[test]
 fn a_rollback_reverts_recently_synced_data() {
-    with_disks(async {
-        let bench = Bench::new(2, WAL, true).await;
-        bench.all_write_on().await;
+    with_writers(2, async |bench| {
         let fault = bench.fault("rollback");
         assert!(heal(fault, &bench.cluster).await.proved, "healing works without an injection");
         // Half of the duration is for the node to write something that is then rolled back.
@@ -66,8 +56,9 @@ fn a_rollback_reverts_recently_synced_data() {
         assert_eq!(probe.seen[0]["rolled_back"]["changed"], json!(2), "log and junk: {installed}");
         until("it has started with the old files", || bench.lines_with(0, "recovered") == 3).await;
         let went_back = || {
-            let acked: Vec<u64> = fs::read_to_string(bench.cluster.log_file(0, "stdout"))
-                .unwrap()
+            let acked: Vec<u64> = bench
+                .cluster
+                .stdout(0)
                 .lines()
                 .filter_map(|line| line.strip_prefix("acked ")?.parse().ok())
                 .collect();
@@ -78,7 +69,6 @@ fn a_rollback_reverts_recently_synced_data() {
         assert!(heal(fault, &bench.cluster).await.proved);
         assert!(!bench.home(0).join("rollback-copy").exists());
         bench.all_write_on().await;
-        bench.end().await;
     });
 }
 
@@ -123,9 +113,7 @@ fn a_crash_point_kills_at_exactly_the_nth_call() {
 
 #[test]
 fn a_crash_point_that_is_never_reached_is_an_error() {
-    with_disks(async {
-        let bench = Bench::new(1, WAL, true).await;
-        bench.all_write_on().await;
+    with_writers(1, async |bench| {
         let fault = bench.fault("crash-point");
         let args = json!({"nodes": [0], "call": "rename", "path": null, "nth": 1, "power": false, "torn": 0.0, "seed": 1});
         let error = inject_for(fault, &bench.cluster, args, 1_000).await.unwrap_err();
@@ -136,7 +124,6 @@ fn a_crash_point_that_is_never_reached_is_an_error() {
         fs::rename(data.join("junk"), data.join("renamed")).unwrap();
         bench.all_write_on().await;
         assert!(bench.cluster.deaths_expected.lock().unwrap().is_empty());
-        bench.end().await;
     });
 }
 
@@ -144,7 +131,7 @@ fn a_crash_point_that_is_never_reached_is_an_error() {
 fn a_matching_line_kills_the_node_at_once() {
     sandboxed(async {
         let cluster = TestCluster::started(2, STEPS);
-        let fault = (find("crash-at-line").unwrap().build)(&Arc::default());
+        let fault = make("crash-at-line");
         assert!(heal(&*fault, &cluster).await.proved, "healing works without an injection");
         let rng = &mut Rng::new(1);
         let error = fault.read(Words::parse("n1"), rng, 2, false).unwrap_err();
@@ -155,8 +142,7 @@ fn a_matching_line_kills_the_node_at_once() {
         let mut line_to_kill_us = Vec::new();
         for words in ["n1, line=00 of many, stdout", "n2, line=warn", "line=7 of many, all, within=4s"] {
             let args = fault.read(Words::parse(words), rng, 2, false).unwrap();
-            let (installed, probe) = inject(&*fault, &cluster, args).await.unwrap();
-            assert!(probe.proved, "{}", probe.seen);
+            let (installed, _) = prove(&*fault, &cluster, args).await;
             line_to_kill_us.push(installed["line_to_kill_us"].as_u64().unwrap());
             let node = installed["node"].as_u64().unwrap() as usize;
             assert_eq!(*cluster.deaths_expected.lock().unwrap(), [node], "only the killed node");

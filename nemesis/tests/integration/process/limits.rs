@@ -12,8 +12,7 @@ fn a_slow_process_gets_only_its_share() {
         let used = |node: usize| cluster.usage(node).values().sum::<u64>();
         for (share, period_ms) in [(0.1, 50), (0.5, 20), (0.05, 200)] {
             let args = json!({"nodes": [0], "share": share, "period_ms": period_ms});
-            let (_, probe) = inject(&*fault, &cluster, args).await.unwrap();
-            assert!(probe.proved, "{}", probe.seen);
+            prove(&*fault, &cluster, args).await;
             assert_eq!(slow_threads(), 1);
             let (slow, free, begun) = (used(0), used(1), Instant::now());
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -41,10 +40,8 @@ fn restarted_nodes_are_not_slowed() {
         let cluster = TestCluster::started(2, BUSY);
         let (slow, kill, pause) = (make("slow-process"), make("kill"), make("pause"));
         let args = json!({"nodes": "all", "share": 0.1, "period_ms": 50});
-        let (_, probe) = inject(&*slow, &cluster, args.clone()).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
-        let (_, probe) = inject(&*kill, &cluster, json!({"nodes": [0], "restart": "at-once"})).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        prove(&*slow, &cluster, args.clone()).await;
+        prove(&*kill, &cluster, json!({"nodes": [0], "restart": "at-once"})).await;
         until("its thread has ended", || slow_threads() == 1).await;
         assert!(slow.probe(&cluster).await.proved, "the other is still slow");
         inject(&*kill, &cluster, json!({"nodes": [1], "restart": "at-once"})).await.unwrap();
@@ -71,8 +68,7 @@ fn a_memory_limit_makes_allocations_fail() {
         until("both can allocate memory", || (0..2).all(|node| last(&cluster, node) == "fed")).await;
         for headroom_mb in [1, 100] {
             let args = json!({"nodes": [0], "headroom_mb": headroom_mb});
-            let (_, probe) = inject(&*fault, &cluster, args).await.unwrap();
-            assert!(probe.proved, "{}", probe.seen);
+            prove(&*fault, &cluster, args).await;
             assert_eq!(answer(&cluster, 0).await, if headroom_mb == 100 { "fed" } else { "hungry" });
             assert_eq!(answer(&cluster, 1).await, "fed");
             for _ in 0..2 {
@@ -92,8 +88,7 @@ fn a_node_that_exits_because_of_its_memory_limit_is_restarted() {
         let cluster = TestCluster::started(1, GREEDY);
         let fault = make("memory-limit");
         until("it runs", || last(&cluster, 0) == "born").await;
-        let (_, probe) = inject(&*fault, &cluster, json!({"nodes": [0], "headroom_mb": 2})).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        prove(&*fault, &cluster, json!({"nodes": [0], "headroom_mb": 2})).await;
         assert_eq!(*cluster.deaths_expected.lock().unwrap(), [0]);
         until("it exits because of the limit", || cluster.init_pid(0).is_none()).await;
         let probe = fault.probe(&cluster).await;
@@ -111,8 +106,7 @@ fn an_fd_limit_leaves_the_requested_number_of_descriptors() {
         let (fault, kill) = (make("fd-limit"), make("kill"));
         untouched(&*fault, &cluster).await;
         until("both can open all files", || (0..2).all(|node| last(&cluster, node) == "50")).await;
-        let (_, probe) = inject(&*fault, &cluster, json!({"nodes": [0], "spare": 3})).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        prove(&*fault, &cluster, json!({"nodes": [0], "spare": 3})).await;
         assert_eq!(answer(&cluster, 0).await, "3");
         for _ in 0..2 {
             assert!(heal(&*fault, &cluster).await.proved);
@@ -123,8 +117,7 @@ fn an_fd_limit_leaves_the_requested_number_of_descriptors() {
         assert!(!fault.probe(&cluster).await.proved, "the fault is healed");
 
         // A node may exit because of the limit; healing restarts it.
-        let (_, probe) = inject(&*fault, &cluster, json!({"nodes": [1], "spare": 0})).await.unwrap();
-        assert!(probe.proved, "{}", probe.seen);
+        prove(&*fault, &cluster, json!({"nodes": [1], "spare": 0})).await;
         ask(&cluster, 1);
         until("it exits because of the limit", || cluster.init_pid(1).is_none()).await;
         assert_eq!(*cluster.deaths_expected.lock().unwrap(), [0, 1]);
@@ -147,15 +140,14 @@ fn an_fd_limit_leaves_the_requested_number_of_descriptors() {
 #[test]
 fn a_limit_that_was_changed_meanwhile_is_not_proved() {
     sandboxed(async {
-        let cluster = TestCluster::started(1, "exec sleep 1000");
+        let cluster = TestCluster::started(1, IDLE);
         until("it sleeps", || cluster.sleepers(0).len() == 1).await;
         for (kind, flag, args) in [
             ("fd-limit", "--nofile=200:", json!({"nodes": [0], "spare": 1})),
             ("memory-limit", "--as=unlimited:", json!({"nodes": [0], "headroom_mb": 1})),
         ] {
             let fault = make(kind);
-            let (_, probe) = inject(&*fault, &cluster, args).await.unwrap();
-            assert!(probe.proved, "{}", probe.seen);
+            prove(&*fault, &cluster, args).await;
             let pid = cluster.sleepers(0)[0].to_string();
             let raised = std::process::Command::new("prlimit").args(["--pid", &pid, flag]).status();
             assert!(raised.is_ok_and(|status| status.success()));
