@@ -42,9 +42,11 @@ macro_rules! settings {
                 Ok(())
             }
 
-            /// Replaces the plan's settings with these.
+            /// Replaces the plan's settings with these. One that is the same keeps its spelling.
             pub fn store(&self, plan: &mut Plan) {
+                let stored = Settings::of(plan);
                 $(match &self.$field {
+                    same if *same == stored.$field => None,
                     Some(value) => plan.promise.insert($name.to_owned(), $write(value)),
                     None => plan.promise.remove($name),
                 };)*
@@ -295,6 +297,14 @@ mod tests {
         let mut plan = Plan::nothing("register", "memory");
         Settings::parse(&promise).unwrap().store(&mut plan);
         assert_eq!(plan.promise, promise);
+    }
+
+    #[test]
+    fn a_change_leaves_the_texts_of_other_settings() {
+        let mut plan = Plan::nothing("register", "memory");
+        plan.promise.insert(Settings::AVAILABILITY.to_owned(), "0.90".to_owned());
+        plan.set_speed(2);
+        assert_eq!(plan.promise[Settings::AVAILABILITY], "0.90");
     }
 
     #[test]

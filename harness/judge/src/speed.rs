@@ -3,10 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::TimeBound;
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
 
-use crate::timing::set_aside;
+use crate::timing::{is_about_time, set_aside};
 
 /// The finding about the speed.
 const SPEED: &str = "speed";
@@ -24,9 +23,9 @@ pub(crate) fn note(judgement: &mut Judgement, plan: &Plan) {
     for finding in &mut findings {
         let has_deadline =
             plan.checks.iter().any(|check| check.name == finding.checker && plan.within_ms(check).is_some());
-        let is_about_time = |anomaly: &Anomaly| has_deadline || anomaly.is_time_bound();
+        let is_in_doubt = |anomaly: &Anomaly| has_deadline || is_about_time(anomaly);
         let why = "a faster run gives no verdict about time; run the plan again with --speed 1";
-        suspected.extend(set_aside(finding, is_about_time, why).into_iter().map(|anomaly| anomaly.name));
+        suspected.extend(set_aside(finding, is_in_doubt, why).into_iter().map(|anomaly| anomaly.name));
     }
     let summary = format!(
         "time ran {factor} times as fast; all times are those that the system saw, and limits of time are not judged"
@@ -45,6 +44,7 @@ pub fn suspected(judgement: &Judgement) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use ordeal_core::internal::TimeBound;
     use ordeal_core::{Check, CheckTime, History};
 
     use super::*;
@@ -64,8 +64,7 @@ mod tests {
             for name in anomalies {
                 let anomaly = serde_json::json!({ "name": name, "message": "", "events": [] });
                 let anomaly: Anomaly = serde_json::from_value(anomaly).unwrap();
-                let is_marked = ["two-holders", "slow"].contains(name);
-                finding.anomalies.push(if is_marked { anomaly.time_bound() } else { anomaly });
+                finding.anomalies.push(if *name == "slow" { anomaly.time_bound() } else { anomaly });
             }
             let mut judgement = Judgement::of(vec![finding]);
             plan.set_speed(speed);

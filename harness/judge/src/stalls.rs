@@ -1,10 +1,9 @@
 //! Leaves violations undecided that a stall of the harness may have caused.
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::internal::TimeBound;
 use ordeal_core::{Anomaly, Finding, History, Judgement, RunEvent, Verdict};
 
-use crate::timing::set_aside;
+use crate::timing::{is_about_time, set_aside};
 
 /// The finding about the stalls of a run that had any.
 pub const STALLS: &str = "stalls";
@@ -45,7 +44,7 @@ pub(crate) fn excuse(judgement: &mut Judgement, history: &History) {
 /// Whether the anomaly is time-bound and a stall overlaps its events, or the period in its details. One without
 /// either concerns the whole run.
 fn is_excused(anomaly: &Anomaly, stalls: &[Stall], history: &History) -> bool {
-    if !anomaly.is_time_bound() {
+    if !is_about_time(anomaly) {
         return false;
     }
     let times = anomaly.events.iter().filter_map(|index| Some(history.event(*index)?.time));
@@ -57,6 +56,7 @@ fn is_excused(anomaly: &Anomaly, stalls: &[Stall], history: &History) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use ordeal_core::internal::TimeBound;
     use ordeal_core::{Event, HarnessEvent, Phase};
 
     use super::*;

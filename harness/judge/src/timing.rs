@@ -1,5 +1,6 @@
 //! Anomalies that mean that something did not happen in time. They only count if the machine has kept time.
 
+use ordeal_core::internal::TimeBound;
 use ordeal_core::{Anomaly, Finding, Verdict};
 
 /// The anomalies that were time-bound before verdicts had the mark. New ones get only the mark.
@@ -22,6 +23,11 @@ const TIME_BOUND: &[&str] = &[
 /// whose anomalies do not say so in their details.
 pub fn is_time_bound(anomaly: &str) -> bool {
     TIME_BOUND.contains(&anomaly)
+}
+
+/// Whether the anomaly has the mark, or one of the names that still count for users' own checks and checkers.
+pub(crate) fn is_about_time(anomaly: &Anomaly) -> bool {
+    anomaly.is_time_bound() || is_time_bound(&anomaly.name)
 }
 
 /// Removes the anomalies that are in doubt, and returns them. A finding that has no others becomes undecided, for the

@@ -5,6 +5,7 @@ use std::path::Path;
 use ordeal_core::{Check, CheckTime, Plan};
 use ordeal_targets::manifest::plain_name;
 
+use crate::TIME_MS_MAX;
 use crate::error::{PlanError, invalid};
 use crate::moved::missing_path;
 
@@ -43,9 +44,9 @@ fn within(text: &str) -> Result<(String, Option<u64>), PlanError> {
     let Some((time, command)) = text.strip_prefix("within ").and_then(|rest| rest.split_once(':')) else {
         return Ok((text.to_owned(), None));
     };
-    match ordeal_core::arguments::time_us(time.trim()) {
-        Some(us) => Ok((format!("healed:{command}"), Some(us.div_ceil(1_000)))),
-        None => invalid(format!("--check: `within` needs a duration like 15s, not `{time}`")),
+    match ordeal_core::arguments::time_us(time.trim()).map(|us| us.div_ceil(1_000)) {
+        Some(ms @ ..=TIME_MS_MAX) => Ok((format!("healed:{command}"), Some(ms))),
+        _ => invalid(format!("--check: `within` needs a duration like 15s, of at most a week, not `{time}`")),
     }
 }
 

@@ -160,9 +160,9 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         checks,
         ..Plan::nothing(&workload, target)
     };
-    for (check, ms) in system.manifest().into_iter().flat_map(Manifest::eventual_checks) {
-        plan.set_within_ms(check, ms);
-    }
+    let eventual = system.manifest().into_iter().flat_map(Manifest::eventual_checks);
+    let times: Vec<_> = eventual.map(|(check, ms)| (check.to_owned(), ms)).collect();
+    Settings::edit(&mut plan, |settings| settings.within_ms = (!times.is_empty()).then_some(times));
     if let Some(script) = &request.load {
         plan.checks.insert(0, load_command(script)?);
     }
