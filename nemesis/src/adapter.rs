@@ -165,7 +165,7 @@ async fn aim_at(spec: &Spec, site: &Site<'_>, mut args: Value, mut nodes: Vec<us
         }
         return Ok(Aim::new(args, Vec::new()));
     }
-    if adaptive::is_set(&args) {
+    if spec.is(Feature::Adaptive) && adaptive::is_set(&args) {
         nodes = adaptive::aim(spec.name, site, &mut args, nodes).await?;
     }
     let locks = nodes.iter().map(|&node| Lock::node(spec.resource(), node));

@@ -220,6 +220,7 @@ impl Injection for SetRule {
     }
 
     fn successor(self) -> Self {
-        SetRule { owner: self.owner, sockets: self.sockets, ..SetRule::default() }
+        // Links that another fault masked at the healing are still to be checked.
+        SetRule { is_set: false, ..self }
     }
 }
