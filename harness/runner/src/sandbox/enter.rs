@@ -2,7 +2,7 @@
 
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::OnceLock;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use caps::{CapSet, Capability};
 use nix::errno::Errno;
@@ -25,6 +25,9 @@ pub enum Entered {
     /// Outside, after everything inside has ended: exit with this code, or report the signal that killed the inside.
     Outside(Result<i32, Signal>),
 }
+
+/// How long a thread that has done its work may take to end on a busy machine.
+const THREAD_EXIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The capabilities that the harness needs inside its user namespace, and passes on to helpers such as iptables.
 const CAPABILITIES: [Capability; 6] = [
@@ -66,7 +69,7 @@ pub fn enter() -> Result<Entered, SandboxError> {
     // here, because networks need it only later, when it is too late to create one.
     let own_user = !root || !has(Capability::CAP_NET_ADMIN) || unshare(rest).is_err();
     if own_user {
-        unshare(rest | CloneFlags::CLONE_NEWUSER).map_err(|e| SandboxError::new("create namespaces", e))?;
+        unshare_with_user(rest).map_err(|e| SandboxError::new("create namespaces", e))?;
         // Users are mapped to themselves: some servers refuse to run as root.
         map_user(ids, ids)?;
     }
@@ -75,6 +78,18 @@ pub fn enter() -> Result<Entered, SandboxError> {
         settle_in(own_user && !root)?;
     }
     Ok(entered)
+}
+
+/// Creates these namespaces in a new user namespace. The kernel refuses that to a process with several threads, so this
+/// waits for one that is about to end, such as the reader of a program that was tried out.
+fn unshare_with_user(others: CloneFlags) -> nix::Result<()> {
+    let deadline = Instant::now() + THREAD_EXIT_TIMEOUT;
+    loop {
+        match unshare(others | CloneFlags::CLONE_NEWUSER) {
+            Err(Errno::EINVAL) if Instant::now() < deadline => std::thread::sleep(Duration::from_millis(5)),
+            result => return result,
+        }
+    }
 }
 
 /// Continues in a child process that ends with its parent. The parent passes on signals, and returns when the child has

@@ -26,6 +26,17 @@ fn five_nodes_run_and_leave_nothing() {
 }
 
 #[test]
+fn a_thread_that_is_about_to_end_does_not_keep_a_user_out() {
+    ordeal_testing::need_namespaces();
+    ordeal_testing::in_own_process(|| {
+        // Without it, root needs a user namespace too.
+        caps::drop(None, caps::CapSet::Effective, caps::Capability::CAP_NET_ADMIN).unwrap();
+        std::thread::spawn(|| std::thread::sleep(Duration::from_millis(200)));
+        assert!(crate::common::enter().err().is_none_or(|code| code == std::process::ExitCode::SUCCESS));
+    });
+}
+
+#[test]
 fn a_node_sees_no_disk_but_its_own() {
     if let Err(e) = std::fs::File::options().read(true).write(true).open("/dev/fuse") {
         skip(format!("/dev/fuse cannot be opened: {e}"));
