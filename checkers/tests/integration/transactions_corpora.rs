@@ -1,5 +1,5 @@
 //! Histories of transactions from other projects, with known verdicts. They are read from the folder in
-//! `ORDEAL_CORPORA`, or `shared/corpora` beside the project, if it exists.
+//! `ORDEAL_CORPORA`, if that is set.
 
 use std::fs;
 use std::path::Path;
