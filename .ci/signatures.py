@@ -75,7 +75,7 @@ class Writer:
     def bounds(self, bounds: list[Json]) -> str:
         def bound(kind: str, inner: Any) -> str:
             if kind == "trait_bound":
-                return "?" * (inner["modifier"] == "maybe") + self.path(inner["trait"])
+                return ("?" if inner["modifier"] == "maybe" else "") + self.path(inner["trait"])
             return str(inner) if kind == "outlives" else f"use<{', '.join(variant(used)[1] for used in inner)}>"
 
         return " + ".join(sorted(bound(*variant(each)) for each in bounds))
