@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::{
     ActionPart, Aim, BoxFuture, ClusterSpec, Effect, Fabric, FaultStep, HarnessEvent, Launch, LaunchChange,
-    Rng, Words,
+    Rng, Trigger, Words,
 };
 
 /// What this machine offers to faults, determined once before planning.
@@ -117,6 +117,12 @@ pub trait Cluster: Send + Sync {
     /// The node where the fault's trigger occurred; `None` if it has no trigger.
     fn trigger_node(&self) -> Option<usize> {
         None
+    }
+
+    /// Waits for an event, from the first poll on, and returns whether it has occurred. May be cancelled.
+    #[doc(hidden)]
+    fn occurs(&self, _trigger: Trigger) -> BoxFuture<'static, bool> {
+        Box::pin(std::future::ready(false))
     }
 
     /// Whether the node can serve clients now.

@@ -39,7 +39,8 @@ pub fn fault_in_words_with(fault: &str, installed: &Value, list: &dyn Fn(&[Strin
         Hit::Links(links) => Vec::from_iter(links.iter().map(|(from, to)| format!("{from}→{to}"))).join(" "),
         Hit::ManyLinks(count) => format!("on {count} links"),
     };
-    format!("{name} {whom}").trim_end().to_owned()
+    let port = installed["port"].as_u64().map(|port| format!(" (port {port})")).unwrap_or_default();
+    format!("{name} {whom}{port}").trim_end().to_owned()
 }
 
 /// The parts of [`fault_in_words`]: the name of the fault or of its operator action, and what it hit.
@@ -143,6 +144,7 @@ mod tests {
                 "partition on 6 links",
             ),
             ("delay", json!({ "links": [["n4", "n1"]], "delay_ms": 3 }), "delay n4→n1"),
+            ("loss", json!({ "links": [["n4", "n1"]], "port": 80 }), "loss n4→n1 (port 80)"),
             ("bit-rot", json!({ "damaged": [{ "node": 0 }], "started": [{ "node": 0 }] }), "bit-rot n1"),
             ("fd-limit", json!({ "nodes": [{ "node": 1 }] }), "fd-limit n2"),
             ("fd-limit", Value::Null, "fd-limit"),

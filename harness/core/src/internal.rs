@@ -3,16 +3,19 @@
 mod anomalies;
 mod http_status;
 mod node_names;
+mod reach;
 pub mod suite;
 mod test_event;
 
 pub use anomalies::TimeBound;
 pub use http_status::HttpStatus;
 pub use node_names::NodeNames;
+pub use reach::Reach;
 pub use test_event::{TestEvent, TestOutcome};
 
 pub use crate::container::{ComposeService, ContainerDetails, folder_in_image};
 pub use crate::fault_words::{Hit, fault_in_words_with, name_and_hit};
+pub use crate::link::switch::{ConnectionRule, HitSocket, Hits, Mishap, PROBE_PORTS, RuleId, SwitchControl};
 pub use crate::nodes::DATA_MOUNT;
 pub use crate::obligations::{LEFT_OUT, Obligation};
 pub use crate::scheduler::{Outage, StepFacts, outage_ms_min, scheduler_with};
