@@ -8,7 +8,7 @@ use ordeal_core::{FaultStep, Plan};
 use super::doubt::{doubt, unanswered};
 use super::explore::{Explorer, Lesson};
 use super::failure::{excerpt, is_same_failure};
-use super::faults::{Candidate, EVERYWHERE, Services};
+use super::faults::{Candidate, Impact, Services};
 use super::request::Request;
 use super::script::{Script, Strike};
 use super::usual::Usual;
@@ -194,7 +194,7 @@ impl<S: Stack> Course<'_, S> {
         let found = found.filter_map(|fault| Some((self.stack.fault(&fault.text)?, fault)));
         let named = |(number, step): (usize, FaultStep)| {
             let text = format!("{} (named fault {number})", step.fault);
-            (step, Candidate { text, shares: EVERYWHERE, alike: 1 })
+            (step, Candidate::new(text, Impact::Named))
         };
         let faults = (1..).zip(open).map(named).chain(found).collect();
         Ok(Explorer::new(faults, sites, suite_ms, self.plan.seed))

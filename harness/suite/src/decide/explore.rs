@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::{FaultStep, Rng};
 
-use super::faults::{Candidate, EVERYWHERE, ON_WRITES, Timing, hangs};
+use super::faults::{Candidate, Impact, Timing};
 use super::script::{Script, Strike};
 use super::usual::Site;
 use ordeal_core::internal::suite::{Placement, Purpose};
@@ -82,7 +82,7 @@ impl Explorer {
                 let pending = suitable(&sites, timing);
                 let batch = match lasts(timing) {
                     // With all requests, the first test would use up the budget.
-                    true if hangs(fault.shares) => {
+                    true if fault.impact.hangs() => {
                         BTreeSet::from_iter(pending.iter().map(|site| &sites[*site].call.route)).len()
                     }
                     true => usize::MAX,
@@ -119,7 +119,7 @@ impl Explorer {
 
     /// When the time is over: a kind of fault, or a fault that the user has named, that has had no turn.
     pub(super) fn next_owed(&mut self) -> Option<Script> {
-        let requested = |queue: &Queue| match queue.fault.shares == EVERYWHERE {
+        let requested = |queue: &Queue| match queue.fault.impact == Impact::Named {
             true => queue.fault.text.clone(),
             false => queue.step.fault.clone(),
         };
@@ -212,7 +212,7 @@ impl Explorer {
         queue.passes += usize::from(lesson.has_passed);
         let pending = queue.pending.len();
         for (route, &took_ms) in &lesson.unanswered {
-            if queue.fault.shares == ON_WRITES
+            if queue.fault.impact == Impact::LosesAnswers
                 && took_ms >= HOLD_MS_MIN
                 && !queue.holds_ms.contains_key(route)
             {

@@ -28,31 +28,46 @@ pub(super) enum Timing {
 /// The timings of a fault, each with its share of the time.
 pub(super) type Shares = &'static [(Timing, u64)];
 
-/// Errors come at once, so that many requests can meet the fault in a short time.
-const FAILS_FAST: Shares = &[(Timing::Writes, 4), (Timing::Reads, 3)];
-/// Each request waits for a timeout.
-const HANGS: Shares = &[(Timing::Contention, 4), (Timing::Writes, 2), (Timing::Reads, 1)];
-const RARELY_HANGS: Shares = &[(Timing::Writes, 1), (Timing::Contention, 1), (Timing::Reads, 1)];
-const RESTARTS: Shares = &[(Timing::After, 4), (Timing::Retry, 3), (Timing::Inside, 3), (Timing::InWork, 1)];
-/// Nothing waits for the service, so its faults mostly delay work.
-const IN_BACKGROUND: Shares = &[(Timing::InWork, 3), (Timing::Writes, 1), (Timing::After, 1)];
-/// Answers are lost, so a service may repeat what another has done.
-pub(super) const ON_WRITES: Shares = &[(Timing::Writes, 3)];
-const RARELY: Shares = &[(Timing::Writes, 1)];
-/// For a fault that the user has named.
-pub(super) const EVERYWHERE: Shares = &[
-    (Timing::Writes, 4),
-    (Timing::Reads, 3),
-    (Timing::After, 3),
-    (Timing::Contention, 3),
-    (Timing::Retry, 2),
-    (Timing::Inside, 2),
-    (Timing::InWork, 2),
-];
+/// What a fault does to the requests that meet it, which decides when it is worth trying.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Impact {
+    /// Errors come at once, so that many requests can meet the fault in a short time.
+    FailsFast,
+    /// Each request waits for a timeout.
+    Hangs,
+    /// The same, but another fault is much like this one.
+    HangsToo,
+    Restarts,
+    /// Nothing waits for the service, so its faults mostly delay work.
+    InBackground,
+    /// A service may repeat what another has done.
+    LosesAnswers,
+    Slight,
+    /// Not known, because the user has named the fault.
+    Named,
+}
 
-/// Whether a request that meets such a fault waits for a timeout.
-pub(super) fn hangs(shares: Shares) -> bool {
-    [HANGS, RARELY_HANGS, ON_WRITES].contains(&shares)
+impl Impact {
+    fn shares(self) -> Shares {
+        use Timing::{After, Contention, InWork, Inside, Reads, Retry, Writes};
+        match self {
+            Impact::FailsFast => &[(Writes, 4), (Reads, 3)],
+            Impact::Hangs => &[(Contention, 4), (Writes, 2), (Reads, 1)],
+            Impact::HangsToo => &[(Writes, 1), (Contention, 1), (Reads, 1)],
+            Impact::Restarts => &[(After, 4), (Retry, 3), (Inside, 3), (InWork, 1)],
+            Impact::InBackground => &[(InWork, 3), (Writes, 1), (After, 1)],
+            Impact::LosesAnswers => &[(Writes, 3)],
+            Impact::Slight => &[(Writes, 1)],
+            Impact::Named => {
+                &[(Writes, 4), (Reads, 3), (After, 3), (Contention, 3), (Retry, 2), (Inside, 2), (InWork, 2)]
+            }
+        }
+    }
+
+    /// Whether a request that meets such a fault waits for a timeout.
+    pub(super) fn hangs(self) -> bool {
+        matches!(self, Impact::Hangs | Impact::HangsToo | Impact::LosesAnswers)
+    }
 }
 
 /// A fault to try.
@@ -60,9 +75,16 @@ pub(super) fn hangs(shares: Shares) -> bool {
 pub(super) struct Candidate {
     /// In the syntax of `--faults`, unless it is a step of the plan.
     pub(super) text: String,
+    pub(super) impact: Impact,
     pub(super) shares: Shares,
     /// How many like it divide those shares among them: one for each replica.
     pub(super) alike: u64,
+}
+
+impl Candidate {
+    pub(super) fn new(text: String, impact: Impact) -> Self {
+        Candidate { text, impact, shares: impact.shares(), alike: 1 }
+    }
 }
 
 /// The nodes of a stack, and how they use each other.
@@ -96,24 +118,26 @@ impl Services {
                 let is_entrance = published.iter().filter(serves).any(|port| !is_shared(port));
                 let is_used = links.iter().any(|(_, server)| server == node)
                     || published.iter().any(|port| serves(&port));
-                let shares: &[Shares] = match (self.stopping.contains(kind), is_used) {
-                    (true, false) => &[IN_BACKGROUND],
-                    (true, true) if is_entrance && !self.has_client(*node, &links) => &[RESTARTS],
+                let impacts: &[Impact] = match (self.stopping.contains(kind), is_used) {
+                    (true, false) => &[Impact::InBackground],
+                    (true, true) if is_entrance && !self.has_client(*node, &links) => &[Impact::Restarts],
                     // Its links fail in the same way, without the time for a restart.
                     (true, true)
                         if kinds.iter().any(|kind| kind == PARTITION) && self.has_client(*node, &links) =>
                     {
-                        &[RARELY, RESTARTS]
+                        &[Impact::Slight, Impact::Restarts]
                     }
-                    (true, true) => &[FAILS_FAST, RESTARTS],
-                    (false, false) => &[RARELY],
+                    (true, true) => &[Impact::FailsFast, Impact::Restarts],
+                    (false, false) => &[Impact::Slight],
                     // That only delays a request.
-                    (false, true) if is_entrance && !self.has_client(*node, &links) => &[RARELY],
-                    (false, true) => &[HANGS],
+                    (false, true) if is_entrance && !self.has_client(*node, &links) => &[Impact::Slight],
+                    (false, true) => &[Impact::Hangs],
                 };
                 let (service, alike) = self.service(*node);
                 let text = format!("{kind}({})", if alike == 1 { service } else { self.replica(*node) });
-                faults.extend(shares.iter().map(|shares| Candidate { text: text.clone(), shares, alike }));
+                faults.extend(
+                    impacts.iter().map(|it| Candidate { alike, ..Candidate::new(text.clone(), *it) }),
+                );
             }
         }
         faults
@@ -145,19 +169,19 @@ impl Services {
             };
             let both_ways = format!("{kind}({client}-{server})");
             match kind {
-                _ if !is_waited_for => faults.push((both_ways, RARELY)),
+                _ if !is_waited_for => faults.push((both_ways, Impact::Slight)),
                 PARTITION => faults.extend([
-                    (format!("{kind}({client}-{server}, reject)"), FAILS_FAST),
+                    (format!("{kind}({client}-{server}, reject)"), Impact::FailsFast),
                     // A pause of the server is much the same.
-                    (both_ways, RARELY_HANGS),
+                    (both_ways, Impact::HangsToo),
                     // The server does the work, and the client never learns of it.
-                    (format!("{kind}({server}>{client})"), ON_WRITES),
+                    (format!("{kind}({server}>{client})"), Impact::LosesAnswers),
                 ]),
-                _ => faults.push((both_ways, HANGS)),
+                _ => faults.push((both_ways, Impact::Hangs)),
             }
         }
         let distinct = BTreeMap::from_iter(faults).into_iter();
-        distinct.map(|(text, shares)| Candidate { text, shares, alike: 1 }).collect()
+        distinct.map(|(text, impact)| Candidate::new(text, impact)).collect()
     }
 
     /// Pairs of client and server, by their traffic and their dependencies.
@@ -214,7 +238,7 @@ mod tests {
             ..services()
         };
         let faults = services.faults(&["kill".to_owned(), "partition".to_owned()], &[80].into());
-        let quick = faults.iter().filter(|it| it.shares == FAILS_FAST).map(|it| (&*it.text, it.alike));
+        let quick = faults.iter().filter(|it| it.impact == Impact::FailsFast).map(|it| (&*it.text, it.alike));
         let expected = [("kill(api-1)", 2), ("kill(api-2)", 2), ("partition(api-db, reject)", 1)];
         assert_eq!(Vec::from_iter(quick), expected);
     }
@@ -223,11 +247,11 @@ mod tests {
     fn the_entrance_is_only_restarted_between_requests() {
         let faults = services().faults(&["kill".to_owned()], &[80].into());
         let of = |text: &str| {
-            Vec::from_iter(faults.iter().filter(|fault| fault.text == text).map(|fault| fault.shares))
+            Vec::from_iter(faults.iter().filter(|fault| fault.text == text).map(|fault| fault.impact))
         };
-        assert_eq!(of("kill(api)"), [RESTARTS]);
-        assert_eq!(of("kill(db)"), [FAILS_FAST, RESTARTS]);
-        assert_eq!(of("kill(worker)"), [IN_BACKGROUND]);
+        assert_eq!(of("kill(api)"), [Impact::Restarts]);
+        assert_eq!(of("kill(db)"), [Impact::FailsFast, Impact::Restarts]);
+        assert_eq!(of("kill(worker)"), [Impact::InBackground]);
         assert!(of("kill(job)").is_empty());
     }
 }

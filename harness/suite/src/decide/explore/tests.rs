@@ -17,7 +17,9 @@ fn explorer(suite: &str, faults: &[(&str, Shares)]) -> Explorer {
     };
     let faults = faults
         .iter()
-        .map(|&(fault, shares)| (step(fault), Candidate { text: fault.to_owned(), shares, alike: 1 }))
+        .map(|&(fault, shares)| {
+            (step(fault), Candidate { shares, ..Candidate::new(fault.to_owned(), Impact::Slight) })
+        })
         .collect();
     Explorer::new(faults, Usual::of(&requests(suite), &requests(suite)).sites, 1_000, 1)
 }
@@ -121,7 +123,8 @@ fn a_fault_can_begin_again_after_a_write_that_is_not_repeated() {
 
 #[test]
 fn answers_are_lost_for_less_time_than_the_stack_keeps_trying() {
-    let mut explorer = explorer("POST /a 200; POST /b 200", &[("partition", ON_WRITES)]);
+    let mut explorer = explorer("POST /a 200; POST /b 200", &[("partition", WRITES)]);
+    explorer.queues[0].fault.impact = Impact::LosesAnswers;
     let struck = &explorer.next().unwrap().strikes;
     let unanswered = [("POST /a".to_owned(), 2_000)].into();
     explorer.ended(&Lesson { struck, unanswered, ..Lesson::default() });
