@@ -45,7 +45,8 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a check may take to exit after `SIGTERM`.
 const GRACE: Duration = Duration::from_secs(10);
 /// Test runners cut the reason of a failure to fit the terminal.
-const LOAD_COLUMNS: &str = "200";
+#[doc(hidden)]
+pub const WIDE_TERMINAL: (&str, &str) = ("COLUMNS", "200");
 /// The largest saved finding.
 const FINDING_BYTES_MAX: u64 = 64 << 20;
 
@@ -102,7 +103,7 @@ async fn run_program(
     let Some((program, args)) = check.command.split_first() else {
         return undecided("it has no command".to_owned());
     };
-    let complaints = dir.checks().join(format!("{}.log", check.name));
+    let complaints = dir.checks().join(crate::logs::log_of(&check.name));
     let log = beneath::create_dir_all(dir.path(), &dir.checks())
         .and_then(|()| beneath::create(dir.path(), &complaints));
     let started = log.and_then(|log| {
@@ -114,7 +115,7 @@ async fn run_program(
             .envs(assertions::environment(home, &check.name))
             .current_dir(dir.path())
             .envs(environment(dir, nodes))
-            .envs((role == Role::Load).then_some(("COLUMNS", LOAD_COLUMNS)))
+            .envs((role == Role::Load).then_some(WIDE_TERMINAL))
             .envs(env.iter().cloned())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())

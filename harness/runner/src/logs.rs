@@ -18,7 +18,6 @@ use crate::{Journal, Progress, RunDir};
 const PAUSE: Duration = Duration::from_millis(50);
 /// The same for the load, whose lines are matched with faults.
 const LOAD_PAUSE: Duration = Duration::from_millis(10);
-const LOAD_LOG: &str = "load.log";
 /// The most that is read of a log, in bytes.
 const READ_BYTES: u64 = 64 * 1024 * 1024;
 /// Bounds for the recorded times, which may be somebody else's: their lines, the length of one, and their nodes.
@@ -60,11 +59,17 @@ pub(crate) async fn watch(journal: Journal, dir: RunDir, nodes: Vec<String>, pro
     }
 }
 
+/// The name of the file with the output of a check, or of the load.
+pub(crate) fn log_of(check: &str) -> String {
+    format!("{check}.log")
+}
+
 /// Runs the command that is the load, and records the length of its log: at its start, as it grows, and at its end.
 pub(crate) async fn watch_load(journal: &Journal, dir: &RunDir, command: impl Future<Output = ()>) {
+    let log = log_of(Plan::LOAD);
     // `watch` reports the error.
-    let note = |bytes| _ = append(dir, &length_line(journal.now(), Plan::LOAD, LOAD_LOG, bytes));
-    let length = || dir.checks().join(LOAD_LOG).metadata().map_or(0, |found| found.len());
+    let note = |bytes| _ = append(dir, &length_line(journal.now(), Plan::LOAD, &log, bytes));
+    let length = || dir.checks().join(&log).metadata().map_or(0, |found| found.len());
     let mut known = 0;
     note(known);
     tokio::pin!(command);

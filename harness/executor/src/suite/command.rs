@@ -22,8 +22,6 @@ const FOLDER: &str = "suite";
 const OUTPUT_BYTES_MAX: usize = 1 << 20;
 /// How long output may still arrive after the suite has exited.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
-/// Test runners cut the reason of a failure to fit the terminal.
-const COLUMNS: &str = "200";
 
 /// Returns the exit code, unless the suite had to be ended, and its output. What it leaves running is killed.
 pub(super) async fn run(config: &RunConfig, timeout: Duration) -> io::Result<(Option<i32>, String)> {
@@ -35,7 +33,7 @@ pub(super) async fn run(config: &RunConfig, timeout: Duration) -> io::Result<(Op
     suite
         .args(args.iter().map(|word| secrets::reveal(word)))
         .envs(checks::environment(dir, plan.all_nodes()))
-        .env("COLUMNS", COLUMNS);
+        .envs([checks::WIDE_TERMINAL]);
     suite
         .stdin(Stdio::null())
         .stdout(written.try_clone()?)
