@@ -146,6 +146,14 @@ mod tests {
     }
 
     #[test]
+    fn tests_that_appear_during_a_run_do_not_move_a_volume() {
+        let folder = tempfile::tempdir().unwrap();
+        assert!(!had_tests(folder.path()));
+        std::fs::create_dir(folder.path().join("tests")).unwrap();
+        assert!(has_tests(folder.path(), 1) && !had_tests(folder.path()));
+    }
+
+    #[test]
     fn different_paths_have_different_folders() {
         let names = ["/var/lib/db", "/var/lib-db", "./x", "../x", "x"].map(|path| file_name(Path::new(path)));
         assert_eq!(names, ["var-lib-db", "var-lib%-db", "%here-x", "%up-x", "x"]);

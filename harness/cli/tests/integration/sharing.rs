@@ -87,7 +87,14 @@ fn owner() -> User {
 fn a_failing_run_can_be_archived_and_has_no_secret() {
     need_disk_and_clock_faults();
     let user = owner();
-    let load = "ordeal inject 'restart-with(db, env=A=1)'; ordeal heal --wait; ordeal exec db -- env; echo dummy-unused";
+    let tell = r#"
+import os, socket
+control = socket.socket(socket.AF_UNIX)
+control.connect(os.environ["ORDEAL_CONTROL"])
+control.send(b'{"call": "test", "name": "logs_in[dummy-secret]", "outcome": "passed"}\n')
+control.recv(99)"#;
+    user.expect(&format!("cat >tell.py <<'END'{tell}\nEND"), 0, &[]);
+    let load = "python3 tell.py; ordeal inject 'restart-with(db, env=A=1)'; ordeal heal --wait; ordeal exec db -- env; echo dummy-unused";
     let run = format!("ordeal run --target app --prepare disk --faults none --out run --load \"{load}\"");
     user.expect(
         &format!("{run} --junit out.xml --markdown out.md >out 2>&1 || cat out"),
@@ -98,6 +105,7 @@ fn a_failing_run_can_be_archived_and_has_no_secret() {
     let log = user.read("run/nodes/n1/stdout.log");
     assert!(log.contains("arguments: ************* ********** 1 db 8080 ************ assertion\n"), "{log}");
     assert!(user.read("run/history.jsonl").contains(r#""fault":"restart-with""#));
+    assert!(user.read("run/history.jsonl").contains("logs_in[****"));
     assert_eq!(user.read("run/nodes/n1/data/project/current/in/file"), "evidence\n");
     assert!(user.read("run/nodes/n1/data/project/within").contains("NAME=db"));
     assert!(user.read("run/tidied.txt").contains("nodes/n1/data/project/root: deleted: a link to /\n"));

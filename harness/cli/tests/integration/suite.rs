@@ -95,6 +95,14 @@ fn a_request_is_only_repeated_if_that_is_safe() {
 }
 
 #[test]
+fn an_error_that_the_suite_expects_does_not_spare_its_route() {
+    let dir = stack();
+    dir.call("test --for 1s --faults 'pause(worker)' --out run python3 tests/run.py expects_error").exits(0);
+    let requests = dir.json_lines("run/suite/3.requests.jsonl");
+    assert!(requests[0]["status"] == 503 && requests[1]["has_met_fault"] == true, "{requests:?}");
+}
+
+#[test]
 fn a_test_that_waits_too_briefly_accuses_nobody() {
     let polled = during(&stack(), "pause(worker)", "PUT /*", "polls", 3);
     assert_eq!(polled["inconclusive"]["why"], "polling", "{polled}");

@@ -29,6 +29,8 @@ def as_store(method: str, path: str, body: bytes) -> bytes:
 
 
 def as_api(method: str, path: str, body: bytes) -> bytes:
+    if body == b"poison":
+        raise OSError
     if FLAW == "gives-up":
         STORES.add(store("GET", "/started"))
         if len(STORES) > 1:

@@ -1,5 +1,6 @@
 """Test suites for the stack of `service.py`. The argument names one."""
 
+import contextlib
 import socket
 import sys
 import time
@@ -22,6 +23,12 @@ def notes(method: str = "PUT") -> None:
 
 def posts() -> None:
     notes("POST")
+
+
+def expects_error() -> None:
+    with contextlib.suppress(OSError):
+        call("PUT", NAME, b"poison")
+    notes()
 
 
 def polls() -> None:
