@@ -1,6 +1,7 @@
 //! What only Ordeal's own crates share. It may change in any release.
 
 mod anomalies;
+mod disk;
 mod http_status;
 mod node_names;
 mod reach;
@@ -8,6 +9,7 @@ pub mod suite;
 mod test_event;
 
 pub use anomalies::TimeBound;
+pub use disk::{DiskModel, LAYER_CHANGES, LAYER_WORK};
 pub use http_status::HttpStatus;
 pub use node_names::NodeNames;
 pub use reach::Reach;

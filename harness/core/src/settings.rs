@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::internal::DiskModel;
 use crate::{Check, CheckTime, Plan, arguments, speed};
 
 /// The longest duration in a plan, in milliseconds: a week.
@@ -90,6 +91,8 @@ settings! {
     unclaimed: Vec<String> = Settings::UNCLAIMED, parse_names, write_names;
     /// Steps of which one each must take effect, by kind and `at_ms`, which each run records itself: `NAME=MS+MS,NAME=MS`.
     named_steps: Vec<(String, Vec<u64>)> = "named-steps", parse_steps, write_steps;
+    /// What a power loss may leave on the nodes' disks: `ext4` or `strict`. Without it, `ext4` with no write-back.
+    disk: DiskModel = "disk", DiskModel::parse, DiskModel::to_string;
 }
 
 impl Settings {
@@ -386,6 +389,7 @@ mod tests {
             "30s",
             "kill,pause",
             "kill=1+2,kill=3",
+            "strict",
         ];
         assert_eq!(texts.len(), Settings::ALL.len());
         let promise =
