@@ -204,6 +204,16 @@ pub trait Target: Send + Sync {
 pub trait Primary: Send + Sync {
     /// The indices of the nodes that currently consider themselves primary, as far as can be determined.
     fn primaries<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Vec<usize>>;
+
+    /// The same, without waiting for the nodes that are `down`: a lost machine never answers.
+    #[doc(hidden)]
+    fn primaries_without<'a>(
+        &'a self,
+        cluster: &'a ClusterSpec,
+        _down: &'a [usize],
+    ) -> BoxFuture<'a, Vec<usize>> {
+        self.primaries(cluster)
+    }
 }
 
 /// Adds and removes nodes at runtime.

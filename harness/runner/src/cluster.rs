@@ -29,7 +29,7 @@ use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeSpec, Target, Topology, names,
 };
-use ordeal_os::{assertions, beneath, signals};
+use ordeal_os::{assertions, beneath, pids, signals};
 use tokio::net::unix::pipe;
 use tokio::sync::watch;
 
@@ -203,6 +203,7 @@ impl LocalCluster {
         command
             .env_clear()
             .envs(launch.env.into_iter().map(|(own, value)| (name(own), value)))
+            .env(pids::EARLIER_STARTS, self.state(index).starts.to_string())
             .current_dir(&home);
         if needed != Home::default() {
             let needed = serde_json::to_string(&needed).map_err(|e| format!("{}: {e}", node.id))?;
@@ -231,6 +232,7 @@ impl LocalCluster {
         {
             let mut state = self.state(index);
             (state.death_expected, state.exit_tolerated) = (state.exits_expected, false);
+            state.starts += 1;
             let version = version.clone();
             state.container = container
                 .map(|container| Arc::new(StartedContainer { container, version, at: Instant::now() }));

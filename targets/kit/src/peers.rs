@@ -115,6 +115,10 @@ impl PeerClient {
             .no_proxy()
             .http1_only()
             .connect_timeout(options.connect_timeout)
+            // Each idle connection to a machine that was lost would otherwise cost a request.
+            .tcp_keepalive(Duration::from_secs(1))
+            .tcp_keepalive_interval(Duration::from_secs(1))
+            .tcp_keepalive_retries(9)
             .pool_max_idle_per_host(options.connections_max)
             .build()?;
         let link = |peer: &Peer| Link {

@@ -72,6 +72,8 @@ fn connect(to: SocketAddr, back: Option<Sender<String>>) -> Option<TcpStream> {
     stream.set_nodelay(true).ok()?;
     stream.set_write_timeout(Some(LOST_AFTER)).ok()?;
     setsockopt(&stream, sockopt::TcpUserTimeout, &(LOST_AFTER.as_millis() as u32)).ok()?;
+    // Otherwise, the first line after the loss of the other machine would be lost, however late it is sent.
+    setsockopt(&stream, sockopt::KeepAlive, &true).ok()?;
     if let Some(back) = back {
         let answers = stream.try_clone().ok()?;
         let pass_on = move || whole_lines(answers).map_while(|line| back.send(line).ok()).for_each(drop);
@@ -86,6 +88,8 @@ pub(super) fn serve_each(
     goes_on: impl Fn() -> bool,
     serve: impl Fn(&TcpStream) + Clone + Send + 'static,
 ) {
+    // Connections inherit this, so that those of a lost machine end, and their threads too.
+    let _ = setsockopt(listener, sockopt::KeepAlive, &true);
     for stream in listener.incoming().take_while(|_| goes_on()) {
         let serve = serve.clone();
         let start = |stream: TcpStream| std::thread::Builder::new().spawn(move || serve(&stream)).map(drop);

@@ -273,10 +273,18 @@ impl Membership for ReferenceTarget {
 
 impl Primary for ReferenceTarget {
     fn primaries<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Vec<usize>> {
+        self.primaries_without(cluster, &[])
+    }
+
+    fn primaries_without<'a>(
+        &'a self,
+        cluster: &'a ClusterSpec,
+        down: &'a [usize],
+    ) -> BoxFuture<'a, Vec<usize>> {
         Box::pin(async move {
             let Some(path) = self.reference.leads else { return Vec::new() };
             let mut asked = JoinSet::new();
-            for node in &cluster.nodes {
+            for node in cluster.nodes.iter().filter(|node| !down.contains(&node.index)) {
                 let (index, address) = (node.index, address(node));
                 asked.spawn(async move { leads(address, path).await.then_some(index) });
             }

@@ -6,8 +6,9 @@ use std::sync::{Arc, PoisonError};
 
 use ordeal_core::{
     ActionPart, BoxFuture, Cluster, ClusterSpec, Event, EventKind, Fabric, Launch, LaunchChange, NodeSpec,
-    Process, RunEvent, Trigger, names,
+    Primary, Process, RunEvent, Trigger, names,
 };
+use tokio::task::JoinSet;
 
 use super::LocalCluster;
 use crate::sandbox::OWN_TMP;
@@ -44,6 +45,26 @@ impl LocalCluster {
             error: None,
         };
         self.runtime.spawn(async move { journal.record(event).await });
+    }
+
+    /// Asks the nodes that run. Starts again if one of them ends, because a lost machine never answers.
+    async fn primaries(self: &Arc<Self>, primary: &dyn Primary) -> Vec<usize> {
+        let has_ended = |&node: &usize| self.init_pid(node).is_none() && self.state(node).starts > 0;
+        let mut down = Vec::from_iter((0..self.nodes.len()).filter(has_ended));
+        let mut ends = JoinSet::new();
+        for node in (0..self.nodes.len()).filter(|&node| self.init_pid(node).is_some()) {
+            let cluster = Arc::clone(self);
+            ends.spawn(async move {
+                cluster.gone(node).await;
+                node
+            });
+        }
+        loop {
+            tokio::select! {
+                primaries = primary.primaries_without(&self.spec, &down) => return primaries,
+                Some(Ok(node)) = ends.join_next() => down.push(node),
+            }
+        }
     }
 
     /// Tells the user, and the history.
@@ -168,7 +189,7 @@ impl Cluster for Handle {
             if let Some((Trigger::Primary { .. }, node)) = self.1 {
                 return Some(vec![node]);
             }
-            let primaries = self.0.target.primary()?.primaries(&self.0.spec).await;
+            let primaries = self.0.primaries(self.0.target.primary()?).await;
             if self.0.shared.set_primaries(&primaries) {
                 let nodes = primaries.iter().copied().map(names::node).collect();
                 // A failure of the journal ends the run elsewhere.

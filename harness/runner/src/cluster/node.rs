@@ -20,6 +20,8 @@ pub(super) struct Node {
 
 #[derive(Default)]
 pub(super) struct State {
+    /// How often it was started on its data.
+    pub(super) starts: u64,
     pub(super) death_expected: bool,
     /// Its next exit is no violation, but its restart policy applies.
     pub(super) exit_tolerated: bool,

@@ -200,7 +200,16 @@ impl LocalCluster {
 
     async fn check(&self, node: usize) -> bool {
         let target = self.versions.target(node);
-        target.ready(&self.spec.nodes[node]).await && self.container_is_ready(node).await.is_ok()
+        let ask = async {
+            target.ready(&self.spec.nodes[node]).await && self.container_is_ready(node).await.is_ok()
+        };
+        let was_started = self.state(node).starts > 0;
+        tokio::select! {
+            biased;
+            // A lost machine never answers.
+            () = self.gone(node), if was_started => false,
+            is_ready = ask => is_ready,
+        }
     }
 }
 

@@ -30,6 +30,7 @@ use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, User, chown, dup2_stdin, fork, geteuid, pause, sethostname, setsid};
 use ordeal_core::{Container, Home, Launch};
+use ordeal_os::pids::{EARLIER_STARTS, skip_used_pids};
 use ordeal_os::program::{CANNOT_START, spawn};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
@@ -47,7 +48,7 @@ pub const INIT_COMMAND: &str = "__init";
 pub const HOME: &str = "ORDEAL_NODE_HOME";
 
 /// The variables that only the shim gets.
-pub(super) const FOR_INIT: [&str; 3] = [HOME, WRITABLE, CONTAINER];
+pub(super) const FOR_INIT: [&str; 4] = [EARLIER_STARTS, HOME, WRITABLE, CONTAINER];
 
 /// A command that runs `program` in the network namespace `network` and in new PID, mount, IPC and UTS namespaces. It
 /// writes these lines to `report`: `init PID`, the node's init process as seen from the caller's PID namespace, and
@@ -159,6 +160,7 @@ fn prepare(program: &OsStr, args: &[OsString]) -> Result<Option<PathBuf>, String
     if let Ok(container) = std::env::var(CONTAINER) {
         return contain(&container, &disks).map_err(|e| e.to_string());
     }
+    skip_used_pids();
     let mut texts: Vec<OsString> = std::env::vars_os().map(|(_, value)| value).collect();
     texts.extend([program.to_owned()]);
     texts.extend(args.iter().cloned());

@@ -34,6 +34,9 @@ const SERVICES_IP: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 253);
 const PREFIX_BITS: u8 = 24;
 /// The kernel's shortest timeout for a retransmission.
 const RTO_MIN_MS: u32 = 200;
+/// The seconds until the first keepalive probe and between probes, and their number. With the usual two hours, a peer that
+/// rightly relies on keepalive would not notice a lost machine within a run.
+const KEEPALIVE: [(&str, &str); 3] = [("time", "1"), ("intvl", "1"), ("probes", "9")];
 const LOOPBACK_INDEX: u32 = 1;
 /// The bridge, or the clients' end of their veth pair.
 const HARNESS_INTERFACE: &str = "ordeal0";
@@ -152,7 +155,7 @@ fn bridge(nodes: &[OwnedFd]) -> nix::Result<()> {
     let bridge = if_nametoindex(HARNESS_INTERFACE)?;
     netlink.add_address(bridge, HARNESS_IP, PREFIX_BITS)?;
     netlink.add_address(bridge, SERVICES_IP, PREFIX_BITS)?;
-    match_speed(&netlink, bridge, HARNESS_IP)?;
+    tune(&netlink, bridge, HARNESS_IP)?;
     for (i, node) in nodes.iter().enumerate() {
         netlink.add_veth(&node_veth(i, node.as_fd()), Some(bridge))?;
         inside(node.as_fd(), || configure_node(i, nodes.len()))?;
@@ -216,11 +219,18 @@ fn configure(interface: &str, ip: Ipv4Addr) -> nix::Result<()> {
     let interface = if_nametoindex(interface)?;
     netlink.add_address(interface, ip, PREFIX_BITS)?;
     netlink.up(interface)?;
-    match_speed(&netlink, interface, ip)
+    tune(&netlink, interface, ip)
 }
 
-/// In a faster run, shortens the timers of TCP that can be changed.
-fn match_speed(netlink: &Netlink, interface: u32, ip: Ipv4Addr) -> nix::Result<()> {
+/// Sets up multicast and short keepalive in the calling thread's namespace. In a faster run, also shortens the other
+/// timers of TCP that can be changed.
+fn tune(netlink: &Netlink, interface: u32, ip: Ipv4Addr) -> nix::Result<()> {
+    netlink.route_multicast(interface, ip)?;
+    for (name, value) in KEEPALIVE {
+        if let Err(error) = std::fs::write(format!("/proc/sys/net/ipv4/tcp_keepalive_{name}"), value) {
+            tracing::warn!(name, %error, "TCP keepalive keeps its default");
+        }
+    }
     match ordeal_core::speed::factor() {
         1 => Ok(()),
         factor => netlink.hasten_tcp(interface, ip, PREFIX_BITS, RTO_MIN_MS.div_ceil(factor)),

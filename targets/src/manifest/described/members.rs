@@ -41,9 +41,17 @@ impl Membership for ManifestTarget {
 
 impl Primary for ManifestTarget {
     fn primaries<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Vec<usize>> {
+        self.primaries_without(cluster, &[])
+    }
+
+    fn primaries_without<'a>(
+        &'a self,
+        cluster: &'a ClusterSpec,
+        down: &'a [usize],
+    ) -> BoxFuture<'a, Vec<usize>> {
         Box::pin(async move {
             let mut asked = JoinSet::new();
-            for node in &cluster.nodes {
+            for node in cluster.nodes.iter().filter(|node| !down.contains(&node.index)) {
                 let command = self.of(node).primary.as_ref();
                 let program = command.and_then(|command| self.harness_command(command, node, cluster).ok());
                 let index = node.index;

@@ -5,6 +5,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use nix::sys::socket::{setsockopt, sockopt};
 use ordeal_core::{BoxFuture, Client, Key, Op, Outcome};
 use ordeal_workloads::http::{Effect, Failure, HttpClient};
 use serde_json::{Value, json};
@@ -69,6 +70,8 @@ impl Subscription {
         let body = json!({ "create_request": { "key": key, "start_revision": from } }).to_string();
         let request = format!("POST /v3/watch HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         let mut stream = TcpStream::connect(address).await.map_err(|e| e.to_string())?;
+        // A watch only reads, so it would never notice that its node's machine was lost.
+        setsockopt(&stream, sockopt::KeepAlive, &true).map_err(|e| e.to_string())?;
         stream.write_all(request.as_bytes()).await.map_err(|e| e.to_string())?;
         let lines = BufReader::new(stream).lines();
         let mut subscription = Subscription { key, next: from, lines, unread: None };
