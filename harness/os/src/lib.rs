@@ -14,6 +14,7 @@ pub mod program;
 pub mod seccomp;
 pub mod secrets;
 pub mod signals;
+pub mod syncs;
 pub mod tail;
 pub mod tcp;
 pub mod text;

@@ -1,5 +1,7 @@
 //! Builds and installs seccomp filters. Source: seccomp(2); a filter is a program in classic BPF.
 
+use std::os::fd::{FromRawFd, OwnedFd, RawFd};
+
 use nix::errno::Errno;
 use nix::libc::{self, sock_filter};
 
@@ -39,16 +41,40 @@ pub fn any_bit(mask: u32, yes: u8, no: u8) -> sock_filter {
     sock_filter { jt: yes, jf: no, ..statement(libc::BPF_JMP | libc::BPF_JSET, mask) }
 }
 
+/// A filter with this action for these calls. 32-bit programs have other numbers, and are left alone.
+pub fn only_for(calls: &[libc::c_long], action: u32) -> Vec<sock_filter> {
+    const IS_64_BIT: u32 = 0x8000_0000;
+    let count = calls.len() as u8;
+    let mut filter = vec![load(ARCHITECTURE), any_bit(IS_64_BIT, 0, count + 1), load(NUMBER)];
+    filter.extend((1..=count).rev().zip(calls).map(|(left, call)| equal(*call as u32, left, 0)));
+    filter.extend([ALLOW, answer(action)]);
+    filter
+}
+
 /// Installs a filter for this thread and all that it starts.
 ///
 /// # Errors
 /// If the thread has neither `CAP_SYS_ADMIN` in its user namespace nor `no_new_privs`, or the kernel has no seccomp.
 pub fn install(filter: &[sock_filter]) -> Result<(), Errno> {
+    install_with(filter, 0).map(drop)
+}
+
+/// Like [`install`], and returns the descriptor at which suspended calls arrive. A thread can have only one such filter.
+pub(crate) fn install_with_listener(filter: &[sock_filter]) -> Result<OwnedFd, Errno> {
+    let listens = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER;
+    // Before Linux 5.19, any signal interrupts a call that is being served.
+    let listener = install_with(filter, listens | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
+        .or_else(|_| install_with(filter, listens))?;
+    // SAFETY: the kernel has just opened this descriptor for us.
+    Ok(unsafe { OwnedFd::from_raw_fd(listener as RawFd) })
+}
+
+fn install_with(filter: &[sock_filter], flags: libc::c_ulong) -> Result<libc::c_long, Errno> {
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut() };
     // Without this flag, older kernels slow the process down to protect it against speculative execution.
-    let flags = libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
+    let flags = flags | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
     // SAFETY: the kernel only copies the program, which has this length and outlives the call.
     let result =
         unsafe { libc::syscall(libc::SYS_seccomp, libc::SECCOMP_SET_MODE_FILTER, flags, &raw const program) };
-    Errno::result(result).map(drop)
+    Errno::result(result)
 }
