@@ -2,16 +2,12 @@
 //! flip bits, and run out of space.
 //!
 //! Mechanism: a pass-through file system is mounted at the node's `data`; the files are stored in `disk` next to it.
-//! Writes go directly to these files, and an undo log keeps what a power loss would revert: the previous contents of
-//! unsynced pages, and unsynced directory operations. So reads need no merging, memory is only used for unsynced data,
-//! and single pages can survive (torn writes). Nothing is synced to the machine's disk, since only processes die; that
-//! makes tests faster than the disk.
+//! Writes go directly to these files, and a log keeps what each unsynced call overwrote. So reads need no merging, and
+//! memory is only used for unsynced data. Nothing is synced to the machine's disk, since only processes die; that makes
+//! tests faster than the disk.
 //!
-//! Durability: fsync, fdatasync, msync and writes with `O_SYNC` or `O_DSYNC` sync a file and, as on ext4, all earlier
-//! directory operations. fdatasync, msync and `O_DSYNC` leave the latter unsynced if the file is not new and was only
-//! overwritten in place. fsync of a directory only syncs directory operations. sync(2) and syncfs(2) sync nothing,
-//! although they should: they never reach a FUSE file system. sync_file_range(2) does not guarantee durability. A
-//! synchronous write within the synced size of a file only syncs its own pages. For failed syncs, see `writeback`.
+//! `durability` says what a power loss may leave, `backlog` what is stored without a sync, and `failed_sync` what a
+//! failed one drops. `recording` keeps all calls, for a crash after any of them.
 //!
 //! Faults prove their effect by [`Disk::affected`], [`Disk::unsynced`], [`Lost`], [`TrapHit`] and the files themselves.
 //!
@@ -19,40 +15,47 @@
 //! VLDB 2024) and ALICE (Pillai et al., OSDI 2014).
 
 mod attributes;
+mod backlog;
 mod census;
 mod core;
+mod device;
+mod durability;
+mod failed_sync;
 mod fs;
-mod journal;
 mod layer;
 mod mount;
 mod pattern;
+mod recording;
 mod rules;
+mod store;
 #[cfg(test)]
 mod tests;
 mod traps;
 mod tree;
-mod undo;
-mod writeback;
+
+/// The rules of the disks, and recordings of their calls.
+pub mod internal {
+    pub use super::durability::{Change, Changes, EntryEdit, FileCall, FileId, Losses, Names, Part, Verb};
+    pub use super::recording::{Attributes, Files, Recorded, Recorder, Recording, RecordingError, Replay};
+    pub use super::{RecordedFolder, record, set_model};
+}
 
 use std::collections::BTreeMap;
-use std::fs as files;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use ordeal_core::{Cluster, DISK_FILES, RunEvent, names};
+use ordeal_core::internal::DiskModel;
+use ordeal_core::{Cluster, RunEvent, names};
 
-use self::core::Core;
+use self::core::Setup;
 pub(crate) use self::core::{Lost, Unsynced};
-use self::fs::Hazards;
+pub(crate) use self::device::{Armed, Disk};
 use self::layer::Layer;
 pub(crate) use self::layer::copy_marks;
-use self::mount::Mounted;
 pub(crate) use self::pattern::{Call, matches};
+use self::recording::Recorder;
 pub(crate) use self::rules::{Action, Rule};
-use self::traps::Spring;
 pub(crate) use self::traps::{Trap, TrapHit};
 use crate::processes::blocking;
 use ordeal_os::mutex::lock;
@@ -64,6 +67,42 @@ pub struct Disks {
     busy: tokio::sync::Mutex<()>,
     /// By node; empty while they are not mounted.
     mounted: Mutex<Vec<Arc<Disk>>>,
+    model: Mutex<Option<DiskModel>>,
+    /// Taken when they are mounted.
+    recorder: Mutex<Option<Arc<Recorder>>>,
+}
+
+/// Gives the disks the rules that a plan names, before they are mounted.
+pub fn set_model(disks: &Disks, model: Option<DiskModel>) {
+    *lock(&disks.model) = model;
+}
+
+/// Has the disks recorded when they are mounted next, each under the index of its node.
+pub fn record(disks: &Disks, recorder: &Arc<Recorder>) {
+    *lock(&disks.recorder) = Some(Arc::clone(recorder));
+}
+
+/// A folder whose calls are recorded, without a cluster.
+#[derive(Debug)]
+pub struct RecordedFolder(Disk);
+
+impl RecordedFolder {
+    /// Mounts a disk with the folder's files at the folder. They are stored beside it meanwhile.
+    ///
+    /// # Errors
+    /// If it cannot be mounted.
+    pub fn mount(folder: &Path, recorder: &Arc<Recorder>) -> Result<Self, String> {
+        raise_file_limit(1)?;
+        Disk::mount(folder, Setup::default(), Some(Arc::clone(recorder))).map(RecordedFolder)
+    }
+
+    /// Unmounts the disk, and moves the files back.
+    ///
+    /// # Errors
+    /// If it is still in use.
+    pub fn unmount(&self) -> Result<(), String> {
+        self.0.unmount()
+    }
 }
 
 impl Disks {
@@ -73,18 +112,18 @@ impl Disks {
         if !lock(&self.mounted).is_empty() {
             return Ok(());
         }
-        let directories: Vec<PathBuf> = cluster.spec().nodes.iter().map(|n| n.data_dir.clone()).collect();
+        let model = *lock(&self.model);
+        let recorder = lock(&self.recorder).take();
+        let marks_init = model == Some(DiskModel::Strict) || recorder.is_some();
+        let setups = (0..).map(|node| Setup { model, layer: Layer::of(cluster, node), marks_init });
+        let directories =
+            Vec::from_iter(cluster.spec().nodes.iter().map(|it| it.data_dir.clone()).zip(setups));
         let count = directories.len() as u64;
         let (before, now) = raise_file_limit(count)?;
         if let Some(warning) = few_files(count, before, now) {
             cluster.warn(&warning);
         }
-        let disks = blocking(move || mount_each(&directories)).await??;
-        for (node, disk) in disks.iter().enumerate() {
-            if let Some(layer) = Layer::of(cluster, node) {
-                disk.hazards.layer.get_or_init(|| layer);
-            }
-        }
+        let disks = blocking(move || mount_each(directories, recorder.as_ref())).await??;
         *lock(&self.mounted) = disks;
         Ok(())
     }
@@ -94,7 +133,7 @@ impl Disks {
     pub(crate) async fn write_back_containers(&self, cluster: &dyn Cluster) -> Result<(), String> {
         let disks: Vec<Arc<Disk>> =
             in_containers(cluster).map(|node| self.of(node)).collect::<Result<_, _>>()?;
-        blocking(move || disks.iter().try_for_each(|disk| disk.write_back())).await?
+        blocking(move || disks.iter().for_each(|disk| disk.write_back())).await
     }
 
     /// The disk of a node.
@@ -112,6 +151,12 @@ impl Disks {
         mounted.iter().for_each(|disk| disk.hazards.census.add_to(&mut calls));
         if !calls.is_empty() {
             cluster.note("file-calls", RunEvent::FileCalls(calls).at(0).value);
+        }
+        if let Some(why) = mounted.iter().find_map(|disk| disk.hazards.no_syncs.get()) {
+            cluster.warn(&format!(
+                "the disks could not see calls of sync and syncfs ({why}), so a power loss discarded what only those had \
+                 stored; if the system relies on them, run Ordeal where it can use seccomp notifications"
+            ));
         }
         // An entrypoint prepares the volumes of an image, whether or not the node uses them.
         let is_unused = |(node, disk): &(usize, &Arc<Disk>)| {
@@ -135,10 +180,13 @@ fn in_containers(cluster: &dyn Cluster) -> impl Iterator<Item = usize> {
     (0..cluster.spec().nodes.len()).filter(|&node| cluster.container(node).is_some())
 }
 
-fn mount_each(directories: &[PathBuf]) -> Result<Vec<Arc<Disk>>, String> {
+fn mount_each(
+    directories: Vec<(PathBuf, Setup)>,
+    recorder: Option<&Arc<Recorder>>,
+) -> Result<Vec<Arc<Disk>>, String> {
     let mut disks: Vec<Arc<Disk>> = Vec::new();
-    for directory in directories {
-        match Disk::mount(directory) {
+    for (directory, setup) in directories {
+        match Disk::mount(&directory, setup, recorder.cloned()) {
             Ok(disk) => disks.push(Arc::new(disk)),
             Err(why) => {
                 // Report the first error; the sandbox removes whatever stays mounted.
@@ -180,187 +228,4 @@ fn few_files(nodes: u64, limit: u64, now: u64) -> Option<String> {
              of {limit}: if one gets EMFILE, raise the hard limit to {needed} (`ulimit -Hn {needed}`)"
         )
     })
-}
-
-/// A trap that is set; dropping this removes it.
-#[derive(Debug)]
-pub(crate) struct Armed {
-    hazards: Arc<Hazards>,
-    spring: Arc<Spring>,
-}
-
-impl Armed {
-    /// Waits until it has killed the node. Blocks.
-    pub(crate) fn wait(&self, timeout: Duration) -> Option<TrapHit> {
-        self.spring.wait(timeout)
-    }
-}
-
-impl Drop for Armed {
-    fn drop(&mut self) {
-        self.hazards.traps.disarm(&self.spring);
-    }
-}
-
-/// The disk of one node.
-#[derive(Debug)]
-pub(crate) struct Disk {
-    /// The mount point: the node's data directory.
-    point: PathBuf,
-    /// Where the files are stored.
-    files: PathBuf,
-    /// Where unlinked files are kept until the unlinking is synced.
-    parked: PathBuf,
-    hazards: Arc<Hazards>,
-    state: Mutex<State>,
-}
-
-#[derive(Debug)]
-struct State {
-    core: Arc<Core>,
-    /// `None` while it is not mounted.
-    mounted: Option<Mounted>,
-}
-
-impl Disk {
-    /// Moves the directory's contents, if any, and mounts a disk there.
-    fn mount(point: &Path) -> Result<Self, String> {
-        let fail = |what: &str, e: std::io::Error| format!("{}: cannot {what}: {e}", point.display());
-        let [files, parked] = DISK_FILES.map(|name| point.with_file_name(name));
-        if point.exists() {
-            files::rename(point, &files).map_err(|e| fail("move the files", e))?;
-        }
-        for directory in [point, &files, &parked] {
-            files::create_dir_all(directory).map_err(|e| fail("make a directory", e))?;
-        }
-        let core = Core::new(&files, &parked).map_err(|e| fail("open the files", e))?;
-        let state = Mutex::new(State { core: Arc::new(core), mounted: None });
-        let disk = Disk { point: point.to_path_buf(), files, parked, hazards: Arc::default(), state };
-        let mounted = disk.remount(&mut lock(&disk.state));
-        mounted.map(|()| disk)
-    }
-
-    /// The folder with the changes to the node's image, if the disk holds those instead of volumes.
-    pub(crate) fn layer(&self) -> Option<&Path> {
-        self.hazards.layer.get().map(|layer| &*layer.folder)
-    }
-
-    /// Whether the node has written data since the system has started.
-    pub(crate) fn is_written(&self) -> bool {
-        self.hazards.is_written.load(Ordering::Relaxed)
-    }
-
-    /// Mounts the disk with a new core.
-    fn remount(&self, state: &mut State) -> Result<(), String> {
-        let core = Core::new(&self.files, &self.parked);
-        let core = core.map_err(|e| format!("{}: cannot open the files: {e}", self.files.display()))?;
-        state.core = Arc::new(core);
-        state.mounted = Some(Mounted::new(&state.core, &self.hazards, &self.point)?);
-        Ok(())
-    }
-
-    /// Makes all data count as synced, while the node runs. Blocks.
-    fn write_back(&self) -> Result<(), String> {
-        let state = lock(&self.state);
-        state.mounted.as_ref().map_or(Ok(()), Mounted::flush)?;
-        self.hazards.is_written.store(false, Ordering::Relaxed);
-        state
-            .core
-            .sync_all()
-            .map_err(|e| format!("{}: cannot delete unlinked files: {e}", self.parked.display()))
-    }
-
-    /// Unmounts the disk. All data counts as synced.
-    fn sync_and_unmount(&self, state: &mut State) -> Result<(), String> {
-        let Some(mounted) = state.mounted.take() else { return Ok(()) };
-        let flushed = mounted.flush();
-        state.core.die();
-        let settled = state.core.settle_all();
-        mounted.unmount()?;
-        flushed?;
-        settled.map_err(|e| format!("{}: cannot delete unlinked files: {e}", self.parked.display()))
-    }
-
-    fn unmount(&self) -> Result<(), String> {
-        self.sync_and_unmount(&mut lock(&self.state))?;
-        if !self.files.exists() {
-            return Ok(());
-        }
-        let fail = |e: std::io::Error| format!("{}: cannot move the files back: {e}", self.point.display());
-        files::remove_dir(&self.point).map_err(fail)?;
-        files::rename(&self.files, &self.point).map_err(fail)?;
-        files::remove_dir_all(&self.parked).map_err(fail)
-    }
-
-    /// Replaces the rules of one owner, and resets its counters.
-    pub(crate) fn set_rules(&self, owner: &'static str, rules: Vec<Rule>, seed: u64) {
-        let before = self.hazards.rules.touch_reads(owner);
-        self.hazards.rules.set(owner, rules, seed);
-        if before || self.hazards.rules.touch_reads(owner) {
-            self.forget_contents();
-        }
-    }
-
-    /// Removes the rules of one owner. Delayed calls continue.
-    pub(crate) fn clear_rules(&self, owner: &'static str) {
-        let touched_reads = self.hazards.rules.touch_reads(owner);
-        self.hazards.rules.clear(owner);
-        if touched_reads {
-            self.forget_contents();
-        }
-    }
-
-    fn forget_contents(&self) {
-        // If it is locked, the disk is being remounted, which also empties the cache.
-        let Ok(state) = self.state.try_lock() else { return };
-        if let Some(mounted) = &state.mounted {
-            mounted.forget_contents(state.core.known());
-        }
-    }
-
-    /// How many calls the rules of this owner have affected since `set_rules`, by kind.
-    pub(crate) fn affected(&self, owner: &'static str) -> BTreeMap<Call, u64> {
-        self.hazards.rules.affected(owner)
-    }
-
-    /// Where the files are stored. Reading there triggers no rule or trap.
-    pub(crate) fn files(&self) -> &Path {
-        &self.files
-    }
-
-    /// Sets a trap: the node is killed before the n-th matching call takes effect, and the call then fails.
-    pub(crate) fn arm(&self, trap: Trap) -> Armed {
-        Armed { hazards: Arc::clone(&self.hazards), spring: self.hazards.traps.arm(trap) }
-    }
-
-    /// What would be lost in a power loss now.
-    pub(crate) fn unsynced(&self) -> Unsynced {
-        lock(&self.state).core.unsynced()
-    }
-
-    /// Simulates a power loss, after the caller has killed every process of the node. Reverts unsynced changes, except
-    /// that each unsynced page survives with probability `torn`, and, if `torn` is not 0, a random prefix of the
-    /// directory operations. Remounts, so that no cache survives. Blocks.
-    pub(crate) fn crash(&self, torn: f64, seed: u64) -> Result<Lost, String> {
-        let mut state = lock(&self.state);
-        // Data that the kernel has not written back by now is lost too.
-        state.core.die();
-        let unmounted = state.mounted.take().map_or(Ok(()), Mounted::unmount);
-        let lost = state
-            .core
-            .roll_back(torn, seed, self.hazards.layer.get())
-            .map_err(|why| format!("{}: {why}", self.point.display()));
-        // Even after an error, the node needs its disk when it is restarted.
-        self.remount(&mut state)?;
-        unmounted.and(lost)
-    }
-
-    /// Unmounts the disk of a node that is down, calls `act` with the directory where its files are stored, and
-    /// remounts the disk. All data counts as synced. Blocks.
-    pub(crate) fn offline<T>(&self, act: impl FnOnce(&Path) -> Result<T, String>) -> Result<T, String> {
-        let mut state = lock(&self.state);
-        let acted = self.sync_and_unmount(&mut state).and_then(|()| act(&self.files));
-        self.remount(&mut state)?;
-        acted
-    }
 }

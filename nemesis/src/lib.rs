@@ -80,6 +80,7 @@ pub use upgrade::NAME as UPGRADE;
 pub mod internal {
     pub use crate::adapter::adapt;
     pub use crate::args::ArgsError;
+    pub use crate::disk::internal as disk;
     pub use crate::kinds::{Feature, Spec, Targets};
     pub use crate::registry::{Entry, Registry, scheduler_for};
     pub use crate::schedule::confine_minorities;

@@ -16,12 +16,13 @@ const PATTERNS_MAX: usize = 200;
 pub(super) struct Census(Mutex<BTreeMap<(Call, String), u64>>);
 
 impl Census {
-    /// Counts a call, if it is of a rare kind.
-    pub(super) fn count(&self, call: Call, path: impl FnOnce() -> std::path::PathBuf) {
+    /// Counts a call, if it is of a rare kind and `path` gives one.
+    pub(super) fn count(&self, call: Call, path: impl FnOnce() -> Option<std::path::PathBuf>) {
         if !matches!(call, Call::Create | Call::Rename | Call::Unlink | Call::Truncate) {
             return;
         }
-        let key = (call, pattern(&path()));
+        let Some(path) = path() else { return };
+        let key = (call, pattern(&path));
         let mut counts = lock(&self.0);
         if counts.len() < PATTERNS_MAX || counts.contains_key(&key) {
             *counts.entry(key).or_default() += 1;
@@ -59,8 +60,8 @@ mod tests {
         let (census, mut all) = (Census::default(), BTreeMap::new());
         let paths = ["member/snap/0002-00a7.snap", "member/snap/0003-1f00.snap"];
         for path in paths {
-            census.count(Call::Rename, || path.into());
-            census.count(Call::Write, || path.into());
+            census.count(Call::Rename, || Some(path.into()));
+            census.count(Call::Write, || Some(path.into()));
         }
         census.add_to(&mut all);
         assert_eq!(serde_json::json!(all), serde_json::json!({ "rename": { "member/snap/*-*.snap": 2 } }));

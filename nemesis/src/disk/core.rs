@@ -1,27 +1,25 @@
 //! The file system itself, without FUSE: names, handles and contents of the underlying files, and what a power loss
 //! would revert.
 //!
-//! Durability is that of ext4 with a journal. Syncing a file makes its data and size durable, and also all earlier
-//! directory operations, even on other files; syncing a directory only the latter. fdatasync doesn't commit the journal
-//! if that has no change of the file, so directory operations stay unsynced after a log was overwritten in place
-//! (`i_datasync_tid` in `fs/ext4/fsync.c`). Contents belong to inodes, so links and renames don't affect them. Modes,
-//! owners and times of files are not reverted. Nothing is synced to the machine's disk: only processes die, and the
-//! kernel keeps what they wrote.
+//! Calls change the underlying files at once, and are logged with what they overwrote. A file's identity in the log is
+//! its inode.
 //!
-//! Lock order: `dead`, `tree`, `contents`, one content, `journalled`.
+//! Lock order: `dead`, `tree`.
 
 mod crash;
 mod extended;
 mod handles;
+mod log;
 mod names;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, AtomicU64};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 use nix::dir::Type;
@@ -32,26 +30,34 @@ use nix::sys::stat::{FchmodatFlags, FileStat, Mode, UtimensatFlags, fchmodat, fs
 use nix::sys::statvfs::{Statvfs, fstatvfs};
 use nix::sys::time::TimeSpec;
 use nix::unistd::{Gid, Uid, fchownat};
+use ordeal_core::internal::DiskModel;
 
 pub(crate) use crash::{Lost, Unsynced};
-pub(super) use handles::Fsync;
+pub(super) use handles::Writer;
 pub(super) use names::Caller;
 
-use super::journal::Store;
+use super::backlog::Backlog;
+use super::layer::Layer;
+use super::recording::Track;
+use super::store::Store;
 use super::tree::{Place, ROOT, Tree};
-use super::undo::Content;
+
+/// What kind of disk it is.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Setup {
+    /// The rules that the plan names.
+    pub(super) model: Option<DiskModel>,
+    pub(super) layer: Option<Layer>,
+    /// Whether to mark the names that a node's init creates, which only the rules of `strict` need.
+    pub(super) marks_init: bool,
+}
 
 /// The state of one mounted disk; each mount starts with a new one.
 #[derive(Debug)]
 pub(super) struct Core {
-    root: PathBuf,
+    setup: Setup,
     store: Store,
     tree: Mutex<Tree>,
-    /// By inode: files that are open or have unsynced contents.
-    contents: Mutex<HashMap<u64, Arc<Content>>>,
-    /// The inodes of files with uncommitted changes in the journal: files that are new, or whose size or allocated
-    /// space has changed.
-    journalled: Mutex<HashSet<u64>>,
     handles: RwLock<HashMap<u64, Arc<Handle>>>,
     next_handle: AtomicU64,
     /// Set by a crash. Every operation holds it for reading, and fails once it is set.
@@ -65,10 +71,12 @@ enum Handle {
     File {
         /// The underlying file.
         file: File,
-        /// Its unsynced changes.
-        content: Arc<Content>,
-        /// The thread whose synchronous write is in progress, or 0.
-        writer: AtomicU32,
+        /// Its inode.
+        ino: u64,
+        /// Whether it was opened for writing.
+        is_writable: bool,
+        /// By thread, what its synchronous write in progress has written.
+        in_flight: Mutex<HashMap<u32, Range<u64>>>,
     },
     /// A directory, with its entries as of when it was last read from the beginning: a reader must get every entry that
     /// isn't removed meanwhile exactly once.
@@ -90,13 +98,11 @@ pub(super) struct Entry {
 
 impl Core {
     /// A disk with the files below `root`, all of them synced. `park` is an empty directory next to it.
-    pub(super) fn new(root: &Path, park: &Path) -> io::Result<Self> {
+    pub(super) fn new(root: &Path, park: &Path, setup: Setup, track: Option<Track>) -> io::Result<Self> {
         Ok(Core {
-            root: root.to_path_buf(),
             store: Store::open(root, park)?,
-            tree: Mutex::default(),
-            contents: Mutex::default(),
-            journalled: Mutex::default(),
+            tree: Mutex::new(Tree::new(Backlog::new(setup.model), track)),
+            setup,
             handles: RwLock::default(),
             next_handle: AtomicU64::new(1),
             dead: RwLock::new(false),
@@ -107,12 +113,8 @@ impl Core {
         self.tree.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn contents(&self) -> MutexGuard<'_, HashMap<u64, Arc<Content>>> {
-        self.contents.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn journalled(&self) -> MutexGuard<'_, HashSet<u64>> {
-        self.journalled.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn layer(&self) -> Option<&Layer> {
+        self.setup.layer.as_ref()
     }
 
     /// Delays a crash until the guard is dropped.
@@ -202,38 +204,6 @@ impl Core {
 
     pub(super) fn space(&self) -> Result<Statvfs, Errno> {
         fstatvfs(&self.store.root)
-    }
-
-    /// Marks all directory operations as synced, and deletes unlinked files. Returns the first error of a deletion,
-    /// which the node must not see.
-    fn commit(&self, tree: &mut Tree) -> Result<(), Errno> {
-        self.journalled().clear();
-        let mut first = Ok(());
-        for op in std::mem::take(&mut tree.log) {
-            if let Some(number) = op.parked() {
-                first = first.and(self.discard(tree, number));
-            }
-        }
-        first
-    }
-
-    /// Deletes the file that is parked under this number, but keeps a descriptor if the kernel may still ask for it.
-    fn discard(&self, tree: &mut Tree, number: u64) -> Result<(), Errno> {
-        let name = PathBuf::from(number.to_string());
-        let spot = Spot { base: self.store.park.as_fd(), name: &name, follow: false };
-        let stat = spot.stat()?;
-        if tree.needs_anchor(stat.st_ino) {
-            tree.anchor(stat.st_ino, spot.hold()?);
-        }
-        tree.unpark(stat.st_ino, number);
-        self.store.discard(number)?;
-        if stat.st_nlink == 1 {
-            let mut contents = self.contents();
-            if contents.get(&stat.st_ino).is_some_and(|content| Arc::strong_count(content) == 1) {
-                contents.remove(&stat.st_ino);
-            }
-        }
-        Ok(())
     }
 }
 

@@ -2,12 +2,13 @@
 //!
 //! Deliberately not implemented, so that the kernel falls back to its defaults: locks (it keeps them itself, which is
 //! correct while only one kernel uses the disk), flush, seeking for holes, and copying ranges. Extended attributes cost
-//! a call for each write, so only a disk with a [`Layer`] has them.
+//! a call for each write, so only a disk with a layer has them.
 //!
 //! The kernel caches what it reads, so its cache is invalidated when rules start or stop to affect reads.
 
 mod calls;
 
+use std::cell::LazyCell;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -23,7 +24,7 @@ use super::Call;
 use super::attributes::Ids;
 use super::census::Census;
 use super::core::Core;
-use super::layer::{Layer, is_init};
+use super::layer::is_init;
 use super::rules::{Asked, Rules, Strike};
 use super::traps::{Traps, is_doomed};
 use ordeal_os::mutex::lock;
@@ -39,7 +40,8 @@ pub(super) struct Hazards {
     pub(super) census: Census,
     /// Whether a file was written since this was last cleared.
     pub(super) is_written: AtomicBool,
-    pub(super) layer: OnceLock<Layer>,
+    /// Why sync(2) and syncfs(2) do not reach the disk.
+    pub(super) no_syncs: OnceLock<std::io::Error>,
     late: AtomicUsize,
 }
 
@@ -122,22 +124,17 @@ impl Served {
 
     /// Whether Ordeal itself makes a call, which then neither counts nor fails.
     fn is_own(&self, pid: u32) -> bool {
-        self.hazards.layer.get().is_some() && is_init(pid)
-    }
-
-    /// Whether a power loss can lose what this thread writes to this file.
-    fn is_data(&self, ino: INodeNo, pid: u32) -> bool {
-        let is_spared = |layer: &Layer| layer.is_configuration(&self.core.live_name(ino.0, None));
-        !self.is_own(pid) && !self.hazards.layer.get().is_some_and(is_spared)
+        self.core.layer().is_some() && is_init(pid)
     }
 
     /// The core, for a call about extended attributes. After the error, the kernel does not ask again.
     fn extended(&self) -> Result<&Core, Errno> {
-        self.hazards.layer.get().map(|_| &*self.core).ok_or(Errno::ENOSYS)
+        self.core.layer().map(|_| &*self.core).ok_or(Errno::ENOSYS)
     }
 
-    fn quiet(&self) -> bool {
-        self.hazards.rules.none() && self.hazards.traps.none()
+    /// Whether a rule or a trap is about this kind of call.
+    fn is_watched(&self, call: Call) -> bool {
+        self.hazards.rules.watch(call) || self.hazards.traps.watch(call)
     }
 
     /// Applies traps and rules, then calls `act`. A delayed call gets a thread of its own, so that it doesn't delay
@@ -148,12 +145,10 @@ impl Served {
         reply: R,
         act: impl FnOnce(&Core, &Strike, R) + Send + 'static,
     ) {
-        if self.is_own(about.pid) {
-            return act(&self.core, &Strike::default(), reply);
-        }
+        let is_own = LazyCell::new(|| self.is_own(about.pid));
         let name = |ino: INodeNo, child: Option<&OsStr>| self.core.live_name(ino.0, child.map(Path::new));
-        self.hazards.census.count(about.call, || name(about.ino, about.name));
-        if self.quiet() {
+        self.hazards.census.count(about.call, || (!*is_own).then(|| name(about.ino, about.name)));
+        if !self.is_watched(about.call) || *is_own {
             return act(&self.core, &Strike::default(), reply);
         }
         let mut names: Vec<PathBuf> = vec![name(about.ino, about.name)];

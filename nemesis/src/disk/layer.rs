@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use nix::sys::stat::{Mode, SFlag, mknod};
 use ordeal_core::Cluster;
+use ordeal_core::internal::{LAYER_CHANGES, LAYER_WORK};
 use rustix::fs::{XattrFlags, lgetxattr, lsetxattr};
 
 /// Marks a directory that hides the image's.
@@ -16,7 +17,7 @@ const OPAQUE: &str = "user.overlay.opaque";
 /// A file is text if its beginning has no zero byte.
 const TEXT_BYTES: u64 = 4_096;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Layer {
     /// Its folder, relative to the disk.
     pub(super) folder: PathBuf,
@@ -30,15 +31,16 @@ impl Layer {
         Some(Layer { folder, image: container.image })
     }
 
+    /// Whether this file is in the work directory, where the overlay prepares and syncs its copies of the image's files.
+    pub(super) fn is_work(&self, name: &Path) -> bool {
+        name.starts_with(self.folder.join(LAYER_WORK))
+    }
+
     /// Whether this file of the disk takes the place of a text file of the image. Entrypoints rewrite those at every start,
-    /// and rely on the kernel to store them soon.
+    /// and rely on ext4 to store a replaced file with its name (`auto_da_alloc`), which these disks do not.
     pub(super) fn is_configuration(&self, name: &Path) -> bool {
-        let Ok(below) = name.strip_prefix(&self.folder) else { return false };
-        // The overlay copies a file of the image in its work directory, and syncs it. The other one is the upper.
-        if below.starts_with("work") {
-            return true;
-        }
-        let original = self.image.join(PathBuf::from_iter(below.iter().skip(1)));
+        let Ok(below) = name.strip_prefix(self.folder.join(LAYER_CHANGES)) else { return false };
+        let original = self.image.join(below);
         let mut beginning = Vec::new();
         original.symlink_metadata().is_ok_and(|it| it.is_file() && it.len() > 0)
             && File::open(original).and_then(|file| file.take(TEXT_BYTES).read_to_end(&mut beginning)).is_ok()

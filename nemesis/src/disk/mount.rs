@@ -64,12 +64,11 @@ impl Mounted {
         }
     }
 
-    /// Invalidates the kernel's cached contents of these files.
-    pub(super) fn forget_contents(&self, files: Vec<u64>) {
+    /// A function that makes the kernel write back and forget its cached contents of these files. That can take long,
+    /// since it waits for calls that rules may delay.
+    pub(super) fn evictor(&self, files: Vec<u64>) -> impl FnOnce() + Send + use<> {
         let notifier: Notifier = self.session.notifier();
-        // This can take long, since it waits for reads in progress, which rules may delay.
-        let forget = move || files.iter().for_each(|&ino| drop(notifier.inval_inode(INodeNo(ino), 0, 0)));
-        let _ = std::thread::Builder::new().name("disk-forget".to_owned()).spawn(forget);
+        move || files.iter().for_each(|&ino| drop(notifier.inval_inode(INodeNo(ino), 0, 0)))
     }
 
     /// Makes the kernel write back memory-mapped changes.

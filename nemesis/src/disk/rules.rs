@@ -124,8 +124,14 @@ impl Rules {
         lock(&self.sets).get(owner).map(|set| set.affected.clone()).unwrap_or_default()
     }
 
+    /// Whether any rule is about this kind of call.
+    pub(super) fn watch(&self, call: Call) -> bool {
+        let watches = |rule: &Rule| rule.calls.is_empty() || rule.calls.contains(&call);
+        !self.none() && lock(&self.sets).values().any(|set| set.rules.iter().any(watches))
+    }
+
     /// Whether there are no rules at all.
-    pub(super) fn none(&self) -> bool {
+    fn none(&self) -> bool {
         !self.any.load(Ordering::Acquire)
     }
 

@@ -15,6 +15,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::core::Setup;
 use super::{Disk, Disks, Unsynced, few_files};
 use crate::mock_cluster::MockCluster;
 
@@ -59,7 +60,7 @@ impl Home {
         super::raise_file_limit(1).unwrap();
         let directory = tempfile::tempdir().unwrap();
         std::fs::create_dir(directory.path().join("n1")).unwrap();
-        let disk = Disk::mount(&directory.path().join("n1/data")).unwrap();
+        let disk = Disk::mount(&directory.path().join("n1/data"), Setup::default(), None).unwrap();
         Home { disk, directory }
     }
 

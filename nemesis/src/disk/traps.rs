@@ -104,8 +104,13 @@ impl Traps {
         self.any.store(!armed.is_empty(), Ordering::Release);
     }
 
+    /// Whether any is set for this kind of call.
+    pub(super) fn watch(&self, call: Call) -> bool {
+        !self.none() && lock(&self.armed).iter().any(|spring| spring.trap.call == call)
+    }
+
     /// Whether there are none.
-    pub(super) fn none(&self) -> bool {
+    fn none(&self) -> bool {
         !self.any.load(Ordering::Acquire)
     }
 

@@ -14,19 +14,21 @@ use std::sync::Arc;
 
 use nix::errno::Errno;
 
-use super::journal::DirOp;
+use super::backlog::Backlog;
+use super::durability::FileId;
+use super::recording::Track;
 
 /// The FUSE inode of the root.
-pub(super) const ROOT: u64 = 1;
+pub(super) const ROOT: u64 = FileId::ROOT.0;
 
-/// The names of all files that the kernel remembers.
-#[derive(Debug, Default)]
+/// The names of all files that the kernel remembers, and the logs whose order must be that of the changes.
+#[derive(Debug)]
 pub(super) struct Tree {
     nodes: HashMap<u64, Node>,
     /// By inode, the numbers of its parked names.
     parked: HashMap<u64, Vec<u64>>,
-    /// Unsynced directory operations, in order.
-    pub(super) log: Vec<DirOp>,
+    pub(super) backlog: Backlog,
+    pub(super) track: Option<Track>,
     pub(super) next_parked: u64,
 }
 
@@ -53,6 +55,10 @@ pub(super) enum Place {
 }
 
 impl Tree {
+    pub(super) fn new(backlog: Backlog, track: Option<Track>) -> Self {
+        Tree { nodes: HashMap::new(), parked: HashMap::new(), backlog, track, next_parked: 0 }
+    }
+
     /// Counts a lookup of the file, under this name.
     pub(super) fn remember(&mut self, ino: u64, name: PathBuf) {
         let node = self.nodes.entry(ino).or_insert_with(|| Node {

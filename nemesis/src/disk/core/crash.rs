@@ -1,15 +1,21 @@
 //! Power loss: what it would lose, and the rollback.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io;
 use std::sync::PoisonError;
+use std::time::Instant;
 
 use nix::errno::Errno;
 use ordeal_core::Rng;
+use ordeal_os::files::cannot;
 use serde::{Deserialize, Serialize};
 
-use super::super::journal::{files_below, open_for_rollback};
-use super::super::layer::Layer;
+use super::super::backlog::Backlog;
+use super::super::durability::{FileCall, Losses, Part};
+use super::super::store::{fill, paths_below};
 use super::Core;
+use super::log::Details;
 
 /// What would be lost in a power loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,13 +45,14 @@ pub(crate) struct Lost {
 
 impl Core {
     pub(in super::super) fn unsynced(&self) -> Unsynced {
-        let directory_ops = self.tree().log.len() as u64;
-        let mut unsynced = Unsynced { files: 0, bytes: 0, directory_ops };
-        for content in self.contents().values().filter(|content| !content.is_clean()) {
-            unsynced.files += 1;
-            unsynced.bytes += content.unsynced_bytes();
+        let backlog = &mut self.tree().backlog;
+        backlog.expire(Instant::now());
+        let mut bytes = backlog.pending.unsynced_bytes();
+        for (file, failed) in backlog.failed.iter().filter(|(_, failed)| failed.dropped_bytes() > 0) {
+            *bytes.entry(*file).or_default() += failed.dropped_bytes();
         }
-        unsynced
+        let directory_ops = backlog.pending.names().len() as u64;
+        Unsynced { files: bytes.len() as u64, bytes: bytes.values().sum(), directory_ops }
     }
 
     /// Waits for operations in progress; all later ones fail.
@@ -53,62 +60,56 @@ impl Core {
         *self.dead.write().unwrap_or_else(PoisonError::into_inner) = true;
     }
 
-    /// Reverts unsynced changes, after [`Core::die`].
-    pub(in super::super) fn roll_back(
-        &self,
-        torn: f64,
-        seed: u64,
-        layer: Option<&Layer>,
-    ) -> Result<Lost, String> {
-        let rng = &mut Rng::new(seed);
-        let mut tree = self.tree();
-        let log = std::mem::take(&mut tree.log);
-        let kept = if torn > 0.0 { rng.below(log.len() as u64 + 1) as usize } else { 0 };
-        let mut lost = Lost { directory_ops: (log.len() - kept) as u64, ..Lost::default() };
-        for op in log[kept..].iter().rev() {
-            self.store.undo(op).map_err(|e| format!("cannot undo {op:?}: {e}"))?;
-        }
-        for number in log[..kept].iter().filter_map(|op| op.parked()) {
-            self.store.discard(number).map_err(|e| format!("cannot delete unlinked files: {e}"))?;
-        }
-        let mut changed: HashMap<u64, _> = self.contents().drain().collect();
-        changed.retain(|_, content| !content.is_clean());
+    /// Draws which unsynced changes are lost, and reverts them, after [`Core::die`].
+    pub(in super::super) fn roll_back(&self, torn: f64, seed: u64) -> io::Result<Lost> {
+        let tree = &mut *self.tree();
+        tree.backlog.expire(Instant::now());
+        let losses = tree.backlog.pending.draw(torn, &mut Rng::new(seed));
+        self.store.undo(&tree.backlog.pending.undo_names(&losses), tree.next_parked)?;
+        self.store.discard_all()?;
+        let directory_ops = losses.iter().filter(|(_, part)| **part == Part::Names).count() as u64;
+        Ok(Lost { directory_ops, ..self.roll_back_contents(&mut tree.backlog, &losses)? })
+    }
+
+    fn roll_back_contents(&self, backlog: &mut Backlog, losses: &Losses) -> io::Result<Lost> {
+        let mut lost = Lost::default();
+        let undos = BTreeMap::from_iter(backlog.pending.undo_contents(losses).map(|undo| (undo.file, undo)));
+        let changed = BTreeSet::from_iter(undos.keys().chain(backlog.failed.keys()).copied());
         if changed.is_empty() {
             return Ok(lost);
         }
-        let mut files = files_below(&self.root).map_err(|e| format!("cannot list the files: {e}"))?;
-        // The order determines which random draws each file gets.
-        files.sort_unstable_by(|a, b| a.1.cmp(&b.1));
-        for (ino, path) in files {
-            let Some(content) = changed.remove(&ino) else { continue };
-            if layer
-                .zip(path.strip_prefix(&self.root).ok())
-                .is_some_and(|(layer, name)| layer.is_configuration(name))
-            {
-                continue;
+        for (id, path) in paths_below(&self.store.root_path)?.iter().filter(|(id, _)| changed.contains(id)) {
+            let file = File::options().write(true).open(path).map_err(cannot("open", path))?;
+            let size_before = file.metadata()?.len();
+            let mut size = size_before;
+            let mut pages = 0;
+            if let Some(undo) = undos.get(id) {
+                size = undo.size;
+                file.set_len(size)?;
+                undo.ranges.iter().try_for_each(|(range, bytes)| fill(&file, range, bytes))?;
+                pages = undo.pages;
+                lost.pages_kept += undo.pages_kept;
             }
-            let loss = open_for_rollback(&path)
-                .and_then(|file| content.roll_back(&file, torn, rng))
-                .map_err(|e| format!("cannot roll back {}: {e}", path.display()))?;
-            lost.pages += loss.pages;
-            lost.pages_kept += loss.pages_kept;
-            lost.tail_bytes += loss.tail_bytes;
-            lost.files += u64::from(loss.pages > 0 || loss.tail_bytes > 0);
+            pages += backlog.failed.remove(id).map_or(Ok(0), |failed| failed.roll_back(&file, size))?;
+            lost.pages += pages;
+            lost.tail_bytes += size_before.saturating_sub(size);
+            lost.files += u64::from(pages > 0 || size < size_before);
         }
         Ok(lost)
     }
 
     /// Syncs every file and directory.
     pub(in super::super) fn sync_all(&self) -> Result<(), Errno> {
-        let contents: Vec<_> = self.contents().values().cloned().collect();
+        let _alive = self.alive()?;
+        let mut tree = self.tree();
         // No thread of the node has the number 0.
-        contents.into_iter().for_each(|content| content.sync(0));
-        self.commit(&mut self.tree())
+        tree.backlog.failed.values_mut().for_each(|failed| failed.synced(0));
+        self.log(&mut tree, &FileCall::SyncAll, Details::default());
+        Ok(())
     }
 
-    /// Marks everything as synced, after [`Core::die`].
-    pub(in super::super) fn settle_all(&self) -> Result<(), Errno> {
-        self.contents().clear();
-        self.commit(&mut self.tree())
+    /// Leaves the files as they are, after [`Core::die`].
+    pub(in super::super) fn settle_all(&self) -> io::Result<()> {
+        self.store.discard_all()
     }
 }

@@ -35,11 +35,13 @@ impl Core {
     ) -> Result<(), Errno> {
         self.with_path(ino, Some(name), |path| {
             setxattr(path, name, value, XattrFlags::from_bits_retain(flags))
-        })
+        })?;
+        self.log_attributes(ino)
     }
 
     pub(in super::super) fn remove_attribute(&self, ino: u64, name: &OsStr) -> Result<(), Errno> {
-        self.with_path(ino, Some(name), |path| removexattr(path, name))
+        self.with_path(ino, Some(name), |path| removexattr(path, name))?;
+        self.log_attributes(ino)
     }
 
     /// Other attributes than a user's are refused, because the harness has more privileges than the node.

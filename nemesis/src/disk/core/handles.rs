@@ -2,32 +2,38 @@
 
 use std::ffi::OsString;
 use std::fs::File;
+use std::ops::Range;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use nix::dir::Type;
 use nix::errno::Errno;
-use nix::fcntl::{AtFlags, FallocateFlags};
+use nix::fcntl::{AtFlags, FallocateFlags, fallocate};
 use nix::libc::{S_IFBLK, S_IFCHR, S_IFDIR, S_IFIFO, S_IFLNK, S_IFMT, S_IFSOCK};
 use nix::sys::stat::fstatat;
 use nix::unistd::{Whence, lseek};
 
-use super::super::undo::Content;
-use super::super::writeback::PAGE;
+use super::super::backlog::BYTES_MAX;
+use super::super::durability::{FileCall, FileId, Overwritten, PAGE};
+use super::super::failed_sync::Extents;
+use super::log::Details;
 use super::{Core, Entry, Handle};
 use ordeal_os::mutex::lock;
 
-/// What a call syncs.
+/// Where a write comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in super::super) enum Fsync {
-    /// Everything: fsync, `O_SYNC`.
-    All,
-    /// The metadata only if it is needed to read the contents: fdatasync, `O_DSYNC`, msync.
-    Data,
+pub(in super::super) enum Writer {
+    Plain,
+    /// A thread's write with `O_SYNC` or `O_DSYNC`. The kernel ends it with an fsync, and until then it can be torn.
+    Synchronous {
+        thread: u32,
+    },
+    /// The kernel writes back stores to mapped memory.
+    Mapping,
 }
 
 /// Whether a write to this range allocates space, checked page by page. Space reserved by fallocate counts as a hole
@@ -58,34 +64,26 @@ impl Core {
     /// Opens a file. The kernel has checked the permissions.
     pub(in super::super) fn open(&self, ino: u64, writable: bool) -> Result<u64, Errno> {
         let _alive = self.alive()?;
-        let (file, content) = self.opened(ino, writable)?;
-        Ok(self.keep(Handle::File { file, content, writer: AtomicU32::new(0) }))
+        let file = self.at(ino, |spot| spot.open(writable))?;
+        Ok(self.keep_file(ino, file, writable))
     }
 
-    fn opened(&self, ino: u64, writable: bool) -> Result<(File, Arc<Content>), Errno> {
-        self.at(ino, |spot| {
-            let file = File::from(spot.open(writable)?);
-            let content = self.content(ino, &file)?;
-            Ok((file, content))
-        })
-    }
-
-    /// The contents of a file. If they are unknown, the file was not open, and is synced.
-    fn content(&self, ino: u64, file: &File) -> Result<Arc<Content>, Errno> {
-        let mut contents = self.contents();
-        if let Some(content) = contents.get(&ino) {
-            return Ok(Arc::clone(content));
+    /// Adds a handle for an open file.
+    pub(in super::super) fn keep_file(&self, ino: u64, file: OwnedFd, is_writable: bool) -> u64 {
+        if is_writable {
+            self.spare_configuration(&mut self.tree(), FileId(ino));
         }
-        let content = Content::synced(ino, file.metadata().map_err(|e| number(&e))?.len());
-        contents.insert(ino, Arc::clone(&content));
-        Ok(content)
+        self.keep(Handle::File { file: file.into(), ino, is_writable, in_flight: Mutex::default() })
     }
 
-    /// Adds a handle for a file that was just created.
-    pub(in super::super) fn keep_new(&self, ino: u64, file: OwnedFd) -> Result<u64, Errno> {
-        let file = File::from(file);
-        let content = self.content(ino, &file)?;
-        Ok(self.keep(Handle::File { file, content, writer: AtomicU32::new(0) }))
+    /// The files that are open for writing, as all are that are mapped for it.
+    pub(in super::super) fn writable(&self) -> Vec<u64> {
+        let handles = self.handles.read().unwrap_or_else(PoisonError::into_inner);
+        let writable = handles.values().filter_map(|handle| match **handle {
+            Handle::File { ino, is_writable: true, .. } => Some(ino),
+            _ => None,
+        });
+        writable.collect()
     }
 
     pub(in super::super) fn open_directory(&self, ino: u64) -> u64 {
@@ -94,26 +92,18 @@ impl Core {
 
     pub(in super::super) fn release(&self, handle: u64) {
         let handle = self.handles.write().unwrap_or_else(PoisonError::into_inner).remove(&handle);
-        let Some(Handle::File { file, content, .. }) = handle.and_then(Arc::into_inner) else { return };
-        // A deleted file has nothing to lose.
-        let gone = file.metadata().is_ok_and(|m| m.nlink() == 0);
-        let ino = content.ino;
-        drop(content);
-        let mut contents = self.contents();
-        let unused = |content: &Arc<Content>| Arc::strong_count(content) == 1 && (gone || content.is_clean());
-        if contents.get(&ino).is_some_and(unused) {
-            contents.remove(&ino);
-        }
+        // Closing a deleted file can take long, so not under the lock.
+        drop(handle);
     }
 
     fn file<T>(
         &self,
         handle: u64,
-        act: impl FnOnce(&File, &Content) -> std::io::Result<T>,
+        act: impl FnOnce(&File, FileId) -> std::io::Result<T>,
     ) -> Result<T, Errno> {
         let _alive = self.alive()?;
         match &*self.handle(handle)? {
-            Handle::File { file, content, .. } => act(file, content).map_err(|e| number(&e)),
+            Handle::File { file, ino, .. } => act(file, FileId(*ino)).map_err(|e| number(&e)),
             Handle::Directory { .. } => Err(Errno::EISDIR),
         }
     }
@@ -135,57 +125,90 @@ impl Core {
         })
     }
 
-    /// Writes and, with `sync`, syncs what was written. `thread`: the caller.
+    /// Changes a file's contents with `act`, and logs the calls that `calls` gives for its size until now. Only the first
+    /// of them overwrites anything.
+    fn change(
+        &self,
+        (file, id): (&File, FileId),
+        data: &[u8],
+        calls: impl FnOnce(u64) -> Vec<FileCall>,
+        act: impl FnOnce() -> std::io::Result<()>,
+    ) -> std::io::Result<()> {
+        let mut tree = self.tree();
+        let metadata = file.metadata()?;
+        let size = metadata.len();
+        let calls = calls(size);
+        let range = calls.first().map_or(0..0, |call| call.overwrites(size));
+        let fits = range.end - range.start <= BYTES_MAX;
+        let mut bytes = vec![0; if fits { (range.end - range.start) as usize } else { 0 }];
+        file.read_exact_at(&mut bytes, range.start)?;
+        // What a failed call has done would be missing in the log.
+        act()
+            .inspect_err(|_| _ = file.set_len(size).and_then(|()| file.write_all_at(&bytes, range.start)))?;
+        for call in &calls {
+            let before = Overwritten { size, bytes: std::mem::take(&mut bytes).into() };
+            self.log(&mut tree, call, Details { data, before, ..Details::default() });
+        }
+        if metadata.nlink() == 0 {
+            tree.backlog.forget(id);
+        } else if !fits {
+            tree.backlog.write_back_all();
+        }
+        Ok(())
+    }
+
     pub(in super::super) fn write(
         &self,
         handle: u64,
         at: u64,
         data: &[u8],
-        sync: Option<Fsync>,
-        thread: u32,
+        writer: Writer,
     ) -> Result<(), Errno> {
         let end = at + data.len() as u64;
-        self.file(handle, |file, content| {
-            let takes_space = end > content.size() || has_hole(file, at, end);
-            content.write(file, at, data)?;
-            if takes_space {
-                self.journalled().insert(content.ino);
-            }
-            Ok(())
+        self.file(handle, |opened, file| {
+            let calls = |size| {
+                let allocates = end > size || has_hole(opened, at, end);
+                vec![FileCall::Write {
+                    file,
+                    range: at..end,
+                    allocates,
+                    is_mapped: writer == Writer::Mapping,
+                }]
+            };
+            self.change((opened, file), data, calls, || opened.write_all_at(data, at))
         })?;
-        let Some(sync) = sync else { return Ok(()) };
-        if let Handle::File { writer, .. } = &*self.handle(handle)? {
-            writer.store(thread, Ordering::Relaxed);
-        }
-        self.sync_with(handle, sync, |content| content.sync_range(at, end, thread))
-    }
-
-    /// Whether this thread's fsync is the one with which the kernel ends a synchronous write. FUSE omits its range, so
-    /// serving it would sync more than the program asked for.
-    pub(in super::super) fn ends_write(&self, handle: u64, thread: u32) -> bool {
-        self.handle(handle).is_ok_and(|handle| match &*handle {
-            Handle::File { writer, .. } => writer.swap(0, Ordering::Relaxed) == thread && thread != 0,
-            Handle::Directory { .. } => false,
-        })
-    }
-
-    fn resize_one(&self, file: &File, content: &Content, to: u64) -> std::io::Result<()> {
-        let before = content.size();
-        content.resize(file, to)?;
-        if before != to {
-            self.journalled().insert(content.ino);
+        if let Writer::Synchronous { thread } = writer
+            && let Handle::File { in_flight, .. } = &*self.handle(handle)?
+        {
+            // The kernel splits large writes.
+            let extend = |range: &mut Range<u64>| *range = range.start.min(at)..range.end.max(end);
+            lock(in_flight).entry(thread).and_modify(extend).or_insert(at..end);
         }
         Ok(())
     }
 
-    /// Changes the size of a file, which may be open.
-    pub(in super::super) fn resize(&self, ino: u64, handle: Option<u64>, to: u64) -> Result<(), Errno> {
-        if let Some(handle) = handle {
-            return self.file(handle, |file, content| self.resize_one(file, content, to));
+    /// If this thread's fsync is the one with which the kernel ends a synchronous write: its range, which FUSE omits.
+    pub(in super::super) fn end_write(&self, handle: u64, thread: u32) -> Option<Range<u64>> {
+        match &*self.handle(handle).ok()? {
+            Handle::File { in_flight, .. } => lock(in_flight).remove(&thread),
+            Handle::Directory { .. } => None,
         }
-        let _alive = self.alive()?;
-        let (file, content) = self.opened(ino, true)?;
-        self.resize_one(&file, &content, to).map_err(|e| number(&e))
+    }
+
+    /// Changes the size of a file, which may be open.
+    pub(in super::super) fn resize(&self, ino: u64, handle: Option<u64>, size: u64) -> Result<(), Errno> {
+        let Some(handle) = handle else {
+            let handle = self.open(ino, true)?;
+            let resized = self.resize(ino, Some(handle), size);
+            self.release(handle);
+            return resized;
+        };
+        self.file(handle, |opened, file| {
+            let call = |old| {
+                if old == size { FileCall::Attributes { file } } else { FileCall::Resize { file, size } }
+            };
+            self.change((opened, file), &[], |old| vec![call(old)], || opened.set_len(size))
+        })
     }
 
     pub(in super::super) fn allocate(
@@ -195,46 +218,69 @@ impl Core {
         bytes: u64,
         mode: FallocateFlags,
     ) -> Result<(), Errno> {
-        self.file(handle, |file, content| {
-            content.allocate(file, mode, at, bytes)?;
-            self.journalled().insert(content.ino);
-            Ok(())
+        let end = at + bytes;
+        let zeroes =
+            mode.intersects(FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_ZERO_RANGE);
+        self.file(handle, |opened, file| {
+            let calls = |size: u64| {
+                let grows = end > size && !mode.contains(FallocateFlags::FALLOC_FL_KEEP_SIZE);
+                let within = FileCall::Allocate { file, range: at.min(size)..end.min(size), zeroes };
+                let calls = [
+                    (zeroes || !grows).then_some(within),
+                    grows.then_some(FileCall::Resize { file, size: end }),
+                ];
+                calls.into_iter().flatten().collect()
+            };
+            self.change((opened, file), &[], calls, || Ok(fallocate(opened, mode, at as i64, bytes as i64)?))
         })
     }
 
     /// Records that this thread's sync of a file has failed.
     pub(in super::super) fn fail_sync(&self, handle: u64, thread: u32) {
-        if let Ok(Handle::File { content, .. }) = self.handle(handle).as_deref() {
-            content.fail_sync(thread);
-        }
-    }
-
-    /// Syncs a file or a directory. `thread`: the caller.
-    pub(in super::super) fn sync(&self, handle: u64, sync: Fsync, thread: u32) -> Result<(), Errno> {
-        self.sync_with(handle, sync, |content| content.sync(thread))
-    }
-
-    fn sync_with(&self, handle: u64, sync: Fsync, store: impl FnOnce(&Content)) -> Result<(), Errno> {
-        let _alive = self.alive()?;
-        if let Handle::File { content, .. } = &*self.handle(handle)? {
-            store(content);
-            if sync == Fsync::Data && !self.journalled().contains(&content.ino) {
-                return Ok(());
+        if let Ok(Handle::File { ino, .. }) = self.handle(handle).as_deref() {
+            let backlog = &mut self.tree().backlog;
+            backlog.expire(std::time::Instant::now());
+            let mut unsynced = Extents::default();
+            for (range, bytes) in
+                backlog.pending.undo_data(FileId(*ino)).into_iter().flat_map(|undo| undo.ranges)
+            {
+                unsynced.set(range, bytes.to_vec());
             }
+            backlog.failed.entry(FileId(*ino)).or_default().failed(thread, unsynced);
         }
-        // If an unlinked file can't be deleted, that is the harness's problem, not the node's.
-        _ = self.commit(&mut self.tree());
+    }
+
+    /// Syncs a directory, a file, or a range of it. `thread`: the caller.
+    pub(in super::super) fn sync(
+        &self,
+        handle: u64,
+        range: Option<Range<u64>>,
+        data_only: bool,
+        thread: u32,
+    ) -> Result<(), Errno> {
+        let _alive = self.alive()?;
+        let call = match *self.handle(handle)? {
+            Handle::File { ino, .. } => FileCall::Sync { file: FileId(ino), range, data_only },
+            Handle::Directory { ino, .. } => FileCall::SyncDirectory { directory: FileId(ino) },
+        };
+        let mut tree = self.tree();
+        if let FileCall::Sync { file, range: None, .. } = &call
+            && let Some(failed) = tree.backlog.failed.get_mut(file)
+        {
+            failed.synced(thread);
+        }
+        self.log(&mut tree, &call, Details::default());
         Ok(())
     }
 
     /// Whether writing to this range allocates space.
     pub(in super::super) fn needs_space(&self, handle: u64, at: u64, bytes: u64) -> bool {
-        let needs = self.file(handle, |file, content| {
+        let needs = self.file(handle, |file, _| {
             let end = at + bytes;
-            if end > content.size() {
+            let metadata = file.metadata()?;
+            if end > metadata.len() {
                 return Ok(true);
             }
-            let metadata = file.metadata()?;
             // Fully allocated; the underlying file system may report reserved space as holes.
             if metadata.blocks() * 512 >= metadata.len() {
                 return Ok(false);

@@ -1,4 +1,4 @@
-//! Directory operations, and the log entries that revert them.
+//! Directory operations.
 
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
@@ -6,12 +6,16 @@ use std::path::{Path, PathBuf};
 use nix::dir::Dir;
 use nix::errno::Errno;
 use nix::fcntl::{AT_FDCWD, AtFlags, OFlag, RenameFlags, openat, renameat2};
-use nix::libc::{S_IFDIR, S_IFMT, S_IFREG, S_ISGID};
+use nix::libc::{S_IFDIR, S_IFMT, S_ISGID};
 use nix::sys::stat::{FileStat, Mode, SFlag, mkdirat, mknodat};
 use nix::unistd::{linkat, symlinkat};
 
-use super::super::journal::{DirOp, Store, remove};
+use super::super::backlog::Parked;
+use super::super::durability::{EntryEdit, FileCall, FileId, Names, Verb};
+use super::super::layer::is_init;
+use super::super::store::{Store, remove};
 use super::super::tree::{Place, Tree};
+use super::log::Details;
 use super::{Core, Spot};
 
 /// Who creates a file, and with what mode. The caller's umask has been applied.
@@ -20,6 +24,24 @@ pub(in super::super) struct Caller {
     pub(in super::super) uid: u32,
     pub(in super::super) gid: u32,
     pub(in super::super) mode: u32,
+    pub(in super::super) thread: u32,
+}
+
+fn id(stat: &FileStat) -> FileId {
+    FileId(stat.st_ino)
+}
+
+fn is_directory(stat: &FileStat) -> bool {
+    stat.st_mode & S_IFMT == S_IFDIR
+}
+
+fn edit(directory: u64, path: &Path, old: Option<FileId>, new: Option<FileId>) -> EntryEdit {
+    EntryEdit {
+        directory: FileId(directory),
+        name: path.file_name().unwrap_or_default().to_owned(),
+        old,
+        new,
+    }
 }
 
 impl Core {
@@ -76,7 +98,7 @@ impl Core {
 
     /// Gives a file another name.
     pub(in super::super) fn link(&self, ino: u64, directory: u64, name: &Path) -> Result<FileStat, Errno> {
-        let Store { root, park } = &self.store;
+        let Store { root, park, .. } = &self.store;
         let made = self.make(directory, name, None, |tree, name| match tree.place(ino)? {
             Place::Named(old) => linkat(root, &old, root, name, AtFlags::empty()),
             Place::Parked(number) => linkat(park, number.to_string().as_str(), root, name, AtFlags::empty()),
@@ -100,17 +122,30 @@ impl Core {
         let mut tree = self.tree();
         let name = tree.name_in(directory, name)?;
         let made = make(&tree, &name)?;
-        let settled = self.settle(&mut tree, &name, caller);
-        match settled {
-            Ok(stat) => {
-                tree.log.push(DirOp::Made(name));
-                Ok((stat, made))
-            }
-            Err(e) => {
-                let _ = remove(&self.store.root, &name);
-                Err(e)
-            }
-        }
+        let stat =
+            self.settle(&mut tree, &name, caller).inspect_err(|_| _ = remove(&self.store.root, &name))?;
+        let file = id(&stat);
+        let first_name = tree.live_name(file.0);
+        let (verb, path, to) = match caller {
+            Some(_) if is_directory(&stat) => (Verb::Mkdir, &name, None),
+            Some(_) => (Verb::Create, &name, None),
+            None => (Verb::Link, &first_name, Some(&*name)),
+        };
+        let is_own = self.setup.marks_init && caller.is_some_and(|caller| is_init(caller.thread));
+        let edits = vec![edit(directory, &name, None, Some(file))];
+        let call =
+            FileCall::Names(Names { verb, file, edits, above: self.above(&stat, path, &name), is_own });
+        self.log(&mut tree, &call, Details { path: Some(path), to, ..Details::default() });
+        Ok((stat, made))
+    }
+
+    /// The directories that must be in place for a file to go from one path to another. For a directory those are all
+    /// above it, or it might end up below itself.
+    fn above(&self, file: &FileStat, from: &Path, to: &Path) -> Vec<FileId> {
+        let needs_all = is_directory(file) && from.parent() != to.parent();
+        let is_needed = |path: &&Path| path.parent().is_some() && (needs_all || !from.starts_with(path));
+        let paths = to.ancestors().skip(1).filter(is_needed);
+        paths.filter_map(|path| Spot::named(&self.store, path).stat().ok()).map(|stat| id(&stat)).collect()
     }
 
     /// Sets the owner and mode of a new file, and counts the lookup.
@@ -119,11 +154,6 @@ impl Core {
         let stat = spot.stat()?;
         if let Some(caller) = caller {
             self.own(&spot, &stat, caller)?;
-            if stat.st_mode & S_IFMT == S_IFREG {
-                // The inode may have been another file's before.
-                self.contents().remove(&stat.st_ino);
-                self.journalled().insert(stat.st_ino);
-            }
         }
         self.remembered(tree, name.to_path_buf())
     }
@@ -150,33 +180,28 @@ impl Core {
         Ok(())
     }
 
+    /// Removes a name of a file, or an empty directory. The kernel has checked which of them the caller meant.
     pub(in super::super) fn unlink(&self, directory: u64, name: &Path) -> Result<(), Errno> {
         let _alive = self.alive()?;
         let mut tree = self.tree();
         let name = tree.name_in(directory, name)?;
-        let parked = self.park(&mut tree, &name)?;
-        tree.log.push(DirOp::Removed { name, parked });
+        let stat = Spot::named(&self.store, &name).stat()?;
+        let verb =
+            if is_directory(&stat) { self.must_be_empty(&name).map(|()| Verb::Rmdir)? } else { Verb::Unlink };
+        let parked = Some(self.park(&mut tree, &name, &stat)?);
+        let edits = vec![edit(directory, &name, Some(id(&stat)), None)];
+        let call = FileCall::Names(Names { verb, file: id(&stat), edits, above: Vec::new(), is_own: false });
+        self.log(&mut tree, &call, Details { path: Some(&name), parked, ..Details::default() });
         Ok(())
     }
 
-    pub(in super::super) fn remove_directory(&self, directory: u64, name: &Path) -> Result<(), Errno> {
-        let _alive = self.alive()?;
-        let mut tree = self.tree();
-        let name = tree.name_in(directory, name)?;
-        self.must_be_empty(&name)?;
-        let parked = self.park(&mut tree, &name)?;
-        tree.log.push(DirOp::Removed { name, parked });
-        Ok(())
-    }
-
-    /// Parks the file with this name. Returns its number there.
-    fn park(&self, tree: &mut Tree, name: &Path) -> Result<u64, Errno> {
-        let ino = Spot::named(&self.store, name).stat()?.st_ino;
+    /// Parks the file with this name.
+    fn park(&self, tree: &mut Tree, name: &Path, stat: &FileStat) -> Result<Parked, Errno> {
         let number = tree.next_parked;
         self.store.park(name, number)?;
         tree.next_parked += 1;
-        tree.unlinked(ino, name, number);
-        Ok(number)
+        tree.unlinked(stat.st_ino, name, number);
+        Ok(Parked { number, bytes: stat.st_blocks as u64 * 512 })
     }
 
     fn must_be_empty(&self, name: &Path) -> Result<(), Errno> {
@@ -200,13 +225,8 @@ impl Core {
         let _alive = self.alive()?;
         let mut tree = self.tree();
         let (from, to) = (tree.name_in(from_directory, from)?, tree.name_in(to_directory, to)?);
-        if flags == RenameFlags::RENAME_EXCHANGE {
-            renameat2(&self.store.root, &from, &self.store.root, &to, flags)?;
-            tree.swapped(&from, &to);
-            tree.log.push(DirOp::Swapped { a: from, b: to });
-            return Ok(());
-        }
-        if !(flags - RenameFlags::RENAME_NOREPLACE - RenameFlags::RENAME_WHITEOUT).is_empty() {
+        let exchanges = flags == RenameFlags::RENAME_EXCHANGE;
+        if !exchanges && !(flags - RenameFlags::RENAME_NOREPLACE - RenameFlags::RENAME_WHITEOUT).is_empty() {
             return Err(Errno::EINVAL);
         }
         let old = Spot::named(&self.store, &from).stat()?;
@@ -217,30 +237,58 @@ impl Core {
             Err(Errno::ENOENT) => None,
             Err(e) => return Err(e),
         };
-        let replaced = target.map(|target| self.replace(&mut tree, &old, &target, &to)).transpose()?;
-        if let Err(e) =
-            renameat2(&self.store.root, &from, &self.store.root, &to, flags & RenameFlags::RENAME_WHITEOUT)
-        {
-            if let Some(number) = replaced {
-                self.unpark(&mut tree, number, &to);
-            }
+        let replaced = target.filter(|_| !exchanges);
+        let parked = replaced.map(|target| self.replace(&mut tree, &old, &target, &to)).transpose()?;
+        let root = &self.store.root;
+        if let Err(e) = renameat2(root, &from, root, &to, flags - RenameFlags::RENAME_NOREPLACE) {
+            parked.inspect(|parked| self.unpark(&mut tree, parked.number, &to));
             return Err(e);
         }
-        tree.renamed(&from, &to);
-        tree.log.push(DirOp::Moved { from, to, replaced });
+        if exchanges {
+            tree.swapped(&from, &to);
+        } else {
+            tree.renamed(&from, &to);
+        }
+        // The other file of an exchange, or a whiteout.
+        let left = Spot::named(&self.store, &from).stat().ok();
+        let mut above = self.above(&old, &from, &to);
+        above.extend(left.iter().flat_map(|left| self.above(left, &to, &from)));
+        let file = id(&old);
+        let call = FileCall::Names(Names {
+            verb: if exchanges { Verb::Exchange } else { Verb::Rename },
+            file,
+            edits: vec![
+                edit(from_directory, &from, Some(file), left.as_ref().map(id)),
+                edit(to_directory, &to, target.as_ref().map(id), Some(file)),
+            ],
+            above,
+            is_own: self.layer().is_some_and(|layer| layer.is_work(&from)),
+        });
+        // Before the rename, so that no prefix of a recording has the name without the contents.
+        self.spare_configuration(&mut tree, file);
+        self.log(
+            &mut tree,
+            &call,
+            Details { path: Some(&from), to: Some(&to), parked, ..Details::default() },
+        );
         Ok(())
     }
 
     /// Parks the file that a rename replaces.
-    fn replace(&self, tree: &mut Tree, old: &FileStat, target: &FileStat, to: &Path) -> Result<u64, Errno> {
-        let is_directory = |stat: &FileStat| stat.st_mode & S_IFMT == S_IFDIR;
+    fn replace(
+        &self,
+        tree: &mut Tree,
+        old: &FileStat,
+        target: &FileStat,
+        to: &Path,
+    ) -> Result<Parked, Errno> {
         match (is_directory(old), is_directory(target)) {
             (true, false) => return Err(Errno::ENOTDIR),
             (false, true) => return Err(Errno::EISDIR),
             (true, true) => self.must_be_empty(to)?,
             (false, false) => {}
         }
-        self.park(tree, to)
+        self.park(tree, to, target)
     }
 
     /// Restores a file that was parked for an operation that then failed.

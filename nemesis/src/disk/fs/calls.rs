@@ -13,11 +13,11 @@ use fuser::{
 };
 use nix::errno::Errno;
 use nix::fcntl::FallocateFlags;
-use nix::libc::{O_DSYNC, O_SYNC, S_IFMT};
+use nix::libc::{O_DSYNC, S_IFMT};
 
 use super::super::Call;
 use super::super::attributes::{kind, time};
-use super::super::core::{Caller, Core, Fsync};
+use super::super::core::{Caller, Core, Writer};
 use super::super::rules::Strike;
 use super::{About, Refuse, Served, Space, answer};
 
@@ -29,7 +29,7 @@ const WRITE_MAX: u32 = 1 << 20;
 const BACKGROUND_MAX: u16 = 64;
 
 fn caller(request: &Request, mode: u32) -> Caller {
-    Caller { uid: request.uid(), gid: request.gid(), mode }
+    Caller { uid: request.uid(), gid: request.gid(), mode, thread: request.pid() }
 }
 
 /// With no room, the caller asks for the size.
@@ -96,6 +96,9 @@ impl Filesystem for Served {
             }
             if atime.is_some() || mtime.is_some() {
                 core.set_times(ino.0, &time(atime), &time(mtime))?;
+            }
+            if size.is_none() || mode.is_some() {
+                core.log_attributes(ino.0)?;
             }
             core.stat(ino.0)
         };
@@ -195,10 +198,7 @@ impl Filesystem for Served {
     }
 
     fn rmdir(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let child = PathBuf::from(name);
-        self.serve(About::named(Call::Unlink, request, parent, name), reply, move |core, _, reply| {
-            answer(core.remove_directory(parent.0, &child), reply, |reply, ()| reply.ok());
-        });
+        self.unlink(request, parent, name, reply);
     }
 
     fn rename(
@@ -244,7 +244,7 @@ impl Filesystem for Served {
         let about = About::named(Call::Create, request, parent, name).taking(Space::Some);
         self.serve(about, reply, move |core, _, reply| {
             let made = core.create(parent.0, &child, caller);
-            let made = made.and_then(|(stat, file)| Ok((stat, core.keep_new(stat.st_ino, file)?)));
+            let made = made.map(|(stat, file)| (stat, core.keep_file(stat.st_ino, file, true)));
             answer(made, reply, |reply, (stat, handle)| {
                 reply.created(&TTL, &ids.attributes(&stat), Generation(0), FileHandle(handle), opened);
             });
@@ -282,18 +282,21 @@ impl Filesystem for Served {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        // Writeback of memory-mapped files uses any open handle, so its flags say nothing.
-        let sync = match flags.0 & O_SYNC {
-            _ if kind.contains(WriteFlags::FUSE_WRITE_CACHE) => None,
-            O_SYNC => Some(Fsync::All),
-            bits => (bits & O_DSYNC != 0).then_some(Fsync::Data),
-        };
         let (size, thread) = (data.len() as u32, request.pid());
-        if !self.hazards.is_written.load(Ordering::Relaxed) && self.is_data(ino, thread) {
+        // Writeback of memory-mapped files uses any open handle, so its flags say nothing. `O_SYNC` includes `O_DSYNC`.
+        let writer = match flags.0 & O_DSYNC {
+            _ if kind.contains(WriteFlags::FUSE_WRITE_CACHE) => Writer::Mapping,
+            0 => Writer::Plain,
+            _ => Writer::Synchronous { thread },
+        };
+        if !self.hazards.is_written.load(Ordering::Relaxed)
+            && self.core.is_data(ino.0)
+            && !self.is_own(thread)
+        {
             self.hazards.is_written.store(true, Ordering::Relaxed);
         }
-        if self.quiet() {
-            let written = self.core.write(handle.0, at, data, sync, thread);
+        if !self.is_watched(Call::Write) {
+            let written = self.core.write(handle.0, at, data, writer);
             return answer(written, reply, |reply, ()| reply.written(size));
         }
         let space = Space::For { handle: handle.0, at, bytes: u64::from(size) };
@@ -301,7 +304,7 @@ impl Filesystem for Served {
         let about = About::file(Call::Write, request, ino).taking(space);
         self.serve(about, reply, move |core, strike, reply| {
             strike.flip(&mut data);
-            let written = core.write(handle.0, at, &data, sync, thread);
+            let written = core.write(handle.0, at, &data, writer);
             answer(written, reply, |reply, ()| reply.written(size));
         });
     }
@@ -325,17 +328,13 @@ impl Filesystem for Served {
     }
 
     fn fsync(&self, request: &Request, ino: INodeNo, handle: FileHandle, data: bool, reply: ReplyEmpty) {
-        let sync = if data { Fsync::Data } else { Fsync::All };
         let thread = request.pid();
-        let syncs = (!self.core.ends_write(handle.0, thread)).then_some(handle.0);
-        self.serve(
-            About { syncs, ..About::file(Call::Fsync, request, ino) },
-            reply,
-            move |core, _, reply| {
-                let synced = syncs.map_or(Ok(()), |handle| core.sync(handle, sync, thread));
-                answer(synced, reply, |reply, ()| reply.ok());
-            },
-        );
+        let range = self.core.end_write(handle.0, thread);
+        let about =
+            About { syncs: range.is_none().then_some(handle.0), ..About::file(Call::Fsync, request, ino) };
+        self.serve(about, reply, move |core, _, reply| {
+            answer(core.sync(handle.0, range, data, thread), reply, |reply, ()| reply.ok());
+        });
     }
 
     fn opendir(&self, _: &Request, ino: INodeNo, _: OpenFlags, reply: ReplyOpen) {
@@ -362,7 +361,7 @@ impl Filesystem for Served {
     fn fsyncdir(&self, request: &Request, ino: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
         let thread = request.pid();
         self.serve(About::file(Call::Fsync, request, ino), reply, move |core, _, reply| {
-            answer(core.sync(handle.0, Fsync::All, thread), reply, |reply, ()| reply.ok());
+            answer(core.sync(handle.0, None, false, thread), reply, |reply, ()| reply.ok());
         });
     }
 

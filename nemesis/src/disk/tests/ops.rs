@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::{AT_FDCWD, FallocateFlags, RenameFlags, fallocate, renameat2};
 
-use super::super::core::{Caller, Core, Fsync};
+use super::super::core::{Caller, Core, Setup, Writer};
 use super::super::tree::ROOT;
 use super::Home;
 
@@ -45,7 +45,7 @@ impl Direct {
         let (root, park) = (home.join("disk"), home.join("parked"));
         fs::create_dir_all(&root).unwrap();
         fs::create_dir_all(&park).unwrap();
-        let core = Core::new(&root, &park).unwrap();
+        let core = Core::new(&root, &park, Setup::default(), None).unwrap();
         Direct { core, handles: HashMap::new(), lookups: BTreeMap::new() }
     }
 
@@ -69,7 +69,7 @@ impl Direct {
 
 fn caller(mode: u32) -> Caller {
     let (uid, gid) = (nix::unistd::geteuid().as_raw(), nix::unistd::getegid().as_raw());
-    Caller { uid, gid, mode }
+    Caller { uid, gid, mode, thread: 0 }
 }
 
 impl Ops for Direct {
@@ -77,7 +77,7 @@ impl Ops for Direct {
         let (directory, name) = self.split(name);
         let (stat, file) = self.core.create(directory, name, caller(0o600)).unwrap();
         self.told(stat.st_ino);
-        let opened = self.core.keep_new(stat.st_ino, file).unwrap();
+        let opened = self.core.keep_file(stat.st_ino, file, true);
         self.handles.insert(handle, (stat.st_ino, opened));
     }
 
@@ -91,10 +91,9 @@ impl Ops for Direct {
     }
 
     fn write(&mut self, handle: usize, at: u64, data: &[u8], sync: bool) {
-        let sync = sync.then_some(Fsync::Data);
-        self.core.write(self.handles[&handle].1, at, data, sync, 0).unwrap();
-        if let Some(sync) = sync {
-            self.core.sync(self.handles[&handle].1, sync, 0).unwrap();
+        self.core.write(self.handles[&handle].1, at, data, Writer::Plain).unwrap();
+        if sync {
+            self.core.sync(self.handles[&handle].1, None, true, 0).unwrap();
         }
     }
 
@@ -120,13 +119,13 @@ impl Ops for Direct {
     }
 
     fn sync(&mut self, handle: usize) {
-        self.core.sync(self.handles[&handle].1, Fsync::All, 0).unwrap();
+        self.core.sync(self.handles[&handle].1, None, false, 0).unwrap();
     }
 
     fn sync_directory(&mut self, name: &Path) {
         let ino = self.find(name);
         let handle = self.core.open_directory(ino);
-        self.core.sync(handle, Fsync::All, 0).unwrap();
+        self.core.sync(handle, None, false, 0).unwrap();
         self.core.release(handle);
     }
 
@@ -150,7 +149,7 @@ impl Ops for Direct {
 
     fn rmdir(&mut self, name: &Path) -> bool {
         let (directory, name) = self.split(name);
-        self.core.remove_directory(directory, name).is_ok()
+        self.core.unlink(directory, name).is_ok()
     }
 
     fn rename(&mut self, from: &Path, to: &Path, exchange: bool) -> bool {

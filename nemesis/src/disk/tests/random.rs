@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use ordeal_core::Rng;
 
 use super::super::core::Core;
-use super::super::writeback::PAGE;
+use super::super::durability::PAGE;
 use super::model::{Contents, Entry, Model, tree_of};
 use super::ops::{Direct, Mounted, Ops};
 use super::{Home, sandboxed};
@@ -153,7 +153,7 @@ fn only_synced_changes_survive() {
         let home = tempfile::tempdir().unwrap();
         let steps = rng.between(1, 60);
         let (mut model, core) = sequence(rng, home.path(), steps);
-        let lost = core.roll_back(0.0, seed, None).unwrap();
+        let lost = core.roll_back(0.0, seed).unwrap();
         let directory_ops = model.past.len() - 1;
         model.crash();
         assert_eq!(tree_of(&home.path().join("disk")), model.tree(), "seed {seed}");
@@ -170,7 +170,7 @@ fn torn_pages_are_old_or_new_and_synced_files_are_intact() {
         let home = tempfile::tempdir().unwrap();
         let steps = rng.between(1, 60);
         let (model, core) = sequence(rng, home.path(), steps);
-        let loss = core.roll_back(0.5, seed, None).unwrap();
+        let loss = core.roll_back(0.5, seed).unwrap();
         kept += loss.pages_kept;
         lost += loss.pages;
         let found = tree_of(&home.path().join("disk"));

@@ -323,6 +323,7 @@ fn a_hundred_crashes_leave_nothing_behind() {
 
 #[test]
 fn a_disk_that_cannot_be_mounted_is_an_error() {
-    let error = super::Disk::mount(Path::new("/proc/no-such-place/data")).unwrap_err();
+    let error =
+        super::Disk::mount(Path::new("/proc/no-such-place/data"), super::Setup::default(), None).unwrap_err();
     assert!(error.contains("/proc/no-such-place/data"), "{error}");
 }

@@ -12,10 +12,9 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 
-/// Contents survive in units of this many bytes.
-pub(super) const PAGE: u64 = 4096;
+use super::durability::PAGE;
+use super::store::fill;
 
 /// What is on the disk in some ranges of a file. The ranges don't overlap.
 #[derive(Debug, Default)]
@@ -58,14 +57,14 @@ impl Extents {
 
 /// The failed write-backs of one file.
 #[derive(Debug, Default)]
-pub(super) struct Writeback {
+pub(super) struct FailedSyncs {
     /// If the last sync failed: the process that called it, and the ranges that were unsynced.
     failed: Option<(u32, Extents)>,
     /// Ranges that count as synced, but are not.
     dropped: Extents,
 }
 
-impl Writeback {
+impl FailedSyncs {
     /// A sync by this thread has failed.
     pub(super) fn failed(&mut self, thread: u32, unsynced: Extents) {
         self.failed = process_of(thread).map(|process| (process, unsynced));
@@ -91,10 +90,6 @@ impl Writeback {
         self.dropped.remove(range);
     }
 
-    pub(super) fn has_dropped(&self) -> bool {
-        !self.dropped.0.is_empty()
-    }
-
     pub(super) fn dropped_bytes(&self) -> u64 {
         self.dropped.0.iter().map(|(start, extent)| extent.end - start).sum()
     }
@@ -104,10 +99,7 @@ impl Writeback {
         self.dropped.remove(size..u64::MAX);
         let (mut pages, mut counted) = (0, 0);
         for (start, Extent { end, bytes }) in self.dropped.0 {
-            file.write_all_at(&bytes, start)?;
-            for at in (start + bytes.len() as u64..end).step_by(PAGE as usize) {
-                file.write_all_at(&[0; PAGE as usize][..(end - at).min(PAGE) as usize], at)?;
-            }
+            fill(file, &(start..end), &bytes)?;
             pages += end.div_ceil(PAGE) - (start / PAGE).max(counted);
             counted = end.div_ceil(PAGE);
         }

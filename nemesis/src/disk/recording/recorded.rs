@@ -1,0 +1,90 @@
+//! What a recording holds.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::super::durability::{FileCall, FileId, Verb};
+use super::encoding::bytes;
+use super::files::{Attributes, Files};
+
+/// The calls on some disks, in one order.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Recording {
+    /// By disk, the files before the first call. They count as synced.
+    pub bases: Vec<Files>,
+    /// The calls.
+    pub calls: Vec<Recorded>,
+}
+
+/// A call, with all that is needed to make it again.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Recorded {
+    /// The number of its disk.
+    pub disk: usize,
+    /// What the recorder's hook returned before the call was answered.
+    pub mark: u64,
+    /// The path of its file at that time, for people to read.
+    pub path: String,
+    /// The new path, for a rename or a link.
+    pub to: Option<String>,
+    /// The call.
+    pub call: FileCall,
+    /// What it wrote.
+    #[serde(with = "bytes")]
+    pub data: Vec<u8>,
+    /// The attributes that it gave to files.
+    pub attributes: Vec<(FileId, Attributes)>,
+}
+
+impl Recorded {
+    /// A call on the first disk, without data.
+    pub fn new(path: impl Into<String>, call: FileCall) -> Self {
+        Recorded {
+            disk: 0,
+            mark: 0,
+            path: path.into(),
+            to: None,
+            call,
+            data: Vec::new(),
+            attributes: Vec::new(),
+        }
+    }
+
+    /// The name of the call.
+    pub fn name(&self) -> &'static str {
+        match &self.call {
+            FileCall::Names(names) => match names.verb {
+                Verb::Create => "create",
+                Verb::Mkdir => "mkdir",
+                Verb::Link => "link",
+                Verb::Unlink => "unlink",
+                Verb::Rmdir => "rmdir",
+                Verb::Rename => "rename",
+                Verb::Exchange => "exchange",
+            },
+            FileCall::Write { .. } => "write",
+            FileCall::Allocate { .. } => "fallocate",
+            FileCall::Resize { .. } => "truncate",
+            FileCall::Attributes { .. } => "setattr",
+            FileCall::Sync { data_only: true, .. } => "fdatasync",
+            FileCall::Sync { .. } | FileCall::SyncDirectory { .. } => "fsync",
+            FileCall::SyncAll => "sync",
+            FileCall::Spare { .. } => "write-back",
+        }
+    }
+}
+
+impl fmt::Display for Recorded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}({}", self.name(), self.path)?;
+        match &self.call {
+            FileCall::Write { range, .. }
+            | FileCall::Allocate { range, .. }
+            | FileCall::Sync { range: Some(range), .. } => write!(f, ", {range:?}")?,
+            FileCall::Resize { size, .. } => write!(f, ", {size}")?,
+            _ => self.to.iter().try_for_each(|to| write!(f, ", {to}"))?,
+        }
+        f.write_str(")")
+    }
+}
