@@ -3,13 +3,14 @@
 //! The harness records each injection and each healing, and whether a probe verified it. If a fault was never verified
 //! to be active, it tested nothing, and the run is vacuous. If a healing was not verified, the fault may have affected
 //! the final reads, and the verdict is unknown. A fault that reports that it does not apply to the system is only named,
-//! provided that another kind took effect.
+//! provided that another kind took effect. So is one on connections or a port that hit nothing.
 //!
 //! Operators' actions are all injected by one fault, but each counts as a kind of its own. One that failed is
 //! always named, with its error.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_core::internal::Reach;
 use ordeal_core::{
     Checker, Event, FaultReport, Finding, HarnessEvent, InjectionId, Intake, Operation, Verdict,
 };
@@ -52,13 +53,16 @@ struct Tally {
     interrupted: (u64, String),
     /// How often it reported that it does not apply to the system, and why.
     not_applicable: (u64, String),
+    /// The verified injections that are not healed yet, when it may turn out that they have hit nothing.
+    active: BTreeSet<Option<InjectionId>>,
+    has_missed: bool,
     /// The injections that may still be active, and why.
     unhealed: BTreeMap<Option<InjectionId>, String>,
 }
 
 impl Tally {
     fn never_applied(&self) -> bool {
-        self.proved == 0 && self.not_applicable.0 >= (self.tried - self.skipped.0).max(1)
+        self.proved == 0 && (self.has_missed || self.not_applicable.0 >= (self.tried - self.skipped.0).max(1))
     }
 
     fn inject(&mut self, report: &FaultReport, event: &Event) {
@@ -76,13 +80,24 @@ impl Tally {
             self.interrupted = (self.interrupted.0 + 1, other.to_owned());
         }
         match report.proved {
-            true => self.proved += 1,
+            true => {
+                self.proved += 1;
+                self.active.insert(id);
+            }
             false => self.unproved = Some(why(report, index)),
         }
     }
 
     fn heal(&mut self, report: &FaultReport, event: &Event) {
         let (id, index) = (InjectionId::of(event), event.index);
+        if self.active.remove(&id)
+            && let Some(why) = Reach::of(&report.seen).missed
+        {
+            self.proved -= 1;
+            self.has_missed = true;
+            self.not_applicable.1.clone_from(&why);
+            self.unproved = Some(why);
+        }
         match report.proved {
             true => self.unhealed.remove(&id),
             false => {

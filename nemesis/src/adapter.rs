@@ -230,7 +230,13 @@ impl<F: TypedFault> Fault for Adapter<F> {
     }
 
     fn needs_switch(&self) -> bool {
-        self.spec.group == Group::Link
+        let Machine { iptables_restore, no_switch, .. } = &self.context.machine;
+        match self.spec.group {
+            Group::Link => true,
+            // Without iptables, the bridge can cut neither IPv6, multicast nor a port.
+            Group::Network => iptables_restore.is_none() && no_switch.is_none(),
+            _ => false,
+        }
     }
 
     fn lasts(&self) -> bool {

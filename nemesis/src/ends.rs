@@ -50,6 +50,30 @@ pub(crate) fn names<'a>(links: impl IntoIterator<Item = &'a Link>) -> Value {
     links.into_iter().map(|&link| name(link)).collect()
 }
 
+/// The links in a sentence: `n1↔n2, clients→n1`, or their number and kind.
+pub(crate) fn in_words(links: &Links) -> String {
+    const LISTED_MAX: usize = 4;
+    let end = |end| match end {
+        End::Node(node) => ordeal_core::names::node(node),
+        End::Clients => "clients".to_owned(),
+    };
+    let word = |&(from, to): &Link| match links.contains(&(to, from)) {
+        true => (from < to).then(|| format!("{}↔{}", end(from), end(to))),
+        false => Some(format!("{}→{}", end(from), end(to))),
+    };
+    let words: Vec<String> = links.iter().filter_map(word).collect();
+    match words.len() {
+        ..=LISTED_MAX => words.join(", "),
+        _ if links.iter().any(has_clients) => format!("its {} links", links.len()),
+        _ => format!("its {} links between nodes", links.len()),
+    }
+}
+
+/// Whether the clients are one of its ends.
+pub(crate) fn has_clients(&(from, to): &Link) -> bool {
+    from == End::Clients || to == End::Clients
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

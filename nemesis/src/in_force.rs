@@ -72,6 +72,11 @@ impl InForce {
         self.set(owner, [], &LinkRule::default());
     }
 
+    /// The combined rules of all faults on a link.
+    pub(crate) fn all(&self, link: Link) -> LinkRule {
+        self.others("", link)
+    }
+
     /// The combined rules of all other faults on a link.
     pub(crate) fn others(&self, owner: &str, link: Link) -> LinkRule {
         let rules = lock(&self.rules);

@@ -144,6 +144,8 @@ pub enum Feature {
     Instant,
     /// If all its arguments are drawn, it adapts to the calls that the nodes make on their disks.
     Adaptive,
+    /// It acts on single connections, and may find none.
+    OnConnections,
     /// It delays calls on files, and can hold them up for long.
     DelaysCalls,
     /// It strikes at a call on a file.

@@ -18,7 +18,7 @@ pub(crate) mod which;
 
 use std::sync::Arc;
 
-use ordeal_core::{Effect, Effects, End, LinkRule, Probe, Words};
+use ordeal_core::{Effect, Effects, LinkRule, Probe, Words};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -28,13 +28,15 @@ pub(crate) use self::kinds::{
     CORRUPT, CORRUPT_UNDETECTED, DELAY, DUPLICATE, FLAP, LOSS, RATE, REORDER, RESET,
 };
 use self::kinds::{Detector, LinkKind};
-use self::which::{Direction, Which};
+use self::which::{Which, Word};
 use crate::args::{ArgsError, parse, unexpected};
 use crate::ends::{Links, NOT_IN_USE, in_use, names};
 use crate::kinds::{Excludes, Group, Severity, Spec, Targets};
+use crate::port::{self, Port};
 use crate::processes::blocking;
 use crate::selection::{self, Selection};
 use crate::sockets::Sockets;
+use crate::tap::Tap;
 use crate::typed::{Change, Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 use crate::{FaultContext, in_force};
 
@@ -44,6 +46,8 @@ const CUT_SHARE: f64 = 0.5;
 #[derive(Serialize)]
 pub(crate) struct Args<P> {
     links: Which,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    port: Option<Port>,
     /// Those of the kind, from which it makes the rule.
     #[serde(flatten)]
     parameters: P,
@@ -58,6 +62,8 @@ pub(crate) struct SetRule {
     /// The links where it is set, or was set and has not been proved to be gone.
     affected: Links,
     is_set: bool,
+    port: Option<Port>,
+    tap: Option<Tap>,
     sockets: Option<Arc<Sockets>>,
 }
 
@@ -78,17 +84,25 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
 
     fn draw(&self, draw: &mut Draw<'_>) -> Args<P> {
         let parameters = (self.draw)(draw.rng);
-        Args { parameters, links: which::draw(draw.rng, draw.nodes, draw.has_primary, self.clients) }
+        Args {
+            parameters,
+            port: None,
+            links: which::draw(draw.rng, draw.nodes, draw.has_primary, self.clients),
+        }
     }
 
     fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args<P>, ArgsError> {
-        let Args { mut parameters, links } = self.draw(draw);
+        let Args { mut parameters, links, .. } = self.draw(draw);
         (self.read)(&mut words, &mut parameters)?;
         // Refuses what would be invalid in a plan.
         (self.rule)(&parameters)?;
+        let port = port::read(&mut words)?;
+        // Links that are drawn would often not be those with that port.
+        let links =
+            port.map_or(links, |_| Which::Word(if self.clients { Word::Everywhere } else { Word::All }));
         let links = which::read(&mut words, draw.rng, draw.nodes, draw.has_primary)?.unwrap_or(links);
         words.finish(&format!("{}; {}", self.words, which::WORDS))?;
-        Ok(Args { links, parameters })
+        Ok(Args { links, port, parameters })
     }
 
     fn parse(&self, json: &Value) -> Result<Args<P>, ArgsError> {
@@ -97,9 +111,10 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
         let links =
             links.ok_or_else(|| unexpected(r#"{"links": "all", …} and the fault's own arguments"#, json))?;
         let invalid = |why: String| format!("{why}, in {}", ordeal_core::names::named(json));
+        let port = port::take(&mut rest)?;
         let parameters = parse(&rest, self.expected).map_err(|why| invalid(why.into()))?;
         (self.rule)(&parameters).map_err(invalid)?;
-        Ok(Args { links: Which::parse(&links)?, parameters })
+        Ok(Args { links: Which::parse(&links)?, port, parameters })
     }
 
     fn check(&self, args: &Args<P>, _: &FaultContext, nodes: usize) -> Result<(), ArgsError> {
@@ -119,13 +134,7 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
     }
 
     fn change(&self, args: &mut Args<P>, change: Change<'_>) {
-        match change {
-            Change::Isolate(node) => args.links = Which::of_nodes(vec![node.unwrap_or(0)], Direction::Both),
-            Change::Relist(nodes) => {
-                args.links.listed().into_iter().for_each(|listed| *listed = nodes.to_vec());
-            }
-            _ => {}
-        }
+        args.links.change(change);
     }
 
     fn listed(&self, args: &Args<P>) -> Option<Vec<usize>> {
@@ -141,23 +150,31 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
         let Request { args, nodes: primaries, .. } = request;
         let rule = (self.rule)(&args.parameters)?;
         let links = args.links.resolve(&primaries, site.cluster.spec().nodes.len())?;
-        if !self.clients && links.iter().any(|(from, to)| [from, to].contains(&&End::Clients)) {
+        if !self.clients && args.links.has_clients() {
             let why = "this fault cannot affect client links: only the kernel's checksum protects them, so no system \
                        could give a client correct answers";
             return Err(ArgsError::Refused(why.to_owned()).into());
         }
         let (_, owner) = *set.owner.get_or_insert_with(|| (self.detector(), site.in_force.unique(self.name)));
-        site.in_force.set(self.name, links.iter().copied(), &rule);
+        site.in_force.set(self.name, links.iter().copied().filter(|_| args.port.is_none()), &rule);
         // Even after an error, the rule may be set on some links, including those of an injection that was never
         // healed.
         set.affected.extend(links.iter().copied());
         set.rule = rule.clone();
         set.is_set = true;
-        site.cluster.fabric().clear(owner)?;
-        for &(from, to) in &links {
-            site.cluster.fabric().set(owner, from, to, rule.clone())?;
+        set.port = args.port;
+        let fabric = site.cluster.fabric();
+        fabric.clear(owner)?;
+        if let Some(port) = args.port {
+            let ports = [port.get(), Sockets::cached(&mut set.sockets, site.cluster)?.port()];
+            let switch = fabric.switch().ok_or_else(|| "this network has no switch".to_owned())?;
+            links.iter().try_for_each(|&link| switch.set_on_ports(owner, link, &ports, rule.clone()))?;
+        } else {
+            links.iter().try_for_each(|&(from, to)| fabric.set(owner, from, to, rule.clone()))?;
         }
-        let mut installed = json!(args.parameters);
+        let sockets = Sockets::cached(&mut set.sockets, site.cluster)?;
+        set.tap = Some(Tap::open(&sockets, links.clone(), args.port));
+        let mut installed = json!(args);
         installed["links"] = names(&links);
         set.affected = links;
         let latency_us = set.rule.delay_us + set.rule.jitter_us + set.rule.reorder_us;
@@ -188,6 +205,20 @@ impl SetRule {
         })
         .await?
     }
+
+    /// Checks that a rule for one port leaves the others alone.
+    async fn spares_other_ports(&self, site: &Site<'_>, kind: Detector) -> Result<(), String> {
+        // It opens sockets of its own.
+        let mut elsewhere = SetRule {
+            rule: LinkRule { ramp_us: 0, ..self.rule.clone() },
+            affected: self.affected.clone(),
+            ..SetRule::default()
+        };
+        match elsewhere.examine(site, kind, |examination, links| examination.spills_over(links)).await? {
+            true => Err(port::SPILLS_OVER.to_owned()),
+            false => Ok(()),
+        }
+    }
 }
 
 impl Injection for SetRule {
@@ -199,7 +230,10 @@ impl Injection for SetRule {
         let hits = in_use(&self.affected, site.cluster.joined());
         let masked =
             self.affected.iter().all(|&link| !in_force::only_delays(&site.in_force.others(kind.name, link)));
-        let looked = self.examine(site, kind, |examination, links| examination.there(links)).await;
+        let mut looked = self.examine(site, kind, |examination, links| examination.there(links)).await;
+        if self.port.is_some() {
+            looked = self.spares_other_ports(site, kind).await.and(looked);
+        }
         let Probe { proved, mut seen } = looked.unwrap_or_else(|why| Probe::failed(&why));
         if !hits {
             seen["error"] = json!(NOT_IN_USE);
@@ -213,17 +247,20 @@ impl Injection for SetRule {
         let Some((kind, owner)) = self.owner.filter(|_| !self.affected.is_empty()) else {
             return Ok(Probe { proved: true, seen: json!({ "links_affected": 0 }) });
         };
+        let reach = self.tap.take().map(|tap| tap.reach(site.cluster)).unwrap_or_default();
         site.cluster.fabric().clear(owner)?;
         site.in_force.clear(kind.name);
         self.is_set = false;
         // Without the ramp, the end of a rate limit is visible at once.
         self.rule.ramp_us = 0;
-        let (probe, unclear) = self.examine(site, kind, |examination, links| examination.gone(links)).await?;
+        let (mut probe, unclear) =
+            self.examine(site, kind, |examination, links| examination.gone(links)).await?;
         if probe.proved {
             // Links on which other faults hid the result are checked again at the next healing; at the last one, all
             // faults have ended.
             self.affected = unclear;
         }
+        reach.write(&mut probe.seen);
         Ok(probe)
     }
 

@@ -1,7 +1,7 @@
 //! The harness's own sockets at both ends of every link, with which probes verify network faults.
 //!
 //! They are created once, in the network namespaces of the nodes and of the clients. So they work even if the nodes are
-//! down or busy.
+//! down or busy. All have the same port, which no other probe has: it tells their packets from those of the system.
 
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
@@ -14,13 +14,12 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::socket::{setsockopt, sockopt};
 use nix::sys::time::TimeSpec;
+use ordeal_core::internal::PROBE_PORTS;
 use ordeal_core::{Cluster, End};
 
 use crate::ends::Link;
-use crate::netns::{Namespaces, in_each};
+use crate::netns::{Interface, Namespaces};
 
-/// The preferred port; if it is taken, any other.
-const PORT: u16 = 4774;
 /// The receive buffer, for datagrams that arrive while the reading thread is not scheduled.
 const BUFFER_BYTES: usize = 4 << 20;
 /// The maximum length of a datagram.
@@ -32,6 +31,7 @@ pub(crate) struct Sockets {
     /// The nodes', then the clients'.
     sockets: Vec<UdpSocket>,
     addresses: Vec<SocketAddrV4>,
+    interfaces: Vec<Interface>,
     rounds: AtomicU64,
 }
 
@@ -52,10 +52,34 @@ impl Sockets {
         let spec = cluster.spec();
         let fail = |e: std::io::Error| format!("no probe socket: {e}");
         let namespaces = Namespaces::of(cluster).map_err(fail)?;
-        let mut sockets = in_each(cluster, |node| open_one(spec.nodes[node].ip).map_err(fail))?;
-        sockets.push(open_one(spec.clients).map_err(|e| format!("clients: {}", fail(e)))?);
-        let (sockets, addresses) = sockets.into_iter().unzip();
-        Ok(Sockets { namespaces, sockets, addresses, rounds: AtomicU64::new(0) })
+        let ends = || (0..spec.nodes.len()).map(End::Node).chain([End::Clients]);
+        let ip = |end| match end {
+            End::Node(node) => spec.nodes[node].ip,
+            End::Clients => spec.clients,
+        };
+        let interfaces = namespaces.inside_each(ends(), |end| Interface::with(ip(end)))?;
+        let mut opened = Err("no probe socket: all ports of probes are in use".to_owned());
+        // Other probes have their ports here too, where it is cheap to try. The system may have one in a node.
+        for port in PROBE_PORTS
+            .filter(|&port| !open_one(spec.clients, port).is_err_and(|e| e.kind() == ErrorKind::AddrInUse))
+        {
+            opened = namespaces.inside_each(ends(), |end| open_one(ip(end), port).map_err(fail));
+            if opened.is_ok() {
+                break;
+            }
+        }
+        let (sockets, addresses) = opened?.into_iter().unzip();
+        Ok(Sockets { namespaces, sockets, addresses, interfaces, rounds: AtomicU64::new(0) })
+    }
+
+    /// Their port.
+    pub(crate) fn port(&self) -> u16 {
+        self.addresses[0].port()
+    }
+
+    /// The interface of an end.
+    pub(crate) fn interface(&self, end: End) -> Interface {
+        self.interfaces[self.index(end)]
     }
 
     /// How many nodes there are.
@@ -125,8 +149,8 @@ impl Sockets {
 }
 
 /// Opens a socket in the current network namespace.
-fn open_one(ip: Ipv4Addr) -> std::io::Result<(UdpSocket, SocketAddrV4)> {
-    let socket = UdpSocket::bind((ip, PORT)).or_else(|_| UdpSocket::bind((ip, 0)))?;
+fn open_one(ip: Ipv4Addr, port: u16) -> std::io::Result<(UdpSocket, SocketAddrV4)> {
+    let socket = UdpSocket::bind((ip, port))?;
     socket.set_nonblocking(true)?;
     // Exceeding the usual maximum needs CAP_NET_ADMIN; a smaller buffer mostly suffices.
     let forced = setsockopt(&socket, sockopt::RcvBufForce, &BUFFER_BYTES);
@@ -141,9 +165,10 @@ impl Sockets {
     pub(crate) fn on_loopback(nodes: u8) -> Self {
         let own = || std::fs::File::open("/proc/thread-self/ns/net").unwrap().into();
         let (sockets, addresses) =
-            (1..=nodes + 1).map(|end| open_one(Ipv4Addr::new(127, 0, 77, end)).unwrap()).unzip();
+            (1..=nodes + 1).map(|end| open_one(Ipv4Addr::new(127, 0, 77, end), 0).unwrap()).unzip();
         let namespaces = Namespaces::for_tests((0..nodes).map(|_| own()).collect(), own());
-        Sockets { namespaces, sockets, addresses, rounds: AtomicU64::new(0) }
+        let interfaces = vec![Interface::with(Ipv4Addr::LOCALHOST).unwrap(); usize::from(nodes) + 1];
+        Sockets { namespaces, sockets, addresses, interfaces, rounds: AtomicU64::new(0) }
     }
 
     /// Redirects datagrams for this end to another address.

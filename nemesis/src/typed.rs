@@ -251,6 +251,8 @@ pub enum Need {
     Action(String),
     /// This program.
     Program(PathBuf),
+    /// That this event can occur.
+    Trigger(ordeal_core::Trigger),
     /// This version.
     Version(String),
 }

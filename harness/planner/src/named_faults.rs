@@ -7,14 +7,20 @@ use ordeal_nemesis::{Clause, When};
 
 use crate::RunRequest;
 
+/// Whether a fault of this kind may find no data or no connection to act on.
+fn can_miss(kind: &str) -> bool {
+    let spec = Registry::BUILT_IN.spec(kind);
+    spec.is(Feature::NeedsData) || spec.is(Feature::OnConnections)
+}
+
 /// Sets the settings of a plan whose faults were just scheduled from these clauses.
 pub(crate) fn record(plan: &mut Plan, clauses: &[Clause], request: &RunRequest) {
     let is_given = request.faults.is_some() && request.faults_origin.is_none();
-    // The only clause of a kind takes effect if its kind does, but nothing else says that it must find data.
+    // The only clause of a kind takes effect if its kind does, but nothing else says that it must find something to act on.
     let is_demanded = |clause: &&Clause| {
         let kind = clause.kind.name;
         let is_shared = clauses.iter().filter(|other| other.kind.name == kind).count() > 1;
-        is_given && clause.by_name && (is_shared || Registry::BUILT_IN.spec(kind).is(Feature::NeedsData))
+        is_given && clause.by_name && (is_shared || can_miss(kind))
     };
     let (drawn, timed): (Vec<&Clause>, Vec<&Clause>) =
         clauses.iter().filter(is_demanded).partition(|clause| clause.when == When::Drawn);
@@ -37,7 +43,7 @@ pub(crate) fn record(plan: &mut Plan, clauses: &[Clause], request: &RunRequest) 
 /// Sets those of a session's plan, all of whose faults were asked for by name. The steps of a kind are one clause.
 pub(crate) fn record_requested(plan: &mut Plan) {
     let times = |kind: &str| plan.faults.iter().filter(|it| it.fault == kind).map(|it| it.at_ms).collect();
-    let kinds = plan.fault_kinds.iter().filter(|kind| Registry::BUILT_IN.spec(kind).is(Feature::NeedsData));
+    let kinds = plan.fault_kinds.iter().filter(|kind| can_miss(kind));
     let named: Vec<(String, Vec<u64>)> = kinds.map(|kind| (kind.clone(), times(kind))).collect();
     Settings::edit(plan, |settings| settings.named_steps = Some(named).filter(|named| !named.is_empty()));
 }

@@ -1,9 +1,10 @@
 //! Compares the user-space switch with the kernel's bridge.
 //!
 //! Measures, between two nodes, the round-trip time of 64 bytes over one TCP connection, the rate of 64-byte requests
-//! over eight, and the throughput of one TCP stream: with the bridge, with the switch without rules, and with the
-//! switch and rules on every link that have no effect. Each measurement runs in its own process, and the median of all
-//! rounds is printed.
+//! over eight, and the throughput of one TCP stream: with the bridge, with the switch without rules, and with rules
+//! that have no effect on these connections: for whole links, for another port, and for a request that never comes. A
+//! switch follows connections in every run that has faults on them. Each measurement runs in its own process, and the
+//! median of all rounds is printed.
 //!
 //! `cargo bench -p ordeal-runner --bench fabric -- 5` sets the number of rounds.
 
@@ -16,10 +17,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::sched::{CloneFlags, setns};
+use ordeal_core::internal::{ConnectionRule, Mishap};
 use ordeal_core::{End, Fabric, LinkRule};
 use ordeal_runner::sandbox::{self, Entered, Network, Wiring, node_ip};
 
-const FABRICS: [&str; 3] = ["bridge", "switch", "switch with rules"];
+const FABRICS: [&str; 6] = ["bridge", "switch", "link rule", "port rule", "following", "connection rule"];
 const REQUEST_BYTES: usize = 64;
 const CONNECTIONS: usize = 8;
 const PART: Duration = Duration::from_secs(1);
@@ -70,15 +72,38 @@ fn inside(fabric: &str) {
         _ => Wiring::Switch { seed: 1, capture: None },
     };
     let network = Network::build(2, &wiring).expect("a network");
-    if fabric == "switch with rules" {
-        // A rule without effect.
-        let rule = LinkRule { reorder_us: 1, ..LinkRule::default() };
-        for (from, to) in [(0, 1), (1, 0)] {
-            network.set("bench", End::Node(from), End::Node(to), rule.clone()).expect("a switch");
-        }
-    }
+    set_rules(&network, fabric);
     let (p50, p99) = round_trips(&network);
     println!("{p50} {p99} {} {}", requests(&network), stream(&network));
+}
+
+fn set_rules(network: &Network, fabric: &str) {
+    let Some(switch) = network.switch() else { return };
+    let links = [(End::Node(0), End::Node(1)), (End::Node(1), End::Node(0))];
+    let rule = || LinkRule { reorder_us: 1, ..LinkRule::default() };
+    match fabric {
+        "link rule" => links
+            .into_iter()
+            .try_for_each(|(from, to)| network.set("bench", from, to, rule()))
+            .expect("links"),
+        "port rule" => links
+            .into_iter()
+            .try_for_each(|link| switch.set_on_ports("bench", link, &[1], rule()))
+            .expect("links"),
+        "following" => switch.follow_connections(),
+        "connection rule" => {
+            switch.follow_connections();
+            switch.add(ConnectionRule {
+                mishap: Mishap::LoseResponse { is_silent: false },
+                links: links.into(),
+                port: None,
+                request: Some("COMMIT".to_owned()),
+                share: 1.0,
+                times: None,
+            });
+        }
+        _ => {}
+    }
 }
 
 /// A connection from the first node to the second.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ordeal_core::internal::{Outage, Settings, outage_ms_min};
+use ordeal_core::internal::{Outage, Reach, Settings, outage_ms_min};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     Aim, Cluster, Condition, Decision, Fault, FaultStep, HarnessEvent, Lock, Observation, Order, RunEvent,
@@ -202,8 +202,8 @@ impl Driver {
                 observations.push(Observation::Waited { condition: wait.condition, met });
             }
         }
-        self.injections.heal(attempt.id).await?;
-        observations.push(finished(true, attempt.report.proved));
+        let (healed, _) = self.injections.heal(attempt.id).await?;
+        observations.push(finished(true, attempt.report.proved && Reach::of(&healed.seen).missed.is_none()));
         Ok(observations)
     }
 

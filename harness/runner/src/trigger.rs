@@ -12,8 +12,7 @@ use ordeal_core::{Cluster, Lines, Trigger, names};
 use ordeal_os::beneath::open_log;
 use tokio::sync::watch;
 
-use crate::cluster::Handle;
-use crate::operations::Awaited;
+use crate::operations::{Awaited, Operations};
 
 /// Interval between two reads of the logs.
 const LOG_POLL: Duration = Duration::from_millis(1);
@@ -24,13 +23,34 @@ const QUERY_SHARE: u32 = 5;
 /// Longest interval between two queries for the primary.
 const QUERY_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
+/// A cluster whose events can be waited for.
+pub(crate) trait Watched: Cluster {
+    fn operations(&self) -> &Operations;
+
+    /// The files to which a node logs.
+    fn logs(&self, node: usize) -> Vec<PathBuf>;
+}
+
+/// Whether the event occurs. Unlike [`wait`], it may be cancelled.
+pub(crate) async fn occurs(trigger: Trigger, cluster: impl Watched + 'static) -> bool {
+    struct StopOnDrop(watch::Sender<bool>);
+    impl Drop for StopOnDrop {
+        fn drop(&mut self) {
+            self.0.send_replace(true);
+        }
+    }
+    let guard = StopOnDrop(watch::Sender::new(false));
+    let mut stop = guard.0.subscribe();
+    matches!(tokio::spawn(async move { wait(&trigger, &cluster, &mut stop).await }).await, Ok(Ok(_)))
+}
+
 /// Waits until the event occurs, and returns the node where it did.
 ///
 /// # Errors
 /// Why it did not occur: the load ended, or the event cannot be observed.
 pub(crate) async fn wait(
     trigger: &Trigger,
-    cluster: &Handle,
+    cluster: &dyn Watched,
     stop: &mut watch::Receiver<bool>,
 ) -> Result<usize, String> {
     let node = trigger.node().and_then(names::index);
@@ -40,7 +60,7 @@ pub(crate) async fn wait(
         Trigger::Acknowledged { f, .. } | Trigger::During { f, .. } => {
             let count = if let Trigger::Acknowledged { count, .. } = trigger { *count } else { 1 };
             let awaited = Awaited { acknowledged, f: f.clone(), node };
-            let waited = cluster.0.operations().wait(awaited, count, stop).await;
+            let waited = cluster.operations().wait(awaited, count, stop).await;
             waited.map_err(|seen| if count > 1 { format!("{} ({seen} were)", over()) } else { over() })
         }
         Trigger::Primary { .. } => tokio::select! {
@@ -51,7 +71,7 @@ pub(crate) async fn wait(
         Trigger::Logged { text, .. } => {
             let nodes = 0..cluster.spec().nodes.len();
             let watched = nodes.filter(|&index| node.is_none_or(|node| node == index));
-            let logs = watched.flat_map(|node| cluster.0.logs(node).into_iter().map(move |log| (node, log)));
+            let logs = watched.flat_map(|node| cluster.logs(node).into_iter().map(move |log| (node, log)));
             let logs: Vec<(usize, Log)> = logs.map(|(node, path)| (node, Log::at_end(path))).collect();
             let (text, stopped) = (text.clone(), Arc::new(AtomicBool::new(false)));
             let is_stopped = Arc::clone(&stopped);
@@ -70,7 +90,7 @@ pub(crate) async fn wait(
 }
 
 /// Waits until a node becomes primary. One that was primary before and has restarted since also counts.
-async fn new_primary(cluster: &Handle, wanted: Option<usize>) -> Result<usize, String> {
+async fn new_primary(cluster: &dyn Cluster, wanted: Option<usize>) -> Result<usize, String> {
     let mut known: Option<Vec<(usize, Option<i32>)>> = None;
     loop {
         let begun = Instant::now();
@@ -92,7 +112,7 @@ async fn new_primary(cluster: &Handle, wanted: Option<usize>) -> Result<usize, S
 }
 
 /// Waits until `count` nodes other than these are primary. `false` if the target cannot tell.
-pub(crate) async fn other_primaries(cluster: &Handle, nodes: &[usize], count: usize) -> bool {
+pub(crate) async fn other_primaries(cluster: &dyn Cluster, nodes: &[usize], count: usize) -> bool {
     loop {
         let begun = Instant::now();
         let Some(primaries) = cluster.primaries().await else { return false };

@@ -212,6 +212,12 @@ impl Examination<'_> {
         Ok((Probe { proved, seen }, masked))
     }
 
+    /// Whether one of these links shows the effect on these sockets, to whose port the rule must not apply.
+    pub(crate) fn spills_over(&self, affected: &Links) -> Result<bool, String> {
+        let (probe, masked) = self.gone(&self.choose(affected).into_iter().take(1).collect())?;
+        Ok(!probe.proved && masked.is_empty())
+    }
+
     /// A spread of the affected links, preferably without other faults.
     fn choose(&self, affected: &Links) -> Vec<Link> {
         let mut free: Vec<Link> = affected.iter().copied().collect();

@@ -3,12 +3,13 @@
 //! Each segment must arrive before the next one is sent, so that the kernel doesn't merge them.
 
 use std::io::{ErrorKind, Read, Write};
-use std::net::{Shutdown, SocketAddrV4, TcpListener, TcpStream};
+use std::net::{SocketAddrV4, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrIn, connect, getsockopt, socket, sockopt};
+use nix::sys::socket::{SockaddrIn, connect, getsockopt, sockopt};
+use socket2::{Domain, Socket, Type};
 use std::os::fd::{AsFd, AsRawFd};
 
 use super::burst::Deliveries;
@@ -53,16 +54,9 @@ pub(crate) fn send(
 
 fn over(sockets: &Sockets, link: Link, seen: &mut Deliveries, count: u64, until_reset: bool) {
     let deadline = Instant::now() + LINK_TIMEOUT;
-    let listener = match listen(sockets, link) {
-        Ok(listener) => listener,
-        Err(why) => return seen.no_connection = Some(why),
-    };
     while seen.segments < count && Instant::now() < deadline && !(until_reset && seen.resets > 0) {
-        match joined(sockets, link, &listener) {
-            Ok((sender, receiver)) => {
-                stream(&sender, &receiver, seen, count, deadline);
-                _ = sender.shutdown(Shutdown::Both);
-            }
+        match joined(sockets, link, STEP_TIMEOUT) {
+            Ok((sender, receiver)) => stream(&sender, &receiver, seen, count, deadline),
             Err(why) => seen.no_connection = Some(why),
         }
     }
@@ -83,17 +77,21 @@ pub(crate) enum NotConnected {
     Other(String),
 }
 
-/// Connects over a link.
+/// Connects over a link, from the port of the sockets.
 pub(crate) fn dial(
     sockets: &Sockets,
     (from, _): Link,
     to: SocketAddrV4,
     timeout: Duration,
 ) -> Result<TcpStream, NotConnected> {
-    let made = sockets.namespaces.inside(from, || {
-        let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
-        socket(AddressFamily::Inet, SockType::Stream, flags, None).map_err(|e| e.to_string())
-    });
+    let make = || {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM.nonblocking(), None)?;
+        socket.set_reuse_address(true)?;
+        // Nothing of a closed connection stays to block the next one between these ports.
+        socket.set_linger(Some(Duration::ZERO))?;
+        socket.bind(&SocketAddrV4::new(sockets.ip(from), sockets.port()).into()).map(|()| socket)
+    };
+    let made = sockets.namespaces.inside(from, || make().map_err(|e| e.to_string()));
     let made = made.map_err(NotConnected::Other)?;
     let other = |e: Errno| match e {
         Errno::ECONNREFUSED => NotConnected::Refused,
@@ -113,15 +111,21 @@ pub(crate) fn dial(
     }
 }
 
-fn joined(sockets: &Sockets, link: Link, listener: &TcpListener) -> Result<(TcpStream, TcpStream), String> {
+/// Both ends of a new connection over a link.
+pub(crate) fn joined(
+    sockets: &Sockets,
+    link: Link,
+    timeout: Duration,
+) -> Result<(TcpStream, TcpStream), String> {
+    let listener = listen(sockets, link)?;
     let fail = |e: std::io::Error| format!("no connection: {e}");
     let port = listener.local_addr().map_err(fail)?.port();
     let address = SocketAddrV4::new(sockets.ip(link.1), port);
-    let sender = dial(sockets, link, address, STEP_TIMEOUT).map_err(|why| match why {
+    let sender = dial(sockets, link, address, timeout).map_err(|why| match why {
         NotConnected::Refused => "the connection was refused".to_owned(),
         NotConnected::Other(why) => why,
     })?;
-    if !wait(listener, PollFlags::POLLIN, Instant::now() + STEP_TIMEOUT) {
+    if !wait(&listener, PollFlags::POLLIN, Instant::now() + timeout) {
         return Err("the other end saw no connection".to_owned());
     }
     let (receiver, _) = listener.accept().map_err(fail)?;
@@ -179,7 +183,7 @@ fn is_reset(error: &std::io::Error) -> bool {
 }
 
 /// Whether the descriptor became ready before the deadline.
-fn wait(fd: &impl AsFd, flags: PollFlags, deadline: Instant) -> bool {
+pub(crate) fn wait(fd: &impl AsFd, flags: PollFlags, deadline: Instant) -> bool {
     loop {
         let left_ms = deadline.saturating_duration_since(Instant::now()).as_micros().div_ceil(1_000);
         let timeout = PollTimeout::try_from(left_ms).unwrap_or(PollTimeout::MAX);

@@ -1,7 +1,7 @@
 //! Link selection: drawn when a run is planned, resolved when the fault is injected.
 //!
 //! In a plan, as `"links"`:
-//! - `"all"`: every link between nodes;
+//! - `"all"`: every link between nodes; `"everywhere"`: those with clients too;
 //! - `{"nodes": ["n1"], "direction": "both"}`: the links between these nodes and all others;
 //! - `{"pairs": [["n1", "n2"]]}`: single links (from, to);
 //! - `"clients"`, or `{"clients": ["n1", "n3"], "direction": "to"}`: the links between clients and these nodes;
@@ -13,13 +13,16 @@ use ordeal_core::{End, Rng, Words, names};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::args::present;
-use crate::ends::{Links, between_nodes, with_clients};
+use crate::args::{parts, present};
+use crate::ends::{Links, all, between_nodes, with_clients};
 use crate::selection::{self, Selection};
+use crate::typed::Change;
 
-const EXPECTED: &str = r#"expected "all", "clients", {"nodes": ["n1"], "direction": "both", "from" or "to"}, {"pairs": [["n1", "n2"]]}, {"clients": ["n1", "n3"], "direction": …} or {"primary": "both", "from" or "to"}"#;
-/// The words that [`read`] accepts.
-pub(crate) const WORDS: &str = "links: node names (n1, n3), a number of nodes, one, minority, majority, primary or `one, primary`, each with from or to for one direction; n1>n2 or n1-n2 for single links; all; clients, also with node names";
+const EXPECTED: &str = r#"expected "all", "clients", "everywhere", {"nodes": ["n1"], "direction": "both", "from" or "to"}, {"pairs": [["n1", "n2"]]}, {"clients": ["n1", "n3"], "direction": …} or {"primary": "both", "from" or "to"}"#;
+/// The word for all links, also those with clients.
+pub(crate) const EVERYWHERE: &str = "everywhere";
+/// The words that [`read`] accepts, and the port.
+pub(crate) const WORDS: &str = "links: node names (n1, n3), a number of nodes, one, minority, majority, primary or `one, primary`, each with from or to for one direction; n1>n2 or n1-n2 for single links; all; clients, also with node names; everywhere; and port=5432 for one port";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -45,6 +48,7 @@ pub(crate) enum Which {
 pub(crate) enum Word {
     All,
     Clients,
+    Everywhere,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,7 +81,7 @@ pub(crate) struct Primary {
 
 impl Which {
     /// The links between these nodes and the others.
-    pub(crate) fn of_nodes(nodes: Vec<usize>, direction: Direction) -> Self {
+    fn of_nodes(nodes: Vec<usize>, direction: Direction) -> Self {
         Which::Nodes(Nodes { nodes, direction: Some(direction) })
     }
 
@@ -90,6 +94,39 @@ impl Which {
         match self {
             Which::Nodes(Nodes { nodes, .. }) | Which::Clients(Clients { clients: nodes, .. }) => Some(nodes),
             _ => None,
+        }
+    }
+
+    /// Whether links with clients are among them.
+    pub(crate) fn has_clients(&self) -> bool {
+        matches!(self, Which::Clients(_) | Which::Word(Word::Clients | Word::Everywhere))
+    }
+
+    /// Makes a change that a search asks for, if that is about links.
+    pub(crate) fn change(&mut self, change: Change<'_>) {
+        match change {
+            Change::Isolate(node) => *self = Which::of_nodes(vec![node.unwrap_or(0)], Direction::Both),
+            Change::Relist(nodes) => self.listed().into_iter().for_each(|listed| *listed = nodes.to_vec()),
+            _ => {}
+        }
+    }
+
+    /// Selections with fewer links, for shrinking.
+    pub(crate) fn narrowed(&self) -> Vec<Which> {
+        let with_nodes = |nodes: Vec<usize>| {
+            let mut fewer = self.clone();
+            fewer.change(Change::Relist(&nodes));
+            fewer
+        };
+        match self {
+            Which::Word(Word::Everywhere) => vec![Which::Word(Word::Clients), Which::Word(Word::All)],
+            Which::Pairs(Pairs { pairs }) => {
+                parts(pairs).into_iter().map(|pairs| Which::Pairs(Pairs { pairs })).collect()
+            }
+            Which::Nodes(Nodes { nodes, .. }) | Which::Clients(Clients { clients: nodes, .. }) => {
+                parts(nodes).into_iter().map(with_nodes).collect()
+            }
+            Which::Word(_) | Which::Primary(_) => Vec::new(),
         }
     }
 
@@ -108,6 +145,7 @@ impl Which {
 fn links(which: &Which, primaries: &[usize], nodes: usize) -> Result<Links, String> {
     let links: Links = match which {
         Which::Word(Word::All) => between_nodes(nodes).collect(),
+        Which::Word(Word::Everywhere) => all(nodes).collect(),
         Which::Word(Word::Clients) => with_clients(0..nodes).collect(),
         Which::Nodes(Nodes { nodes: these, direction }) => {
             of_nodes(these, direction.unwrap_or_default(), nodes)?
@@ -174,6 +212,18 @@ pub(crate) fn draw(rng: &mut Rng, nodes: usize, has_primary: bool, with_clients:
     }
 }
 
+/// Draws many links, each with both directions.
+pub(crate) fn draw_both_ways(rng: &mut Rng, nodes: usize, has_primary: bool) -> Which {
+    match rng.below(8) {
+        _ if nodes < 2 => Which::Word(Word::Clients),
+        0 => Which::Word(Word::Clients),
+        1..=2 => Which::Word(Word::Everywhere),
+        3..=5 => Which::Word(Word::All),
+        6 if has_primary => Which::Primary(Primary { primary: Direction::Both }),
+        _ => Which::of_nodes(selection::some(rng, nodes, 1), Direction::Both),
+    }
+}
+
 /// Takes the words that select links, if any.
 pub(crate) fn read(
     words: &mut Words,
@@ -181,6 +231,9 @@ pub(crate) fn read(
     nodes: usize,
     has_primary: bool,
 ) -> Result<Option<Which>, String> {
+    if words.flag(EVERYWHERE) {
+        return Ok(Some(Which::Word(Word::Everywhere)));
+    }
     let pairs = read_pairs(words, nodes)?;
     if !pairs.is_empty() {
         return Ok(Some(Which::Pairs(Pairs { pairs })));
@@ -243,6 +296,7 @@ mod tests {
         for (which, links) in [
             (json!("all"), 20),
             (json!("clients"), 10),
+            (json!("everywhere"), 30),
             (json!({"nodes": [0]}), 8),
             (json!({"nodes": [0], "direction": "from"}), 4),
             (json!({"nodes": [0, 1], "direction": "to"}), 8),

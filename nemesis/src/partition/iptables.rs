@@ -1,8 +1,9 @@
-//! iptables rules in the nodes' network namespaces: one `iptables-restore` per node, all at the same time.
+//! iptables rules in the nodes' network namespaces: one `iptables-restore` and one `ip6tables-restore` per node,
+//! all at the same time.
 //!
 //! The rules are in chains of our own, which are replaced as a whole, so each node changes from one partition to the
-//! next atomically. Only IP packets are dropped: without ARP, connecting would fail with "no route to host" after three
-//! seconds instead of timing out.
+//! next atomically. Neighbour discovery is not dropped: without it, connecting would fail with "no route to host" after
+//! three seconds instead of timing out.
 //!
 //! Packets between nodes are dropped at the receiver. Packets to clients are dropped at the sender, because clients
 //! share the harness's own namespace, in which no rules are set.
@@ -11,7 +12,7 @@
 //! may also be cut, so they are always accepted.
 
 use std::fmt::Write;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -24,52 +25,133 @@ use tokio::runtime::Handle;
 
 use crate::ends::Links;
 use crate::netns;
+use crate::sockets::Sockets;
 
 /// The chain for incoming packets; that for outgoing ones ends in `-OUT`. Partitions that overlap have their own.
 pub(crate) const CHAIN: &str = "ORDEAL";
-/// The answers to rejected packets.
-const ANSWERS: [&str; 2] = ["-p tcp --tcp-flags RST RST", "-p icmp --icmp-type destination-unreachable"];
 /// The longest wait for the rules of all nodes.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Cuts exactly these links. `hook`: the chains must be installed first.
-pub(crate) async fn stop_packets(
-    program: &Path,
-    chain: &str,
-    cluster: &dyn Cluster,
-    cuts: &Links,
-    reject: bool,
-    hook: bool,
-) -> Result<(), String> {
-    let spec = cluster.spec();
-    let scripts = (0..spec.nodes.len())
-        .map(|node| {
-            let stopped = cuts.iter().filter_map(|&(from, to)| match (from, to) {
-                (End::Node(from), to) if to == End::Node(node) => Some(Stop::From(spec.nodes[from].ip)),
-                (End::Clients, to) if to == End::Node(node) => Some(Stop::From(spec.clients)),
-                (from, End::Clients) if from == End::Node(node) => Some(Stop::To(spec.clients)),
-                _ => None,
-            });
-            script(chain, stopped, reject, hook)
-        })
-        .collect();
-    restore(program, cluster, scripts).await
+/// A version of IP. Each has its own program and rules.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Family {
+    V4,
+    V6,
 }
 
-/// Removes all cuts; fine if there are none.
-pub(crate) async fn flush(program: &Path, chain: &str, cluster: &dyn Cluster) -> Result<(), String> {
-    let none = cluster.spec().nodes.iter().map(|_| script(chain, std::iter::empty(), false, false));
-    restore(program, cluster, none.collect()).await
+/// Which packets of a link are stopped, and how.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Manner {
+    pub(crate) reject: bool,
+    /// The port of the system, and that of the probe.
+    pub(crate) ports: Option<[u16; 2]>,
+}
+
+/// The chains of one partition in one family.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) enum Chains {
+    #[default]
+    Missing,
+    Installed,
+    /// Why they could not be installed; perhaps the kernel lacks a module.
+    Unusable(String),
+}
+
+/// The rules that the chains with this name should have.
+pub(crate) struct Rules<'a> {
+    /// The path of `iptables-restore`.
+    pub(crate) program: &'a Path,
+    pub(crate) chain: &'a str,
+    /// The links to cut, and the sockets that know their addresses; `None` for no cuts.
+    pub(crate) cuts: Option<(&'a Links, &'a Sockets)>,
+    pub(crate) manner: Manner,
+}
+
+impl Chains {
+    /// Replaces the rules. If the first attempt fails, that is no error, but makes the chains unusable.
+    pub(crate) async fn replace(
+        &mut self,
+        family: Family,
+        rules: &Rules<'_>,
+        cluster: &dyn Cluster,
+    ) -> Result<(), String> {
+        match self {
+            Chains::Installed => rules.load(family, cluster, false).await?,
+            // Only IPv4 is tried in advance: it decides on the mechanism.
+            Chains::Missing if family == Family::V4 || rules.cuts.is_some() => {
+                *self = rules
+                    .load(family, cluster, true)
+                    .await
+                    .map_or_else(Chains::Unusable, |()| Chains::Installed);
+                if *self != Chains::Installed {
+                    // Some nodes may have applied their rules.
+                    _ = Rules { cuts: None, ..*rules }.load(family, cluster, false).await;
+                }
+            }
+            Chains::Missing | Chains::Unusable(_) => {}
+        }
+        Ok(())
+    }
+
+    pub(crate) fn unusable(&self) -> Option<&str> {
+        if let Chains::Unusable(why) = self { Some(why) } else { None }
+    }
+}
+
+impl Rules<'_> {
+    async fn load(&self, family: Family, cluster: &dyn Cluster, hook: bool) -> Result<(), String> {
+        let nodes = (0..cluster.spec().nodes.len()).map(End::Node);
+        let scripts =
+            nodes.map(|node| script(self.chain, family, &self.stops(family, node), self.manner, hook));
+        let program = match family {
+            Family::V4 => self.program.to_owned(),
+            Family::V6 => {
+                let name = self.program.file_name().unwrap_or_default().to_string_lossy();
+                self.program.with_file_name(name.replace("iptables", "ip6tables"))
+            }
+        };
+        restore(&program, cluster, scripts.collect()).await
+    }
+
+    fn stops(&self, family: Family, node: End) -> Vec<Stop> {
+        let Some((cuts, sockets)) = self.cuts else { return Vec::new() };
+        let ip = |end| match family {
+            Family::V4 => IpAddr::V4(sockets.interface(end).ipv4),
+            Family::V6 => IpAddr::V6(sockets.interface(end).ipv6),
+        };
+        let stop = |&(from, to): &(End, End)| match to {
+            End::Clients => (from == node).then(|| Stop::To(ip(to))),
+            End::Node(_) => (to == node).then(|| Stop::From(ip(from))),
+        };
+        cuts.iter().filter_map(stop).collect()
+    }
 }
 
 /// Packets to stop at a node.
 enum Stop {
-    From(Ipv4Addr),
-    To(Ipv4Addr),
+    From(IpAddr),
+    To(IpAddr),
 }
 
-/// The input of `iptables-restore`. Declaring an existing chain empties it.
-fn script(chain: &str, stopped: impl Iterator<Item = Stop>, reject: bool, hook: bool) -> String {
+/// The packets that pass a cut: neighbour discovery, and the answers to rejected packets.
+fn exempt(family: Family, reject: bool) -> Vec<String> {
+    let (icmp, discovery) = match family {
+        Family::V4 => ("icmp", &[][..]),
+        Family::V6 => ("icmpv6", &["neighbour-solicitation", "neighbour-advertisement"][..]),
+    };
+    let kinds = discovery.iter().copied().chain(reject.then_some("destination-unreachable"));
+    let resets = reject.then(|| "-p tcp --tcp-flags RST RST".to_owned());
+    kinds.map(|kind| format!("-p {icmp} --{icmp}-type {kind}")).chain(resets).collect()
+}
+
+/// The input of `iptables-restore`. Declaring an existing chain empties it. `hook`: the chains must be installed.
+fn script(
+    chain: &str,
+    family: Family,
+    stopped: &[Stop],
+    Manner { reject, ports }: Manner,
+    hook: bool,
+) -> String {
     let outgoing = format!("{chain}-OUT");
     let chains = [(chain, "INPUT"), (&outgoing, "OUTPUT")];
     let mut script = "*filter\n".to_owned();
@@ -79,22 +161,31 @@ fn script(chain: &str, stopped: impl Iterator<Item = Stop>, reject: bool, hook: 
     for (chain, hooked) in chains.iter().filter(|_| hook) {
         _ = writeln!(script, "-A {hooked} -j {chain}");
     }
-    for (chain, _) in chains.iter().filter(|_| reject) {
-        for answer in ANSWERS {
-            _ = writeln!(script, "-A {chain} {answer} -j RETURN");
+    for (chain, _) in chains.iter().filter(|_| !stopped.is_empty()) {
+        for packets in exempt(family, reject) {
+            _ = writeln!(script, "-A {chain} {packets} -j RETURN");
         }
     }
+    // By default, a rejected packet is answered by "port unreachable".
+    let [tcp, others] = if reject { ["REJECT --reject-with tcp-reset", "REJECT"] } else { ["DROP"; 2] };
     for stop in stopped {
         let packets = match stop {
             Stop::From(ip) => format!("{chain} -s {ip}"),
             Stop::To(ip) => format!("{outgoing} -d {ip}"),
         };
-        if reject {
-            _ = writeln!(script, "-A {packets} -p tcp -j REJECT --reject-with tcp-reset");
-            _ = writeln!(script, "-A {packets} -j REJECT --reject-with icmp-port-unreachable");
-        } else {
-            _ = writeln!(script, "-A {packets} -j DROP");
+        if let Some([port, probe]) = ports {
+            for (protocol, target) in [("tcp", tcp), ("udp", others)] {
+                _ = writeln!(
+                    script,
+                    "-A {packets} -p {protocol} -m multiport --ports {port},{probe} -j {target}"
+                );
+            }
+            continue;
         }
+        if reject {
+            _ = writeln!(script, "-A {packets} -p tcp -j {tcp}");
+        }
+        _ = writeln!(script, "-A {packets} -j {others}");
     }
     script.push_str("COMMIT\n");
     script
@@ -151,24 +242,24 @@ mod tests {
 
     #[test]
     fn the_chains_are_emptied_hooked_once_and_filled() {
-        let ips = [Ipv4Addr::new(10, 78, 0, 1), Ipv4Addr::new(10, 78, 0, 254)];
-        let stopped = || [Stop::From(ips[0]), Stop::To(ips[1])].into_iter();
+        let stopped = [Stop::From([10, 78, 0, 1].into()), Stop::To([10, 78, 0, 254].into())];
         assert_eq!(
-            script(CHAIN, stopped(), false, true),
+            script(CHAIN, Family::V4, &stopped, Manner::default(), true),
             "*filter\n:ORDEAL - [0:0]\n:ORDEAL-OUT - [0:0]\n-A INPUT -j ORDEAL\n-A OUTPUT -j ORDEAL-OUT\n\
              -A ORDEAL -s 10.78.0.1 -j DROP\n-A ORDEAL-OUT -d 10.78.0.254 -j DROP\nCOMMIT\n"
         );
         let empty = "*filter\n:ORDEAL - [0:0]\n:ORDEAL-OUT - [0:0]\nCOMMIT\n";
-        assert_eq!(script(CHAIN, std::iter::empty(), false, false), empty);
+        assert_eq!(script(CHAIN, Family::V6, &[], Manner::default(), false), empty);
     }
 
     #[test]
     fn answers_pass_before_anything_is_rejected() {
-        let script = script(CHAIN, [Stop::From(Ipv4Addr::new(10, 78, 0, 1))].into_iter(), true, false);
+        let manner = Manner { reject: true, ports: None };
+        let script = script(CHAIN, Family::V4, &[Stop::From([10, 78, 0, 1].into())], manner, false);
         let at = |text: &str| script.find(text).unwrap_or_else(|| panic!("{text} is missing in {script}"));
         let tcp = at("-A ORDEAL -s 10.78.0.1 -p tcp -j REJECT --reject-with tcp-reset\n");
         assert!(at("-A ORDEAL -p tcp --tcp-flags RST RST -j RETURN\n") < tcp);
         assert!(at("-A ORDEAL-OUT -p icmp --icmp-type destination-unreachable -j RETURN\n") < tcp);
-        assert!(tcp < at("-A ORDEAL -s 10.78.0.1 -j REJECT --reject-with icmp-port-unreachable\n"));
+        assert!(tcp < at("-A ORDEAL -s 10.78.0.1 -j REJECT\n"));
     }
 }

@@ -5,10 +5,10 @@ use ordeal_core::{Rng, Words};
 use super::draw::{draw_shape, named, with_orders};
 use super::shapes::Shape;
 use super::variants::{OneWay, Style, Variant};
-use crate::{link, selection};
+use crate::{link, port, selection};
 
 /// The words that [`read`] accepts.
-pub(crate) const EXPECTED: &str = "a shape: halves, random-halves, one, minority, majority, minority-third, ring, bridge, primary, `one, primary`, that-node (with a trigger), sides (n1+n2 | n3, the rest together), or links (n1>n2, n1-n2); then one-way, one-way=in or one-way=out (towards or from the smaller side), reject, clients, at-once, swizzle or flap";
+pub(crate) const EXPECTED: &str = "a shape: halves, random-halves, one, minority, majority, minority-third, ring, bridge, primary, `one, primary`, that-node (with a trigger), sides (n1+n2 | n3, the rest together), or links (n1>n2, n1-n2); then one-way, one-way=in or one-way=out (towards or from the smaller side), reject, clients, port=5432, at-once, swizzle or flap";
 
 /// Takes the words for a shape and its options. Options aren't drawn: only those that are written apply.
 pub(crate) fn read(
@@ -38,7 +38,7 @@ pub(crate) fn read(
             }
         }
     });
-    let variant = Variant { one_way, reject, clients, style, ..Variant::default() };
+    let variant = Variant { one_way, reject, clients, style, port: port::read(words)?, ..Variant::default() };
     Ok((shape, with_orders(rng, nodes, variant)))
 }
 

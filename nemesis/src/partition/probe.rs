@@ -15,11 +15,11 @@ use crate::link::segments::{NotConnected, dial, listen};
 use crate::sockets::Sockets;
 
 /// The longest wait for expected datagrams, if no other fault delays them.
-const ARRIVAL_TIMEOUT: Duration = Duration::from_millis(500);
+pub(super) const ARRIVAL_TIMEOUT: Duration = Duration::from_millis(500);
 /// The longest additional wait for datagrams that other faults delay.
 const DELAY_MAX: Duration = Duration::from_secs(3);
 /// The interval for sending missing datagrams again: a link that was just reconnected may lose one.
-const RESEND_INTERVAL: Duration = Duration::from_millis(50);
+pub(super) const RESEND_INTERVAL: Duration = Duration::from_millis(50);
 /// How long to wait for unexpected datagrams; far longer than the expected ones take.
 const GRACE: Duration = Duration::from_millis(30);
 /// Rejected connections are refused much sooner; others take seconds to fail.

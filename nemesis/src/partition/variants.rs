@@ -3,17 +3,18 @@
 //! `"one_way": "in"` or `"out"`: only packets to or from the smaller side are dropped. `"reject": true`: packets are
 //! answered by a reset or "unreachable" instead of being dropped. `"clients": true`: clients are also cut off from the
 //! smaller side. `"style": "swizzle"`: nodes are cut off one by one, in the order `"turns"`, and reconnected one by
-//! one, in the order `"back"`; `"flap"`: the partition comes and goes.
+//! one, in the order `"back"`; `"flap"`: the partition comes and goes. `"port": 5432`: only this port is cut.
 
 use ordeal_core::names;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::port::{PORT, Port};
 use crate::selection;
 
-const EXPECTED: &str = r#"expected beside the shape, all optional: "one_way": "in" or "out", "reject": true, "clients": true, "style": "swizzle" or "flap", with a swizzle "turns": ["n1","n3","n2"] and "back": ["n3","n2","n1"]"#;
+const EXPECTED: &str = r#"expected beside the shape, all optional: "one_way": "in" or "out", "reject": true, "clients": true, "port": 5432, "style": "swizzle" or "flap", with a swizzle "turns": ["n1","n3","n2"] and "back": ["n3","n2","n1"]"#;
 /// The fields of a [`Variant`]; all others are the shape's.
-const FIELDS: [&str; 6] = ["one_way", "reject", "clients", "style", "turns", "back"];
+const FIELDS: [&str; 7] = [PORT, "one_way", "reject", "clients", "style", "turns", "back"];
 
 /// In which direction packets are dropped, relative to the smaller side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +44,8 @@ pub(crate) struct Variant {
     pub(crate) reject: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) clients: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) port: Option<Port>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) style: Option<Style>,
     /// The order in which nodes are cut off; those that aren't named come last.

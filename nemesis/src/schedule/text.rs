@@ -19,9 +19,10 @@ use ordeal_core::{Trigger, Words};
 
 use super::meaning::{is_action, named, unknown};
 use super::times::{PartialTiming, TIMES, When};
-use super::triggers;
 use crate::in_force::PARTITION;
-use crate::{Kind, action, find, kill, partition};
+use crate::kinds::Feature;
+use crate::link::which::EVERYWHERE;
+use crate::{Kind, action, find, kill, partition, trigger_words};
 
 /// One requested fault.
 #[derive(Clone, Debug)]
@@ -47,6 +48,9 @@ impl Clause {
         let words = match self.kind.name {
             kill::NAME => kill::with_defaults(&self.words),
             PARTITION if self.words.is_empty() => Words::parse(partition::STEADY),
+            _ if self.words.is_empty() && self.kind.spec().is(Feature::OnConnections) => {
+                Words::parse(EVERYWHERE)
+            }
             _ => self.words.clone(),
         };
         Clause { words, ..self.clone() }
@@ -155,7 +159,7 @@ fn brackets(item: &str) -> Result<(&str, Words), String> {
         return match item.contains(char::is_whitespace) {
             true => Err(format!(
                 "`{item}`: expected a fault, optionally followed by a time (`at` or `every`) or a trigger: {}",
-                triggers::EXPECTED
+                trigger_words::EXPECTED
             )),
             false => Ok((item, Words::default())),
         };
@@ -215,7 +219,7 @@ struct Timed<'a> {
 fn timing(part: &str) -> Result<Option<Timed<'_>>, String> {
     let bracket = outside(part)?.into_iter().rfind(|(_, c)| *c == ')');
     let after_brackets = bracket.map_or(0, |(at, _)| at + 1);
-    let keywords = || TIMES.iter().chain(&triggers::KEYWORDS);
+    let keywords = || TIMES.iter().chain(&trigger_words::KEYWORDS);
     let begins = keywords().filter_map(|word| part[after_brackets..].find(&format!(" {word} ")));
     let Some(begin) = begins.min() else { return Ok(None) };
     let (item, time) = part.split_at(after_brackets + begin);

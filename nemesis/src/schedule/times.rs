@@ -3,7 +3,7 @@
 use ordeal_core::Trigger;
 use ordeal_core::arguments::time_us;
 
-use super::triggers;
+use crate::trigger_words;
 
 /// How long a fault at a fixed time lasts by default.
 const FOR_MS: u64 = 2_000;
@@ -88,8 +88,8 @@ pub(super) struct PartialTiming {
 impl PartialTiming {
     /// Reads one keyword and what follows it.
     pub(super) fn take(&mut self, keyword: &str, times: &[&str]) -> Result<(), String> {
-        if triggers::KEYWORDS.contains(&keyword) {
-            let another = self.trigger.replace(triggers::read(keyword, times)?);
+        if trigger_words::KEYWORDS.contains(&keyword) {
+            let another = self.trigger.replace(trigger_words::read(keyword, times)?);
             return another.map_or(Ok(()), |_| Err("a fault can only have one trigger".to_owned()));
         }
         if keyword == "until" && times == ["end"] {

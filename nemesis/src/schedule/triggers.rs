@@ -1,9 +1,11 @@
-//! Parses the triggers in `--faults`, and checks whether they can occur in a run.
+//! Checks whether the triggers of faults can occur in a run.
 
 use ordeal_core::{FaultStep, Trigger, names};
 
 use crate::registry::Registry;
 use crate::selection::{NO_PRIMARY, Selection, THAT_NODE};
+use crate::trigger_words::EXPECTED;
+use crate::typed::Need;
 
 /// How triggers are written, and what they mean.
 pub const TRIGGERS: &[(&str, &str)] = &[
@@ -18,48 +20,6 @@ pub const TRIGGERS: &[(&str, &str)] = &[
         "while this operation is in progress; `during write`: any operation that can change something",
     ),
 ];
-
-/// The words that introduce a trigger.
-pub(super) const KEYWORDS: [&str; 4] = ["after", "when", "on", "during"];
-/// The syntax that [`read`] accepts.
-pub(super) const EXPECTED: &str = "`after 100 writes`, `after 20 transfer`, `when primary`, `when n2 is primary`, `on 'log text'` or `during transfer`; all but `when` can be followed by `by n2`";
-
-/// Reads a trigger from one of the [`KEYWORDS`] and the words after it.
-pub(super) fn read(keyword: &str, words: &[&str]) -> Result<Trigger, String> {
-    let (condition, node) = match words {
-        [condition @ .., "by", node] if keyword != "when" => (condition, Some(named(node)?)),
-        _ => (words, None),
-    };
-    let operation = |word: &str| (!["write", "writes"].contains(&word)).then(|| word.to_owned());
-    Ok(match (keyword, condition) {
-        ("after", [time]) if ordeal_core::arguments::time_us(time).is_some() => {
-            return Err(format!("for a time, say `at {time}`"));
-        }
-        ("after", [f]) if f.parse::<u64>().is_err() => {
-            Trigger::Acknowledged { count: 1, f: operation(f), node }
-        }
-        ("after", [count, f]) => {
-            let count = count.parse().ok().filter(|count| *count > 0);
-            let count = count.ok_or_else(|| format!("expected {EXPECTED}"))?;
-            Trigger::Acknowledged { count, f: operation(f), node }
-        }
-        ("when", ["primary"]) => Trigger::Primary { node: None },
-        ("when", [node, "is", "primary"]) => Trigger::Primary { node: Some(named(node)?) },
-        ("on", [text]) => Trigger::Logged { text: unquoted(text).to_owned(), node },
-        ("during", [f]) => Trigger::During { f: operation(f), node },
-        _ => return Err(format!("expected {EXPECTED}")),
-    })
-}
-
-fn named(node: &str) -> Result<String, String> {
-    let known = names::index(node).map(names::node);
-    known.ok_or_else(|| format!("`{node}` is not a node; nodes are called n1, n2, …"))
-}
-
-fn unquoted(text: &str) -> &str {
-    let inside = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
-    inside('\'').or_else(|| inside('"')).unwrap_or(text)
-}
 
 /// What a trigger can refer to in a run.
 #[derive(Clone, Copy, Debug)]
@@ -79,7 +39,11 @@ pub struct RunFacts<'a> {
 /// The first mistake, and what to write instead.
 pub fn check_triggers(steps: &[FaultStep], run: RunFacts<'_>) -> Result<(), String> {
     let wrong = |step: &FaultStep| {
-        let awaited = step.trigger.as_ref().and_then(|trigger| impossible(trigger, run));
+        let in_arguments = match Registry::BUILT_IN.need(step) {
+            Some(Need::Trigger(trigger)) => Some(trigger),
+            _ => None,
+        };
+        let awaited = step.trigger.iter().chain(&in_arguments).find_map(|trigger| impossible(trigger, run));
         match Registry::BUILT_IN.subject(step) {
             Some(Selection::Primary) if !run.has_primary => Some(NO_PRIMARY.to_owned()),
             Some(Selection::ThatNode) if step.trigger.is_none() => {
@@ -135,10 +99,7 @@ mod tests {
     fn impossible_triggers_are_refused() {
         let run = RunFacts { nodes: 3, has_primary: false, functions: Some(&["read", "transfer"]) };
         let check = |fault: &str, args: Value, event: Option<&str>, run| {
-            let trigger = event.map(|event| {
-                let words: Vec<&str> = event.split(' ').collect();
-                read(words[0], &words[1..]).unwrap()
-            });
+            let trigger = event.map(|event| crate::trigger_words::parse(event).unwrap());
             check_triggers(&[FaultStep { at_ms: 0, for_ms: 1, fault: fault.to_owned(), args, trigger }], run)
         };
         for (fault, args, event, why) in [

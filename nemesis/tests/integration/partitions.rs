@@ -1,7 +1,7 @@
 //! Tests of partitions, of every shape and variant, in real networks.
 
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV6, TcpListener, TcpStream, UdpSocket};
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,9 @@ use ordeal_core::{Cluster, Fault, Machine, Probe};
 use ordeal_nemesis::machine;
 use serde_json::{Value, json};
 
-use crate::cluster::{CLIENT, IDLE, TestCluster, arrives, heal, inject_for, inside, sandboxed, untouched};
+use crate::cluster::{
+    CLIENT, IDLE, TestCluster, arrives, heal, inject_for, inside, prove, sandboxed, until, untouched,
+};
 
 /// The number of attempts where a busy machine may delay some, but not all.
 const ATTEMPTS: usize = 5;
@@ -270,5 +272,71 @@ fn a_rejecting_partition_resets_connections_and_refuses_new_ones() {
         inject(&*fault, &cluster, &json!({"shape": "one", "node": 0})).await.expect("injected");
         assert_eq!(send_over(&near).0, Some(WouldBlock));
         assert!(heal(&*fault, &cluster).await.proved);
+    });
+}
+
+/// The sockets of a node on one port: for IPv4, multicast and IPv6. `None` while its IPv6 address cannot be used.
+fn of_every_kind(cluster: &TestCluster, node: usize, port: u16) -> Option<[UdpSocket; 3]> {
+    let ipv4 = cluster.spec().nodes[node].ip;
+    let group = Ipv4Addr::new(239, 255, 0, 7);
+    inside(cluster.network(node), || {
+        let mut own = nix::ifaddrs::getifaddrs().unwrap().filter(|it| it.interface_name == "eth0");
+        let ipv6 = own.find_map(|it| it.address?.as_sockaddr_in6().copied())?;
+        let ipv6 = UdpSocket::bind(SocketAddrV6::new(ipv6.ip(), port, 0, ipv6.scope_id())).ok()?;
+        let member = UdpSocket::bind((group, port)).unwrap();
+        member.join_multicast_v4(&group, &ipv4).unwrap();
+        Some([UdpSocket::bind((ipv4, port)).unwrap(), member, ipv6])
+    })
+}
+
+#[test]
+fn multicast_and_ipv6_are_cut_too_and_count_as_traffic() {
+    ordeal_testing::need_program("ip6tables-restore", "iptables");
+    if !std::fs::exists("/proc/net/if_inet6").unwrap() {
+        ordeal_testing::skip("the kernel has no IPv6");
+    }
+    sandboxed(async {
+        let cluster = TestCluster::new(2, IDLE);
+        until("IPv6 addresses", || (0..2).all(|node| of_every_kind(&cluster, node, 0).is_some())).await;
+        let [senders, on_port, elsewhere] = [(0, 6000), (1, 7000), (1, 7001)]
+            .map(|(node, port)| of_every_kind(&cluster, node, port).unwrap());
+        let passes =
+            |kind: usize, to: &[UdpSocket; 3]| arrives(&senders[if kind == 2 { 2 } else { 0 }], &to[kind]);
+        let fault = build(&machine());
+        let whole = json!({"shape": "one", "node": 0});
+        let one_port = with(whole.clone(), "port", json!(7000));
+        let rejected = with(one_port.clone(), "reject", json!(true));
+        for (args, without_traffic) in [(whole, "unused"), (one_port, "missed"), (rejected, "missed")] {
+            for kind in [None, Some(0), Some(1), Some(2)] {
+                prove(&*fault, &cluster, args.clone()).await;
+                assert!(!kind.is_some_and(|kind| passes(kind, &on_port)), "{args} {kind:?}");
+                if args["port"].is_number() {
+                    until("other ports work", || passes(kind.unwrap_or(0), &elsewhere)).await;
+                }
+                let Probe { proved, seen } = heal(&*fault, &cluster).await;
+                assert!(proved && seen["ipv6"]["passed"] == 2 && seen["multicast"]["passed"] == 2, "{seen}");
+                assert_eq!(
+                    seen["reach"][without_traffic].is_string(),
+                    kind.is_none(),
+                    "{args} {kind:?}: {seen}"
+                );
+                until("the port works again", || passes(kind.unwrap_or(0), &on_port)).await;
+            }
+        }
+
+        // A missing ip6tables is admitted; one that does nothing is found out.
+        let program = cluster.home.path().join("iptables-restore");
+        std::os::unix::fs::symlink(machine().iptables_restore.unwrap(), &program).unwrap();
+        let machine = Machine { iptables_restore: Some(program.clone()), ..machine() };
+        let args = json!({"shape": "one", "node": 0});
+        let fault = build(&machine);
+        prove(&*fault, &cluster, args.clone()).await;
+        let left_out = &heal(&*fault, &cluster).await.seen["reach"]["left_out"];
+        assert_eq!(left_out, "it did not cut IPv6, because ip6tables does not work here");
+        let idle = program.with_file_name("ip6tables-restore");
+        std::fs::write(&idle, "#!/bin/sh\n").unwrap();
+        std::fs::set_permissions(idle, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+        let (_, probe) = inject(&*build(&machine), &cluster, &args).await.unwrap();
+        assert_eq!((probe.proved, &probe.seen["ipv6"]["leaked"]), (false, &json!([[0, 1], [1, 0]])));
     });
 }

@@ -93,6 +93,7 @@ impl FaultKind {
     /// Whether a system can work under it for a whole run.
     pub(super) fn can_be_background(&self) -> bool {
         self.can_overlap
+            && !self.is(Feature::OnConnections)
             && [Effect::Slowed, Effect::LinkDegraded, Effect::ClockWrong]
                 .into_iter()
                 .any(|effect| self.has(effect))

@@ -1,5 +1,7 @@
 //! Faults from the command line: the textual schedule, plans edited by hand, and `ordeal fault test`.
 
+mod connections;
+
 use ordeal_core::{Effect, History, Injection, Timeline};
 use serde_json::{Value, json};
 

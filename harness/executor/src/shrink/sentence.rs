@@ -55,6 +55,8 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
     let time = if seconds < 0.1 { format!("{} ms", step.for_ms) } else { format!("{seconds:.1} s") };
     let unseen = || (step.fault.clone(), Hit::Nodes(Vec::new()));
     let (name, hit) = window.map_or_else(unseen, |window| name_and_hit(&step.fault, &window.installed));
+    let name =
+        step.args["port"].as_u64().map_or_else(|| name.clone(), |port| format!("{name} (port {port})"));
     let phrase = match hit {
         Hit::OneWay(from, to) => {
             return format!("{name} {} from {} in one direction for {time}", listed(&from), listed(&to));

@@ -4,12 +4,13 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::seconds;
+use ordeal_core::internal::Reach;
 use ordeal_core::{Event, FaultReport, FaultStep, HarnessEvent, InjectionId, Plan, names};
 use serde_json::Value;
 
 /// An injection or a skipped step.
 pub(super) struct Attempt {
-    /// With the arguments of its step.
+    /// With the arguments of its step, and the [`Reach`] of its healing. It is not proved if it has hit nothing.
     pub(super) report: FaultReport,
     is_triggered: bool,
 }
@@ -17,6 +18,7 @@ pub(super) struct Attempt {
 /// Those of a history, in the order of their start.
 pub(super) fn attempts(events: &[Event]) -> Vec<Attempt> {
     let (mut begun, mut triggered, mut attempts) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
+    let mut active = BTreeMap::new();
     let take = |triggered: &mut Vec<String>, kind: &str| {
         triggered.iter().position(|it| it == kind).map(|at| triggered.remove(at)).is_some()
     };
@@ -32,7 +34,17 @@ pub(super) fn attempts(events: &[Event]) -> Vec<Attempt> {
             Some(HarnessEvent::Injected(report)) => {
                 let (at, args, is_triggered) =
                     begun.remove(&InjectionId::of(event)).unwrap_or((at, Value::Null, false));
+                active.extend(report.proved.then_some((InjectionId::of(event), at)));
                 attempts.insert(at, Attempt { report: FaultReport { args, ..report }, is_triggered });
+            }
+            Some(HarnessEvent::Healed(healed)) => {
+                if let Some(attempt) =
+                    active.remove(&InjectionId::of(event)).and_then(|at| attempts.get_mut(&at))
+                {
+                    let reach = Reach::of(&healed.seen);
+                    attempt.report.proved = reach.missed.is_none();
+                    reach.write(&mut attempt.report.seen);
+                }
             }
             _ => {}
         }

@@ -1,9 +1,9 @@
 //! Every fault that was asked for by name took effect, and had something to act on. The checker `faults` sees to the
-//! kinds in the plan; this adds faults on request, single steps, and disks without data.
+//! kinds in the plan; this adds faults on request, single steps, disks without data, and links without traffic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::Settings;
+use ordeal_core::internal::{Reach, Settings};
 use ordeal_core::{Event, FaultReport, Plan, RunEvent};
 use ordeal_nemesis::internal::{Feature, Registry};
 
@@ -25,6 +25,9 @@ pub(super) fn unmet(plan: &Plan, events: &[Event], is_recorded: bool, tally: &mu
     let attempts: Vec<&FaultReport> = in_order.iter().map(|attempt| &attempt.report).collect();
     let proved: BTreeSet<&str> = attempts.iter().filter(|it| it.proved).map(|it| &*it.fault).collect();
     tally.left_out.extend(skipped_faults(plan));
+    let left_out = events.iter().filter(|event| event.f == "left-out");
+    let left_out: BTreeSet<&str> = left_out.filter_map(|event| event.value["what"].as_str()).collect();
+    tally.left_out.extend(left_out.into_iter().map(str::to_owned));
     let inapplicable = events.iter().filter(|event| event.f == "not-applicable");
     let inapplicable = inapplicable.filter_map(|it| it.value["fault"].as_str().zip(it.value["why"].as_str()));
     let inapplicable: BTreeMap<&str, &str> =
@@ -39,12 +42,14 @@ pub(super) fn unmet(plan: &Plan, events: &[Event], is_recorded: bool, tally: &mu
     // A paced schedule has one clause of each kind.
     let mut clauses = clauses::clauses(plan, &named, &in_order);
     clauses.retain(|clause| is_recorded && !plan.is_paced() && proved.contains(&*clause.first.fault));
-    let (unused, mut unmet) = (without_data(events), Vec::new());
+    let unused = without_data(events);
+    let is_named =
+        |kind: &str| named.iter().any(|(name, _)| name == kind) || !planned.iter().any(|name| name == kind);
+    let mut unmet = without_traffic(&attempts, &clauses, is_named, tally);
     for kind in proved.iter().filter(|kind| Registry::BUILT_IN.spec(kind).is(Feature::NeedsData)) {
         let all = hit(attempts.iter().copied().filter(|it| it.fault == *kind));
-        let is_named = named.iter().any(|(name, _)| name == kind) || !planned.iter().any(|name| name == kind);
         let lacks_data = |nodes: &BTreeSet<String>| !nodes.is_empty() && nodes.is_subset(&unused);
-        let in_vain: Vec<(String, BTreeSet<String>)> = if is_recorded && is_named && lacks_data(&all) {
+        let in_vain: Vec<(String, BTreeSet<String>)> = if is_recorded && is_named(kind) && lacks_data(&all) {
             vec![((*kind).to_owned(), all.clone())]
         } else {
             let own = clauses.iter().filter(|clause| clause.first.fault == *kind);
@@ -65,6 +70,7 @@ pub(super) fn unmet(plan: &Plan, events: &[Event], is_recorded: bool, tally: &mu
     if is_recorded {
         let failed =
             attempts.iter().filter(|it| !proved.contains(&*it.fault) && !planned.contains(&it.fault));
+        let failed = failed.filter(|it| Reach::of(&it.seen).missed.is_none());
         let failed: BTreeMap<&str, &FaultReport> = failed.map(|it| (&*it.fault, *it)).collect();
         unmet.extend(failed.into_iter().map(|(kind, report)| {
             format!(
@@ -77,6 +83,49 @@ pub(super) fn unmet(plan: &Plan, events: &[Event], is_recorded: bool, tally: &mu
     unmet
 }
 
+/// The faults on connections or a port that were asked for and never hit anything. Other faults of the network that
+/// met no traffic are left out.
+fn without_traffic(
+    attempts: &[&FaultReport],
+    clauses: &[Clause<'_>],
+    is_named: impl Fn(&str) -> bool,
+    tally: &mut Tally,
+) -> Vec<String> {
+    let mut by_port: BTreeMap<(&str, Option<u64>), Vec<&FaultReport>> = BTreeMap::new();
+    attempts
+        .iter()
+        .for_each(|it| by_port.entry((&it.fault, it.installed["port"].as_u64())).or_default().push(it));
+    // The reason of the last one, if each that was proved has one.
+    let always = |reports: &[&FaultReport], reason: fn(Reach) -> Option<String>| {
+        let reasons = reports.iter().filter(|it| it.proved).map(|it| reason(Reach::of(&it.seen)));
+        reasons.collect::<Option<Vec<_>>>()?.pop()
+    };
+    let mut unmet = Vec::new();
+    for ((kind, port), reports) in by_port {
+        let own: Vec<_> = clauses
+            .iter()
+            .filter(|it| it.first.fault == kind && it.first.args["port"].as_u64() == port)
+            .collect();
+        let missed = reports.iter().find_map(|it| Reach::of(&it.seen).missed);
+        // A clause that was not proved is reported by itself.
+        match missed.filter(|_| own.is_empty() && !reports.iter().any(|it| it.proved)) {
+            Some(why) if port.is_some() || is_named(kind) => {
+                unmet.push(format!("{kind} tested nothing: {why}. Change it, or leave it out"));
+            }
+            missed => tally.left_out.extend(missed.map(|why| format!("{kind} ({why})"))),
+        }
+        for reason in [|reach: Reach| reach.unused, |reach: Reach| reach.left_out] {
+            let of_clause =
+                |it: &&Clause<'_>| Some(format!("{} ({})", it.name(), always(&it.reports, reason)?));
+            match always(&reports, reason) {
+                Some(why) => tally.left_out.push(format!("{kind} ({why})")),
+                None => tally.left_out.extend(own.iter().filter_map(of_clause)),
+            }
+        }
+    }
+    unmet
+}
+
 /// The reason, if no step of the clause was proved.
 fn unproved(clause: &Clause<'_>) -> Option<String> {
     let why = clause.reports.first().copied().map(reason).unwrap_or_default();
@@ -85,7 +134,8 @@ fn unproved(clause: &Clause<'_>) -> Option<String> {
 }
 
 fn reason(report: &FaultReport) -> String {
-    let why = report.error.as_deref().and_then(|error| error.lines().next());
+    let missed = Reach::of(&report.seen).missed;
+    let why = report.error.as_deref().and_then(|error| error.lines().next()).or(missed.as_deref());
     why.map(|why| format!(" ({why})")).unwrap_or_default()
 }
 

@@ -11,7 +11,9 @@ use ordeal_core::{
 use tokio::task::JoinSet;
 
 use super::LocalCluster;
+use crate::operations::Operations;
 use crate::sandbox::OWN_TMP;
+use crate::trigger::{self, Watched};
 
 /// The cluster as faults see it. It owns the cluster jointly, which starting a node requires.
 #[derive(Clone)]
@@ -76,6 +78,16 @@ impl LocalCluster {
     }
 }
 
+impl Watched for Handle {
+    fn operations(&self) -> &Operations {
+        self.0.operations()
+    }
+
+    fn logs(&self, node: usize) -> Vec<PathBuf> {
+        self.0.logs(node)
+    }
+}
+
 impl Cluster for Handle {
     fn spec(&self) -> &ClusterSpec {
         self.0.spec()
@@ -91,6 +103,10 @@ impl Cluster for Handle {
 
     fn fabric(&self) -> &dyn Fabric {
         &self.0.network
+    }
+
+    fn occurs(&self, trigger: Trigger) -> BoxFuture<'static, bool> {
+        Box::pin(trigger::occurs(trigger, Handle::new(Arc::clone(&self.0))))
     }
 
     fn launch(&self, node: usize) -> Result<Launch, String> {

@@ -16,10 +16,12 @@ use std::fs::File;
 use std::net::Ipv4Addr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use nix::errno::Errno;
 use nix::net::if_::if_nametoindex;
 use nix::sched::{CloneFlags, setns, unshare};
+use ordeal_core::internal::SwitchControl;
 use ordeal_core::{End, Fabric, LinkCounters, LinkRule, names};
 
 use super::SandboxError;
@@ -144,6 +146,10 @@ impl Fabric for Network {
 
     fn counters(&self, from: End, to: End) -> Option<LinkCounters> {
         self.switch.as_ref()?.links().counters(from, to)
+    }
+
+    fn switch(&self) -> Option<Arc<dyn SwitchControl>> {
+        Some(self.switch.as_ref()?.links().clone())
     }
 }
 

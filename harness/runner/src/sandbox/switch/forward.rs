@@ -14,20 +14,22 @@ use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFl
 use ordeal_core::Rng;
 
 use super::capture::Capture;
+use super::connection::Outgoing;
 use super::frame::{Destination, Segment, destination, is_housekeeping};
 use super::lane::{Carries, Change, Fate, Lane};
-use super::links::Links;
+use super::links::{Link, Links};
 use super::port::Port;
 use super::ring::SLOT_BYTES;
-use super::rules::Effective;
+use super::rules::Effects;
 
 /// The maximum number of frames to take from one port before the next has its turn.
 const BATCH: usize = 64;
 /// The maximum memory for delayed frames. Further ones are dropped.
 const WAITING_BYTES_MAX: usize = 256 << 20;
-/// The epoll data of the timer and of the request to stop. That of a port is its index.
+/// The epoll data of the timer, the request to stop, and frames of connections. That of a port is its index.
 const TIMER: u64 = u64::MAX;
 const STOP: u64 = u64::MAX - 1;
+const OUTGOING: u64 = u64::MAX - 2;
 
 /// A delayed frame. Frames that are due at the same moment are sent in the order of their arrival.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +46,16 @@ struct DelayedFrame {
 struct LinkState {
     lane: Lane,
     version: u64,
-    rule: Option<Effective>,
+    effects: Effects,
+}
+
+impl LinkState {
+    /// Called for every packet, so that a rule applies as soon as it is set.
+    fn refresh(&mut self, link: &Link) {
+        if let Some(newer) = link.newer_than(self.version) {
+            (self.version, self.effects) = newer;
+        }
+    }
 }
 
 /// The state of the switch's thread.
@@ -81,11 +92,13 @@ impl Forwarder {
             TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK)?;
         epoll.add(&timer, EpollEvent::new(EpollFlags::EPOLLIN | EpollFlags::EPOLLET, TIMER))?;
         epoll.add(stop, EpollEvent::new(EpollFlags::EPOLLIN, STOP))?;
+        epoll
+            .add(&links.has_outgoing, EpollEvent::new(EpollFlags::EPOLLIN | EpollFlags::EPOLLET, OUTGOING))?;
         let pairs = (0..ports.len()).flat_map(|from| (0..ports.len()).map(move |to| (from, to)));
         let known = pairs.map(|(from, to)| LinkState {
             lane: Lane::new(Rng::fork(seed, &format!("{from}-{to}"))),
             version: 0,
-            rule: None,
+            effects: Effects::default(),
         });
         Ok(Forwarder {
             known: known.collect(),
@@ -120,6 +133,10 @@ impl Forwarder {
                 match event.data() {
                     STOP => return self.tell_overruns(),
                     TIMER => self.timer_due = None,
+                    OUTGOING => {
+                        let outbox = self.links.connections().map(|mut it| std::mem::take(&mut it.outbox));
+                        self.send_for_connections(outbox.unwrap_or_default());
+                    }
                     port => self.drain(port as usize, &mut buffer),
                 }
             }
@@ -159,19 +176,43 @@ impl Forwarder {
             return;
         }
         let index = self.links.index(from, to);
-        self.obey(index, from, to, frame);
+        if self.connection_lets_pass(from, to, frame) {
+            self.obey(index, from, to, frame);
+        }
         // Incremented last, so that the other counters include every packet counted here.
         self.links.link(index).tally.packets.add();
+    }
+
+    /// Applies the rules for connections to a frame.
+    fn connection_lets_pass(&mut self, from: usize, to: usize, frame: &[u8]) -> bool {
+        let Some(mut connections) = self.links.connections() else { return true };
+        let passes = connections.lets_pass((self.links.end(from), self.links.end(to)), frame);
+        let outbox = std::mem::take(&mut connections.outbox);
+        drop(connections);
+        self.send_for_connections(outbox);
+        passes
+    }
+
+    fn send_for_connections(&mut self, outbox: Vec<Outgoing>) {
+        for Outgoing { link, frame, is_forged } in outbox {
+            let [from, to] = [link.0, link.1].map(|end| self.links.port_of(end));
+            let index = self.links.index(from, to);
+            if is_forged {
+                self.known[index].refresh(self.links.link(index));
+                let delay_us = self.known[index].effects.on(&frame).map_or(0, |rule| rule.delay_us);
+                let now = Instant::now();
+                self.send_at(now + Duration::from_micros(delay_us), now, index, to, &frame);
+            } else {
+                self.obey(index, from, to, &frame);
+            }
+        }
     }
 
     /// Applies the link's rules to a frame.
     fn obey(&mut self, index: usize, from: usize, to: usize, frame: &[u8]) {
         let (known, link) = (&mut self.known[index], self.links.link(index));
-        // Checked for every packet, so that a rule applies as soon as it is set.
-        if let Some((version, rule)) = link.newer_than(known.version) {
-            (known.version, known.rule) = (version, rule);
-        }
-        let Some(rule) = &known.rule else {
+        known.refresh(link);
+        let Some(rule) = known.effects.on(frame) else {
             if !self.ports[to].send(frame) {
                 link.tally.dropped.add();
             }

@@ -4,15 +4,15 @@
 //! On a veth pair it never is, because the receiver trusts the packet. So a flipped bit passes the receiver's checksum;
 //! for corruption that the receiver should detect, the checksum is computed first.
 //!
-//! Only unfragmented TCP and UDP over IPv4 is parsed. The sandbox's network carries nothing else, except fragments of
-//! large datagrams and the kernel's own packets.
+//! TCP and UDP are parsed, over IPv4 and IPv6. Of a fragmented datagram, only the ports in its first fragment are.
 
 mod checksum;
-mod reset;
+mod tcp;
 
 use std::ops::Range;
 
 use self::checksum::{add, fold, put};
+pub(super) use self::tcp::{Endpoint, Tcp, reset};
 
 /// The length of the offload header.
 pub(super) const OFFLOAD_BYTES: usize = 10;
@@ -21,6 +21,8 @@ const ETHERNET: usize = OFFLOAD_BYTES;
 const ETHERNET_BYTES: usize = 14;
 const IP: usize = ETHERNET + ETHERNET_BYTES;
 const IP_BYTES_MIN: usize = 20;
+const IPV6_BYTES: usize = 40;
+const FRAGMENT_BYTES: usize = 8;
 const TCP_BYTES_MIN: usize = 20;
 const UDP_BYTES: usize = 8;
 
@@ -28,9 +30,14 @@ const TYPE_IPV4: u16 = 0x0800;
 const TYPE_ARP: u16 = 0x0806;
 const TYPE_IPV6: u16 = 0x86dd;
 const HOP_BY_HOP: u8 = 0;
+const IGMP: u8 = 2;
 const TCP: u8 = 6;
 const UDP: u8 = 17;
+const FRAGMENT: u8 = 44;
 const ICMPV6: u8 = 58;
+/// The types of ICMPv6 with which routers, neighbours and multicast listeners are discovered.
+const DISCOVERY: Range<u8> = 130..144;
+const TCP_FIN: u8 = 0x01;
 const TCP_SYN: u8 = 0x02;
 const TCP_RST: u8 = 0x04;
 const TCP_ACK: u8 = 0x10;
@@ -62,8 +69,8 @@ pub(super) fn destination(frame: &[u8]) -> Destination {
     }
 }
 
-/// Whether the frame belongs to neighbour discovery (ARP, or ICMPv6), to which rules do not apply. If a cut dropped
-/// ARP, connections would fail at once with "no route to host" instead of stalling. And as the kernel sends these
+/// Whether the frame belongs to the discovery of neighbours or multicast listeners, to which rules do not apply. If a cut
+/// dropped ARP, connections would fail at once with "no route to host" instead of stalling. And as the kernel sends these
 /// frames at any time, they would shift the seeded random numbers of the packets after them.
 pub(super) fn is_housekeeping(frame: &[u8]) -> bool {
     if frame.len() < IP {
@@ -72,13 +79,66 @@ pub(super) fn is_housekeeping(frame: &[u8]) -> bool {
     let next_header = frame.get(IP + 6).copied();
     match u16_at(frame, IP - 2) {
         TYPE_ARP => true,
+        TYPE_IPV4 => frame.get(IP + 9) == Some(&IGMP),
+        TYPE_IPV6 if next_header == Some(ICMPV6) => {
+            frame.get(IP + IPV6_BYTES).is_some_and(|kind| DISCOVERY.contains(kind))
+        }
         // Multicast reports have a hop-by-hop header before ICMPv6.
-        TYPE_IPV6 => matches!(next_header, Some(ICMPV6 | HOP_BY_HOP)),
+        TYPE_IPV6 => next_header == Some(HOP_BY_HOP),
         _ => false,
     }
 }
 
-/// The positions of headers and payload in a frame with a complete UDP datagram, or a TCP segment with data.
+fn is_ipv6(frame: &[u8]) -> bool {
+    u16_at(frame, IP - 2) == TYPE_IPV6
+}
+
+/// An IP packet that has the header of its protocol: it is whole, or a first fragment.
+struct Packet {
+    protocol: u8,
+    /// Where that header and its payload are in the frame.
+    content: Range<usize>,
+    is_fragment: bool,
+}
+
+impl Packet {
+    fn of(frame: &[u8]) -> Option<Packet> {
+        const AFTER: usize = IP + IPV6_BYTES;
+        if frame.len() < IP + IP_BYTES_MIN {
+            return None;
+        }
+        let packet = match u16_at(frame, IP - 2) {
+            TYPE_IPV4 if u16_at(frame, IP + 6) & 0x1fff == 0 => Packet {
+                protocol: frame[IP + 9],
+                content: IP + usize::from(frame[IP] & 0x0f) * 4..IP + usize::from(u16_at(frame, IP + 2)),
+                is_fragment: u16_at(frame, IP + 6) & 0x2000 != 0,
+            },
+            TYPE_IPV6 if frame.len() >= AFTER + FRAGMENT_BYTES => {
+                let end = AFTER + usize::from(u16_at(frame, IP + 4));
+                match frame[IP + 6] {
+                    FRAGMENT if u16_at(frame, AFTER + 2) & 0xfff8 != 0 => return None,
+                    FRAGMENT => Packet {
+                        protocol: frame[AFTER],
+                        content: AFTER + FRAGMENT_BYTES..end,
+                        is_fragment: true,
+                    },
+                    protocol => Packet { protocol, content: AFTER..end, is_fragment: false },
+                }
+            }
+            _ => return None,
+        };
+        (packet.content.start >= IP + IP_BYTES_MIN && packet.content.end <= frame.len()).then_some(packet)
+    }
+}
+
+/// The TCP or UDP ports of sender and receiver.
+pub(super) fn ports(frame: &[u8]) -> Option<[u16; 2]> {
+    let Packet { protocol, content, .. } = Packet::of(frame)?;
+    let has_ports = matches!(protocol, TCP | UDP) && content.len() >= UDP_BYTES;
+    has_ports.then(|| [u16_at(frame, content.start), u16_at(frame, content.start + 2)])
+}
+
+/// The positions of headers and payload in a frame with a complete UDP datagram or TCP segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Segment {
     transport: usize,
@@ -89,24 +149,23 @@ pub(super) struct Segment {
 impl Segment {
     /// `None` if there is no payload that could be changed.
     pub(super) fn find(frame: &[u8]) -> Option<Segment> {
+        Segment::parse(frame).filter(|segment| !segment.payload.is_empty())
+    }
+
+    fn parse(frame: &[u8]) -> Option<Segment> {
         // A packet that is still to be segmented has no checksum of its own.
         let several = *frame.get(1)? != 0;
-        if several || frame.len() < IP + IP_BYTES_MIN || u16_at(frame, IP - 2) != TYPE_IPV4 {
-            return None;
-        }
-        let transport = IP + usize::from(frame[IP] & 0x0f) * 4;
-        let end = IP + usize::from(u16_at(frame, IP + 2));
-        let fragment = u16_at(frame, IP + 6) & 0x3fff != 0;
-        if fragment || end > frame.len() {
-            return None;
-        }
-        let (tcp, header) = match frame[IP + 9] {
-            TCP if transport + TCP_BYTES_MIN <= end => (true, usize::from(frame[transport + 12] >> 4) * 4),
+        let packet = Packet::of(frame).filter(|packet| !several && !packet.is_fragment)?;
+        let Range { start: transport, end } = packet.content;
+        let (tcp, header) = match packet.protocol {
+            TCP if transport + TCP_BYTES_MIN <= end => {
+                (true, TCP_BYTES_MIN.max(usize::from(frame[transport + 12] >> 4) * 4))
+            }
             UDP => (false, UDP_BYTES),
             _ => return None,
         };
         let payload = transport + header..end;
-        (!payload.is_empty()).then_some(Segment { transport, payload, tcp })
+        (payload.start <= end).then_some(Segment { transport, payload, tcp })
     }
 
     /// Whether the segment belongs to an established connection.
@@ -143,7 +202,8 @@ impl Segment {
         frame[at..at + 2].fill(0);
         let protocol = if self.tcp { TCP } else { UDP };
         let length = (self.payload.end - self.transport) as u32;
-        let pseudo = add(&frame[IP + 12..IP + 20], u32::from(protocol) + length);
+        let addresses = if is_ipv6(frame) { IP + 8..IP + IPV6_BYTES } else { IP + 12..IP + 20 };
+        let pseudo = add(&frame[addresses], u32::from(protocol) + length);
         let sum = !fold(add(&frame[self.transport..self.payload.end], pseudo));
         put(frame, at, sum);
     }
@@ -277,6 +337,15 @@ pub(super) mod tests {
         let mut greeting = frame(true, b"fast open");
         greeting[IP + IP_BYTES_MIN + 13] = TCP_SYN;
         assert!(!Segment::find(&greeting).expect("a payload").is_stream(&greeting));
+    }
+
+    #[test]
+    fn only_the_first_fragment_has_ports() {
+        let mut fragment = frame(false, b"12345");
+        fragment[IP + 6] = 0x20;
+        assert_eq!((ports(&fragment), Segment::find(&fragment)), (Some([8_000, 7_000]), None));
+        fragment[IP + 7] = 1;
+        assert_eq!(ports(&fragment), None);
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! number per packet, from which all random choices for that packet follow. So traffic on one link never affects
 //! another, and with the same seed, the same packets meet the same fate, whatever else the link's rules say.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use ordeal_core::{Distribution, Rng};
@@ -58,13 +59,13 @@ pub(super) struct Carries {
 #[derive(Debug)]
 pub(super) struct Lane {
     rng: Rng,
-    /// On a link with a limited rate: when the last packet will have been transmitted.
-    free_at: Option<Instant>,
+    /// For each [`Effective::queue`] with a limited rate: when its last packet will have been transmitted.
+    free_at: BTreeMap<Option<u16>, Instant>,
 }
 
 impl Lane {
     pub(super) fn new(rng: Rng) -> Self {
-        Lane { rng, free_at: None }
+        Lane { rng, free_at: BTreeMap::new() }
     }
 
     /// Decides what happens to a packet that arrives at `now`.
@@ -91,15 +92,15 @@ impl Lane {
     /// When the packet will have been transmitted at the limited rate; `None` if the queue is full and it is dropped.
     fn transmit(&mut self, rule: &Effective, now: Instant, bytes: usize) -> Option<Instant> {
         if rule.rate_bps(now).is_none() {
-            self.free_at = None;
+            self.free_at.remove(&None);
             return Some(now);
         }
-        let start = self.free_at.map_or(now, |free| free.max(now));
+        let start = self.free_at.get(&rule.queue).map_or(now, |&free| free.max(now));
         if start - now > QUEUE_MAX {
             return None;
         }
         let end = transmitted(rule, start, bytes);
-        self.free_at = Some(end);
+        self.free_at.insert(rule.queue, end);
         Some(end)
     }
 }
@@ -170,7 +171,8 @@ mod tests {
     const STREAM: Carries = Carries { payload: true, stream: true };
 
     fn effective(rule: LinkRule, since: Instant) -> Effective {
-        Effective::of(&Owners::from([("test", ActiveRule { rule, since })])).expect("there is a rule")
+        Effective::of(&Owners::from([("test", ActiveRule { rule, since, ports: Vec::new() })]), None)
+            .expect("there is a rule")
     }
 
     /// The fates of packets that arrive one per millisecond.

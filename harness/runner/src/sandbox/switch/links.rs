@@ -1,17 +1,21 @@
 //! The state that the switch's thread shares with the rest of the harness: the rules and counters of every directed
-//! link.
+//! link, and the connections.
 //!
 //! Setting a rule writes it under a lock and then increments the link's version. The switch compares versions for every
 //! packet, which costs one atomic load, and takes the lock only after a change. So a rule applies to every packet that
 //! is sent after [`Links::set`] has returned, the switch need not be woken, and setting a rule never waits for traffic.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Instant;
 
+use nix::sys::eventfd::{EfdFlags, EventFd};
+use ordeal_core::internal::{ConnectionRule, Hits, RuleId, SwitchControl};
 use ordeal_core::{End, LinkCounters, LinkRule};
+use ordeal_os::mutex::lock;
 
-use super::rules::{ActiveRule, Effective, Owners, check};
+use super::connections::Connections;
+use super::rules::{ActiveRule, Effects, Owners, check};
 
 /// The last byte of the MAC address of the clients' port. A node's is its index plus one.
 pub(crate) const CLIENTS_NUMBER: u8 = 0xfe;
@@ -51,7 +55,7 @@ pub(super) struct Link {
 
 impl Link {
     fn owners(&self) -> MutexGuard<'_, Owners> {
-        self.owners.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.owners)
     }
 
     fn change(&self, change: impl FnOnce(&mut Owners)) {
@@ -61,12 +65,12 @@ impl Link {
     }
 
     /// The current version and the combined effect of its rules, if they have changed since `version`.
-    pub(super) fn newer_than(&self, version: u64) -> Option<(u64, Option<Effective>)> {
+    pub(super) fn newer_than(&self, version: u64) -> Option<(u64, Effects)> {
         if self.version.load(Ordering::Acquire) == version {
             return None;
         }
         let owners = self.owners();
-        Some((self.version.load(Ordering::Acquire), Effective::of(&owners)))
+        Some((self.version.load(Ordering::Acquire), Effects::of(&owners)))
     }
 }
 
@@ -75,12 +79,48 @@ impl Link {
 pub(crate) struct Links {
     nodes: usize,
     links: Vec<Link>,
+    connections: Mutex<Connections>,
+    /// Until it is set, packets are not even parsed.
+    follows_connections: AtomicBool,
+    /// Wakes the switch's thread when the connections have frames to send.
+    pub(super) has_outgoing: EventFd,
 }
 
 impl Links {
-    pub(super) fn new(nodes: usize) -> Self {
+    pub(super) fn new(nodes: usize, seed: u64) -> nix::Result<Self> {
         let ports = nodes + 1;
-        Links { nodes, links: (0..ports * ports).map(|_| Link::default()).collect() }
+        Ok(Links {
+            nodes,
+            links: (0..ports * ports).map(|_| Link::default()).collect(),
+            connections: Mutex::new(Connections::new(seed)),
+            follows_connections: AtomicBool::new(false),
+            has_outgoing: EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?,
+        })
+    }
+
+    /// The connections, if they are followed.
+    pub(super) fn connections(&self) -> Option<MutexGuard<'_, Connections>> {
+        self.follows_connections.load(Ordering::Acquire).then(|| lock(&self.connections))
+    }
+
+    fn change_connections<T>(&self, change: impl FnOnce(&mut Connections) -> T) -> T {
+        let result = change(&mut lock(&self.connections));
+        // It only fails if its counter of 64 bits is full.
+        _ = self.has_outgoing.write(1);
+        result
+    }
+
+    /// The end at the port with this index.
+    pub(super) fn end(&self, port: usize) -> End {
+        if port == self.nodes { End::Clients } else { End::Node(port) }
+    }
+
+    /// The reverse.
+    pub(super) fn port_of(&self, end: End) -> usize {
+        match end {
+            End::Node(node) => node,
+            End::Clients => self.nodes,
+        }
     }
 
     /// The index of the port whose MAC address ends in this byte. The clients' port comes after those of the nodes.
@@ -117,15 +157,7 @@ impl Links {
 
     /// Sets a rule, which replaces the owner's previous rule on this link. The default rule only removes that.
     pub(crate) fn set(&self, owner: &'static str, from: End, to: End, rule: LinkRule) -> Result<(), String> {
-        check(&rule)?;
-        self.between(from, to)?.change(|owners| {
-            if rule == LinkRule::default() {
-                owners.remove(owner);
-            } else {
-                owners.insert(owner, ActiveRule { rule, since: Instant::now() });
-            }
-        });
-        Ok(())
+        self.set_on_ports(owner, (from, to), &[], rule)
     }
 
     /// Removes all rules of an owner.
@@ -151,6 +183,42 @@ impl Links {
     }
 }
 
+impl SwitchControl for Links {
+    fn set_on_ports(
+        &self,
+        owner: &'static str,
+        (from, to): (End, End),
+        ports: &[u16],
+        rule: LinkRule,
+    ) -> Result<(), String> {
+        check(&rule)?;
+        self.between(from, to)?.change(|owners| {
+            if rule == LinkRule::default() {
+                owners.remove(owner);
+            } else {
+                owners.insert(owner, ActiveRule { rule, since: Instant::now(), ports: ports.to_vec() });
+            }
+        });
+        Ok(())
+    }
+
+    fn follow_connections(&self) {
+        self.follows_connections.store(true, Ordering::Release);
+    }
+
+    fn add(&self, rule: ConnectionRule) -> RuleId {
+        self.change_connections(|connections| connections.add(rule))
+    }
+
+    fn hits(&self, id: RuleId) -> Hits {
+        lock(&self.connections).hits(id)
+    }
+
+    fn remove(&self, id: RuleId) {
+        self.change_connections(|connections| connections.remove(id));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -159,7 +227,7 @@ mod tests {
     const B: End = End::Node(1);
 
     fn links_with(rules: &[(&'static str, End, End, u64)]) -> Links {
-        let links = Links::new(2);
+        let links = Links::new(2, 1).expect("a descriptor");
         for &(owner, from, to, delay_us) in rules {
             links.set(owner, from, to, LinkRule { delay_us, ..LinkRule::default() }).expect("a link");
         }
@@ -169,7 +237,7 @@ mod tests {
     fn delay_us(links: &Links, from: End, to: End) -> Option<u64> {
         let link = links.between(from, to).expect("a link");
         // Version 0: before the first rule.
-        link.newer_than(0).and_then(|(_, rule)| rule).map(|rule| rule.delay_us)
+        link.newer_than(0)?.1.on(&[]).map(|rule| rule.delay_us)
     }
 
     #[test]
@@ -205,7 +273,7 @@ mod tests {
 
     #[test]
     fn links_that_do_not_exist_are_refused() {
-        let links = Links::new(2);
+        let links = links_with(&[]);
         assert!(links.set("one", A, A, LinkRule::default()).is_err());
         assert!(links.set("one", A, End::Node(2), LinkRule::default()).is_err());
         assert_eq!(links.counters(End::Clients, End::Clients), None);
@@ -214,7 +282,7 @@ mod tests {
 
     #[test]
     fn ports_are_found_by_their_mac_address() {
-        let links = Links::new(2);
+        let links = links_with(&[]);
         assert_eq!(
             [0, 1, 2, 3, CLIENTS_NUMBER].map(|n| links.port(n)),
             [None, Some(0), Some(1), None, Some(2)]

@@ -1,6 +1,7 @@
 //! The user-space switch: every packet between nodes, and between clients and nodes, passes through a thread of the
 //! harness. For each directed link, it can delay, drop, duplicate, reorder or corrupt packets, or replace them by TCP
-//! resets. Rules can change from one packet to the next.
+//! resets. Rules can change from one packet to the next, and be limited to ports. On request, it also follows TCP
+//! connections, to end, silence or hold single ones.
 //!
 //! Mechanism: packet sockets (packet(7)) on the switch's ends of the nodes' veth pairs. Frames keep their offload
 //! headers (`PACKET_VNET_HDR`), so checksums need not be computed. The switch's ends are in a separate network
@@ -17,6 +18,8 @@
 //! Tested by `tests/switch` with real sockets in real namespaces; measured by `benches/fabric.rs`.
 
 mod capture;
+mod connection;
+mod connections;
 mod forward;
 mod frame;
 mod lane;
@@ -61,8 +64,8 @@ impl Switch {
             Capture::create(path).map_err(|error| SandboxError::Capture { path: path.to_owned(), error })
         });
         let capture = capture.transpose()?;
-        let links = Arc::new(Links::new(ports.len() - 1));
         let refused = |errno| SandboxError::new("start the switch", errno);
+        let links = Arc::new(Links::new(ports.len() - 1, seed).map_err(refused)?);
         let stop = EventFd::from_flags(EfdFlags::EFD_CLOEXEC).map_err(refused)?;
         let forwarder = Forwarder::new(ports, Arc::clone(&links), seed, capture, &stop).map_err(refused)?;
         let thread = std::thread::Builder::new().name("ordeal-switch".to_owned());
@@ -72,7 +75,7 @@ impl Switch {
     }
 
     /// The rules and counters of its links.
-    pub(super) fn links(&self) -> &Links {
+    pub(super) fn links(&self) -> &Arc<Links> {
         &self.links
     }
 }

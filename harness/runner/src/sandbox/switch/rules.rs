@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::{Distribution, LinkRule};
 
+use super::frame;
+
 /// A growing rate starts at this share of its final value.
 const RAMP_START: f64 = 0.01;
 
@@ -14,6 +16,8 @@ pub(super) struct ActiveRule {
     pub(super) rule: LinkRule,
     /// When it was set. Flapping and growing rates count from here, whatever other owners set later.
     pub(super) since: Instant,
+    /// The ports to which it is limited; empty if it is for the whole link.
+    pub(super) ports: Vec<u16>,
 }
 
 /// The rules on one directed link, by owner.
@@ -50,6 +54,8 @@ pub(super) struct Effective {
     /// The share of packets in which a flipped bit reaches the application.
     pub(super) corrupt_undetected: f64,
     pub(super) reset: f64,
+    /// The port, if it has a rate limit of its own, and so a queue.
+    pub(super) queue: Option<u16>,
     rates: Vec<Rate>,
     flaps: Vec<Flap>,
 }
@@ -63,10 +69,18 @@ impl Effective {
     /// - loss, duplication, reordering, corruption and resets are independent probabilities;
     /// - the lowest current rate applies.
     ///
-    /// `None` if there are no rules.
-    pub(super) fn of(owners: &Owners) -> Option<Self> {
+    /// Rules that are limited to ports only count if this `port` is among them. `None` if there are no rules.
+    pub(super) fn of(owners: &Owners, port: Option<u16>) -> Option<Self> {
+        let applies = |active: &&ActiveRule| {
+            active.ports.is_empty() || port.is_some_and(|port| active.ports.contains(&port))
+        };
+        let mut rules = owners.values().filter(applies).peekable();
+        rules.peek()?;
         let mut sum = Effective::default();
-        for ActiveRule { rule, since } in owners.values() {
+        for ActiveRule { rule, since, ports } in rules {
+            if rule.rate_bps.is_some() && !ports.is_empty() {
+                sum.queue = port;
+            }
             let since = *since;
             sum.cut |= rule.cut;
             sum.delay_us = sum.delay_us.saturating_add(rule.delay_us);
@@ -89,7 +103,7 @@ impl Effective {
             let turn = rule.flap_us.map(Duration::from_micros);
             sum.flaps.extend(turn.map(|turn| Flap { since, turn }));
         }
-        (!owners.is_empty()).then_some(sum)
+        Some(sum)
     }
 
     /// Whether all packets are dropped now.
@@ -119,6 +133,29 @@ impl Effective {
     /// Whether payloads may be changed, or connections reset.
     pub(super) fn touches_payload(&self) -> bool {
         self.corrupt_detected > 0.0 || self.corrupt_undetected > 0.0 || self.reset > 0.0
+    }
+}
+
+/// The effects on the packets of a link.
+#[derive(Debug, Default)]
+pub(super) struct Effects {
+    whole_link: Option<Effective>,
+    by_port: BTreeMap<u16, Effective>,
+}
+
+impl Effects {
+    pub(super) fn of(owners: &Owners) -> Self {
+        let ports = owners.values().flat_map(|active| &active.ports);
+        let by_port = ports.filter_map(|&port| Some((port, Effective::of(owners, Some(port))?))).collect();
+        Effects { whole_link: Effective::of(owners, None), by_port }
+    }
+
+    /// That on this frame. If both of its ports have rules, those of the receiver's apply.
+    pub(super) fn on(&self, frame: &[u8]) -> Option<&Effective> {
+        let ports = if self.by_port.is_empty() { None } else { frame::ports(frame) };
+        ports
+            .and_then(|[from, to]| self.by_port.get(&to).or(self.by_port.get(&from)))
+            .or(self.whole_link.as_ref())
     }
 }
 
@@ -164,17 +201,17 @@ mod tests {
 
     fn owners(rules: &[LinkRule], since: Instant) -> Owners {
         let names = ["a", "b", "c"];
-        let active = |rule: &LinkRule| ActiveRule { rule: rule.clone(), since };
+        let active = |rule: &LinkRule| ActiveRule { rule: rule.clone(), since, ports: Vec::new() };
         names.into_iter().zip(rules.iter().map(active)).collect()
     }
 
     fn sum(rules: &[LinkRule]) -> Effective {
-        Effective::of(&owners(rules, Instant::now())).expect("there are rules")
+        Effective::of(&owners(rules, Instant::now()), None).expect("there are rules")
     }
 
     #[test]
     fn without_rules_there_is_no_effect() {
-        assert!(Effective::of(&Owners::new()).is_none());
+        assert!(Effective::of(&Owners::new(), None).is_none());
     }
 
     #[test]
@@ -218,7 +255,7 @@ mod tests {
         let cut = LinkRule { cut: true, ..LinkRule::default() };
         assert!(sum(&[LinkRule::default(), cut]).is_down(start));
         let flap = |flap_us| LinkRule { flap_us: Some(flap_us), ..LinkRule::default() };
-        let both = Effective::of(&owners(&[flap(100), flap(300)], start)).expect("there are rules");
+        let both = Effective::of(&owners(&[flap(100), flap(300)], start), None).expect("there are rules");
         let down_at = |us| both.is_down(start + Duration::from_micros(us));
         // One is down in 0..100, 200..300 and so on, the other in 0..300.
         assert_eq!(
@@ -232,7 +269,7 @@ mod tests {
         let start = Instant::now();
         let steady = LinkRule { rate_bps: Some(500), ..LinkRule::default() };
         let growing = LinkRule { rate_bps: Some(1_000), ramp_us: 1_000_000, ..LinkRule::default() };
-        let both = Effective::of(&owners(&[steady, growing], start)).expect("there are rules");
+        let both = Effective::of(&owners(&[steady, growing], start), None).expect("there are rules");
         let bps_at = |ms| both.rate_bps(start + Duration::from_millis(ms)).expect("limited").round() as u64;
         assert_eq!([0, 100, 400, 2_000].map(bps_at), [10, 109, 406, 500]);
     }

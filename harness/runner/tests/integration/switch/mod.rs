@@ -3,6 +3,7 @@
 //! Lower bounds on times are strict. Upper bounds are loose, because the machine may be busy.
 
 mod cases;
+mod connections;
 mod net;
 mod recorded;
 

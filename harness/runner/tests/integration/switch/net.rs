@@ -54,7 +54,7 @@ impl Net {
     }
 
     /// Runs `act` in the network namespace of `end`.
-    fn at<T: Send>(&self, end: End, act: impl FnOnce() -> T + Send) -> T {
+    pub(crate) fn at<T: Send>(&self, end: End, act: impl FnOnce() -> T + Send) -> T {
         let End::Node(node) = end else { return act() };
         let there = || {
             setns(self.0.node(node), CloneFlags::CLONE_NEWNET).unwrap();

@@ -1,0 +1,228 @@
+//! Follows the TCP connections through the switch, and applies the rules for them, as a firewall with state would.
+//!
+//! It sees a segment before the rules of its link do. A connection that one rule has hit is left alone by the others.
+//! Nothing here reads a clock or a socket.
+
+use std::collections::BTreeMap;
+
+use ordeal_core::internal::{ConnectionRule, Hits, Mishap, RuleId};
+use ordeal_core::{End, Rng};
+
+use super::connection::{ACCEPTOR, Connection, OPENER, Outgoing, State};
+use super::frame::Tcp;
+
+/// How many connections of a rule are listed.
+const LISTED_MAX: usize = 16;
+/// The most frames that are kept of one connection. TCP sends the others again.
+const HELD_FRAMES_MAX: usize = 4_096;
+/// Connections that have ended or never began are forgotten when there are this many in all, at the earliest.
+const SWEEP_MIN: usize = 1 << 14;
+
+/// The ends and ports of a connection, the same in both directions. One number, because each packet is looked up.
+type Key = u64;
+
+fn key((from, to): (End, End), tcp: &Tcp<'_>) -> Key {
+    let half = |end, port: u16| {
+        let number = match end {
+            End::Clients => 0,
+            End::Node(node) => node as u64 + 1,
+        };
+        number << 17 | u64::from(tcp.is_ipv6()) << 16 | u64::from(port)
+    };
+    let sender = half(from, tcp.ports[0]);
+    let receiver = half(to, tcp.ports[1]);
+    sender.min(receiver) << 32 | sender.max(receiver)
+}
+
+#[derive(Debug)]
+struct ActiveRule {
+    id: RuleId,
+    rule: ConnectionRule,
+    hits: Hits,
+    rng: Rng,
+}
+
+impl ActiveRule {
+    fn can_hit(&self, connection: &Connection) -> bool {
+        self.rule.times.is_none_or(|times| self.hits.count < times) && connection.is_selected_by(&self.rule)
+    }
+
+    /// Whether it hits a connection at this segment with new data, and if so, how many of the new bytes still pass.
+    fn strikes(
+        &mut self,
+        connection: &mut Connection,
+        side: usize,
+        tcp: &Tcp<'_>,
+        new_bytes: u32,
+    ) -> Option<u32> {
+        let has_text =
+            |text: &str| side == OPENER && memchr::memmem::find(tcp.payload, text.as_bytes()).is_some();
+        let request = self.rule.request.as_deref();
+        let is_opportunity = match self.rule.mishap {
+            Mishap::End | Mishap::Silence => false,
+            Mishap::EndAfter(bytes) => {
+                let counted = connection.marks.entry(self.id).or_default();
+                let left = bytes.saturating_sub(*counted);
+                *counted = counted.saturating_add(new_bytes);
+                return (new_bytes >= left).then_some(left);
+            }
+            Mishap::Hold => request.is_none_or(has_text),
+            Mishap::LoseResponse { .. } if side == OPENER => {
+                connection.marks.extend(request.is_some_and(has_text).then_some((self.id, 0)));
+                false
+            }
+            Mishap::LoseResponse { .. } if request.is_some() => connection.marks.remove(&self.id).is_some(),
+            Mishap::LoseResponse { .. } => connection.awaits_response,
+        };
+        (is_opportunity && self.rng.chance(self.rule.share)).then_some(0)
+    }
+
+    fn hit(&mut self, connection: &mut Connection, outbox: &mut Vec<Outgoing>) {
+        self.hits.count = self.hits.count.saturating_add(1);
+        if self.hits.first.len() < LISTED_MAX {
+            self.hits.first.push(connection.sockets());
+        }
+        connection.state = match self.rule.mishap {
+            Mishap::Hold => State::Held(self.id, Vec::new()),
+            Mishap::Silence | Mishap::LoseResponse { is_silent: true } => State::Silent(self.id),
+            Mishap::End | Mishap::EndAfter(_) | Mishap::LoseResponse { is_silent: false } => {
+                outbox.extend([OPENER, ACCEPTOR].map(|side| connection.reset_for(side, None)));
+                State::Ended
+            }
+        };
+    }
+}
+
+/// The connections through a switch, and the rules for them.
+#[derive(Debug)]
+pub(super) struct Connections {
+    known: BTreeMap<Key, Connection>,
+    sweep_at: usize,
+    rules: Vec<ActiveRule>,
+    last_id: RuleId,
+    rng: Rng,
+    /// What the switch must send before any later frame.
+    pub(super) outbox: Vec<Outgoing>,
+}
+
+impl Connections {
+    pub(super) fn new(seed: u64) -> Self {
+        Connections {
+            known: BTreeMap::new(),
+            sweep_at: SWEEP_MIN,
+            rules: Vec::new(),
+            last_id: RuleId::default(),
+            rng: Rng::fork(seed, "connections"),
+            outbox: Vec::new(),
+        }
+    }
+
+    pub(super) fn add(&mut self, rule: ConnectionRule) -> RuleId {
+        self.last_id.0 += 1;
+        let mut active =
+            ActiveRule { id: self.last_id, rule, hits: Hits::default(), rng: Rng::new(self.rng.next_u64()) };
+        if matches!(active.rule.mishap, Mishap::End | Mishap::Silence) {
+            let open =
+                self.known.values_mut().filter(|it| it.is_established && matches!(it.state, State::Passing));
+            for connection in open {
+                if active.can_hit(connection) && active.rng.chance(active.rule.share) {
+                    active.hit(connection, &mut self.outbox);
+                }
+            }
+        }
+        self.rules.push(active);
+        self.last_id
+    }
+
+    pub(super) fn hits(&self, id: RuleId) -> Hits {
+        self.rules.iter().find(|active| active.id == id).map(|active| active.hits.clone()).unwrap_or_default()
+    }
+
+    pub(super) fn remove(&mut self, id: RuleId) {
+        self.rules.retain(|active| active.id != id);
+        let mut released = Vec::new();
+        for connection in self.known.values_mut() {
+            connection.marks.remove(&id);
+            match &mut connection.state {
+                State::Silent(by) if *by == id => {
+                    connection.state = State::Lost;
+                    // A client that went on waiting would be blamed on the system.
+                    let clients = connection.sides.iter().position(|side| side.end == End::Clients);
+                    self.outbox.extend(clients.map(|side| connection.reset_for(side, None)));
+                }
+                State::Held(by, frames) if *by == id => {
+                    released.append(frames);
+                    connection.state = State::Passing;
+                }
+                _ => {}
+            }
+        }
+        for held in released {
+            if self.lets_pass(held.link, &held.frame) {
+                self.outbox.push(held);
+            }
+        }
+    }
+
+    /// Takes note of a frame, and returns whether it goes on.
+    pub(super) fn lets_pass(&mut self, link: (End, End), frame: &[u8]) -> bool {
+        let Some(tcp) = Tcp::of(frame) else { return true };
+        let key = key(link, &tcp);
+        if tcp.is_syn() {
+            self.greet(key, link, &tcp);
+            return true;
+        }
+        let Some(connection) = self.known.get_mut(&key) else { return true };
+        let side = if connection.sides[OPENER].end == link.0 { OPENER } else { ACCEPTOR };
+        connection.is_established = true;
+        let new_bytes = connection.new_bytes(side, &tcp);
+        if new_bytes > 0 && matches!(connection.state, State::Passing) {
+            for active in &mut self.rules {
+                if active.can_hit(connection)
+                    && let Some(passing) = active.strikes(connection, side, &tcp, new_bytes)
+                {
+                    if passing > 0 {
+                        let frame = tcp.without_last((new_bytes - passing) as usize);
+                        self.outbox.push(Outgoing { link, frame, is_forged: true });
+                        connection.advance(side, passing);
+                    }
+                    active.hit(connection, &mut self.outbox);
+                    break;
+                }
+            }
+        }
+        match &mut connection.state {
+            State::Passing => {
+                connection.advance(side, new_bytes);
+                if tcp.is_reset() || tcp.is_fin() && connection.finish(side) {
+                    self.known.remove(&key);
+                }
+                return true;
+            }
+            State::Held(_, frames) if frames.len() < HELD_FRAMES_MAX => {
+                frames.push(Outgoing { link, frame: frame.to_vec(), is_forged: false });
+            }
+            State::Lost | State::Ended if !tcp.is_reset() => {
+                self.outbox.push(connection.reset_for(side, Some(tcp.acknowledged)));
+            }
+            _ => {}
+        }
+        false
+    }
+
+    /// Takes note of a SYN or SYN-ACK. Unless it is a repetition, an earlier connection on these ports is over.
+    fn greet(&mut self, key: Key, link: (End, End), tcp: &Tcp<'_>) {
+        let first = tcp.sequence.wrapping_add(1);
+        if self.known.get(&key).is_some_and(|known| known.sides.iter().any(|side| side.first == first)) {
+            return;
+        }
+        self.known.remove(&key);
+        if self.known.len() >= self.sweep_at {
+            self.known.retain(|_, known| known.is_established && !matches!(known.state, State::Ended));
+            self.sweep_at = SWEEP_MIN.max(2 * self.known.len());
+        }
+        if tcp.is_ack() {
+            self.known.insert(key, Connection::accepted(link, tcp));
+        }
+    }
+}
