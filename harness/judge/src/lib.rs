@@ -7,6 +7,7 @@ mod availability;
 mod checking;
 mod client_exits;
 mod coverage;
+mod crash_test;
 mod early;
 mod end_state;
 mod exceptions;
@@ -46,7 +47,9 @@ pub use timing::is_time_bound;
 pub mod internal {
     pub use ordeal_report::internal::left_out;
 
+    pub use crate::crash_test::CRASH;
     pub use crate::obligations::skipped_faults;
+    pub use crate::recovery::RECOVERY;
     pub use crate::session::is_undecided;
 
     pub use crate::timing::is_about_time;

@@ -21,7 +21,7 @@ pub use self::faults::skipped_faults;
 use self::files::Indexes;
 use self::read_back::FinalReads;
 use self::tally::Tally;
-use crate::assertions;
+use crate::{assertions, crash_test};
 
 /// The name of the finding.
 const NAME: &str = "obligations";
@@ -90,6 +90,7 @@ impl Intake for Evidence<'_> {
                 Obligation::ReadBack if reached_its_end(events) => {
                     self.reads.unmet(events, is_recorded, &mut tally)
                 }
+                Obligation::Faults if crash_test::is_recovery(events) => Vec::new(),
                 Obligation::Faults => faults::unmet(plan, events, is_recorded, &mut tally),
                 Obligation::Assertions => assertions::not_understood(&self.of_harness),
                 Obligation::History => files::unmet_in_history(&self.indexes, events),

@@ -24,7 +24,7 @@ use crate::exceptions::{self, FATAL_LINE};
 use crate::node_logs::Life;
 
 /// The finding.
-pub(crate) const RECOVERY: &str = "recovery";
+pub const RECOVERY: &str = "recovery";
 /// The most characters of an exception in a message.
 const SHOWN: usize = 200;
 

@@ -20,7 +20,7 @@ use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
 use crate::obligations::{self, Obligations};
 use crate::recovery::{RECOVERY, Recovered};
-use crate::{assertions, end_state, load_output, logs, panics, session, speed, stalls, surplus};
+use crate::{assertions, crash_test, end_state, load_output, logs, panics, session, speed, stalls, surplus};
 
 /// The finding about a run that did not reach its end.
 pub const COMPLETE: &str = "complete";
@@ -222,6 +222,9 @@ fn findings(dir: &RunDir, plan: &Plan, checkers: &RunCheckers<'_>, file: &mut Hi
     let of_files = of_files(dir, plan, &file.history);
     findings.extend(of_files.filter(|finding| session.is_none() || finding.checker != Plan::LOAD));
     findings.extend(session);
+    if crash_test::is_recovery(&file.history.events) {
+        crash_test::narrow(&mut findings);
+    }
     findings
 }
 

@@ -1,9 +1,9 @@
 //! One round of final reads. Each read is repeated until it succeeds or the time is up.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ordeal_core::EventKind;
+use ordeal_core::{CLIENT_EXITED, EventKind};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -25,6 +25,8 @@ pub(crate) struct Round {
     /// The nodes that did not become ready in all that time. Their reads are not repeated.
     pub(crate) unready: Vec<usize>,
     pub(crate) stop: watch::Receiver<bool>,
+    /// The first read that the system refused until the deadline, with its error.
+    pub(crate) refused: Arc<OnceLock<String>>,
 }
 
 impl Round {
@@ -64,6 +66,10 @@ impl Round {
                     || Instant::now() >= self.deadline
                     || *self.stop.borrow()
                 {
+                    let is_systems = |why: &String| client_errors == 0 && !why.starts_with(CLIENT_EXITED);
+                    if let Some(why) = ended.error.filter(is_systems) {
+                        self.refused.get_or_init(|| format!("`{}`: {why}", op.f));
+                    }
                     overtime += begun.max(self.deadline).elapsed();
                     break;
                 }

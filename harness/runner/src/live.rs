@@ -8,6 +8,7 @@ mod exec;
 mod faults;
 mod lifecycle;
 mod load;
+pub(crate) mod recovery;
 mod requested;
 pub(crate) mod stack;
 mod status;
@@ -20,12 +21,13 @@ use std::time::Duration;
 use ordeal_core::internal::{NodeNames, Obligation};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    BoxFuture, Check, CheckTime, Cluster, ClusterSpec, HarnessEvent, Phase, Plan, RunEvent, Topology,
+    BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, Phase, Plan, RunEvent, Topology,
 };
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
+use self::lifecycle::{AtSetup, Setup};
 pub use self::requested::{Healed, Injected};
 pub use self::status::{NodeState, NodeStatus};
 use crate::assertions::Follower;
@@ -95,23 +97,36 @@ impl LiveCluster {
     /// # Errors
     /// If the history or the network cannot be created.
     pub fn create(config: RunConfig) -> BoxFuture<'static, Result<Self, RunError>> {
+        Self::continuing(config, Vec::new())
+    }
+
+    /// The same with a history that begins with these events, if there are any.
+    fn continuing(config: RunConfig, past: Vec<Event>) -> BoxFuture<'static, Result<Self, RunError>> {
         // Boxed, like the other large calls, so that it is compiled in this crate only.
         Box::pin(async move {
             let (recorder, journal) = Recorder::start(&config.dir.history())?;
+            let journal = journal.continuing_at(past.last().map_or(0, |event| event.time));
             config.progress.enter(Phase::Start, None);
-            journal.note(&HarnessEvent::Phase(Phase::Start)).await?;
             let topology = config.target.topology();
             config.progress.names.get_or_init(|| NodeNames::of(&topology));
-            if topology != Topology::default() {
-                journal.note_run(RunEvent::Topology(topology.clone())).await?;
+            if past.is_empty() {
+                journal.note(&HarnessEvent::Phase(Phase::Start)).await?;
+                if topology != Topology::default() {
+                    journal.note_run(RunEvent::Topology(topology.clone())).await?;
+                }
+                if let Some(declaration) = config.workload.declaration() {
+                    journal.note_run(RunEvent::Workload(declaration)).await?;
+                }
+                journal.record(Obligation::event(journal.now())).await?;
             }
-            if let Some(declaration) = config.workload.declaration() {
-                journal.note_run(RunEvent::Workload(declaration)).await?;
-            }
-            journal.record(Obligation::event(journal.now())).await?;
             let spec = cluster_spec(config.plan.nodes, config.plan.joining, &config.dir);
             let shared = SharedState::of(&spec);
             let driver = lifecycle::build(&config, &spec, &journal, &shared)?;
+            let clients = Arc::new(Clients::new(&config, spec.clone(), journal.clone(), shared));
+            clients.recall(&past);
+            for event in past {
+                journal.record(event).await?;
+            }
             let (mut tasks, stalls) = (JoinSet::new(), journal.clone());
             let nodes: Vec<String> = spec.nodes.iter().map(|node| node.id.clone()).collect();
             let assertions = Follower::new(journal.clone(), &config.dir, &nodes)?;
@@ -126,7 +141,7 @@ impl LiveCluster {
             let workload_plan = topology.workload_plan(&config.plan);
             let generator = config.workload.generator(&workload_plan);
             Ok(LiveCluster {
-                clients: Arc::new(Clients::new(&config, spec, journal.clone(), shared)),
+                clients,
                 source: Arc::new(Source::new(generator, config.plan.rate, config.plan.seed)),
                 config,
                 topology,
@@ -181,11 +196,15 @@ impl LiveCluster {
     /// # Errors
     /// Why the system did not come up. The nodes that were started keep running, so that they can be examined.
     pub fn start(&self) -> BoxFuture<'_, Result<(), RunError>> {
+        self.start_with(&|| Setup::Run)
+    }
+
+    fn start_with<'a>(&'a self, setup: AtSetup<'a>) -> BoxFuture<'a, Result<(), RunError>> {
         Box::pin(async move {
             let Some(driver) = &self.driver else { return Ok(()) };
             let mut interrupt = self.config.interrupt.clone();
             let started = tokio::select! {
-                started = lifecycle::start(&self.config, &driver.cluster) => started,
+                started = lifecycle::start(&self.config, &driver.cluster, setup) => started,
                 Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => {
                     Err(RunError::Start("it was interrupted".to_owned()))
                 }

@@ -12,7 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{Client, ClusterSpec, EndState, Op, Outcome, Target, TargetError, Topology, Workload};
+use ordeal_core::{
+    Client, ClusterSpec, EndState, Event, EventKind, Op, Outcome, Target, TargetError, Topology, Workload,
+};
 use tokio::time::Instant;
 
 pub(crate) use self::source::Source;
@@ -84,6 +86,23 @@ impl Clients {
             parked: Mutex::default(),
             end_state: config.workload.end_state(&topology.workload_plan(&config.plan)).map(Mutex::new),
             topology,
+        }
+    }
+
+    /// Takes over from the clients of an earlier history, all of whose operations have ended.
+    pub(crate) fn recall(&self, events: &[Event]) {
+        let mut open = BTreeMap::new();
+        for event in events {
+            let Some(process) = event.process.client() else { continue };
+            self.next_process.fetch_max(process + 1, Ordering::Relaxed);
+            if event.kind == EventKind::Invoke {
+                open.insert(
+                    process,
+                    Op { f: event.f.clone(), key: event.key.clone(), value: event.value.clone() },
+                );
+            } else if let (Some(op), Some(mut end_state)) = (open.remove(&process), self.end_state()) {
+                end_state.observe(&op, event);
+            }
         }
     }
 

@@ -46,6 +46,8 @@ pub struct Journal {
     events: mpsc::Sender<Event>,
     failure: watch::Receiver<Option<RecorderError>>,
     origin: Instant,
+    /// The time of the history at `origin`.
+    origin_ns: u64,
     subscribers: broadcast::Sender<Event>,
     /// Whether subscribers also get the completions of operations.
     with_operations: Arc<AtomicBool>,
@@ -56,7 +58,12 @@ pub struct Journal {
 impl Journal {
     /// Nanoseconds since the start of the run: the only clock of the history.
     pub fn now(&self) -> u64 {
-        self.origin.elapsed().as_nanos() as u64
+        self.origin_ns + self.origin.elapsed().as_nanos() as u64
+    }
+
+    /// A new journal whose clock goes on from this time.
+    pub(crate) fn continuing_at(self, origin_ns: u64) -> Self {
+        Journal { origin_ns, ..self }
     }
 
     /// Records an event; its index is assigned when it is written.
@@ -164,6 +171,7 @@ impl Recorder {
             events,
             failure,
             origin: Instant::now(),
+            origin_ns: 0,
             subscribers: broadcast::Sender::new(QUEUE_SUBSCRIBED),
             with_operations: Arc::default(),
             written_until,

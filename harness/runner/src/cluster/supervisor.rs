@@ -40,6 +40,11 @@ impl LocalCluster {
         })
     }
 
+    /// Takes every node to have been started so often, which decides its process ids.
+    pub(crate) fn assume_starts(&self, starts: u64) {
+        (0..self.nodes.len()).for_each(|node| self.state(node).starts = starts);
+    }
+
     /// Whether a node is down and will not come back by itself.
     pub(super) fn stays_down(&self, node: usize) -> bool {
         let is_starting = self.nodes[node].starting.try_lock().is_err();

@@ -1,5 +1,6 @@
 //! Heals and observes the system: reads until its replicas have caught up, records their end state, and tries a write.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{Ask, BoxFuture, CheckTime, Cluster, HarnessEvent, Next, Outcome, Phase, RunEvent};
@@ -12,7 +13,7 @@ use crate::pause::{Backoff, wait_until};
 use crate::{RunConfig, RunError};
 
 /// How long replicas that are behind may make no progress.
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The shortest pause between two rounds of reads. Later it is a quarter of the time so far.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// After this time, the progress says what the run waits for.
@@ -51,7 +52,7 @@ impl LiveCluster {
                 return Ok(self.journal.note(&HarnessEvent::Interrupted).await?);
             }
             self.run_checks(CheckTime::Healed, interrupt).await;
-            write(self).await
+            write(self).await.map(drop)
         })
     }
 }
@@ -74,14 +75,14 @@ async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunErro
     let deadline = Instant::now() + plan.ready_timeout();
     let patience = if has_processes { CATCH_UP_TIMEOUT } else { Duration::ZERO };
     let (only_primary, stop) = (plan.only_primary_answers(), config.interrupt.clone());
-    let round = Round { deadline, only_primary, unready: unready.to_vec(), stop };
+    let round = Round { deadline, only_primary, unready: unready.to_vec(), stop, refused: Arc::default() };
     read_until_settled(cluster, patience, &round).await?;
     cluster.enter(Phase::FinalReads).await?;
     read(cluster, &Round { deadline: deadline.max(Instant::now() + LAST_ROUND), ..round }).await
 }
 
 /// Reads at least once, because a write that timed out may remain half-finished until a read completes it.
-async fn read_until_settled(
+pub(super) async fn read_until_settled(
     cluster: &LiveCluster,
     patience: Duration,
     round: &Round,
@@ -114,7 +115,7 @@ async fn read_until_settled(
 }
 
 /// Runs one round of final reads.
-async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), RunError> {
+pub(super) async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), RunError> {
     let (config, plan, clients) = (&cluster.config, &cluster.workload_plan, &cluster.clients);
     let reads = clients
         .end_state()
@@ -122,8 +123,9 @@ async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), RunError> {
     round.run(clients, Source::new(reads, None, plan.seed)).await
 }
 
-/// Tries the workload's final write on one node after another, until it succeeds or the time is up.
-async fn write(cluster: &LiveCluster) -> Result<(), RunError> {
+/// Tries the workload's final write on one node after another, until it succeeds or the time is up. Returns the number
+/// of attempts, or why the last one has failed.
+pub(super) async fn write(cluster: &LiveCluster) -> Result<Result<u64, String>, RunError> {
     let (config, plan, clients) = (&cluster.config, &cluster.workload_plan, &cluster.clients);
     let (begun, mut backoff) = (Instant::now(), Backoff::default());
     for (attempt, place) in (0..).zip((0..clients.serving.len()).cycle()) {
@@ -141,12 +143,14 @@ async fn write(cluster: &LiveCluster) -> Result<(), RunError> {
         if error.is_none() || begun.elapsed() >= plan.ready_timeout() || *config.interrupt.borrow() {
             config.progress.wait(None);
             let operation = clients.name(&op, place);
-            return Ok(cluster.journal.note_run(RunEvent::FinalWrite { operation, after_ms, error }).await?);
+            let written = error.as_ref().map_or(Ok(attempt + 1), |why| Err(format!("{operation}: {why}")));
+            cluster.journal.note_run(RunEvent::FinalWrite { operation, after_ms, error }).await?;
+            return Ok(written);
         }
         if begun.elapsed() >= EXPLAIN_AFTER {
             config.progress.wait(Some("the healed system accepts no write yet".to_owned()));
         }
         backoff.wait().await;
     }
-    Ok(())
+    Ok(Ok(0))
 }

@@ -13,6 +13,19 @@ use crate::drive::Driver;
 use crate::sandbox::{Network, Wiring};
 use crate::{Journal, RunConfig, RunError};
 
+/// What a start does when nodes are ready for their setup.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Setup {
+    Run,
+    /// Their data has it already.
+    Skip,
+    /// The start ends here.
+    Stop,
+}
+
+/// Called before the setup of each role, and of the system.
+pub(super) type AtSetup<'a> = &'a (dyn Fn() -> Setup + Sync);
+
 /// Builds the network of a cluster whose nodes are all down. `None` for a target without processes.
 pub(super) fn build(
     config: &RunConfig,
@@ -45,7 +58,7 @@ pub(super) fn build(
 }
 
 /// Prepares the faults, starts the nodes role by role, and sets the system up.
-pub(super) async fn start(config: &RunConfig, handle: &Handle) -> Result<(), RunError> {
+pub(super) async fn start(config: &RunConfig, handle: &Handle, setup: AtSetup<'_>) -> Result<(), RunError> {
     let (cluster, topology) = (&handle.0, config.target.topology());
     let spec = cluster.spec();
     for fault in &config.faults {
@@ -60,14 +73,21 @@ pub(super) async fn start(config: &RunConfig, handle: &Handle) -> Result<(), Run
     }
     let is_service = |node| handle.container(node).is_some_and(|it| it.details.service.is_some());
     if (0..spec.founders).all(is_service) {
-        start_services(config, cluster, std::mem::take(&mut stages).concat()).await?;
+        start_services(config, cluster, std::mem::take(&mut stages).concat(), setup).await?;
     }
     for stage in stages {
         let nodes = stage.iter().flat_map(|role| &role.nodes).copied();
         start_nodes(config, cluster, nodes.filter(|&node| node < spec.founders).collect()).await?;
         for role in stage {
-            config.target.set_up_role(role, spec).await.map_err(RunError::Start)?;
+            match setup() {
+                Setup::Run => config.target.set_up_role(role, spec).await.map_err(RunError::Start)?,
+                Setup::Skip => {}
+                Setup::Stop => return Ok(()),
+            }
         }
+    }
+    if setup() != Setup::Run {
+        return Ok(());
     }
     config.target.set_up(spec).await.map_err(RunError::Start)?;
     for fault in &config.faults {
@@ -84,6 +104,7 @@ async fn start_services(
     config: &RunConfig,
     cluster: &Arc<LocalCluster>,
     mut waiting: Vec<&Role>,
+    setup: AtSetup<'_>,
 ) -> Result<(), RunError> {
     let mut starting = JoinSet::new();
     let mut ready = Vec::new();
@@ -100,7 +121,11 @@ async fn start_services(
         }
         let Some(started) = starting.join_next().await else { return Ok(()) };
         let role = started.map_err(|e| RunError::Harness(e.to_string()))??;
-        config.target.set_up_role(&role, cluster.spec()).await.map_err(RunError::Start)?;
+        match setup() {
+            Setup::Run => config.target.set_up_role(&role, cluster.spec()).await.map_err(RunError::Start)?,
+            Setup::Skip => {}
+            Setup::Stop => return Ok(()),
+        }
         ready.push(role.name);
     }
 }

@@ -114,7 +114,7 @@ impl LiveCluster {
     }
 
     /// Prepares the system for the workload's operations, once.
-    async fn open(&self) -> Result<(), RunError> {
+    pub(super) async fn open(&self) -> Result<(), RunError> {
         let opening = || {
             let ops = self.config.workload.opening(&self.workload_plan);
             self.clients.open(ops, &self.config.interrupt, self.contact_deadline())

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use ordeal_core::{BoxFuture, Cluster, Container};
 
-use super::{LiveCluster, lifecycle};
+use super::LiveCluster;
+use super::lifecycle::{self, Setup};
 use crate::cluster::OnExit;
 use crate::listening::{listening, peers};
 use crate::{Phase, RunConfig, RunError};
@@ -51,7 +52,7 @@ pub fn renew(cluster: &LiveCluster) -> BoxFuture<'_, Result<(), RunError>> {
             tokio::fs::remove_dir_all(&folder).await.map_err(failed)?;
         }
         // The faults are prepared already.
-        lifecycle::start(&RunConfig { faults: Vec::new(), ..config.clone() }, nodes).await?;
+        lifecycle::start(&RunConfig { faults: Vec::new(), ..config.clone() }, nodes, &|| Setup::Run).await?;
         for fault in &config.faults {
             fault.started(nodes).await.map_err(|why| RunError::Prepare { fault: fault.name(), why })?;
         }

@@ -25,7 +25,8 @@ pub(super) fn mount_root(
     fs::create_dir(&root)?;
     // A node stays with the layer of its first start.
     let is_unused = layer.as_ref().is_some_and(|layer| !layer.join(CHANGES).exists());
-    if let Some(on_disk) = layer_on_disk.as_ref().filter(|on_disk| is_unused && has_disk(on_disk)) {
+    // In a crash test, an ordinary folder has what a disk has left.
+    if let Some(on_disk) = layer_on_disk.as_ref().filter(|it| is_unused && (has_disk(it) || it.exists())) {
         if [on_disk, &on_disk.join(CHANGES)].iter().any(|folder| folder.is_symlink()) {
             return Err(io::Error::other(format!("a symbolic link has replaced {}", on_disk.display())));
         }

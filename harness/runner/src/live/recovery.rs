@@ -1,0 +1,180 @@
+//! The steps of a recovery: a cluster starts on the files that a crash has left, and continues the history up to it.
+//!
+//! create → start → read → (catch up) → final reads → check → write. A step that the system refuses for the plan's
+//! `ready_timeout` returns why.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use ordeal_core::{BoxFuture, CheckTime, Event, Phase};
+use tokio::time::Instant;
+
+use super::LiveCluster;
+use super::end_state::{self, CATCH_UP_TIMEOUT};
+use super::lifecycle::Setup;
+use crate::final_reads::Round;
+use crate::{RunConfig, RunError};
+
+/// The interval at which the nodes are asked whether one has exited.
+const EXIT_POLL: Duration = Duration::from_millis(20);
+
+/// How far the system had come when it crashed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stage {
+    /// The first start. The setup follows the recovery.
+    Starting,
+    /// The setup, which runs only once. So nothing can follow the start of the first nodes.
+    SettingUp,
+    /// The workload's opening operations, which are repeated.
+    Opening,
+    /// The load, or the stop.
+    Serving,
+}
+
+/// How a start has ended.
+#[derive(Debug)]
+pub enum Start {
+    /// With the time of the history at which a setup began, or else at which the nodes were ready.
+    Ready(u64),
+    /// A node was not ready in time.
+    Late(String),
+    /// A node has exited, or could not be started.
+    Failed(String),
+}
+
+/// Like [`LiveCluster::start`]. Returns the time of the history at which the setup began.
+///
+/// # Errors
+/// Why the system did not come up.
+pub async fn start_timing_setup(cluster: &LiveCluster) -> Result<u64, RunError> {
+    let began_ns = OnceLock::new();
+    let time = || *began_ns.get_or_init(|| cluster.journal.now());
+    let at_setup = || {
+        time();
+        Setup::Run
+    };
+    cluster.start_with(&at_setup).await.map(|()| time())
+}
+
+/// Runs the workload's opening operations.
+///
+/// # Errors
+/// If one does not succeed.
+pub async fn open(cluster: &LiveCluster) -> Result<(), RunError> {
+    cluster.open().await
+}
+
+/// A cluster after a crash of all its nodes.
+pub struct Recovery {
+    cluster: LiveCluster,
+    stage: Stage,
+}
+
+/// The inner error is why the system has refused.
+type Step<'a, T> = BoxFuture<'a, Result<Result<T, String>, RunError>>;
+
+#[allow(clippy::missing_errors_doc, reason = "each step fails if the harness does")]
+impl Recovery {
+    /// `past`: the history until the nodes are started again.
+    pub async fn create(config: RunConfig, past: Vec<Event>, stage: Stage) -> Result<Self, RunError> {
+        Ok(Recovery { cluster: LiveCluster::continuing(config, past).await?, stage })
+    }
+
+    /// The cluster, which the caller must stop.
+    pub fn cluster(&self) -> &LiveCluster {
+        &self.cluster
+    }
+
+    /// Starts the nodes role by role, with the process ids that follow so many starts.
+    pub fn start(&self, earlier_starts: u64) -> BoxFuture<'_, Result<Start, RunError>> {
+        Box::pin(async move {
+            let cluster = &self.cluster;
+            cluster.driver()?.cluster.0.assume_starts(earlier_starts);
+            cluster.enter(Phase::Settle).await?;
+            let began = Instant::now();
+            let setup = if self.stage == Stage::SettingUp { Setup::Stop } else { Setup::Skip };
+            let started = match self.stage {
+                Stage::Starting => start_timing_setup(cluster).await,
+                _ => cluster.start_with(&|| setup).await.map(|()| cluster.journal.now()),
+            };
+            let is_late = began.elapsed() >= cluster.config.plan.ready_timeout();
+            match started {
+                Err(RunError::Start(why)) => Ok(if is_late { Start::Late(why) } else { Start::Failed(why) }),
+                started => started.map(Start::Ready),
+            }
+        })
+    }
+
+    /// Waits until a node has exited for good, and describes it. All must have been started.
+    pub async fn exit(&self) -> String {
+        loop {
+            tokio::time::sleep(EXIT_POLL).await;
+            if let Some(driver) = &self.cluster.driver
+                && let Some(&node) = driver.cluster.0.exited().first()
+            {
+                return driver.cluster.0.describe(node);
+            }
+        }
+    }
+
+    /// Reads everything once. Returns whether the replicas agree, and have all that was acknowledged.
+    pub fn read(&self) -> Step<'_, bool> {
+        Box::pin(async move {
+            let cluster = &self.cluster;
+            if self.stage == Stage::Serving {
+                let _ = cluster.load.opened.set(());
+            }
+            match cluster.open().await {
+                Err(RunError::NoContact(why)) => return Ok(Err(why)),
+                opened => opened?,
+            }
+            let round = self.round(cluster.config.plan.ready_timeout());
+            end_state::read(cluster, &round).await?;
+            Ok(round.refused.get().cloned().map_or(Ok(self.is_complete()), Err))
+        })
+    }
+
+    /// Reads until the replicas have caught up, for at most `timeout`. Returns whether they have.
+    pub fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<bool, RunError>> {
+        Box::pin(async move {
+            end_state::read_until_settled(&self.cluster, CATCH_UP_TIMEOUT, &self.round(timeout)).await?;
+            Ok(self.is_complete())
+        })
+    }
+
+    /// Records the end state.
+    pub fn final_reads(&self) -> Step<'_, ()> {
+        Box::pin(async move {
+            self.cluster.enter(Phase::FinalReads).await?;
+            Ok(self.read().await?.map(drop))
+        })
+    }
+
+    /// Runs the user's checks of the healed system, first those that may take time to hold.
+    pub fn check(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let RunConfig { plan, interrupt, .. } = &self.cluster.config;
+            self.cluster.run_those(|check| plan.within_ms(check).is_some(), interrupt).await;
+            self.cluster.run_checks(CheckTime::Healed, interrupt).await;
+        })
+    }
+
+    /// Tries the workload's final write, and returns the number of attempts.
+    pub fn write(&self) -> Step<'_, u64> {
+        Box::pin(end_state::write(&self.cluster))
+    }
+
+    fn is_complete(&self) -> bool {
+        self.cluster.clients.end_state().is_none_or(|state| state.outstanding() == 0)
+    }
+
+    fn round(&self, timeout: Duration) -> Round {
+        Round {
+            deadline: Instant::now() + timeout,
+            only_primary: self.cluster.workload_plan.only_primary_answers(),
+            unready: Vec::new(),
+            stop: self.cluster.config.interrupt.clone(),
+            refused: Arc::default(),
+        }
+    }
+}
