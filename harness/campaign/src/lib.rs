@@ -5,6 +5,7 @@
 
 pub mod audit;
 mod causes;
+mod crashes;
 pub mod explore;
 mod failures;
 mod fatal_line;
@@ -34,4 +35,9 @@ pub use violations::{Example, Violation, Violations};
 pub mod internal {
     pub use crate::causes::{Cause, Impact, KEPT_RUNS, Symptom, Variant, Variants};
     pub use crate::fatal_line::general_line;
+
+    /// The crashes of a recorded run.
+    pub mod crashes {
+        pub use crate::crashes::*;
+    }
 }

@@ -1,5 +1,6 @@
 //! The command line.
 
+mod crash_test;
 mod generate;
 mod history;
 mod many;
@@ -18,6 +19,7 @@ use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use ordeal_core::names;
 use ordeal_planner::NODES_MAX;
 
+pub(crate) use self::crash_test::{Crash, CrashTestArgs};
 pub(crate) use self::generate::{GenerateArgs, HistoryFormat, KeyDistribution};
 pub(crate) use self::history::{CheckArgs, ExportArgs, ExportFormat, ReportArgs, ShowArgs};
 pub(crate) use self::many::{AuditArgs, CompareArgs, MergeArgs, RepeatArgs, SearchArgs, ShrinkArgs};
@@ -60,6 +62,7 @@ With a Compose file in this folder:
 With a manifest:
   ordeal new target mine                  an example to adapt
   ordeal run --target ./mine              clients, faults and a verdict
+  ordeal crash-test --target ./mine       every crash of one run
 
 Exit codes:
   0  valid                    1  a violation was found
@@ -84,7 +87,9 @@ pub(crate) enum Command {
     Shrink(ShrinkArgs),
     /// Run many different plans within a time budget and list the distinct violations
     Search(SearchArgs),
-    /// Combine the parts of a search or an audit that ran on several machines
+    /// Record one run of a system or any program, and try the states that a kill or a power loss could leave
+    CrashTest(Box<CrashTestArgs>),
+    /// Combine the parts of a search, a crash test or an audit that ran on several machines
     Merge(MergeArgs),
     /// Check a recorded run again, or any history file
     Check(CheckArgs),
@@ -141,6 +146,13 @@ pub(crate) enum Command {
     /// Enter a sandbox and leave it (`doctor` does this)
     #[command(hide = true, name = "__sandbox-probe")]
     SandboxProbe,
+    /// Record a run, or try one state (`crash-test` does this)
+    #[command(hide = true, name = ordeal_executor::crash_test::TRIAL_COMMAND)]
+    CrashTrial {
+        /// The folder with the order
+        #[arg(long)]
+        out: PathBuf,
+    },
     /// Makes time run faster and exits
     #[command(name = "__speed-probe", hide = true)]
     SpeedProbe,

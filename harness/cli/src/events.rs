@@ -11,12 +11,14 @@ use ordeal_executor::quote::argument;
 use ordeal_executor::{Event, Events, Executor, RunOutcome};
 use ordeal_os::mutex::lock;
 use ordeal_planner::this_program;
+use ordeal_report::{count, thousands};
 
 use crate::progress::{Counted, Watcher, print_above};
 use crate::terminal::{eprint, warn};
 
 /// The progress that is being shown.
 static WATCHER: Mutex<Option<Watcher>> = Mutex::new(None);
+static STATUS: Mutex<String> = Mutex::new(String::new());
 static BAR: Mutex<Option<Counted>> = Mutex::new(None);
 
 pub(crate) fn events() -> Events {
@@ -123,6 +125,22 @@ pub(crate) fn show(event: Event<'_>) {
         Event::NotShrunk(anomaly, error) => {
             note(format!("`{anomaly}` was not shrunk: {}", error.with_causes()));
         }
+        Event::CrashRecordingBegan(dir) => note(format!("recording one run, in {}", dir.display())),
+        Event::CrashTrialsBegan { calls, left } => {
+            note(format!(
+                "trying the crashes of {} for up to {} s",
+                count(calls, "file call"),
+                left.as_secs()
+            ));
+        }
+        Event::CrashesTried { after_s, states, failed } => {
+            *lock(&STATUS) =
+                format!("{after_s:>5} s  {} tried, {} failed", count(states, "state"), thousands(failed));
+            lock(&WATCHER).get_or_insert_with(|| Watcher::status(&STATUS));
+        }
+        Event::CrashFound { after_s, sentence, saved } => {
+            timed(after_s, format!("found, in {}: {sentence}", saved.display()));
+        }
         Event::ShrinkBegan { run, dir } => note(format!("shrinking {} in {}", run.display(), dir.display())),
         Event::ShrinkSlowed(anomaly) => {
             note(format!("`{anomaly}` is about time, so all runs have the normal speed"));
@@ -171,7 +189,7 @@ fn note(text: impl Display) {
 }
 
 fn timed(after_s: u64, text: impl Display) {
-    eprint(&format!("{after_s:>5} s  {text}"));
+    print_above(&format!("{after_s:>5} s  {text}"));
 }
 
 fn announce(plan: &Plan, target: &str, dir: &Path) {

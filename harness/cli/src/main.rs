@@ -67,6 +67,8 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         Command::Repeat(args) => commands::campaigns::repeat(&args),
         Command::Shrink(args) => commands::campaigns::shrink(&args),
         Command::Search(args) => commands::campaigns::search(&args),
+        Command::CrashTest(args) => commands::crash_test::main(&args),
+        Command::CrashTrial { out } => commands::crash_test::trial(&out),
         Command::Merge(args) => commands::campaigns::merge(&args),
         Command::Check(args) => commands::check::main(&args),
         Command::Compare(args) => commands::campaigns::compare(&args),

@@ -52,7 +52,15 @@ impl Watcher {
     pub(crate) fn judging(reading: Reading) -> Self {
         Watcher::spawn(move |done| match is_live() {
             true => on_terminal("{spinner} {elapsed:>4} {wide_msg}", || reading_line(&reading), done),
-            false => in_intervals(&reading, done),
+            false => in_intervals(|| format!("ordeal: {}", reading_line(&reading)), done),
+        })
+    }
+
+    /// Starts to show a line that somebody else keeps up to date.
+    pub(crate) fn status(line: &'static Mutex<String>) -> Self {
+        Watcher::spawn(move |done| match is_live() {
+            true => on_terminal("{spinner} {wide_msg}", || lock(line).clone(), done),
+            false => in_intervals(|| lock(line).clone(), done),
         })
     }
 
@@ -149,13 +157,13 @@ fn on_terminal(template: &str, mut line: impl FnMut() -> String, done: &AtomicBo
     bar.finish_and_clear();
 }
 
-/// Prints a line every [`LINE_INTERVAL`], and therefore none if reading takes less time.
-fn in_intervals(reading: &Reading, done: &AtomicBool) {
+/// Prints a line every [`LINE_INTERVAL`], and therefore none if the work takes less time.
+fn in_intervals(line: impl Fn() -> String, done: &AtomicBool) {
     let mut last_shown = Instant::now();
     while !done.load(Ordering::Relaxed) {
         if last_shown.elapsed() >= LINE_INTERVAL {
             last_shown = Instant::now();
-            eprint(&format!("ordeal: {}", reading_line(reading)));
+            eprint(&line());
         }
         std::thread::park_timeout(REFRESH);
     }

@@ -93,6 +93,13 @@ pub enum Event<'a> {
     /// An anomaly is repeated at normal speed; without a name, it is the result of shrinking.
     Confirming { after_s: u64, anomaly: Option<&'a str> },
     NotShrunk(&'a str, Error),
+    /// With the directory of the crash test.
+    CrashRecordingBegan(&'a Path),
+    CrashTrialsBegan { calls: u64, left: Duration },
+    /// The counts so far, every few seconds until `ProgressEnded`.
+    CrashesTried { after_s: u64, states: u64, failed: u64 },
+    /// A new cause, or a simpler form of one. Its state is never deleted.
+    CrashFound { after_s: u64, sentence: &'a str, saved: &'a Path },
     ShrinkBegan { run: &'a Path, dir: &'a Path },
     /// All runs have the normal speed, because this anomaly is time-bound.
     ShrinkSlowed(&'a str),

@@ -29,7 +29,7 @@ impl Journal {
         // Other errors mean that the file system has no locks.
         if let Err(TryLockError::WouldBlock) = file.try_lock() {
             return usage(format!(
-                "another search or audit is running in {}: wait for it, or use another --out",
+                "another search, crash test or audit is running in {}: wait for it, or use another --out",
                 folder.display()
             ));
         }

@@ -11,6 +11,7 @@ mod budget;
 pub mod check;
 pub mod compare;
 mod confirm;
+pub mod crash_test;
 mod error;
 mod event;
 mod exit;

@@ -1,4 +1,4 @@
-//! Combines the parts of a search or an audit that ran on several machines.
+//! Combines the parts of a search, a crash test or an audit that ran on several machines.
 //!
 //! Parts are independent: missing and unfinished ones do not change the results of the others, but the whole cannot pass
 //! without them.
@@ -14,12 +14,12 @@ use crate::audit::{self, AuditRequest};
 use crate::error::{Result, usage};
 use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
-use crate::folder;
 use crate::quote::argument;
 use crate::search::found::{Found, portable};
 use crate::tested::{Compare, Tested};
+use crate::{crash_test, folder};
 
-/// A search or an audit without `--shard`.
+/// A campaign without `--shard`.
 const WHOLE: Shard = Shard { part: 1, parts: 1 };
 /// The most missing parts that are named.
 const NAMED_MAX: usize = 20;
@@ -27,6 +27,7 @@ const NAMED_MAX: usize = 20;
 /// The contents of a part's file.
 enum Contents {
     Search(Box<Found>),
+    CrashTest(Box<crash_test::Found>),
     Audit(AuditRequest),
 }
 
@@ -67,13 +68,15 @@ pub fn merge(dirs: &[PathBuf], events: &Events) -> Result<Conclusion> {
 /// Refuses two parts that do not belong together.
 fn expect_same(a: &Part, b: &Part) -> Result<()> {
     let both = format!("{} and {}", a.dir.display(), b.dir.display());
-    let are_searches = [a, b].iter().all(|part| matches!(part.contents, Contents::Search(_)));
+    let have_one_target = [a, b].iter().all(|part| !matches!(part.contents, Contents::Audit(_)));
     let records = a.tested.as_ref().zip(b.tested.as_ref());
-    let is_moved = are_searches && records.is_some() && portable(&a.what) == portable(&b.what);
+    let is_moved = have_one_target && records.is_some() && portable(&a.what) == portable(&b.what);
     if a.what != b.what && !is_moved {
-        return usage(format!("{both} are not parts of the same search or audit: their arguments differ"));
+        return usage(format!(
+            "{both} are not parts of the same search, crash test or audit: their arguments differ"
+        ));
     }
-    let compare = if are_searches { Compare::All } else { Compare::Common };
+    let compare = if have_one_target { Compare::All } else { Compare::Common };
     if let Some(what) = records.and_then(|(a, b)| a.difference(b, compare)) {
         return usage(format!(
             "{both} have not tested the same, so they cannot be merged; what differs: {what}. Run all parts with one \
@@ -95,6 +98,13 @@ fn combine(parts: Vec<Part>) -> Result<Conclusion> {
     if let Contents::Audit(request) = &first.contents {
         return audit::merge(request, &Vec::from_iter(parts.iter().map(|part| part.dir.clone())));
     }
+    let crash_tests = parts.iter().filter_map(|part| match &part.contents {
+        Contents::CrashTest(found) => Some(found.clone().located(&part.dir)),
+        _ => None,
+    });
+    if let Some(all) = crash_tests.reduce(crash_test::Found::merged) {
+        return Ok(all.conclusion(Path::new("")));
+    }
     let mut all: Option<Box<Found>> = None;
     for Part { dir, contents, .. } in parts {
         let Contents::Search(mut found) = contents else { continue };
@@ -111,12 +121,19 @@ fn combine(parts: Vec<Part>) -> Result<Conclusion> {
 fn read(dir: &Path) -> Result<Part> {
     let (shard, what, is_finished, contents) = if let Some(found) = Found::read(dir)? {
         (found.shard, found.what.clone(), found.is_finished, Contents::Search(Box::new(found)))
+    } else if let Some(found) = crash_test::Found::read(dir)? {
+        (
+            found.shard,
+            format!("crash-test {}", found.what),
+            found.is_finished,
+            Contents::CrashTest(Box::new(found)),
+        )
     } else if let Some(Stored { request, finished }) = Stored::read(dir)? {
         folder::expect_plain(dir)?;
         let what = serde_json::to_string(&AuditRequest { shard: None, ..request.clone() })?;
         (request.shard, what, finished.unwrap_or(true), Contents::Audit(request))
     } else {
-        return usage(format!("{} has neither a search nor an audit", dir.display()));
+        return usage(format!("{} has neither a search nor an audit, and no crash test", dir.display()));
     };
     let tested = Tested::read(dir)?;
     Ok(Part { dir: dir.to_owned(), shard: shard.unwrap_or(WHOLE), what, tested, is_finished, contents })
@@ -127,8 +144,11 @@ fn once(mut read: Vec<Part>, events: &Events) -> (Vec<Part>, usize) {
     let of = read.first().map_or(0, |part| part.shard.parts);
     // Of duplicates, one with a violation counts, or else a finished one.
     read.sort_by_key(|part| {
-        let has_violation =
-            matches!(&part.contents, Contents::Search(found) if found.exit() == Exit::Violation);
+        let has_violation = match &part.contents {
+            Contents::Search(found) => found.exit() == Exit::Violation,
+            Contents::CrashTest(found) => found.exit() == Exit::Violation,
+            Contents::Audit(_) => false,
+        };
         Reverse((has_violation, part.is_finished))
     });
     let mut parts: BTreeMap<u32, Part> = BTreeMap::new();

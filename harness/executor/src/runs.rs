@@ -51,11 +51,31 @@ pub(crate) struct Job<Id> {
     pub(crate) speed: Option<u32>,
     /// The arguments of `ordeal run`, without `--out` and `--speed`.
     arguments: Vec<OsString>,
+    helper: Option<Helper>,
 }
+
+/// Another command than `ordeal run`. It has nothing to save, so it is killed where a run would be stopped.
+struct Helper {
+    command: &'static str,
+    prepare: Prepare,
+}
+
+/// Fills the directory of a job, on another thread.
+type Prepare = Box<dyn FnOnce(&Path) -> Result<()> + Send>;
 
 impl<Id> Job<Id> {
     pub(crate) fn new(id: Id, words: impl IntoIterator<Item = impl Into<OsString>>, out: PathBuf) -> Self {
-        Job { id, out, speed: None, arguments: words.into_iter().map(Into::into).collect() }
+        Job { id, out, speed: None, arguments: words.into_iter().map(Into::into).collect(), helper: None }
+    }
+
+    pub(crate) fn of_helper(
+        id: Id,
+        command: &'static str,
+        out: PathBuf,
+        prepare: impl FnOnce(&Path) -> Result<()> + Send + 'static,
+    ) -> Self {
+        let helper = Some(Helper { command, prepare: Box::new(prepare) });
+        Job { id, out, speed: None, arguments: Vec::new(), helper }
     }
 
     /// A run of this plan, at its speed.
@@ -111,6 +131,11 @@ pub(crate) trait Campaign {
     /// Whether the outcome of a run still matters. If not, the run is killed and discarded.
     fn is_wanted(&self, _id: &Self::Id) -> bool {
         true
+    }
+
+    /// Whether `next` has only returned nothing so as not to block, and should be called again at once.
+    fn is_busy(&self) -> bool {
+        false
     }
 }
 
@@ -201,10 +226,18 @@ impl Executor {
                 job.speed = job.speed.map(|wanted| pace.limit(wanted));
                 job.arguments.extend(job.speed.map(|speed| format!("--speed={speed}").into()));
                 let (order, ordered) = watch::channel(Order::GoOn);
-                processes.spawn(run(program.clone(), job.arguments.clone(), job.out.clone(), ordered));
+                let helper = job.helper.take();
+                processes.spawn(run(
+                    program.clone(),
+                    helper,
+                    job.arguments.clone(),
+                    job.out.clone(),
+                    ordered,
+                ));
                 running.push(ActiveRun { job, began: Instant::now(), order });
             }
-            if running.is_empty() {
+            let is_busy = !interrupted && campaign.is_busy();
+            if running.is_empty() && !is_busy {
                 return Ok(interrupted);
             }
             let mut asked_to_stop = interrupt.clone();
@@ -214,7 +247,7 @@ impl Executor {
                     stop(running);
                     continue;
                 }
-                () = tokio::time::sleep(TICK) => continue,
+                () = tokio::time::sleep(if is_busy { Duration::ZERO } else { TICK }) => continue,
             };
             let Some(run) = running.extract_if(.., |run| run.job.out == out).next() else { continue };
             let _ = fs::remove_file(plan_file(&out));
@@ -260,13 +293,19 @@ pub(crate) fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// Runs `ordeal run` to its end, and returns its directory.
+/// Runs `ordeal run` or a helper to its end, and returns its directory.
 async fn run(
     program: PathBuf,
+    helper: Option<Helper>,
     arguments: Vec<OsString>,
     out: PathBuf,
     mut ordered: watch::Receiver<Order>,
 ) -> Result<PathBuf> {
+    let helper_command = helper.as_ref().map(|helper| helper.command);
+    if let Some(Helper { prepare, .. }) = helper {
+        let out = out.clone();
+        tokio::task::spawn_blocking(move || prepare(&out)).await??;
+    }
     let log_file = log(&out);
     let file = fs::File::create(&log_file).at(&log_file)?;
     let mut command = Command::new(program);
@@ -280,7 +319,7 @@ async fn run(
         });
     }
     let mut child = command
-        .arg("run")
+        .arg(helper_command.unwrap_or("run"))
         .args(arguments)
         .arg("--out")
         .arg(&out)
@@ -299,8 +338,10 @@ async fn run(
         match (order, pid) {
             (Order::GoOn, _) | (_, None) => {}
             // An error means that it has just ended.
-            (Order::Stop, Some(pid)) => drop(kill(pid, ordeal_os::signals::to_stop(Signal::SIGTERM))),
-            (Order::Kill, Some(_)) => child.kill().await?,
+            (Order::Stop, Some(pid)) if helper_command.is_none() => {
+                let _ = kill(pid, ordeal_os::signals::to_stop(Signal::SIGTERM));
+            }
+            (Order::Stop | Order::Kill, Some(_)) => child.kill().await?,
         }
         tokio::select! {
             ended = child.wait() => {

@@ -13,13 +13,14 @@ use std::path::{Path, PathBuf};
 use self::digests::Digests;
 use self::record::listed;
 pub(crate) use self::record::{Compare, FILE, Tested};
-pub(crate) use self::subject::Subject;
+use self::subject::Survey;
+pub(crate) use self::subject::{Scripts, Subject};
 use crate::error::{Error, Result, usage};
 use crate::saved;
 
 /// Holds a campaign to what it has tested so far.
 pub(crate) struct Watch {
-    subject: Subject,
+    subject: Box<dyn Survey>,
     digests: Digests,
     file: PathBuf,
     pub(crate) tested: Tested,
@@ -27,13 +28,14 @@ pub(crate) struct Watch {
 
 impl Watch {
     /// Records the subject in the locked folder of a campaign. If that has runs, it refuses another subject than theirs.
-    pub(crate) fn begin(subject: Subject, dir: &Path, has_runs: bool) -> Result<Watch> {
+    pub(crate) fn begin(subject: impl Survey + 'static, dir: &Path, has_runs: bool) -> Result<Watch> {
         let mut digests = Digests::default();
         let now = subject.survey(&mut digests)?;
         let mut tested = Tested::default();
         if has_runs {
             let before = Tested::read(dir)?;
-            if let Some(what) = before.as_ref().and_then(|before| before.difference(&now, subject.compare)) {
+            if let Some(what) = before.as_ref().and_then(|before| before.difference(&now, subject.compare()))
+            {
                 return usage(format!(
                     "the runs in {} have tested something else, so they cannot be continued; what differs: {what}. Use \
                      another --out for each build, or delete the folder to begin again",
@@ -43,7 +45,7 @@ impl Watch {
             tested = before.unwrap_or_else(Tested::unknown);
         }
         tested.extend(now);
-        let watch = Watch { subject, digests, file: dir.join(FILE), tested };
+        let watch = Watch { subject: Box::new(subject), digests, file: dir.join(FILE), tested };
         watch.save()?;
         Ok(watch)
     }
@@ -54,7 +56,7 @@ impl Watch {
     /// [`Error::Changed`] if a program has changed, appeared or gone. Data that has changed is taken for output of the runs.
     pub(crate) fn check(&mut self) -> Result<()> {
         let now = self.subject.survey(&mut self.digests).map_err(|e| Error::Changed(e.with_causes()))?;
-        let changed = self.tested.changed(&now, self.subject.compare).cloned();
+        let changed = self.tested.changed(&now, self.subject.compare()).cloned();
         let (programs, data): (Vec<_>, Vec<_>) =
             changed.partition(|name| self.tested.programs.contains(name) || now.programs.contains(name));
         if let Some(what) = listed(programs) {

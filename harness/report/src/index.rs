@@ -105,7 +105,7 @@ fn time(stamp: &str) -> String {
 }
 
 /// A path, percent-encoded for a link.
-fn address(path: &str) -> String {
+pub(crate) fn address(path: &str) -> String {
     let mut out = String::new();
     for byte in path.bytes() {
         let _ = match byte {

@@ -6,6 +6,7 @@ mod axis;
 mod blamed;
 mod clocks;
 mod compat;
+mod crashes;
 mod cycle;
 mod differences;
 mod driver;
@@ -50,4 +51,9 @@ pub mod internal {
     pub use crate::executions::{COMMAND_TIMES, CommandTimes, Test};
     pub use crate::junit::junit_with_left_out;
     pub use crate::sentence::left_out;
+
+    /// The report of a crash test.
+    pub mod crashes {
+        pub use crate::crashes::{CrashReport, Line, Mark, Section};
+    }
 }

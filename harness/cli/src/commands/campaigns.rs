@@ -60,15 +60,8 @@ pub(crate) fn search(args: &SearchArgs) -> anyhow::Result<Exit> {
 }
 
 fn searched(args: &SearchArgs) -> anyhow::Result<Conclusion> {
-    let mut words: Vec<String> = args.workload.iter().cloned().collect();
-    let flags = [
-        ("--target", &args.target[..]),
-        ("--without", &args.stack.without.services[..]),
-        ("--faults", args.faults.as_slice()),
-    ];
-    for (name, values) in flags {
-        words.extend(values.iter().flat_map(|value| [name.to_owned(), value.clone()]));
-    }
+    let mut words = target_words(args.workload.as_ref(), &args.target, &args.stack.without.services);
+    words.extend(args.faults.iter().flat_map(|faults| ["--faults".to_owned(), faults.clone()]));
     words.extend(args.run.iter().cloned());
     let run = run_arguments(&words)?;
     if sets_plan_or_seed(&run) || run.duration.is_some() || run.dry_run || run.stop_at_violation.is_some() {
@@ -92,7 +85,11 @@ pub(crate) fn merge(args: &MergeArgs) -> anyhow::Result<Exit> {
 }
 
 /// Prints the result of a command, and writes it to the files for CI.
-fn summarise(command: &str, result: anyhow::Result<Conclusion>, files: &Summaries) -> anyhow::Result<Exit> {
+pub(super) fn summarise(
+    command: &str,
+    result: anyhow::Result<Conclusion>,
+    files: &Summaries,
+) -> anyhow::Result<Exit> {
     let conclusion = result.inspect_err(|error| summaries::write_error(files, error))?;
     let text = &conclusion.text;
     let verdict = match conclusion.exit {
@@ -149,8 +146,17 @@ fn conclude(conclusion: &Conclusion) -> Exit {
     conclusion.exit
 }
 
+/// The arguments of `ordeal run` that say what is tested.
+pub(super) fn target_words(workload: Option<&String>, targets: &[String], without: &[String]) -> Vec<String> {
+    let mut words = Vec::from_iter(workload.cloned());
+    for (name, values) in [("--target", targets), ("--without", without)] {
+        words.extend(values.iter().flat_map(|value| [name.to_owned(), value.clone()]));
+    }
+    words
+}
+
 /// Parses arguments of `ordeal run` that another command has received.
-fn run_arguments(words: &[String]) -> anyhow::Result<RunArgs> {
+pub(super) fn run_arguments(words: &[String]) -> anyhow::Result<RunArgs> {
     match Args::try_parse_from(["ordeal", "run"].into_iter().chain(words.iter().map(String::as_str))) {
         Ok(Args { command: Command::Run(run), .. }) => Ok(*run),
         Ok(_) => usage("expected the arguments of `ordeal run`"),
@@ -159,13 +165,13 @@ fn run_arguments(words: &[String]) -> anyhow::Result<RunArgs> {
 }
 
 /// The command for the runs of a campaign. Their images are built once, now.
-fn command(request: RunRequest, words: &[String], builds: bool) -> anyhow::Result<RunCommand> {
+pub(super) fn command(request: RunRequest, words: &[String], builds: bool) -> anyhow::Result<RunCommand> {
     let words = words.iter().filter(|word| *word != "--build").cloned().collect();
     Ok(RunCommand { request: prepared(request, builds)?, words })
 }
 
 /// Whether they set what a campaign chooses for each run: its plan, its directory or its seed.
-fn sets_plan_or_seed(run: &RunArgs) -> bool {
+pub(super) fn sets_plan_or_seed(run: &RunArgs) -> bool {
     run.plan.is_some() || run.cluster.out.is_some() || run.cluster.seed.is_some()
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod bench_runs;
 pub(crate) mod campaigns;
 pub(crate) mod check;
 pub(crate) mod client;
+pub(crate) mod crash_test;
 pub(crate) mod doctor;
 pub(crate) mod export;
 pub(crate) mod fault;

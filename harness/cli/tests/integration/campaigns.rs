@@ -1,6 +1,7 @@
 //! Commands that make many runs: `repeat`, `shrink`, `search`, `merge`, `audit`, `compare`. Against the in-memory target,
 //! whose planted bugs show in every run.
 
+mod crash_commands;
 mod evidence;
 mod library;
 mod tested;

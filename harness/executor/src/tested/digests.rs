@@ -18,7 +18,7 @@ const UNREADABLE: &str = "unreadable";
 type Stamp = (u64, u64, i64, i64);
 
 #[derive(Default)]
-pub(super) struct Digests(HashMap<PathBuf, (Stamp, String)>);
+pub(crate) struct Digests(HashMap<PathBuf, (Stamp, String)>);
 
 impl Digests {
     pub(super) fn of_file(&mut self, path: &Path, is_program: bool) -> String {

@@ -13,6 +13,29 @@ use super::record::{Compare, Tested};
 use crate::error::Result;
 
 /// What a campaign tests.
+pub(crate) trait Survey {
+    fn survey(&self, digests: &mut Digests) -> Result<Tested>;
+
+    fn compare(&self) -> Compare;
+}
+
+/// Shell commands that run in a directory of Ordeal's, so that only absolute paths and `PATH` lead to their files.
+pub(crate) struct Scripts(pub(crate) Vec<String>);
+
+impl Survey for Scripts {
+    fn survey(&self, digests: &mut Digests) -> Result<Tested> {
+        let nowhere = Path::new("");
+        let mut files = Files::new(nowhere, &[], digests);
+        self.0.iter().for_each(|script| files.add_load(script, nowhere));
+        Ok(files.into_tested())
+    }
+
+    fn compare(&self) -> Compare {
+        Compare::All
+    }
+}
+
+/// The targets of runs.
 pub(crate) struct Subject {
     /// A run of each of its targets. They must always give the same plans.
     pub(crate) requests: Vec<RunRequest>,
@@ -23,8 +46,8 @@ pub(crate) struct Subject {
     pub(crate) compare: Compare,
 }
 
-impl Subject {
-    pub(super) fn survey(&self, digests: &mut Digests) -> Result<Tested> {
+impl Survey for Subject {
+    fn survey(&self, digests: &mut Digests) -> Result<Tested> {
         let mut tested = Tested { settings: self.settings.clone(), ..Tested::default() };
         for request in &self.requests {
             tested.extend(self.survey_one(&ordeal_planner::resolve(request)?, digests)?);
@@ -32,6 +55,12 @@ impl Subject {
         Ok(tested)
     }
 
+    fn compare(&self) -> Compare {
+        self.compare
+    }
+}
+
+impl Subject {
     fn survey_one(&self, Resolved { plan, target, .. }: &Resolved, digests: &mut Digests) -> Result<Tested> {
         let mut own = BTreeMap::new();
         let shipped = ordeal_targets::shipped::find(&plan.target).map(|system| {

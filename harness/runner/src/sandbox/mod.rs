@@ -19,6 +19,7 @@ mod netlink;
 mod offload;
 mod places;
 mod read_only;
+mod shell;
 mod switch;
 
 pub use container::enter_container;
@@ -31,3 +32,5 @@ pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};
 pub use net::{HARNESS_IP, Network, Wiring, node_ip};
 pub(crate) use places::{HOSTS, OWN_TMP, RESOLV_CONF, Replaced, replace_file};
 pub(crate) use read_only::WRITABLE;
+#[doc(hidden)]
+pub use shell::start_shell;

@@ -77,7 +77,7 @@ fn an_unfinished_search_is_no_pass() {
         let line = search(&format!("--budget 1h --out {out}"), "true");
         let running = start(&dir, &line);
         wait_for_a_run(&dir, &out);
-        dir.call(&line).exits(2).logs("another search or audit is running");
+        dir.call(&line).exits(2).logs("another search, crash test or audit is running");
         let ended = end(running, signal);
         if signal == "-TERM" {
             ended.exits(3).begins("0 of ").prints("interrupted");
@@ -105,7 +105,7 @@ fn an_audit_locks_its_folder_and_is_no_pass_until_it_is_finished() {
     let line = "audit memory --sound --for 1s --runs 1000 --jobs 1 --out a";
     let running = start(&dir, line);
     wait_for_a_run(&dir, "a");
-    dir.call(line).exits(2).logs("another search or audit is running");
+    dir.call(line).exits(2).logs("another search, crash test or audit is running");
     end(running, "-KILL");
     dir.call("merge a").exits(3).prints("Part 1/1 is unfinished");
 }

@@ -1,0 +1,23 @@
+//! The states that the crashes of a recorded run can leave: which to try next, and why one fails.
+//!
+//! Every state is built by the disk's own rules, so it can really occur. Sources: ALICE (Pillai et al., OSDI 2014) for
+//! the states, and Pathfinder (arXiv 2503.01390) for trying one of each class first.
+
+mod cause;
+mod crash;
+mod drawing;
+mod enumerate;
+mod explain;
+mod explorer;
+mod losses;
+mod run;
+mod shape;
+#[cfg(test)]
+mod tests;
+
+pub use cause::{Call, Cause, Exposure};
+pub use crash::{Crash, CrashKind, Loss, Moment, State, StateId, Tear};
+pub use drawing::{Fate, Row};
+pub use enumerate::Scope;
+pub use explorer::{Explained, Explorer, Next, Tried};
+pub use shape::recovery_class;

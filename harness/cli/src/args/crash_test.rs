@@ -1,0 +1,90 @@
+//! Arguments of `ordeal crash-test`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use ordeal_campaign::Shard;
+use ordeal_core::internal::DiskModel;
+use ordeal_executor::shard;
+
+use super::run::Summaries;
+use super::stack::StackArgs;
+use super::values::duration;
+
+const COMMANDS: &str = "Any program, without a manifest";
+const OF_TARGETS: [&str; 6] = ["workload", "target", "services", "build", "seed", "run"];
+const EXAMPLES: &str = "\
+Examples:
+  ordeal crash-test --target ./mine
+  ordeal crash-test --setup 'tool init' --load \"tool import $PWD/data.csv\" --check 'tool verify'
+
+The three commands run in a new data directory, so name other files by their absolute paths.";
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXAMPLES, arg_required_else_help = true)]
+pub(crate) struct CrashTestArgs {
+    /// The operations to run (see `ordeal list workloads`) [default: the target's usual workload]
+    pub(crate) workload: Option<String>,
+    /// The system under test, as for `ordeal run`
+    #[arg(long)]
+    pub(crate) target: Vec<String>,
+    /// A shell command that prepares the data directory; what it writes counts as synced
+    #[arg(long, value_name = "COMMAND", value_parser = script, conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
+    pub(crate) setup: Option<String>,
+    /// The shell command whose crashes are tried; it should print a line for whatever it has made durable
+    #[arg(long, value_name = "COMMAND", value_parser = script, conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
+    pub(crate) load: Option<String>,
+    /// The shell command that recovers and judges a state, by its exit code; its standard input is what the load had
+    /// printed until the crash
+    #[arg(long, value_name = "COMMAND", value_parser = script, conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
+    pub(crate) check: Option<String>,
+    /// The worst crash that the program claims to survive
+    #[arg(long, value_enum, default_value = "power")]
+    pub(crate) crash: Crash,
+    /// What a power loss may leave: `ext4`, or `strict` for whatever POSIX allows [default: the manifest's, else ext4]
+    #[arg(long, value_delimiter = ',', value_parser = DiskModel::parse)]
+    pub(crate) disk: Vec<DiskModel>,
+    /// Do not crash again during recovery
+    #[arg(long)]
+    pub(crate) single_crash: bool,
+    /// The time after which no further states are tried
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
+    pub(crate) budget: Duration,
+    /// The seed of the target's recorded run
+    #[arg(long, default_value = "1")]
+    pub(crate) seed: u64,
+    /// Run one part of a crash test split over several machines, e.g. 3/20; `ordeal merge` combines the results
+    #[arg(long, value_name = "PART/PARTS", value_parser = shard::parse)]
+    pub(crate) shard: Option<Shard>,
+    /// Number of states to try in parallel [default: as many as processors and memory allow]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
+    pub(crate) jobs: Option<u16>,
+    /// The directory for the recording and the failing states; an earlier crash test of the same build there continues
+    /// [default: results/crash-test/TIME]
+    #[arg(long, value_name = "DIR")]
+    pub(crate) out: Option<PathBuf>,
+    /// Only start on this saved state again, with the stored commands or another --check
+    #[arg(long, value_name = "DIR", conflicts_with_all = OF_TARGETS)]
+    #[arg(conflicts_with_all = ["setup", "load", "crash", "disk", "single_crash", "budget", "shard", "out"])]
+    pub(crate) again: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) stack: StackArgs,
+    #[command(flatten)]
+    pub(crate) summaries: Summaries,
+    /// Further arguments of `ordeal run` for the recorded run, e.g. `--nodes 3`
+    #[arg(last = true, value_name = "RUN ARGUMENTS")]
+    pub(crate) run: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(crate) enum Crash {
+    /// The processes die, and all that they have written survives
+    Kill,
+    /// The machine may also lose what is not synced
+    Power,
+}
+
+/// An empty check, as from an unset variable, would pass every state.
+fn script(text: &str) -> Result<String, &'static str> {
+    if text.trim().is_empty() { Err("expected a shell command") } else { Ok(text.to_owned()) }
+}

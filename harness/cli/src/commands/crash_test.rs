@@ -1,0 +1,65 @@
+//! `ordeal crash-test`.
+
+use std::path::Path;
+
+use ordeal_executor::crash_test::{self, Commands, CrashKind, CrashTestRequest, Subject};
+use ordeal_executor::{Conclusion, Exit};
+
+use super::campaigns::{command, run_arguments, sets_plan_or_seed, summarise, target_words};
+use crate::args::{Crash, CrashTestArgs};
+use crate::events::{events, executor};
+use crate::exit::usage;
+
+pub(crate) fn main(args: &CrashTestArgs) -> anyhow::Result<Exit> {
+    summarise("crash-test", tested(args), &args.summaries)
+}
+
+pub(crate) fn trial(out: &Path) -> anyhow::Result<Exit> {
+    crash_test::serve(out, &events())?;
+    Ok(Exit::Valid)
+}
+
+fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
+    let executor = executor(args.jobs)?;
+    if let Some(saved) = &args.again {
+        return Ok(crash_test::again(&executor, saved, args.check.clone())?);
+    }
+    let crash = match args.crash {
+        Crash::Kill if !args.disk.is_empty() => {
+            return usage("a kill loses nothing on any disk: leave out --disk");
+        }
+        Crash::Kill => CrashKind::Kill,
+        Crash::Power => CrashKind::Power,
+    };
+    let request = CrashTestRequest {
+        subject: subject(args)?,
+        disks: args.disk.clone(),
+        crash,
+        crashes_recovery: !args.single_crash,
+        budget: args.budget,
+        seed: args.seed,
+        shard: args.shard,
+        out: args.out.clone(),
+    };
+    Ok(crash_test::crash_test(&executor, &request)?.conclusion)
+}
+
+fn subject(args: &CrashTestArgs) -> anyhow::Result<Subject> {
+    if let (Some(load), Some(check)) = (args.load.clone(), args.check.clone()) {
+        return Ok(Subject::Commands(Commands { setup: args.setup.clone(), load, check }));
+    }
+    if args.workload.is_none() && args.target.is_empty() {
+        return usage(
+            "say what to test: a system with --target, or any program with both --load and --check",
+        );
+    }
+    let mut words = target_words(args.workload.as_ref(), &args.target, &args.stack.without.services);
+    words.extend(args.run.iter().cloned());
+    let run = run_arguments(&words)?;
+    if sets_plan_or_seed(&run) || run.dry_run || run.stop_at_violation.is_some() || run.speed.is_some() {
+        return usage(
+            "after `--`, leave out --plan, --out, --seed, --speed, --dry-run and --stop-at-violation",
+        );
+    }
+    Ok(Subject::Target(command(run.request(), &words, args.stack.build || run.cluster.stack.build)?))
+}

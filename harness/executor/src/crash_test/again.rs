@@ -1,0 +1,57 @@
+//! Tries a saved state again, on a copy.
+
+use std::path::Path;
+use std::time::Duration;
+
+use ordeal_os::beneath;
+
+use super::commands::CHECK_LOG;
+use super::found::Found;
+use super::layout;
+use super::process::{self, Alone, Order, TrialOrder};
+use super::system::TrialResult;
+use crate::error::{Context, Result, unusable, usage};
+use crate::exit::{Conclusion, Exit};
+use crate::folder;
+use crate::quote::argument;
+use crate::runs::Executor;
+
+/// `check` replaces the stored one.
+pub fn again(executor: &Executor, saved: &Path, check: Option<String>) -> Result<Conclusion> {
+    let trial = saved.canonicalize().map_err(unusable(saved))?;
+    let test = trial.ancestors().nth(2).unwrap_or(&trial);
+    let disks = layout::read_state(&trial)?;
+    let order = match (Found::read(test)?, layout::read(&trial, layout::ORDER)) {
+        (Some(_), Ok(Order::Try(order))) if !disks.is_empty() => order,
+        _ => {
+            return usage(format!(
+                "{} is no saved state: name a folder like `{}/1` within that of its crash test",
+                saved.display(),
+                layout::FAILURES
+            ));
+        }
+    };
+    folder::expect_plain(test)?;
+    let out = test.join(layout::AGAIN).join(trial.file_name().unwrap_or_default());
+    let lock = beneath::open(&trial, &trial.join(layout::ORDER)).at(&trial)?;
+    // Repetitions of one state take turns in its folder, where the file system has locks.
+    let _ = lock.lock();
+    let job = process::job((), out.clone(), Order::Try(TrialOrder { check, ..order }), disks);
+    let Alone::Ended(reply) = process::alone(executor, job, Duration::MAX)? else {
+        return Ok(Conclusion::new("Interrupted.\n".to_owned(), Exit::Undecided));
+    };
+    let (headline, exit) = match reply.result {
+        TrialResult::Passed => ("The state passes.", Exit::Valid),
+        TrialResult::Failed { .. } | TrialResult::Hung { .. } => ("The state fails:", Exit::Violation),
+        TrialResult::Undecided { .. } => ("The state is undecided:", Exit::Undecided),
+    };
+    let run = out.join(layout::RUN);
+    let complaint = reply.result.complaint().unwrap_or_default();
+    let details = match folder::read(&run, CHECK_LOG)? {
+        // The complaint quotes only its end.
+        Some(log) => format!("{}\n{log}", complaint.lines().next().unwrap_or_default()),
+        None => complaint.to_owned(),
+    };
+    let text = format!("{headline} {details}");
+    Ok(Conclusion::new(format!("{}\n\nThis start is in {}\n", text.trim_end(), argument(run)), exit))
+}

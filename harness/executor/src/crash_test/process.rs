@@ -1,0 +1,167 @@
+//! The recording and each trial are processes of their own, because a process can enter only one sandbox. Each finds an
+//! order in its folder, and leaves a reply.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use ordeal_campaign::internal::crashes::recovery_class;
+use ordeal_nemesis::internal::disk::Files;
+use serde::{Deserialize, Serialize};
+
+use super::commands::Commands;
+use super::layout;
+use super::system::{Outcome, System, Trial, TrialResult};
+use super::target::Target;
+use crate::error::{Context, Error, Result, usage};
+use crate::event::Events;
+use crate::outcome::{discard, why_not_run};
+use crate::runs::{Campaign, Ended, Executor, Job};
+
+/// The hidden command that calls [`serve`].
+pub const TRIAL_COMMAND: &str = "__crash-trial";
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Order {
+    Record,
+    Try(TrialOrder),
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct TrialOrder {
+    pub(super) acknowledged: u64,
+    pub(super) patience: Duration,
+    pub(super) is_last_try: bool,
+    /// The recovery is saved unless it is of one of these classes; `None`: it is not recorded.
+    pub(super) known_recoveries: Option<Vec<u64>>,
+    /// Replaces the stored check.
+    pub(super) check: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Reply {
+    pub(super) result: TrialResult,
+    pub(super) started_in: Duration,
+    /// The class of the recovery, if that was saved.
+    pub(super) recovery: Option<u64>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct NotCarriedOut {
+    why: String,
+    is_usage: bool,
+}
+
+impl Reply {
+    /// That of a process that has ended, or its error.
+    pub(super) fn read(out: &Path) -> Result<Reply> {
+        match layout::read(out, layout::REPLY) {
+            Ok(Ok(reply)) => Ok(reply),
+            Ok(Err(NotCarriedOut { why, is_usage: true })) => usage(why),
+            Ok(Err(NotCarriedOut { why, .. })) => Err(Error::Aborted(why)),
+            Err(_) => {
+                Err(Error::Aborted(format!("a trial has ended without a result: {}", why_not_run(out))))
+            }
+        }
+    }
+}
+
+/// Carries out the order in this folder. The process forks, so it must have one thread, and exit afterwards.
+pub fn serve(out: &Path, events: &Events) -> Result<()> {
+    let out = out.canonicalize().at(out)?;
+    let Some(reply) = obey(&out, layout::read(&out, layout::ORDER)?, events).transpose() else {
+        return Ok(());
+    };
+    let reply = reply.map_err(|error| NotCarriedOut { why: error.with_causes(), is_usage: error.is_usage() });
+    layout::write_unsynced(&out, layout::REPLY, &reply)
+}
+
+fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
+    let test = out.ancestors().nth(2).unwrap_or(out);
+    let recording = &test.join(layout::RECORDING);
+    let Order::Try(TrialOrder { acknowledged, patience, is_last_try, known_recoveries, check }) = order
+    else {
+        let Some(recorded) = system(test, None)?.record(recording, events)? else { return Ok(None) };
+        layout::write(test, layout::CALLS, &recorded)?;
+        return Ok(Some(Reply { result: TrialResult::Passed, started_in: Duration::ZERO, recovery: None }));
+    };
+    let trial = Trial {
+        recording,
+        dir: &out.join(layout::RUN),
+        state: &out.join(layout::STATE),
+        acknowledged,
+        patience,
+        is_last_try,
+        records_recovery: known_recoveries.is_some(),
+    };
+    let Some(Outcome { result, started_in, recovery }) = system(test, check)?.try_state(&trial, events)?
+    else {
+        return Ok(None);
+    };
+    let is_new = |class: &u64| known_recoveries.is_some_and(|known| !known.contains(class));
+    let recovery = recovery.filter(|_| result == TrialResult::Passed);
+    let class = recovery.as_ref().and_then(|calls| recovery_class(calls, acknowledged)).filter(is_new);
+    if class.is_some() {
+        layout::write(out, layout::RECOVERY, &recovery)?;
+    }
+    Ok(Some(Reply { result, started_in, recovery: class }))
+}
+
+fn system(test: &Path, check: Option<String>) -> Result<Box<dyn System>> {
+    if test.join(layout::COMMANDS).exists() {
+        let stored: Commands = layout::read(test, layout::COMMANDS)?;
+        return Ok(Box::new(Commands { check: check.unwrap_or(stored.check), ..stored }));
+    }
+    match check {
+        Some(_) => usage("this state is of a target, which its workload judges: leave out --check"),
+        None => Ok(Box::new(Target::new(ordeal_planner::read_plan(&test.join(layout::PLAN))?))),
+    }
+}
+
+pub(super) fn job<Id>(id: Id, out: PathBuf, order: Order, disks: Vec<Files>) -> Job<Id> {
+    Job::of_helper(id, TRIAL_COMMAND, out, move |out| {
+        discard(out);
+        std::fs::create_dir_all(out).at(out)?;
+        layout::write_state(out, &disks)?;
+        layout::write_unsynced(out, layout::ORDER, &order)
+    })
+}
+
+pub(super) enum Alone {
+    Ended(Reply),
+    Interrupted,
+    TimedOut,
+}
+
+/// Carries out one job.
+pub(super) fn alone(executor: &Executor, job: Job<()>, limit: Duration) -> Result<Alone> {
+    let mut single = Single { job: Some(job), began: Instant::now(), limit, reply: None };
+    Ok(match executor.carry_out(&mut single)? {
+        true => Alone::Interrupted,
+        false => single.reply.transpose()?.map_or(Alone::TimedOut, Alone::Ended),
+    })
+}
+
+struct Single {
+    job: Option<Job<()>>,
+    began: Instant,
+    limit: Duration,
+    reply: Option<Result<Reply>>,
+}
+
+impl Campaign for Single {
+    type Id = ();
+
+    fn next(&mut self) -> Result<Option<Job<()>>> {
+        Ok(self.job.take())
+    }
+
+    fn ended(&mut self, (): (), run: Ended<'_>) -> Result<()> {
+        self.reply = Some(Reply::read(run.out));
+        Ok(())
+    }
+
+    fn is_wanted(&self, (): &()) -> bool {
+        self.began.elapsed() < self.limit
+    }
+}

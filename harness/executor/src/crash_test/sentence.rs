@@ -1,0 +1,110 @@
+//! A cause in words: what has happened, and what to change.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use ordeal_campaign::internal::crashes::{Call, Cause, Exposure, Loss, Tear};
+use ordeal_core::internal::DiskModel;
+
+/// The most items that a list names.
+const NAMED_MAX: usize = 3;
+
+pub(crate) fn sentence(cause: &Cause) -> String {
+    if cause.lost.is_empty() {
+        return without_loss(cause);
+    }
+    let lost = listed(cause.lost.iter().map(|call| match call.is_write && cause.lost.len() == 1 {
+        true => format!("the write to `{}`", call.path),
+        false => format!("`{}`", call.text),
+    }));
+    let unsynced = listed(BTreeSet::from_iter(cause.lost.iter().map(|call| to_sync(call, cause))));
+    if let Loss::Torn { tear, offset, .. } = cause.crash.loss {
+        let how = match tear {
+            Tear::Cut => format!("it ends at byte {offset}"),
+            Tear::Tail => format!("the file has grown, but lacks the data from byte {offset}"),
+            Tear::Head => format!("only its part from byte {offset} survived"),
+            Tear::Block => format!("its block at byte {offset} is missing"),
+        };
+        return match &cause.exposure {
+            Exposure::Survived(call) => {
+                format!(
+                    "`{}` survived, but {lost} before it was torn ({how}): sync {unsynced} first",
+                    call.text
+                )
+            }
+            Exposure::Acknowledged => {
+                format!(
+                    "the crash tore {lost} after it was acknowledged ({how}): sync {unsynced} before acknowledging"
+                )
+            }
+            Exposure::Immediate => format!(
+                "the crash tore {lost} ({how}): let recovery detect and drop a partial write, or write a new file and \
+                 rename it"
+            ),
+        };
+    }
+    match &cause.exposure {
+        Exposure::Survived(call) => {
+            format!("`{}` survived, but not {lost} before it: sync {unsynced} first", call.text)
+        }
+        Exposure::Acknowledged => {
+            format!("the crash lost {lost} after the acknowledgement: sync {unsynced} before acknowledging")
+        }
+        Exposure::Immediate => {
+            format!("the crash lost {lost}, but not the calls around: sync {unsynced} in between")
+        }
+    }
+}
+
+fn without_loss(cause: &Cause) -> String {
+    const REMEDY: &str = "make these steps atomic, or let recovery finish or undo them";
+    match (&cause.exposure, &cause.next) {
+        (Exposure::Acknowledged, Some(next)) => {
+            format!("the acknowledgement came before `{}`: finish writing before acknowledging", next.text)
+        }
+        (Exposure::Survived(last), Some(next)) => {
+            format!("the crash came between `{}` and `{}`: {REMEDY}", last.text, next.text)
+        }
+        (Exposure::Survived(last), None) => {
+            format!("the crash came after `{}`, the last call: {REMEDY}", last.text)
+        }
+        _ => "the crash has lost or prevented no call: look for state outside the data directory".to_owned(),
+    }
+}
+
+/// What must be synced to make a call durable.
+fn to_sync(call: &Call, cause: &Cause) -> String {
+    match Path::new(&call.path).parent().filter(|parent| !parent.as_os_str().is_empty()) {
+        Some(parent) if call.is_in_directory => format!("the directory `{}`", parent.display()),
+        None if call.is_in_directory => "the data directory".to_owned(),
+        _ if cause.lost.iter().all(|other| other.path == call.path) => "the file".to_owned(),
+        _ => format!("`{}`", call.path),
+    }
+}
+
+/// The crash that it takes.
+pub(super) fn needs(cause: &Cause) -> String {
+    let crash = match cause.disk {
+        None => "A kill is enough",
+        Some(DiskModel::Ext4) => "It takes a power loss",
+        Some(DiskModel::Strict) => "It takes a power loss with `--disk strict`",
+    };
+    let second = if cause.crash.run > 0 {
+        ", and two crashes: these are calls of the recovery from the first"
+    } else {
+        ""
+    };
+    format!("{crash}{second}.")
+}
+
+pub(super) fn listed(items: impl IntoIterator<Item = String>) -> String {
+    let mut items = Vec::from_iter(items);
+    if items.len() > NAMED_MAX + 1 {
+        let more = items.split_off(NAMED_MAX).len();
+        items.push(format!("{more} more"));
+    }
+    match items.split_last() {
+        Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
+        _ => items.concat(),
+    }
+}

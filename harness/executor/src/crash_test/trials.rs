@@ -1,0 +1,376 @@
+//! The campaign of a crash test: tries the states that the explorer chooses, and confirms what fails.
+//!
+//! Two controls without a crash come first; they also tell the usual time of a start. A start that takes too long is
+//! repeated alone. A cause counts once its state has failed again.
+
+use std::collections::VecDeque;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use ordeal_campaign::internal::crashes::{
+    Cause, Crash, CrashKind, Explained, Explorer, Moment, Next, State, StateId, Tried,
+};
+use ordeal_campaign::internal::general_line;
+
+use super::commands::{Commands, misplaced_file};
+use super::found::{Coverage, Found, Standing};
+use super::layout;
+use super::process::{self, Order, Reply, TrialOrder};
+use super::recoveries::Recoveries;
+use super::results::{Entry, Evidence, Results};
+use super::sentence::sentence;
+use super::system::TrialResult;
+use crate::error::{Context, Result};
+use crate::event::{Event, Events};
+use crate::outcome::discard;
+use crate::runs::{Campaign, Ended, Job};
+use crate::{folder, journal};
+
+const CONTROL_PATIENCE: Duration = Duration::from_secs(120);
+/// A hang takes so many times the usual time, and at least so many seconds: among other trials, and alone.
+const SUSPECTED_HANG: u32 = 3;
+const CONFIRMED_HANG: u32 = 10;
+const HANG: &str = "hang";
+/// A check must fail in all of so many repetitions. A target, whose start is not deterministic, must in one.
+const REPETITIONS: u32 = 3;
+/// The crash test ends after so many consecutive trials that cannot be carried out.
+const ERRORS_MAX: u32 = 5;
+/// How long after the end of the budget failures are still traced.
+const OVERTIME: Duration = Duration::from_secs(60);
+const SAVE_INTERVAL: Duration = Duration::from_secs(2);
+/// How long the explorer may look for a state before the executor gets its turn.
+const SLICE: Duration = Duration::from_millis(20);
+
+pub(super) struct Attempt {
+    state: State,
+    purpose: Purpose,
+    is_alone: bool,
+}
+
+enum Purpose {
+    Control,
+    Explore { records_recovery: bool },
+    Confirm(Confirmation),
+}
+
+struct Confirmation {
+    cause: Box<Cause>,
+    /// The state that was reduced to it.
+    explains: StateId,
+    repetition: u32,
+}
+
+pub(super) struct Trials<'a, 'r> {
+    results: &'r mut Results,
+    events: &'r Events,
+    /// `None` for a target.
+    commands: Option<&'r Commands>,
+    explorer: Explorer<'a>,
+    recoveries: Recoveries<'a>,
+    /// These go before what the explorer chooses.
+    waiting: VecDeque<Attempt>,
+    started: u64,
+    running: usize,
+    runs_alone: bool,
+    controls_left: usize,
+    is_confirming: bool,
+    is_busy: bool,
+    usual: Duration,
+    errors: u32,
+    saved_at: Instant,
+}
+
+impl<'a, 'r> Trials<'a, 'r> {
+    pub(super) fn new(
+        results: &'r mut Results,
+        events: &'r Events,
+        commands: Option<&'r Commands>,
+        mut explorer: Explorer<'a>,
+        recoveries: Recoveries<'a>,
+    ) -> Self {
+        let controls =
+            [Moment::last_with(results.found.calls as usize), Moment::first_with(0)].map(|moment| Attempt {
+                state: explorer.state(Crash::kill(moment)),
+                purpose: Purpose::Control,
+                is_alone: true,
+            });
+        Trials {
+            results,
+            events,
+            commands,
+            explorer,
+            recoveries,
+            controls_left: controls.len(),
+            waiting: controls.into(),
+            started: 0,
+            running: 0,
+            runs_alone: false,
+            is_confirming: false,
+            is_busy: false,
+            usual: Duration::ZERO,
+            errors: 0,
+            saved_at: Instant::now(),
+        }
+    }
+
+    /// Takes a line of the journal from before an interruption.
+    pub(super) fn recall(&mut self, entry: Entry) -> Result<()> {
+        let Results { dir, found, .. } = &*self.results;
+        match entry {
+            Entry::Tried(state, tried) => self.explorer.observe(state, tried),
+            Entry::Explained(state) => self.explorer.recall_explained(state),
+            Entry::Recovery { after, .. } if after.run > 0 || after.moment.calls() as u64 > found.calls => {
+                return Err(folder::damaged(&dir.join(journal::FILE)));
+            }
+            Entry::Recovery { class, after } => {
+                self.recoveries.load(dir, class, after, &mut self.explorer)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes in the results how far it has come.
+    pub(super) fn finish(self) {
+        let found = &mut self.results.found;
+        found.mapped = self.explorer.mapped_files();
+        found.coverage = match self.explorer.has_listed_classes() {
+            true if self.explorer.is_complete() && !self.is_confirming => Coverage::AllStates,
+            true => Coverage::AllClasses,
+            false => found.coverage,
+        };
+    }
+
+    fn patience(&self, factor: u32) -> Duration {
+        if self.controls_left > 0 {
+            CONTROL_PATIENCE
+        } else {
+            self.usual.max(Duration::from_secs(1)) * factor
+        }
+    }
+
+    fn choose(&mut self) -> Option<Attempt> {
+        let began = Instant::now();
+        self.is_busy = false;
+        if self.runs_alone || self.results.found.obstacle.is_some() {
+            return None;
+        }
+        while began.elapsed() < SLICE {
+            if let Some(first) = self.waiting.front() {
+                return if first.is_alone && self.running > 0 { None } else { self.waiting.pop_front() };
+            }
+            match self.ask_explorer() {
+                Next::Try { state, is_first_of_class } => {
+                    let records_recovery =
+                        is_first_of_class && state.crash.run == 0 && self.recoveries.has_room();
+                    return Some(Attempt {
+                        state,
+                        purpose: Purpose::Explore { records_recovery },
+                        is_alone: false,
+                    });
+                }
+                Next::Explained(state, explained) => self.explained(state, explained),
+                Next::Busy => {}
+                Next::Idle => return None,
+            }
+        }
+        self.is_busy = true;
+        None
+    }
+
+    fn ask_explorer(&mut self) -> Next {
+        let Results { found, budget, .. } = &*self.results;
+        let is_over = budget.left().is_zero();
+        let explains =
+            !self.is_confirming && budget.used_s() < budget.total.saturating_add(OVERTIME).as_secs();
+        let known = Vec::from_iter(found.failures.iter().map(|failure| &failure.cause));
+        match if explains { self.explorer.explain(&known, is_over) } else { Next::Idle } {
+            Next::Idle if !is_over => self.explorer.list(),
+            next => next,
+        }
+    }
+
+    fn explained(&mut self, explains: StateId, explained: Explained) {
+        match explained {
+            Explained::Known(index) => self.results.found.failures[index].states += 1,
+            Explained::Reduced(cause) => {
+                if let Some(cause) = self.results.attribute(cause) {
+                    return self.confirm(Confirmation { cause, explains, repetition: 1 });
+                }
+            }
+        }
+        self.results.unsaved.push(Entry::Explained(explains));
+    }
+
+    fn confirm(&mut self, confirmation: Confirmation) {
+        self.is_confirming = true;
+        let state = self.explorer.state(confirmation.cause.crash.clone());
+        let is_alone = confirmation.cause.symptoms.contains(HANG);
+        self.waiting.push_back(Attempt { state, purpose: Purpose::Confirm(confirmation), is_alone });
+    }
+
+    fn reply(&mut self, out: &Path) -> Result<Reply> {
+        let reply = Reply::read(out);
+        self.errors = if reply.is_ok() { 0 } else { self.errors + 1 };
+        match reply {
+            Err(error) if self.controls_left == 0 && self.errors < ERRORS_MAX => {
+                let result = TrialResult::Undecided { why: error.with_causes() };
+                Ok(Reply { result, started_in: Duration::ZERO, recovery: None })
+            }
+            reply => reply,
+        }
+    }
+
+    fn judge(&mut self, attempt: Attempt, out: &Path) -> Result<()> {
+        let Reply { result, started_in, recovery } = self.reply(out)?;
+        let complaint = match result {
+            TrialResult::Hung { .. } if !attempt.is_alone => {
+                self.waiting.push_back(Attempt { is_alone: true, ..attempt });
+                return Ok(());
+            }
+            TrialResult::Passed => None,
+            TrialResult::Failed { symptom, detail } => Some((Standing::Failed, symptom, detail)),
+            TrialResult::Hung { detail } => Some((Standing::Failed, HANG.to_owned(), detail)),
+            TrialResult::Undecided { why } => Some((Standing::Undecided, general_line(&why), why)),
+        };
+        if attempt.is_alone && complaint.is_none() {
+            self.usual = self.usual.max(started_in);
+        }
+        let state = &attempt.state;
+        let patience = self.patience(CONFIRMED_HANG);
+        let complaint = complaint.map(|(standing, symptom, detail)| {
+            (standing, Evidence { out, state, symptom, detail, patience })
+        });
+        match attempt.purpose {
+            Purpose::Control => self.controlled(complaint.map(|(_, evidence)| evidence)),
+            Purpose::Explore { .. } => {
+                recovery.map_or(Ok(()), |class| self.add_recovery(class, &state.crash, out))?;
+                self.explored(state, complaint)
+            }
+            Purpose::Confirm(confirmation) => {
+                let failure = complaint.filter(|(standing, _)| *standing == Standing::Failed);
+                self.repeated(confirmation, failure.map(|(_, evidence)| evidence))
+            }
+        }
+    }
+
+    fn controlled(&mut self, failure: Option<Evidence<'_>>) -> Result<()> {
+        self.controls_left -= 1;
+        let Some(mut evidence) = failure else { return Ok(()) };
+        let obstacle = match (self.commands, evidence.state.crash.moment.calls()) {
+            (Some(_), 0) => {
+                "--check fails without any crash, before --load has begun. Let it accept that state, or create what it \
+                 needs with --setup."
+            }
+            (Some(_), _) => {
+                "--check fails without any crash, after the whole of --load. Make it pass there first."
+            }
+            (None, 0) => "the system does not pass its first start, without any crash.",
+            (None, _) => "the system does not pass a restart after the whole run, without any crash.",
+        };
+        self.results.found.obstacle = Some(obstacle.to_owned());
+        evidence.detail.extend(self.commands.map(|commands| misplaced_file(&commands.check)));
+        self.results.add_unexplained(Standing::Undecided, evidence)
+    }
+
+    fn explored(&mut self, state: &State, complaint: Option<(Standing, Evidence<'_>)>) -> Result<()> {
+        let only_kills = self.results.found.crash == CrashKind::Kill;
+        let complaint = complaint.map(|(standing, evidence)| match standing {
+            Standing::Failed if only_kills && self.explorer.needed_disk(&state.crash).is_some() => {
+                (Standing::Mapped, evidence)
+            }
+            _ => (standing, evidence),
+        });
+        let tried = match &complaint {
+            None => Tried::Passed,
+            Some((Standing::Failed, evidence)) => Tried::Failed(evidence.symptom.clone()),
+            Some(_) => Tried::Undecided,
+        };
+        self.explorer.observe(state.id, tried.clone());
+        self.results.count(state.id, tried);
+        complaint.map_or(Ok(()), |(standing, evidence)| self.results.add_unexplained(standing, evidence))
+    }
+
+    fn add_recovery(&mut self, class: u64, after: &Crash, out: &Path) -> Result<()> {
+        let Results { dir, found, unsaved, .. } = &mut *self.results;
+        if self.recoveries.has_room() && !self.recoveries.classes.contains(&class) {
+            std::fs::rename(out.join(layout::RECOVERY), dir.join(self.recoveries.next_file())).at(out)?;
+            self.recoveries.load(dir, class, after.clone(), &mut self.explorer)?;
+            found.recoveries = self.recoveries.classes.len() as u64;
+            unsaved.push(Entry::Recovery { class, after: after.clone() });
+        }
+        Ok(())
+    }
+
+    fn repeated(&mut self, confirmation: Confirmation, failure: Option<Evidence<'_>>) -> Result<()> {
+        let is_settled = match &failure {
+            Some(evidence) => self.commands.is_none() || evidence.symptom == HANG,
+            None => self.commands.is_some(),
+        };
+        if !is_settled && confirmation.repetition < REPETITIONS {
+            self.confirm(Confirmation { repetition: confirmation.repetition + 1, ..confirmation });
+            return Ok(());
+        }
+        let Confirmation { cause, explains, .. } = confirmation;
+        self.is_confirming = false;
+        self.results.unsaved.push(Entry::Explained(explains));
+        match failure {
+            Some(evidence) => {
+                let sentence = &sentence(&cause);
+                let saved = &self.results.add_failure(*cause, evidence)?;
+                self.events.send(Event::CrashFound {
+                    after_s: self.results.budget.used_s(),
+                    sentence,
+                    saved,
+                });
+            }
+            None if self.commands.is_some() || cause.symptoms.iter().eq([HANG]) => {
+                self.results.add_flaky(&cause);
+            }
+            // The history of the first failure is evidence by itself.
+            None => {}
+        }
+        Ok(())
+    }
+}
+
+impl Campaign for Trials<'_, '_> {
+    type Id = Attempt;
+
+    fn next(&mut self) -> Result<Option<Job<Attempt>>> {
+        if self.saved_at.elapsed() >= SAVE_INTERVAL {
+            self.results.save()?;
+            self.saved_at = Instant::now();
+            let found @ &Found { failed, seconds, .. } = &self.results.found;
+            self.events.send(Event::CrashesTried { after_s: seconds, states: found.states(), failed });
+        }
+        let Some(attempt) = self.choose() else { return Ok(None) };
+        self.started += 1;
+        self.running += 1;
+        self.runs_alone = attempt.is_alone;
+        // Recording makes a start slower than usual.
+        let records =
+            !attempt.is_alone && matches!(attempt.purpose, Purpose::Explore { records_recovery: true });
+        let order = TrialOrder {
+            acknowledged: attempt.state.acknowledged,
+            patience: self.patience(if attempt.is_alone { CONFIRMED_HANG } else { SUSPECTED_HANG }),
+            is_last_try: attempt.is_alone,
+            known_recoveries: records.then(|| self.recoveries.classes.clone()),
+            check: None,
+        };
+        let out = self.results.dir.join(layout::TRIALS).join(self.started.to_string());
+        let disks = attempt.state.files.clone();
+        Ok(Some(process::job(attempt, out, Order::Try(order), disks)))
+    }
+
+    fn ended(&mut self, attempt: Attempt, run: Ended<'_>) -> Result<()> {
+        self.running -= 1;
+        self.runs_alone = false;
+        let judged = if run.interrupted { Ok(()) } else { self.judge(attempt, run.out) };
+        discard(run.out);
+        judged
+    }
+
+    fn is_busy(&self) -> bool {
+        self.is_busy
+    }
+}

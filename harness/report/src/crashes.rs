@@ -1,0 +1,158 @@
+//! The report of a crash test: for each cause, the calls with what was kept and lost.
+
+use std::ops::Range;
+
+use maud::{Markup, html};
+use ordeal_core::Verdict;
+
+use crate::format::{count, thousands, with_code};
+use crate::index::address;
+use crate::page::document;
+
+const STYLE: &str = "\
+pre{white-space:pre-wrap;overflow-wrap:anywhere}h2{overflow-wrap:anywhere}caption{text-align:left;font-weight:600}\
+.calls{margin:1rem 0;width:100%;max-width:56rem}.calls td{padding:.1rem .4rem;vertical-align:middle}\
+.calls td:first-child{text-align:right;opacity:.7;white-space:nowrap;width:2rem}.calls td:nth-child(2){width:min(7rem,14vw)}\
+.calls td:nth-child(4){overflow-wrap:normal}.bar{display:flex;height:.9rem}.bar i{flex:1;min-width:3px;border:1px solid #888}\
+i.durable{background:#888}.bar i.kept{background:var(--good);border-color:var(--good)}.bar i.later{border-style:dashed}\
+.bar i.lost{border-color:var(--bad);background:repeating-linear-gradient(135deg,var(--bad) 0 2px,transparent 2px 6px)}\
+.bar i.sync{align-self:center}tr.lost,tr.crash{color:var(--bad);font-weight:600}tr.kept{color:var(--good)}\
+tr.later,tr.omitted{opacity:.6}tr.acknowledged{color:var(--open)}tr.crash{border-block:2px solid;background:var(--block)}";
+
+/// What a crash test has found.
+pub struct CrashReport {
+    /// Its verdict.
+    pub verdict: Verdict,
+    /// Its command line.
+    pub command: String,
+    /// The result in a sentence.
+    pub headline: String,
+    /// The saved states.
+    pub sections: Vec<Section>,
+    /// What was tried, and what was not.
+    pub remarks: Vec<String>,
+}
+
+/// A saved state.
+pub struct Section {
+    /// What has happened, and what to change.
+    pub title: String,
+    /// What it takes, and how often it was seen.
+    pub facts: String,
+    /// How it fails.
+    pub detail: String,
+    /// The command that tries it again.
+    pub command: String,
+    /// Its folder, relative to the page.
+    pub saved: String,
+    /// The calls around each of its crashes.
+    pub drawings: Vec<Vec<Line>>,
+}
+
+/// A line of a drawing.
+pub enum Line {
+    /// A file call.
+    Call {
+        /// Its place in the run.
+        number: usize,
+        /// Its name and arguments.
+        text: String,
+        /// What became of it.
+        mark: Mark,
+    },
+    /// With the last line of the load, if that is a command.
+    Acknowledged(Option<String>),
+    /// So many calls are not shown.
+    Omitted(usize),
+    /// The crash.
+    Crash,
+}
+
+/// How a call is drawn.
+pub enum Mark {
+    /// A completed sync.
+    Sync,
+    /// It could not be lost.
+    Durable,
+    /// It could have been lost.
+    Kept,
+    /// It is lost.
+    Lost,
+    /// With each stretch of bytes, and whether that was kept.
+    Torn(Vec<(Range<u64>, bool)>),
+    /// It comes after the crash.
+    NotReached,
+}
+
+impl CrashReport {
+    /// As one self-contained HTML file.
+    pub fn page(&self) -> String {
+        let verdict = self.verdict.as_str();
+        let body = html! {
+            h1 { span class=(verdict) { (verdict.to_uppercase()) } " crash test" }
+            p.lead { (with_code(&self.headline)) }
+            pre { (self.command) }
+            @for (number, section) in (1..).zip(&self.sections) {
+                h2 { (number) ". " (with_code(&section.title)) }
+                p { (with_code(&section.facts)) }
+                @for (lines, caption) in section.drawings.iter().zip(["The run", "The recovery"]) {
+                    table.calls {
+                        @if section.drawings.len() > 1 { caption { (caption) } }
+                        @for line in lines { (row(line)) }
+                    }
+                }
+                pre { (section.detail) }
+                p {
+                    "To start on " a href={ "./" (address(&section.saved)) "/" } { "the saved state" } " again: "
+                    code { (section.command) }
+                }
+            }
+            @if !self.remarks.is_empty() { h2 { "What was tried" } }
+            @for remark in &self.remarks { p { (with_code(remark)) } }
+        };
+        document(&html! { (verdict) ": crash test" }, &html! {}, STYLE, &body)
+    }
+}
+
+fn row(line: &Line) -> Markup {
+    let (class, text) = match line {
+        Line::Call { number, text, mark } => return call(*number, text, mark),
+        Line::Acknowledged(Some(printed)) => ("acknowledged", html! { "printed " code { (printed) } }),
+        Line::Acknowledged(None) => ("acknowledged", html! { "operations of clients" }),
+        Line::Omitted(calls) => ("omitted", html! { "… " (count(*calls as u64, "call")) }),
+        Line::Crash => ("crash", html! { "crash" }),
+    };
+    html! { tr class=(class) { td {} td {} td colspan="2" { (text) } } }
+}
+
+fn call(number: usize, text: &str, mark: &Mark) -> Markup {
+    let (class, word) = match mark {
+        Mark::Sync => ("sync", ""),
+        Mark::Durable => ("durable", "durable"),
+        Mark::Kept => ("kept", "not synced, kept"),
+        Mark::Lost => ("lost", "lost"),
+        Mark::Torn(_) => ("lost", "torn"),
+        Mark::NotReached => ("later", "not reached"),
+    };
+    let stretches = if let Mark::Torn(stretches) = mark { &stretches[..] } else { &[] };
+    html! {
+        tr class=(class) {
+            td { (thousands(number as u64)) }
+            td {
+                div.bar {
+                    @if stretches.is_empty() { i class=(class) {} }
+                    @for (bytes, is_kept) in stretches {
+                        i.kept[*is_kept].lost[!is_kept] style={ "flex:" (bytes.end.saturating_sub(bytes.start)) } {}
+                    }
+                }
+            }
+            td { code { (text) } }
+            td {
+                (word)
+                @for (bytes, _) in stretches.iter().filter(|(_, is_kept)| !is_kept) {
+                    ", " (bytes.start) ".." (bytes.end) " lost"
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Runs a shell command as a node's program is run, but without a cluster: its network has only the loopback interface.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsFd;
+use std::path::Path;
+use std::process::Stdio;
+
+use nix::net::if_::if_nametoindex;
+use ordeal_core::PROXY_VARIABLES;
+use ordeal_core::internal::DATA_MOUNT;
+use tokio::net::unix::pipe;
+use tokio::process::{Child, Command};
+
+use super::init::{THIS_PROGRAM, read_report, wrap};
+use super::netlink::Netlink;
+
+/// Starts a script in `home/data`, which it sees at [`DATA_MOUNT`], with these standard streams. All its processes end
+/// with it, or when the child is dropped. The caller must be inside the sandbox.
+///
+/// # Errors
+/// If the kernel refuses a part of that.
+#[doc(hidden)]
+pub async fn start_shell(
+    script: &str,
+    home: &Path,
+    [stdin, stdout, stderr]: [Stdio; 3],
+) -> io::Result<Child> {
+    Netlink::open()?.up(if_nametoindex("lo")?)?;
+    let network = File::open("/proc/thread-self/ns/net")?;
+    let (reporter, report) = pipe::pipe()?;
+    let args = ["-c".to_owned(), format!("cd {DATA_MOUNT} || exit; {script}")];
+    let shim = wrap(
+        THIS_PROGRAM.as_ref(),
+        "localhost",
+        network.as_fd(),
+        reporter.as_fd(),
+        "/bin/sh".as_ref(),
+        &args,
+    );
+    let mut command = Command::from(shim);
+    for name in PROXY_VARIABLES {
+        command.env_remove(name);
+    }
+    // Otherwise Python's lines would arrive long after what they report.
+    command.env("PYTHONUNBUFFERED", "1");
+    let child =
+        command.current_dir(home).stdin(stdin).stdout(stdout).stderr(stderr).kill_on_drop(true).spawn()?;
+    drop(reporter);
+    read_report(report).await.map_err(io::Error::other)?;
+    Ok(child)
+}
