@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use ordeal_core::internal::DiskModel;
 use ordeal_core::{Effect, Injection};
 use ordeal_nemesis::Group;
 use ordeal_nemesis::internal::Registry;
@@ -72,6 +73,9 @@ pub struct Variant {
     pub impacts: Option<BTreeSet<Impact>>,
     /// The kinds of fault that all of them had.
     pub faults: BTreeSet<String>,
+    /// The disk that loses least among theirs; `None` if one of them had no crash on a disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<DiskModel>,
     /// How many they are.
     pub runs: u32,
     /// How many of them also had a fatal line, which may explain this symptom.
@@ -118,6 +122,7 @@ impl Variant {
         self.runs_with_line = self.runs_with_line.saturating_add(other.runs_with_line);
         self.first_s = self.first_s.min(other.first_s);
         self.faults = &self.faults & &other.faults;
+        self.disk = self.disk.min(other.disk);
         if !other.kept.is_empty() && other.smallest.size() < self.smallest.size() {
             self.smallest = other.smallest;
         }
@@ -143,6 +148,11 @@ impl Cause<'_> {
     /// When it was first found.
     pub fn first_s(&self) -> u64 {
         self.variants.iter().map(|variant| variant.first_s).min().unwrap_or(0)
+    }
+
+    /// The disk that loses least among those of its runs, if all had a crash on one.
+    pub fn disk(&self) -> Option<DiskModel> {
+        self.variants.iter().map(|variant| variant.disk).min().flatten()
     }
 
     /// The kinds of fault that all its runs had.
@@ -206,6 +216,7 @@ impl Variants {
                     symptom: Symptom { anomaly: violation.anomaly.clone(), fatal_line: None },
                     impacts: None,
                     faults: failures.common_faults(&violation.anomaly).unwrap_or_default(),
+                    disk: None,
                     runs: violation.runs,
                     runs_with_line: 0,
                     first_s: violation.first_s,

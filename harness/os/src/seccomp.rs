@@ -1,6 +1,6 @@
 //! Builds and installs seccomp filters. Source: seccomp(2); a filter is a program in classic BPF.
 
-use std::os::fd::{FromRawFd, OwnedFd, RawFd};
+pub mod suspend;
 
 use nix::errno::Errno;
 use nix::libc::{self, sock_filter};
@@ -59,16 +59,7 @@ pub fn install(filter: &[sock_filter]) -> Result<(), Errno> {
     install_with(filter, 0).map(drop)
 }
 
-/// Like [`install`], and returns the descriptor at which suspended calls arrive. A thread can have only one such filter.
-pub(crate) fn install_with_listener(filter: &[sock_filter]) -> Result<OwnedFd, Errno> {
-    let listens = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER;
-    // Before Linux 5.19, any signal interrupts a call that is being served.
-    let listener = install_with(filter, listens | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
-        .or_else(|_| install_with(filter, listens))?;
-    // SAFETY: the kernel has just opened this descriptor for us.
-    Ok(unsafe { OwnedFd::from_raw_fd(listener as RawFd) })
-}
-
+/// Like [`install`], with these flags. Returns the result of the system call.
 fn install_with(filter: &[sock_filter], flags: libc::c_ulong) -> Result<libc::c_long, Errno> {
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut() };
     // Without this flag, older kernels slow the process down to protect it against speculative execution.

@@ -3,6 +3,7 @@
 //! Everything that can be refused is refused here, before a process starts.
 
 mod checks;
+mod disk;
 mod error;
 mod faults;
 mod images;
@@ -35,6 +36,7 @@ pub use workloads::{find_workload, workload_of, workload_of_run};
 /// What only Ordeal's own crates share. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::disk::named_disk;
     pub use crate::moved::manifest_of;
     pub use crate::resolved::stack;
     pub use crate::stack::Stack;

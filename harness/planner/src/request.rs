@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ordeal_core::internal::DiskModel;
+
 /// The settings of a run. Each is described at the flag of `ordeal run` with the same name. What is left out comes from
 /// the stored plan, the manifest or Ordeal's defaults.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +33,8 @@ pub struct RunRequest {
     pub upgrade: Option<Upgrade>,
     pub roll_back: bool,
     pub clock_monotonic: bool,
+    #[doc(hidden)]
+    pub disk: Option<DiskModel>,
     pub nodes: Option<u8>,
     pub join: Option<u8>,
     pub regions: Option<String>,

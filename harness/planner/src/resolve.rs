@@ -8,6 +8,7 @@ use ordeal_core::internal::suite::{WORKLOAD as SUITE, is_suite};
 use ordeal_core::internal::{Damage, Settings};
 use ordeal_nemesis::{Clause, When};
 use ordeal_os::secrets;
+use ordeal_targets::internal::disk_of;
 use ordeal_targets::manifest::{IMAGE, Manifest};
 use ordeal_targets::stored_version;
 
@@ -18,8 +19,8 @@ use crate::plan_file::check_ranges;
 use crate::stack::Stack;
 use crate::systems::{System, build_target, find_target, refuse_compose_flags};
 use crate::{
-    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, check_promise, first_launch,
-    images, moved, named_faults, read_plan, settings, suite, workload_of,
+    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, check_promise, disk,
+    first_launch, images, moved, named_faults, read_plan, settings, suite, workload_of,
 };
 
 /// The default number of clients: enough for concurrent operations on one key. Every second client only reads.
@@ -59,6 +60,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     let workload = workload_of(&plan, system.manifest())?;
     check_promise(&*workload, &plan.promise)?;
     let manifest = system.manifest().cloned();
+    let named_disk = Settings::of(&plan).disk.or(manifest.as_ref().and_then(disk_of));
     let (target, files) = build_target(system, &plan)?;
     let stack = manifest.map(|it| Stack::of(&it, &target.topology(), plan.all_nodes())).unwrap_or_default();
     if let Some(clients) = request.concurrency.or((!has_clients).then_some(CLIENTS)) {
@@ -98,6 +100,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
         processes,
         notes,
         stack,
+        named_disk,
         _files: files,
     };
     let context = fault_context(&resolved, request)?;
@@ -114,6 +117,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
         let Resolved { plan, target, workload, faults, .. } = &mut resolved;
         resolved.on_request = Some(FaultParser::prepare(plan, target, workload, faults, request, &context)?);
     }
+    disk::choose(&mut resolved, request, is_new, &context);
     resolved.notes.extend(images::record(&mut resolved.plan, &*resolved.target));
     settings::record_unclaimed(&mut resolved, asked.as_deref());
     with_secrets(&mut resolved.plan).for_each(|text| *text = secrets::conceal(text));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ordeal_core::internal::DiskModel;
 use ordeal_core::{Fault, Plan, Target, Workload};
 use ordeal_runner::{Progress, RunConfig, RunDir};
 use tokio::sync::watch;
@@ -27,6 +28,7 @@ pub struct Resolved {
     /// What the user should know about the changes to a stored plan.
     pub notes: Vec<String>,
     pub(crate) stack: Stack,
+    pub(crate) named_disk: Option<DiskModel>,
     /// The files of a system that ships with Ordeal; deleted on drop.
     pub(crate) _files: Option<Scratch>,
 }

@@ -65,6 +65,7 @@ fn apply_promises(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanError
     promises.extend(flags.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
     let mut asked = Settings::parse(&promises)?;
     asked.speed = request.speed.or(asked.speed);
+    asked.disk = request.disk.or(asked.disk);
     let mut stored = Settings::parse(&plan.promise)?;
     if request.duration.is_some() {
         stored.extra_ms = None;

@@ -7,7 +7,7 @@ use std::io::Read;
 use std::path::Path;
 
 use maud::{Markup, html};
-use ordeal_core::internal::NodeNames;
+use ordeal_core::internal::{DiskModel, NodeNames, Settings};
 use ordeal_core::{Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Topology};
 use serde_json::Value;
 
@@ -131,6 +131,9 @@ pub(crate) fn command(plan: &Plan) -> String {
     }
     for (name, value) in &plan.options {
         let _ = write!(text, " -o {name}={value}");
+    }
+    if Settings::of(plan).disk == Some(DiskModel::Strict) {
+        text += " --disk strict";
     }
     if plan.speed() > 1 {
         let _ = write!(text, " --speed {}", plan.speed());

@@ -126,9 +126,14 @@ impl Disk {
         Ok(())
     }
 
-    /// Makes all data count as synced, while the node runs. Blocks.
-    pub(super) fn write_back(&self) {
+    /// Makes all data durable, as sync(2) does. Blocks.
+    pub(crate) fn sync(&self) {
         sync_all(&self.state);
+    }
+
+    /// The same for what the node wrote to set itself up, which does not count as its data.
+    pub(super) fn write_back(&self) {
+        self.sync();
         self.hazards.is_written.store(false, Ordering::Relaxed);
     }
 

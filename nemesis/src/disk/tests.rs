@@ -2,10 +2,13 @@
 
 mod hazards;
 mod model;
+mod models;
 mod ops;
+mod oracle;
 mod programs;
 mod random;
 mod real;
+mod recording;
 mod speed;
 mod syncs;
 
@@ -15,7 +18,10 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use ordeal_core::internal::DiskModel;
+
 use super::core::Setup;
+use super::recording::Recorder;
 use super::{Disk, Disks, Unsynced, few_files};
 use crate::mock_cluster::MockCluster;
 
@@ -55,13 +61,32 @@ struct Home {
     directory: tempfile::TempDir,
 }
 
+impl Drop for Home {
+    fn drop(&mut self) {
+        let _ = self.disk.unmount();
+    }
+}
+
 impl Home {
     fn new() -> Self {
+        Home::with(None, None, |_| {})
+    }
+
+    /// `prepare` creates the files that it starts with.
+    fn with(model: Option<DiskModel>, recorder: Option<&Arc<Recorder>>, prepare: impl FnOnce(&Path)) -> Self {
         super::raise_file_limit(1).unwrap();
         let directory = tempfile::tempdir().unwrap();
-        std::fs::create_dir(directory.path().join("n1")).unwrap();
-        let disk = Disk::mount(&directory.path().join("n1/data"), Setup::default(), None).unwrap();
+        let data = directory.path().join("n1/data");
+        std::fs::create_dir_all(&data).unwrap();
+        prepare(&data);
+        let disk = Disk::mount(&data, Setup { model, ..Setup::default() }, recorder.cloned()).unwrap();
         Home { disk, directory }
+    }
+
+    /// Runs `act` so that its calls of sync and syncfs reach the disk.
+    fn as_node(&self, act: impl FnOnce() + Send) {
+        let forwarding = || ordeal_os::syncs::forward(&self.path("")).map(|()| act());
+        std::thread::scope(|scope| scope.spawn(forwarding).join().unwrap().unwrap());
     }
 
     /// The path of a file on the mounted disk.

@@ -27,7 +27,7 @@ mod defaults;
 mod described;
 pub(crate) mod images;
 pub(crate) mod inputs;
-mod promises;
+pub(crate) mod promises;
 pub(crate) mod publish;
 mod read;
 mod ready;
@@ -45,7 +45,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use ordeal_core::internal::ComposeService;
+use ordeal_core::internal::{ComposeService, DiskModel};
 use ordeal_core::{Restart, TargetError};
 use ordeal_images::Image;
 use ordeal_os::program::is_executable;
@@ -165,6 +165,8 @@ with_shared_keys! {
         faults: Option<String>,
         /// The faults that the system is meant to survive, from which a search draws.
         survives: Option<String>,
+        /// The disk on which it is meant to survive a power loss.
+        disk: Option<DiskModel>,
         /// The time within which the others serve clients again when a node is lost.
         failover: Option<Millis>,
         duration: Option<Millis>,

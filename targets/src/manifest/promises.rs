@@ -1,8 +1,8 @@
-//! What a manifest promises about its system: `[promise]`, `without` and `answers`.
+//! What a manifest promises about its system: `[promise]`, `without`, `answers` and `disk`.
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::Settings;
+use ordeal_core::internal::{DiskModel, Settings};
 use ordeal_core::{Plan, TargetError, Workload};
 use ordeal_workloads::Entry;
 use serde_json::Value;
@@ -10,6 +10,11 @@ use serde_json::Value;
 use super::Manifest;
 use super::tables::Answers;
 use crate::names::{known, listed};
+
+/// The disk that a manifest names.
+pub fn disk_of(manifest: &Manifest) -> Option<DiskModel> {
+    manifest.disk
+}
 
 impl Manifest {
     /// The promises that concern this workload, for its plan.

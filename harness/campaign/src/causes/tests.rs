@@ -26,6 +26,7 @@ impl Search {
                 symptom: Symptom { anomaly: anomaly.to_owned(), fatal_line: line.map(str::to_owned) },
                 impacts: Some(impacts.clone()),
                 faults: BTreeSet::new(),
+                disk: None,
                 runs: 1,
                 runs_with_line: symptoms.iter().any(|text| text.contains(": ")).into(),
                 first_s: self.violations.runs.into(),

@@ -5,6 +5,7 @@
 mod faults;
 
 use ordeal_core::internal::suite::Placement;
+use ordeal_core::internal::{DiskModel, Settings};
 use ordeal_core::{FaultStep, Plan, Trigger, names};
 use ordeal_nemesis::internal::{Registry, Selection};
 
@@ -39,6 +40,7 @@ pub(super) const SHORTCUTS: &[Reduction] =
 /// The reductions that follow, in order. They remove faults gradually.
 pub(super) const GRADUAL: &[Reduction] = &[
     only_one_kind,
+    on_ext4,
     half_of_the_faults,
     without_one_fault,
     simpler_load,
@@ -112,6 +114,13 @@ fn without_faults(best: &Best) -> Vec<Proposal> {
     });
     proposal.candidate.whole &= best.seen.ms > best.candidate.plan.duration_ms;
     if best.candidate.plan.faults.is_empty() { Vec::new() } else { vec![proposal] }
+}
+
+/// The disk that loses less.
+fn on_ext4(best: &Best) -> Vec<Proposal> {
+    let is_strict = Settings::of(&best.candidate.plan).disk == Some(DiskModel::Strict);
+    let change = |plan: &mut Plan| Settings::edit(plan, |settings| settings.disk = Some(DiskModel::Ext4));
+    Vec::from_iter(is_strict.then(|| with(best, "the disk `ext4`", change)))
 }
 
 /// One fault alone, soon after the start.

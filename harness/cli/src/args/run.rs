@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use ordeal_core::internal::DiskModel;
 use ordeal_executor::RunFiles;
 use ordeal_executor::run::{EarlyStop, RunOptions};
 use ordeal_planner::{Concurrency, KEYS_MAX, NODES_MAX, RunRequest, Upgrade};
@@ -113,6 +114,10 @@ pub(crate) struct ClusterArgs {
     /// `disk`; the others need no preparation [default: link for `up`, else none]
     #[arg(long, value_name = "GROUPS")]
     pub(crate) prepare: Option<String>,
+    /// What a power loss may leave: `ext4`, or `strict`, where a name needs a sync of its own directory and writes tear at
+    /// 512 bytes [default: the manifest's, else ext4]
+    #[arg(long, hide_short_help = true)]
+    pub(crate) disk: Option<DiskModel>,
     /// Let clock faults skew the monotonic clock too; no real machine does this
     #[arg(long, hide_short_help = true)]
     pub(crate) clock_monotonic: bool,
@@ -212,6 +217,7 @@ impl ClusterArgs {
         request.bug = self.bug.clone();
         request.prepare = self.prepare.clone();
         request.clock_monotonic = self.clock_monotonic;
+        request.disk = self.disk;
         request.nodes = self.nodes;
         request.join = self.join;
         request.regions = self.regions.clone();

@@ -12,6 +12,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use nix::mount::{MntFlags, umount2};
 use ordeal_core::internal::Settings;
+use ordeal_core::internal::{LAYER_CHANGES, LAYER_WORK};
 use ordeal_core::{Container, DISK_FILES};
 use ordeal_os::files::cannot;
 use ordeal_os::{beneath, secrets};
@@ -67,9 +68,9 @@ impl Given {
                 on_disk.into_iter().chain([path])
             };
             for layer in layer_on_disk.into_iter().chain([layer]).flat_map(places) {
-                given.scratch.push(layer.join("work"));
+                given.scratch.push(layer.join(LAYER_WORK));
                 for (path, text) in &files {
-                    let file = layer.join("changes").join(path.strip_prefix("/").unwrap_or(path));
+                    let file = layer.join(LAYER_CHANGES).join(path.strip_prefix("/").unwrap_or(path));
                     given.texts.push((file, text.clone()));
                 }
             }

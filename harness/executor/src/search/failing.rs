@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use ordeal_campaign::Example;
-use ordeal_campaign::internal::{Symptom, Variant};
+use ordeal_campaign::internal::{Impact, Symptom, Variant};
+use ordeal_core::internal::Settings;
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
 
 use super::found::Undecided;
@@ -43,10 +44,12 @@ pub(super) fn variants(
     let variant = |(symptom, anomaly): (Symptom, Option<&Anomaly>)| {
         let complete_ns = seen.get(&symptom.anomaly).map_or(u64::MAX, |seen| seen.time_ns);
         let earlier = observed.impacts.iter().filter(|(from_ns, _)| *from_ns <= complete_ns);
+        let has_crashed = earlier.clone().any(|(_, impact)| *impact == Impact::UnsyncedLost);
         Variant {
             symptom,
             impacts: Some(earlier.map(|(_, impact)| *impact).collect()),
             faults: observed.faults.clone(),
+            disk: Settings::of(plan).disk.filter(|_| has_crashed),
             runs: 1,
             runs_with_line: has_line.into(),
             first_s: after_s,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ordeal_campaign::internal::Variant;
 use ordeal_core::Plan;
+use ordeal_core::internal::Settings;
 use ordeal_runner::RunDir;
 
 use super::found::{Found, Repeated, Shrunk, of_cause};
@@ -82,7 +83,8 @@ impl FollowUp<'_> {
                 Ok(Smallest { interrupted: true, .. }) => return Ok(true),
                 Ok(Smallest { plan, summary, is_confirmed, .. }) => {
                     let faults = plan.all_fault_kinds().into_iter().collect();
-                    let shrunk = Shrunk { run: out, summary, faults, is_confirmed };
+                    let shrunk =
+                        Shrunk { run: out, summary, faults, disk: Settings::of(&plan).disk, is_confirmed };
                     self.found.explored.shrunk.insert(variant.name(), shrunk);
                     self.save()?;
                 }

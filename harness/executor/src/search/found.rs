@@ -5,6 +5,7 @@ use std::path::Path;
 
 use ordeal_campaign::internal::{Cause, KEPT_RUNS, Variants};
 use ordeal_campaign::{Failures, Shard, Violations};
+use ordeal_core::internal::DiskModel;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -99,6 +100,8 @@ pub(super) struct Shrunk {
     /// Its faults, and how often they fail.
     pub(super) summary: String,
     pub(super) faults: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) disk: Option<DiskModel>,
     /// Whether further runs have shown that it fails often.
     #[serde(default)]
     pub(super) is_confirmed: bool,

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use ordeal_campaign::Shard;
 use ordeal_campaign::explore::{Choices, Explorer, FaultKind, Proposal, Space};
-use ordeal_core::{Effect, FaultStep, Plan};
+use ordeal_core::internal::{DiskModel, Settings};
+use ordeal_core::{Effect, FaultStep, Plan, Rng};
 use ordeal_nemesis::{Clause, Excludes};
+use ordeal_planner::internal::named_disk;
 use ordeal_planner::{RATE_MIN, Resolved, RunRequest};
 use ordeal_targets::internal::Selection;
 
@@ -35,12 +37,17 @@ pub(crate) struct Plans {
     pub(super) named: BTreeSet<String>,
     /// The options that it varies, with their values.
     options: Choices,
+    /// Whether it varies the disk, because none is named.
+    varies_disk: bool,
 }
 
 impl Plans {
     /// Finds out what a search with these settings may vary. Without faults, it takes those that the system survives.
     pub(crate) fn new(mut request: RunRequest, shard: Option<Shard>, events: &Events) -> Result<Self> {
-        let usual = resolve::resolve(&request, events)?;
+        // The usual faults may need no disk, although those of the search do.
+        let mut usual = request.clone();
+        usual.disk = usual.disk.filter(|_| request.faults.is_some());
+        let usual = resolve::resolve(&usual, events)?;
         let is_explicit = request.faults.is_some();
         request.faults = request.faults.or_else(|| usual.survived_faults());
         request.faults_origin = (!is_explicit).then_some("`survives`");
@@ -67,7 +74,15 @@ impl Plans {
             all.workload.load_settings().iter().map(|(name, choices)| ((*name).to_owned(), values(choices)));
         space.load = without(load.collect(), &all.plan.promise);
         let options = space.options.clone();
-        Ok(Plans { request, explorer: Explorer::new(space, shard), sample: all.plan, named, options })
+        let varies_disk = named_disk(&all).is_none();
+        Ok(Plans {
+            request,
+            explorer: Explorer::new(space, shard),
+            sample: all.plan,
+            named,
+            options,
+            varies_disk,
+        })
     }
 
     /// What the runs test.
@@ -133,6 +148,9 @@ impl Plans {
             given.rate.unwrap_or(plan.rate.map(|rate| (rate / f64::from(plan.speed())).max(RATE_MIN)));
         plan.warmup_ms = given.warmup.map_or(plan.warmup_ms, |_| drawn.warmup_ms);
         plan.concurrency = given.concurrency.map_or(plan.concurrency, |_| drawn.concurrency);
+        if self.varies_disk && Rng::fork(seed, "disk").chance(0.5) {
+            Settings::edit(&mut plan, |settings| settings.disk = settings.disk.and(Some(DiskModel::Strict)));
+        }
         Ok((proposal, plan))
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use ordeal_campaign::Share;
 use ordeal_campaign::internal::{Cause, Variant};
+use ordeal_core::internal::DiskModel;
 use ordeal_report::{count, shell_word};
 
 use super::found::{Attempts, Explored, Found, Repeated, Shrunk, Undecided, of_cause};
@@ -92,7 +93,7 @@ impl Explored {
         }
         let shrunk = of_cause(&self.shrunk, cause);
         let (words, faults) = match shrunk {
-            Some(Shrunk { run, summary, faults, is_confirmed }) => {
+            Some(Shrunk { run, summary, faults, is_confirmed, .. }) => {
                 lines.push(format!("{summary} See {}", argument(dir.join(run))));
                 (if *is_confirmed { "needs" } else { "not confirmed, but seen with" }, faults.clone())
             }
@@ -112,6 +113,13 @@ impl Explored {
                 self.without(&faults)
             ));
         }
+        let disk = shrunk.map_or(cause.disk(), |shrunk| shrunk.disk.min(cause.disk()));
+        lines.extend(disk.map(|disk| match disk {
+            DiskModel::Ext4 => "occurs on the default disk, `ext4`".to_owned(),
+            DiskModel::Strict => {
+                format!("{words} --disk strict; to leave that out, end the command with: -- --disk ext4")
+            }
+        }));
         let kept = cause.variants.iter().flat_map(|variant| &variant.kept);
         lines.extend(also_kept(kept.filter(|run| shrunk.is_some() || **run != smallest.run), dir));
         let runs = count(cause.runs(), "run");

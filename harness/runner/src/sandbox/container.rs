@@ -20,6 +20,7 @@ use nix::libc::AT_RECURSIVE;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{getegid, geteuid, pivot_root};
+use ordeal_core::internal::LAYER_CHANGES;
 use ordeal_core::{Container, Mount};
 use ordeal_os::beneath;
 use ordeal_os::files::cannot;
@@ -107,7 +108,7 @@ pub(super) fn expect_no_links(Container { layer, mounts, digest, .. }: &Containe
         return Ok(());
     };
     let volumes = mounts.iter().map(|mount| mount.source.clone()).filter(|source| source.starts_with(run));
-    for path in volumes.chain([layer.join("changes"), layer.join(digest)]) {
+    for path in volumes.chain([layer.join(LAYER_CHANGES), layer.join(digest)]) {
         let is_link = match beneath::metadata(run, &path) {
             Ok(metadata) => metadata.is_symlink(),
             Err(e) => e.kind() == io::ErrorKind::InvalidInput,

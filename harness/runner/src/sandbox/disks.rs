@@ -6,13 +6,28 @@
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::mount::{MntFlags, umount2};
 use ordeal_core::{DISK_FILES, DISK_KIND};
+use ordeal_os::seccomp::suspend;
+use ordeal_os::syncs;
 
 use super::SandboxError;
+
+/// Whether the node with this directory has a disk with faults.
+pub(super) fn has_disk(home: &Path) -> bool {
+    DISK_FILES.iter().all(|files| home.join(files).is_dir())
+}
+
+/// Lets the harness see the calls of this process and its children that faults depend on. If the harness offers a
+/// filter, that includes the syncs for the disk. If neither can be installed, the harness reports it.
+pub(super) fn forward_calls(disk: Option<&Path>) {
+    if !suspend::install_offered() {
+        _ = disk.map(syncs::forward);
+    }
+}
 
 /// Unmounts the disks of all other nodes, and returns the mount points of this node's. If this node has a disk that is
 /// not mounted, it must not start, because it would not find its data.
@@ -22,7 +37,7 @@ pub(super) fn unmount_other_disks() -> Result<Vec<PathBuf>, SandboxError> {
     let mounts = std::fs::read("/proc/self/mountinfo").map_err(failed)?;
     let (own, others): (Vec<PathBuf>, _) =
         disks(&mounts).into_iter().partition(|point| point.starts_with(&home));
-    if own.is_empty() && DISK_FILES.iter().all(|files| home.join(files).is_dir()) {
+    if own.is_empty() && has_disk(&home) {
         return Err(SandboxError::new("find the node's disk, which is not mounted", Errno::ENODEV));
     }
     for point in others {

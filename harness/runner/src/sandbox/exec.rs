@@ -15,6 +15,7 @@ use ordeal_core::Container;
 use ordeal_os::program::{exit_code, spawn};
 
 use super::container::{CONTAINER, ignore_changes_of_user, reveal};
+use super::disks::forward_calls;
 use super::init::{FOR_INIT, drop_capabilities};
 
 /// The hidden command under which the harness runs itself for this: `__exec INIT_PID DIR PROGRAM ARGS…`.
@@ -62,7 +63,7 @@ fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io
     variables.retain(|name, _| {
         !FOR_INIT.iter().any(|own| own == name) && (*name != "PATH" || container.is_some())
     });
-    enter(init_pid, container.is_some()).map_err(context("enter the node".to_owned()))?;
+    enter(init_pid, dir, container.is_some()).map_err(context("enter the node".to_owned()))?;
 
     let mut command = Command::new(program);
     if container.is_some() {
@@ -73,12 +74,15 @@ fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io
     spawn(&mut command).map_err(context(format!("start {}", program.display())))
 }
 
-fn enter(init_pid: i32, is_container: bool) -> io::Result<()> {
+fn enter(init_pid: i32, data_dir: &Path, is_container: bool) -> io::Result<()> {
     // All are opened first, because the node has another `/proc`.
     let names = NAMESPACES.into_iter().chain(is_container.then_some(USER_NAMESPACE));
     let namespaces: Vec<File> =
         names.map(|name| File::open(format!("/proc/{init_pid}/ns/{name}"))).collect::<Result<_, _>>()?;
-    namespaces.into_iter().try_for_each(|namespace| setns(namespace, CloneFlags::empty()))?;
+    // This needs the node's network, and the files outside its container.
+    setns(&namespaces[0], CloneFlags::CLONE_NEWNET)?;
+    forward_calls(Some(data_dir));
+    namespaces.into_iter().skip(1).try_for_each(|namespace| setns(namespace, CloneFlags::empty()))?;
     drop_capabilities();
     if is_container { ignore_changes_of_user() } else { Ok(()) }
 }

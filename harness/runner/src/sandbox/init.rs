@@ -36,7 +36,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
 
 use super::container::{CONTAINER, Pipes, enter_container, expect_no_links, reveal, seed};
-use super::disks::unmount_other_disks;
+use super::disks::{forward_calls, unmount_other_disks};
 use super::enter::{file_limits, make_mounts_private, mount_proc};
 use super::places::separate;
 use super::read_only::{WRITABLE, restrict};
@@ -157,6 +157,7 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
 fn prepare(program: &OsStr, args: &[OsString]) -> Result<Option<PathBuf>, String> {
     let disks = make_mounts_private().and_then(|()| mount_proc()).and_then(|()| unmount_other_disks());
     let disks = disks.map_err(|e| e.to_string())?;
+    forward_calls(disks.first().map(PathBuf::as_path));
     if let Ok(container) = std::env::var(CONTAINER) {
         return contain(&container, &disks).map_err(|e| e.to_string());
     }

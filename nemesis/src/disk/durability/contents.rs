@@ -2,7 +2,9 @@
 //!
 //! - A unit is stored whole, as it was after one of the writes to it. Units are independent of each other.
 //! - A size that was asked for is kept or lost whole, and after the earlier ones.
-//! - What is written where the file was cut off needs that truncation, so it never mixes with the old contents.
+//! - What is written where pages were cut off needs that truncation, so it never mixes with the old pages.
+//! - A page that is cut in its middle stays in place. If the file is used there again, the zeros in its rest are a write
+//!   like any other.
 //! - Writes grow a file unit by unit, with or without their data. Where that is lost, the file has zeros.
 //!
 //! Most calls are synced before any power loss, so they are only split into changes on demand.
@@ -57,6 +59,8 @@ struct Logged {
 struct Piece<'a> {
     change: Change,
     of: &'a Logged,
+    /// The bytes that it writes or cuts off.
+    range: Range<u64>,
     is_durable: bool,
 }
 
@@ -88,7 +92,7 @@ impl ContentLog {
     /// How many bytes were written or cut off; `None` if nothing can be lost.
     pub(super) fn unsynced_bytes(&self, file: FileId, unit: u64) -> Option<u64> {
         let pieces = self.pieces(file, unit).into_iter().filter(|piece| !piece.is_durable);
-        pieces.map(|piece| piece.range()).map(|range| range.end - range.start).reduce(|a, b| a + b)
+        pieces.map(|piece| piece.range.end - piece.range.start).reduce(|a, b| a + b)
     }
 
     fn first_size(&self) -> u64 {
@@ -97,7 +101,11 @@ impl ContentLog {
 
     fn pieces(&self, file: FileId, unit: u64) -> Vec<Piece<'_>> {
         let mut splitter = Splitter::new(file, unit, self.first_size());
-        self.calls.iter().for_each(|logged| splitter.add(logged));
+        let later_ends =
+            self.calls.iter().rev().scan(0, |end, it| Some(std::mem::replace(end, it.end().max(*end))));
+        for (logged, later_end) in self.calls.iter().zip(Vec::from_iter(later_ends).into_iter().rev()) {
+            splitter.add(logged, later_end);
+        }
         splitter.finish()
     }
 
@@ -119,7 +127,7 @@ impl ContentLog {
         let lost = Vec::from_iter(pieces.iter().map(|piece| !piece.is_durable && is_lost(&piece.change)));
         let kept = pieces.iter().zip(&lost).filter(|(_, lost)| !**lost);
         let size = kept.fold(self.first_size(), |size, (piece, _)| match piece.change.part {
-            Part::Resize => piece.range().start,
+            Part::Resize => piece.of.end(),
             Part::Growth(grown) => size.max(grown),
             Part::Data(_) | Part::Names => size,
         });
@@ -129,7 +137,7 @@ impl ContentLog {
         // What a surviving truncation has cut off does not return.
         let mut end = size;
         for (piece, lost) in pieces.iter().zip(lost).rev() {
-            let range = piece.range();
+            let range = piece.range.clone();
             if lost {
                 pages.extend(units(&range, PAGE));
                 let range = range.start..range.end.min(end);
@@ -149,22 +157,20 @@ impl Logged {
         matches!(self.call, FileCall::Sync { .. })
     }
 
+    /// The end of its range, or the size that it sets.
+    fn end(&self) -> u64 {
+        match &self.call {
+            FileCall::Write { range, .. } | FileCall::Allocate { range, .. } => range.end,
+            FileCall::Resize { size, .. } => *size,
+            _ => 0,
+        }
+    }
+
     /// What it overwrote in this part of its range.
     fn before_in(&self, range: &Range<u64>) -> &[u8] {
         let start = self.call.overwrites(self.before.size).start;
         let index = |at: u64| self.before.bytes.len().min((at - start) as usize);
         &self.before.bytes[index(range.start)..index(range.end)]
-    }
-}
-
-impl Piece<'_> {
-    /// The bytes that it writes or cuts off. For a new size, the range starts there.
-    fn range(&self) -> Range<u64> {
-        match &self.change.part {
-            Part::Data(range) => range.clone(),
-            Part::Resize => self.of.call.overwrites(self.of.before.size),
-            Part::Growth(_) | Part::Names => 0..0,
-        }
     }
 }
 
@@ -180,7 +186,7 @@ struct Splitter<'a> {
     pieces: Vec<Piece<'a>>,
     last_in_unit: HashMap<u64, usize>,
     last_resize: Option<usize>,
-    /// By size, the truncations after which the file was never shorter.
+    /// By where they cut, the truncations after which the file was never shorter.
     cuts: BTreeMap<u64, usize>,
     /// By size, the growth since the last resize that is not durable.
     growth: BTreeMap<u64, usize>,
@@ -204,36 +210,45 @@ impl<'a> Splitter<'a> {
         }
     }
 
-    fn add(&mut self, logged: &'a Logged) {
+    /// `later_end`: how far into the file the later calls reach.
+    fn add(&mut self, logged: &'a Logged, later_end: u64) {
         match &logged.call {
-            FileCall::Write { range, .. } | FileCall::Allocate { range, zeroes: true, .. } => {
-                self.write(logged, range);
+            FileCall::Write { range, .. } => self.write(logged, range, logged.before.size.max(range.end)),
+            FileCall::Allocate { range, zeroes, .. } => {
+                if *zeroes {
+                    self.write(logged, range, logged.before.size);
+                }
+                self.grow(logged, range.end);
             }
-            FileCall::Allocate { range, .. } => self.grow(logged, range.end),
-            FileCall::Resize { size, .. } => self.resize(logged, *size),
+            FileCall::Resize { size, .. } => self.resize(logged, *size, later_end),
             FileCall::Sync { range: Some(range), .. } => self.sync(range),
             _ => {}
         }
     }
 
-    fn push(&mut self, of: &'a Logged, part: Part, needs: &[Option<usize>]) -> usize {
+    fn push(&mut self, of: &'a Logged, part: Part, range: Range<u64>, needs: &[Option<usize>]) -> usize {
         let change = Change {
             call: of.number,
             file: self.file,
             part,
             needs: needs.iter().flatten().copied().collect(),
         };
-        self.pieces.push(Piece { change, of, is_durable: false });
+        self.pieces.push(Piece { change, of, range, is_durable: false });
         self.pieces.len() - 1
     }
 
-    fn write(&mut self, logged: &'a Logged, range: &Range<u64>) {
-        let size = logged.before.size.max(range.end);
+    /// `size`: that of the file meanwhile.
+    fn write(&mut self, logged: &'a Logged, range: &Range<u64>, size: u64) {
         for number in units(range, self.unit) {
             let end = (number + 1) * self.unit;
-            let part = Part::Data(range.start.max(end - self.unit)..range.end.min(end));
+            let part = range.start.max(end - self.unit)..range.end.min(end);
             let cut = self.cuts.range(..end).next_back().map(|(_, cut)| *cut);
-            let position = self.push(logged, part, &[self.last_in_unit.get(&number).copied(), cut]);
+            let position = self.push(
+                logged,
+                Part::Data(part.clone()),
+                part,
+                &[self.last_in_unit.get(&number).copied(), cut],
+            );
             self.last_in_unit.insert(number, position);
             self.grow(logged, size.min(end));
         }
@@ -245,17 +260,23 @@ impl<'a> Splitter<'a> {
 
     fn grow(&mut self, logged: &'a Logged, size: u64) {
         if size > self.grown_from && !self.growth.contains_key(&size) {
-            let position = self.push(logged, Part::Growth(size), &[self.last_resize]);
+            let position = self.push(logged, Part::Growth(size), 0..0, &[self.last_resize]);
             self.growth.insert(size, position);
         }
     }
 
-    fn resize(&mut self, logged: &'a Logged, size: u64) {
-        let position = self.push(logged, Part::Resize, &[self.last_resize]);
+    fn resize(&mut self, logged: &'a Logged, size: u64, later_end: u64) {
+        let mut cut = logged.call.overwrites(logged.before.size);
+        if later_end > size - size % PAGE {
+            let page_end = size.next_multiple_of(PAGE);
+            self.write(logged, &(size..cut.end.min(page_end)), 0);
+            cut = page_end..cut.end.max(page_end);
+        }
+        let position = self.push(logged, Part::Resize, cut.clone(), &[self.last_resize]);
         self.last_resize = Some(position);
         if size < logged.before.size {
-            self.cuts.split_off(&size);
-            self.cuts.insert(size, position);
+            self.cuts.split_off(&cut.start);
+            self.cuts.insert(cut.start, position);
         }
         self.growth.clear();
         self.grown_from = size;

@@ -12,14 +12,14 @@ pub(super) enum Entry {
 }
 
 pub(super) type Names = BTreeMap<PathBuf, Entry>;
+/// All names, with the contents of files; `None` for directories.
+pub(super) type Tree = BTreeMap<PathBuf, Option<Vec<u8>>>;
 
 /// A file's current contents, and those that would survive a power loss.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Contents {
     pub(super) now: Vec<u8>,
     pub(super) synced: Vec<u8>,
-    /// The smallest size since the last sync.
-    pub(super) low: usize,
     /// Whether it may have holes.
     pub(super) sparse: bool,
 }
@@ -32,6 +32,8 @@ pub(super) struct Model {
     pub(super) files: Vec<Contents>,
     /// Files that were created, or whose size or allocated space has changed, since the names were last synced.
     journalled: BTreeSet<usize>,
+    /// Files that were changed in any way since then.
+    touched: BTreeSet<usize>,
 }
 
 impl Model {
@@ -41,6 +43,7 @@ impl Model {
             past: vec![Names::new()],
             files: Vec::new(),
             journalled: BTreeSet::new(),
+            touched: BTreeSet::new(),
         }
     }
 
@@ -57,6 +60,10 @@ impl Model {
 
     pub(super) fn is_empty(&self, directory: &Path) -> bool {
         !self.names.keys().any(|name| name != directory && name.starts_with(directory))
+    }
+
+    fn touch(&mut self, name: &Path) {
+        self.touched.extend(self.file(name));
     }
 
     fn changed(&mut self) {
@@ -77,12 +84,14 @@ impl Model {
     }
 
     pub(super) fn link(&mut self, from: &Path, to: &Path) {
+        self.touch(from);
         let entry = self.names[from].clone();
         self.names.insert(to.to_path_buf(), entry);
         self.changed();
     }
 
     pub(super) fn remove(&mut self, name: &Path) {
+        self.touch(name);
         self.names.remove(name);
         self.changed();
     }
@@ -91,6 +100,8 @@ impl Model {
         if self.names.get(from) == self.names.get(to) && self.file(from).is_some() {
             return;
         }
+        self.touch(from);
+        self.touch(to);
         self.names.remove(to);
         self.names = std::mem::take(&mut self.names)
             .into_iter()
@@ -100,6 +111,8 @@ impl Model {
     }
 
     pub(super) fn exchange(&mut self, a: &Path, b: &Path) {
+        self.touch(a);
+        self.touch(b);
         self.names = std::mem::take(&mut self.names)
             .into_iter()
             .map(|(name, entry)| (moved(&name, a, b).or_else(|| moved(&name, b, a)).unwrap_or(name), entry))
@@ -108,6 +121,7 @@ impl Model {
     }
 
     pub(super) fn write(&mut self, file: usize, at: usize, data: &[u8]) {
+        self.touched.insert(file);
         let Contents { now, sparse, .. } = &mut self.files[file];
         *sparse |= at > now.len();
         if at + data.len() > now.len() {
@@ -126,17 +140,17 @@ impl Model {
     }
 
     pub(super) fn truncate(&mut self, file: usize, to: usize) {
+        self.touched.insert(file);
         let contents = &mut self.files[file];
         if contents.now.len() != to {
             self.journalled.insert(file);
         }
         contents.sparse |= to > contents.now.len();
         contents.now.resize(to, 0);
-        contents.low = contents.low.min(to);
     }
 
     pub(super) fn sync(&mut self, file: usize) {
-        self.journalled.insert(file);
+        self.journalled.extend(self.touched.get(&file));
         self.sync_data(file);
     }
 
@@ -144,7 +158,6 @@ impl Model {
     pub(super) fn sync_data(&mut self, file: usize) {
         let contents = &mut self.files[file];
         contents.synced = contents.now.clone();
-        contents.low = contents.now.len();
         if self.journalled.contains(&file) {
             self.sync_names();
         }
@@ -153,6 +166,7 @@ impl Model {
     pub(super) fn sync_names(&mut self) {
         self.past = vec![self.names.clone()];
         self.journalled.clear();
+        self.touched.clear();
     }
 
     /// A power loss without torn writes.
@@ -161,12 +175,10 @@ impl Model {
         self.past.truncate(1);
         for contents in &mut self.files {
             contents.now = contents.synced.clone();
-            contents.low = contents.now.len();
         }
     }
 
-    /// All names, with the contents of files; `None` for directories.
-    pub(super) fn tree(&self) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
+    pub(super) fn tree(&self) -> Tree {
         let entry = |entry: &Entry| match entry {
             Entry::Directory => None,
             Entry::File(file) => Some(self.files[*file].now.clone()),
@@ -181,7 +193,7 @@ fn moved(name: &Path, from: &Path, to: &Path) -> Option<PathBuf> {
 }
 
 /// The same as [`Model::tree`], for a real directory.
-pub(super) fn tree_of(root: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
+pub(super) fn tree_of(root: &Path) -> Tree {
     let (mut found, mut directories) = (BTreeMap::new(), vec![root.to_path_buf()]);
     while let Some(directory) = directories.pop() {
         for entry in fs::read_dir(directory).unwrap() {

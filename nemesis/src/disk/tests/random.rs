@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use ordeal_core::Rng;
 
 use super::super::core::Core;
 use super::super::durability::PAGE;
-use super::model::{Contents, Entry, Model, tree_of};
+use super::model::{Entry, Model, tree_of};
 use super::ops::{Direct, Mounted, Ops};
 use super::{Home, sandboxed};
 
@@ -160,56 +160,6 @@ fn only_synced_changes_survive() {
         assert_eq!((lost.pages_kept, lost.directory_ops as usize), (0, directory_ops));
         assert!(tree_of(&home.path().join("parked")).is_empty(), "seed {seed}");
     }
-}
-
-#[test]
-fn torn_pages_are_old_or_new_and_synced_files_are_intact() {
-    let (mut kept, mut lost) = (0, 0);
-    for seed in 0..1_000 {
-        let rng = &mut Rng::new(seed);
-        let home = tempfile::tempdir().unwrap();
-        let steps = rng.between(1, 60);
-        let (model, core) = sequence(rng, home.path(), steps);
-        let loss = core.roll_back(0.5, seed).unwrap();
-        kept += loss.pages_kept;
-        lost += loss.pages;
-        let found = tree_of(&home.path().join("disk"));
-        let kinds = |names: &BTreeMap<PathBuf, Entry>| {
-            names.iter().map(|(name, e)| (name.clone(), *e == Entry::Directory)).collect::<Vec<_>>()
-        };
-        let shape: Vec<_> = found.iter().map(|(name, bytes)| (name.clone(), bytes.is_none())).collect();
-        let past: Vec<_> = model.past.iter().filter(|names| kinds(names) == shape).collect();
-        assert!(!past.is_empty(), "seed {seed}: no earlier state had {shape:?}");
-        let fits = past.iter().any(|names| {
-            names.iter().all(|(name, entry)| match (entry, &found[name]) {
-                (Entry::File(file), Some(bytes)) => is_torn_from(bytes, &model.files[*file]),
-                _ => true,
-            })
-        });
-        assert!(fits, "seed {seed}: a page is neither old nor new");
-        assert!(tree_of(&home.path().join("parked")).is_empty(), "seed {seed}");
-    }
-    assert!(kept > 500 && lost > 500, "kept {kept}, lost {lost}");
-}
-
-/// Whether a power loss with torn writes can leave the file with these contents.
-fn is_torn_from(found: &[u8], file: &Contents) -> bool {
-    if file.now == file.synced && file.low == file.synced.len() {
-        return found == file.synced;
-    }
-    let low = file.low.min(file.synced.len());
-    let size_fits = found.len() == file.synced.len() || (low <= found.len() && found.len() <= file.now.len());
-    let page = PAGE as usize;
-    let part = |bytes: &[u8], at: usize, length: usize| -> Vec<u8> {
-        (at..at + length).map(|i| bytes.get(i).copied().unwrap_or(0)).collect()
-    };
-    let fits = |(number, bytes): (usize, &[u8])| {
-        let at = number * page;
-        let old = part(&file.synced, at, bytes.len());
-        let cut = part(&file.synced[..low], at, bytes.len());
-        bytes == old || bytes == cut || bytes == part(&file.now, at, bytes.len())
-    };
-    size_fits && found.chunks(page).enumerate().all(fits)
 }
 
 #[test]

@@ -126,7 +126,7 @@ fn large_directories_are_listed_completely_while_files_are_removed() {
         assert_eq!(home.disk.unsynced().directory_ops, 6_000);
         File::open(home.path("")).unwrap().sync_all().unwrap();
         assert_eq!(home.disk.unsynced(), Unsynced::default());
-        assert_eq!(fs::read_dir(home.outside("n1/disk-unlinked")).unwrap().count(), 0);
+        assert_eq!(fs::read_dir(home.outside("n1/disk-unlinked")).unwrap().count(), 1, "only the socket");
     });
 }
 
@@ -298,8 +298,8 @@ fn a_hundred_crashes_leave_nothing_behind() {
             let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap();
             mounts.lines().filter(|line| line.contains(" fuse.ordeal ")).count()
         };
-        until("all its threads run", || count("/proc/self/task") == alone + 3);
-        let before = (alone + 3, count("/proc/self/fd"));
+        until("all its threads run", || count("/proc/self/task") == alone + 4);
+        let before = (alone + 4, count("/proc/self/fd"));
         let (start, mut slowest) = (Instant::now(), Duration::ZERO);
         for round in 0..100 {
             let mut log = append(&home.path("log"));

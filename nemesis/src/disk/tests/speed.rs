@@ -1,10 +1,13 @@
-//! Speed measurements. Run with `cargo test --release -p ordeal-nemesis --lib speed -- --nocapture`.
+//! Speed measurements. Run with `cargo test --release -p ordeal-nemesis --lib speed -- --include-ignored --nocapture --test-threads 1`.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::UnixStream;
+use std::path::Path;
 use std::time::{Duration, Instant};
+
+use ordeal_core::internal::DiskModel;
 
 use super::{Home, sandboxed, say};
 
@@ -77,5 +80,35 @@ fn figures() {
         say(&format!("  round trip to another thread {round_trips:.0}/s"));
         let slowest = appends.min(writes).min(warm).min(creates);
         assert!(slowest * ROUND_TRIPS_MAX > round_trips, "{slowest:.0}/s");
+    });
+}
+
+/// Prints the rates of some common ways to write in this folder.
+fn print_row(name: &str, folder: &Path) {
+    let page = [1; 4096];
+    let mut log = File::create(folder.join("log")).unwrap();
+    let synced = rate(|_| log.write_all(&page).and_then(|()| log.sync_data()).unwrap());
+    let appends = rate(|_| log.write_all(&page).unwrap());
+    let overwrites = rate(|n| log.write_all_at(&page, n % 16 * 4096).unwrap());
+    let replacements = rate(|_| {
+        let mut new = File::create(folder.join("new")).unwrap();
+        new.write_all(&page).and_then(|()| new.sync_all()).unwrap();
+        fs::rename(folder.join("new"), folder.join("current")).unwrap();
+        File::open(folder).unwrap().sync_all().unwrap();
+    });
+    say(&format!("| {name} | {appends:.0} | {overwrites:.0} | {synced:.0} | {replacements:.0} |"));
+}
+
+#[test]
+#[ignore = "a benchmark"]
+fn beside_a_plain_directory() {
+    sandboxed(|| {
+        say("\n| 4 KiB, per second | append | overwrite | append and `fdatasync` | replace a file durably |");
+        print_row("plain directory", tempfile::tempdir().unwrap().path());
+        for model in [DiskModel::Ext4, DiskModel::Strict] {
+            print_row(model.name(), &Home::with(Some(model), None, |_| {}).path(""));
+        }
+        let recorder = super::Recorder::new(u64::MAX, || 0);
+        print_row("while recording", &Home::with(None, Some(&recorder), |_| {}).path(""));
     });
 }

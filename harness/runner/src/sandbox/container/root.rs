@@ -6,14 +6,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use nix::mount::{MsFlags, mount};
-use ordeal_core::{Container, DISK_FILES};
+use ordeal_core::Container;
+use ordeal_core::internal::{LAYER_CHANGES, LAYER_WORK};
 use ordeal_os::files::cannot;
 
 use super::copy::copy_once;
+use crate::sandbox::disks::has_disk;
 use crate::sandbox::places::{bind, reached};
-
-/// The upper directory in a layer.
-const CHANGES: &str = "changes";
 
 /// Mounts the root, and returns where.
 pub(super) fn mount_root(
@@ -23,11 +22,12 @@ pub(super) fn mount_root(
         .map_err(|e| cannot("mount at", mount_point)(e.into()))?;
     let root = mount_point.join("root");
     fs::create_dir(&root)?;
+    let is_on_disk = |in_data: &Path| in_data.ancestors().nth(2).is_some_and(has_disk);
     // A node stays with the layer of its first start.
-    let is_unused = layer.as_ref().is_some_and(|layer| !layer.join(CHANGES).exists());
+    let is_unused = layer.as_ref().is_some_and(|layer| !layer.join(LAYER_CHANGES).exists());
     // In a crash test, an ordinary folder has what a disk has left.
-    if let Some(on_disk) = layer_on_disk.as_ref().filter(|it| is_unused && (has_disk(it) || it.exists())) {
-        if [on_disk, &on_disk.join(CHANGES)].iter().any(|folder| folder.is_symlink()) {
+    if let Some(on_disk) = layer_on_disk.as_ref().filter(|it| is_unused && (is_on_disk(it) || it.exists())) {
+        if [on_disk, &on_disk.join(LAYER_CHANGES)].iter().any(|folder| folder.is_symlink()) {
             return Err(io::Error::other(format!("a symbolic link has replaced {}", on_disk.display())));
         }
         let is_new = !on_disk.exists();
@@ -58,13 +58,8 @@ pub(super) fn mount_root(
     Ok(root)
 }
 
-/// Whether this folder of a data directory is on a disk with faults.
-fn has_disk(folder: &Path) -> bool {
-    folder.parent().is_some_and(|data| DISK_FILES.iter().all(|name| data.with_file_name(name).is_dir()))
-}
-
 fn overlay(image: &Path, layer: &Path, root: &Path, more_options: &str) -> io::Result<()> {
-    let (upper, work) = (layer.join(CHANGES), layer.join("work"));
+    let (upper, work) = (layer.join(LAYER_CHANGES), layer.join(LAYER_WORK));
     // The work folder of a volatile overlay cannot be used again.
     let _ = fs::remove_dir_all(&work);
     // Options cannot hold every path.
