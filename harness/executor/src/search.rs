@@ -4,6 +4,7 @@
 //! for no verdict; a run that is kept once is never deleted. The results are saved after every run, so a search can
 //! continue after a crash of the machine.
 
+mod crashes;
 mod entry;
 mod failing;
 mod follow_up;
@@ -30,9 +31,10 @@ use self::found::{Attempts, Explored, Undecided, portable};
 use self::observed::Observed;
 use self::plans::Plans;
 use crate::budget::Budget;
+use crate::crash_test::{CrashTestRequest, Subject, crash_test};
 use crate::error::{Error, Result, usage};
 use crate::event::Event;
-use crate::exit::Conclusion;
+use crate::exit::{Conclusion, Exit};
 use crate::journal::{self, Journal};
 use crate::outcome::{RunOutcome, beside, discard, log, why_not_run};
 use crate::quote::argument;
@@ -80,7 +82,7 @@ pub fn search(executor: &Executor, request: &SearchRequest) -> Result<Searched> 
              another --out, or raise --budget.\n"
         ),
         Ok(true) => format!("The search was interrupted; the same command with --out {at} continues it.\n"),
-        Err(error) if matches!(error, Error::Changed(_)) || !found.violations.found.is_empty() => {
+        Err(error) if matches!(error, Error::Changed(_)) || found.exit() == Exit::Violation => {
             format!("The search has stopped: {}.\n", error.with_causes())
         }
         Err(error) => return Err(error),
@@ -112,6 +114,8 @@ struct Search<'a> {
     is_repeating: bool,
     /// How many of the faster runs are kept.
     suspects_kept: usize,
+    /// No run is started once so little of the budget is left.
+    pause_at: Duration,
 }
 
 impl<'a> Search<'a> {
@@ -172,6 +176,7 @@ impl<'a> Search<'a> {
             suspect: None,
             is_repeating: false,
             suspects_kept: 0,
+            pause_at: Duration::ZERO,
         })
     }
 
@@ -187,12 +192,44 @@ impl<'a> Search<'a> {
         left_out.extend(skipped_faults(&self.plans.sample));
         left_out.iter().for_each(|what| executor.events.send(Event::LeftOut(what)));
         self.save()?;
-        if executor.carry_out(self)? {
+        if self.test_crashes()? || executor.carry_out(self)? {
             return Ok(true);
         }
         let Search { dir, plans, budget, watch, found, has_run, .. } = self;
         let mut follow_up = FollowUp { executor, dir, plans, budget, watch, found, has_run };
         Ok((self.request.shrinks && follow_up.shrink()?) || follow_up.confirm()?)
+    }
+
+    /// If a crash test is due, searches for half of the budget, and then carries it out. Returns whether it was interrupted.
+    fn test_crashes(&mut self) -> Result<bool> {
+        let &mut Search { executor, request, .. } = self;
+        let budget = crashes::budget(request.budget, self.found.explored.crashes.as_ref());
+        let Some((budget, claim)) = budget.zip(self.plans.crashes.clone()) else { return Ok(false) };
+        self.pause_at = request.budget / 2;
+        let interrupted = executor.carry_out(self)?;
+        self.pause_at = Duration::ZERO;
+        if interrupted || self.budget.left().is_zero() {
+            return Ok(interrupted);
+        }
+        self.has_run = true;
+        let run = RunCommand { request: self.plans.of_actions(), words: request.run.words.clone() };
+        let tested = crash_test(
+            executor,
+            &CrashTestRequest {
+                subject: Subject::Target(run),
+                disks: claim.disks,
+                crash: claim.crash,
+                crashes_recovery: true,
+                budget,
+                seed: request.seed,
+                shard: request.shard,
+                out: Some(self.dir.join(crashes::FOLDER)),
+            },
+        );
+        self.watch.check()?;
+        let Explored { crashes, left_out, .. } = &mut self.found.explored;
+        let interrupted = crashes::take(tested, crashes, left_out);
+        self.save().map(|()| interrupted)
     }
 
     fn save(&mut self) -> Result<()> {
@@ -298,7 +335,7 @@ impl Campaign for Search<'_> {
     fn next(&mut self) -> Result<Option<Job<Self::Id>>> {
         let (proposal, plan) = match self.suspect.take() {
             Some(suspect) => suspect,
-            None if self.budget.left() <= self.reserved() => return Ok(None),
+            None if self.budget.left() <= self.reserved().max(self.pause_at) => return Ok(None),
             None => {
                 while self.request.shard.is_some_and(|shard| !shard.has(self.next_seed - self.request.seed)) {
                     self.next_seed += 1;

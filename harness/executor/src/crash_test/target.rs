@@ -1,34 +1,84 @@
-//! A system with a manifest.
+//! The crash test of a target: its workload is the load, and its checkers judge. All nodes crash at once.
+
+mod disks;
+mod past;
+mod plan;
+mod record;
+mod recover;
+mod trial;
 
 use std::path::Path;
 
 use ordeal_core::Plan;
+use ordeal_core::internal::Settings;
+use ordeal_planner::{Resolved, RunRequest};
+use ordeal_runner::RunDir;
 
+pub(super) use self::plan::plan;
+use super::layout;
 use super::system::{Outcome, Recorded, System, Trial};
-use crate::error::{Result, usage};
+use crate::error::{Context, Result};
 use crate::event::Events;
-use crate::runs::RunCommand;
+use crate::recording::{Recording, RunFiles};
 
-const UNSUPPORTED: &str = "this build only tests commands: use --load and --check";
+/// What the recorded run leaves for the trials. It lies beside the run directory, which is tidied.
+const SURROUNDINGS: &str = "surroundings.json";
+/// After a crash, nodes may wait until sessions with their peers have expired. No clean start shows that time.
+const CLUSTER_HANG_MS_MIN: u64 = 30_000;
 
-pub(super) fn plan(_: &RunCommand, _: u64, _: &Events) -> Result<Plan> {
-    usage(UNSUPPORTED)
+pub(super) struct Target {
+    plan: Plan,
 }
 
-pub(super) struct Target;
-
 impl Target {
-    pub(super) fn new(_: Plan) -> Self {
-        Target
+    pub(super) fn new(plan: Plan) -> Self {
+        Target { plan }
+    }
+
+    /// The plan of a trial, whose timeout tells a hang.
+    fn plan_of(&self, trial: &Trial<'_>) -> Plan {
+        let mut plan = Plan { faults: Vec::new(), ..self.plan.clone() };
+        let mut promised_ms = None;
+        Settings::edit(&mut plan, |settings| promised_ms = settings.recovery_ms.take());
+        let granted_ms = promised_ms.or((plan.nodes > 1).then_some(CLUSTER_HANG_MS_MIN));
+        let granted_ms = granted_ms.filter(|_| trial.is_last_try).unwrap_or(0);
+        Plan { ready_timeout_ms: granted_ms.max(trial.patience.as_millis() as u64), ..plan }
     }
 }
 
 impl System for Target {
-    fn record(&self, _: &Path, _: &Events) -> Result<Option<Recorded>> {
-        usage(UNSUPPORTED)
+    fn record(&self, dir: &Path, events: &Events) -> Result<Option<Recorded>> {
+        let files = RunFiles { out: Some(dir.to_owned()), ..RunFiles::default() };
+        let run = Recording { dir: RunDir::create(dir).at(dir)?, files: &files, events };
+        let resolved = resolve(&self.plan, &run.dir)?;
+        if run.enter_sandbox(&resolved)?.is_some() {
+            return Ok(None);
+        }
+        let (runtime, interrupt) = run.begin()?;
+        let config = resolved.config(run.dir.clone(), Default::default(), interrupt)?;
+        let (recorded, surroundings) = runtime.block_on(record::record(config)).context(run.ended_early())?;
+        runtime.shutdown_background();
+        run.drop_data();
+        layout::write(dir.parent().unwrap_or(dir), SURROUNDINGS, &surroundings)?;
+        Ok(Some(recorded))
     }
 
-    fn try_state(&self, _: &Trial<'_>, _: &Events) -> Result<Option<Outcome>> {
-        usage(UNSUPPORTED)
+    fn try_state(&self, trial: &Trial<'_>, events: &Events) -> Result<Option<Outcome>> {
+        let files = RunFiles { out: Some(trial.dir.to_owned()), ..RunFiles::default() };
+        let run = Recording { dir: RunDir::create(trial.dir).at(trial.dir)?, files: &files, events };
+        let resolved = resolve(&self.plan_of(trial), &run.dir)?;
+        if run.enter_sandbox(&resolved)?.is_some() {
+            return Ok(None);
+        }
+        let surroundings = layout::read(trial.recording.parent().unwrap_or(trial.recording), SURROUNDINGS)?;
+        trial::carry_out(trial, &run, &resolved, surroundings, self.plan.ready_timeout()).map(Some)
     }
+}
+
+/// Stores the plan in the run directory, and resolves it.
+fn resolve(plan: &Plan, dir: &RunDir) -> Result<Resolved> {
+    std::fs::write(dir.plan(), plan.to_json()).at(&dir.plan())?;
+    let mut request = RunRequest::default();
+    request.plan = Some(dir.plan());
+    Ok(ordeal_planner::resolve(&request)?)
 }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::error::{Result, usage};
 use crate::exit::Exit;
-use crate::{folder, saved, shard};
+use crate::{crash_test, folder, saved, shard};
 
 /// The file in the directory of a search.
 pub(crate) const FILE: &str = "search.json";
@@ -59,6 +59,9 @@ pub(super) struct Explored {
     pub(super) assertions: BTreeMap<String, bool>,
     /// What was left out on purpose.
     pub(super) left_out: BTreeSet<String>,
+    /// Its paths start where those of the runs do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) crashes: Option<crash_test::Found>,
 }
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
@@ -179,6 +182,7 @@ impl Found {
     /// Makes the paths of its runs relative to the folder that has this directory of the search.
     pub(crate) fn locate(&mut self, dir: &Path) {
         self.runs_mut().for_each(|run| *run = dir.join(&*run).display().to_string());
+        self.explored.crashes = self.explored.crashes.take().map(|crashes| crashes.located(dir));
     }
 
     /// Adds another part of the search.
@@ -198,6 +202,8 @@ impl Found {
         ours.shrunk.extend(theirs.shrunk);
         ours.at_normal_speed.extend(theirs.at_normal_speed);
         ours.add_assertions(theirs.assertions);
+        ours.crashes =
+            ours.crashes.take().into_iter().chain(theirs.crashes).reduce(crash_test::Found::merged);
         ours.left_out.extend(theirs.left_out);
         for (findings, undecided) in theirs.undecided {
             _ = ours.add_undecided(findings, undecided);
@@ -222,8 +228,12 @@ impl Found {
         self.violations.share().is_representative(self.violations.undecided)
     }
 
+    pub(super) fn has_failing_crash(&self) -> bool {
+        self.explored.crashes.as_ref().is_some_and(|crashes| crashes.exit() == Exit::Violation)
+    }
+
     pub(crate) fn exit(&self) -> Exit {
-        if !self.violations.found.is_empty() {
+        if !self.violations.found.is_empty() || self.has_failing_crash() {
             Exit::Violation
         } else if self.is_finished && self.is_mostly_decided() && self.untested().next().is_none() {
             Exit::Valid

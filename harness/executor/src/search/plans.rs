@@ -13,6 +13,7 @@ use ordeal_planner::internal::named_disk;
 use ordeal_planner::{RATE_MIN, Resolved, RunRequest};
 use ordeal_targets::internal::Selection;
 
+use super::crashes::Claim;
 use crate::error::Result;
 use crate::event::Events;
 use crate::resolve;
@@ -37,6 +38,7 @@ pub(crate) struct Plans {
     pub(super) named: BTreeSet<String>,
     /// The options that it varies, with their values.
     options: Choices,
+    pub(super) crashes: Option<Claim>,
     /// Whether it varies the disk, because none is named.
     varies_disk: bool,
 }
@@ -75,7 +77,9 @@ impl Plans {
         space.load = without(load.collect(), &all.plan.promise);
         let options = space.options.clone();
         let varies_disk = named_disk(&all).is_none();
+        let crashes = Claim::of(&all, &clauses).filter(|_| !space.is_fixed);
         Ok(Plans {
+            crashes,
             request,
             explorer: Explorer::new(space, shard),
             sample: all.plan,
@@ -83,6 +87,15 @@ impl Plans {
             options,
             varies_disk,
         })
+    }
+
+    /// The settings for a run at normal speed, whose only faults are the actions of the search.
+    pub(super) fn of_actions(&self) -> RunRequest {
+        let mut request = self.request.clone();
+        request.only_kinds = Some(vec!["action".to_owned()]);
+        request.speed = None;
+        request.warmup = None;
+        request
     }
 
     /// What the runs test.

@@ -7,6 +7,7 @@ use ordeal_campaign::internal::{Cause, Variant};
 use ordeal_core::internal::DiskModel;
 use ordeal_report::{count, shell_word};
 
+use super::crashes;
 use super::found::{Attempts, Explored, Found, Repeated, Shrunk, Undecided, of_cause};
 use crate::exit::Conclusion;
 use crate::outcome::left_out_text;
@@ -45,6 +46,7 @@ impl Found {
         }
         text += &left_out_text(&self.explored.left_out);
         text.extend(causes.iter().map(|cause| self.explored.cause_text(cause, dir)));
+        text.extend(self.explored.crashes.iter().map(|found| crashes::text(found, dir)));
         for Undecided { runs, run, headline, findings, kept } in self.explored.undecided.values() {
             let lines = [headline].into_iter().chain(findings).cloned().chain(also_kept(kept.iter(), dir));
             let runs = count((*runs).into(), "run");
@@ -76,7 +78,8 @@ impl Found {
                 format!("{} in {runs} runs; {share} fail.{undecided}", count(distinct, "distinct violation"))
             }
         };
-        line + if self.is_finished { "" } else { " The search is unfinished." }
+        let crash = if self.has_failing_crash() { "The crash test has found a violation. " } else { "" };
+        crash.to_owned() + &line + if self.is_finished { "" } else { " The search is unfinished." }
     }
 }
 

@@ -1,0 +1,133 @@
+//! Takes a system through its recovery from one state, as fast as its answers allow.
+
+use std::time::{Duration, Instant};
+
+use ordeal_core::{ActionPart, EventKind, Key};
+use ordeal_runner::internal::{Recovery, Stage, Start};
+use ordeal_runner::{LiveCluster, RunConfig, RunError};
+
+/// The workloads whose data a node serves as it is stored, without timeouts or work in the background.
+const STORES: [&str; 7] = ["append", "bank", "counter", "log", "register", "set", "wr"];
+/// How long such a node may lack data after it is ready, if it has no peer to get it from.
+const CATCH_UP_ALONE: Duration = Duration::from_millis(500);
+/// The workloads whose final write can be repeated, and changes nothing but its own key.
+const REPEATABLE: [&str; 2] = ["register", "set"];
+
+pub(super) struct Course {
+    pub(super) stage: Stage,
+    /// The actions that the crash has interrupted, each with its node.
+    pub(super) actions: Vec<(String, usize)>,
+    /// Whether the target's `settle-ms` is left out if the first reads lack nothing.
+    pub(super) is_hasty: bool,
+    /// The longest wait for replicas that make progress.
+    pub(super) catch_up: Duration,
+    pub(super) earlier_starts: u64,
+}
+
+/// Where a recovery has ended.
+pub(super) enum End {
+    /// After its last step.
+    Complete,
+    /// The same without the target's `settle-ms`, so that only a valid result counts.
+    Unsettled,
+    /// At a violation that no waiting can undo.
+    Violated,
+    /// The system did not start or serve in time.
+    Stuck(String),
+    /// A node has exited, or could not be started.
+    Down(String),
+}
+
+#[derive(Default)]
+pub(super) struct Times {
+    /// From the start to the end of the first reads.
+    pub(super) until_served: Duration,
+    /// When a program other than the workload's clients may have changed the data, in the history's time.
+    pub(super) disturbed_ns: Option<u64>,
+}
+
+pub(super) async fn recover(
+    recovery: &Recovery,
+    course: &Course,
+    times: &mut Times,
+) -> Result<End, RunError> {
+    let began = Instant::now();
+    let started = recovery.start(course.earlier_starts).await?;
+    times.until_served = began.elapsed();
+    match started {
+        Start::Ready(_) if course.stage == Stage::SettingUp => return Ok(End::Complete),
+        Start::Ready(setup_ns) => times.disturbed_ns = (course.stage == Stage::Starting).then_some(setup_ns),
+        Start::Late(why) => return Ok(End::Stuck(why)),
+        Start::Failed(why) => return Ok(End::Down(why)),
+    }
+    tokio::select! {
+        end = serve(recovery, course, times, began) => end,
+        exit = recovery.exit() => Ok(End::Down(exit)),
+    }
+}
+
+async fn serve(
+    recovery: &Recovery,
+    course: &Course,
+    times: &mut Times,
+    began: Instant,
+) -> Result<End, RunError> {
+    let cluster = recovery.cluster();
+    let RunConfig { plan, workload, target, .. } = cluster.config();
+    let workload_plan = cluster.topology().workload_plan(plan);
+    for ((action, node), nodes) in course.actions.iter().filter_map(|it| Some((it, cluster.processes()?))) {
+        // If this fails, the reads or the write show what that means.
+        let _ = nodes.act(action, ActionPart::Undo, *node).await;
+    }
+    let settle_ms = workload.settle_ms(&workload_plan);
+    let settle = Duration::from_millis(settle_ms);
+    tokio::time::sleep(settle).await;
+    let unread = |why| End::Stuck(format!("it is ready, but cannot be read: {why}"));
+    let mut is_complete = match recovery.read().await? {
+        Ok(is_complete) => is_complete,
+        Err(why) => return Ok(unread(why)),
+    };
+    times.until_served = began.elapsed().saturating_sub(settle);
+    let settled = began + times.until_served + Duration::from_millis(target.settle_ms());
+    if !is_complete {
+        if is_violated(cluster).await? {
+            return Ok(End::Violated);
+        }
+        let is_alone = plan.nodes == 1 && STORES.contains(&workload.name());
+        is_complete = recovery.catch_up(if is_alone { CATCH_UP_ALONE } else { course.catch_up }).await?;
+    }
+    let is_unsettled = course.is_hasty && is_complete && Instant::now() < settled;
+    if !is_unsettled {
+        tokio::time::sleep_until(settled.into()).await;
+    }
+    if let Err(why) = recovery.final_reads().await? {
+        return Ok(unread(why));
+    }
+    let read_ns = cluster.journal().now();
+    recovery.check().await;
+    let attempts = match recovery.write().await? {
+        Ok(attempts) => attempts,
+        Err(why) => return Ok(End::Stuck(format!("it can be read, but accepts no write: {why}"))),
+    };
+    // A write that nobody reads belongs to the recovery: it may land behind a torn record, and break the next start.
+    let is_unread = |attempt| {
+        let key = workload.final_write(&workload_plan, attempt).and_then(|op| op.key);
+        target.objects_max(workload.name()).is_none()
+            && matches!(key, Some(Key::Int(key)) if key >= plan.keys as i64)
+    };
+    if !(REPEATABLE.contains(&workload.name()) && plan.checks.is_empty() && (0..attempts).all(is_unread)) {
+        times.disturbed_ns.get_or_insert(read_ns);
+    }
+    Ok(if is_unsettled { End::Unsettled } else { End::Complete })
+}
+
+async fn is_violated(cluster: &LiveCluster) -> Result<bool, RunError> {
+    cluster.journal().flush().await?;
+    // The verdict reports an error.
+    Ok(ordeal_judge::violations_so_far(cluster.config()).is_ok_and(|found| !found.is_empty()))
+}
+
+/// Whether the event acknowledges a write.
+pub(super) fn is_acknowledgement(config: &RunConfig, event: &ordeal_core::Event) -> bool {
+    event.kind == EventKind::Ok && config.workload.is_write(&event.f, &event.value)
+}
