@@ -154,10 +154,10 @@ impl Explorer {
         chosen.sort_unstable();
         let hold_ms = HOLD_MS[if is_contention { 1 } else { queue.passes % 2 }];
         queue.turns += 1;
-        let is_during = lasts(queue.timing);
+        let spans_requests = lasts(queue.timing) && queue.fault.impact != Impact::LosesOneAnswer;
         let own_hold = |site: &usize| queue.holds_ms.get(&self.sites[*site].call.route);
         let spans = chosen.chunk_by(|a, b| {
-            is_during && a + 1 == *b && own_hold(a) == own_hold(b) && !self.sites[*b].is_awaited
+            spans_requests && a + 1 == *b && own_hold(a) == own_hold(b) && !self.sites[*b].is_awaited
         });
         // Where the suite may get no answer, the fault ends, and can begin again at the next request.
         let spans = spans.flat_map(|span| {

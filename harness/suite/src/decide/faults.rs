@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_core::{Topology, names};
 
 const PARTITION: &str = "partition";
+const LOSE_RESPONSE: &str = "lose-response";
 
 /// At which requests a fault strikes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +43,8 @@ pub(super) enum Impact {
     InBackground,
     /// A service may repeat what another has done.
     LosesAnswers,
+    /// The same at once, but only the first request meets the fault.
+    LosesOneAnswer,
     Slight,
     /// Not known, because the user has named the fault.
     Named,
@@ -56,7 +59,7 @@ impl Impact {
             Impact::HangsToo => &[(Writes, 1), (Contention, 1), (Reads, 1)],
             Impact::Restarts => &[(After, 4), (Retry, 3), (Inside, 3), (InWork, 1)],
             Impact::InBackground => &[(InWork, 3), (Writes, 1), (After, 1)],
-            Impact::LosesAnswers => &[(Writes, 3)],
+            Impact::LosesAnswers | Impact::LosesOneAnswer => &[(Writes, 3)],
             Impact::Slight => &[(Writes, 1)],
             Impact::Named => {
                 &[(Writes, 4), (Reads, 3), (After, 3), (Contention, 3), (Retry, 2), (Inside, 2), (InWork, 2)]
@@ -169,6 +172,10 @@ impl Services {
             };
             let both_ways = format!("{kind}({client}-{server})");
             match kind {
+                // The retry must get through.
+                LOSE_RESPONSE => {
+                    faults.push((format!("{kind}({client}-{server}, times=1)"), Impact::LosesOneAnswer))
+                }
                 _ if !is_waited_for => faults.push((both_ways, Impact::Slight)),
                 PARTITION => faults.extend([
                     (format!("{kind}({client}-{server}, reject)"), Impact::FailsFast),

@@ -141,3 +141,10 @@ fn a_fault_that_never_strikes_is_given_up() {
     explorer.ended(&Lesson::default());
     assert_eq!(explorer.next(), None);
 }
+
+#[test]
+fn a_fault_that_acts_once_is_injected_for_each_request() {
+    let mut explorer = explorer("PUT /a 200; PUT /b 200", &[("lose-response", WRITES)]);
+    explorer.queues[0].fault.impact = Impact::LosesOneAnswer;
+    assert_eq!(places(&explorer.next().unwrap()), ["during PUT /a #1", "during PUT /b #1"]);
+}
