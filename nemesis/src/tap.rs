@@ -41,31 +41,40 @@ impl Tap {
         Tap { sockets, links, port }
     }
 
-    /// Ends the observation.
-    pub(crate) fn reach(self, cluster: &dyn Cluster) -> Reach {
+    /// What it has seen.
+    pub(crate) fn reach(&self, cluster: &dyn Cluster) -> Reach {
         let links = in_words(&self.links);
-        let why = match self.sockets {
+        let why = match &self.sockets {
             Ok(sockets) => {
                 let is_used = sockets.iter().any(|mut socket| socket.read(&mut [0]).is_ok());
-                // To close a packet socket takes the kernel many milliseconds.
-                tokio::task::spawn_blocking(|| drop(sockets));
                 match self.port {
                     _ if is_used => return Reach::default(),
                     Some(port) => format!(
                         "the system sent nothing on port {port} over {links}{}",
                         port::hint(cluster, port)
                     ),
-                    None => format!("the system sent nothing over {links}"),
+                    // Without the links, so that a campaign says it once for all of its runs.
+                    None => "the system sent nothing over its links".to_owned(),
                 }
             }
             Err(why) => {
-                format!("without a packet socket, it is unknown whether the system used {links}: {why}")
+                format!("without a packet socket, it is unknown whether the system used its links: {why}")
             }
         };
         match self.port {
             Some(_) => Reach { missed: Some(why), ..Reach::default() },
             None => Reach { unused: Some(why), ..Reach::default() },
         }
+    }
+}
+
+impl Drop for Tap {
+    /// To close a packet socket takes the kernel many milliseconds. A program that is started meanwhile may inherit that
+    /// wait, so drop it afterwards.
+    fn drop(&mut self) {
+        let sockets = self.sockets.as_mut().map(std::mem::take).unwrap_or_default();
+        // Without a thread, they are closed here.
+        _ = std::thread::Builder::new().name("tap".to_owned()).spawn(|| drop(sockets));
     }
 }
 

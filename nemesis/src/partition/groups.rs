@@ -86,6 +86,8 @@ impl Member {
         };
         let bound = |address: SocketAddr| {
             let socket = Socket::new(Domain::for_address(address), Type::DGRAM.nonblocking(), None)?;
+            // A program that is being started may still have a copy of the last receiver.
+            socket.set_reuse_address(address == group)?;
             if address.is_ipv6() {
                 socket.set_freebind_v6(true)?;
             }

@@ -209,8 +209,8 @@ impl CutLinks {
     }
 
     /// Which traffic of the system it has not stopped.
-    fn reach(&mut self, site: &Site<'_>) -> Reach {
-        let Some(tap) = self.tap.take() else { return Reach::default() };
+    fn reach(&self, site: &Site<'_>) -> Reach {
+        let Some(tap) = &self.tap else { return Reach::default() };
         let uncut =
             Traffic::ALL.into_iter().filter(|kind| !self.also_cuts(site).contains(kind) && kind.exists());
         let uncut = uncut.map(Traffic::name).collect::<Vec<_>>().join(" and ");
@@ -279,6 +279,7 @@ impl Injection for CutLinks {
         self.cut_exactly(site, &Links::new()).await?;
         site.in_force.clear(PARTITION);
         let mut round = self.observe(site).await;
+        self.tap = None;
         reach.write(&mut round.seen);
         if round.proved {
             self.healing.clear();

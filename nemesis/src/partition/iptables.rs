@@ -12,14 +12,16 @@
 //! may also be cut, so they are always accepted.
 
 use std::fmt::Write;
+use std::fs::File;
 use std::net::IpAddr;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use nix::sys::memfd::{MFdFlags, memfd_create};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{Cluster, End};
-use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
 
@@ -193,18 +195,11 @@ fn script(
 
 async fn restore(program: &Path, cluster: &dyn Cluster, scripts: Vec<String>) -> Result<(), String> {
     let runtime = Handle::current();
-    let children = netns::in_each(cluster, |_| {
+    let children = netns::in_each(cluster, |node| {
         let _in_runtime = runtime.enter();
-        spawn(program)
+        spawn(program, &scripts[node]).map_err(|e| format!("cannot start {}: {e}", program.display()))
     })?;
     let all = async {
-        let mut children = children;
-        for (child, script) in children.iter_mut().zip(&scripts) {
-            if let Some(mut stdin) = child.stdin.take() {
-                // This fails if the program has exited early; its error is read below.
-                _ = stdin.write_all(script.as_bytes()).await;
-            }
-        }
         let mut errors = Vec::new();
         for (child, node) in children.into_iter().zip(&cluster.spec().nodes) {
             let output = child.wait_with_output().await.map_err(|e| e.to_string())?;
@@ -222,18 +217,20 @@ async fn restore(program: &Path, cluster: &dyn Cluster, scripts: Vec<String>) ->
 }
 
 /// Starts the program in the calling thread's namespace.
-fn spawn(program: &Path) -> Result<Child, String> {
+fn spawn(program: &Path, script: &str) -> std::io::Result<Child> {
+    // With its input in a file, it need not wait until all the others are started.
+    let input = File::from(memfd_create("rules", MFdFlags::MFD_CLOEXEC)?);
+    input.write_all_at(script.as_bytes(), 0)?;
     Command::new(program)
         .args(["--noflush", "-w"])
         // The default lock file is shared by the whole machine, and only root may open it. The lock protects the rules
         // of this namespace, so the namespace itself is the right file to lock.
         .env("XTABLES_LOCKFILE", "/proc/self/ns/net")
-        .stdin(Stdio::piped())
+        .stdin(input)
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
-        .map_err(|e| format!("cannot start {}: {e}", program.display()))
 }
 
 #[cfg(test)]

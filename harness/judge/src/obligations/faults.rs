@@ -112,7 +112,7 @@ fn without_traffic(
             Some(why) if port.is_some() || is_named(kind) => {
                 unmet.push(format!("{kind} tested nothing: {why}. Change it, or leave it out"));
             }
-            missed => tally.left_out.extend(missed.map(|why| format!("{kind} ({why})"))),
+            missed => tally.left_out.extend(missed.map(|_| format!("{kind} (it hit no connection)"))),
         }
         for reason in [|reach: Reach| reach.unused, |reach: Reach| reach.left_out] {
             let of_clause =

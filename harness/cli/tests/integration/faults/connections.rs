@@ -17,8 +17,9 @@ fn run(faults: &str, more: &str) -> (Printed, Folder) {
     (dir.call(&line), dir)
 }
 
+/// The run waits for the counters to become right for as long as its `--ready-timeout`.
 fn finds(flaw: &str, fault: &str) -> Folder {
-    let (printed, dir) = run(fault, &format!("--for 3s -o flaw={flaw} --promise recovery=2s"));
+    let (printed, dir) = run(fault, &format!("--for 3s -o flaw={flaw} --ready-timeout 8s"));
     printed.exits(1).says("(1 proved)").says("invalid  eventual-counter");
     dir
 }
@@ -65,19 +66,28 @@ fn the_mended_example_survives_all_four() {
 #[test]
 fn a_fault_that_hits_nothing_has_tested_nothing() {
     let faults = "delay(5ms, port=7000) at 0s; delay(5ms, port=7001) at 0s; partition(db, port=700) at 0s; end-connections(db>api) at 0s";
-    let (printed, _) = run(faults, "--for 1s");
+    let (printed, dir) = run(faults, "--for 1s");
     printed
         .exits(3)
         .says("delay 2 (1 proved)")
         .says("the system sent nothing on port 7001 over")
         .says("the system sent nothing on port 700 over api↔db; the nodes listen on 7000, 8080")
         .says("end-connections tested nothing: no connection over db→api was open; `a>b` selects");
+    // As if the faults had come from a group. A port never does.
+    let mut plan = dir.json("run/plan.json");
+    plan["promise"].as_object_mut().unwrap().remove("named-steps").unwrap();
+    dir.write("run/plan.json", plan.to_string());
+    dir.call("check run")
+        .exits(3)
+        .says("delay tested nothing")
+        .says("Left out: end-connections (it hit no connection).");
 }
 
 #[test]
 fn links_without_traffic_are_named_beside_a_valid_verdict() {
     let (printed, _) = run("loss(50%, clients, db) at 0s; delay(5ms, api-db) at 0s", "--for 1s");
-    printed.exits(0).says("Left out: loss (the system sent nothing over db↔clients).");
+    let printed = printed.exits(0).says("Left out: loss (the system sent nothing over its links).");
+    assert!(!printed.both().contains("Left out: delay"));
 }
 
 #[test]
