@@ -105,7 +105,29 @@ mod tests {
 
     #[test]
     fn a_connection_that_lives_on_refutes_the_switch() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        refutes(&TcpListener::bind("127.0.0.1:0").unwrap());
+    }
+
+    #[test]
+    fn so_does_one_over_ipv6() {
+        // A machine may have no IPv6 on its loopback interface, but its nodes do.
+        ordeal_testing::need_program("ip", "iproute2");
+        if !std::fs::exists("/proc/net/if_inet6").unwrap() {
+            ordeal_testing::skip("the kernel has no IPv6");
+        }
+        ordeal_testing::in_namespaces(|| {
+            assert!(
+                std::process::Command::new("ip")
+                    .args(["link", "set", "lo", "up"])
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+            refutes(&TcpListener::bind("[::1]:0").unwrap());
+        });
+    }
+
+    fn refutes(listener: &TcpListener) {
         let mut opener = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let (mut acceptor, _) = listener.accept().unwrap();
         opener.write_all(&[0; 100]).unwrap();

@@ -110,7 +110,7 @@ fn without_traffic(
         // A clause that was not proved is reported by itself.
         match missed.filter(|_| own.is_empty() && !reports.iter().any(|it| it.proved)) {
             Some(why) if port.is_some() || is_named(kind) => {
-                unmet.push(format!("{kind} tested nothing: {why}. Change it, or leave it out"));
+                unmet.push(format!("{kind} tested nothing ({why}). Change it, or leave it out"));
             }
             missed => tally.left_out.extend(missed.map(|_| format!("{kind} (it hit no connection)"))),
         }

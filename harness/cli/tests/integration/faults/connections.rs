@@ -72,7 +72,7 @@ fn a_fault_that_hits_nothing_has_tested_nothing() {
         .says("delay 2 (1 proved)")
         .says("the system sent nothing on port 7001 over")
         .says("the system sent nothing on port 700 over api↔db; the nodes listen on 7000, 8080")
-        .says("end-connections tested nothing: no connection over db→api was open; `a>b` selects");
+        .says("end-connections tested nothing (no connection over db→api was open; `a>b` selects");
     // As if the faults had come from a group. A port never does.
     let mut plan = dir.json("run/plan.json");
     plan["promise"].as_object_mut().unwrap().remove("named-steps").unwrap();
