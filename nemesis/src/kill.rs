@@ -3,23 +3,26 @@
 //! Mechanism and proof: see [`crate::lifecycle`]. Mostly by `SIGKILL`; now
 //! and then by `SIGTERM`, as an operator would, followed by `SIGKILL` if they take over half of
 //! the fault's time.
-//! Args: [`crate::selection`], and optionally `"restart": "at-once"` and `"signal": "SIGTERM"`.
+//! Args: [`crate::selection`], and optionally `"restart": "at-once"`, and `"signal": "SIGTERM"` or `"silent": true`
+//! ([`crate::silence`]).
 
 use nix::sys::signal::Signal;
 use ordeal_core::{Effect, Words};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::FaultContext;
 use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse};
 use crate::kinds::{Feature, Group, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
 use crate::selection::Selection;
+use crate::silence::no_silence;
 use crate::typed::{Change, Draw, Installed, Request, Site, TypedFault};
 
 pub(crate) const NAME: &str = "kill";
 /// The word for a restart that does not wait for the healing.
 pub(crate) const AT_ONCE: &str = "at-once";
-const EXPECTED: &str = r#"{"nodes": …}, optionally with "restart": "at-once" or "on-heal", and "signal": "SIGTERM" or another that ends a node"#;
+const EXPECTED: &str = r#"{"nodes": …}, optionally with "restart": "at-once" or "on-heal", and "signal": "SIGTERM" or another that ends a node, or "silent": true"#;
 
 /// These words, with the defaults for the restart and the signal if they name none.
 pub(crate) fn with_defaults(words: &Words) -> Words {
@@ -38,6 +41,30 @@ pub(crate) struct Args {
     restart: Option<Restart>,
     #[serde(skip_serializing_if = "Option::is_none")]
     signal: Option<Fatal>,
+    /// `None`: not silent, unless a search draws that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    silent: Option<bool>,
+}
+
+impl Args {
+    fn is_silent(&self) -> bool {
+        self.silent == Some(true)
+    }
+
+    fn is_abrupt(&self) -> bool {
+        self.signal.unwrap_or_default().0 == Signal::SIGKILL
+    }
+
+    fn checked(self) -> Result<Self, ArgsError> {
+        match self.is_silent() && !self.is_abrupt() {
+            true => Err(
+                "`silent` is the loss of a machine, which gives a node no time to exit: leave out the signal"
+                    .to_owned()
+                    .into(),
+            ),
+            false => Ok(self),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,6 +89,7 @@ impl TypedFault for Kill {
             nodes: draw.selection(),
             restart: draw.rng.chance(0.25).then_some(Restart::AtOnce),
             signal: draw.rng.chance(0.15).then_some(Fatal::TERM),
+            silent: None,
         }
     }
 
@@ -70,13 +98,24 @@ impl TypedFault for Kill {
         let restarts = [(AT_ONCE, Restart::AtOnce), ("on-heal", Restart::OnHeal)];
         args.restart =
             restarts.into_iter().find_map(|(word, when)| words.flag(word).then_some(when)).or(args.restart);
-        args.signal = Fatal::read(&mut words).or(args.signal);
-        draw.finish(words, &mut args.nodes, &format!("at-once or on-heal, a signal ({FATAL_WORDS})"))
-            .map(|()| args)
+        args.silent = [("silent", true), ("not-silent", false)]
+            .into_iter()
+            .find_map(|(word, is)| words.flag(word).then_some(is));
+        args.signal = Fatal::read(&mut words).or(args.signal.filter(|_| !args.is_silent()));
+        draw.finish(
+            words,
+            &mut args.nodes,
+            &format!("at-once or on-heal, silent or not-silent, a signal ({FATAL_WORDS})"),
+        )?;
+        args.checked()
     }
 
     fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
-        parse(json, EXPECTED)
+        parse(json, EXPECTED).and_then(Args::checked)
+    }
+
+    fn check(&self, args: &Args, _: &FaultContext, _: usize) -> Result<(), ArgsError> {
+        args.is_silent().then(no_silence).flatten().map_or(Ok(()), |why| Err(why.to_owned().into()))
     }
 
     fn effects(&self, args: &Args) -> Vec<Effect> {
@@ -87,6 +126,9 @@ impl TypedFault for Kill {
         match change {
             Change::StayDown => args.restart = None,
             Change::Abrupt => args.signal = None,
+            Change::Silent if args.is_abrupt() && no_silence().is_none() => {
+                args.silent = args.silent.or(Some(true));
+            }
             _ => {}
         }
     }
@@ -99,8 +141,12 @@ impl TypedFault for Kill {
     ) -> Installed {
         let Fatal(signal) = request.args.signal.unwrap_or_default();
         let termination = Termination { signal, timeout: request.half() };
+        killed_nodes.is_silent = request.args.is_silent();
         let killed = killed_nodes.kill(site.cluster, &request.nodes, termination).await?;
         let mut done = json!({ "nodes": killed.nodes, "already_down": killed.already_down });
+        if request.args.is_silent() {
+            done["silent"] = json!(true);
+        }
         if signal != Signal::SIGKILL {
             let forced: Vec<_> = killed.nodes.iter().filter(|node| !killed.exited.contains(node)).collect();
             done["signal"] = json!(signal.as_str());

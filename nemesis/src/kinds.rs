@@ -148,6 +148,8 @@ pub enum Feature {
     OnConnections,
     /// It delays calls on files, and can hold them up for long.
     DelaysCalls,
+    /// It is only proved if each process of its nodes can be examined.
+    ExaminesProcesses,
     /// It strikes at a call on a file.
     TrapsCalls,
     /// Its probe also confirms it on a node without data, where it tests nothing about data.
@@ -209,6 +211,10 @@ impl Spec {
     /// Whether it has this feature.
     pub fn is(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
+    }
+
+    pub(crate) fn examines_processes(&self) -> bool {
+        self.group == Group::Clock || self.is(Feature::ExaminesProcesses)
     }
 
     /// What it locks on its nodes: its exclusion group, or else its own kind.

@@ -20,6 +20,7 @@ use crate::lifecycle::{KilledNodes, Termination};
 use crate::processes::runs;
 use crate::selection::{OnlyNodes, Selection};
 use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, Turn, TypedFault};
+use crate::wipe::empty_disk;
 
 /// The lock of all changes of membership: only one node joins, leaves or is replaced at a time.
 pub(crate) const QUEUE: &str = "leave";
@@ -223,12 +224,13 @@ impl Departure {
         let node = choose(site.cluster, replaced)?;
         *self = Departure { is_replaced: replaced.is_some(), progress: Progress::Leaving(node) };
         members.leaving = true;
-        self.let_go(site.cluster, begun + timeout.max(RELEASE_TIMEOUT)).await?;
+        self.let_go(site, begun + timeout.max(RELEASE_TIMEOUT)).await?;
         Ok(json!({ "node": node, "after_ms": begun.elapsed().as_millis() as u64 }))
     }
 
     /// Waits until the system releases the leaving node, and stops it.
-    async fn let_go(&mut self, cluster: &dyn Cluster, deadline: Instant) -> Result<(), String> {
+    async fn let_go(&mut self, site: &Site<'_>, deadline: Instant) -> Result<(), String> {
+        let cluster = site.cluster;
         let Progress::Leaving(node) = self.progress else { return Ok(()) };
         let dismissed = retry(deadline, || cluster.dismiss(node)).await;
         dismissed.map_err(|why| format!("{} has not left yet: {why}", names::node(node)))?;
@@ -237,7 +239,7 @@ impl Departure {
             let termination = Termination { signal: Signal::SIGTERM, timeout: EXIT_TIMEOUT };
             KilledNodes::default().kill(cluster, &[node], termination).await?;
         }
-        cluster.discard(node, !self.is_replaced).await?;
+        empty_disk(site, node, !self.is_replaced).await?;
         self.progress = Progress::Gone(node);
         Ok(())
     }
@@ -254,7 +256,7 @@ impl Injection for Departure {
         let cluster = site.cluster;
         let mut members = site.context.members.lock().await;
         let deadline = Instant::now() + HEAL_TIMEOUT;
-        self.let_go(cluster, deadline).await?;
+        self.let_go(site, deadline).await?;
         let mut probe = Probe { proved: true, seen: json!({ "nodes": cluster.joined() }) };
         let Progress::Gone(node) = self.progress else { return Ok(probe) };
         if self.is_replaced {

@@ -35,6 +35,7 @@ mod leave;
 mod lifecycle;
 mod limits;
 mod link;
+mod listing;
 mod machine;
 mod marks;
 mod memory_limit;
@@ -54,6 +55,7 @@ mod roles;
 mod rolling_restart;
 mod schedule;
 mod selection;
+mod silence;
 mod slow_process;
 mod sockets;
 mod started;
@@ -62,6 +64,7 @@ mod tap;
 mod trigger_words;
 mod typed;
 mod upgrade;
+mod wipe;
 
 pub use clock::{Clocks, SpedUp, SpeedError, speed_up};
 pub use context::{Arsenal, FaultContext, Members};
@@ -86,9 +89,11 @@ pub mod internal {
     pub use crate::args::ArgsError;
     pub use crate::disk::internal as disk;
     pub use crate::kinds::{Feature, Spec, Targets};
+    pub use crate::machine::{misses_other_users, no_other_users};
     pub use crate::registry::{Entry, Registry, scheduler_for};
     pub use crate::schedule::confine_minorities;
     pub use crate::selection::Selection;
+    pub use crate::silence::no_silence;
     pub use crate::typed::{Change, Draw, FaultError, Injection, Installed, Need, Request, Site, TypedFault};
 }
 

@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 
 use crate::nodes::{Incarnation, running, start};
 use crate::processes::{blocking, main_program, runs, unreadable};
+use crate::silence::{Observed, Silence};
 use crate::typed::{FaultError, Injection, Site};
 
 /// The longest wait for the kernel to have killed and reaped a node.
@@ -55,6 +56,9 @@ pub(crate) struct Killed {
 #[derive(Default)]
 pub(crate) struct KilledNodes {
     died: BTreeMap<usize, NodeDeaths>,
+    /// Whether nodes die with their machine, of which their peers hear nothing. Only for `SIGKILL`.
+    pub(crate) is_silent: bool,
+    silence: Silence,
 }
 
 #[derive(Clone, Default)]
@@ -123,13 +127,26 @@ impl KilledNodes {
                 }
             }
         }
+        let lives = Vec::from_iter(doomed.iter().map(|death| death.was.clone()));
+        let silenced = self.before_kill(cluster, &lives).await;
         for death in doomed.iter().filter(|death| !exited.contains(&death.was.node)) {
             death.was.send(death.was.init, Signal::SIGKILL)?;
             self.note(death);
         }
         let nodes: Vec<usize> = doomed.iter().map(|death| death.was.node).collect();
-        gone(cluster, &nodes).await?;
-        Ok(Killed { nodes, already_down, exited })
+        self.after_kill(cluster, &nodes).await?;
+        silenced.map(|()| Killed { nodes, already_down, exited })
+    }
+
+    /// The nodes must be killed next, also after an error.
+    async fn before_kill(&mut self, cluster: &dyn Cluster, lives: &[Incarnation]) -> Result<(), String> {
+        if self.is_silent { self.silence.begin(cluster, lives).await } else { Ok(()) }
+    }
+
+    /// Waits until nothing of the nodes is left.
+    async fn after_kill(&mut self, cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
+        gone(cluster, nodes).await?;
+        self.silence.forget_connections(cluster).await
     }
 
     /// Records a death caused elsewhere, so that [`KilledNodes::revive`] restarts the node. `pids`: the node's
@@ -170,6 +187,7 @@ impl KilledNodes {
     /// # Errors
     /// When one cannot be started.
     pub(crate) async fn restart(&mut self, cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
+        self.silence.end(cluster).await?;
         let chosen: BTreeMap<_, _> =
             self.died.iter().filter(|(node, _)| nodes.contains(node)).map(|(&n, f)| (n, f.clone())).collect();
         let (up, seen) = bring_up(cluster, chosen).await?;
@@ -193,6 +211,7 @@ impl KilledNodes {
     /// if there is none.
     pub(crate) async fn look(&self, cluster: &dyn Cluster) -> Probe {
         let died = self.died.clone();
+        let silence = self.is_silent.then(|| self.silence.observed.clone());
         let inits: Vec<Option<i32>> = died.keys().map(|&node| cluster.init_pid(node)).collect();
         let look = move || {
             let mut proved = !died.is_empty();
@@ -203,14 +222,19 @@ impl KilledNodes {
                 let as_meant = if died.restarted { died.new_init(init).is_some() } else { !runs };
                 proved &= as_meant && left.as_ref().is_ok_and(Vec::is_empty);
                 let pids: Vec<i32> = died.deaths.iter().flat_map(|death| death.pids.clone()).collect();
-                seen.push(json!({
+                let mut of_node = json!({
                     "node": node,
                     "deaths": died.deaths.len(),
                     "killed_pids": pids,
                     "pids_left": left.map_or_else(|why| json!(why), |left| json!(left)),
                     "restarted": runs,
                     "init_pid": init,
-                }));
+                });
+                if let Some(silence) = &silence {
+                    proved &= silence.get(node).is_some_and(Observed::is_silent);
+                    of_node["network"] = json!(silence.get(node));
+                }
+                seen.push(of_node);
             }
             Probe { proved, seen: Value::Array(seen) }
         };
@@ -223,6 +247,7 @@ impl KilledNodes {
     /// # Errors
     /// When one cannot be started.
     pub(crate) async fn revive(&mut self, cluster: &dyn Cluster) -> Result<Probe, String> {
+        self.silence.end(cluster).await?;
         let (proved, seen) = bring_up(cluster, self.died.clone()).await?;
         if proved {
             self.died.clear();

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 pub(crate) use self::prlimit::{Resource, descriptors};
 use self::prlimit::{set_soft, soft};
 use crate::args::{ArgsError, parse, wrong};
-use crate::kinds::{Group, Spec};
+use crate::kinds::{Feature, Group, Spec};
 use crate::nodes::{Incarnation, some_running, start};
 use crate::processes::{Process, blocking, runs};
 use crate::selection::Selection;
@@ -81,7 +81,10 @@ impl TypedFault for LimitKind {
     type Injection = Limits;
 
     fn spec(&self) -> Spec {
-        Spec::new(self.name, self.about, Group::Process, &[Effect::Starved, Effect::MayExit])
+        Spec {
+            features: &[Feature::ExaminesProcesses],
+            ..Spec::new(self.name, self.about, Group::Process, &[Effect::Starved, Effect::MayExit])
+        }
     }
 
     fn draw(&self, draw: &mut Draw<'_>) -> Args {

@@ -88,3 +88,19 @@ pub(crate) async fn some_running(
         found => Ok(found),
     }
 }
+
+/// Fails if one of these nodes has a process that the harness may not look into: a fault may have missed that.
+pub(crate) async fn check_examinable(cluster: &dyn Cluster, nodes: &[usize]) -> Result<(), String> {
+    for life in running(cluster, nodes).await?.0 {
+        if let Some(pid) =
+            blocking(move || life.namespace.unexaminable()).await?.map_err(|e| unreadable(&e))?
+        {
+            return Err(format!(
+                "process {pid} of {} cannot be examined, so the fault may have missed it: if it has changed its user, a \
+                 container needs `--cap-add SYS_PTRACE`; otherwise, make its program readable (`chmod a+r`)",
+                names::node(life.node)
+            ));
+        }
+    }
+    Ok(())
+}

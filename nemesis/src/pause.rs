@@ -36,7 +36,7 @@ impl TypedFault for Pause {
     fn spec(&self) -> Spec {
         let about = "suspend nodes with SIGSTOP and resume them on heal";
         Spec {
-            features: &[Feature::FailsOver],
+            features: &[Feature::FailsOver, Feature::ExaminesProcesses],
             ..Spec::new("pause", about, Group::Process, &[Effect::Suspended])
         }
     }

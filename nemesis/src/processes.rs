@@ -2,9 +2,12 @@
 //!
 //! Source: proc_pid_stat(5), proc_pid_status(5), pid_namespaces(7).
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fmt::Display;
-use std::fs::{self, File};
+use std::fs::{self, File, Metadata};
 use std::io;
+use std::os::fd::{AsRawFd, FromRawFd};
 use std::os::unix::fs::MetadataExt;
 use std::str::FromStr;
 
@@ -16,25 +19,63 @@ const SIGSTOP_BIT: u64 = 1 << (nix::libc::SIGSTOP - 1);
 /// A PID namespace, held open: otherwise, the kernel could reuse its inode number as soon as its processes have exited.
 #[derive(Debug)]
 pub(crate) struct PidNamespace {
-    _pin: File,
-    device: u64,
-    inode: u64,
+    pin: File,
+    id: NamespaceId,
+}
+
+/// Device and inode.
+type NamespaceId = (u64, u64);
+
+fn id_of(namespace: &Metadata) -> NamespaceId {
+    (namespace.dev(), namespace.ino())
+}
+
+fn namespace_of(pid: i32) -> io::Result<NamespaceId> {
+    fs::metadata(format!("/proc/{pid}/ns/pid")).map(|namespace| id_of(&namespace))
+}
+
+/// The namespace in which this one was created; `None` if that is outside the sandbox. Source: ioctl_nsfs(2).
+fn parent_of(namespace: &File) -> Option<File> {
+    // SAFETY: the request has no argument, and its result is a new descriptor.
+    unsafe {
+        let parent = nix::libc::ioctl(namespace.as_raw_fd(), nix::libc::NS_GET_PARENT);
+        (parent >= 0).then(|| File::from_raw_fd(parent))
+    }
 }
 
 impl PidNamespace {
     /// The namespace of a process.
     pub(crate) fn of(pid: i32) -> io::Result<Self> {
         let pin = File::open(format!("/proc/{pid}/ns/pid"))?;
-        let at = pin.metadata()?;
-        Ok(PidNamespace { _pin: pin, device: at.dev(), inode: at.ino() })
+        Ok(PidNamespace { id: id_of(&pin.metadata()?), pin })
     }
 
+    /// Whether the process is in it, or in one that is nested in it.
     pub(crate) fn contains(&self, pid: i32) -> bool {
-        fs::metadata(format!("/proc/{pid}/ns/pid"))
-            .is_ok_and(|at| at.dev() == self.device && at.ino() == self.inode)
+        self.contains_with(pid, &mut BTreeMap::new())
     }
 
-    /// Its live processes, in ascending order, without those in nested namespaces.
+    /// `known`: the answers for other namespaces so far.
+    fn contains_with(&self, pid: i32, known: &mut BTreeMap<NamespaceId, bool>) -> bool {
+        match namespace_of(pid) {
+            Ok(id) if id == self.id => true,
+            Ok(id) => match known.entry(id) {
+                Entry::Occupied(answer) => *answer.get(),
+                Entry::Vacant(answer) => {
+                    Self::of(pid).is_ok_and(|inner| *answer.insert(self.encloses(&inner)))
+                }
+            },
+            // If it exists, it may not be examined. But no child leaves the namespace of its parent.
+            Err(_) => Stat::of(pid, pid).is_some_and(|stat| self.contains_with(stat.parent, known)),
+        }
+    }
+
+    fn encloses(&self, inner: &Self) -> bool {
+        let mut ancestors = std::iter::successors(parent_of(&inner.pin), parent_of);
+        ancestors.any(|ancestor| ancestor.metadata().is_ok_and(|it| id_of(&it) == self.id))
+    }
+
+    /// Its live processes, in ascending order.
     pub(crate) fn processes(&self) -> io::Result<Vec<Process>> {
         let alive = |pid| Process::read(pid).filter(|p| !p.is_dead());
         Ok(self.pids()?.into_iter().filter_map(alive).collect())
@@ -42,10 +83,17 @@ impl PidNamespace {
 
     /// The PIDs of its processes, including zombies, in ascending order.
     pub(crate) fn pids(&self) -> io::Result<Vec<i32>> {
+        let mut known = BTreeMap::new();
         let mut found = numbers::<i32>("/proc")?;
-        found.retain(|&pid| self.contains(pid));
+        found.retain(|&pid| self.contains_with(pid, &mut known));
         found.sort_unstable();
         Ok(found)
+    }
+
+    /// One of its live processes whose memory, files and namespaces the kernel hides from the harness.
+    pub(crate) fn unexaminable(&self) -> io::Result<Option<i32>> {
+        let is_alive = |pid| Stat::of(pid, pid).is_some_and(|stat| !stat.is_exiting);
+        Ok(self.pids()?.into_iter().find(|&pid| namespace_of(pid).is_err() && is_alive(pid)))
     }
 }
 

@@ -39,6 +39,7 @@ static ENTRIES: &[Entry] = &[
     entry!(memory_limit::KIND),
     entry!(fd_limit::KIND),
     entry!(crash_at_line::CrashAtLine),
+    entry!(wipe::Wipe),
     entry!(partition::Partition),
     entry!(link::DELAY),
     entry!(link::LOSS),

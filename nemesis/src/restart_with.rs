@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::args::{ArgsError, Fatal, parse, wrong};
-use crate::kinds::{Group, Severity, Spec};
+use crate::kinds::{Feature, Group, Severity, Spec};
 use crate::lifecycle::KilledNodes;
 use crate::lifecycle::roll::{Rolling, roll};
 use crate::selection::Selection;
@@ -76,7 +76,12 @@ impl TypedFault for RestartWith {
     fn spec(&self) -> Spec {
         let about = "restart nodes one by one with another program, arguments or environment; undone on heal";
         let spec = Spec::new(NAME, about, Group::Process, &[Effect::Stopped, Effect::Restarted]);
-        Spec { severity: Severity::OnRequest, example: "n1, arg=--upgraded", ..spec }
+        Spec {
+            features: &[Feature::ExaminesProcesses],
+            severity: Severity::OnRequest,
+            example: "n1, arg=--upgraded",
+            ..spec
+        }
     }
 
     fn draw(&self, draw: &mut Draw<'_>) -> Args {

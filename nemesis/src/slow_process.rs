@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use self::beat::{Beat, Slice};
 use crate::args::{ArgsError, parse, wrong};
-use crate::kinds::{Group, Spec};
+use crate::kinds::{Feature, Group, Spec};
 use crate::nodes::{Incarnation, some_running};
 use crate::processes::{Process, blocking, blocking_probe};
 use crate::selection::Selection;
@@ -66,7 +66,10 @@ impl TypedFault for SlowProcess {
 
     fn spec(&self) -> Spec {
         let about = "starve nodes of processor time by stopping them many times a second";
-        Spec::new("slow-process", about, Group::Process, &[Effect::Slowed])
+        Spec {
+            features: &[Feature::ExaminesProcesses],
+            ..Spec::new("slow-process", about, Group::Process, &[Effect::Slowed])
+        }
     }
 
     fn draw(&self, draw: &mut Draw<'_>) -> Args {

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use crate::args::ArgsError;
 use crate::kinds::Spec;
+use crate::nodes::check_examinable;
 use crate::selection::{self, Selection};
 use crate::{FaultContext, InForce};
 
@@ -53,7 +54,13 @@ pub trait TypedFault: RefUnwindSafe + Sync + 'static {
         async move {
             let Injected { injection, is_healed } = previous;
             let mut injection = if is_healed { injection.successor() } else { injection };
-            let installed = self.apply(site, request, &mut injection).await;
+            let nodes = request.nodes.clone();
+            let mut installed = self.apply(site, request, &mut injection).await;
+            if self.spec().examines_processes()
+                && let Err(why) = check_examinable(site.cluster, &nodes).await
+            {
+                installed = Err(why.into());
+            }
             (Injected { injection, is_healed: false }, installed)
         }
     }
@@ -268,6 +275,8 @@ pub enum Change<'a> {
     StayDown,
     /// Nodes get no time to finish what they have begun.
     Abrupt,
+    /// Nodes that are killed abruptly are lost with their machine: their peers hear nothing.
+    Silent,
     /// Every sync takes this many microseconds.
     StallSyncs(u64),
     /// It strikes at the next call of this kind, on a path with this pattern.

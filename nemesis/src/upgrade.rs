@@ -78,7 +78,7 @@ impl TypedFault for Upgrade {
         Spec {
             excludes: Excludes::LIFECYCLE_QUEUED,
             severity: Severity::OnRequest,
-            features: &[Feature::Instant],
+            features: &[Feature::Instant, Feature::ExaminesProcesses],
             queue: Some(NAME),
             example: "to=next",
             ..Spec::new(

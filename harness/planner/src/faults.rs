@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use ordeal_core::internal::{Settings, TIME_MS_MAX};
 use ordeal_core::{Effect, Plan, Regions, Target, Workload};
-use ordeal_nemesis::internal::Registry;
+use ordeal_nemesis::internal::{Registry, no_other_users};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
 
 use crate::error::{PlanError, invalid};
-use crate::steps::{check_steps, refused, setting};
+use crate::steps::{check_steps, has_other_user, refused, setting, usable};
 use crate::systems::{System, action_names, cluster_spec};
 use crate::{Resolved, RunRequest};
 
@@ -111,6 +111,11 @@ pub(crate) fn fault_context(
         actions: action_names(&**target),
         ..FaultContext::default()
     });
+    if plan.speed() > 1
+        && let Some(why) = no_other_users().filter(|_| has_other_user(plan, &**target))
+    {
+        return invalid(format!("--speed is not available here: {why}"));
+    }
     if let Some(regions) = &plan.regions {
         let known = Regions::parse(regions, plan.all_nodes());
         let known = known.map_err(|why| PlanError::Invalid(format!("--regions: {why}")))?;
@@ -146,7 +151,7 @@ pub(crate) fn choose_faults(
         if resolved.faults.iter().any(|fault| fault.name() == name) {
             continue;
         }
-        match clause.kind.usable(context, plan.all_nodes()) {
+        match usable(clause.kind, context, plan, &*resolved.target) {
             Ok(fault) => resolved.faults.push(fault),
             // Only a fault requested by name must be usable.
             Err(why) if clause.by_name && request.faults.is_some() => {
@@ -212,7 +217,7 @@ fn keep_faults(
             PlanError::Invalid(format!("the plan has a fault `{name}`, which this version of ordeal lacks"))
         };
         let kind = ordeal_nemesis::find(&name).ok_or_else(unknown)?;
-        let fault = kind.usable(context, plan.all_nodes()).map_err(refused(kind))?;
+        let fault = usable(kind, context, plan, &*resolved.target).map_err(refused(kind))?;
         for step in plan.faults.iter().filter(|step| step.fault == name) {
             let checked = step.check_conditions(resolved.target.primary().is_some());
             let args = step.clone().without_conditions().args;

@@ -10,7 +10,7 @@ use ordeal_nemesis::{Asked, FaultContext, Group, Kind, When};
 use crate::RunRequest;
 use crate::checks::idle_load;
 use crate::error::{PlanError, invalid};
-use crate::steps::{check_steps, refused, setting};
+use crate::steps::{check_steps, refused, setting, usable};
 use crate::systems::action_names;
 
 /// What a session prepares unless it is told otherwise. Disk and clock faults change the nodes' environment even while
@@ -32,7 +32,12 @@ pub struct FaultParser {
 }
 
 /// Reads the value of `--prepare`, and refuses groups that this machine cannot prepare.
-fn asked_groups(text: &str, context: &Arc<FaultContext>, nodes: usize) -> Result<Vec<Group>, PlanError> {
+fn asked_groups(
+    text: &str,
+    context: &Arc<FaultContext>,
+    plan: &Plan,
+    target: &dyn Target,
+) -> Result<Vec<Group>, PlanError> {
     let clauses =
         ordeal_nemesis::parse(text).map_err(|why| PlanError::Invalid(format!("--prepare: {why}")))?;
     if clauses.iter().any(|clause| clause.when != When::Drawn || !clause.words.is_empty()) {
@@ -41,7 +46,7 @@ fn asked_groups(text: &str, context: &Arc<FaultContext>, nodes: usize) -> Result
     let mut groups = Vec::new();
     for kind in clauses.iter().map(|clause| clause.kind).filter(|kind| kind.needs_preparation()) {
         if !groups.contains(&kind.group) {
-            kind.usable(context, nodes).map_err(refused(kind))?;
+            usable(kind, context, plan, target).map_err(refused(kind))?;
             groups.push(kind.group);
         }
     }
@@ -53,9 +58,10 @@ fn build(
     kind: &Kind,
     prepared: &[Group],
     context: &Arc<FaultContext>,
-    nodes: usize,
+    plan: &Plan,
+    target: &dyn Target,
 ) -> Result<Arc<dyn Fault>, String> {
-    let fault = kind.usable(context, nodes).map_err(|why| refused(kind)(why).to_string())?;
+    let fault = usable(kind, context, plan, target).map_err(|why| refused(kind)(why).to_string())?;
     match !kind.needs_preparation() || prepared.contains(&kind.group) {
         true => Ok(fault),
         false => Err(format!(
@@ -78,7 +84,7 @@ impl FaultParser {
     ) -> Result<FaultParser, PlanError> {
         let asked = request.prepare.clone().or(Settings::of(plan).prepare);
         let mut prepared = match asked {
-            Some(groups) => asked_groups(&groups, context, plan.all_nodes())?,
+            Some(groups) => asked_groups(&groups, context, plan, &**target)?,
             None if request.is_session => vec![PREPARED_IN_SESSIONS],
             None => Vec::new(),
         };
@@ -88,7 +94,7 @@ impl FaultParser {
         for kind in ordeal_nemesis::all() {
             let fault = match faults.iter().find(|fault| fault.name() == kind.name) {
                 Some(planned) => Ok(Arc::clone(planned)),
-                None => build(kind, &prepared, context, plan.all_nodes())
+                None => build(kind, &prepared, context, plan, &**target)
                     .inspect(|fault| faults.push(Arc::clone(fault))),
             };
             kinds.insert(kind.name, fault);

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use ordeal_core::{FaultStep, Plan, Target, Workload};
-use ordeal_nemesis::internal::{Need, Registry};
-use ordeal_nemesis::{Kind, RunFacts, Setting};
+use ordeal_core::{Fault, FaultStep, Plan, Target, Workload};
+use ordeal_nemesis::internal::{Need, Registry, misses_other_users};
+use ordeal_nemesis::{FaultContext, Kind, RunFacts, Setting};
 
 use crate::error::{PlanError, invalid};
 use crate::systems::{cluster_spec, first_launch};
@@ -18,6 +18,24 @@ pub(crate) fn setting(plan: &Plan, target: &dyn Target) -> Setting {
         joining: plan.joining,
         has_primary: target.primary().is_some(),
     }
+}
+
+/// Builds a fault, unless this machine or cluster does not support it, or it would miss the target's processes.
+pub(crate) fn usable(
+    kind: &Kind,
+    context: &Arc<FaultContext>,
+    plan: &Plan,
+    target: &dyn Target,
+) -> Result<Arc<dyn Fault>, String> {
+    let fault = kind.usable(context, plan.all_nodes())?;
+    let why = misses_other_users(&Registry::BUILT_IN.spec(kind.name));
+    why.filter(|_| has_other_user(plan, target)).map_or(Ok(fault), Err)
+}
+
+/// Whether root starts a node as another user.
+pub(crate) fn has_other_user(plan: &Plan, target: &dyn Target) -> bool {
+    let spec = cluster_spec(plan.nodes, plan.joining);
+    spec.nodes.iter().filter_map(|node| target.home(node, &spec).ok()?.user).any(|user| user != "root")
 }
 
 /// Refuses a trigger that cannot occur, an upgrade to an unknown version, and programs that are missing,

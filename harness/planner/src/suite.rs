@@ -10,7 +10,7 @@ use ordeal_core::{FaultStep, Plan, Rng};
 use ordeal_nemesis::{Asked, FaultContext, Group, When};
 
 use crate::error::{PlanError, invalid};
-use crate::steps::{refused, setting};
+use crate::steps::{refused, setting, usable};
 use crate::{Resolved, RunRequest};
 
 /// They need nothing special of the machine, and every deployment has them.
@@ -48,7 +48,7 @@ pub(crate) fn choose_faults(
     for name in plan.all_fault_kinds() {
         let wrong = |why: String| PlanError::Invalid(format!("the plan: {name}: {why}"));
         let kind = ordeal_nemesis::find(&name).ok_or_else(|| wrong("there is no such fault".to_owned()))?;
-        let fault = kind.usable(context, plan.all_nodes()).map_err(refused(kind))?;
+        let fault = usable(kind, context, plan, &*resolved.target).map_err(refused(kind))?;
         for mut step in plan.faults.iter().filter(|step| step.fault == name).cloned() {
             Placement::take(&mut step).map_err(|e| wrong(format!("its placement: {e}")))?;
             fault.check(&step.args, plan.all_nodes()).map_err(wrong)?;
@@ -80,7 +80,7 @@ fn replace_faults(
         }
         let usable = match clause.kind.group {
             Group::Membership => Err("the services of a stack are fixed".to_owned()),
-            _ => clause.kind.usable(context, plan.all_nodes()),
+            _ => usable(clause.kind, context, plan, &**target),
         };
         let fault = match usable {
             Ok(fault) => fault,

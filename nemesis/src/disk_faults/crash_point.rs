@@ -1,5 +1,5 @@
 //! `crash-point`: kills a node at its n-th sync (or write, rename, …) of a matching file, just before the call
-//! takes effect. With `power`, unsynced data is lost too.
+//! takes effect. With `power`, it is a [power loss](super::power_loss).
 //!
 //! Mechanism: a trap in the node's disk ([`crate::disk::Disk::arm`]) holds the call back while
 //! [`crate::lifecycle::trigger`] kills the node. Of several nodes, only the first to reach the point dies, or several
@@ -8,7 +8,6 @@
 //! (but see [`super::adaptive`]).
 //! Source: Alagappan et al., Correlated Crash Vulnerabilities, OSDI 2016.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,15 +17,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::adaptive::Fallback;
+use super::power_loss::PowerCut;
 use super::{call, check_share, disks_of, draw_seed, read_path, read_seed};
+use crate::FaultContext;
 use crate::args::{ArgsError, parse, unexpected};
-use crate::disk::{Armed, Call, Disk, Lost, Trap, TrapHit};
+use crate::disk::{Armed, Call, Disk, Trap, TrapHit};
 use crate::kinds::{Feature, Group, Spec};
-use crate::lifecycle::KilledNodes;
 use crate::lifecycle::trigger::{Trigger, triggers};
 use crate::nodes::{Incarnation, some_running};
 use crate::processes::blocking;
 use crate::selection::Selection;
+use crate::silence::no_silence;
 use crate::typed::{Change, Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
 const WORDS: &str = "a call (open, create, read, write, fsync, rename, unlink, truncate, mkdir), nth=number, path=*.wal, power, no-power, torn=30%, seed=number";
@@ -40,9 +41,9 @@ pub(crate) struct CrashPoint;
 
 #[derive(Default)]
 pub(crate) struct Trapped {
-    killed_nodes: KilledNodes,
-    /// What the disks of the killed nodes lost, with `power`.
-    lost: BTreeMap<usize, Lost>,
+    cut: PowerCut,
+    /// Whether the nodes have lost power, or were only killed.
+    power: bool,
     fallback: Fallback,
 }
 
@@ -84,23 +85,8 @@ impl Trapped {
             traps.push(ArmedTrap { node: *node, armed });
         }
         let disarm = |first: Option<usize>| traps.retain(|trap| Some(trap.node) == first);
-        let killed = watch.first(cluster, &mut self.killed_nodes, limit, disarm).await?;
+        let killed = watch.first(cluster, &mut self.cut.killed_nodes, limit, disarm).await?;
         Ok((killed, traps))
-    }
-
-    async fn cut_power(
-        &mut self,
-        args: &Args,
-        killed: &[usize],
-        disks: Vec<(usize, Arc<Disk>)>,
-    ) -> Result<(), String> {
-        for (node, disk) in disks.into_iter().filter(|(node, _)| killed.contains(node)) {
-            let torn = args.torn;
-            let seed = args.seed.wrapping_add(node as u64);
-            let lost = blocking(move || disk.crash(torn, seed)).await?;
-            self.lost.insert(node, lost.map_err(|e| format!("{}: {e}", names::node(node)))?);
-        }
-        Ok(())
     }
 }
 
@@ -117,6 +103,10 @@ impl TypedFault for CrashPoint {
         let about = "kill a node at the n-th sync, write or rename of a file";
         let features = &[Feature::Adaptive, Feature::TrapsCalls];
         Spec { features, ..Spec::new("crash-point", about, Group::Disk, &[Effect::Stopped]) }
+    }
+
+    fn unavailable(&self, _: &FaultContext, _: usize) -> Option<&'static str> {
+        no_silence()
     }
 
     fn draw(&self, draw: &mut Draw<'_>) -> Args {
@@ -164,7 +154,8 @@ impl TypedFault for CrashPoint {
         let mut limit = request.half();
         let Request { mut args, nodes, is_adaptive, .. } = request;
         let (alive, down) = some_running(cluster, &nodes, Duration::ZERO).await?;
-        trapped.lost.clear();
+        trapped.power = args.power;
+        trapped.cut.killed_nodes.is_silent = args.power;
         let disks = disks_of(&site.context.disks, &nodes)?;
         let (mut killed, mut traps) =
             trapped.kill_at_call(cluster, &args, alive.clone(), &disks, limit).await?;
@@ -187,7 +178,7 @@ impl TypedFault for CrashPoint {
             return Err(FaultError::NoTarget(why));
         }
         if args.power {
-            trapped.cut_power(&args, &killed, disks).await?;
+            trapped.cut.revert_disks(site, &killed, args.torn, args.seed).await?;
         }
         let mut at = Vec::new();
         for ArmedTrap { node, armed } in traps {
@@ -202,18 +193,11 @@ impl TypedFault for CrashPoint {
 
 impl Injection for Trapped {
     async fn probe(&mut self, site: &Site<'_>) -> Probe {
-        let mut probe = self.killed_nodes.probe(site).await;
-        for node in probe.seen.as_array_mut().into_iter().flatten() {
-            let of_node = node["node"].as_u64().and_then(|index| self.lost.get(&(index as usize)));
-            if let Some(of_node) = of_node {
-                node["lost"] = json!(of_node);
-            }
-        }
-        probe
+        if self.power { self.cut.probe(site).await } else { self.cut.killed_nodes.probe(site).await }
     }
 
     async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
-        self.killed_nodes.heal(site).await
+        self.cut.heal(site).await
     }
 
     fn successor(self) -> Self {

@@ -117,7 +117,7 @@ impl Injection for Damaged {
 
 /// Starts those of the nodes that are down, and all that `killed_nodes` still has to start. They need not stay up: a
 /// node may refuse to start with damaged data.
-pub(super) async fn start_those_down(
+pub(crate) async fn start_those_down(
     killed_nodes: &mut KilledNodes,
     cluster: &dyn Cluster,
     nodes: &[usize],

@@ -2,43 +2,67 @@
 //! `torn-write`: the same, but the power failed while the disk was writing: each unsynced page
 //! survives with some probability.
 //!
-//! Mechanism: `SIGKILL` ([`crate::lifecycle`]), then the disk reverts to its last synced state
+//! Mechanism: a silent `SIGKILL` ([`crate::lifecycle`], [`crate::silence`]), then the disk reverts to its last synced state
 //! ([`crate::disk::Disk::crash`]). On heal, the nodes start with the remaining data.
-//! Proof: no process of the nodes is left, and the disk has no unsynced data.
+//! Proof: no process of the nodes is left, they are silent, and the machine's own file system shows as many changed
+//! files as the disk says that it has reverted.
 //! Source: Pillai et al., All File Systems Are Not Created Equal, OSDI 2014.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::arguments::share;
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{Effect, Probe, Words, names};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{check_share, disks_of, draw_seed, read_seed};
+use crate::FaultContext;
 use crate::args::{ArgsError, parse};
 use crate::disk::{Disk, Lost, Unsynced};
 use crate::kinds::{Feature, Group, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
-use crate::nodes::running;
+use crate::listing::{Listing, TIMESTAMP_TICK};
 use crate::processes::blocking;
 use crate::selection::{OnlyNodes, Selection};
+use crate::silence::no_silence;
 use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
+
+/// How many changed files of a node the history names.
+const NAMED_MAX: usize = 20;
 
 pub(crate) struct PowerLoss;
 pub(crate) struct TornWrite;
 
 #[derive(Default)]
 pub(crate) struct PowerCut {
-    killed_nodes: KilledNodes,
+    pub(super) killed_nodes: KilledNodes,
     /// What each killed node lost.
     losses: BTreeMap<usize, Loss>,
 }
 
 struct Loss {
-    disk: Arc<Disk>,
     before: Unsynced,
     lost: Lost,
+    /// The stored files that differ afterwards.
+    changed: BTreeSet<String>,
+    /// Whether these bear out `lost`.
+    is_seen: bool,
+}
+
+impl Loss {
+    /// Reverts the disk of a node that is down. Blocks.
+    fn cause(disk: &Disk, torn: f64, seed: u64) -> Result<Self, String> {
+        let before = disk.unsynced();
+        let files = Listing::of(disk.files())?;
+        if before.files > 0 {
+            std::thread::sleep(in_real_time(TIMESTAMP_TICK));
+        }
+        let lost = disk.crash(torn, seed)?;
+        let changed = files.differences(&Listing::of(disk.files())?);
+        let is_seen = changed.len() as u64 >= lost.files || !files.is_exact();
+        Ok(Loss { before, lost, changed, is_seen })
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -48,15 +72,6 @@ pub(crate) struct Args {
     /// The probability that an unsynced page survives.
     torn: f64,
     seed: u64,
-}
-
-/// What each disk would lose in a power loss now.
-fn measure(disks: Vec<(usize, Arc<Disk>)>) -> Vec<(usize, Arc<Disk>, Unsynced)> {
-    let measure = |(node, disk): (usize, Arc<Disk>)| {
-        let unsynced = disk.unsynced();
-        (node, disk, unsynced)
-    };
-    disks.into_iter().map(measure).collect()
 }
 
 /// Whether everything written had been synced.
@@ -82,6 +97,10 @@ impl TypedFault for PowerLoss {
 
     fn spec(&self) -> Spec {
         spec("power-loss", "kill nodes and discard everything they wrote but did not sync")
+    }
+
+    fn unavailable(&self, _: &FaultContext, _: usize) -> Option<&'static str> {
+        no_silence()
     }
 
     fn draw(&self, draw: &mut Draw<'_>) -> OnlyNodes {
@@ -110,6 +129,10 @@ impl TypedFault for TornWrite {
         spec("torn-write", "kill nodes and discard some of the pages that they wrote but did not sync")
     }
 
+    fn unavailable(&self, _: &FaultContext, _: usize) -> Option<&'static str> {
+        no_silence()
+    }
+
     fn draw(&self, draw: &mut Draw<'_>) -> Args {
         let torn = draw.rng.between(10, 90) as f64 / 100.0;
         Args { torn, seed: draw_seed(draw.rng), nodes: draw_nodes(draw) }
@@ -134,21 +157,28 @@ impl TypedFault for TornWrite {
 }
 
 impl PowerCut {
-    async fn begin(&mut self, site: &Site<'_>, nodes: &[usize], torn: f64, seed: u64) -> Installed {
-        let running: Vec<usize> =
-            running(site.cluster, nodes).await?.0.iter().map(|life| life.node).collect();
-        let before = disks_of(&site.context.disks, &running)?;
-        let before = blocking(move || measure(before)).await?;
-        let killed = self.killed_nodes.kill(site.cluster, nodes, Termination::KILL).await?;
+    /// Discards what these nodes, which were killed, had not synced.
+    pub(super) async fn revert_disks(
+        &mut self,
+        site: &Site<'_>,
+        nodes: &[usize],
+        torn: f64,
+        seed: u64,
+    ) -> Result<(), String> {
         self.losses.clear();
-        let mut report = Vec::new();
-        for (node, disk, before) in before.into_iter().filter(|(node, ..)| killed.nodes.contains(node)) {
-            let of_node = seed.wrapping_add(node as u64);
-            let (disk, lost) = blocking(move || (Arc::clone(&disk), disk.crash(torn, of_node))).await?;
-            let lost = lost.map_err(|e| format!("{}: {e}", names::node(node)))?;
-            report.push(json!({ "node": node, "lost": lost }));
-            self.losses.insert(node, Loss { disk, before, lost });
+        for (node, disk) in disks_of(&site.context.disks, nodes)? {
+            let loss = blocking(move || Loss::cause(&disk, torn, seed.wrapping_add(node as u64))).await?;
+            self.losses.insert(node, loss.map_err(|e| format!("{}: {e}", names::node(node)))?);
         }
+        Ok(())
+    }
+
+    async fn begin(&mut self, site: &Site<'_>, nodes: &[usize], torn: f64, seed: u64) -> Installed {
+        self.killed_nodes.is_silent = true;
+        let killed = self.killed_nodes.kill(site.cluster, nodes, Termination::KILL).await?;
+        self.revert_disks(site, &killed.nodes, torn, seed).await?;
+        let report =
+            Vec::from_iter(self.losses.iter().map(|(node, loss)| json!({ "node": node, "lost": loss.lost })));
         let mut installed =
             json!({ "nodes": killed.nodes, "already_down": killed.already_down, "losses": report });
         if self.losses.values().all(|loss| is_nothing(&loss.lost)) {
@@ -169,12 +199,10 @@ impl Injection for PowerCut {
                 node["lost"] = Value::Null;
                 continue;
             };
-            let disk = Arc::clone(&loss.disk);
-            let now = blocking(move || disk.unsynced()).await;
-            probe.proved &= now.as_ref().is_ok_and(|now| now.files == 0 && now.directory_ops == 0);
+            probe.proved &= loss.is_seen;
             node["unsynced_before"] = json!(loss.before);
             node["lost"] = json!(loss.lost);
-            node["unsynced"] = now.map_or_else(|why| json!(why), |now| json!(now));
+            node["changed_files"] = json!(Vec::from_iter(loss.changed.iter().take(NAMED_MAX)));
             if is_nothing(&loss.lost) {
                 node["nothing_unsynced"] = json!(true);
             }

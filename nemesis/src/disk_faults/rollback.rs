@@ -140,7 +140,7 @@ impl Injection for RolledBack {
 }
 
 /// Calls `act` with the directory that has the files of a node that is down.
-async fn offline<T: Send + 'static>(
+pub(crate) async fn offline<T: Send + 'static>(
     node: usize,
     disk: &Arc<Disk>,
     act: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
@@ -177,6 +177,17 @@ fn restore(root: &Path, copy: &Path) -> io::Result<Changes> {
     // Refuses a copy that a node has replaced with a link.
     ordeal_os::beneath::list(copy.parent().unwrap_or(copy), copy)?;
     let changes = compare(copy, root)?;
+    empty(root)?;
+    copy_contents(copy, root)?;
+    copy_marks(copy, root)?;
+    match compare(copy, root)? {
+        left if left.any() => Err(io::Error::other(format!("files still differ: {left:?}"))),
+        _ => Ok(changes),
+    }
+}
+
+/// Deletes the contents of a directory.
+pub(crate) fn empty(root: &Path) -> io::Result<()> {
     for entry in fs::read_dir(root)? {
         let path = entry?.path();
         match fs::symlink_metadata(&path)?.is_dir() {
@@ -184,12 +195,7 @@ fn restore(root: &Path, copy: &Path) -> io::Result<Changes> {
             false => fs::remove_file(&path)?,
         }
     }
-    copy_contents(copy, root)?;
-    copy_marks(copy, root)?;
-    match compare(copy, root)? {
-        left if left.any() => Err(io::Error::other(format!("files still differ: {left:?}"))),
-        _ => Ok(changes),
-    }
+    Ok(())
 }
 
 /// How `new` differs from `old`.

@@ -15,7 +15,7 @@ use ordeal_core::Cluster;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, timeout_at};
 
-use super::{KilledNodes, gone, pids};
+use super::{KilledNodes, pids};
 use crate::nodes::Incarnation;
 use ordeal_os::mutex::lock;
 
@@ -86,23 +86,28 @@ impl Watch {
         let first = timeout_at(Instant::now() + limit, self.asking.recv()).await;
         let mut killed = Vec::new();
         if let Ok(Some(first)) = first {
-            killed.push(allow(cluster, killed_nodes, first));
+            killed.push(allow(cluster, killed_nodes, first).await?);
         }
         disarm(killed.first().copied());
         let late = Instant::now() + LATE_TIMEOUT;
         while let Ok(Some(asking)) = timeout_at(late, self.asking.recv()).await {
-            killed.push(allow(cluster, killed_nodes, asking));
+            killed.push(allow(cluster, killed_nodes, asking).await?);
         }
-        gone(cluster, &killed).await?;
+        killed_nodes.after_kill(cluster, &killed).await?;
         Ok(killed)
     }
 }
 
-fn allow(cluster: &dyn Cluster, killed_nodes: &mut KilledNodes, asking: KillRequest) -> usize {
+async fn allow(
+    cluster: &dyn Cluster,
+    killed_nodes: &mut KilledNodes,
+    asking: KillRequest,
+) -> Result<usize, String> {
     let node = asking.life.node;
     cluster.expect_death(node);
+    let silenced = killed_nodes.before_kill(cluster, std::slice::from_ref(&asking.life)).await;
     killed_nodes.adopt(asking.life, asking.pids);
-    // If the thread has stopped waiting, the node keeps running, and [`gone`] fails.
+    // If the thread has stopped waiting, the node does not die, and the wait for its end fails.
     _ = asking.answer.send(());
-    node
+    silenced.map(|()| node)
 }

@@ -15,6 +15,8 @@ const RATES: [f64; 4] = [0.5, 1.0, 1.0, 2.5];
 const KEYS: [u64; 4] = [2, 5, 10, 20];
 /// The most faults with a trigger of its own in a run; each one reads the logs while it waits.
 const ARMED_MAX: usize = 8;
+/// The share of runs in which killed nodes are lost with their machine.
+const SILENT: f64 = 0.3;
 
 impl Proposal {
     /// Arranges the faults and the load of a plan. They stay as drawn if the result is not possible.
@@ -26,7 +28,11 @@ impl Proposal {
         }
         plans.iter_mut().for_each(|plan| confine_minorities(&mut plan.faults, self.registry));
         let [arranged, drawn] = plans;
-        if is_possible(&arranged) { arranged } else { drawn }
+        let mut plan = if is_possible(&arranged) { arranged } else { drawn };
+        if Rng::fork(self.seed, "silent").chance(SILENT) {
+            plan.faults.iter_mut().for_each(|step| self.registry.change(step, Change::Silent));
+        }
+        plan
     }
 }
 

@@ -175,3 +175,10 @@ fn the_lessons_continue_a_search_but_do_not_change_its_independent_runs() {
         assert!(proposal.tactic != Tactic::Random || plan(&proposal) == plan(&unaware));
     }
 }
+
+#[test]
+fn some_kills_are_silent() {
+    let steps = search(&mut explorer(true), 60).into_iter().flat_map(|(_, plan, _)| plan.faults);
+    let silent = steps.filter(|step| step.fault == "kill").map(|step| step.args["silent"] == true);
+    assert_eq!(BTreeSet::from_iter(silent), [false, true].into());
+}

@@ -7,6 +7,7 @@ use std::time::Duration;
 use ordeal_executor::{Exit, speed};
 use ordeal_images::Cache;
 use ordeal_images::internal::check_engines;
+use ordeal_nemesis::internal::{no_other_users, no_silence};
 use ordeal_planner::{first_launch, this_program};
 use ordeal_runner::sandbox::{self, Entered, Network, Wiring};
 
@@ -96,7 +97,7 @@ fn probe(command: &str, success: &str) -> anyhow::Result<Result<String, String>>
 }
 
 /// What the faults need of the machine.
-fn check_faults() -> [Check; 4] {
+fn check_faults() -> [Check; 6] {
     let machine = ordeal_nemesis::machine();
     let fallback = "not installed: partitions use the built-in fallback (poisoned neighbour entries), which can drop \
                     packets but not reject them; `apt-get install iptables`";
@@ -110,6 +111,13 @@ fn check_faults() -> [Check; 4] {
         check("fuse", machine.no_fuse, "disks can lose power, fail, fill up and slow down", "disk"),
         check("ptrace", machine.no_skew, "clocks can be skewed", "clock"),
         check("packets", machine.no_switch, "single links can be slow, lossy and worse", "link"),
+        check("routing", no_silence().map(str::to_owned), "a machine without power is silent", "power"),
+        check(
+            "users",
+            no_other_users(),
+            "faults reach nodes that run as another user",
+            "its clock and most process",
+        ),
     ]
 }
 

@@ -21,6 +21,7 @@ mod engines;
 mod faults;
 mod foreign;
 mod images;
+mod machines;
 mod maelstrom;
 mod manifests;
 mod memory;

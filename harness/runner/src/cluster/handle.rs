@@ -242,10 +242,10 @@ impl Cluster for Handle {
             if stays_away {
                 self.0.shared.leave(node);
             }
-            // Its disk may be slow.
-            let tmp = self.0.dir.node(&id).join(OWN_TMP);
-            let empty =
-                move || empty(&data_dir).and_then(|()| if tmp.is_dir() { empty(&tmp) } else { Ok(()) });
+            let home = self.0.dir.node(&id);
+            let folders = [data_dir, home.join(OWN_TMP), home.join(ordeal_core::Container::LAYER)];
+            let is_folder = |path: &&PathBuf| path.symlink_metadata().is_ok_and(|it| it.is_dir());
+            let empty = move || folders.iter().filter(is_folder).try_for_each(|folder| empty(folder));
             let emptied = tokio::task::spawn_blocking(empty).await;
             emptied.map_err(|e| e.to_string())?.map_err(|e| format!("{id}: cannot empty its disk: {e}"))
         })
