@@ -56,9 +56,10 @@ impl System for Target {
         }
         let (runtime, interrupt) = run.begin()?;
         let config = resolved.config(run.dir.clone(), Default::default(), interrupt)?;
-        let (recorded, surroundings) = runtime.block_on(record::record(config)).context(run.ended_early())?;
+        let ended = runtime.block_on(record::record(config));
         runtime.shutdown_background();
         run.drop_data();
+        let (recorded, surroundings) = ended.context(run.ended_early())?;
         layout::write(dir.parent().unwrap_or(dir), SURROUNDINGS, &surroundings)?;
         Ok(Some(recorded))
     }

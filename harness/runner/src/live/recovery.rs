@@ -6,12 +6,13 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, CheckTime, Event, Phase};
+use ordeal_core::{BoxFuture, CheckTime, Event, HarnessEvent, Phase, names};
 use tokio::time::Instant;
 
 use super::LiveCluster;
 use super::end_state::{self, CATCH_UP_TIMEOUT};
 use super::lifecycle::Setup;
+use crate::cluster::OnExit;
 use crate::final_reads::Round;
 use crate::{RunConfig, RunError};
 
@@ -99,10 +100,29 @@ impl Recovery {
             };
             let is_late = began.elapsed() >= cluster.config.plan.ready_timeout();
             match started {
-                Err(RunError::Start(why)) => Ok(if is_late { Start::Late(why) } else { Start::Failed(why) }),
+                Err(RunError::Start(why)) if is_late => {
+                    self.note_unready(began).await.map(|()| Start::Late(why))
+                }
+                Err(RunError::Start(why)) => Ok(Start::Failed(why)),
                 started => started.map(Start::Ready),
             }
         })
+    }
+
+    async fn note_unready(&self, began: Instant) -> Result<(), RunError> {
+        let nodes = &self.cluster.driver()?.cluster.0;
+        let RunConfig { interrupt, progress, .. } = &self.cluster.config;
+        let after_ms = Some(began.elapsed().as_millis() as u64);
+        for node in nodes
+            .wait_ready(nodes.members(), Duration::ZERO, OnExit::WaitForOthers, interrupt, progress)
+            .await
+        {
+            self.cluster
+                .journal
+                .note(&HarnessEvent::NodeNotReady { node: names::node(node), after_ms })
+                .await?;
+        }
+        Ok(())
     }
 
     /// Waits until a node has exited for good, and describes it. All must have been started.

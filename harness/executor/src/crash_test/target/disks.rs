@@ -10,9 +10,10 @@ use ordeal_nemesis::FaultContext;
 use ordeal_nemesis::internal::disk::{self, FileCall, Files, Losses, Recorder, Recording, Replay};
 use ordeal_runner::{Journal, LiveCluster, RunConfig, RunDir};
 
-use crate::crash_test::system::RECORDING_BYTES_MAX;
 use crate::error::{Context, Error, Result};
 
+/// The largest recording of all nodes together. It includes what `before` writes.
+const RECORDING_BYTES_MAX: u64 = 1 << 30;
 /// The fault that stops the nodes.
 pub(super) const KILL: &str = "kill";
 /// The fault whose preparation mounts the disks.
@@ -49,8 +50,7 @@ impl RecordedDisks {
 
     /// The calls between these times. What came before them counts as synced.
     pub(super) fn finish(self, from_ns: u64, until_ns: u64) -> Result<Recording> {
-        let refused =
-            |error| Error::Usage(format!("{error}; record a shorter load, as with `-- --for 1s --rate 50`"));
+        let refused = |error| Error::Usage(format!("{error}, as with `-- --for 1s --rate 50`"));
         let mut recording = self.recorder.finish().map_err(refused)?;
         let later = recording.calls.split_off(recording.calls.partition_point(|call| call.mark < until_ns));
         // An empty write-back says that memory may hold stores to the file.

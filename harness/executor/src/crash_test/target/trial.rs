@@ -35,11 +35,14 @@ pub(super) fn carry_out(
     let dir = lay_out(trial, resolved.plan.nodes, folders, &past.path)?;
     let (runtime, interrupt) = run.begin()?;
     let mut config = resolved.config(dir, Default::default(), interrupt)?;
-    let disks = trial.records_recovery.then(|| RecordedDisks::add_to(&mut config)).transpose()?;
     let Crashed { events, stage, actions } = past.crash(trial.acknowledged);
     let restart_ns = events.last().map_or(0, |event| event.time);
+    let has_data = events.iter().any(|event| is_acknowledgement(&config, event));
+    // One recovery stands for all that make the same calls, so it must have something to lose.
+    let disks =
+        (trial.records_recovery && has_data).then(|| RecordedDisks::add_to(&mut config)).transpose()?;
     // The user's checks may expect data.
-    if !events.iter().any(|event| is_acknowledgement(&config, event)) {
+    if !has_data {
         config.plan.checks.clear();
         std::fs::write(run.dir.plan(), config.plan.to_json()).at(trial.dir)?;
     }
@@ -117,7 +120,7 @@ fn result_of(end: &End, stage: Stage, judgement: &Judgement) -> TrialResult {
         judgement.findings.iter().filter(|it| it.verdict == Verdict::Invalid && is_evidence(&it.checker));
     let hint = match stage {
         Stage::Starting => {
-            "\nThe crash came during the first start. A step that need not survive one belongs into the manifest's `before`."
+            "\nThe crash came during the first start. A step that need not survive one belongs in the manifest's `before`."
         }
         _ => "",
     };
