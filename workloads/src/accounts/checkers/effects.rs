@@ -45,7 +45,8 @@ fn check(history: &History, operations: &[Operation<'_>], accounts: u64) -> Find
     let snapshots = facts.seen.iter().filter(|seen| seen.op.f() == "snapshot").count();
     let mut report = Report::of(anomalies, &facts.unread);
     let unseen = accounts.saturating_sub(finals.len() as u64);
-    if unseen > 0 {
+    // Before the first transfer, the load may not have opened all accounts. The finding is vacuous then.
+    if unseen > 0 && made > 0 {
         report.undecided(format!("{} missing from the final reads", count(unseen as usize, "account")));
     }
     let checked = format!(

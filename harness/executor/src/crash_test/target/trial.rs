@@ -58,12 +58,20 @@ pub(super) fn carry_out(
 
     let limits = ordeal_judge::usual_limits();
     let workload = |_: &Plan| Ok(resolved.workload.clone());
-    let mut result =
-        result_of(&end, stage, &judge::judge_run(&run.dir, &limits, run.events, workload)?.judgement);
+    let mut result = result_of(
+        &end,
+        stage,
+        has_data,
+        &judge::judge_run(&run.dir, &limits, run.events, workload)?.judgement,
+    );
     if result != TrialResult::Passed {
         // Only now is a report worth its time.
-        result =
-            result_of(&end, stage, &run.judge(&runtime, resolved.workload.clone(), None, |_| {})?.judgement);
+        result = result_of(
+            &end,
+            stage,
+            has_data,
+            &run.judge(&runtime, resolved.workload.clone(), None, |_| {})?.judgement,
+        );
     }
     run.drop_data();
     runtime.shutdown_background();
@@ -113,7 +121,7 @@ fn first_write_ns(config: &RunConfig, restart_ns: u64) -> Result<Option<u64>> {
     Ok(invocations.find(|it| config.workload.is_write(&it.f, &it.value)).map(|event| event.time))
 }
 
-fn result_of(end: &End, stage: Stage, judgement: &Judgement) -> TrialResult {
+fn result_of(end: &End, stage: Stage, has_data: bool, judgement: &Judgement) -> TrialResult {
     // What `recovery` finds rests on a timeout, so it is a hang.
     let is_evidence = |checker: &str| checker != ordeal_judge::internal::RECOVERY;
     let invalid =
@@ -126,7 +134,7 @@ fn result_of(end: &End, stage: Stage, judgement: &Judgement) -> TrialResult {
     };
     match (invalid.flat_map(|finding| &finding.anomalies).next(), end) {
         // It is tried again, with all its time.
-        (_, End::Unsettled) => ordeal_report::headline(judgement)
+        (found, End::Unsettled) if found.is_some() || has_data => ordeal_report::headline(judgement)
             .map_or(TrialResult::Passed, |detail| TrialResult::Hung { detail }),
         (Some(anomaly), End::Down(why)) => {
             TrialResult::Failed { symptom: symptom(anomaly), detail: format!("{why}{hint}") }
@@ -140,9 +148,9 @@ fn result_of(end: &End, stage: Stage, judgement: &Judgement) -> TrialResult {
             ),
         },
         (None, End::Down(why)) => TrialResult::Undecided { why: why.clone() },
-        (None, End::Complete | End::Violated) => match ordeal_report::headline(judgement) {
-            // No client can follow half a setup, so there is no history to judge.
-            Some(why) if stage != Stage::SettingUp => TrialResult::Undecided { why },
+        (None, End::Complete | End::Unsettled | End::Violated) => match ordeal_report::headline(judgement) {
+            // Until a write is acknowledged, checkers may lack evidence, but nothing can be lost.
+            Some(why) if has_data => TrialResult::Undecided { why },
             _ => TrialResult::Passed,
         },
     }
