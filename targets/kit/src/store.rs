@@ -100,10 +100,10 @@ pub fn open_database(file: &Path) -> Result<Database, redb::Error> {
             _ => drop(builder.create(&unfinished)?),
         }
         std::fs::rename(&unfinished, file)?;
-        if let Some(directory) = file.parent() {
-            // Makes the new directory entry survive a power loss.
-            File::open(directory)?.sync_all()?;
-        }
+    }
+    if let Some(directory) = file.parent() {
+        // Makes the name survive a power loss, also if the process that gave it was killed before this.
+        File::open(directory)?.sync_all()?;
     }
     let begun = Instant::now();
     loop {
