@@ -99,9 +99,12 @@ impl RecordedFolder {
     /// Unmounts the disk, and moves the files back.
     ///
     /// # Errors
-    /// If it is still in use.
+    /// If it is still in use, or the recording may lack syncs.
     pub fn unmount(&self) -> Result<(), String> {
-        self.0.unmount()
+        self.0.unmount()?;
+        self.0.hazards.no_syncs.get().map_or(Ok(()), |why| {
+            Err(format!("cannot record calls of sync and syncfs ({why}); run Ordeal where it can use seccomp notifications"))
+        })
     }
 }
 
@@ -130,7 +133,11 @@ impl Disks {
 
     /// Stores what the nodes in containers have written so far. Entrypoints write configuration without a sync, and rely
     /// on the kernel to store it long before the first power loss. A repetition only stores what is new.
+    ///
+    /// Other nodes keep the directories that they have made. Hardly any system syncs the one above its own, and on
+    /// `strict` the loss of all its files would hide every other bug.
     pub(crate) async fn write_back_containers(&self, cluster: &dyn Cluster) -> Result<(), String> {
+        lock(&self.mounted).iter().for_each(|disk| disk.write_back_directories());
         let disks: Vec<Arc<Disk>> =
             in_containers(cluster).map(|node| self.of(node)).collect::<Result<_, _>>()?;
         blocking(move || disks.iter().for_each(|disk| disk.write_back())).await

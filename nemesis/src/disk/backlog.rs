@@ -12,7 +12,7 @@ use super::failed_sync::FailedSyncs;
 const AGE_MAX: Duration = Duration::from_secs(35);
 /// Calls within this time are written back together.
 const BATCH_TIME: Duration = Duration::from_millis(100);
-/// The most overwritten and deleted data that a disk keeps for a power loss. Linux limits dirty data too.
+/// The most memory and deleted data that a disk uses for a power loss. Linux limits dirty data too.
 pub(super) const BYTES_MAX: u64 = 256 << 20;
 /// That limit is checked whenever this much was added.
 const CHECK_BYTES: u64 = BYTES_MAX / 8;
@@ -72,7 +72,8 @@ impl Backlog {
         if let FileCall::Names(names) = call {
             names.created().for_each(|file| _ = self.failed.remove(&file));
         }
-        self.unchecked_bytes += CALL_BYTES + before.bytes.len() as u64 + parked.map_or(0, |it| it.bytes);
+        self.unchecked_bytes +=
+            CALL_BYTES + call.written_bytes() + before.bytes.len() as u64 + parked.map_or(0, |it| it.bytes);
         self.parked.extend(parked.map(|parked| (number, parked)));
         let stored = self.pending.add(number, call, before);
         self.release(&stored);
@@ -99,6 +100,11 @@ impl Backlog {
 
     pub(super) fn write_back_all(&mut self) {
         self.write_back(self.next_call);
+    }
+
+    pub(super) fn write_back_directories(&mut self) {
+        let stored = self.pending.write_back_directories();
+        self.release(&stored);
     }
 
     fn write_back(&mut self, before: usize) {

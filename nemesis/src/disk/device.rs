@@ -137,6 +137,11 @@ impl Disk {
         self.hazards.is_written.store(false, Ordering::Relaxed);
     }
 
+    /// Makes the directories that exist now durable, if the disk would otherwise never store them.
+    pub(super) fn write_back_directories(&self) {
+        lock(&self.state).core.write_back_directories();
+    }
+
     /// Unmounts the disk. All data counts as synced.
     fn sync_and_unmount(&self, state: &mut State) -> Result<(), String> {
         let Some(mounted) = state.mounted.take() else { return Ok(()) };

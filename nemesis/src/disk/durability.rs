@@ -154,6 +154,11 @@ impl Pending {
         self.names.store_before(number)
     }
 
+    /// On `strict`, makes the new directories durable, but not what is in them. Returns the calls that this stores.
+    pub(super) fn write_back_directories(&mut self) -> Vec<usize> {
+        if self.model == DiskModel::Strict { self.names.store_mkdirs() } else { Vec::new() }
+    }
+
     /// Forgets the contents of a file that no power loss brings back.
     pub(super) fn forget(&mut self, file: FileId) {
         self.contents.remove(&file);
@@ -177,9 +182,10 @@ impl Pending {
             .collect()
     }
 
-    /// Roughly how much memory it holds.
+    /// Roughly how much memory it needs, now and for a power loss.
     pub(super) fn memory_bytes(&self) -> u64 {
-        self.contents.values().map(ContentLog::memory_bytes).sum::<u64>() + self.names.memory_bytes()
+        self.contents.values().map(|log| log.memory_bytes(self.unit())).sum::<u64>()
+            + self.names.memory_bytes()
     }
 
     /// The changes that may be lost, in groups that are independent of each other.

@@ -1,5 +1,7 @@
 //! Tests the files of nodes in images: those outside any volume, and copies of the user's project.
 
+mod disks;
+
 use crate::user::{IDLE, User, need_disk_and_clock_faults};
 
 /// Its image has no volume.
@@ -35,6 +37,41 @@ fault 'power-loss(n1)'
 node '[ -f /etc/group ]; [ -L /bin/tac ]; echo names: $(ls /db).'
 "#;
     expect_in_plain(script, &["log: synced.", "names: log rev."]);
+}
+
+#[test]
+fn a_strict_disk_keeps_what_a_static_program_in_an_image_has_synced() {
+    need_disk_and_clock_faults();
+    // Only the overlay knows that `/bin` is new on the disk.
+    let script = r#"
+node 'echo fsync >/bin/1; sync /bin/1 /bin; echo lost >/bin/4; sync /bin/4'
+fault 'power-loss(n1)'
+node 'echo sync >/bin/2; sync'
+fault 'power-loss(n1)'
+node 'echo syncfs >/bin/3; sync -f /bin'
+fault 'power-loss(n1)'
+node 'echo kept: $(cat /bin/[1-4]).'
+"#;
+    let script = format!("{HELPERS}{script}");
+    let user = User::with(&["busybox-plain"], &[("plain/target.toml", PLAIN), ("look", &script)]);
+    user.expect(
+        "ordeal up --target plain --prepare disk --disk strict -- sh -e look",
+        0,
+        &["kept: fsync sync syncfs."],
+    );
+}
+
+#[test]
+fn an_adaptive_fault_moves_to_the_layer_with_data() {
+    need_disk_and_clock_faults();
+    let writes = "while [ $(hostname) = n2 ]; do date >>/log; sleep 0.05; done; exec sleep";
+    let manifest = PLAIN.replace("nodes = 1", "nodes = 2").replace("exec sleep", writes);
+    let user = User::with(&["busybox-plain"], &[("plain/target.toml", &manifest)]);
+    let plan = format!(
+        "ordeal run --dry-run --target plain --faults 'slow-disk(n1, write, 5ms) at 1s for 500ms' --for 3s --load \"{IDLE}\""
+    );
+    let adapt = r#"sed 's/"delay_us"/"adaptive": true, &/' >plan.json"#;
+    user.expect(&format!("{plan} | {adapt}; ordeal run --plan plan.json"), 0, &["slow-disk 1 (1 proved)"]);
 }
 
 #[test]

@@ -28,10 +28,8 @@ use ordeal_os::mutex::lock;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in super::super) enum Writer {
     Plain,
-    /// A thread's write with `O_SYNC` or `O_DSYNC`. The kernel ends it with an fsync, and until then it can be torn.
-    Synchronous {
-        thread: u32,
-    },
+    /// A write with `O_SYNC` or `O_DSYNC`. The kernel ends it with an fsync, and until then it can be torn.
+    Synchronous,
     /// The kernel writes back stores to mapped memory.
     Mapping,
 }
@@ -130,7 +128,7 @@ impl Core {
     fn change(
         &self,
         (file, id): (&File, FileId),
-        data: &[u8],
+        Details { data, thread, .. }: Details<'_>,
         calls: impl FnOnce(u64) -> Vec<FileCall>,
         act: impl FnOnce() -> std::io::Result<()>,
     ) -> std::io::Result<()> {
@@ -147,7 +145,7 @@ impl Core {
             .inspect_err(|_| _ = file.set_len(size).and_then(|()| file.write_all_at(&bytes, range.start)))?;
         for call in &calls {
             let before = Overwritten { size, bytes: std::mem::take(&mut bytes).into() };
-            self.log(&mut tree, call, Details { data, before, ..Details::default() });
+            self.log(&mut tree, call, Details { data, thread, before, ..Details::default() });
         }
         if metadata.nlink() == 0 {
             tree.backlog.forget(id);
@@ -163,6 +161,7 @@ impl Core {
         at: u64,
         data: &[u8],
         writer: Writer,
+        thread: u32,
     ) -> Result<(), Errno> {
         let end = at + data.len() as u64;
         self.file(handle, |opened, file| {
@@ -175,9 +174,11 @@ impl Core {
                     is_mapped: writer == Writer::Mapping,
                 }]
             };
-            self.change((opened, file), data, calls, || opened.write_all_at(data, at))
+            self.change((opened, file), Details { data, thread, ..Details::default() }, calls, || {
+                opened.write_all_at(data, at)
+            })
         })?;
-        if let Writer::Synchronous { thread } = writer
+        if writer == Writer::Synchronous
             && let Handle::File { in_flight, .. } = &*self.handle(handle)?
         {
             // The kernel splits large writes.
@@ -207,7 +208,7 @@ impl Core {
             let call = |old| {
                 if old == size { FileCall::Attributes { file } } else { FileCall::Resize { file, size } }
             };
-            self.change((opened, file), &[], |old| vec![call(old)], || opened.set_len(size))
+            self.change((opened, file), Details::default(), |old| vec![call(old)], || opened.set_len(size))
         })
     }
 
@@ -231,7 +232,9 @@ impl Core {
                 ];
                 calls.into_iter().flatten().collect()
             };
-            self.change((opened, file), &[], calls, || Ok(fallocate(opened, mode, at as i64, bytes as i64)?))
+            self.change((opened, file), Details::default(), calls, || {
+                Ok(fallocate(opened, mode, at as i64, bytes as i64)?)
+            })
         })
     }
 

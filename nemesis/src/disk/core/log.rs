@@ -17,6 +17,8 @@ use super::{Core, Spot};
 #[derive(Default)]
 pub(super) struct Details<'a> {
     pub(super) data: &'a [u8],
+    /// Who writes the data.
+    pub(super) thread: u32,
     pub(super) before: Overwritten,
     pub(super) parked: Option<Parked>,
     /// The name that it creates or removes; for a link, the existing one.
@@ -28,7 +30,7 @@ pub(super) struct Details<'a> {
 impl Core {
     pub(super) fn log(&self, tree: &mut Tree, call: &FileCall, details: Details<'_>) {
         if let Some(mut track) = tree.track.take() {
-            track.record(self.describe(tree, call, &details));
+            track.record(self.describe(tree, call, &details), details.thread);
             tree.track = Some(track);
         }
         tree.backlog.add(call, details.before, details.parked, Instant::now());
@@ -66,6 +68,10 @@ impl Core {
         let _alive = self.alive()?;
         self.log(&mut self.tree(), &FileCall::Attributes { file: FileId(ino) }, Details::default());
         Ok(())
+    }
+
+    pub(in super::super) fn write_back_directories(&self) {
+        self.tree().backlog.write_back_directories();
     }
 
     /// Keeps the contents of a file from being lost, if its name is that of an image's configuration.

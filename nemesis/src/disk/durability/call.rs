@@ -129,6 +129,10 @@ impl FileCall {
         }
     }
 
+    pub(in crate::disk) fn written_bytes(&self) -> u64 {
+        if let FileCall::Write { range, .. } = self { range.end - range.start } else { 0 }
+    }
+
     /// The bytes that it replaces or cuts off in a file of this size.
     pub(in crate::disk) fn overwrites(&self, size: u64) -> Range<u64> {
         match self {

@@ -18,12 +18,14 @@ use super::change::{Change, Part};
 
 /// The size of a page.
 pub(in crate::disk) const PAGE: u64 = 4096;
+/// Roughly the memory that the changes of one unit take during a power loss.
+const UNIT_MEMORY_BYTES: u64 = 512;
 
 /// A file before a call.
 #[derive(Clone, Debug, Default)]
 pub(in crate::disk) struct Overwritten {
     pub(in crate::disk) size: u64,
-    /// Its contents in the range [`FileCall::overwrites`].
+    /// Its contents in the range [`FileCall::overwrites`]. Zeros at the end may be left out.
     pub(in crate::disk) bytes: Arc<[u8]>,
 }
 
@@ -85,12 +87,21 @@ impl ContentLog {
         !self.calls.is_empty()
     }
 
-    pub(super) fn memory_bytes(&self) -> u64 {
-        self.calls.iter().map(|it| (size_of::<Logged>() + it.before.bytes.len()) as u64).sum()
+    pub(super) fn memory_bytes(&self, unit: u64) -> u64 {
+        let bytes = |it: &Logged| {
+            it.before.bytes.len() as u64 + (1 + it.call.written_bytes() / unit) * UNIT_MEMORY_BYTES
+        };
+        self.calls.iter().map(bytes).sum()
     }
 
     /// How many bytes were written or cut off; `None` if nothing can be lost.
     pub(super) fn unsynced_bytes(&self, file: FileId, unit: u64) -> Option<u64> {
+        // The node waits meanwhile, so calls are only split if some are partly durable.
+        if !self.calls.iter().any(Logged::is_sync) {
+            return Some(
+                self.calls.iter().map(|it| it.call.written_bytes().max(it.before.bytes.len() as u64)).sum(),
+            );
+        }
         let pieces = self.pieces(file, unit).into_iter().filter(|piece| !piece.is_durable);
         pieces.map(|piece| piece.range.end - piece.range.start).reduce(|a, b| a + b)
     }

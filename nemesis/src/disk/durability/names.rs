@@ -10,7 +10,7 @@ use std::ffi::{OsStr, OsString};
 
 use ordeal_core::internal::DiskModel;
 
-use super::call::{FileId, Names};
+use super::call::{FileId, Names, Verb};
 use super::change::{Change, Losses, Part};
 
 /// Roughly the memory for one call.
@@ -90,6 +90,11 @@ impl NameLog {
 
     pub(super) fn store_before(&mut self, number: usize) -> Vec<usize> {
         self.store(self.calls.range(..number).map(|(number, _)| *number).collect())
+    }
+
+    pub(super) fn store_mkdirs(&mut self) -> Vec<usize> {
+        let mkdirs = self.calls.iter().filter(|(_, (names, _))| names.verb == Verb::Mkdir);
+        self.store(mkdirs.map(|(number, _)| *number).collect())
     }
 
     pub(super) fn store_in(&mut self, directory: FileId) -> Vec<usize> {

@@ -287,7 +287,7 @@ impl Filesystem for Served {
         let writer = match flags.0 & O_DSYNC {
             _ if kind.contains(WriteFlags::FUSE_WRITE_CACHE) => Writer::Mapping,
             0 => Writer::Plain,
-            _ => Writer::Synchronous { thread },
+            _ => Writer::Synchronous,
         };
         if !self.hazards.is_written.load(Ordering::Relaxed)
             && self.core.is_data(ino.0)
@@ -296,7 +296,7 @@ impl Filesystem for Served {
             self.hazards.is_written.store(true, Ordering::Relaxed);
         }
         if !self.is_watched(Call::Write) {
-            let written = self.core.write(handle.0, at, data, writer);
+            let written = self.core.write(handle.0, at, data, writer, thread);
             return answer(written, reply, |reply, ()| reply.written(size));
         }
         let space = Space::For { handle: handle.0, at, bytes: u64::from(size) };
@@ -304,7 +304,7 @@ impl Filesystem for Served {
         let about = About::file(Call::Write, request, ino).taking(space);
         self.serve(about, reply, move |core, strike, reply| {
             strike.flip(&mut data);
-            let written = core.write(handle.0, at, &data, writer);
+            let written = core.write(handle.0, at, &data, writer, thread);
             answer(written, reply, |reply, ()| reply.written(size));
         });
     }

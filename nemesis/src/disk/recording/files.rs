@@ -106,12 +106,20 @@ impl Files {
     }
 
     /// Every path with its file, each directory before its entries. The first is the empty path of the root.
+    /// Stored files may be damaged, so it leaves out what would lead out of the root, or in a circle.
     pub(super) fn walk(&self) -> Vec<(PathBuf, FileId, &Node)> {
         let mut found = Vec::new();
+        let mut entered = HashSet::new();
         let mut left = vec![(PathBuf::new(), FileId::ROOT)];
         while let Some((path, file)) = left.pop() {
             let Some(node) = self.node(file) else { continue };
-            left.extend(node.entries.iter().rev().map(|(name, file)| (path.join(name), *file)));
+            if node.attributes.kind() == S_IFDIR && entered.insert(file) {
+                let plain = node
+                    .entries
+                    .iter()
+                    .filter(|(name, _)| Path::new(name).file_name() == Some(name.as_os_str()));
+                left.extend(plain.rev().map(|(name, file)| (path.join(name), *file)));
+            }
             found.push((path, file, node));
         }
         found
@@ -120,6 +128,10 @@ impl Files {
     /// Every path below the root with its file, sorted.
     pub fn paths(&self) -> Vec<(PathBuf, FileId)> {
         self.walk().into_iter().skip(1).map(|(path, file, _)| (path, file)).collect()
+    }
+
+    pub(super) fn has_whole_pages(&self) -> bool {
+        self.nodes.values().flat_map(|node| node.pages.values()).all(|page| page.bytes.len() == ZEROS.len())
     }
 
     /// The contents of the regular file at this path.
@@ -166,12 +178,18 @@ impl Node {
         })
     }
 
-    pub(super) fn read(&self, range: &Range<u64>) -> Vec<u8> {
+    fn read(&self, range: &Range<u64>) -> Vec<u8> {
         let mut all = vec![0; (range.end - range.start) as usize];
         for (at, bytes) in self.extents(range) {
             all[(at - range.start) as usize..][..bytes.len()].copy_from_slice(bytes);
         }
         all
+    }
+
+    /// The same without the hole at its end, which can be far larger than the memory.
+    pub(super) fn read_data(&self, range: &Range<u64>) -> Vec<u8> {
+        let end = self.extents(range).last().map_or(range.start, |(at, bytes)| at + bytes.len() as u64);
+        self.read(&(range.start..end))
     }
 
     /// Fills a range with these bytes and then zeros.

@@ -171,7 +171,9 @@ fn set_attributes(path: &Path, attributes: &Attributes) -> io::Result<()> {
         let _ = lchown(path, Some(user), Some(group));
     }
     if attributes.kind() != S_IFLNK {
-        fs::set_permissions(path, Permissions::from_mode(attributes.mode & 0o7777))?;
+        // On the disk, set-user-ID and set-group-ID had no effect on programs. Here they would.
+        let allowed = if attributes.kind() == S_IFDIR { 0o7777 } else { 0o777 };
+        fs::set_permissions(path, Permissions::from_mode(attributes.mode & allowed))?;
     }
     if let Some((seconds, nanoseconds)) = attributes.modified {
         let modified = TimeSpec::new(seconds, nanoseconds);

@@ -10,11 +10,39 @@ use super::files::{Attributes, Files};
 
 /// The calls on some disks, in one order.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(try_from = "Unchecked")]
 pub struct Recording {
     /// By disk, the files before the first call. They count as synced.
     pub bases: Vec<Files>,
     /// The calls.
     pub calls: Vec<Recorded>,
+}
+
+#[derive(Deserialize)]
+struct Unchecked {
+    bases: Vec<Files>,
+    calls: Vec<Recorded>,
+}
+
+impl TryFrom<Unchecked> for Recording {
+    type Error = &'static str;
+
+    fn try_from(Unchecked { bases, calls }: Unchecked) -> Result<Self, Self::Error> {
+        let has_range = |recorded: &Recorded| match &recorded.call {
+            FileCall::Write { range, .. } => {
+                range.end.checked_sub(range.start) == Some(recorded.data.len() as u64)
+            }
+            FileCall::Allocate { range, .. } => range.start <= range.end,
+            _ => true,
+        };
+        let is_sound = bases.iter().all(Files::has_whole_pages)
+            && calls.iter().all(|it| it.disk < bases.len() && has_range(it));
+        if is_sound {
+            Ok(Recording { bases, calls })
+        } else {
+            Err("the calls do not fit their data or their disks")
+        }
+    }
 }
 
 /// A call, with all that is needed to make it again.

@@ -7,7 +7,7 @@ use std::{fmt, io};
 
 use ordeal_os::mutex::lock;
 
-use super::super::durability::{FileCall, FileId};
+use super::super::durability::{FileCall, FileId, PAGE};
 use super::folder::Scan;
 use super::recorded::{Recorded, Recording};
 
@@ -91,7 +91,7 @@ impl Recorder {
             active.bytes_left = bytes_left;
             active.recording.bases.push(files);
             let disk = active.recording.bases.len() - 1;
-            Ok(Track { recorder: Arc::clone(self), disk, last_id: ids.len() as u64, ids })
+            Ok(Track { recorder: Arc::clone(self), disk, last_id: ids.len() as u64, ids, split: None })
         })
     }
 }
@@ -104,11 +104,42 @@ pub(in crate::disk) struct Track {
     /// By inode. Inodes are used again; the identities in a recording are not.
     ids: HashMap<u64, FileId>,
     last_id: u64,
+    /// If its last call may be the beginning of a longer write: its position, and its system call.
+    split: Option<(usize, SystemCall)>,
+}
+
+/// A thread, and how many writes it has completed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct SystemCall(u32, u64);
+
+impl SystemCall {
+    fn of(thread: u32) -> Option<Self> {
+        let counters = std::fs::read_to_string(format!("/proc/{thread}/task/{thread}/io")).ok()?;
+        let writes = counters.lines().find_map(|line| line.strip_prefix("syscw: "))?;
+        Some(SystemCall(thread, writes.parse().ok()?))
+    }
+}
+
+/// Adds a write to the one that it continues. Returns whether it does.
+fn join(first: &mut Recorded, next: &Recorded) -> bool {
+    match (&mut first.call, &next.call) {
+        (
+            FileCall::Write { file, range, allocates, .. },
+            FileCall::Write { file: other, range: more, allocates: grows, .. },
+        ) if *file == *other && range.end == more.start => {
+            range.end = more.end;
+            *allocates |= *grows;
+            first.data.extend_from_slice(&next.data);
+            true
+        }
+        _ => false,
+    }
 }
 
 impl Track {
-    /// Records a call that names files by their inodes.
-    pub(in crate::disk) fn record(&mut self, recorded: io::Result<Recorded>) {
+    /// Records a call that names files by their inodes. The kernel splits some writes at the end of a page; they
+    /// are joined again, unless another call came between.
+    pub(in crate::disk) fn record(&mut self, recorded: io::Result<Recorded>, thread: u32) {
         self.recorder.update(|active| {
             let mut recorded = Recorded { disk: self.disk, mark: (active.mark)(), ..recorded? };
             let bytes = (size_of::<Recorded>() + recorded.path.len() + recorded.data.len()) as u64;
@@ -125,7 +156,15 @@ impl Track {
                     || io::Error::other(format!("{} was not created through the disk", recorded.path));
                 *file = *self.ids.get(&file.0).ok_or_else(unknown)?;
             }
-            active.recording.calls.push(recorded);
+            let calls = &mut active.recording.calls;
+            let may_go_on = matches!(&recorded.call, FileCall::Write { range, .. } if range.end % PAGE == 0);
+            let split = self.split.take().filter(|(at, _)| at + 1 == calls.len());
+            let current =
+                (thread != 0 && (may_go_on || split.is_some())).then(|| SystemCall::of(thread)).flatten();
+            if !split.is_some_and(|(at, first)| Some(first) == current && join(&mut calls[at], &recorded)) {
+                calls.push(recorded);
+            }
+            self.split = current.filter(|_| may_go_on).map(|current| (calls.len() - 1, current));
             Ok(())
         });
     }

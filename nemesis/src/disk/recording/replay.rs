@@ -65,8 +65,8 @@ impl ReplayedDisk {
     fn apply(&mut self, number: usize, Recorded { call, data, attributes, .. }: &Recorded) {
         let files = &mut self.files;
         let node = call.file().and_then(|file| files.node(file));
-        let before =
-            node.map(|it| Overwritten { size: it.size, bytes: it.read(&call.overwrites(it.size)).into() });
+        let before = node
+            .map(|it| Overwritten { size: it.size, bytes: it.read_data(&call.overwrites(it.size)).into() });
         match call {
             FileCall::Names(names) => {
                 names

@@ -39,6 +39,18 @@ fn on_strict_only_a_sync_of_its_directory_stores_a_name() {
 }
 
 #[test]
+fn on_strict_only_the_directories_of_the_first_start_need_no_sync() {
+    sandboxed(|| {
+        let home = Home::with(Some(Strict), None, |_| {});
+        shell("mkdir -p first/log; touch first/file", &home.path(""));
+        home.disk.write_back_directories();
+        shell("mkdir later; touch later/file; sync later/file later", &home.path(""));
+        home.disk.crash(0.0, 0).unwrap();
+        assert_eq!(shell("echo * */*", &home.path("")), "first first/log\n");
+    });
+}
+
+#[test]
 fn a_new_size_is_kept_or_lost_whole() {
     sandboxed(|| {
         for model in [Ext4, Strict] {

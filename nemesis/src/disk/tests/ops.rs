@@ -91,7 +91,7 @@ impl Ops for Direct {
     }
 
     fn write(&mut self, handle: usize, at: u64, data: &[u8], sync: bool) {
-        self.core.write(self.handles[&handle].1, at, data, Writer::Plain).unwrap();
+        self.core.write(self.handles[&handle].1, at, data, Writer::Plain, 0).unwrap();
         if sync {
             self.core.sync(self.handles[&handle].1, None, true, 0).unwrap();
         }

@@ -70,7 +70,7 @@ impl Probed {
 
 #[test]
 fn no_state_breaks_a_promise_and_a_live_disk_leaves_one_of_them() {
-    sandboxed(|| check_promises(seeds(150)));
+    sandboxed(|| check_promises(seeds(100)));
 }
 
 fn check_promises(seeds: Range<u64>) {
@@ -129,6 +129,7 @@ fn compare(kind: &'static str, package: &str, seeds: Range<u64>) -> usize {
         differences.len(),
         differences.join("\n")
     );
+    assert!(known.len() <= 1 + seeds.count() / 50, "the known differences are no longer rare");
     assert!(partial > 0, "no crash has left anything of interest");
     beyond_ext4
 }

@@ -1,6 +1,7 @@
 //! Recordings of mounted disks.
 
 use std::fs;
+use std::io::Write;
 
 use ordeal_core::internal::DiskModel;
 
@@ -71,5 +72,41 @@ fn a_recording_ends_at_its_limit_and_the_disk_goes_on() {
             fs::write(home.path("b"), vec![1; written]).unwrap();
             assert_eq!(recorder.finish().unwrap_err(), RecordingError::TooLarge { bytes_max: 10_000 });
         }
+    });
+}
+
+#[test]
+fn a_damaged_recording_is_refused_or_stays_in_its_folder() {
+    sandboxed(|| {
+        let recorder = Recorder::new(1 << 20, || 0);
+        let home = Home::with(None, Some(&recorder), |_| {});
+        shell("ln -s .. link; mkdir a b c", &home.path(""));
+        let mut recording = recorder.finish().unwrap();
+        let json = serde_json::to_string(&recording).unwrap();
+        serde_json::from_str::<Recording>(&json.replace(r#""disk":0"#, r#""disk":1"#)).unwrap_err();
+        let link = recording.calls[0].call.file().unwrap();
+        for recorded in &mut recording.calls {
+            match (&*recorded.path, &mut recorded.call) {
+                ("a", FileCall::Names(names)) => names.edits[0].name = "../a".into(),
+                ("b", FileCall::Names(names)) => names.edits[0].directory = link,
+                _ => {}
+            }
+        }
+        let mut replay = Replay::new(&recording, DiskModel::Ext4);
+        replay.advance_to(recording.calls.len());
+        replay.files(&Losses::default())[0].write_to(&home.outside("around/copy")).unwrap();
+        assert_eq!(shell("echo * copy/*", &home.outside("around")), "copy copy/c copy/link\n");
+    });
+}
+
+#[test]
+fn each_write_is_one_call_however_the_kernel_splits_it() {
+    sandboxed(|| {
+        let recorder = Recorder::new(u64::MAX, || 0);
+        let home = Home::with(None, Some(&recorder), |root| fs::write(root.join("log"), [1; 3_000]).unwrap());
+        let mut log = super::append(&home.path("log"));
+        let sizes = [3_000, 2_192, 100, 3 << 20];
+        sizes.iter().for_each(|size| log.write_all(&vec![2; *size]).unwrap());
+        assert_eq!(Vec::from_iter(recorder.finish().unwrap().calls.iter().map(|it| it.data.len())), sizes);
     });
 }
