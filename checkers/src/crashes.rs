@@ -3,6 +3,8 @@
 //! [`Crashes`] reads the process exits that the harness recorded. [`panics_in_log`] searches a node's own log, which
 //! may show a panic that the process survived.
 
+mod describe;
+
 use std::collections::BTreeMap;
 
 use ordeal_core::{
@@ -11,9 +13,10 @@ use ordeal_core::{
 };
 use serde_json::json;
 
+use self::describe::Stops;
 use crate::About;
 use crate::format::{count, cut, listed};
-use crate::internal::{at_time, keyless_anomaly};
+use crate::internal::keyless_anomaly;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -50,10 +53,12 @@ impl Checker for Crashes {
 struct CrashReports {
     /// Whether the history has any event.
     any: bool,
-    anomalies: Vec<Anomaly>,
+    /// The unexpected exits, each with the name of its node.
+    crashes: Vec<(String, NodeExit, Event)>,
     /// Nodes that exited for a reason outside the system, with that reason.
     excused: Vec<String>,
     topology: Topology,
+    stops: Stops,
     /// How often a restart policy has started each node again.
     restarts: BTreeMap<String, usize>,
 }
@@ -68,6 +73,7 @@ impl Intake for CrashReports {
         if let Some(RunEvent::Topology(topology)) = RunEvent::of(event) {
             self.topology = topology;
         }
+        self.stops.take(event);
         let Some(HarnessEvent::NodeExited(exit)) = HarnessEvent::of(event) else { return };
         let role = names::index(&exit.node).and_then(|node| self.topology.role_of(node));
         let status = exit.status.as_deref().unwrap_or_default();
@@ -84,12 +90,14 @@ impl Intake for CrashReports {
         } else if is_restarted && !CRASHED.iter().any(|code| status.ends_with(code)) {
             *self.restarts.entry(name).or_default() += 1;
         } else {
-            self.anomalies.push(crash(&name, &exit, event));
+            self.crashes.push((name, exit, event.clone()));
         }
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let CrashReports { any, anomalies, excused, restarts, .. } = *self;
+        let CrashReports { any, crashes, stops, excused, restarts, .. } = *self;
+        let anomalies =
+            Vec::from_iter(crashes.iter().map(|(name, exit, event)| stops.crash(name, exit, event)));
         let (verdict, summary) = if !anomalies.is_empty() {
             (Verdict::Invalid, format!("{} of nodes", count(anomalies.len(), "unexpected exit")))
         } else if !excused.is_empty() {
@@ -115,14 +123,6 @@ impl Intake for CrashReports {
         let finding = Finding::new(ABOUT.name, verdict, summary).with("exits_unexpected", exits);
         Finding { anomalies, ..if restarted > 0 { finding.with("restarts", restarted) } else { finding } }
     }
-}
-
-fn crash(name: &str, exit: &NodeExit, event: &Event) -> Anomaly {
-    let status = exit.status.as_deref().unwrap_or("status unknown");
-    let last = exit.log.last().map_or_else(String::new, |line| format!(" The last line of its log: {line}"));
-    let at = at_time(event.time);
-    let message = format!("{name} ended by itself{at}, though no fault was to end it ({status}).{last}");
-    keyless_anomaly("crash", message, vec![event.index], event.value.clone())
 }
 
 /// Whether a line reports that a process, or a thread of it, crashed.
@@ -251,6 +251,50 @@ mod tests {
         assert_eq!(check("n2", 1).verdict, Verdict::Valid);
         assert_eq!([check("n2", 0).verdict, check("n2", 139).verdict], [Verdict::Invalid; 2]);
         assert!(check("n1", 1).anomalies[0].message.starts_with("n1 (db) ended by itself"));
+    }
+
+    #[test]
+    fn a_crash_names_the_last_stop_of_its_node_the_changed_files_and_the_last_line() {
+        const S: u64 = 1_000_000_000;
+        let fault = |at_s: u64, kind: &str, nodes: &[&str]| {
+            let seen = nodes
+                .iter()
+                .map(|node| json!({ "node": node, "changed_files": [format!("{node}.id")] }))
+                .collect();
+            let report = FaultReport {
+                fault: kind.to_owned(),
+                installed: json!({ "nodes": nodes }),
+                seen,
+                proved: true,
+                ..FaultReport::default()
+            };
+            [
+                HarnessEvent::Inject { fault: kind.to_owned(), args: json!({}) }.at(at_s * S),
+                HarnessEvent::Injected(report).at(at_s * S),
+            ]
+        };
+        let log = ["starting", "fatal: `id` is empty. Bye", ""].map(str::to_owned).to_vec();
+        let exit = NodeExit {
+            node: "n1".to_owned(),
+            status: Some("exit status: 1".to_owned()),
+            log,
+            disk_full: false,
+        };
+        let mut events = [
+            fault(1, "kill", &["n1"]),
+            fault(2, "power-loss", &["n1", "n2"]),
+            fault(3, "kill", &["n2"]),
+            fault(4, "pause", &["n1"]),
+        ]
+        .concat();
+        events.push(HarnessEvent::NodeExited(exit).at(5 * S));
+        events.extend(fault(6, "kill", &["n1"]));
+        let finding = Crashes.check(&ordeal_core::History { events, truncated: None });
+        assert_eq!(
+            crate::wording::first_sentence(&finding.anomalies[0]).unwrap(),
+            "n1 ended by itself at 5.000 s (exit status: 1), after power-loss had stopped it at 2.000 s and changed \
+             `n1.id`; it last printed `fatal: 'id' is empty. Bye`"
+        );
     }
 
     #[test]

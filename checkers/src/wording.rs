@@ -6,7 +6,7 @@
 use ordeal_core::Anomaly;
 
 /// The greatest length in characters, not counting the key, which may have any length.
-const LONGEST: usize = 220;
+pub(crate) const LONGEST: usize = 220;
 /// The fewest words besides the anomaly's name.
 const FEWEST_WORDS: usize = 6;
 /// Phrases for anomalies that concern no single node or client.

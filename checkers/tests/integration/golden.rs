@@ -264,7 +264,7 @@ fn a_crash_quotes_the_end_of_the_log() {
     let anomaly = &finding.anomalies[0];
     assert_eq!(anomaly.name, "crash");
     assert!(anomaly.message.starts_with("n2 ended by itself"), "{}", anomaly.message);
-    assert!(anomaly.message.ends_with("index out of bounds"), "{}", anomaly.message);
+    assert!(anomaly.sentence().ends_with("index out of bounds`"), "{}", anomaly.message);
     assert_eq!(panics_in_log("n2", "thread 'main' panicked at src/main.rs:3:5:\n").len(), 1);
 }
 

@@ -11,15 +11,23 @@ const LAST_BYTES: u64 = 64 * 1024;
 /// A disk with less free space than this counts as full.
 const ROOM_BYTES: u64 = 1024 * 1024;
 
-/// The end of a node's standard output and of its standard error, each after its name if there are both. `home`
-/// contains the logs.
+/// The end of a node's standard output and of its standard error, each after its name if there are both. The one
+/// that was written last comes last. `home` contains the logs.
 pub(crate) fn last_output(home: &Path) -> Vec<String> {
     let [stdout, stderr] = RunDir::NODE_LOGS.map(|log| last_lines(&home.join(log)));
     if stdout.is_empty() || stderr.is_empty() {
         return [stdout, stderr].concat();
     }
-    // Errors come last: some readers only show the last line.
-    [vec!["stdout:".to_owned()], stdout, vec!["stderr:".to_owned()], stderr].concat()
+    let [stdout_at, stderr_at] =
+        RunDir::NODE_LOGS.map(|log| home.join(log).metadata().and_then(|it| it.modified()).ok());
+    // The times of files are coarse. Within one tick, a line that was printed before is less likely to be the last.
+    let is_new = |lines: &[String]| lines.split_last().is_some_and(|(last, before)| !before.contains(last));
+    let stdout_is_last = (stdout_at, is_new(&stdout)) > (stderr_at, is_new(&stderr));
+    let mut parts = [vec!["stdout:".to_owned()], stdout, vec!["stderr:".to_owned()], stderr];
+    if stdout_is_last {
+        parts.rotate_left(2);
+    }
+    parts.concat()
 }
 
 /// The last lines of a log.
@@ -69,6 +77,24 @@ mod tests {
         assert_eq!(last_output(dir.path()), ["stdout:", "output", "stderr:", "error"]);
         std::fs::write(dir.path().join("stdout.log"), "").unwrap();
         assert_eq!(last_output(dir.path()), ["error"]);
+    }
+
+    #[test]
+    fn the_log_that_was_written_last_comes_last() {
+        let dir = tempfile::tempdir().unwrap();
+        let write = |log: &str, text: &str, at_s| {
+            let path = dir.path().join(log);
+            std::fs::write(&path, text).unwrap();
+            let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(at_s);
+            std::fs::File::open(path).unwrap().set_modified(time).unwrap();
+        };
+        write("stdout.log", "out", 2);
+        for (stderr, at_s, last) in
+            [("err", 1, "out"), ("err", 2, "err"), ("err\nerr", 2, "out"), ("err\nerr", 3, "err")]
+        {
+            write("stderr.log", stderr, at_s);
+            assert_eq!(last_output(dir.path()).last().unwrap(), last);
+        }
     }
 
     #[test]

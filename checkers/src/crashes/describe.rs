@@ -1,0 +1,99 @@
+//! Describes a crash with what led to it: the fault that last stopped the node, the files which that fault changed, and
+//! the node's last words.
+
+use std::collections::{BTreeSet, HashMap};
+
+use ordeal_core::{Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, names};
+use serde_json::json;
+
+use crate::format::{count, cut, listed, quoted};
+use crate::internal::{at_time, keyless_anomaly};
+use crate::wording::LONGEST;
+
+/// The most files that the first sentence names, and the most characters that they take.
+const FILES: usize = 3;
+const FILES_CHARS: usize = 50;
+
+/// The injections that stopped nodes.
+#[derive(Default)]
+pub(super) struct Stops {
+    /// When the injections began that are not reported yet. A node that one of them restarts may crash before that.
+    begun_ns: HashMap<(String, Option<InjectionId>), u64>,
+    stops: Vec<Stop>,
+}
+
+struct Stop {
+    from_ns: u64,
+    effects: Effects,
+    report: FaultReport,
+}
+
+impl Stop {
+    /// The files of a node that it changed, as far as its proof names them.
+    fn files(&self, node: &str) -> Vec<&str> {
+        let of_node = self.report.seen.as_array().into_iter().flatten().filter(|seen| seen["node"] == node);
+        let files = of_node.flat_map(|seen| {
+            let lost = seen["changed_files"].as_array().into_iter().flatten();
+            lost.chain([&seen["damaged"]["file"]]).filter_map(|path| path.as_str())
+        });
+        BTreeSet::from_iter(files).into_iter().collect()
+    }
+}
+
+impl Stops {
+    pub(super) fn take(&mut self, event: &Event) {
+        match HarnessEvent::of(event) {
+            Some(HarnessEvent::Inject { fault, .. }) => {
+                self.begun_ns.insert((fault, InjectionId::of(event)), event.time);
+            }
+            Some(HarnessEvent::Injected(mut report)) if !report.was_skipped() => {
+                let begun_ns = self.begun_ns.remove(&(report.fault.clone(), InjectionId::of(event)));
+                let effects = Effects::of(event);
+                if report.proved && effects.has(Effect::Stopped) {
+                    report.seen = names::named(&report.seen);
+                    self.stops.push(Stop { from_ns: begun_ns.unwrap_or(event.time), effects, report });
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// The anomaly for an unexpected exit of the node with this name.
+    pub(super) fn crash(&self, name: &str, exit: &NodeExit, event: &Event) -> Anomaly {
+        let status = exit.status.as_deref().unwrap_or("status unknown");
+        let mut sentence = format!("{name} ended by itself{} ({status})", at_time(event.time));
+        let mut rest = String::new();
+        let mut details = event.value.clone();
+        let stopped_it = |stop: &&Stop| {
+            stop.from_ns <= event.time && stop.effects.nodes(Effect::Stopped).any(|node| node == exit.node)
+        };
+        if let Some(stop) = self.stops.iter().rfind(stopped_it) {
+            let files = stop.files(&exit.node);
+            details["last_stopped_by"] =
+                json!({ "fault": stop.report.fault, "time": stop.from_ns, "files": files });
+            sentence += &format!(", after {} had stopped it{}", stop.report.fault, at_time(stop.from_ns));
+            let files = Vec::from_iter(files.into_iter().map(quoted));
+            if !files.is_empty() {
+                let mut lists = (1..=FILES).rev().map(|most| listed(&files, most, ", "));
+                let short = lists
+                    .find(|list| list.chars().count() <= FILES_CHARS)
+                    .unwrap_or_else(|| count(files.len(), "file"));
+                sentence += &format!(" and changed {short}");
+                if short != files.join(", ") {
+                    rest += &format!(" Changed files: {}.", files.join(", "));
+                }
+            }
+        } else {
+            sentence += ", though no fault was to end it";
+        }
+        if let Some(line) = exit.log.iter().map(|line| line.trim()).rfind(|line| !line.is_empty()) {
+            sentence += "; it last printed ";
+            let shown = cut(line, LONGEST.saturating_sub(sentence.chars().count() + "`…`".chars().count()));
+            sentence += &format!("`{}`", shown.replace('`', "'"));
+            if shown != line {
+                rest += &format!(" The whole line: {line}");
+            }
+        }
+        keyless_anomaly("crash", format!("{sentence}.{rest}"), vec![event.index], details)
+    }
+}
