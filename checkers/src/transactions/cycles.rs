@@ -18,7 +18,9 @@ const WORK: u64 = 5_000_000;
 /// The number of transactions that the first sentence names.
 const IN_SENTENCE: usize = 4;
 /// The key of the detail with an anomaly's common name.
-const KNOWN_AS: &str = "known_as";
+pub(crate) const KNOWN_AS: &str = "known_as";
+/// The end of the first sentence.
+pub(crate) const NO_ORDER: &str = ", so no order is possible";
 /// The number of nodes at which such a search may start.
 const STARTS: usize = 500;
 
@@ -229,6 +231,12 @@ impl Cycle {
             details[KNOWN_AS] = json!(known_as);
         }
         let in_words: Vec<&Txn> = members.iter().filter_map(|&t| txns.get(t as usize)).collect();
+        let mut named = in_words.clone();
+        if named.len() > IN_SENTENCE {
+            // Not all are named, and the likeliest to be wrong is one that read an old value.
+            let stale = self.edges.iter().position(|edge| edge.kind == Kind::Rw);
+            named.rotate_left(stale.unwrap_or(0).min(in_words.len()));
+        }
         let mut anomaly = Anomaly {
             message: String::new(),
             name,
@@ -236,7 +244,7 @@ impl Cycle {
             events: in_words.iter().flat_map(|txn| txn.events()).collect(),
             details,
         };
-        anomaly.message = format!("{}: {}. {}.", title(&anomaly), circle(&in_words), story.join("; "));
+        anomaly.message = format!("{}: {}. {}.", title(&anomaly), circle(&named), story.join("; "));
         anomaly
     }
 }
@@ -247,12 +255,9 @@ fn circle(txns: &[&Txn]) -> String {
     let at = txns.first().map_or_else(String::new, |first| first.at_time());
     match &*names {
         [one, other] => {
-            format!("{one}{at} and {other} each had to come before the other, so no order is possible")
+            format!("{one}{at} and {other} each had to come before the other{NO_ORDER}")
         }
-        _ => format!(
-            "{} form a cycle that begins{at}, so no order is possible",
-            listed(&names, IN_SENTENCE, ", ")
-        ),
+        _ => format!("{} form a cycle{at}{NO_ORDER}", listed(&names, IN_SENTENCE, ", ")),
     }
 }
 

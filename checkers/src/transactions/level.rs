@@ -141,6 +141,15 @@ impl Level {
         }
     }
 
+    /// As much of it as a history without real time can show.
+    pub(crate) fn without_real_time(self) -> Level {
+        match self {
+            Level::Strict => Level::StrongSession,
+            Level::StrongSnapshotIsolation => Level::StrongSessionSnapshotIsolation,
+            level => level,
+        }
+    }
+
     /// Whether every history that satisfies this level satisfies the other one.
     pub(crate) fn includes(self, other: Level) -> bool {
         self.visibility() >= other.visibility() && self.time() >= other.time()

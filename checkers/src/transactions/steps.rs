@@ -24,11 +24,16 @@ pub(crate) struct Txn {
     pub(crate) at_ns: u64,
     /// The index of its invocation.
     pub(crate) index: u64,
+    /// The number in its name: that of the file, if it has one; otherwise `index`.
+    pub(crate) number: u64,
     /// The index of its completion, if there is one.
     pub(crate) completed: Option<u64>,
 }
 
 const NO_LIST: &str = "a transaction is a list of steps";
+
+/// The end of every transaction in a format without real time. There, an operation's key is its number in the file.
+pub(crate) const UNTIMED: u64 = Operation::OPEN - 1;
 
 /// The node is unknown.
 const NOWHERE: u32 = u32::MAX;
@@ -41,11 +46,15 @@ impl Txn {
         Txn {
             process: op.process(),
             node: place.and_then(|place| u32::try_from(place).ok()).unwrap_or(NOWHERE),
-            at_ns: op.complete.unwrap_or(op.invoke).time,
+            at_ns: if op.ret == UNTIMED { 0 } else { op.complete.unwrap_or(op.invoke).time },
             lane: 0,
             start: op.call,
             end,
             index: op.index(),
+            number: match op.key() {
+                Some(&Key::Int(number)) if op.ret == UNTIMED => number as u64,
+                _ => op.index(),
+            },
             completed: op.complete.map(|e| e.index),
         }
     }
@@ -54,9 +63,9 @@ impl Txn {
         self.end == Operation::OPEN
     }
 
-    /// `T12`: by the index of the invocation.
+    /// `T12`.
     pub(crate) fn name(&self) -> String {
-        format!("T{}", self.index)
+        format!("T{}", self.number)
     }
 
     /// `client 4 on n2`.

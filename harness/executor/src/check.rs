@@ -204,13 +204,22 @@ fn recheck(
         Ok(file::or_usage(path, judge_history(configured(request, reader), checkers, false))?.findings)
     };
     let is_invalid = |finding: &Finding| finding.verdict == Verdict::Invalid;
-    let with_initial = selection::rechecks(request, &profile, finding)?;
+    let mut with_initial = selection::rechecks(request, &profile, finding)?;
     if let Some(counts) = nil_counts.filter(|counts| is_invalid(finding) && nil_reads::number(counts) > 0) {
         *finding = nil_reads::resolve(finding, check(&selection::nil_rechecks(request, &profile)?)?, counts);
-    } else if !with_initial.is_empty()
-        && let Some(violation) = check(&with_initial)?.into_iter().find(is_invalid)
-    {
-        *finding = violation;
+    } else if !with_initial.is_empty() {
+        let assumed = with_initial.len();
+        with_initial.extend(selection::with_null_initial(request, &profile)?);
+        let mut findings = check(&with_initial)?;
+        let with_null = findings.split_off(assumed.min(findings.len())).into_iter().find(is_invalid);
+        if let Some(violation) = findings.into_iter().find(is_invalid) {
+            // A value that nobody wrote is no initial value if that makes at least as many other reads wrong.
+            let wrong_reads =
+                |of: &Finding| of.anomalies.iter().filter(|it| it.name == "unwritten-read").count();
+            *finding = with_null
+                .filter(|it| (1..=wrong_reads(&violation)).contains(&wrong_reads(it)))
+                .unwrap_or(violation);
+        }
     }
     Ok(())
 }

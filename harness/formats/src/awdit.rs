@@ -3,11 +3,12 @@
 //! transaction -1 stands for all aborted ones.
 //!
 //! Sessions have no common clock, and no intervals of time can order transactions within sessions but not between them.
-//! So all transactions overlap; those of a session begin in order, and each session is a process.
+//! So all transactions overlap; those of a session begin in order, and each session is a process. Events have no
+//! times. If the file numbers its transactions, that number is their key, by which messages name them.
 
 use std::collections::HashMap;
 
-use ordeal_core::{Event, EventKind, Operation};
+use ordeal_core::{Event, EventKind, Key, Operation};
 use serde_json::Value;
 
 use crate::ReadError;
@@ -34,6 +35,8 @@ struct Position {
     /// The number of all transactions so far.
     number: u64,
     txn: Vec<Value>,
+    /// The number that the file gives to this transaction.
+    id: Option<u64>,
 }
 
 /// Reads a file.
@@ -58,7 +61,7 @@ pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, Re
 
 /// Reads a file in which every line names its transaction.
 pub(crate) fn read_plume(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, ReadError> {
-    let mut txns: Vec<(u64, Vec<Value>)> = Vec::new();
+    let mut txns: Vec<(u64, Vec<Value>, u64)> = Vec::new();
     let mut number: HashMap<u64, usize> = HashMap::new();
     let mut aborted: Vec<Value> = Vec::new();
     let take = |(op, session, txn), line| {
@@ -68,7 +71,7 @@ pub(crate) fn read_plume(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lin
         };
         let at = *number.entry(txn).or_insert(txns.len());
         if at == txns.len() {
-            txns.push((session, Vec::new()));
+            txns.push((session, Vec::new(), txn));
         }
         if txns[at].0 != session {
             let why = format!("transaction {txn} was in session {} before", txns[at].0);
@@ -79,15 +82,15 @@ pub(crate) fn read_plume(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lin
     };
     let lines = read_lines(source, |line| parse_plume(line).map(Some), take)?.whole()?;
     // Aborted operations get a session of their own.
-    let aborted_session = txns.iter().map(|(session, _)| session.saturating_add(1)).max().unwrap_or(0);
+    let aborted_session = txns.iter().map(|(session, ..)| session.saturating_add(1)).max().unwrap_or(0);
     let mut in_session: HashMap<u64, u64> = HashMap::new();
     let mut number = 0;
-    let all = txns.into_iter().map(|(session, txn)| (session, txn, EventKind::Ok));
-    for (session, txn, kind) in
-        all.chain(aborted.into_iter().map(|op| (aborted_session, vec![op], EventKind::Fail)))
+    let all = txns.into_iter().map(|(session, txn, id)| (session, txn, Some(id), EventKind::Ok));
+    for (session, txn, id, kind) in
+        all.chain(aborted.into_iter().map(|op| (aborted_session, vec![op], None, EventKind::Fail)))
     {
         let before = in_session.entry(session).or_default();
-        let mut at = Position { session, in_session: *before, number, txn };
+        let mut at = Position { session, in_session: *before, number, txn, id };
         at.pass_on(sink, kind);
         (*before, number) = (at.in_session, at.number);
     }
@@ -113,16 +116,18 @@ impl Position {
         }
         let value = Value::Array(std::mem::take(&mut self.txn));
         let (call, ret) = (self.in_session, Operation::OPEN - 1);
-        let event = |kind, time, index, value| Event {
+        let event = |kind, index, value| Event {
             index,
-            time,
+            key: self.id.map(|id| Key::Int(id as i64)),
             kind,
             value,
             ..client_event(self.session, "txn")
         };
-        let invoke = event(EventKind::Invoke, call, 2 * self.number, txn::asked(&value));
-        let complete = event(kind, ret, 2 * self.number + 1, value);
-        sink.interval(&invoke, &complete, call, ret);
+        let invoke = event(EventKind::Invoke, 2 * self.number, txn::asked(&value));
+        let complete = event(kind, 2 * self.number + 1, value);
+        sink.event(&invoke, Some(call));
+        sink.event(&complete, Some(ret));
+        sink.operation(&Operation { invoke: &invoke, complete: Some(&complete), call, ret });
         self.in_session += 1;
         self.number += 1;
     }

@@ -235,9 +235,7 @@ impl Analysis {
                     Direct::Internal { .. } => {
                         format!("what {who} read{at} contradicts what it had appended itself. Its steps:")
                     }
-                    _ => format!(
-                        "{who} read two different lists, as others had appended in between,{at}. It did"
-                    ),
+                    _ => format!("{who} read two different lists{at}: a non-repeatable read. It did"),
                 };
                 let message = format!("{what} {}.", self.did(txn));
                 self.anomaly("internal", self.lists.steps[step].key, &message, &[*self.txn(txn)])

@@ -2,14 +2,15 @@
 
 use std::time::{Duration, Instant};
 
+use super::super::cycles::KNOWN_AS;
 use super::super::level::{Level, LevelResult, Time, Visibility};
 use super::super::order::keeps_to;
 use super::super::versions::{Raw, Versions};
 use super::super::weak;
-use super::explain;
 use super::halves::Halves;
 use super::problem::Problem;
 use super::search::{Limits, Outcome, Search};
+use super::{explain, textbook};
 use crate::Budget;
 use crate::models::Atom;
 
@@ -50,7 +51,7 @@ impl<'a> Case<'a> {
         if found > 0 {
             return LevelResult::Broken(found, anomalies);
         }
-        let result = match level.visibility() {
+        let mut result = match level.visibility() {
             Visibility::Serial => self.in_order(self.raw, &versions, level.time(), None),
             Visibility::Snapshot => {
                 let halves = Halves::of(self.raw, &versions);
@@ -67,6 +68,13 @@ impl<'a> Case<'a> {
                 }
             }
         };
+        if let LevelResult::Broken(_, anomalies) = &mut result
+            && level.visibility() >= Visibility::Snapshot
+            && anomalies.iter().all(|anomaly| anomaly.details.get(KNOWN_AS).is_none())
+            && let Some(simpler) = textbook::find(self.raw, &versions, level)
+        {
+            *anomalies = vec![simpler];
+        }
         match (result, versions.why_ambiguous(self.raw)) {
             (LevelResult::Holds, Some(why)) => LevelResult::Unclear(why),
             (result, _) => result,

@@ -5,12 +5,13 @@ use std::collections::{HashSet, VecDeque};
 use ordeal_core::Anomaly;
 use serde_json::json;
 
-use super::super::cycles::{Cycle, tidy, weakest_kind};
+use super::super::cycles::{Cycle, NO_ORDER, tidy, weakest_kind};
 use super::super::graph::{Edge, Kind};
 use super::super::steps::Txn;
 use super::super::versions::{Raw, Versions};
 use super::halves::Halves;
 use super::search::{Link, Reason, Refutation, Why};
+use crate::format::listed;
 use crate::models::Atom;
 
 /// The number of reasons given for learned edges.
@@ -22,6 +23,8 @@ struct Justification {
     reasons: Vec<String>,
     /// The transactions involved.
     members: Vec<u32>,
+    /// Those outside the cycle whose reads order its writes.
+    readers: Vec<u32>,
     /// Whether a conclusion required trying both alternatives.
     tried: bool,
     /// The kinds of edges that the conclusions rest on.
@@ -66,6 +69,12 @@ pub(super) fn anomaly(
     let is_lost_update = overwrites && cycle.edges.len() == 2;
     let known_as = if is_lost_update { Some("lost update") } else { cycle.known_as(|e| words.key(e)) };
     let mut anomaly = cycle.anomaly(name, known_as, &raw.txns, |e| words.why(e), did);
+    // The cycle may consist of innocent writers, whose order follows from what another transaction read.
+    let readers = Vec::from_iter(justification.readers.iter().map(|&t| whole.txns[t as usize].full_name()));
+    if !readers.is_empty() {
+        let given = format!(", given the reads of {}", listed(&readers, 2, ", "));
+        anomaly.message = anomaly.message.replacen(NO_ORDER, &given, 1);
+    }
     let Justification { reasons, members, tried, .. } = justification;
     if tried {
         anomaly.message += " Not all of this follows directly: where the results leave open which write came \
@@ -188,6 +197,7 @@ impl Explanation<'_> {
                 continue;
             };
             let path = self.path(way);
+            justification.readers.extend(path.last().map(|step| self.whole(step.to)));
             work.extend(path.iter().filter_map(number));
             for step in path {
                 let why = match step.kind {
@@ -211,6 +221,8 @@ impl Explanation<'_> {
         }
         let in_cycle: HashSet<u32> = cycle.edges.iter().map(|e| self.whole(e.from)).collect();
         justification.members.retain(|t| !in_cycle.contains(t));
+        let mut named = in_cycle;
+        justification.readers.retain(|&t| named.insert(t));
         justification.members.sort_unstable();
         justification.members.dedup();
         justification

@@ -24,6 +24,7 @@ mod problem;
 mod search;
 #[cfg(test)]
 mod tests;
+mod textbook;
 
 use std::time::{Duration, Instant};
 
@@ -32,6 +33,7 @@ use ordeal_core::{Checker, Finding, Intake, Operation, Verdict};
 use super::Level;
 use super::cycles::titles;
 use super::level::{LevelResult, OTHER_LEVELS_TIME, StrongestLevel};
+use super::steps::UNTIMED;
 use super::versions::Raw;
 use crate::format::count;
 use crate::models::Atom;
@@ -49,6 +51,8 @@ pub(crate) const SEQUENTIAL: About = About {
     name: "sequential",
     about: "one order of all operations on all registers, consistent with each process, explains every answer",
 };
+
+const NO_REAL_TIME: &str = "the file has no real time, so only the order of each session was checked";
 
 /// Checks transactions that read and write registers.
 #[derive(Clone, Debug)]
@@ -113,12 +117,23 @@ impl RwRegister {
         if raw.reads == 0 {
             return self.finding(raw, Verdict::Vacuous, format!("no read succeeded ({what})"));
         }
+        let is_untimed = raw.txns.iter().all(|txn| txn.end == UNTIMED);
+        let is_unknowable = |level: Level| is_untimed && level != level.without_real_time();
+        if is_unknowable(self.level) {
+            let mut finding =
+                RwRegister { level: self.level.without_real_time(), ..self.clone() }.check_levels(raw);
+            finding.summary += &format!("; {NO_REAL_TIME}");
+            return finding;
+        }
         let begun = Instant::now();
         let mut case = Case::new(raw, self.initial, self.budget);
         let result = case.check_level(self.level);
         let (direct, dead_ends, choices) = (case.direct, case.dead_ends, case.choices);
         let strongest = (self.about == ABOUT).then(|| {
             StrongestLevel::of(self.level, &result, false, |level| {
+                if is_unknowable(level) {
+                    return LevelResult::Unclear(NO_REAL_TIME.to_owned());
+                }
                 let limit = Duration::from_millis(self.budget.time_ms);
                 let left = limit.saturating_sub(begun.elapsed()).min(OTHER_LEVELS_TIME);
                 case.budget.time_ms = left.as_millis() as u64;

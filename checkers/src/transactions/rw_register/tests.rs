@@ -74,16 +74,17 @@ fn cycles_are_classified() {
 
 #[test]
 fn learned_constraints_are_explained() {
-    // T4 read T0's value although T2, which wrote the same key, had ended before: so T2 must precede T0.
-    let finding = checked(&[
+    // T4 read T0's value although T2, which wrote the same key, came before: so T2 must precede T0.
+    let finding = RwRegister::new(Level::StrongSession).check(&script(&[
         (0, "-", json!([["w", 1, 1]])),
-        (1, "-", json!([["w", 1, 2]])),
-        (2, "-", json!([["r", 1, 1]])),
-    ]);
-    assert_eq!(names(&finding), ["G0-realtime"]);
+        (0, "-", json!([["w", 1, 2]])),
+        (0, "-", json!([["r", 1, 1]])),
+    ]));
+    assert_eq!(names(&finding), ["G0-process"]);
+    assert!(finding.anomalies[0].sentence().contains("given the reads of T4"), "{finding:?}");
     let message = &finding.anomalies[0].message;
     assert!(message.contains("T2 before T0, for both wrote key 1, T4 read 1 of T0's"), "{message}");
-    assert!(message.contains("T2 before T4: ended before it began"), "{message}");
+    assert!(message.contains("T2 before T4: same process"), "{message}");
     assert_eq!(finding.anomalies[0].events, [0, 1, 2, 3, 4, 5]);
 }
 

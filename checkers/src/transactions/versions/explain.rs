@@ -3,7 +3,7 @@
 use ordeal_core::{Anomaly, Key};
 use serde_json::json;
 
-use super::{Fault, Raw, RawStep, Versions};
+use super::{Fault, NONE, Raw, RawStep, Versions};
 use crate::format::quoted;
 use crate::models::Atom;
 use crate::transactions::level::Visibility;
@@ -77,8 +77,7 @@ impl Versions {
             let key = raw.keys[raw.steps[step].key as usize];
             let of = &raw.txns[txn as usize];
             let message = format!(
-                "{} read two different values, which somebody else wrote in between,{}. It \
-                 did {}.",
+                "{} read two different values{}: a non-repeatable read. It did {}.",
                 of.full_name(),
                 of.at_time(),
                 raw.did(txn)
@@ -92,8 +91,12 @@ impl Versions {
     pub(crate) fn why_ambiguous(&self, raw: &Raw) -> Option<String> {
         let &(key, value, one, other) = self.ambiguous.first()?;
         let who = |t: u32| raw.txns.get(t as usize).map_or_else(|| "the beginning".to_owned(), Txn::name);
+        let advice = match one == NONE && !value.is_null() {
+            true => "; if the history itself writes the initial values, add `--initial null`",
+            false => "",
+        };
         Some(format!(
-            "key {}: {value} was written more than once, by {} and {}, and read: nobody can say whose it is",
+            "key {}: {value} was written more than once, by {} and {}, and read: nobody can say whose it is{advice}",
             raw.keys[key as usize],
             who(one),
             who(other)

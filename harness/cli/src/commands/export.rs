@@ -42,7 +42,13 @@ pub(crate) fn main(args: &ExportArgs) -> anyhow::Result<Exit> {
         }
         print_piece(&mut text);
     };
-    if args.format == ExportFormat::Csv || is_in_order(reader.profile().format) {
+    if matches!(reader.profile().format, Format::Awdit | Format::Plume) {
+        // Their transactions overlap, which only the positions in a whole history show. Their keys are no objects.
+        let mut events = file::or_usage(&path, reader.collect())?.0.events;
+        events.iter_mut().for_each(|event| event.key = None);
+        let events = if args.format == ExportFormat::Csv { events } else { in_order(events) };
+        events.iter().for_each(write);
+    } else if args.format == ExportFormat::Csv || is_in_order(reader.profile().format) {
         file::or_usage(&path, reader.events(&mut write))?;
     } else {
         let mut events = Vec::new();

@@ -99,6 +99,20 @@ pub(super) fn rechecks(
     Ok(limited(entry.rechecks(&judge_options(request, profile, entry), &renamed(request)?, finding), request))
 }
 
+/// The checker of transactions on registers that begin as null; `None` for other models.
+pub(super) fn with_null_initial(
+    request: &CheckRequest,
+    profile: &Profile,
+) -> Result<Option<Box<dyn Checker>>> {
+    let Some(name) = model(request, profile) else { return Ok(None) };
+    let entry = find(name)?;
+    if !entry.takes.contains(&Choice::Level) {
+        return Ok(None);
+    }
+    let options = Options { initial: Some(Value::Null), ..judge_options(request, profile, entry) };
+    Ok(entry.held(&options, renamed(request)?).ok())
+}
+
 /// The checkers for a register history with a violation and ambiguous nil reads: one that leaves them out and, if an
 /// initial value was given, one for which they show a register that was never written.
 pub(super) fn nil_rechecks(request: &CheckRequest, profile: &Profile) -> Result<Vec<Box<dyn Checker>>> {

@@ -75,7 +75,7 @@ fn utf_16_and_padded_archives_are_read() {
 fn aborted_transactions_of_plume_have_failed() {
     let lines = briefs("w(3,4,0,-1)\nw(1,2,5,7)\nr(1,2,6,8)\nw(1,3,5,7)\n");
     assert_eq!(lines.len(), 3);
-    assert!(lines[0].starts_with(r#"5 txn - [["w",1,2],["w",1,3]]"#), "{lines:?}");
+    assert!(lines[0].starts_with(r#"5 txn 7 [["w",1,2],["w",1,3]]"#), "{lines:?}");
     assert!(lines[2].ends_with("failed"), "{lines:?}");
 }
 
