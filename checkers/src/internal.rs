@@ -4,6 +4,9 @@ use ordeal_core::Anomaly;
 use serde_json::Value;
 
 pub use crate::disturbances::{Disturbances, Repeat};
+pub use crate::linearizability::{
+    WithHindsight, suspects::resent, variants::Hindsight, variants::WriteVersions,
+};
 pub use crate::set_full::{SetPromises, SetReads};
 pub use crate::time::at_time;
 pub use crate::total_queue::with_explained_repeats;

@@ -3,6 +3,8 @@
 use ordeal_core::{Checker, Finding, Model};
 use serde_json::Value;
 
+use crate::linearizability::WithHindsight;
+use crate::linearizability::variants::{Hindsight, Takes, WriteVersions};
 use crate::models::Atom;
 use crate::options::{Choice, Options};
 use crate::transactions::lost_update::LostUpdate;
@@ -49,16 +51,16 @@ const REGISTRY: &[Row] = {
         judge(stats::ABOUT, &[], All, &[], |_| made(Stats)),
 
         model(models::register::ABOUT, &["cas-register", "cas"], READ_WRITE_CAS, ORDER_INITIAL, |options| linearizable(options.register(), options)),
-        model(models::versioned_register::ABOUT, &[], READ_WRITE_CAS, ORDER, |options| linearizable(VersionedRegister::default(), options)),
+        model(models::versioned_register::ABOUT, &[], READ_WRITE_CAS, ORDER, |options| with_hindsight(VersionedRegister::default(), WriteVersions, options)),
         model(models::multi_register::ABOUT, &[], Named(&["txn"]), ORDER_INITIAL, |options| from_initial(MultiRegister::from_options, options)),
         model(models::kv::ABOUT, &[], Named(&["put", "get", "append", "delete"]), ORDER, |options| linearizable(KeyValue, options)),
         model(models::grow_set::ABOUT, &["gset"], ADD_READ, ORDER, |options| linearizable(GrowSet::default(), options)),
         model(models::set::ABOUT, &["dset"], Named(&["add", "remove", "contains", "read"]), ORDER, |options| linearizable(Set, options)),
         model(models::list::ABOUT, &["log", "append-log"], Named(&["append", "read"]), ORDER, |options| linearizable(AppendList, options)),
-        model(models::queue::ABOUT, &["fifo-queue"], Named(&["enqueue", "dequeue"]), ORDER, |options| linearizable(Queue, options)),
-        model(models::unordered_queue::ABOUT, &["bag"], Named(&["enqueue", "dequeue"]), ORDER, |options| linearizable(UnorderedQueue, options)),
-        model(models::stack::ABOUT, &[], Named(&["push", "pop"]), ORDER, |options| linearizable(Stack, options)),
-        model(models::priority_queue::ABOUT, &["priorityqueue"], Named(&["insert", "poll", "peek"]), ORDER, |options| linearizable(PriorityQueue, options)),
+        model(models::queue::ABOUT, &["fifo-queue"], Named(&["enqueue", "dequeue"]), ORDER, |options| with_hindsight(Queue, Takes, options)),
+        model(models::unordered_queue::ABOUT, &["bag"], Named(&["enqueue", "dequeue"]), ORDER, |options| with_hindsight(UnorderedQueue, Takes, options)),
+        model(models::stack::ABOUT, &[], Named(&["push", "pop"]), ORDER, |options| with_hindsight(Stack, Takes, options)),
+        model(models::priority_queue::ABOUT, &["priorityqueue"], Named(&["insert", "poll", "peek"]), ORDER, |options| with_hindsight(PriorityQueue, Takes, options)),
         model(models::counter::ABOUT, &[], ADD_READ, ORDER_INITIAL, |options| from_initial(Counter::from_options, options)),
         model(models::lock::ABOUT, &["mutex"], Named(&["acquire", "release"]), ORDER, |options| linearizable(Lock, options)),
         model(models::fenced_lock::ABOUT, &["fenced"], Named(&["acquire", "release"]), ORDER, |options| linearizable(FencedLock, options)),
@@ -258,6 +260,14 @@ const INITIAL: &[Choice] = &[Choice::Initial];
 
 fn linearizable<M: Model + 'static>(model: M, options: &Options) -> Made {
     made(Linearizable::new(model).with_options(options))
+}
+
+fn with_hindsight<M: Model + 'static>(
+    model: M,
+    hindsight: impl Hindsight<M> + 'static,
+    options: &Options,
+) -> Made {
+    made(WithHindsight(Linearizable::new(model).with_options(options), hindsight))
 }
 
 fn made(checker: impl Checker + 'static) -> Made {

@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 
+use ordeal_checkers::internal::resent;
 use ordeal_core::{Checker, Event, EventKind, Finding, History, Intake, Limits, Operation, judge_operations};
 
 use crate::mismatch::wrapped_result;
@@ -46,6 +47,8 @@ struct Attempt {
 struct Request {
     refused: Vec<Attempt>,
     merged: Option<Attempt>,
+    /// The index and start of every attempt, if the request has an id.
+    sent: Vec<(u64, u64)>,
 }
 
 struct Attempts {
@@ -69,6 +72,9 @@ impl Attempts {
             return emit(&op);
         }
         let request = self.requests.entry(format!("{} {:?} {}", op.f(), op.key(), op.input())).or_default();
+        if matches!(self.merged, Requests::WithId) {
+            request.sent.push((op.index(), op.call));
+        }
         let ret = if matches!(op.kind(), EventKind::Ok | EventKind::Fail) { op.ret } else { Operation::OPEN };
         let attempt =
             Attempt { invoke: op.invoke.clone(), call: op.call, complete: op.complete.cloned(), ret };
@@ -88,10 +94,24 @@ impl Attempts {
         }
     }
 
+    /// The events that tell the checker which requests were sent again, and so may have taken effect twice.
+    fn repetitions(&self) -> Vec<Event> {
+        let mut events = Vec::new();
+        for Request { merged, sent, .. } in self.requests.values() {
+            let Some(Attempt { invoke, .. }) = merged else { continue };
+            let others = sent.iter().filter(|(index, _)| *index != invoke.index);
+            events.extend(
+                others.map(|&(index, start)| resent(invoke, &invoke.value[REQUEST_ID], index, start)),
+            );
+        }
+        events.sort_unstable_by_key(|event| event.index);
+        events
+    }
+
     /// Emits the requests, and the attempts that were refused before them. A later refusal says nothing about a request.
     fn finish(self, emit: &mut dyn FnMut(&Operation<'_>)) {
         let mut attempts = Vec::new();
-        for Request { refused, merged } in self.requests.into_values() {
+        for Request { refused, merged, .. } in self.requests.into_values() {
             let begun = merged.as_ref().map_or(u64::MAX, |merged| merged.call);
             attempts.extend(refused.into_iter().filter(|attempt| attempt.call < begun).chain(merged));
         }
@@ -162,6 +182,7 @@ impl Intake for Merging<'_> {
 
     fn finish(self: Box<Self>) -> Finding {
         let Merging { mut inner, attempts } = *self;
+        attempts.repetitions().iter().for_each(|event| inner.mark(event));
         attempts.finish(&mut |op| inner.take(op));
         inner.finish()
     }

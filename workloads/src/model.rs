@@ -6,17 +6,20 @@
 
 mod affinity;
 mod calls;
+mod hindsight;
 mod oracle;
 #[cfg(test)]
 mod tests;
 
 use std::time::{Duration, Instant};
 
+use ordeal_checkers::internal::WithHindsight;
 use ordeal_checkers::{Budget, Linearizable, Options};
 use ordeal_core::{Checker, Event, Finding, Intake, Limits, Op, Operation, Verdict};
 
 use self::affinity::Core;
 use self::calls::Asking;
+use self::hindsight::OfProgram;
 use self::oracle::Oracle;
 use crate::Program;
 use crate::attempts::{Merged, Requests, has_request_id};
@@ -48,7 +51,8 @@ pub(crate) fn one_result() -> Box<dyn Checker> {
 /// The search by this model, with functions that are known to only read.
 pub(crate) fn with_reads(program: Program, options: &Options, reads: Vec<&'static str>) -> Box<dyn Checker> {
     let model = Asking::new(reads);
-    let search = Linearizable::new(model.clone()).with_options(options);
+    let search =
+        WithHindsight(Linearizable::new(model.clone()).with_options(options), OfProgram(program.clone()));
     let checker = Box::new(ByProgram { program, model, search, budget: Budget::default() });
     Box::new(Merged { checker, requests: Requests::WithId })
 }
@@ -73,7 +77,7 @@ fn failure(program: &Program, oracle: &Oracle) -> Option<String> {
 struct ByProgram {
     program: Program,
     model: Asking,
-    search: Linearizable<Asking>,
+    search: WithHindsight<Asking, OfProgram>,
     budget: Budget,
 }
 

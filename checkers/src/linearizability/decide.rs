@@ -236,11 +236,12 @@ const CONTEXT_CONFIGS_MAX: u64 = 100_000;
 pub(super) fn explain(
     object: &dyn Object,
     core: Option<&[u32]>,
+    witness: Option<u32>,
     refutation: Option<&Refutation>,
     limits: &Limits<'_>,
 ) -> Violation<u32> {
     let explain = || {
-        let failing = refutation.map(|r| r.at);
+        let failing = witness.or(refutation.map(|r| r.at));
         let found = shrink(object, core, failing, limits);
         let refutation = refutation.cloned().or_else(|| look_around(object, limits));
         (found, refutation)
@@ -298,7 +299,7 @@ pub fn judge_calls<M: Model>(model: &M, calls: &[Timed<M::Call>], budget: &Budge
         Ok(Ruling::Legal(order)) => Decision::Legal(order.map(named)),
         Ok(Ruling::Illegal { core, refutation }) => {
             let limits = Limits { deadline: from(budget.shrink_ms), ..limits };
-            let violation = explain(&object, core.as_deref(), refutation.as_ref(), &limits);
+            let violation = explain(&object, core.as_deref(), None, refutation.as_ref(), &limits);
             let kept = object.into_kept();
             Decision::Illegal(Violation {
                 core: violation.core.map(named),

@@ -1,14 +1,14 @@
 //! Describes a violation in words and as data.
 
-use ordeal_core::{Anomaly, Key};
+use ordeal_core::Anomaly;
 use serde_json::{Value, json};
 
-use super::cite::{Citations, Cite};
-use super::decide::Violation;
+use super::case::{Case, READABLE};
+use super::headline::{headline, story};
 use super::object::States;
-use super::taken::Subject;
+use super::trial::Change;
 use super::verify::{Gone, gone};
-use crate::format::{Asked, cut, listed, of_key, quoted, seconds};
+use crate::format::{listed, of_key};
 use crate::models::members::change;
 use crate::recall::distinct;
 
@@ -17,33 +17,14 @@ pub(super) const NAME: &str = "nonlinearizable";
 
 /// The number of operations of the core that a message lists.
 const IN_MESSAGE: usize = 6;
-/// The number of operations that fit into one sentence.
-const IN_LEAD: usize = 4;
-/// The length to which an operation is shortened, in characters.
-const SHORT: usize = 60;
 /// The number of operations that the details list.
 const IN_DETAILS: usize = 50;
-/// A core of more operations than this is not worth showing.
-const READABLE: usize = 40;
 /// The number of operations shown from the end of the longest order.
 const LAST: usize = 10;
 /// The number of states kept while an order is replayed.
 const STATES: usize = 1_000;
 
-/// An object without a valid order.
-pub(super) struct Case<'a> {
-    pub(super) key: Option<&'a Key>,
-    pub(super) subject: &'a Subject<'a>,
-    pub(super) citations: &'a Citations,
-    /// States are as the object [keeps](super::Object::kept) them.
-    pub(super) violation: &'a Violation<u32>,
-}
-
 impl Case<'_> {
-    fn describe(&self, at: u32) -> String {
-        self.subject.object.describe(at)
-    }
-
     fn in_words(&self, at: u32) -> String {
         format!("`{}` ({})", self.describe(at), self.asked(at).client_when())
     }
@@ -54,11 +35,6 @@ impl Case<'_> {
 
     fn data(&self, calls: impl IntoIterator<Item = u32>) -> Value {
         calls.into_iter().take(IN_DETAILS).map(|at| self.datum(at)).collect()
-    }
-
-    /// The core, if it is small enough to read.
-    fn core(&self) -> Option<&[u32]> {
-        self.violation.core.as_deref().filter(|core| core.len() <= READABLE)
     }
 
     /// For a core that is too long to read: a call that needs a state which had been replaced, if there is one.
@@ -132,97 +108,21 @@ impl Case<'_> {
         })
     }
 
-    fn states(&self) -> Vec<String> {
-        self.violation.states.iter().map(|&state| self.subject.object.kept(state)).collect()
+    fn change(&self, change: &Change<'_>) -> Value {
+        let (cite, words) = self.changed(change);
+        let mut datum = self.citations.as_data(cite, &words);
+        datum["change"] = json!(match change {
+            Change::WrongAnswer(_) => "wrong-answer",
+            Change::Never(_) => "never-took-effect",
+            Change::Twice(..) => "took-effect-twice",
+            Change::Despite(_) => "failed-but-took-effect",
+        });
+        datum
     }
 
-    fn cite(&self, at: u32) -> &Cite {
-        &self.subject.cites[at as usize]
-    }
-
-    fn asked(&self, at: u32) -> Asked<'_> {
-        self.citations.asked(self.cite(at))
-    }
-
-    /// `` n2 answered `read 1` at 1.204 s ``; of a write, that it was acknowledged.
-    fn did(&self, at: u32) -> String {
-        self.asked(at).did(self.verb(at), self.describe(at))
-    }
-
-    fn verb(&self, at: u32) -> &'static str {
-        if self.subject.object.reads_only(at) { "answered" } else { "acknowledged" }
-    }
-
-    /// One answer contradicts an earlier one.
-    fn contradiction(&self, then: u32, first: u32) -> String {
-        let object = self.subject.object;
-        let (answer, earlier) = (self.describe(then), self.describe(first));
-        let long_before = self.cite(then).after(self.cite(first));
-        if answer.chars().count() > SHORT && object.contradict(first, then) {
-            // The answer is too long to quote, so only say what it lacks.
-            let answered = self.asked(then).did("answered", answer.split(' ').next().unwrap_or_default());
-            let place = self.asked(first).place();
-            return match object.reads_only(first) {
-                true => format!(
-                    "{answered} and left out or moved something that {place} had shown {long_before} it was \
-                     asked"
-                ),
-                false => format!(
-                    "{answered} without {}, which {place} had acknowledged {long_before} it was asked",
-                    quoted(earlier)
-                ),
-            };
-        }
-        let had = self.asked(first).had(self.verb(first), &earlier);
-        format!("{}, although {had} {long_before} it was asked", self.did(then))
-    }
-
-    /// What is wrong, in one sentence, and the call to blame.
-    fn lead(&self, gone: Option<&Gone>) -> (String, Option<u32>) {
-        let object = self.subject.object;
-        if let Some(&Gone { needy, other }) = gone {
-            let nothing = "and nothing that happened in between brings that back";
-            return (format!("{}, {nothing}", self.contradiction(needy, other)), Some(needy));
-        }
-        let core = self.core().filter(|core| core.len() <= IN_LEAD).unwrap_or_default();
-        if let [one] = *core {
-            return (format!("{}, which nothing in the history can explain", self.did(one)), Some(one));
-        }
-        // A read that comes after all the others of the core contradicts them.
-        let contradicts = |&at: &u32| core.len() == 2 || object.reads_only(at);
-        let last = core.iter().copied().max_by_key(|&at| object.time(at).start).filter(contradicts);
-        let failing = self.violation.failing.filter(|at| core.contains(at)).or(last);
-        if let Some(then) = failing.filter(|&at| !self.cite(at).is_open()) {
-            let earlier = core.iter().copied().filter(|&at| object.time(at).end < object.time(then).start);
-            if let Some(first) = earlier.max_by_key(|&at| object.time(at).end) {
-                return (self.contradiction(then, first), Some(then));
-            }
-        }
-        let one = |&at: &u32| {
-            let unknown = if self.cite(at).is_open() { " (outcome unknown)" } else { "" };
-            format!("{}{unknown}", self.asked(at).named(cut(&self.describe(at), 2 * SHORT / core.len())))
-        };
-        if !core.is_empty() {
-            let from_ns = core.iter().map(|&at| self.asked(at).from_ns).min().unwrap_or(0);
-            let has_times = core.iter().any(|&at| self.asked(at).to_ns.unwrap_or(self.asked(at).from_ns) > 0);
-            let since = if has_times { format!("from {} on ", seconds(from_ns)) } else { String::new() };
-            let core: Vec<String> = core.iter().map(one).collect();
-            return (
-                format!("{since}no order allows these answers: {}", core.join(", ")),
-                self.violation.failing,
-            );
-        }
-        let lead = match self.violation.failing {
-            Some(at) => format!("{}, which no order of the operations before it allows", self.did(at)),
-            None => {
-                format!("no order of all operations explains what was answered to these {}", object.len())
-            }
-        };
-        (lead, self.violation.failing)
-    }
-
-    fn message(&self, lead: &str, gone: Option<&Gone>) -> String {
+    fn message(&self, lead: &str, blamed: Option<u32>, gone: Option<&Gone>) -> String {
         let mut sentences = vec![of_key(self.key) + lead];
+        sentences.extend(blamed.and_then(|blamed| story(self, blamed)));
         if let Some(failing) = self.violation.failing {
             let states = self.states();
             let more = match self.violation.states_total - states.len() {
@@ -257,18 +157,28 @@ impl Case<'_> {
 
     /// The indices of the events that the anomaly cites.
     fn events(&self, gone: Option<&Gone>) -> Vec<u64> {
-        let failing = self.violation.failing;
+        let failing = [self.violation.failing, self.cause.witness, self.cause.wrong_answer];
         let cited = match (self.core(), gone) {
             (Some(core), _) => core.to_vec(),
             (None, Some(&Gone { needy, other })) => vec![other, needy],
             (None, None) => self.last().to_vec(),
         };
-        let mut cited: Vec<u32> = cited.into_iter().chain(failing).take(IN_DETAILS).collect();
+        let mut cited: Vec<u32> =
+            cited.into_iter().chain(failing.into_iter().flatten()).take(IN_DETAILS).collect();
         if cited.is_empty() {
             // All that is known is that there is no order: cite the first operation.
             cited.push(0);
         }
-        distinct(cited.into_iter().flat_map(|at| self.citations.events(self.cite(at))))
+        let mut events = Vec::new();
+        if let Some(change) = self.cause.story.first() {
+            events.extend(self.citations.events(self.changed(change).0));
+            if let Change::Twice(_, Some(resent)) = change {
+                events.push(resent.index);
+            }
+        }
+        distinct(
+            events.into_iter().chain(cited.into_iter().flat_map(|at| self.citations.events(self.cite(at)))),
+        )
     }
 
     /// The anomaly.
@@ -285,10 +195,10 @@ impl Case<'_> {
                  never",
             })
         });
-        let (lead, blamed) = self.lead(gone);
+        let (lead, blamed) = headline(self, gone);
         let anomaly = Anomaly {
             name: NAME.to_owned(),
-            message: self.message(&lead, gone),
+            message: self.message(&lead, blamed, gone),
             key: self.key.cloned(),
             events: self.events(gone),
             details: json!({
@@ -298,6 +208,8 @@ impl Case<'_> {
                 "longest_order": self.longest_order(),
                 "at_the_same_time": violation.failing.map(|at| self.data(self.around(at))),
                 "core": core,
+                "expected": self.expected(),
+                "legal_with": Value::from_iter(self.cause.story.iter().map(|change| self.change(change))),
             }),
         };
         match blamed {

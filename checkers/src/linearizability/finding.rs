@@ -1,16 +1,20 @@
 //! Combines the results of all objects into one finding.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Finding, Verdict};
 use serde_json::{Value, json};
 
 use super::budget::{Budget, Limits};
+use super::case::Case;
+use super::cause::{self, Cause};
 use super::cite::Cite;
 use super::decide::{Found, Gap, Monitor, Ruling, explain};
-use super::explain::Case;
 use super::object::Object;
 use super::taken::{Subject, Taken};
+use super::variants::Variants;
 use super::work::{Plan, check_all};
 use crate::format::{count, listed, of_key};
 
@@ -40,8 +44,17 @@ struct Verdicts {
     unjudged: usize,
 }
 
+/// Returns the variants of the subject at a position, for use until a deadline.
+pub(super) type VariantsOf<'v> = dyn Fn(usize, Option<Instant>) -> Box<dyn Variants + 'v> + 'v;
+
 /// Checks the operations taken.
-pub(super) fn report(model: &str, settings: Settings, taken: &Taken, subjects: &[Subject<'_>]) -> Finding {
+pub(super) fn report(
+    model: &str,
+    settings: Settings,
+    taken: &Taken,
+    subjects: &[Subject<'_>],
+    variants: &VariantsOf<'_>,
+) -> Finding {
     let read = |subject: &Subject<'_>| !taken.unread.contains_key(&subject.key);
     let objects: Vec<Option<&dyn Object>> = subjects.iter().map(|s| read(s).then_some(s.object)).collect();
     let plan = Plan {
@@ -50,7 +63,7 @@ pub(super) fn report(model: &str, settings: Settings, taken: &Taken, subjects: &
         all: settings.all,
     };
     let found = check_all(&objects, plan);
-    Results { model, settings, taken, subjects, found: &found }.conclude()
+    Results { model, settings, taken, subjects, found: &found }.conclude(variants)
 }
 
 /// The results of all objects.
@@ -63,7 +76,7 @@ struct Results<'a> {
 }
 
 impl Results<'_> {
-    fn conclude(&self) -> Finding {
+    fn conclude(&self, variants: &VariantsOf<'_>) -> Finding {
         let Results { settings, taken, subjects, found, .. } = *self;
         let verdicts = self.verdicts();
         let operations = taken.forgotten + subjects.iter().map(|s| s.object.len()).sum::<usize>();
@@ -101,7 +114,7 @@ impl Results<'_> {
         if settings.order && verdict == Verdict::Valid {
             finding = finding.with("linearization", self.orders());
         }
-        self.add_anomalies(&mut finding, &verdicts.violating);
+        self.add_anomalies(&mut finding, &verdicts.violating, variants);
         finding
     }
 
@@ -126,15 +139,18 @@ impl Results<'_> {
         (Verdict::Valid, format!("linearizable: {checked}"))
     }
 
-    fn add_anomalies(&self, finding: &mut Finding, violating: &[usize]) {
+    fn add_anomalies(&self, finding: &mut Finding, violating: &[usize], variants: &VariantsOf<'_>) {
         let unwanted = || false;
         let budget = self.settings.budget;
+        let time = Duration::from_millis(budget.shrink_ms.min(budget.time_ms));
         let limits = Limits {
-            deadline: Instant::now().checked_add(Duration::from_millis(budget.shrink_ms)),
+            deadline: Instant::now().checked_add(time),
             memory_bytes: budget.memory_bytes,
             configurations: u64::MAX,
             unwanted: &unwanted,
         };
+        let mut violating = violating.to_vec();
+        sort_by_number(&mut violating, |&at| self.evident_at(at).unwrap_or(u64::MAX));
         for (nth, &at) in violating.iter().take(REPORTED).enumerate() {
             let subject = &self.subjects[at];
             let Some(Ok(Ruling::Illegal { core, refutation })) = self.found[at].as_ref().map(|f| &f.result)
@@ -144,11 +160,36 @@ impl Results<'_> {
             // Without time left, only what is already known is reported.
             let none = Limits { deadline: Some(Instant::now()), configurations: 0, ..limits };
             let limits = if nth < EXPLAINED { &limits } else { &none };
-            let violation = explain(subject.object, core.as_deref(), refutation.as_ref(), limits);
+            // Half of the time is left for shrinking.
+            let now = Instant::now();
+            let deadline = limits.deadline.map(|end| now + end.saturating_duration_since(now) / 2);
+            let variants = &*variants(at, deadline);
+            let shown = (core.as_deref(), refutation.as_ref());
+            let find = || {
+                cause::find(subject, variants, &self.taken.suspects, shown, &Limits { deadline, ..*limits })
+            };
+            // A history whose beginning was forgotten is checked again.
+            let is_worthwhile = self.taken.forgotten == 0 && !limits.out_of_time();
+            let cause = is_worthwhile.then(|| catch_unwind(AssertUnwindSafe(find)).ok()?).flatten();
+            let cause = cause.unwrap_or_else(|| Cause { core: core.clone(), ..Cause::default() });
+            let mut violation =
+                explain(subject.object, cause.core.as_deref(), cause.witness, refutation.as_ref(), limits);
+            violation.core = violation.core.or_else(|| core.clone());
             let key = self.taken.keys[subject.key as usize].as_ref();
-            let case = Case { key, subject, citations: &self.taken.citations, violation: &violation };
+            let citations = &self.taken.citations;
+            let case = Case { key, subject, variants, citations, violation: &violation, cause: &cause };
             finding.anomalies.push(case.anomaly());
         }
+    }
+
+    /// When the check's own evidence against an object was complete.
+    fn evident_at(&self, at: usize) -> Option<u64> {
+        let Ok(Ruling::Illegal { core, refutation }) = &self.found[at].as_ref()?.result else { return None };
+        let time = |call: u32| self.subjects[at].object.time(call);
+        let of_core = || {
+            core.iter().flatten().map(|&call| time(call)).filter(|it| !it.is_open()).map(|it| it.end).max()
+        };
+        refutation.as_ref().map(|refutation| time(refutation.at).end).or_else(of_core)
     }
 
     fn verdicts(&self) -> Verdicts {

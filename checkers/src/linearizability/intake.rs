@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
 use ordeal_core::{
-    EarlyAnomaly, EventKind, FORGOTTEN, Finding, Intake, Key, Model, Operation, Timed, Verdict,
+    EarlyAnomaly, Event, EventKind, FORGOTTEN, Finding, Intake, Key, Model, Operation, Timed, Verdict,
 };
 use serde_json::Value;
 
@@ -14,6 +14,7 @@ use super::explain;
 use super::finding::{Settings, name, report};
 use super::object::Typed;
 use super::taken::{Subject, Taken};
+use super::variants::{Hindsight, TypedVariants, Variants};
 use super::window::{self, Past, RunningCalls, WindowVerdict};
 use crate::format::of_key;
 use crate::hashing::FastMap;
@@ -89,6 +90,7 @@ pub(super) type Filter = Box<dyn Fn(&str) -> bool + Send + Sync>;
 /// Takes operations for one check.
 pub(super) struct LinearizableIntake<'j, M: Model> {
     model: &'j M,
+    pub(super) hindsight: Option<&'j dyn Hindsight<M>>,
     settings: Settings,
     only: Option<&'j Filter>,
     keys: Keys,
@@ -104,6 +106,7 @@ impl<'j, M: Model> LinearizableIntake<'j, M> {
     pub(super) fn new(model: &'j M, settings: Settings, only: Option<&'j Filter>) -> Self {
         LinearizableIntake {
             model,
+            hindsight: None,
             settings,
             only,
             keys: Keys::default(),
@@ -194,6 +197,8 @@ impl<M: Model> Intake for LinearizableIntake<'_, M> {
             Ok(None) => {
                 if op.kind() == EventKind::Ok {
                     self.taken.function(op.f()).2 += 1;
+                } else if op.kind() == EventKind::Fail {
+                    self.taken.suspects.take_failed(key, op, &mut self.taken.citations);
                 }
             }
             Ok(Some((call, part))) => {
@@ -220,6 +225,10 @@ impl<M: Model> Intake for LinearizableIntake<'_, M> {
         }
     }
 
+    fn mark(&mut self, event: &Event) {
+        self.taken.suspects.mark(event);
+    }
+
     fn catch_up(&mut self, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
         self.model.resumable().filter(|_| self.taken.unread.is_empty())?;
         if self.so_far == WindowVerdict::Legal {
@@ -233,7 +242,7 @@ impl<M: Model> Intake for LinearizableIntake<'_, M> {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let LinearizableIntake { model, settings, mut taken, mut parts, so_far, .. } = *self;
+        let LinearizableIntake { model, hindsight, settings, mut taken, mut parts, so_far, .. } = *self;
         taken.forgotten = parts.iter().flat_map(|part| &part.past).map(|past| past.calls).sum();
         let needs_all = || {
             let why = "the beginning of the history is needed again";
@@ -264,7 +273,11 @@ impl<M: Model> Intake for LinearizableIntake<'_, M> {
             let &Part { key, part, calls: Calls { ref cites, .. }, .. } = part;
             Subject { key, part, cites, object }
         });
-        let finding = report(model.name(), settings, &taken, &subjects.collect::<Vec<_>>());
+        let variants = |at: usize, deadline| {
+            Box::new(TypedVariants::new(&objects[at], parts[at].part, hindsight, deadline))
+                as Box<dyn Variants>
+        };
+        let finding = report(model.name(), settings, &taken, &subjects.collect::<Vec<_>>(), &variants);
         if taken.forgotten > 0 && finding.verdict != Verdict::Valid { needs_all() } else { finding }
     }
 }

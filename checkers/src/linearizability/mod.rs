@@ -6,13 +6,16 @@
 //! distributes the objects to all cores, `decide` handles one object: by the model's monitor, whose answers `verify`
 //! checks, or by `search`, which races `frontier` (breadth-first) against `depth` (depth-first). Both follow the rules
 //! of `engine`. From `work` on nothing depends on the type of the model: `object` abstracts from it. `shrink`
-//! reduces a violation to a core, `finding` and `explain` describe it. During a run, `window` checks the latest calls of
+//! reduces a violation to a core, `cause` looks for its cause, `finding`, `explain` and `headline` describe it.
+//! During a run, `window` checks the latest calls of
 //! an object and forgets the others.
 
 mod bits;
 mod board;
 mod budget;
 mod candidates;
+mod case;
+mod cause;
 mod cite;
 mod decide;
 mod depth;
@@ -20,6 +23,7 @@ mod engine;
 mod explain;
 mod finding;
 mod frontier;
+mod headline;
 mod intake;
 mod object;
 mod order;
@@ -29,10 +33,13 @@ mod replay;
 mod search;
 mod shrink;
 mod steps;
+pub(crate) mod suspects;
 mod taken;
 #[cfg(test)]
 mod tests;
+mod trial;
 mod unexplained;
+pub(crate) mod variants;
 pub mod verify;
 mod visited;
 mod window;
@@ -45,6 +52,7 @@ pub use budget::Budget;
 pub use decide::{Decision, Violation, judge_calls};
 use finding::Settings;
 use intake::{Filter, LinearizableIntake};
+use variants::Hindsight;
 
 /// Registry entry.
 pub const ABOUT: About = About {
@@ -102,5 +110,25 @@ impl<M: Model> Checker for Linearizable<M> {
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
         Some(Box::new(LinearizableIntake::new(&self.model, self.settings, self.only.as_ref())))
+    }
+}
+
+/// A checker whose model helps to explain violations.
+#[doc(hidden)]
+pub struct WithHindsight<M, H>(pub Linearizable<M>, pub H);
+
+impl<M: Model, H: Hindsight<M>> Checker for WithHindsight<M, H> {
+    fn name(&self) -> String {
+        self.0.name()
+    }
+
+    fn limit(&mut self, limits: &ordeal_core::Limits) {
+        self.0.limit(limits);
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        let mut intake = LinearizableIntake::new(&self.0.model, self.0.settings, self.0.only.as_ref());
+        intake.hindsight = Some(&self.1);
+        Some(Box::new(intake))
     }
 }

@@ -70,7 +70,7 @@ pub(crate) trait States: Send {
 
 /// The calls of one object, with their model.
 pub(crate) struct Typed<'a, M: Model> {
-    model: &'a M,
+    pub(super) model: &'a M,
     calls: &'a [Timed<M::Call>],
     /// The state before the calls, if it is not the initial one.
     first: Option<&'a M::State>,
@@ -91,7 +91,12 @@ impl<'a, M: Model> Typed<'a, M> {
         self.first.map_or_else(|| self.model.init(), M::State::clone)
     }
 
-    fn call(&self, at: u32) -> &'a M::Call {
+    /// A state that was [kept](States::keep).
+    pub(super) fn kept_state(&self, state: u32) -> M::State {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)[state as usize].clone()
+    }
+
+    pub(super) fn call(&self, at: u32) -> &'a M::Call {
         &self.calls[at as usize].call
     }
 

@@ -31,6 +31,8 @@ pub(super) struct Core {
 
 /// The number of configurations that one attempt may explore.
 const CONFIGURATIONS: u64 = 50_000;
+/// The same for splitting a pair, which gains little.
+const PAIR_CONFIGURATIONS: u64 = 2_000;
 /// The number of calls before the failing one in the first guess at a core, and in the last.
 const GUESSES: (usize, usize) = (16, 4096);
 /// The total cost of all attempts, each counted as the size of its pool plus the configurations it explored: a
@@ -62,9 +64,10 @@ pub(super) fn shrink(
     failing: Option<u32>,
     limits: &Limits<'_>,
 ) -> Option<Core> {
+    let enough = || limits.out_of_time();
     if let Some(core) = core
         && (core.len() > LONG_CORE_CALLS || core.len() <= 2 && object.len() > SPLIT_CALLS_MAX)
-        && contradiction(object, core, 0) == Proof::Holds
+        && contradiction(object, core, 0, &enough) == Proof::Holds
     {
         return Some(Core { ops: core.to_vec(), minimal: core.len() == 1, proven: true });
     }
@@ -79,16 +82,19 @@ pub(super) fn shrink(
     };
     first.sort_unstable();
     first.dedup();
+    if first.len() <= 2 {
+        shrink.limits.configurations = PAIR_CONFIGURATIONS;
+    }
     shrink.pool = Problem::of(object, kept(&shrink.pool, &first)).members();
     let ops = shrink.reduce(first.clone());
-    match contradiction(object, &ops, PROOF_WAYS) {
+    match contradiction(object, &ops, PROOF_WAYS, &enough) {
         Proof::Holds => Some(Core { minimal: !shrink.undecided, ops, proven: true }),
         Proof::TooLarge => Some(Core { minimal: !shrink.undecided, ops, proven: false }),
         Proof::Fails(_) => {
             // The pool was incomplete after all.
             shrink.pool = (0..object.len() as u32).collect();
             let ops = shrink.reduce(first);
-            let proven = contradiction(object, &ops, PROOF_WAYS) == Proof::Holds;
+            let proven = contradiction(object, &ops, PROOF_WAYS, &enough) == Proof::Holds;
             proven.then_some(Core { minimal: !shrink.undecided, ops, proven })
         }
     }

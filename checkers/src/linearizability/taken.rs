@@ -4,6 +4,7 @@ use ordeal_core::{Key, sorting};
 
 use super::cite::{Citations, Cite};
 use super::object::Object;
+use super::suspects::Suspects;
 use crate::hashing::FastMap;
 
 /// Data on the operations taken, besides their calls.
@@ -11,6 +12,7 @@ use crate::hashing::FastMap;
 pub(super) struct Taken {
     pub(super) keys: Vec<Option<Key>>,
     pub(super) citations: Citations,
+    pub(super) suspects: Suspects,
     /// Operations that the model could not read: one reason per key.
     pub(super) unread: FastMap<u32, String>,
     /// The first read whose answer is malformed, and why. Other operations on its key can still prove a violation.
@@ -36,8 +38,11 @@ impl Taken {
     }
 
     /// The entry of a function; there are few.
+    #[inline]
     pub(super) fn function(&mut self, f: &str) -> &mut (String, bool, usize) {
-        let at = self.functions.iter().position(|known| known.0 == f).unwrap_or_else(|| {
+        // For such short names, a call of `memcmp` costs more than the comparison.
+        let is_it = |name: &str| name.len() == f.len() && name.bytes().eq(f.bytes());
+        let at = self.functions.iter().position(|known| is_it(&known.0)).unwrap_or_else(|| {
             self.functions.push((f.to_owned(), false, 0));
             self.functions.len() - 1
         });

@@ -35,7 +35,7 @@ pub fn verify<M: Model>(model: &M, calls: &[Timed<M::Call>], answer: &Answer) ->
 pub(super) fn verify_within(ways: usize, object: &dyn Object, answer: &Answer) -> Proof {
     match answer {
         Answer::Legal(order) => object.replay(order).map_or_else(Proof::Fails, |()| Proof::Holds),
-        Answer::Illegal(core) => contradiction(object, core, ways),
+        Answer::Illegal(core) => contradiction(object, core, ways, &|| false),
     }
 }
 
@@ -49,8 +49,14 @@ struct Optional {
 /// The calls left to place, by position, and the state.
 type Way = (Vec<usize>, Vec<usize>, u32);
 
-/// Verifies that no order exists in which the calls of `core` keep to their times. Explores at most this many `ways`.
-pub(super) fn contradiction(object: &dyn Object, core: &[u32], mut ways: usize) -> Proof {
+/// Verifies that no order exists in which the calls of `core` keep to their times. Explores at most this many `ways`,
+/// and stops when `enough` returns true.
+pub(super) fn contradiction(
+    object: &dyn Object,
+    core: &[u32],
+    mut ways: usize,
+    enough: &dyn Fn() -> bool,
+) -> Proof {
     let kept: HashSet<usize> = core.iter().map(|&i| i as usize).collect();
     if kept.iter().any(|&i| i >= object.len()) {
         return Proof::Fails("the core names a call that does not exist".to_owned());
@@ -64,6 +70,9 @@ pub(super) fn contradiction(object: &dyn Object, core: &[u32], mut ways: usize) 
     }
     if gone(object, core).is_some() {
         return Proof::Holds;
+    }
+    if ways == 0 || enough() {
+        return Proof::TooLarge;
     }
     let time = |at: usize| object.time(at as u32);
     let may = optional(object, &kept);
@@ -88,6 +97,9 @@ pub(super) fn contradiction(object: &dyn Object, core: &[u32], mut ways: usize) 
         }
         let mut tried: Vec<Open> = Vec::new();
         for (at, &j) in free.iter().enumerate().filter(|&(_, &j)| may[j].start <= first_end) {
+            if enough() {
+                return Proof::TooLarge;
+            }
             // Calls of one class are sorted by begin time: the first is as good as any.
             if matches!(may[j].hint, Open::Class(_)) {
                 if tried.contains(&may[j].hint) {
@@ -99,7 +111,7 @@ pub(super) fn contradiction(object: &dyn Object, core: &[u32], mut ways: usize) 
             next.extend(after.drain(..).map(|after| (must.clone(), without(free, at), after)));
         }
         let cost = (1 + next.len()) * (1 + must.len() + free.len());
-        let Some(left) = ways.checked_sub(cost) else {
+        let Some(left) = ways.checked_sub(cost).filter(|_| !enough()) else {
             return Proof::TooLarge;
         };
         ways = left;

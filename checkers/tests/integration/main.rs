@@ -6,6 +6,7 @@
 extern crate ordeal_testing;
 
 mod brute_force;
+mod causes;
 mod faults;
 mod following;
 mod fuzz;

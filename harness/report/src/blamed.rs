@@ -9,11 +9,12 @@ pub(crate) fn blamed(anomaly: &Anomaly) -> Option<u64> {
     anomaly.blamed().or_else(|| anomaly.details["cannot_be_placed"]["invoked"].as_u64())
 }
 
-/// Whether this operation is among those that prove the violation. If the anomaly does not list these, every operation
-/// counts.
+/// Whether this operation is among those that prove or explain the violation. If the anomaly does not list these, every
+/// operation counts.
 pub(crate) fn is_proof(anomaly: &Anomaly, index: Option<u64>) -> bool {
     let core: Vec<&Value> = anomaly.details["core"]["operations"].as_array().into_iter().flatten().collect();
-    core.is_empty() || core.iter().any(|op| op["invoked"].as_u64() == index)
+    let changed = anomaly.details["legal_with"].as_array().into_iter().flatten();
+    core.is_empty() || core.into_iter().chain(changed).any(|op| op["invoked"].as_u64() == index)
 }
 
 #[cfg(test)]

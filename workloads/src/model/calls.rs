@@ -18,7 +18,7 @@ const OBSERVERS_MAX: usize = 8;
 pub(super) struct Asking {
     oracle: Arc<Mutex<Oracle>>,
     /// The functions that only read, besides those that the program declares.
-    reads: Vec<&'static str>,
+    pub(super) reads: Vec<&'static str>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -32,6 +32,22 @@ pub(super) struct Call {
     leaves: Option<Json>,
 }
 
+impl Call {
+    /// Its result, if that says more than that it succeeded.
+    fn answer(&self) -> Option<&Json> {
+        self.result.as_ref().filter(|result| {
+            // In Jepsen's histories, the result of a write repeats its input.
+            let repeats = self.words.split_once(' ').is_some_and(|(_, input)| input == result.text());
+            self.question.kind == Kind::Reads || !(repeats || result.text() == "null")
+        })
+    }
+
+    /// The same call with any result, if it has an answer.
+    pub(super) fn unanswered(&self) -> Option<Call> {
+        self.answer().map(|_| Call { result: None, ..self.clone() })
+    }
+}
+
 impl Asking {
     pub(super) fn new(reads: Vec<&'static str>) -> Self {
         Asking { oracle: Arc::new(Mutex::new(Oracle::stopped())), reads }
@@ -39,6 +55,13 @@ impl Asking {
 
     pub(super) fn oracle(&self) -> MutexGuard<'_, Oracle> {
         self.oracle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The results that the program allows for a call in a state, besides the recorded one.
+    pub(super) fn results(&self, state: &Json, call: &Call) -> Vec<String> {
+        let mut oracle = self.oracle();
+        let others = oracle.step(state, &call.question).iter().filter(|it| it.result != call.result);
+        others.filter_map(|it| Some(it.result.as_ref()?.text().to_owned())).collect()
     }
 
     /// The call of a function with this input and output.
@@ -109,12 +132,7 @@ impl Model for Asking {
     }
 
     fn describe(&self, call: &Call) -> String {
-        // In Jepsen's histories, the result of a write repeats its input.
-        let tells = |result: &&Json| {
-            let repeats = call.words.split_once(' ').is_some_and(|(_, input)| input == result.text());
-            self.reads_only(call) || !(repeats || result.text() == "null")
-        };
-        match call.result.as_ref().filter(tells) {
+        match call.answer() {
             Some(result) => format!("{}: {result:?}", call.words),
             None => call.words.to_string(),
         }

@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 
+use ordeal_checkers::internal::{WithHindsight, WriteVersions};
 use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Convergence, Linearizable, Stats, VersionedRegister};
 use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Workload};
@@ -143,8 +144,10 @@ impl Workload for Register {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let mut checkers: Vec<Box<dyn Checker>> =
-            vec![Box::new(Linearizable::new(VersionedRegister::default())), Box::new(Stats)];
+        let mut checkers: Vec<Box<dyn Checker>> = vec![
+            Box::new(WithHindsight(Linearizable::new(VersionedRegister::default()), WriteVersions)),
+            Box::new(Stats),
+        ];
         checkers.extend(convergence(plan, Convergence::new(["read"])));
         checkers
     }
