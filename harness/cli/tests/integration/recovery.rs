@@ -1,5 +1,7 @@
 //! What follows from a node that stays unusable, or crashes.
 
+mod crash_targets;
+
 use serde_json::Value;
 
 use crate::common::{Folder, need_sandbox};

@@ -1,0 +1,156 @@
+//! Crash tests of targets.
+
+use std::process::{Output, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::common::{Folder, need_sandbox, stdout, wait_for};
+use crate::user::User;
+
+const STORE: &str = include_str!("store.py");
+const MANIFEST: &str = r#"
+name = "store"
+workload = "set"
+nodes = 1
+keys = 2
+port = 8080
+program = "./store.py"
+args = ["{data_dir}", "{flaw}"]
+options.flaw.default = "none"
+"#;
+const COMPACT: &str = r#"actions.compact.run = ["python3", "-c", '''
+import json, urllib.request
+urllib.request.urlopen("http://{ip}:8080/op", json.dumps(dict(f="compact")).encode()).read()''']
+"#;
+/// Little more than the operations with which every load begins.
+const SHORT: &str = "--for 10ms --rate 1";
+
+fn need_disks() {
+    need_sandbox();
+    if let Some(why) = ordeal_nemesis::machine().no_fuse {
+        ordeal_testing::skip(why);
+    }
+}
+
+fn store(more: &str) -> Folder {
+    need_disks();
+    Folder::with(&[("store/store.py", STORE), ("store/target.toml", &format!("{MANIFEST}{more}"))])
+}
+
+/// Interrupts the command as soon as the file exists.
+fn until(dir: &Folder, line: &str, file: &str) -> Output {
+    let child = dir.command(line).stdout(Stdio::piped()).spawn().unwrap();
+    let waited = std::panic::catch_unwind(|| wait_for(file, || dir.path(file).exists()));
+    kill(Pid::from_raw(child.id() as i32), Signal::SIGTERM).unwrap();
+    let output = child.wait_with_output().unwrap();
+    assert!(waited.is_ok(), "{}", stdout(&output));
+    output
+}
+
+/// The same for one that must report a violation.
+fn until_found(dir: &Folder, line: &str, file: &str) -> String {
+    let output = until(dir, line, file);
+    assert_eq!(output.status.code(), Some(1), "{}", stdout(&output));
+    stdout(&output)
+}
+
+fn first_cause(dir: &Folder, flags: &str, flaw: &str) -> String {
+    let line = format!("crash-test --target ./store --out c {flags} -- {SHORT} -o flaw={flaw}");
+    until_found(dir, &line, "c/failures/1")
+}
+
+#[test]
+fn a_correct_store_passes_although_its_preparation_could_not_be_repeated() {
+    let once = r#"
+before = [["sh", "-c", "cd {data_dir}; if mkdir db; then touch db/a; fi; test -e db/a"]]
+setup = ["mkdir", "{data_dir}/a", "{data_dir}/b"]
+"#;
+    store(once)
+        .call(&format!("crash-test --target ./store --crash kill --single-crash --out c -- {SHORT}"))
+        .exits(0)
+        .prints("all distinct states")
+        .prints("0 failed, 0 undecided");
+}
+
+#[test]
+fn a_lost_write_is_saved_as_a_run_and_fails_again() {
+    let dir = store("");
+    let said = first_cause(&dir, "--single-crash", "no-sync");
+    assert!(said.contains("acknowledged") && said.contains("sync"), "{said}");
+    dir.call("crash-test --again c/failures/1").exits(1);
+    dir.call("check c/failures/1/run").exits(1).prints("set-durability");
+}
+
+#[test]
+fn crashes_fall_within_actions() {
+    let said = first_cause(&store(COMPACT), "--crash kill --single-crash", "compaction");
+    assert!(said.contains("truncate(log"), "{said}");
+}
+
+#[test]
+fn crashes_fall_within_recoveries() {
+    let dir = store("");
+    let said = first_cause(&dir, "--crash kill", "recovery");
+    assert_ne!(dir.json("c/crash-test.json")["failures"][0]["cause"]["crash"]["run"], 0, "{said}");
+}
+
+#[test]
+fn every_node_of_a_cluster_must_start_again() {
+    let dir = store(
+        "roles.front.clients = true\nroles.front.args = ['{data_dir}', 'none']\nroles.front.program = './store.py'\nroles.back = {}",
+    );
+    dir.replace("store/target.toml", "nodes = 1", "");
+    let said = first_cause(&dir, "--crash kill --single-crash", "exit");
+    assert!(said.contains("log.new is in the way") && said.contains("first start"), "{said}");
+}
+
+#[test]
+#[ignore = "waits for several timeouts"]
+fn a_start_that_hangs_is_a_violation() {
+    let said = first_cause(&store(""), "--crash kill --single-crash", "hang");
+    assert!(said.contains("n1 not ready"), "{said}");
+}
+
+#[test]
+fn an_image_keeps_its_layer_and_its_volume() {
+    need_disks();
+    let manifest = MANIFEST.replace("./store.py", "sh").replace(
+        r#"args = ["{data_dir}", "{flaw}"]"#,
+        r#"args = ["-ec", "test -e /data/log || touch /configured; test -e /configured; exec python3 -S /store.py /data none"]
+image = "../images:busybox-1"
+volumes = ["/usr:/usr:ro", "/lib:/lib:ro", "/lib64:/lib64:ro", "./store.py:/store.py:ro"]
+ready.port = 8080
+health = ["true"]"#,
+    );
+    let user = User::with(&["busybox-1"], &[("store/store.py", STORE), ("store/target.toml", &manifest)]);
+    let line = format!("ordeal crash-test --target ./store --crash kill --single-crash -- {SHORT}");
+    user.expect(&line, 0, &["0 failed, 0 undecided", "Left out: crashes during the first start"]);
+}
+
+#[test]
+fn the_second_half_of_a_search_begins_with_a_crash_test() {
+    let dir = store("");
+    let search = "search --target ./store --faults kill --budget 1h --out s -- -o flaw=exit";
+    until(&dir, search, "s/1/history.jsonl");
+    let mut found = dir.json("s/search.json");
+    found["seconds"] = 1_800.into();
+    found["found"]["runs"] = 1.into();
+    dir.write("s/search.json", found.to_string());
+    let said = until_found(&dir, search, "s/crash-test/failures/1");
+    let again = "--again s/crash-test/failures/1";
+    assert!(said.starts_with("The crash test has found a violation.") && said.contains(again), "{said}");
+    dir.call("merge s").exits(1).prints(again);
+}
+
+#[test]
+fn what_cannot_be_recorded_is_refused() {
+    let dir = store("");
+    for (arguments, why) in [
+        ("--target ./store -- --faults kill", "records no `kill`"),
+        ("--target ./store -- --speed 5", "--speed"),
+        ("register --target memory", "no processes"),
+    ] {
+        dir.call(&format!("crash-test {arguments}")).exits(2).logs(why);
+    }
+}

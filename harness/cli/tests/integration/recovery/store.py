@@ -1,0 +1,67 @@
+#!/usr/bin/env -S python3 -S
+"""A set in a log behind `POST /op`, with a flaw of choice: store.py FOLDER FLAW"""
+
+import json
+import os
+import signal
+import socket
+import sys
+import threading
+
+folder, flaw = sys.argv[1:]
+os.chdir(folder)
+lock = threading.Lock()
+
+
+def write(name, mode, text, sync=True):
+    with open(name, mode) as file:
+        file.write(text)
+        file.flush()
+        if sync:
+            os.fsync(file.fileno())
+
+
+def rewrite(in_place):
+    name = "log" if in_place else "log.new"
+    write(name, "w", "".join(json.dumps(record) + "\n" for record in [folder, *records]))
+    os.rename(name, "log")
+    os.fsync(os.open(".", os.O_RDONLY))
+
+
+def perform(op):
+    if op["f"] == "read":
+        return {"type": "ok", "value": [value for key, value in records if key == op["key"]]}
+    if op["f"] == "compact":
+        rewrite(in_place=flaw == "compaction")
+    else:
+        write("log", "a", json.dumps([op["key"], op["value"]]) + "\n", sync=flaw != "no-sync")
+        records.append([op["key"], op["value"]])
+    return {"type": "ok"}
+
+
+def serve(connection):
+    with open(connection, "rb") as stream:
+        for line in stream:
+            if line.lower().startswith(b"content-length:"):
+                length = int(line.split(b":")[1])
+            elif line == b"\r\n":
+                op = json.loads(stream.read(length))
+                with lock:
+                    answer = json.dumps(perform(op)).encode()
+                os.write(connection, b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%s" % (len(answer), answer))
+
+
+if flaw == "exit" and os.path.exists("log.new"):
+    sys.exit("log.new is in the way")
+if flaw == "hang" and os.path.exists("log.new"):
+    signal.pause()
+records = []
+is_new = not os.path.exists("log")
+if not is_new:
+    with open("log") as log:
+        records = [json.loads(line) for line in log if line.endswith("\n") and "\0" not in line]
+    assert not records or records.pop(0) == folder, "the log was moved"
+rewrite(in_place=flaw == "recovery" and not is_new)
+listener = socket.create_server(("", 8080))
+while True:
+    threading.Thread(target=serve, args=[listener.accept()[0].detach()]).start()
