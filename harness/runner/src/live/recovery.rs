@@ -16,8 +16,8 @@ use crate::cluster::OnExit;
 use crate::final_reads::Round;
 use crate::{RunConfig, RunError};
 
-/// The interval at which the nodes are asked whether one has exited.
-const EXIT_POLL: Duration = Duration::from_millis(20);
+/// The interval at which to look for a node that has exited, or a read that was given up.
+const POLL: Duration = Duration::from_millis(20);
 
 /// How far the system had come when it crashed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -128,7 +128,7 @@ impl Recovery {
     /// Waits until a node has exited for good, and describes it. All must have been started.
     pub async fn exit(&self) -> String {
         loop {
-            tokio::time::sleep(EXIT_POLL).await;
+            tokio::time::sleep(POLL).await;
             if let Some(driver) = &self.cluster.driver
                 && let Some(&node) = driver.cluster.0.exited().first()
             {
@@ -149,7 +149,15 @@ impl Recovery {
                 opened => opened?,
             }
             let round = self.round(cluster.config.plan.ready_timeout());
-            end_state::read(cluster, &round).await?;
+            let refusal = async {
+                while round.refused.get().is_none() {
+                    tokio::time::sleep(POLL).await;
+                }
+            };
+            tokio::select! {
+                read = end_state::read(cluster, &round) => read?,
+                () = refusal => {}
+            }
             Ok(round.refused.get().cloned().map_or(Ok(self.is_complete()), Err))
         })
     }

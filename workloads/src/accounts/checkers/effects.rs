@@ -46,7 +46,8 @@ fn check(history: &History, operations: &[Operation<'_>], accounts: u64) -> Find
     let mut report = Report::of(anomalies, &facts.unread);
     let unseen = accounts.saturating_sub(finals.len() as u64);
     // Before the first transfer, the load may not have opened all accounts. The finding is vacuous then.
-    if unseen > 0 && made > 0 {
+    let is_unopened = made == 0 && facts.seen.iter().any(|seen| !seen.missing.is_empty());
+    if unseen > 0 && !is_unopened {
         report.undecided(format!("{} missing from the final reads", count(unseen as usize, "account")));
     }
     let checked = format!(

@@ -88,11 +88,13 @@ async fn serve(
         Err(why) => return Ok(unread(why)),
     };
     times.until_served = began.elapsed().saturating_sub(settle);
-    let settled = began + times.until_served + Duration::from_millis(target.settle_ms());
+    // Before the load, nothing was written that could arrive late.
+    let late_ms = if is_complete && course.stage < Stage::Opening { 0 } else { target.settle_ms() };
+    let settled = began + times.until_served + Duration::from_millis(late_ms);
+    if (!is_complete || Instant::now() < settled) && is_violated(cluster).await? {
+        return Ok(End::Violated);
+    }
     if !is_complete {
-        if is_violated(cluster).await? {
-            return Ok(End::Violated);
-        }
         let is_alone = plan.nodes == 1 && STORES.contains(&workload.name());
         is_complete = recovery.catch_up(if is_alone { CATCH_UP_ALONE } else { course.catch_up }).await?;
     }
