@@ -53,7 +53,7 @@ pub(crate) fn with_reads(program: Program, options: &Options, reads: Vec<&'stati
     let model = Asking::new(reads);
     let search =
         WithHindsight(Linearizable::new(model.clone()).with_options(options), OfProgram(program.clone()));
-    let checker = Box::new(ByProgram { program, model, search, budget: Budget::default() });
+    let checker = Box::new(ByProgram { program, model, search, budget: options.budget });
     Box::new(Merged { checker, requests: Requests::WithId })
 }
 
@@ -65,13 +65,11 @@ pub(crate) fn try_out(program: &Program, reads: Vec<&'static str>, ops: &[Op]) -
     for op in ops {
         model.step(&model.init(), &model.call_of(&op.f, &op.value, None));
     }
-    let mut oracle = model.oracle();
-    oracle.verify(REPEATED, REPETITION);
-    failure(program, &oracle).map_or(Ok(()), Err)
+    model.oracle().verify(REPEATED, REPETITION).map_err(|why| failure(program, &why))
 }
 
-fn failure(program: &Program, oracle: &Oracle) -> Option<String> {
-    oracle.failure().map(|why| format!("the model {} {why}", program.name()))
+fn failure(program: &Program, why: &str) -> String {
+    format!("the model {} {why}", program.name())
 }
 
 struct ByProgram {
@@ -79,6 +77,15 @@ struct ByProgram {
     model: Asking,
     search: WithHindsight<Asking, OfProgram>,
     budget: Budget,
+}
+
+impl ByProgram {
+    /// Gives the program this time from now on, less what it has taken so far.
+    fn allow(&self, time_ms: u64) {
+        let mut oracle = self.model.oracle();
+        oracle.deadline =
+            Instant::now().checked_add(Duration::from_millis(time_ms).saturating_sub(oracle.waited));
+    }
 }
 
 impl Checker for ByProgram {
@@ -110,6 +117,8 @@ impl Intake for Checking<'_> {
             *self.by.model.oracle() = core.run(|| Oracle::start(&self.by.program));
             core
         });
+        // The program is asked about overwrites already.
+        self.by.allow(self.by.budget.time_ms);
         core.run(|| self.search.take(op));
     }
 
@@ -128,16 +137,20 @@ impl Intake for Checking<'_> {
 impl Checking<'_> {
     fn conclude(self) -> Finding {
         let Budget { time_ms, shrink_ms, .. } = self.by.budget;
-        let time = Duration::from_millis(time_ms.saturating_add(shrink_ms.min(time_ms)));
-        self.by.model.oracle().deadline = Instant::now().checked_add(time);
+        // The search keeps its limit between steps. The rest is for explaining a violation.
+        self.by.allow(time_ms.saturating_add(shrink_ms.min(time_ms)));
+        let began = Instant::now();
         let finding = self.search.finish();
         let mut oracle = std::mem::replace(&mut *self.by.model.oracle(), Oracle::stopped());
         let asked = oracle.asked;
-        let most = if finding.verdict == Verdict::Invalid { REPEATED_FOR_VIOLATION } else { REPEATED };
-        oracle.verify(most, time.min(REPETITION));
-        match failure(&self.by.program, &oracle) {
-            Some(why) => Finding::new(NAME, Verdict::Unknown, why),
-            None => finding.with("model_steps", asked),
+        let left = Duration::from_millis(time_ms).saturating_sub(began.elapsed());
+        let verified = match finding.verdict {
+            Verdict::Invalid => oracle.verify(REPEATED_FOR_VIOLATION, REPETITION),
+            _ => oracle.verify(REPEATED, REPETITION.min(left)),
+        };
+        match verified {
+            Err(why) => Finding::new(NAME, Verdict::Unknown, failure(&self.by.program, &why)),
+            Ok(()) => finding.with("model_steps", asked),
         }
     }
 }

@@ -90,7 +90,13 @@ enum NoAnswer {
 impl RunningProgram {
     /// Sends a request, and parses the answer. An error continues a sentence that begins with the program.
     pub(crate) fn ask(&mut self, request: &str) -> Result<Value, String> {
+        self.ask_until(request, None)
+    }
+
+    /// The same, but gives up at `limit` at the latest.
+    pub(crate) fn ask_until(&mut self, request: &str, limit: Option<Instant>) -> Result<Value, String> {
         let deadline = Instant::now() + self.timeout;
+        let deadline = limit.map_or(deadline, |limit| limit.min(deadline));
         let sent = self.send(format!("{request}\n").as_bytes(), deadline);
         let why = match sent.and_then(|()| self.receive(deadline)) {
             Ok(()) => match parse_untyped(trimmed(&self.line)) {

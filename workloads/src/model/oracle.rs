@@ -102,8 +102,12 @@ pub(super) struct Oracle {
     bytes: usize,
     /// The number of steps that the program has answered.
     pub(super) asked: u64,
-    /// When the search must end. It rarely looks at the clock itself, because built-in steps take nanoseconds.
+    /// The time that they took.
+    pub(super) waited: Duration,
+    /// When the program is stopped, even in the middle of a step.
     pub(super) deadline: Option<Instant>,
+    /// Whether that is why it has failed.
+    is_late: bool,
 }
 
 impl Oracle {
@@ -116,7 +120,9 @@ impl Oracle {
             answers: HashMap::new(),
             bytes: 0,
             asked: 0,
+            waited: Duration::ZERO,
             deadline: None,
+            is_late: false,
         }
     }
 
@@ -139,22 +145,13 @@ impl Oracle {
         }
     }
 
-    /// Why the program's answers cannot be trusted.
-    pub(super) fn failure(&self) -> Option<&String> {
-        self.running.as_ref().err()
-    }
-
     /// The outcomes of an operation in a state.
     pub(super) fn step(&mut self, state: &Json, question: &Question) -> &[Outcome] {
         let state = if question.kind == Kind::Overwrites { &self.initial } else { state };
         let key = (state.clone(), question.clone());
         let known = self.answers.get(&key).map(Vec::len);
-        let may_be_slow = self.running.is_ok() && known.is_none_or(|outcomes| outcomes > FEW_OUTCOMES);
-        if may_be_slow && self.deadline.is_some_and(|deadline| Instant::now() > deadline) {
-            let asked = self.asked;
-            self.running = Err(format!(
-                "had answered {asked} steps when the time was up; check again with a longer `--time-limit`"
-            ));
+        if self.running.is_ok() && known.is_some_and(|outcomes| outcomes > FEW_OUTCOMES) {
+            self.stop_if_late();
         }
         if known.is_none() {
             let Some(outcomes) = self.ask(&key.0, question) else { return &[] };
@@ -172,9 +169,25 @@ impl Oracle {
         if self.running.is_ok() { &self.answers[&key] } else { &[] }
     }
 
+    fn stop_if_late(&mut self) -> bool {
+        self.is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
+        if self.is_late {
+            let asked = self.asked;
+            self.running = Err(format!(
+                "had answered {asked} steps when the time was up; check again with a longer `--time-limit`"
+            ));
+        }
+        self.is_late
+    }
+
     fn ask(&mut self, state: &Json, question: &Question) -> Option<Vec<Outcome>> {
         let request = request(state, question);
-        let answer = self.running.as_mut().ok()?.ask(&request);
+        let began = Instant::now();
+        let answer = self.running.as_mut().ok()?.ask_until(&request, self.deadline);
+        self.waited += began.elapsed();
+        if answer.is_err() && self.stop_if_late() {
+            return None;
+        }
         self.asked += 1;
         let outcomes = answer.and_then(|answer| {
             let wrong =
@@ -194,9 +207,19 @@ impl Oracle {
         outcomes.map_err(|why| self.running = Err(why)).ok()
     }
 
-    /// Repeats up to this many requests within this time, those of overwrites in two other states, and fails if an
-    /// answer differs.
-    pub(super) fn verify(&mut self, most: usize, time: Duration) {
+    /// Repeats up to this many requests, for this time or until the deadline. An error says why the program's answers
+    /// cannot be trusted.
+    pub(super) fn verify(&mut self, most: usize, time: Duration) -> Result<(), String> {
+        self.running.as_ref().map_err(String::clone)?;
+        self.repeat(most, time);
+        match &self.running {
+            Err(why) if !self.is_late => Err(why.clone()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Asks again, for overwrites in two other states, and fails if an answer differs.
+    fn repeat(&mut self, most: usize, time: Duration) {
         let (began, mut other) = (Instant::now(), self.initial.clone());
         let answers = std::mem::take(&mut self.answers).into_iter().take(most);
         for ((state, question), before) in answers.take_while(|_| began.elapsed() < time) {

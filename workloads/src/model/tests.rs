@@ -125,6 +125,13 @@ fn a_result_may_have_any_fields() {
     assert_eq!(check(coin(answer), &[look]).verdict, Verdict::Valid);
 }
 
+fn check_within(time_ms: u64, mut program: Program, lines: &[Line]) -> Finding {
+    program.timeout = Duration::from_secs(60);
+    let options =
+        Options { budget: Budget { time_ms, shrink_ms: 0, ..Budget::default() }, ..Options::default() };
+    checked(&*with_reads(program, &options, Vec::new()), &in_sequence(lines))
+}
+
 #[test]
 fn the_time_limit_ends_a_slow_model() {
     let mut checker =
@@ -133,6 +140,26 @@ fn the_time_limit_ends_a_slow_model() {
     let tosses: Vec<_> = (0..20).map(|n| toss("ok", json!(n))).collect();
     let finding = checked(&*checker, &in_sequence(&tosses));
     assert!(finding.verdict == Verdict::Unknown && finding.summary.contains("--time-limit"), "{finding:?}");
+}
+
+#[test]
+fn the_time_limit_interrupts_a_step() {
+    for declared in ["", r#"*init*) echo '{"state":0,"overwrites":["toss"]}' ;;"#] {
+        let finding = check_within(500, coin(&format!("{declared} *toss*) ;;")), &[toss("ok", Value::Null)]);
+        let is_late = ["--time-limit", "out of time"].iter().any(|words| finding.summary.contains(words));
+        assert!(finding.verdict == Verdict::Unknown && is_late, "{finding:?}");
+    }
+}
+
+#[test]
+fn a_repetition_that_the_deadline_ends_is_no_failure() {
+    use ordeal_core::Model;
+    let model = Asking::new(Vec::new());
+    *model.oracle() = Oracle::start(&coin(""));
+    model.step(&model.init(), &model.call_of("toss", &Value::Null, None));
+    let mut oracle = model.oracle();
+    oracle.deadline = Some(Instant::now());
+    assert_eq!((oracle.verify(REPEATED, REPETITION), oracle.asked), (Ok(()), 1));
 }
 
 #[test]
