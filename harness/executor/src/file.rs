@@ -61,17 +61,22 @@ fn is_pipe(path: &Path) -> bool {
 }
 
 fn open_copying(path: &Path, options: &ReadOptions, copy: PipeCopy) -> Result<(Reader, Reading)> {
-    let (bytes, all): (Box<dyn Read>, _) = match is_input(path) {
-        true => (Box::new(stdin().lock()), None),
+    let (bytes, all, file): (Box<dyn Read>, _, _) = match is_input(path) {
+        true => (Box::new(stdin().lock()), None, None),
         false => {
             let file = File::open(path).map_err(unusable(path))?;
             let length = file.metadata().ok().filter(Metadata::is_file).map(|metadata| metadata.len());
-            (Box::new(file), length)
+            let again = file.try_clone().ok();
+            (Box::new(file), length, again)
         }
     };
     let reading = Reading { all, ..Reading::default() };
     let bytes = Box::new(Counting { bytes, read: Arc::clone(&reading.read), copy });
-    Ok((or_usage(path, Reader::open(bytes, options))?, reading))
+    let mut reader = or_usage(path, Reader::open(bytes, options))?;
+    if let Some(file) = file {
+        reader = ordeal_formats::internal::with_file(reader, file, Arc::clone(&reading.read));
+    }
+    Ok((reader, reading))
 }
 
 struct Counting {

@@ -3,16 +3,19 @@
 
 use std::collections::VecDeque;
 use std::num::NonZero;
+use std::ops::Range;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, Scope};
 
 use ordeal_core::Event;
 
+use crate::compressed::CHUNK_BYTES;
 use crate::conventions::Conventions;
 use crate::json::Why;
 use crate::lines::{Lines, excerpt};
 use crate::names::Names;
 use crate::pairs::{Pairs, empty_event};
+use crate::pieces::Pieces;
 use crate::quick::{Packed, Unpacked};
 use crate::sink::Sink;
 use crate::source::{Block, Source, unreadable};
@@ -26,6 +29,8 @@ const BLOCKS_EACH: usize = 6;
 #[derive(Default)]
 struct Parsed {
     block: Block,
+    /// Where the lines are instead, if the file is read in [`Pieces`].
+    piece: Range<u64>,
     /// One for each line; `None` if it is not as Ordeal writes it.
     packed: Vec<Option<Packed>>,
     unpacked: Vec<Unpacked>,
@@ -43,7 +48,7 @@ struct Parsed {
 pub(crate) struct Events {
     lines: Lines,
     conventions: Conventions,
-    names: Names,
+    parser: Parser,
     /// Memory to reuse.
     spare: Parsed,
 }
@@ -51,7 +56,7 @@ pub(crate) struct Events {
 impl Events {
     /// Parses and passes on the next block, and returns it.
     pub(crate) fn take_block(&mut self, block: Block, pairs: &mut Pairs<'_, '_>) -> Result<Block, ReadError> {
-        let mut parsed = parse_block(Parsed { block, ..std::mem::take(&mut self.spare) }, &mut self.names);
+        let mut parsed = self.parser.parse(Parsed { block, ..std::mem::take(&mut self.spare) }, None);
         self.take(&mut parsed, pairs)?;
         self.spare = parsed;
         Ok(std::mem::take(&mut self.spare.block))
@@ -65,6 +70,9 @@ impl Events {
             lines.count += 1;
             let (line, mut is_final) = (lines.count, false);
             if let Some(packed) = packed {
+                if conventions.is_idle() && pairs.take_usual(packed, event) {
+                    continue;
+                }
                 packed.unpack(event, &mut unpacked);
             } else {
                 let Some(other) = others.next().flatten() else { continue };
@@ -95,14 +103,22 @@ impl Events {
 }
 
 /// Reads a file.
-pub(crate) fn read(source: &mut Source, sink: &mut Sink<'_>) -> Result<Lines, ReadError> {
+pub(crate) fn read(
+    source: &mut Source,
+    pieces: Option<&Pieces>,
+    sink: &mut Sink<'_>,
+) -> Result<Lines, ReadError> {
     let (mut pairs, mut events) = (Pairs::by_time(sink), Events::default());
-    read_events(source, &mut events, &mut pairs)?;
+    read_events(Blocks { source, pieces, offset: 0, unreadable: None }, &mut events, &mut pairs)?;
     events.finish(pairs)
 }
 
-fn read_events(source: &mut Source, events: &mut Events, pairs: &mut Pairs<'_, '_>) -> Result<(), ReadError> {
-    let mut blocks = Blocks { source, unreadable: None };
+fn read_events(
+    mut blocks: Blocks<'_>,
+    events: &mut Events,
+    pairs: &mut Pairs<'_, '_>,
+) -> Result<(), ReadError> {
+    let pieces = blocks.pieces;
     let Some(first) = blocks.next(Parsed::default()) else { return blocks.end(events) };
     let threads = match blocks.source.is_at_end() {
         true => 0,
@@ -111,10 +127,10 @@ fn read_events(source: &mut Source, events: &mut Events, pairs: &mut Pairs<'_, '
     thread::scope(|scope| {
         // There are fewer if the system cannot start more threads.
         let workers: Vec<Worker> =
-            (0..threads.min(THREADS_MAX)).map_while(|_| Worker::start(scope)).collect();
-        let (here, mut names) = (workers.len(), Names::default());
+            (0..threads.min(THREADS_MAX)).map_while(|_| Worker::start(scope, pieces)).collect();
+        let (here, mut parser) = (workers.len(), Parser::default());
         // Blocks in order: the thread that parses each, and the result.
-        let mut queue = VecDeque::from([(here, Some(parse_block(first, &mut names)))]);
+        let mut queue = VecDeque::from([(here, Some(parser.parse(first, pieces)))]);
         // Memory to reuse, by the thread that used it.
         let mut spare: Vec<Vec<Parsed>> = (0..=here).map(|_| Vec::new()).collect();
         loop {
@@ -141,7 +157,7 @@ fn read_events(source: &mut Source, events: &mut Events, pairs: &mut Pairs<'_, '
             if queue.iter().all(|block| block.0 != here)
                 && let Some(block) = blocks.next(spare[here].pop().unwrap_or_default())
             {
-                queue.push_back((here, Some(parse_block(block, &mut names))));
+                queue.push_back((here, Some(parser.parse(block, pieces))));
                 continue;
             }
             let Some((by, ready)) = queue.front_mut() else { return Ok(()) };
@@ -155,6 +171,9 @@ fn read_events(source: &mut Source, events: &mut Events, pairs: &mut Pairs<'_, '
 /// The blocks of a file.
 struct Blocks<'s> {
     source: &'s mut Source,
+    pieces: Option<&'s Pieces>,
+    /// Where the next piece starts.
+    offset: u64,
     /// Why there are no more. Reported after everything that was read before.
     unreadable: Option<ReadError>,
 }
@@ -162,6 +181,11 @@ struct Blocks<'s> {
 impl Blocks<'_> {
     /// The next block, in the memory of an old one.
     fn next(&mut self, mut used: Parsed) -> Option<Parsed> {
+        if let Some(pieces) = self.pieces {
+            used.piece = self.offset..self.offset + CHUNK_BYTES as u64;
+            self.offset = used.piece.end;
+            return (used.piece.start < pieces.length).then_some(used);
+        }
         if self.unreadable.is_some() {
             return None;
         }
@@ -185,13 +209,13 @@ struct Worker {
 
 impl Worker {
     /// `None` if no more threads can be started.
-    fn start<'s>(scope: &'s Scope<'s, '_>) -> Option<Worker> {
+    fn start<'s>(scope: &'s Scope<'s, '_>, pieces: Option<&'s Pieces>) -> Option<Worker> {
         let (blocks, incoming) = sync_channel::<Parsed>(BLOCKS_EACH);
         let (outgoing, parsed) = sync_channel(BLOCKS_EACH);
         let work = move || {
-            let mut names = Names::default();
+            let mut parser = Parser::default();
             for block in incoming {
-                if outgoing.send(parse_block(block, &mut names)).is_err() {
+                if outgoing.send(parser.parse(block, pieces)).is_err() {
                     return;
                 }
             }
@@ -201,30 +225,50 @@ impl Worker {
     }
 }
 
-fn parse_block(mut parsed: Parsed, names: &mut Names) -> Parsed {
-    let Parsed { block, packed, unpacked, others, bad, text } = &mut parsed;
-    packed.clear();
-    unpacked.clear();
-    let mut bytes = block.bytes();
-    while !bytes.is_empty() {
-        if let Some((event, length)) = quick::event(bytes, names, unpacked) {
-            packed.push(Some(event));
-            bytes = &bytes[length..];
-            continue;
-        }
-        let end = memchr::memchr(b'\n', bytes);
-        let line = &bytes[..end.unwrap_or(bytes.len())];
-        match parse_line(line) {
-            Ok(event) => others.push(event),
-            Err(why) => {
-                (*bad, *text) = (Some((why, end.is_some())), excerpt(&String::from_utf8_lossy(line)));
-                break;
+/// What a thread keeps from one block to the next.
+#[derive(Default)]
+struct Parser {
+    names: Names,
+    buffer: Vec<u8>,
+}
+
+impl Parser {
+    fn parse(&mut self, mut parsed: Parsed, pieces: Option<&Pieces>) -> Parsed {
+        let Parser { names, buffer } = self;
+        let Parsed { block, piece, packed, unpacked, others, bad, text } = &mut parsed;
+        packed.clear();
+        unpacked.clear();
+        let mut bytes: &[u8] = match pieces.map(|pieces| pieces.lines(piece.clone(), buffer)) {
+            None => block.bytes(),
+            Some(Ok(lines)) => lines,
+            Some(Err(e)) => {
+                *bad = Some((format!("cannot be read: {e}"), true));
+                &[]
             }
+        };
+        while !bytes.is_empty() {
+            // Written in place: copying an event that was just written field by field stalls the processor.
+            let at = packed.len();
+            packed.push(None);
+            if let Some(length) = quick::event(bytes, names, unpacked, &mut packed[at]) {
+                bytes = &bytes[length..];
+                continue;
+            }
+            packed.pop();
+            let end = memchr::memchr(b'\n', bytes);
+            let line = &bytes[..end.unwrap_or(bytes.len())];
+            match parse_line(line) {
+                Ok(event) => others.push(event),
+                Err(why) => {
+                    (*bad, *text) = (Some((why, end.is_some())), excerpt(&String::from_utf8_lossy(line)));
+                    break;
+                }
+            }
+            packed.push(None);
+            bytes = bytes.get(line.len() + 1..).unwrap_or_default();
         }
-        packed.push(None);
-        bytes = bytes.get(line.len() + 1..).unwrap_or_default();
+        parsed
     }
-    parsed
 }
 
 /// Parses a line in any valid form. A blank one is no event.
@@ -234,4 +278,47 @@ fn parse_line(line: &[u8]) -> Result<Option<(Event, bool)>, Why> {
         return Ok(None);
     }
     ours::parse(line.strip_suffix('\r').unwrap_or(line)).map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::Rng;
+
+    use crate::{Format, ReadOptions, Reader};
+
+    fn read(text: String) -> (Vec<String>, Result<crate::Summary, String>) {
+        let options = ReadOptions { format: Some(Format::Ordeal), ..ReadOptions::default() };
+        let reader = Reader::open(Box::new(std::io::Cursor::new(text)), &options).unwrap();
+        let mut items = Vec::new();
+        let summary = reader.read(&mut |item| items.push(format!("{item:?}")));
+        (items, summary.map_err(|e| e.to_string()))
+    }
+
+    /// Lines that end in a space take none of the shortcuts.
+    #[test]
+    fn shortcuts_change_no_operation_and_no_error() {
+        let mut accepted = 0;
+        for seed in 0..2_000 {
+            let mut rng = Rng::new(seed);
+            let mut is_running = [false; 4];
+            let line = |n: u64| {
+                let client = if rng.chance(0.02) { 3 } else { rng.below(3) as usize };
+                let process = ["0", "1", "2", "\"c2\""][client];
+                is_running[client] ^= rng.chance(0.99);
+                let kind = if is_running[client] { "invoke" } else { *rng.pick(&["ok", "fail", "info"]) };
+                let f = if rng.chance(0.02) { *rng.pick(&["", "write"]) } else { "cas" };
+                let value = *rng.pick(&["null", "7", "[1,2]", "[null,null]", "\"a\""]);
+                let value = if rng.chance(0.02) { r#"[["w",1,2]]"# } else { value };
+                let [index, time, key] = [n, n / 2, 1].map(|usual| if rng.chance(0.01) { 2 } else { usual });
+                format!(
+                    r#"{{"index":{index},"time":{time},"process":{process},"type":"{kind}","f":"{f}","value":{value},"key":{key}}}"#
+                ) + "\n"
+            };
+            let text: String = (0..20).map(line).collect();
+            let expected = read(text.replace('\n', " \n"));
+            assert_eq!(read(text), expected, "seed {seed}");
+            accepted += usize::from(expected.1.is_ok());
+        }
+        assert!((400..1_600).contains(&accepted), "{accepted}");
+    }
 }

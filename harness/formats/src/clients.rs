@@ -29,10 +29,15 @@ impl Clients {
     #[inline(always)]
     pub(crate) fn number(&mut self, process: &mut Process, kind: EventKind) -> Result<(), String> {
         match process {
-            Process::Client(number) if self.taken.is_empty() => self.note_numbered(*number),
+            Process::Client(number) if self.are_numbered() => self.note_numbered(*number),
             _ => return self.number_among_names(process, kind),
         }
         Ok(())
+    }
+
+    /// Whether all clients keep the numbers that they have in the file.
+    pub(crate) fn are_numbered(&self) -> bool {
+        self.taken.is_empty()
     }
 
     fn note_numbered(&mut self, number: u64) {

@@ -20,6 +20,11 @@ pub(crate) struct Conventions {
 }
 
 impl Conventions {
+    /// Whether events with a function and no list of steps stay as they are, unless they are marked as final.
+    pub(crate) fn is_idle(&self) -> bool {
+        !(self.is_final || self.has_transactions)
+    }
+
     /// Rewrites an event before it is paired. Its `f` is empty if the file has none.
     #[inline(always)]
     pub(crate) fn apply(
@@ -28,11 +33,7 @@ impl Conventions {
         is_final: bool,
         pairs: &mut Pairs<'_, '_>,
     ) -> Result<(), Why> {
-        let is_usual = !(is_final
-            || self.is_final
-            || self.has_transactions
-            || event.f.is_empty()
-            || event.value.is_array());
+        let is_usual = self.is_idle() && !(is_final || event.f.is_empty() || event.value.is_array());
         if is_usual { Ok(()) } else { self.rewrite(event, is_final, pairs) }
     }
 

@@ -34,6 +34,7 @@ mod newlines;
 mod number;
 mod ours;
 mod pairs;
+mod pieces;
 mod quick;
 mod raw;
 mod reader;
@@ -58,5 +59,6 @@ pub use sink::Item;
 /// What only Ordeal's own crates share. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::reader::with_file;
     pub use crate::stamp::compact_utc;
 }

@@ -114,9 +114,10 @@ mod tests {
             }
             let Ok(line) = std::str::from_utf8(&line) else { continue };
             let mut others = Vec::new();
-            if let Some((packed, _)) = quick::event(format!("{line}\n").as_bytes(), &mut names, &mut others) {
+            let mut packed = None;
+            if quick::event(format!("{line}\n").as_bytes(), &mut names, &mut others, &mut packed).is_some() {
                 let mut quick = crate::pairs::empty_event();
-                packed.unpack(&mut quick, &mut others.iter_mut());
+                packed.unwrap().unpack(&mut quick, &mut others.iter_mut());
                 assert_eq!(Ok((quick, false)), parse(line), "{line}");
                 quickly += 1;
             }

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::ReadError;
 use crate::clients::Clients;
+use crate::quick::Packed;
 use crate::sink::{Indices, Sink};
 
 /// What determines the position of events in real time.
@@ -200,9 +201,7 @@ impl<'s, 't> Pairs<'s, 't> {
         }
         // In other formats many events have no time stamp.
         if event.time > 0 || !by_file {
-            let counts = &mut self.sink.counts;
-            counts.time_ns_min = Some(counts.time_ns_min.map_or(event.time, |first| first.min(event.time)));
-            counts.time_ns_max = counts.time_ns_max.max(event.time);
+            self.sink.counts.note_time(event.time);
         }
         let place = before.unwrap_or(self.sink.counts.events);
         let position = by_file.then_some(place);
@@ -215,6 +214,43 @@ impl<'s, 't> Pairs<'s, 't> {
                 if stamped { self.decide(Clock::Stamps) } else { Ok(()) }
             }
         }
+    }
+
+    /// A shortcut for [`Pairs::event`], which unpacks an invocation where it is kept, and a completion into `spare`.
+    /// Returns `false`, and does nothing, if the event is new in any way or might be wrong.
+    #[inline(always)]
+    pub(crate) fn take_usual(&mut self, packed: &Packed, spare: &mut Event) -> bool {
+        let Some(open) = self.open.small.get_mut(packed.process as usize) else { return false };
+        if !(matches!(self.clock, Clock::Stamps) && self.clients.are_numbered() && packed.is_whole()) {
+            return false;
+        }
+        // The parser reads no time as large as `TIME_NS_MAX`.
+        let position = 2 * packed.time;
+        if packed.kind == EventKind::Invoke {
+            let Some(&at) = self.free.last() else { return false };
+            if open.is_some() || !self.indices.insert_next(packed.index) {
+                return false;
+            }
+            *open = self.free.pop();
+            let begun = &mut self.begun[at as usize];
+            begun.call = position;
+            packed.unpack(&mut begun.invoke, &mut std::iter::empty());
+            self.sink.event(&begun.invoke, None);
+        } else {
+            let Some(at) = *open else { return false };
+            let OpenOperation { invoke, call } = &self.begun[at as usize];
+            if !packed.completes(invoke) || !self.indices.insert_next(packed.index) {
+                return false;
+            }
+            *open = None;
+            self.free.push(at);
+            packed.unpack(spare, &mut std::iter::empty());
+            self.sink.event(spare, None);
+            let ret = if packed.kind == EventKind::Info { Operation::OPEN } else { position + 1 };
+            self.sink.operation(&Operation { invoke, complete: Some(spare), call: *call, ret });
+        }
+        self.sink.counts.note_time(packed.time);
+        true
     }
 
     fn decide(&mut self, clock: Clock) -> Result<(), ReadError> {

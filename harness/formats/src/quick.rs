@@ -19,15 +19,15 @@ const NULL: u64 = u64::MAX;
 /// An event without the parts that need memory of their own.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Packed {
-    index: u64,
-    time: u64,
+    pub(crate) index: u64,
+    pub(crate) time: u64,
     /// The value, or both of a pair.
     numbers: [u64; 2],
     key: u64,
     f: Name,
     node: Option<Name>,
-    process: u32,
-    kind: EventKind,
+    pub(crate) process: u32,
+    pub(crate) kind: EventKind,
     is_pair: bool,
     has_rest: bool,
 }
@@ -41,6 +41,18 @@ pub(crate) struct Unpacked {
 }
 
 impl Packed {
+    /// Whether it has a function, and no other parts.
+    pub(crate) fn is_whole(&self) -> bool {
+        !self.has_rest && !self.f.is_empty()
+    }
+
+    /// Whether it certainly has the function and the key of this invocation, and is not earlier.
+    #[inline(always)]
+    pub(crate) fn completes(&self, invoke: &Event) -> bool {
+        let has_key = self.key == NULL || matches!(invoke.key, Some(Key::Int(key)) if key == self.key as i64);
+        std::ptr::eq::<str>(*self.f, &*invoke.f) && has_key && self.time >= invoke.time
+    }
+
     /// Overwrites an event. `others`: what the parser has added for this line and the later ones.
     #[inline(always)]
     pub(crate) fn unpack<'o>(&self, event: &mut Event, others: &mut impl Iterator<Item = &'o mut Unpacked>) {
@@ -50,14 +62,14 @@ impl Packed {
         (event.key, event.error) = ((self.key != NULL).then_some(Key::Int(self.key as i64)), None);
         let value = |number: u64| if number == NULL { Value::Null } else { Value::from(number) };
         match &mut event.value {
+            // This saves a call to drop it.
+            old if !self.is_pair && !(old.is_string() | old.is_array() | old.is_object()) => {
+                std::mem::forget(std::mem::replace(old, value(self.numbers[0])));
+            }
             Value::Array(pair) if self.is_pair && pair.len() == 2 => {
                 (pair[0], pair[1]) = (value(self.numbers[0]), value(self.numbers[1]));
             }
             old if self.is_pair => *old = Value::Array(self.numbers.map(value).into()),
-            // This saves a call to drop it.
-            old @ (Value::Null | Value::Number(_)) => {
-                std::mem::forget(std::mem::replace(old, value(self.numbers[0])));
-            }
             old => *old = value(self.numbers[0]),
         }
         if let Some(rest) = self.has_rest.then(|| others.next()).flatten() {
@@ -70,17 +82,22 @@ impl Packed {
     }
 }
 
-/// The event of the line at the start of `bytes`, and the length of that line with its newline. `None` says nothing about
-/// the line: the JSON parser decides.
+/// Puts the event of the line at the start of `bytes` into `out`, and returns the length of that line with its newline.
+/// `None` says nothing about the line or `out`: the JSON parser decides.
 #[inline(always)]
-pub(crate) fn event(bytes: &[u8], names: &mut Names, others: &mut Vec<Unpacked>) -> Option<(Packed, usize)> {
+pub(crate) fn event(
+    bytes: &[u8],
+    names: &mut Names,
+    others: &mut Vec<Unpacked>,
+    out: &mut Option<Packed>,
+) -> Option<usize> {
     let rest = &mut Rest(bytes);
     rest.skip(br#"{"index":"#)?;
     let index = rest.number()?;
     rest.skip(br#","time":"#)?;
     let time = rest.number()?;
     rest.skip(br#","process":"#)?;
-    let process = rest.number()?.try_into().ok()?;
+    let process = rest.small_number()?.try_into().ok()?;
     let kind = if rest.skip(br#","type":"invoke","f":""#).is_some() {
         EventKind::Invoke
     } else if rest.skip(br#","type":"ok","f":""#).is_some() {
@@ -94,14 +111,26 @@ pub(crate) fn event(bytes: &[u8], names: &mut Names, others: &mut Vec<Unpacked>)
     let f = rest.name(names)?;
     rest.skip(br#","value":"#)?;
     let (numbers, key, node) = ([NULL; 2], NULL, None);
-    let mut packed =
-        Packed { index, time, numbers, key, f, node, process, kind, is_pair: false, has_rest: false };
+    let packed = out.insert(Packed {
+        index,
+        time,
+        numbers,
+        key,
+        f,
+        node,
+        process,
+        kind,
+        is_pair: false,
+        has_rest: false,
+    });
     let before = *rest;
-    if rest.numbers(&mut packed).is_none() || rest.end(&mut packed, names, None).is_none() {
-        *rest = before;
-        others.push(rest.unusual(&mut packed, names)?);
+    if rest.numbers(packed).is_none() || rest.end(packed, names, None).is_none() {
+        // Only copies go to functions that are not inlined, so that `rest` stays in registers.
+        let mut again = before;
+        others.push(again.unusual(packed, names)?);
+        *rest = again;
     }
-    Some((packed, bytes.len() - rest.0.len()))
+    Some(bytes.len() - rest.0.len())
 }
 
 fn owned(text: &[u8]) -> Option<String> {
@@ -116,13 +145,24 @@ const ONES: u64 = 0x0101_0101_0101_0101;
 const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
 const POWERS: [u64; 8] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000];
 
+/// The least number of each length: a smaller one has a leading zero.
+const LEAST: [u64; 16] = {
+    let mut least = [0; 16];
+    let mut length = 2;
+    while length < least.len() {
+        least[length] = 10_u64.pow(length as u32 - 1);
+        length += 1;
+    }
+    least
+};
+
 /// The number made of eight digits, the first of which is in the lowest byte.
 #[inline(always)]
 fn eight_digits(digits: u64) -> u64 {
     // Pairs, then fours, then all.
-    let pairs = digits.wrapping_mul(10).wrapping_add(digits >> 8) & 0x00ff_00ff_00ff_00ff;
-    let fours = pairs.wrapping_mul(100).wrapping_add(pairs >> 16) & 0x0000_ffff_0000_ffff;
-    fours.wrapping_mul(10_000).wrapping_add(fours >> 32) & 0xffff_ffff
+    let pairs = (digits.wrapping_mul((10 << 8) + 1) >> 8) & 0x00ff_00ff_00ff_00ff;
+    let fours = (pairs.wrapping_mul((100 << 16) + 1) >> 16) & 0x0000_ffff_0000_ffff;
+    fours.wrapping_mul((10_000 << 32) + 1) >> 32
 }
 
 /// How many of these bytes, less '0', are digits before the first that is not.
@@ -137,6 +177,16 @@ fn digits_in(word: u64) -> usize {
 fn leading(word: u64, count: usize) -> u64 {
     // Moves them to the end, after zeros.
     eight_digits(word << (64 - 8 * count))
+}
+
+/// The number at the start of these bytes, and its length.
+#[cold]
+fn digit_by_digit(bytes: &[u8]) -> Option<(u64, usize)> {
+    let digits = bytes.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let is_plain = (1..=DIGITS_MAX).contains(&digits) && (bytes[0] != b'0' || digits == 1);
+    is_plain.then(|| {
+        (bytes[..digits].iter().fold(0, |number, digit| 10 * number + u64::from(digit - b'0')), digits)
+    })
 }
 
 /// The unread rest of a line, and the lines after it.
@@ -168,19 +218,29 @@ impl<'l> Rest<'l> {
                 _ => return self.any_number(),
             };
             self.0 = &begin[count..];
-            return (begin[0] != b'0' || count == 1).then_some(number);
+            return (number >= LEAST[count]).then_some(number);
         }
         self.any_number()
     }
 
+    /// The same, faster if it has one or two digits.
+    #[inline(always)]
+    fn small_number(&mut self) -> Option<u64> {
+        let [first, second, third] = self.0.first_chunk::<3>()?.map(|byte| u64::from(byte ^ b'0'));
+        let has_two = second <= 9;
+        if (first > 9) | (third <= 9) | (has_two & (first == 0)) {
+            return self.number();
+        }
+        self.0 = &self.0[1 + usize::from(has_two)..];
+        Some(std::hint::select_unpredictable(has_two, 10 * first + second, first))
+    }
+
     /// The same, for long numbers and at the end of a block.
-    #[cold]
+    #[inline(always)]
     fn any_number(&mut self) -> Option<u64> {
-        let digits = self.0.iter().take_while(|byte| byte.is_ascii_digit()).count();
-        let (number, rest) = self.0.split_at(digits);
-        let is_plain = (1..=DIGITS_MAX).contains(&digits) && (number[0] != b'0' || digits == 1);
-        self.0 = rest;
-        is_plain.then(|| number.iter().fold(0, |number, digit| 10 * number + u64::from(digit - b'0')))
+        let (number, digits) = digit_by_digit(self.0)?;
+        self.0 = &self.0[digits..];
+        Some(number)
     }
 
     /// Reads text up to its closing quotation mark, if it has no escapes.
@@ -246,7 +306,7 @@ impl<'l> Rest<'l> {
             Some(()) if self.skip(b"\"").is_some() => {
                 unpacked.as_mut()?.key = Some(Key::Text(owned(self.text()?)?));
             }
-            Some(()) => packed.key = self.number()?,
+            Some(()) => packed.key = self.small_number()?,
         }
         if self.skip(br#","node":""#).is_some() {
             packed.node = Some(self.name(names)?);
@@ -285,6 +345,7 @@ mod tests {
                 let text = format!("{}{behind}", &digits[..length]);
                 let mut rest = Rest(text.as_bytes());
                 let expected = digits[..length].parse().ok().filter(|_| length <= DIGITS_MAX);
+                assert_eq!({ rest }.small_number(), expected, "{text}");
                 assert_eq!(rest.number(), expected, "{text}");
                 assert!(expected.is_none() || rest.0 == behind.as_bytes(), "{text}");
             }
@@ -298,6 +359,7 @@ mod tests {
             "\u{e9}1     ",
             "",
         ] {
+            assert_eq!(Rest(no_number.as_bytes()).small_number(), None, "{no_number}");
             assert_eq!(Rest(no_number.as_bytes()).number(), None, "{no_number}");
         }
         assert_eq!((Rest(b"0,\"key\":").number(), Rest(b"17").number()), (Some(0), Some(17)));
@@ -315,9 +377,10 @@ mod tests {
             let line =
                 format!(r#"{{"index":1,"time":2,"process":3,"type":"ok","f":"cas","value":{value}{end}}}"#);
             let mut others = Vec::new();
-            let (packed, length) =
-                event(format!("{line}\nmore").as_bytes(), &mut names, &mut others).unwrap();
-            packed.unpack(&mut read, &mut others.iter_mut());
+            let mut packed = None;
+            let length =
+                event(format!("{line}\nmore").as_bytes(), &mut names, &mut others, &mut packed).unwrap();
+            packed.unwrap().unpack(&mut read, &mut others.iter_mut());
             assert_eq!((&read, length), (&serde_json::from_str::<Event>(&line).unwrap(), line.len() + 1));
         }
     }

@@ -1,11 +1,15 @@
 //! Opens a file, detects its format, and reads it.
 
+use std::fs::File;
 use std::io::Read;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use ordeal_core::{Event, History};
 use serde_json::Value;
 
 use crate::lines::Lines;
+use crate::pieces::Pieces;
 use crate::sink::{Counts, Item, Sink};
 use crate::source::Source;
 use crate::{Format, ReadError, ahead, awdit, detect, etcd_log, fastlin, interval, jepsen, jepsen_text};
@@ -89,6 +93,14 @@ pub struct Reader {
     independent: bool,
     is_own: bool,
     keeps_floats: bool,
+    pieces: Option<Pieces>,
+}
+
+/// Gives a reader the file from which its bytes come, so that several threads can read it. If they do, they set
+/// `progress` to the number of bytes read.
+pub fn with_file(mut reader: Reader, file: File, progress: Arc<AtomicU64>) -> Reader {
+    let pieces = reader.source.look(0).ok().and_then(|beginning| Pieces::of(file, beginning, progress));
+    Reader { pieces, ..reader }
 }
 
 impl Reader {
@@ -104,7 +116,15 @@ impl Reader {
             format = Format::JepsenJson;
         }
         let is_own = detect::is_own(&mut source)?;
-        Ok(Reader { source, format, model, independent: options.independent, is_own, keeps_floats: false })
+        Ok(Reader {
+            source,
+            format,
+            model,
+            independent: options.independent,
+            is_own,
+            keeps_floats: false,
+            pieces: None,
+        })
     }
 
     /// Keeps `45.0` apart from `45` in EDN, as Clojure does.
@@ -157,11 +177,11 @@ impl Reader {
     }
 
     fn run(self, mut sink: Sink<'_>) -> Result<Summary, ReadError> {
-        let Reader { mut source, format, model, independent, keeps_floats, .. } = self;
+        let Reader { mut source, format, model, independent, keeps_floats, pieces, .. } = self;
         sink.converts_floats =
             !keeps_floats && matches!(format, Format::JepsenEdn | Format::JepsenText | Format::PorcupineKv);
         let lines = match format {
-            Format::Ordeal => ahead::read(&mut source, &mut sink),
+            Format::Ordeal => ahead::read(&mut source, pieces.as_ref(), &mut sink),
             Format::JepsenEdn | Format::PorcupineKv => jepsen::read_edn(source, &mut sink, independent),
             Format::JepsenJson => jepsen::read_json(source, &mut sink, independent),
             Format::JepsenText => jepsen_text::read(source, &mut sink, independent),

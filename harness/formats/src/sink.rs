@@ -40,12 +40,21 @@ pub(crate) struct Counts {
     pub(crate) time_ns_max: u64,
 }
 
+impl Counts {
+    #[inline]
+    pub(crate) fn note_time(&mut self, time_ns: u64) {
+        self.time_ns_min = Some(self.time_ns_min.map_or(time_ns, |first| first.min(time_ns)));
+        self.time_ns_max = self.time_ns_max.max(time_ns);
+    }
+}
+
 impl<'t> Sink<'t> {
     pub(crate) fn new(take: &'t mut dyn FnMut(Item<'_>), event: Option<&'t mut TakeEvent<'t>>) -> Self {
         Sink { take, event, counts: Counts::default(), converts_floats: false }
     }
 
     /// Counts an event, and passes it on in the order of the file.
+    #[inline]
     pub(crate) fn event(&mut self, event: &Event, position: Option<u64>) {
         self.counts.events += 1;
         if let Some(take) = &mut self.event {
@@ -59,6 +68,7 @@ impl<'t> Sink<'t> {
     }
 
     /// Passes on an operation.
+    #[inline]
     pub(crate) fn operation(&mut self, operation: &Operation<'_>) {
         match operation.kind() {
             EventKind::Ok => self.counts.ok += 1,
@@ -91,13 +101,19 @@ impl Indices {
     /// If it appeared before.
     #[inline(always)]
     pub(crate) fn insert(&mut self, index: u64, line: u64) -> Result<(), ReadError> {
+        if self.insert_next(index) { Ok(()) } else { self.insert_anywhere(index, line) }
+    }
+
+    /// Records an index if it continues the only range.
+    #[inline(always)]
+    pub(crate) fn insert_next(&mut self, index: u64) -> bool {
         match &mut self.newest {
             // No other range starts right after this one, or the two would be one.
             Some((_, last)) if last.checked_add(1) == Some(index) && self.others.is_empty() => {
                 *last = index;
-                Ok(())
+                true
             }
-            _ => self.insert_anywhere(index, line),
+            _ => false,
         }
     }
 
