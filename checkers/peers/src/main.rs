@@ -1,55 +1,58 @@
-//! Checks the suite's histories of registers with Ordeal and with porcupine-rs, and prints the times:
+//! Checks histories of the suite with Ordeal and with porcupine-rs, and prints the times:
 //! `cargo run --release [ROW…]`. Each gets the history in memory, in its own form.
 
-use std::collections::BTreeMap;
+mod models;
+
 use std::time::{Duration, Instant};
 
 use ordeal_checkers::{Budget, Options, judge_named};
 use ordeal_core::{History, Verdict};
-use ordeal_simulator::suite::Row;
-use ordeal_simulator::{Answer, Ended, Events, Function, Parameters, Simulated, simulate};
-use porcupine_rs::{CheckResult, Model, Operation};
+use ordeal_simulator::suite::{Row, rows};
+use ordeal_simulator::{Events, Object, Parameters, simulate};
+use porcupine_rs::CheckResult;
 
-const ROWS: [&str; 10] = [
-    "R-10k-c5",
-    "R-10k-c10",
-    "R-10k-c50",
-    "R-10k-c50-bad",
-    "K-1m-1000-c50",
-    "C-10k-c10-i0",
-    "C-10k-c10-i5",
-    "XC-1k-c10-i0-cert",
-    "XC-10k-c10-i0-cert",
-    "XB-1k-c20-v5",
-];
-const TIMEOUT: Duration = Duration::from_secs(10);
-const REPEATS: usize = 3;
+use models::{List, Number, Peer};
+
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// A check is repeated until this time has passed.
+const REPEATS_TIME: Duration = Duration::from_millis(600);
+const REPEATS_MAX: usize = 20;
 
 fn main() {
-    let named: Vec<String> = std::env::args().skip(1).collect();
-    let rows = if named.is_empty() { ROWS.map(str::to_owned).to_vec() } else { named };
-    println!("| row | verdict | Ordeal, ms | porcupine-rs, ms |\n|---|---|---|---|");
-    for name in rows {
-        let parameters =
-            Row::named(&name).unwrap_or_else(|| panic!("the suite has no row {name}")).parameters;
+    let named = |name: String| Row::named(&name).unwrap_or_else(|| panic!("the suite has no row {name}"));
+    let mut chosen: Vec<Row> = std::env::args().skip(1).map(named).collect();
+    if chosen.is_empty() {
+        chosen.extend(rows().into_iter().filter(|row| is_comparable(&row.parameters)));
+    }
+    println!("| row | verdict | Ordeal, ms | porcupine-rs, ms | ratio |\n|---|---|---|---|---|");
+    for Row { id, parameters, .. } in chosen {
         let (verdict, ours) = ordeal(&parameters);
-        let theirs = match porcupine(&parameters) {
-            (Verdict::Unknown, _) => format!("> {}", TIMEOUT.as_millis()),
-            (theirs, ms) if theirs == verdict => format!("{ms:.1}"),
-            (theirs, _) => panic!("{name}: Ordeal says {verdict:?}, porcupine-rs {theirs:?}"),
+        let peer = if parameters.object == Object::List { porcupine::<List> } else { porcupine::<Number> };
+        let theirs = match peer(&parameters) {
+            (Verdict::Unknown, ms) => format!("> {ms:.0} | < {:.3}", ours / ms),
+            (theirs, ms) if theirs == verdict => format!("{ms:.2} | {:.3}", ours / ms),
+            (theirs, _) => panic!("{id}: Ordeal says {verdict:?}, porcupine-rs {theirs:?}"),
         };
-        println!("| `{name}` | {} | {ours:.1} | {theirs} |", verdict.as_str());
+        println!("| `{id}` | {} | {ours:.2} | {theirs} |", verdict.as_str());
     }
 }
 
-/// The verdict, and the shortest of some times in milliseconds. An undecided check is not repeated.
+/// Whether porcupine-rs has a model here, and enough memory: it needs the square of a key's operations in bits.
+fn is_comparable(parameters: &Parameters) -> bool {
+    use Object::{CasRegister, Counter, FencedLock, List, Lock, Register, Set};
+    matches!(parameters.object, Register | CasRegister | Counter | Lock | FencedLock | Set | List)
+        && parameters.operations / parameters.keys <= 100_000
+}
+
+/// The verdict, and the shortest of some times in milliseconds.
 fn timed(check: impl Fn() -> Verdict) -> (Verdict, f64) {
     let (mut verdict, mut shortest) = (Verdict::Valid, Duration::MAX);
-    for _ in 0..REPEATS {
+    let first = Instant::now();
+    for _ in 0..REPEATS_MAX {
         let began = Instant::now();
         verdict = check();
         shortest = shortest.min(began.elapsed());
-        if verdict == Verdict::Unknown {
+        if first.elapsed() > REPEATS_TIME {
             break;
         }
     }
@@ -67,68 +70,14 @@ fn ordeal(parameters: &Parameters) -> (Verdict, f64) {
     timed(|| checker.check(&history).verdict)
 }
 
-fn porcupine(parameters: &Parameters) -> (Verdict, f64) {
-    let history: Vec<_> =
-        simulate(parameters).expect("a row of the suite").filter_map(|op| operation(&op)).collect();
+fn porcupine<M: Peer>(parameters: &Parameters) -> (Verdict, f64) {
+    let history: Vec<_> = simulate(parameters)
+        .expect("a row of the suite")
+        .filter_map(|op| M::operation(parameters.object, &op))
+        .collect();
     timed(|| match porcupine_rs::check_operations_timeout(&history, TIMEOUT) {
         CheckResult::Ok => Verdict::Valid,
         CheckResult::Illegal => Verdict::Invalid,
         CheckResult::Unknown => Verdict::Unknown,
     })
-}
-
-#[derive(Clone, Debug)]
-enum Call {
-    Read(i64),
-    Write(i64),
-    Cas { from: i64, to: i64, is_open: bool },
-}
-
-/// `None` if it has no effect and no result.
-fn operation(op: &Simulated) -> Option<Operation<Register>> {
-    let is_open = !op.is_ok();
-    let call = match (op.function, &op.answer) {
-        _ if op.ended == Ended::Fail => return None,
-        (Function::Read, _) if is_open => return None,
-        (Function::Read, Answer::Number(seen)) => Call::Read(*seen),
-        (Function::Write, _) => Call::Write(op.args[0]),
-        (Function::Cas, _) => Call::Cas { from: op.args[0], to: op.args[1], is_open },
-        other => panic!("{other:?} is no operation of a register"),
-    };
-    let return_time = op.ret.filter(|_| !is_open).map_or(i64::MAX, |ret| ret as i64);
-    Some(Operation {
-        client_id: None,
-        call_time: op.call as i64,
-        return_time,
-        op: (op.key, call),
-        metadata: None,
-    })
-}
-
-#[derive(Clone, Debug)]
-struct Register;
-
-impl Model for Register {
-    type State = i64;
-    type Op = (u64, Call);
-    type Metadata = ();
-
-    fn partition_operations(history: &[Operation<Self>]) -> Vec<Vec<Operation<Self>>> {
-        let mut keys: BTreeMap<u64, Vec<Operation<Self>>> = BTreeMap::new();
-        history.iter().for_each(|op| keys.entry(op.op.0).or_default().push(op.clone()));
-        keys.into_values().collect()
-    }
-
-    fn init() -> i64 {
-        0
-    }
-
-    fn step(state: &i64, (_, call): &(u64, Call)) -> (bool, i64) {
-        match *call {
-            Call::Read(seen) => (seen == *state, *state),
-            Call::Write(new) => (true, new),
-            Call::Cas { from, to, .. } if from == *state => (true, to),
-            Call::Cas { is_open, .. } => (is_open, *state),
-        }
-    }
 }
