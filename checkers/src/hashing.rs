@@ -61,6 +61,20 @@ pub(crate) fn hash_of(value: &impl Hash) -> u64 {
     hasher.finish()
 }
 
+/// Compares names of functions or nodes. Most are so short that a call of `memcmp` costs more than the comparison.
+#[inline(always)]
+pub(crate) fn same_name(a: &str, b: &str) -> bool {
+    let (a, b) = (a.as_bytes(), b.as_bytes());
+    a.len() == b.len()
+        && match a.len() {
+            4..=8 => {
+                a.first_chunk::<4>() == b.first_chunk::<4>() && a.last_chunk::<4>() == b.last_chunk::<4>()
+            }
+            2..=3 => a.first_chunk::<2>() == b.first_chunk::<2>() && a.last() == b.last(),
+            _ => a == b,
+        }
+}
+
 /// Marks an empty place in a [`Table`]; no stored number may have this value.
 pub(crate) const NONE: u32 = u32::MAX;
 
@@ -156,6 +170,15 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn names_differ_by_any_letter() {
+        for length in 0..12 {
+            let name = "a".repeat(length);
+            assert!(same_name(&name, &name) && !same_name(&name, &format!("{name}a")));
+            assert!((0..length).all(|at| !same_name(&name, &format!("{}b{}", &name[..at], &name[at + 1..]))));
+        }
+    }
 
     #[test]
     fn a_table_finds_exactly_the_numbers_in_it() {

@@ -8,7 +8,7 @@ use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, sorting};
 use serde_json::Value;
 
 use crate::format::{Asked, ms, of_key};
-use crate::hashing::{FastMap, WordHasher};
+use crate::hashing::{FastMap, WordHasher, same_name};
 use crate::models::{Atom, items, whole_number};
 use crate::series::Ranked;
 use ordeal_core::sorting::arrange;
@@ -71,7 +71,11 @@ pub(crate) struct Witnesses {
     node_numbers: HashMap<Box<str>, u32>,
     pairs: Vec<(u64, Option<u32>)>,
     pair_numbers: FastMap<(u64, Option<u32>), u32>,
+    /// The number that was given last, by the low bits of the client.
+    recent: Vec<u32>,
 }
+
+const RECENT_CLIENTS: usize = 256;
 
 impl Witnesses {
     /// Remembers an operation.
@@ -90,17 +94,29 @@ impl Witnesses {
     }
 
     /// The number of the pair of an operation's client and node.
+    #[inline]
     pub(crate) fn number(&mut self, op: &Operation<'_>) -> u32 {
         let pair = (op.process(), op.node().map(|node| self.node(node)));
-        *self.pair_numbers.entry(pair).or_insert_with(|| {
+        match self.recent.get(pair.0 as usize % RECENT_CLIENTS) {
+            Some(&number) if self.pairs[number as usize] == pair => number,
+            _ => self.look_up(pair),
+        }
+    }
+
+    #[inline(never)]
+    fn look_up(&mut self, pair: (u64, Option<u32>)) -> u32 {
+        let number = *self.pair_numbers.entry(pair).or_insert_with(|| {
             self.pairs.push(pair);
             self.pairs.len() as u32 - 1
-        })
+        });
+        self.recent.resize(RECENT_CLIENTS, number);
+        self.recent[pair.0 as usize % RECENT_CLIENTS] = number;
+        number
     }
 
     /// The number of a node.
     pub(crate) fn node(&mut self, name: &str) -> u32 {
-        let among_few = self.nodes.iter().take(FEW_NODES).position(|node| **node == *name);
+        let among_few = self.nodes.iter().take(FEW_NODES).position(|node| same_name(node, name));
         if let Some(number) = among_few.map(|at| at as u32).or_else(|| self.node_numbers.get(name).copied()) {
             return number;
         }

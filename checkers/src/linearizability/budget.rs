@@ -66,8 +66,9 @@ pub(super) struct SharedMemory {
     pub(super) won: AtomicBool,
 }
 
-/// The number of configurations explored between two checks of the clock.
-const CLOCK_EVERY: u64 = 256;
+/// The number of configurations explored between two checks of all limits, and of the clock: a model may be slow.
+const LIMITS_EVERY: u64 = 256;
+const CLOCK_EVERY: u64 = 4;
 
 /// Accounts for one search. Releases the memory it counted when dropped.
 pub(super) struct Meter<'a> {
@@ -89,7 +90,8 @@ impl<'a> Meter<'a> {
     pub(super) fn spend(&mut self, bytes: usize) -> Result<(), Stop> {
         self.explored += 1;
         let much = bytes > self.held + self.limits.memory_bytes / 64;
-        if much || self.explored % CLOCK_EVERY == 1 { self.look(bytes) } else { Ok(()) }
+        let is_late = self.explored.is_multiple_of(CLOCK_EVERY) && self.limits.out_of_time();
+        if much || is_late || self.explored % LIMITS_EVERY == 1 { self.look(bytes) } else { Ok(()) }
     }
 
     /// Checks all limits.

@@ -35,7 +35,8 @@ impl<B: Bits> Engine<'_, B> {
             candidate.first = note(&mut same, like, Some(candidate.slot));
         }
         self.candidates = found;
-        let mut open = Vec::new();
+        let mut open = std::mem::take(&mut self.open);
+        open.clear();
         for class in 0..self.problem.classes.len() {
             let settled = self.settled[class];
             if self.board.begun[class] > settled {
@@ -64,13 +65,15 @@ fn note<B: Bits>(same: &mut Vec<(Likeness, B)>, like: Option<Likeness>, slot: Op
     let Some(like) = like else {
         return B::default();
     };
-    let known = same.iter().position(|s| s.0 == like).unwrap_or_else(|| {
+    let known = same.iter().position(|s| s.0 == like);
+    let Some(slot) = slot else {
+        return known.map_or_else(B::default, |known| same[known].1.clone());
+    };
+    let known = known.unwrap_or_else(|| {
         same.push((like, B::default()));
         same.len() - 1
     });
     let before = same[known].1.clone();
-    if let Some(slot) = slot {
-        same[known].1.insert(slot);
-    }
+    same[known].1.insert(slot);
     before
 }

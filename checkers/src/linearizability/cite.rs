@@ -36,6 +36,7 @@ pub(super) struct Citations {
 }
 
 impl Citations {
+    #[inline(always)]
     pub(super) fn cite(&mut self, op: &Operation<'_>) -> Cite {
         let invoked = op.index();
         let completed = match op.complete.map(|e| e.index) {
@@ -114,24 +115,36 @@ const NEARBY: usize = 512;
 pub(super) struct Calls<C> {
     pub(super) timed: Vec<Timed<C>>,
     pub(super) cites: Vec<Cite>,
+    /// Kept here, because with many objects their last calls are not in the cache.
+    latest_start: u64,
+    is_sorted: bool,
 }
 
 impl<C> Default for Calls<C> {
     fn default() -> Self {
-        Calls { timed: Vec::new(), cites: Vec::new() }
+        Calls { timed: Vec::new(), cites: Vec::new(), latest_start: 0, is_sorted: true }
     }
 }
 
 impl<C> Calls<C> {
     /// Adds a call. Most come almost in the order of their starts, and are sorted in while their neighbours are in the
     /// cache.
+    #[inline]
     pub(super) fn push(&mut self, call: Timed<C>, cite: Cite) {
+        if call.start >= self.latest_start {
+            self.latest_start = call.start;
+            self.cites.push(cite);
+            return self.timed.push(call);
+        }
         let later = self.timed.iter().rev().take(NEARBY).take_while(|other| other.start > call.start).count();
+        self.is_sorted &= later < NEARBY;
         self.cites.insert(self.timed.len() - later, cite);
         self.timed.insert(self.timed.len() - later, call);
     }
 
     pub(super) fn append(&mut self, others: &mut Calls<C>) {
+        self.latest_start = self.latest_start.max(others.latest_start);
+        self.is_sorted = false;
         self.timed.append(&mut others.timed);
         self.cites.append(&mut others.cites);
     }
@@ -147,7 +160,7 @@ impl<C> Calls<C> {
 
     /// Sorts them by begin time, in place.
     pub(super) fn sort(&mut self) {
-        if self.timed.is_sorted_by_key(|call| call.start) {
+        if std::mem::replace(&mut self.is_sorted, true) {
             return;
         }
         let mut starts = Vec::with_capacity(self.timed.len());
@@ -167,7 +180,14 @@ mod tests {
 
     #[test]
     fn sorting_keeps_calls_and_citations_together() {
-        for starts in [vec![], vec![3], vec![1, 2, 3], vec![3, 1, 2, 0], vec![5, 5, 1, 9, 5, 0, 2, 2]] {
+        for starts in [
+            vec![],
+            vec![3],
+            vec![1, 2, 3],
+            vec![3, 1, 2, 0],
+            vec![5, 5, 1, 9, 5, 0, 2, 2],
+            (0..600).rev().collect(),
+        ] {
             let mut calls = Calls::default();
             for (at, &start) in (0..).zip(&starts) {
                 let cite = Cite { invoked: at, from: start, to: start, completed: NEVER, client: 0 };

@@ -2,13 +2,15 @@
 //! configurations (Lowe 2017).
 //!
 //! A memo entry contains the moment, the state, and the placed calls among those that run at that moment. So its size
-//! depends on the number of concurrent operations, but the memo keeps every configuration met.
+//! depends on the number of concurrent operations, but the memo keeps every configuration met. Open calls are
+//! tried in the order of [`Guesses`].
 
 use std::collections::BTreeSet;
 
 use super::bits::Bits;
 use super::budget::{Meter, Stop};
 use super::engine::{Child, Config, Engine, Placed, Restriction};
+use super::guesses::{Guess, Guesses};
 use super::object::Kind;
 use super::order::order;
 use super::outcome::{Outcome, Refutation, STATES_KEPT};
@@ -28,7 +30,9 @@ enum Ahead<B> {
 pub(super) struct Depth<'a, B> {
     engine: Engine<'a, B>,
     seen: Visited<B>,
-    ahead: Vec<Ahead<B>>,
+    /// With their scores, which ascend.
+    ahead: Vec<(i64, Ahead<B>)>,
+    guesses: Guesses,
     meter: Meter<'a>,
     children: Vec<Child<B>>,
     /// The farthest event that no configuration has passed so far.
@@ -43,6 +47,7 @@ impl<'a, B: Bits> Depth<'a, B> {
             engine,
             seen: Visited::new(),
             ahead: Vec::new(),
+            guesses: Guesses::new(problem),
             meter,
             children: Vec::new(),
             farthest: 0,
@@ -69,21 +74,20 @@ impl<'a, B: Bits> Depth<'a, B> {
     fn search(&mut self, max_explored: u64) -> Result<Option<Outcome>, Stop> {
         if !std::mem::replace(&mut self.begun, true) {
             let first = self.engine.first();
-            if let Some(legal) = self.pass(NONE, first, Placed::NOTHING) {
+            if let Some(legal) = self.pass(NONE, 0, first, Placed::NOTHING) {
                 return Ok(Some(legal));
             }
         }
         while self.meter.explored < max_explored {
+            if let Some(guess) = self.guesses.better_than(self.ahead.last().map(|next| next.0)) {
+                self.expand(guess.node, guess.score, Some(guess))?;
+                continue;
+            }
             match self.ahead.pop() {
                 None => return Ok(Some(Outcome::Illegal(self.refute()))),
-                Some(Ahead::Expand(at)) if self.seen.nodes[at as usize].dead => {}
-                Some(Ahead::Expand(at)) => {
-                    let bytes = self.bytes();
-                    self.meter.spend(bytes)?;
-                    self.expand(at);
-                }
-                Some(Ahead::Pass { from, config, placed }) => {
-                    if let Some(legal) = self.pass(from, config, placed) {
+                Some((score, Ahead::Expand(at))) => self.expand(at, score, None)?,
+                Some((score, Ahead::Pass { from, config, placed })) => {
+                    if let Some(legal) = self.pass(from, score, config, placed) {
                         return Ok(Some(legal));
                     }
                 }
@@ -92,40 +96,56 @@ impl<'a, B: Bits> Depth<'a, B> {
         Ok(None)
     }
 
-    /// Lists all extensions of a node, so that the nearest is tried first.
-    fn expand(&mut self, at: u32) {
+    /// Lists the extensions of a node by the open calls of a guess, or else by all running calls, so that the nearest is
+    /// tried first.
+    fn expand(&mut self, at: u32, score: i64, guess: Option<Guess>) -> Result<(), Stop> {
         let node = &self.seen.nodes[at as usize];
+        if node.dead {
+            return Ok(());
+        }
+        self.meter.spend(self.bytes())?;
         let position = node.event as usize;
         self.engine.board.seek(self.engine.problem, position);
         self.engine.prepare(node.config.state);
         let event = self.engine.problem.events[position];
         let is_read = self.engine.board.readers.has(event.slot);
         let mut children = std::mem::take(&mut self.children);
-        self.engine.expand(&node.config, node.restriction, event.slot, &mut children);
-        let hidden = (!is_read && node.restriction == Restriction::Free && node.config.good.has(event.slot))
-            .then(|| {
-                let config = node.config.clone();
-                Ahead::Pass { from: at, config, placed: Placed::hidden(event.entry) }
-            });
+        if let Some(guess) = guess {
+            let places = self.guesses.take(&self.engine, &node.config, guess).into_iter();
+            self.engine.expand_open(&node.config, node.restriction, event.slot, places, &mut children);
+        } else {
+            self.engine.expand_running(&node.config, node.restriction, event.slot, &mut children);
+            self.guesses.postpone(&self.engine, &node.config, at, score);
+        }
+        let is_covered =
+            !is_read && node.restriction == Restriction::Free && node.config.good.has(event.slot);
+        let hidden = (is_covered && guess.is_none()).then(|| {
+            (
+                score,
+                Ahead::Pass { from: at, config: node.config.clone(), placed: Placed::hidden(event.entry) },
+            )
+        });
         for child in children.drain(..).rev() {
             if child.done || is_read && child.config.good.has(event.slot) {
-                self.ahead.push(Ahead::Pass { from: at, config: child.config, placed: child.placed });
+                self.ahead
+                    .push((score, Ahead::Pass { from: at, config: child.config, placed: child.placed }));
             } else {
                 let node = Node::new(child.config, position, at, child.placed, child.restriction);
                 let number = self.seen.offer(node, &self.engine.uses);
-                self.ahead.extend(number.map(Ahead::Expand));
+                self.ahead.extend(number.map(|at| (score, Ahead::Expand(at))));
             }
         }
         self.ahead.extend(hidden);
         self.children = children;
+        Ok(())
     }
 
     /// Moves a configuration forward to the first end that it does not explain yet; an answer if there is none.
-    fn pass(&mut self, from: u32, mut config: Config<B>, placed: Placed) -> Option<Outcome> {
+    fn pass(&mut self, from: u32, score: i64, mut config: Config<B>, placed: Placed) -> Option<Outcome> {
         let problem = self.engine.problem;
-        let mut position = 0;
+        let began = self.seen.nodes.get(from as usize).map_or(0, |node| node.event as usize);
+        let mut position = began;
         if from != NONE {
-            position = self.seen.nodes[from as usize].event as usize;
             self.engine.board.seek(problem, position + 1);
             let slot = problem.events[position].slot;
             config.placed.remove(slot);
@@ -155,14 +175,16 @@ impl<'a, B: Bits> Depth<'a, B> {
         }
         let node = Node::new(config, position, from, placed, Restriction::Free);
         let number = self.seen.offer(node, &self.engine.uses);
-        self.ahead.extend(number.map(Ahead::Expand));
+        let score = score + self.guesses.reward * (position - began) as i64;
+        self.ahead.extend(number.map(|at| (score, Ahead::Expand(at))));
         None
     }
 
     fn bytes(&self) -> usize {
         self.seen.bytes()
             + self.engine.bytes()
-            + self.ahead.capacity() * size_of::<Ahead<B>>()
+            + self.ahead.capacity() * size_of::<(i64, Ahead<B>)>()
+            + self.guesses.bytes()
             + self.children.capacity() * size_of::<Child<B>>()
     }
 

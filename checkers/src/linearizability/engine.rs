@@ -103,6 +103,16 @@ pub(super) struct OpenClass<B> {
     pub(super) leaves: Option<u32>,
 }
 
+/// What could depend on a call that is placed next.
+struct Outlook {
+    /// Some call that is left depends on the state.
+    seen: bool,
+    /// The ending call is an addition.
+    adding: bool,
+    /// Something besides a read can follow an overwrite.
+    seen_later: bool,
+}
+
 /// The problem, the moment, and what was met so far.
 pub(super) struct Engine<'a, B> {
     pub(super) problem: &'a Problem<'a>,
@@ -187,14 +197,7 @@ impl<'a, B: Bits> Engine<'a, B> {
             + self.answers.capacity() * size_of::<(u32, B)>()
     }
 
-    /// All extensions of `config` by one call, at the end of the operation in slot `ending`.
-    pub(super) fn expand(
-        &mut self,
-        config: &Config<B>,
-        restriction: Restriction,
-        ending: u32,
-        out: &mut Vec<Child<B>>,
-    ) {
+    fn outlook(&self, config: &Config<B>, ending: u32) -> Outlook {
         let unanswered = self.board.readers.without(&config.good);
         let others = !self.board.others.without(&config.placed).is_empty()
             || self.open.iter().any(|o| o.kind == Kind::Other);
@@ -203,6 +206,18 @@ impl<'a, B: Bits> Engine<'a, B> {
         let adding = is_add(self.problem.entries[self.board.entry(ending) as usize].kind);
         // After an overwrite, only these can come before the next one.
         let seen_later = others || !self.board.adds.is_empty() || self.open.iter().any(|o| is_add(o.kind));
+        Outlook { seen, adding, seen_later }
+    }
+
+    /// All extensions of `config` by one running call, at the end of the operation in slot `ending`.
+    pub(super) fn expand_running(
+        &mut self,
+        config: &Config<B>,
+        restriction: Restriction,
+        ending: u32,
+        out: &mut Vec<Child<B>>,
+    ) {
+        let Outlook { seen, adding, seen_later } = self.outlook(config, ending);
         for i in 0..self.candidates.len() {
             let Candidate { slot, entry, kind, ref first } = self.candidates[i];
             let done = slot == ending;
@@ -226,7 +241,19 @@ impl<'a, B: Bits> Engine<'a, B> {
                 self.reach(next, state, kind, false, placed, done, seen_later, out);
             }
         }
-        for i in 0..self.open.len() {
+    }
+
+    /// The same by one open call, of the classes at these places in `open`.
+    pub(super) fn expand_open(
+        &mut self,
+        config: &Config<B>,
+        restriction: Restriction,
+        ending: u32,
+        places: impl Iterator<Item = usize>,
+        out: &mut Vec<Child<B>>,
+    ) {
+        let Outlook { seen, adding, seen_later } = self.outlook(config, ending);
+        for i in places {
             let OpenClass { class, kind, ref first, leaves } = self.open[i];
             let tried = match kind {
                 Kind::Overwrites => restriction == Restriction::Free && (seen || adding),
@@ -258,7 +285,7 @@ impl<'a, B: Bits> Engine<'a, B> {
     }
 
     /// The earliest open call of a class that has not taken effect, and the number of such calls.
-    fn next_open(&self, config: &Config<B>, class: u32) -> Option<(u32, u32)> {
+    pub(super) fn next_open(&self, config: &Config<B>, class: u32) -> Option<(u32, u32)> {
         let used = self.settled[class as usize] + self.uses.of(config.used, class);
         let left = self.board.begun[class as usize].checked_sub(used).filter(|&left| left > 0)?;
         Some((self.problem.classes[class as usize][used as usize], left))

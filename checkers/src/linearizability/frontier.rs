@@ -171,7 +171,9 @@ impl<'a, B: Bits> Frontier<'a, B> {
             }
             let node = &self.seen.nodes[at as usize];
             let mut children = std::mem::take(&mut self.children);
-            self.engine.expand(&node.config, node.restriction, slot, &mut children);
+            self.engine.expand_running(&node.config, node.restriction, slot, &mut children);
+            let open = 0..self.engine.open.len();
+            self.engine.expand_open(&node.config, node.restriction, slot, open, &mut children);
             for child in children.drain(..) {
                 let reads_done = is_read && child.config.good.has(slot);
                 let node = Node::new(child.config, 0, at, child.placed, child.restriction);

@@ -38,6 +38,8 @@ const WINDOW_TIME: Duration = Duration::from_secs(1);
 /// An index of keys and their parts.
 #[derive(Debug, Default)]
 struct Keys {
+    /// The numbers of the keys below [`SMALL_KEYS`], again, by position.
+    small: Vec<Option<u32>>,
     ints: FastMap<i64, u32>,
     texts: HashMap<String, u32>,
     without: Option<u32>,
@@ -47,12 +49,27 @@ struct Keys {
     rest: FastMap<(u32, u64), u32>,
 }
 
+const SMALL_KEYS: i64 = 1 << 14;
+
 /// No object yet.
 const NO_OBJECT: u32 = u32::MAX;
 
 impl Keys {
     /// The number of a key: its position in `keys`.
+    #[inline]
     fn number(&mut self, key: Option<&Key>, keys: &mut Vec<Option<Key>>) -> u32 {
+        let Some(&Key::Int(small @ 0..SMALL_KEYS)) = key else { return self.look_up(key, keys) };
+        let at = small as usize;
+        self.small.get(at).copied().flatten().unwrap_or_else(|| {
+            let number = self.look_up(key, keys);
+            self.small.resize(self.small.len().max(at + 1), None);
+            self.small[at] = Some(number);
+            number
+        })
+    }
+
+    #[inline(never)]
+    fn look_up(&mut self, key: Option<&Key>, keys: &mut Vec<Option<Key>>) -> u32 {
         let known = match key {
             Some(Key::Int(n)) => self.ints.get(n).copied(),
             Some(Key::Text(text)) => self.texts.get(text).copied(),
@@ -72,6 +89,7 @@ impl Keys {
     }
 
     /// The object of a part of a key; `next` if it is new.
+    #[inline]
     fn object(&mut self, key: u32, part: u64, next: u32) -> u32 {
         let first = &mut self.first[key as usize];
         if first.1 == NO_OBJECT {
@@ -176,11 +194,10 @@ impl<'j, M: Model> LinearizableIntake<'j, M> {
             }))
         };
         let panicked = |_| Err(format!("the model {} panicked", model.name()));
-        let read = catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(panicked);
         if op.ret < op.call {
             return Err("the operation ends before it begins".to_owned());
         }
-        read
+        catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(panicked)
     }
 }
 

@@ -23,11 +23,13 @@ mod engine;
 mod explain;
 mod finding;
 mod frontier;
+mod guesses;
 mod headline;
 mod intake;
 mod object;
 mod order;
 mod outcome;
+mod pairing;
 mod problem;
 mod replay;
 mod search;
@@ -45,7 +47,7 @@ mod visited;
 mod window;
 mod work;
 
-use ordeal_core::{Checker, Intake, Model};
+use ordeal_core::{Checker, Finding, History, Intake, Model, check_operations};
 
 use crate::{About, Options};
 pub use budget::Budget;
@@ -99,6 +101,19 @@ impl<M: Model> Linearizable<M> {
 impl<M: Model> Checker for Linearizable<M> {
     fn name(&self) -> String {
         finding::name(self.model.name())
+    }
+
+    fn check(&self, history: &History) -> Finding {
+        let start = || Box::new(LinearizableIntake::new(&self.model, self.settings, self.only.as_ref()));
+        let mut intake = start();
+        let paired = pairing::each_operation(history, &mut |item| match item {
+            pairing::Paired::Operation(op) => intake.take(op),
+            pairing::Paired::Mark(event) => intake.mark(event),
+        });
+        match paired {
+            Some(()) => intake.finish(),
+            None => check_operations(self.name(), start(), history),
+        }
     }
 
     fn limit(&mut self, limits: &ordeal_core::Limits) {

@@ -14,8 +14,9 @@ pub(super) fn replay<M: Model>(
     order: &[u32],
 ) -> Result<(), String> {
     let mut placed = vec![false; calls.len()];
-    let mut states = vec![first];
-    let mut after: Vec<M::State> = Vec::with_capacity(1);
+    // Only a nondeterministic model can be in other states too.
+    let mut state = first;
+    let mut others: Vec<M::State> = Vec::new();
     let mut latest_start = 0;
     for &at in order {
         let call = calls.get(at as usize).ok_or_else(|| format!("there is no call {at}"))?;
@@ -26,19 +27,24 @@ pub(super) fn replay<M: Model>(
             return Err(format!("call {at} ended before one that is placed before it began"));
         }
         latest_start = latest_start.max(call.start);
-        after.clear();
-        for next in states.iter().flat_map(|state| model.step(state, &call.call)) {
-            if !after.contains(&next) {
-                after.push(next);
+        let mut one = None;
+        let mut more = Vec::new();
+        for before in std::iter::once(&state).chain(&others) {
+            for next in model.step(before, &call.call) {
+                match &one {
+                    None => one = Some(next),
+                    Some(known) if *known == next || more.contains(&next) => {}
+                    Some(_) => more.push(next),
+                }
             }
         }
-        if after.is_empty() {
+        let Some(one) = one else {
             return Err(format!(
                 "call {at}, {}, is impossible at its place in the order",
                 model.describe(&call.call)
             ));
-        }
-        std::mem::swap(&mut states, &mut after);
+        };
+        (state, others) = (one, more);
     }
     match (0..calls.len()).find(|&i| !placed[i] && !calls[i].is_open()) {
         Some(left) => Err(format!("call {left} is not placed")),

@@ -2,7 +2,8 @@
 //!
 //! The breadth-first search ([`Frontier`]) needs little memory and names the operation at fault; the depth-first search
 //! ([`Depth`]) often finds an order where there are too many configurations to keep. The first gets a head start, which
-//! suffices for most histories, then the second; after that both run in threads until one has an answer.
+//! suffices for most histories, then the second; after that both run in threads until one has an answer. With many
+//! different open calls, of which the breadth-first search would try every sequence, the depth-first search begins.
 
 use std::panic::resume_unwind;
 use std::sync::atomic::Ordering;
@@ -28,6 +29,9 @@ pub(super) enum Runners {
 /// event.
 const FIRST_IN_BREADTH: (u64, u64) = (1_000, 2);
 const THEN_IN_DEPTH: (u64, u64) = (2_000, 4);
+const FIRST_IN_DEPTH: (u64, u64) = (10_000, 16);
+/// With more classes of open calls than this, the depth-first search begins.
+const FEW_CLASSES: usize = 3;
 
 /// Searches for an order. Also returns the number of configurations explored.
 pub(super) fn search(problem: &Problem<'_>, limits: &Limits<'_>, runners: Runners) -> (Outcome, u64) {
@@ -51,11 +55,16 @@ fn run<B: Bits>(problem: &Problem<'_>, limits: &Limits<'_>, runners: Runners) ->
     if runners == Runners::Breadth {
         return (answer(breadth.run(u64::MAX)), breadth.explored());
     }
-    if let Some(outcome) = breadth.run(max_explored(FIRST_IN_BREADTH)) {
+    let depth_leads = problem.classes.len() > FEW_CLASSES;
+    if !depth_leads && let Some(outcome) = breadth.run(max_explored(FIRST_IN_BREADTH)) {
         return (outcome, breadth.explored());
     }
     let mut depth: Depth<'_, B> = Depth::new(problem, meter(true));
-    let outcome = depth.run(max_explored(THEN_IN_DEPTH));
+    let mut outcome = depth.run(max_explored(if depth_leads { FIRST_IN_DEPTH } else { THEN_IN_DEPTH }));
+    if depth_leads && matches!(outcome, Some(Outcome::Illegal(_))) {
+        // It knows better which operation is at fault.
+        outcome = breadth.run(max_explored(FIRST_IN_BREADTH)).filter(is_decided).or(outcome);
+    }
     // Configurations explored in the race are not counted: their number varies between runs.
     let explored = breadth.explored() + depth.explored();
     match outcome {
@@ -71,6 +80,14 @@ fn answer(outcome: Option<Outcome>) -> Outcome {
 
 fn is_decided(outcome: &Outcome) -> bool {
     !matches!(outcome, Outcome::Undecided { .. })
+}
+
+/// The number of ended calls that a search has explained; an answer counts most.
+fn progress(outcome: &Outcome) -> usize {
+    match *outcome {
+        Outcome::Undecided { ended, .. } => ended,
+        _ => usize::MAX,
+    }
 }
 
 /// Runs both in threads; the first answer counts.
@@ -91,7 +108,7 @@ fn race<B: Bits>(mut breadth: Frontier<'_, B>, mut depth: Depth<'_, B>, pot: &Sh
         drop(breadth);
         let deep = helper.map(|helper| helper.join().unwrap_or_else(|panic| resume_unwind(panic)));
         match deep {
-            Some(deep) if is_decided(&deep) && !is_decided(&wide) => deep,
+            Some(deep) if progress(&deep) > progress(&wide) => deep,
             _ => wide,
         }
     })

@@ -2,6 +2,7 @@
 //! that their answers can be verified; and that budgets are kept.
 
 mod limits;
+mod open_calls;
 
 use ordeal_core::{Answer, Blind, Model, Open, Operation, Rng, Timed};
 

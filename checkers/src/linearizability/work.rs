@@ -25,8 +25,9 @@ pub(super) struct Plan {
     pub(super) all: bool,
 }
 
-/// The number of configurations explored per object in the first round.
+/// The number of configurations explored per object in the first round, plus a number for each of its calls.
 const FIRST_ROUND_CONFIGS: u64 = 20_000;
+const CONFIGS_PER_CALL: u64 = 16;
 
 /// Checks the objects. `None` for those that were skipped because a violation was found.
 pub(super) fn check_all(objects: &[Option<&dyn Object>], plan: Plan) -> Vec<Option<Found>> {
@@ -54,7 +55,7 @@ pub(super) fn check_all(objects: &[Option<&dyn Object>], plan: Plan) -> Vec<Opti
     checked
 }
 
-/// Checks these objects in this order, with at most this many configurations each. Omits those that were skipped
+/// Checks these objects in this order, with this many configurations each, and more for long ones. Omits those that were skipped
 /// because a violation was found.
 fn check_in_order(
     objects: &[Option<&dyn Object>],
@@ -83,7 +84,7 @@ fn check_in_order(
             let limits = Limits {
                 deadline: plan.deadline,
                 memory_bytes: plan.memory_bytes / workers,
-                configurations,
+                configurations: configurations.saturating_add(CONFIGS_PER_CALL * object.len() as u64),
                 unwanted: &unwanted,
             };
             let found = decide_object(object, &limits);

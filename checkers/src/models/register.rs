@@ -48,6 +48,7 @@ impl Model for Register {
         self.initial
     }
 
+    #[inline]
     fn call(&self, op: &Operation<'_>) -> Result<Option<RegisterAction>, String> {
         if self.null_is_unknown && op.f() == self.names.read && op.output().is_none_or(Value::is_null) {
             return Ok(None);

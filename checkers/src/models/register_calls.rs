@@ -15,6 +15,7 @@ use ordeal_core::{Open, Operation};
 use serde_json::Value;
 
 use super::Atom;
+use crate::hashing::same_name;
 
 /// The names of a register's functions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,10 +65,13 @@ impl RegisterAction {
     }
 
     /// The value after this call on a register that holds `value`; `None` if it is impossible there.
+    #[inline]
     pub(crate) fn apply(self, value: Atom) -> Option<Atom> {
         match self {
-            RegisterAction::Read(seen) => (seen == value).then_some(value),
-            RegisterAction::Write(new) => Some(new),
+            // One arm for both, since they alternate at random.
+            RegisterAction::Read(after) | RegisterAction::Write(after) => {
+                (matches!(self, RegisterAction::Write(_)) | (after == value)).then_some(after)
+            }
             RegisterAction::Cas(from, to) => (from == value).then_some(to),
             RegisterAction::NotCas(from) => (from != value).then_some(value),
         }
@@ -118,19 +122,20 @@ impl RegisterCall {
 }
 
 /// The action of an operation, given what a read returned; `None` if the operation is to be ignored.
+#[inline(always)]
 pub(super) fn action(
     names: &RegisterNames,
     op: &Operation<'_>,
     returned: impl FnOnce(&Value) -> Result<Atom, String>,
 ) -> Result<Option<RegisterAction>, String> {
     let f = op.f();
-    if f == names.read {
+    if same_name(f, &names.read) {
         return Ok(op.output().map(returned).transpose()?.map(RegisterAction::Read));
     }
-    if f == names.write {
+    if same_name(f, &names.write) {
         return Ok(Some(RegisterAction::Write(op.input().into())));
     }
-    if names.cas.as_ref().is_none_or(|cas| f != *cas) || super::was_declined(op) {
+    if names.cas.as_ref().is_none_or(|cas| !same_name(f, cas)) || super::was_declined(op) {
         return Ok(None);
     }
     match op.input().as_array().map(Vec::as_slice) {

@@ -44,6 +44,7 @@ impl Atom {
     pub const NULL: Atom = Atom(1);
 
     /// A whole number.
+    #[inline]
     pub fn int(n: i64) -> Atom {
         match (n << 1) >> 1 == n {
             true => Atom((n << 1) as u64),

@@ -18,6 +18,7 @@ use ordeal_core::{
 use serde_json::Value;
 
 use crate::format::count;
+use crate::hashing::same_name;
 use crate::transactions::is_list_of_steps;
 pub(crate) use start::suspected_initial;
 use start::{InitialForm, Start};
@@ -56,7 +57,7 @@ const SYNONYMS: &[(&str, &[&str])] = &[
 impl Functions {
     fn knows(self, f: &str, value: &Value) -> bool {
         match self {
-            Functions::Named(names) => names.contains(&f),
+            Functions::Named(names) => names.iter().any(|name| same_name(name, f)),
             Functions::Transactions => {
                 PLAIN.contains(&f) || (value.get(0).is_some() && is_list_of_steps(value))
             }
@@ -220,11 +221,12 @@ struct Caveats {
 }
 
 impl Caveats {
+    #[inline]
     fn look(&mut self, held: &Understood, op: &Operation<'_>) {
         if op.kind() != EventKind::Fail && !held.functions.knows(op.f(), op.input()) {
             *self.unknown.entry(op.f().to_owned()).or_default() += 1;
         }
-        if op.f() == "read" && op.key().is_none() && !matches!(held.functions, Functions::All) {
+        if op.key().is_none() && op.f() == "read" && !matches!(held.functions, Functions::All) {
             let pair = |value: &Value| value.as_array().filter(|pair| pair.len() == 2).cloned();
             let asked = pair(op.input()).filter(|asked| asked[1].is_null());
             let answered = op.output().and_then(pair);
@@ -247,10 +249,11 @@ struct GuardedIntake<'c> {
 impl GuardedIntake<'_> {
     fn take_renamed(&mut self, op: &Operation<'_>) {
         let GuardedIntake { held, checker, caveats, stored } = self;
-        stored.take(op, &mut |op| {
+        let mut show = |op: &Operation<'_>| {
             caveats.look(held, op);
             checker.take(op);
-        });
+        };
+        if stored.ignores(op) { show(op) } else { stored.take(op, &mut show) }
     }
 }
 

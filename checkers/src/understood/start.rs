@@ -83,6 +83,7 @@ struct Read {
 }
 
 impl Start {
+    #[inline]
     pub(super) fn look(&mut self, op: &Operation<'_>, form: InitialForm) {
         if form == InitialForm::Accounts {
             return self.add_up(op);
@@ -92,6 +93,11 @@ impl Start {
         if self.has_lists || (self.looked_at > OPERATIONS_MAX && self.suspects == 0) {
             return;
         }
+        self.look_closely(op, form);
+    }
+
+    #[inline(never)]
+    fn look_closely(&mut self, op: &Operation<'_>, form: InitialForm) {
         let (key, input) = (op.key().cloned(), op.input());
         let explains_from = if form == InitialForm::Unique { 0 } else { op.call };
         match (op.f(), op.output()) {

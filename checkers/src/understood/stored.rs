@@ -69,6 +69,14 @@ impl Stored {
         matches!(self.say, Completions::Stored)
     }
 
+    /// Whether [`take`](Self::take) would certainly just pass the operation on.
+    #[inline]
+    pub(super) fn ignores(&self, op: &Operation<'_>) -> bool {
+        self.asks
+            && matches!(self.say, Completions::Nothing | Completions::Other)
+            && !op.complete.is_some_and(|event| event.value.is_array() || event.value.is_object())
+    }
+
     /// Takes an operation, and passes on those whose written value is known.
     pub(super) fn take(&mut self, op: &Operation<'_>, show: &mut dyn FnMut(&Operation<'_>)) {
         let writes = matches!(op.f(), "write" | "add" | "enqueue" | "push");

@@ -34,13 +34,15 @@ impl Values {
             let mut table = vec![NONE; usize::try_from(span + 1).unwrap_or(0)];
             number(initial, calls, |word, next| {
                 let entry = &mut table[(word - range.0) as usize];
-                if *entry == NONE {
-                    *entry = next;
-                }
+                *entry = next.min(*entry);
                 *entry
             })
         } else {
-            let mut table: HashMap<i64, u32, BuildHasherDefault<WordHasher>> = HashMap::default();
+            let mut table: HashMap<i64, u32, BuildHasherDefault<WordHasher>> =
+                HashMap::with_capacity_and_hasher(
+                    (calls.len() / 2).min(1 << 12),
+                    BuildHasherDefault::default(),
+                );
             number(initial, calls, |word, next| *table.entry(word).or_insert(next))
         }
     }

@@ -25,7 +25,9 @@
 //!
 //! Conditions: no refused calls, no value left twice by calls that took effect, and the initial value not left by any.
 
-use ordeal_core::{Answer, Operation, Timed};
+use std::hint::select_unpredictable;
+
+use ordeal_core::{Answer, Operation, Timed, sorting};
 
 use super::values::{INITIAL, NONE, Values};
 use crate::models::RegisterAction;
@@ -96,6 +98,7 @@ impl Zones<'_> {
     }
 
     /// Whether the call certainly took effect.
+    #[inline]
     fn counts(&self, at: usize) -> bool {
         !self.calls[at].is_open()
             || (!matches!(self.part(at), Part::Reads)
@@ -136,20 +139,23 @@ impl Zones<'_> {
 
     /// Finds the writer of each value; `None` if there are several.
     fn find_writers(&mut self) -> Option<()> {
+        let mut writes = 0;
         for (at, call) in (0_u32..).zip(self.calls) {
             if call.end < call.start || call.start == Operation::OPEN {
                 return None;
             }
             let value = self.values.to[at as usize] as usize;
-            if matches!(self.part(at as usize), Part::Reads) || !self.counts(at as usize) {
+            if !self.counts(at as usize) {
                 continue;
             }
-            if value == INITIAL as usize || self.writer[value] != NONE {
-                return None;
-            }
-            self.writer[value] = at;
+            // Reads and writes alternate at random, so the loops over all calls do not branch on which it is.
+            let reads = matches!(call.call, RegisterAction::Read(_))
+                | (self.values.from(at as usize) == value as u32);
+            writes += usize::from(!reads);
+            self.writer[value] = select_unpredictable(reads, self.writer[value], at);
         }
-        Some(())
+        let written = self.writer.iter().filter(|&&w| w != NONE).count();
+        (written == writes && self.writer[INITIAL as usize] == NONE).then_some(())
     }
 
     /// A completed call that can have taken effect only if this one did.
@@ -172,9 +178,9 @@ impl Zones<'_> {
             }
             let value = self.values.to[at as usize];
             let v = value as usize;
-            match self.part(at as usize) {
-                Part::Writes => {}
-                Part::Reads => {
+            match self.values.from(at as usize) {
+                // A read, or a write, which passes these tests as its own writer.
+                from if from == NONE || from == value => {
                     if !exists(&self.writer, value) {
                         return Err(vec![at]);
                     }
@@ -183,7 +189,7 @@ impl Zones<'_> {
                         return Err(vec![at, writer]);
                     }
                 }
-                Part::Swaps(from) => {
+                from => {
                     if !exists(&self.writer, from) {
                         return Err(vec![self.proof(at)]);
                     }
@@ -212,6 +218,7 @@ impl Zones<'_> {
     }
 
     /// The earliest end, latest start and number of groups of the chain that begins with `value`.
+    #[inline(always)]
     fn measure(&self, value: u32) -> Result<(u64, u64, usize), Core> {
         let (mut end, mut start, mut groups) = (Operation::OPEN, 0, 0);
         for v in self.chain(value) {
@@ -232,7 +239,7 @@ impl Zones<'_> {
     fn in_a_row(&mut self) -> Result<Vec<u32>, Core> {
         let (_, initial_start, mut groups) = self.measure(INITIAL)?;
         // The position in the order, whether the zone is forward, and the first value.
-        let mut row: Vec<(u64, u32)> = Vec::new();
+        let mut row: Vec<(u64, u32)> = Vec::with_capacity(self.values.count);
         const FORWARD: u32 = 1 << 31;
         for value in 1..self.values.count as u32 {
             let writer = self.writer[value as usize];
@@ -251,27 +258,25 @@ impl Zones<'_> {
         if groups != written + 1 {
             return Err(self.circle());
         }
-        row.sort_unstable();
+        let mut row = sorting::order(row);
         // The forward zones before the last one end before it begins.
         let mut forward = (INITIAL, 0, 0);
-        for (_, entry) in &mut row {
+        for entry in &mut row {
             let is_forward = *entry & FORWARD != 0;
             *entry &= !FORWARD;
             let (end, start, _) = self.measure(*entry)?;
-            if forward.1 < start && end < forward.2 {
+            if end < forward.2 && forward.1 < start {
                 return Err(self.exclude(forward.0, *entry));
             }
-            if is_forward {
-                forward = (*entry, end, start);
-            }
+            forward = select_unpredictable(is_forward, (*entry, end, start), forward);
         }
         Ok(self.order(&row))
     }
 
     /// The order of all calls, chain by chain.
-    fn order(&mut self, row: &[(u64, u32)]) -> Vec<u32> {
+    fn order(&mut self, row: &[u32]) -> Vec<u32> {
         let mut place = 0;
-        let firsts = std::iter::once(INITIAL).chain(row.iter().map(|&(_, value)| value));
+        let firsts = std::iter::once(INITIAL).chain(row.iter().copied());
         for first in firsts {
             let mut value = first;
             while value != NONE {
@@ -281,22 +286,24 @@ impl Zones<'_> {
                 value = self.next.get(v).copied().unwrap_or(NONE);
             }
         }
-        let mut order = vec![0; place as usize];
+        // A writer lands where a later read or the next group's writer will be, or in the spare place.
+        let mut order = vec![0; place as usize + 1];
         for at in 0..self.calls.len() {
             let v = self.values.to[at] as usize;
-            if self.counts(at) && self.writer[v] != at as u32 {
+            if self.counts(at) {
                 order[self.size[v] as usize] = at as u32;
-                self.size[v] += 1;
+                self.size[v] += u32::from(self.writer[v] != at as u32);
             }
         }
+        order.pop();
         self.place_writers(row, &mut order);
         order
     }
 
     /// Places each writer before the reads of its value.
-    fn place_writers(&self, row: &[(u64, u32)], order: &mut [u32]) {
+    fn place_writers(&self, row: &[u32], order: &mut [u32]) {
         let mut place = 0;
-        let firsts = std::iter::once(INITIAL).chain(row.iter().map(|&(_, value)| value));
+        let firsts = std::iter::once(INITIAL).chain(row.iter().copied());
         for value in firsts.flat_map(|first| self.chain(first)) {
             let v = value as usize;
             if self.writer[v] != NONE
