@@ -277,10 +277,8 @@ impl<F: TypedFault> Fault for Adapter<F> {
 
     fn prepare<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            match self.spec.group {
-                Group::Disk => self.context.disks.mount_all(cluster).await?,
-                Group::Clock => self.context.clocks.prepare(cluster)?,
-                _ => {}
+            if self.spec.group == Group::Disk {
+                self.context.disks.mount_all(cluster).await?;
             }
             Ok(self.last.lock().await.injection.prepare(&self.site(cluster)).await?)
         })
@@ -296,7 +294,7 @@ impl<F: TypedFault> Fault for Adapter<F> {
     fn dismantle<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<(), String>> {
         match self.spec.group {
             Group::Disk => Box::pin(self.context.disks.unmount_all(cluster)),
-            Group::Clock => Box::pin(ready(self.context.clocks.dismantle(cluster))),
+            Group::Clock => Box::pin(ready(self.context.clocks.dismantle())),
             _ => Box::pin(ready(Ok(()))),
         }
     }

@@ -1,19 +1,21 @@
 //! `clock-step`, `clock-strobe`, `clock-drift`: the wall clocks of some nodes are wrong, for all their processes.
 //!
 //! Mechanism: programs in all languages read clocks by functions of the vDSO. These are patched once in each process of
-//! the node, either by ptrace (tracee.rs) or by a preload library (launch.rs), and then add the offset from the node's
-//! control page (page.rs). While a skew is active, a thread patches new processes (watch.rs). The machine's own clock
-//! is never changed, and the monotonic clock is only skewed on request, since no real kernel lets it jump.
+//! the node, by ptrace (tracee.rs), and then add the offset from the node's control page (page.rs). Waits and timers
+//! with a deadline follow that clock (waits.rs). The machine's own clock is never changed, and the monotonic clock is only
+//! skewed on request, since no real kernel lets it jump.
 //! Proof: every process of every node is made to read its clocks, and the kernel's clock before and after by a system
 //! call (check.rs). The same after healing.
-//! Not skewed: system calls that bypass the vDSO, file times, packet timestamps, and kernel timers (but see launch.rs).
+//! Not skewed: system calls that bypass the vDSO, file times, and packet timestamps.
 //! The same patch makes time run faster (speed.rs).
 //! Source: vdso(7), ptrace(2); patching the vDSO of single processes is how chaos-mesh's `TimeChaos` works;
 //! step and strobe are Jepsen's `bump-time` and `strobe-time`.
 
 mod args;
 mod check;
-mod launch;
+mod deadline;
+mod faster;
+mod filter;
 mod nodes;
 mod page;
 mod reading;
@@ -24,6 +26,7 @@ mod tracee;
 #[cfg(not(target_arch = "x86_64"))]
 #[path = "clock/tracee_elsewhere.rs"]
 mod tracee;
+mod waits;
 mod watch;
 
 use std::sync::Arc;
@@ -43,9 +46,13 @@ use crate::nodes::some_running;
 use crate::processes::blocking;
 use crate::typed::{Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
 
-/// The owner of a skew, once there is one.
+/// One injection.
 #[derive(Default)]
-pub(crate) struct Skewed(Option<skew::Owner>);
+pub(crate) struct Skewed {
+    /// The owner of its skew, once there is one.
+    owner: Option<skew::Owner>,
+    nodes: Vec<usize>,
+}
 
 impl TypedFault for ClockFault {
     type Args = Args;
@@ -54,7 +61,7 @@ impl TypedFault for ClockFault {
     fn spec(&self) -> Spec {
         let (name, about) = match self {
             ClockFault::Step => {
-                ("clock-step", "set the clocks of some nodes forward or back, by milliseconds to hours")
+                ("clock-step", "set the clocks of some nodes forward or back, by milliseconds to years")
             }
             ClockFault::Strobe => ("clock-strobe", "make the clocks of some nodes jump back and forth"),
             ClockFault::Drift => ("clock-drift", "make the clocks of some nodes run too fast or too slow"),
@@ -84,7 +91,8 @@ impl TypedFault for ClockFault {
         let (up, down) = some_running(site.cluster, &request.nodes, request.half()).await?;
         // Some systems rightly exit when they find that their clock is wrong.
         up.iter().for_each(|node| site.cluster.tolerate_exit(node.node));
-        let owner = *skewed.0.get_or_insert_with(|| context.clocks.owner(self.spec().name));
+        skewed.nodes.clone_from(&request.nodes);
+        let owner = *skewed.owner.get_or_insert_with(|| context.clocks.owner(self.spec().name));
         let mut installed =
             blocking(move || context.clocks.begin(owner, &request.nodes, request.args.order)).await??;
         if !down.is_empty() {
@@ -95,17 +103,30 @@ impl TypedFault for ClockFault {
 }
 
 impl Injection for Skewed {
+    async fn prepare(&mut self, site: &Site<'_>) -> Result<(), FaultError> {
+        let context = Arc::downgrade(site.context);
+        let sync_disk: waits::SyncDisk = Arc::new(move |node| {
+            context.upgrade().is_some_and(|it| it.disks.of(node).map(|disk| disk.sync()).is_ok())
+        });
+        Ok(site.context.clocks.prepare(site.cluster, site.context.clock_monotonic, &sync_disk)?)
+    }
+
     async fn probe(&mut self, site: &Site<'_>) -> Probe {
-        let Some(owner) = self.0 else { return Probe { proved: false, seen: json!([]) } };
+        let Some(owner) = self.owner else { return Probe { proved: false, seen: json!([]) } };
         let context = Arc::clone(site.context);
         blocking(move || context.clocks.look(owner)).await.unwrap_or_else(|why| Probe::failed(&why))
     }
 
     async fn heal(&mut self, site: &Site<'_>) -> Result<Probe, FaultError> {
-        let Some(owner) = self.0 else { return Ok(skew::nothing_skewed()) };
+        let Some(owner) = self.owner else { return Ok(skew::nothing_skewed()) };
         let context = Arc::clone(site.context);
         let (probe, samples) = blocking(move || context.clocks.end(owner)).await??;
         samples.into_iter().for_each(|sample| site.cluster.record(&HarnessEvent::ClockOffset(sample)));
+        let context = Arc::clone(site.context);
+        let nodes = std::mem::take(&mut self.nodes);
+        for what in blocking(move || context.clocks.left_out(&nodes)).await? {
+            site.cluster.note("left-out", json!({ "what": what }));
+        }
         Ok(probe)
     }
 }

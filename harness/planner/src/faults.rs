@@ -104,7 +104,8 @@ pub(crate) fn fault_context(
     let Resolved { plan, target, .. } = resolved;
     let context = Arc::new(FaultContext {
         machine: ordeal_nemesis::machine(),
-        clock_monotonic: request.clock_monotonic,
+        clock_monotonic: request.clock_monotonic
+            || plan.faults.iter().any(|step| step.args["monotonic"] == true),
         joining: plan.joining,
         leaving_from: leaving_from(&**target, plan),
         version: target.versions().map(|versions| versions.current().to_owned()),

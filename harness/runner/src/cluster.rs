@@ -182,6 +182,10 @@ impl LocalCluster {
         for launch in needed.before.iter_mut().chain(&mut needed.beside).chain([&mut launch]) {
             // First, so that the target's own variables win.
             launch.env.splice(..0, assertions::environment(&home, assertions::NODE));
+            if ordeal_core::speed::factor() > 1 {
+                // LeakSanitizer traces its own process, which has a tracer already.
+                launch.env.insert(0, ("LSAN_OPTIONS".to_owned(), "detect_leaks=0".to_owned()));
+            }
         }
         let log = |stream| beneath::append(&home, &self.log_file(index, stream));
         let stdout = log("stdout").map_err(|e| fail("log", e))?;

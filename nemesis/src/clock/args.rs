@@ -5,13 +5,25 @@
 
 use ordeal_core::{Rng, Words, arguments};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::args::{ArgsError, parse, wrong};
 use crate::selection::{self, Selection};
 
-/// A week.
-const OFFSET_MS_MAX: i64 = 7 * 24 * 3_600_000;
+const DAY_MS: i64 = 24 * 3_600_000;
+/// The units of an offset; the first that fits counts.
+const UNITS_MS: [(&str, f64); 7] = [
+    ("us", 1e-3),
+    ("ms", 1.0),
+    ("s", 1e3),
+    ("m", 6e4),
+    ("h", 3.6e6),
+    ("d", DAY_MS as f64),
+    ("y", 365.0 * DAY_MS as f64),
+];
+/// Faster time tells the two clocks apart by their size, so the wall clock must stay after 2001.
+const OFFSET_YEARS_MAX: i64 = 20;
+const OFFSET_MS_MAX: i64 = OFFSET_YEARS_MAX * 365 * DAY_MS;
 const PERIOD_MS_MAX: u64 = 5_000;
 const PPM_MAX: i64 = 500_000;
 /// The ranges that are drawn from.
@@ -144,13 +156,13 @@ impl ClockFault {
                 *ppm = given.or(words.value("drift", "a share like -5%", share)?).unwrap_or(*ppm);
             }
         }
-        args.order.shape.check().map_err(|why| wrong(&why, self.expected(), &json!(args)))
+        args.order.shape.check().map_err(ArgsError::Refused)
     }
 
     /// The words that [`ClockFault::take_words`] accepts.
     pub(super) fn words(self) -> &'static str {
         match self {
-            ClockFault::Step => "an offset (+60s, -1.5h, 500ms)",
+            ClockFault::Step => "an offset (+60s, -1.5h, 500ms, +90d, +2y)",
             ClockFault::Strobe => "an offset (+60s, -1.5h, 500ms), period=100ms",
             ClockFault::Drift => "ppm=-2000 or drift=5%",
         }
@@ -163,7 +175,7 @@ impl Shape {
             Shape::Step { offset_ms } | Shape::Strobe { offset_ms, .. }
                 if offset_ms == 0 || offset_ms.unsigned_abs() > OFFSET_MS_MAX as u64 =>
             {
-                Err(format!("an offset must be between 1 and {OFFSET_MS_MAX} ms, forward or back"))
+                Err(format!("an offset must be between 1 ms and {OFFSET_YEARS_MAX} years, forward or back"))
             }
             Shape::Strobe { period_ms, .. } if !(1..=PERIOD_MS_MAX).contains(&period_ms) => {
                 Err(format!("a period must be between 1 and {PERIOD_MS_MAX} ms"))
@@ -204,8 +216,10 @@ fn draw_whom(rng: &mut Rng, nodes: usize, has_primary: bool) -> Selection {
 
 /// Reads a duration with an optional sign, in milliseconds.
 fn signed_ms(text: &str) -> Option<i64> {
-    let us = signed(text, |text| arguments::time_us(text).map(|us| us as f64))?;
-    Some((us / 1e3).round() as i64)
+    let (number, unit_ms) = UNITS_MS.iter().find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, ms)))?;
+    let is_plain = |digits: &str| digits.chars().all(|c| c.is_ascii_digit() || c == '.');
+    let number = signed(number, |digits| digits.parse().ok().filter(|_| is_plain(digits)))?;
+    Some((number * unit_ms).round() as i64)
 }
 
 /// Reads a number with an optional sign.
@@ -219,6 +233,7 @@ fn signed(text: &str, read: impl Fn(&str) -> Option<f64>) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use ordeal_core::names;
+    use serde_json::json;
 
     use super::*;
 
@@ -263,7 +278,14 @@ mod tests {
             words.finish(kind.words())?;
             Ok::<_, String>(args.order.shape)
         };
-        for (text, offset_ms) in [("+60s", 60_000), ("-1.5h", -5_400_000), ("500ms", 500)] {
+        for (text, offset_ms) in [
+            ("+60s", 60_000),
+            ("-1.5h", -5_400_000),
+            ("500ms", 500),
+            ("-90d", -90 * DAY_MS),
+            ("+20y", OFFSET_MS_MAX),
+            ("17520h", 730 * DAY_MS),
+        ] {
             assert_eq!(read(ClockFault::Step, text), Ok(Shape::Step { offset_ms }));
         }
         assert_eq!(
@@ -277,7 +299,8 @@ mod tests {
         for (kind, bad) in [
             (ClockFault::Step, "period=20ms"),
             (ClockFault::Step, "0ms"),
-            (ClockFault::Step, "1000h"),
+            (ClockFault::Step, "21y"),
+            (ClockFault::Step, "--5s"),
             (ClockFault::Strobe, "period=0ms"),
             (ClockFault::Strobe, "period=20"),
             (ClockFault::Drift, "drift=60%"),

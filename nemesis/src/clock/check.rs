@@ -8,7 +8,7 @@ use ordeal_core::speed::in_real_time;
 use serde_json::{Value, json};
 
 use super::args::{Order, Shape};
-use super::nodes::{Member, Node, members, name_of};
+use super::nodes::{Member, Node, is_alive, members, name_of};
 use super::reading::{Off, Reading};
 use super::tracee::{self, Trouble};
 use super::watch::Log;
@@ -48,7 +48,7 @@ struct Witness {
     /// `None`: it must be read again.
     verdict: Option<bool>,
     why: Option<String>,
-    /// It has exited, or has no vDSO.
+    /// It has exited.
     void: bool,
 }
 
@@ -74,14 +74,11 @@ pub(super) fn check(
         .map(|member| Witness::new(skewed(&member.node).map_or(Expected::Truth, Expected::Skewed), member))
         .collect();
     loop {
-        let round = || {
-            for witness in witnesses.iter_mut().filter(|w| w.verdict.is_none()) {
-                if let Some(node) = nodes.iter().find(|node| node.index == witness.member.node) {
-                    witness.look(node, start.elapsed(), log);
-                }
+        for witness in witnesses.iter_mut().filter(|w| w.verdict.is_none()) {
+            if let Some(node) = nodes.iter().find(|node| node.index == witness.member.node) {
+                witness.look(node, start.elapsed(), log);
             }
-        };
-        tracee::tracing(round)?;
+        }
         if witnesses.iter().all(|w| w.verdict.is_some()) || Instant::now() >= deadline {
             break;
         }
@@ -116,27 +113,36 @@ impl Witness {
     }
 
     fn look(&mut self, node: &Node, waited: Duration, log: Option<&Log>) {
-        match tracee::read(self.member.pid) {
+        match node.trace(|| tracee::read(self.member.pid)) {
             Ok(reading) => {
                 self.reading = Some(reading);
                 self.verdict = self.judge(node, &reading);
             }
-            Err(Trouble::Gone | Trouble::NoVdso) => (self.void, self.verdict) = (true, Some(true)),
+            Err(Trouble::Gone) => self.forget(),
+            Err(_) if !is_alive(self.member.pid) => self.forget(),
             // Its vDSO is the original one, so its clocks are right.
-            Err(Trouble::Unpatched) if matches!(self.expected, Expected::Truth) => self.verdict = Some(true),
-            Err(Trouble::Unpatched) if waited < in_real_time(UNPATCHED_MAX) => {}
+            Err(Trouble::Unpatched | Trouble::NoVdso) if matches!(self.expected, Expected::Truth) => {
+                self.verdict = Some(true);
+            }
+            Err(Trouble::Unpatched | Trouble::NoVdso) if waited < in_real_time(UNPATCHED_MAX) => {}
+            Err(Trouble::NoVdso) => self.fail(format!("`{}` is a 32-bit program, or has no vDSO", self.name)),
             Err(Trouble::Unpatched) => {
                 let why = log.and_then(|log| log.why_not(self.member.pid));
                 self.fail(why.unwrap_or_else(|| "the process is not patched".to_owned()));
             }
             Err(Trouble::Failed(why)) => {
                 self.failures += 1;
-                self.why = Some(why);
+                self.why = Some(format!("`{}` cannot be examined: {why}", self.name));
                 if self.failures >= FAILURES_MAX {
                     self.verdict = Some(false);
                 }
             }
         }
+    }
+
+    fn forget(&mut self) {
+        self.void = true;
+        self.verdict = Some(true);
     }
 
     fn fail(&mut self, why: String) {
@@ -170,7 +176,7 @@ impl Witness {
             self.both.1 |= wrong && !right;
             return (self.both == (true, true)).then_some(true);
         }
-        let setting = node.page.setting();
+        let setting = node.setting();
         let pairs = [
             (reading.realtime, setting.realtime),
             (reading.monotonic, setting.monotonic.filter(|_| monotonic)),

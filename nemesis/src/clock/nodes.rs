@@ -4,16 +4,41 @@
 //! namespace is the same for all incarnations of a node, so threads without access to the cluster also find the
 //! processes of restarted nodes.
 
+use std::collections::HashMap;
 use std::fmt::Display;
+use std::mem::{Discriminant, discriminant};
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
+use std::sync::Mutex;
 
+use nix::errno::Errno;
+use nix::sys::eventfd::{EfdFlags, EventFd};
 use nix::sys::stat::fstat;
 use ordeal_core::Cluster;
+use ordeal_os::mutex::lock;
 
-use super::page::Page;
-use super::tracee;
-use crate::processes::{numbers, unreadable};
+use super::page::{Page, Setting};
+use super::tracee::{self, Trouble};
+use crate::processes::{Stat, numbers, unreadable};
+
+/// Why some waits of a node do not follow its clocks.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum Unfollowed {
+    #[error("the nodes were not prepared for clock faults before they started")]
+    Unprepared,
+    #[error("those on the monotonic clock only follow with --clock-monotonic")]
+    Monotonic,
+    #[error(
+        "the kernel refuses a seccomp listener: {0}; it takes Linux 5.8, and no other listener around Ordeal"
+    )]
+    FilterRefused(Errno),
+    #[error("`{program}` sets TFD_TIMER_CANCEL_ON_SET, which a clock fault does not trigger")]
+    CancelOnSet { program: String },
+    #[error("`{program}` uses io_uring, whose deadlines stay on the true clock")]
+    IoUring { program: String },
+    #[error("`{program}` could not be traced: {why}")]
+    Untraceable { program: String, why: String },
+}
 
 /// Device and inode of a namespace; unique while it exists.
 type Namespace = (u64, u64);
@@ -21,11 +46,16 @@ type Namespace = (u64, u64);
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) index: usize,
-    pub(super) id: String,
     network: Namespace,
     /// The control page's file, next to the node's data directory.
     pub(super) file: PathBuf,
-    pub(super) page: Page,
+    page: Page,
+    /// Readable after the page has changed.
+    pub(super) changes: EventFd,
+    /// Held while one of its processes is traced: a thread has one tracer at most, and a process one scratch page.
+    tracer: Mutex<()>,
+    /// The first reason of each kind.
+    unfollowed: Mutex<HashMap<Discriminant<Unfollowed>, Unfollowed>>,
 }
 
 impl Node {
@@ -35,9 +65,58 @@ impl Node {
         let network = fstat(cluster.network(index)).map_err(|e| format!("{}: its network: {e}", spec.id))?;
         let home = spec.data_dir.parent().unwrap_or(&spec.data_dir);
         let file = home.join("clock");
-        let page = std::fs::create_dir_all(home).and_then(|()| Page::create(&file, &tracee::preload_pages()));
+        let page = std::fs::create_dir_all(home).and_then(|()| Page::create(&file));
         let page = page.map_err(|e| format!("{}: cannot create {}: {e}", spec.id, file.display()))?;
-        Ok(Node { index, id: spec.id.clone(), network: (network.st_dev, network.st_ino), file, page })
+        let changes = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
+        Ok(Node {
+            index,
+            network: (network.st_dev, network.st_ino),
+            file,
+            page,
+            changes: changes.map_err(|e| format!("{}: cannot create an eventfd: {e}", spec.id))?,
+            tracer: Mutex::default(),
+            unfollowed: Mutex::default(),
+        })
+    }
+
+    pub(super) fn setting(&self) -> Setting {
+        self.page.setting()
+    }
+
+    /// Sets its clocks.
+    pub(super) fn set(&self, setting: Setting) {
+        self.page.set(setting);
+        self.wake();
+    }
+
+    /// Makes [`Node::changes`] readable.
+    pub(super) fn wake(&self) {
+        // It only fails if the counter is full.
+        _ = self.changes.write(1);
+    }
+
+    /// Does work that traces one of its processes.
+    pub(super) fn trace<T: Send>(
+        &self,
+        work: impl FnOnce() -> Result<T, Trouble> + Send,
+    ) -> Result<T, Trouble> {
+        let _only_tracer = lock(&self.tracer);
+        tracee::tracing(work).map_err(Trouble::Failed)?
+    }
+
+    pub(super) fn note(&self, why: Unfollowed) {
+        lock(&self.unfollowed).entry(discriminant(&why)).or_insert(why);
+    }
+
+    /// Why some of its waits have not followed its clocks.
+    pub(super) fn unfollowed(&self) -> Vec<Unfollowed> {
+        for Member { pid, .. } in members(&[self]).unwrap_or_default() {
+            let maps = std::fs::read(format!("/proc/{pid}/maps")).unwrap_or_default();
+            if String::from_utf8_lossy(&maps).contains("anon_inode:[io_uring]") {
+                self.note(Unfollowed::IoUring { program: name_of(pid) });
+            }
+        }
+        lock(&self.unfollowed).values().cloned().collect()
     }
 }
 
@@ -53,6 +132,11 @@ pub(super) struct Member {
 pub(super) fn name_of(pid: i32) -> String {
     let name = std::fs::read(format!("/proc/{pid}/comm")).unwrap_or_default();
     String::from_utf8_lossy(&name).trim_end().to_owned()
+}
+
+/// Whether the thread exists, and has not begun to exit.
+pub(super) fn is_alive(tid: i32) -> bool {
+    Stat::of(tid, tid).is_some_and(|stat| !stat.is_exiting)
 }
 
 /// The processes of these nodes, in ascending order.

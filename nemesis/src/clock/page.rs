@@ -3,8 +3,6 @@
 //! It has eight 64-bit words: a sequence number, which is never 0, and odd while the other words are being written; flags (1: the
 //! real time is skewed, 2: the monotonic time is); then anchor, offset and rate of each clock. A skewed clock shows
 //! `t + offset + ((t - anchor) * rate >> 32)`. So a few stores skew all clocks of a node.
-//!
-//! After the page, the file contains the code and data that the preload library needs.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::OpenOptionsExt;
@@ -13,6 +11,7 @@ use std::ptr::NonNull;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, Ordering, fence};
 
+use nix::libc;
 use nix::sys::mman::{MapFlags, ProtFlags, mmap, munmap};
 
 use super::reading::{ClockId, now_ns};
@@ -21,6 +20,9 @@ use ordeal_os::mutex::lock;
 /// The size of a memory page and of the control page.
 pub(super) const PAGE_BYTES: usize = 4096;
 const WORDS: usize = 8;
+/// The clocks that have deadlines, by the skew that applies to them.
+pub(super) const WALL_CLOCKS: [i32; 2] = [libc::CLOCK_REALTIME, libc::CLOCK_TAI];
+pub(super) const MONOTONIC_CLOCKS: [i32; 2] = [libc::CLOCK_MONOTONIC, libc::CLOCK_BOOTTIME];
 
 /// The skew of one clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,6 +40,14 @@ impl Skew {
         let gained = (i128::from(now_ns - self.anchor_ns) * i128::from(self.rate)) >> 32;
         // A clock that counts from boot is never negative.
         (self.offset_ns + gained as i64).max(-now_ns)
+    }
+
+    /// The first true time at which the clock shows this one. Never 0, which would disarm a timer.
+    pub(super) fn when_shows(&self, shown_ns: i64) -> i64 {
+        let gone = i128::from(shown_ns) - i128::from(self.offset_ns) - i128::from(self.anchor_ns);
+        let pace = (1 << 32) + i128::from(self.rate);
+        (i128::from(self.anchor_ns) + ((gone << 32) + pace - 1).div_euclid(pace)).clamp(1, i64::MAX.into())
+            as i64
     }
 }
 
@@ -57,6 +67,11 @@ impl Setting {
             realtime: skew(ClockId::CLOCK_REALTIME),
             monotonic: monotonic.then(|| skew(ClockId::CLOCK_MONOTONIC)).flatten(),
         }
+    }
+
+    /// The skew of one of [`WALL_CLOCKS`] or [`MONOTONIC_CLOCKS`].
+    pub(super) fn of(&self, clock: i32) -> Option<Skew> {
+        if WALL_CLOCKS.contains(&clock) { self.realtime } else { self.monotonic }
     }
 
     /// The words of a control page after its sequence number.
@@ -86,15 +101,12 @@ unsafe impl Send for Page {}
 unsafe impl Sync for Page {}
 
 impl Page {
-    /// Creates the file, with `appendix` after the page, and maps it. An existing file is reused, since processes may
-    /// have it mapped.
-    pub(super) fn create(file: &Path, appendix: &[u8]) -> std::io::Result<Self> {
-        use std::os::unix::fs::FileExt;
+    /// Creates the file, and maps it. An existing file is reused, since processes may have it mapped.
+    pub(super) fn create(file: &Path) -> std::io::Result<Self> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o644);
-        let handle = options.custom_flags(nix::libc::O_NOFOLLOW).open(file)?;
-        handle.set_len((PAGE_BYTES + appendix.len()) as u64)?;
-        handle.write_all_at(appendix, PAGE_BYTES as u64)?;
+        let handle = options.custom_flags(libc::O_NOFOLLOW).open(file)?;
+        handle.set_len(PAGE_BYTES as u64)?;
         let length = std::num::NonZero::<usize>::MIN.saturating_add(PAGE_BYTES - 1);
         let access = ProtFlags::PROT_READ | ProtFlags::PROT_WRITE;
         // SAFETY: a new mapping at an address of the kernel's choice; nobody makes the file shorter.
@@ -155,13 +167,28 @@ mod tests {
     }
 
     #[test]
+    fn a_deadline_is_the_first_time_at_which_the_clock_shows_it() {
+        for (offset_ns, ppm) in [(1 << 59, 0), (-1 << 59, 0), (0, 137), (0, -500_000), (0, 49_000_000)] {
+            let skew = Setting::from_now(offset_ns, ppm, false).realtime.unwrap();
+            let shown = |ns| ns + skew.offset_at(ns);
+            for ahead_ns in [-1_000_003, 0, 1, 999_999_937, 1 << 55] {
+                let deadline_ns = shown(skew.anchor_ns) + ahead_ns;
+                let true_ns = skew.when_shows(deadline_ns);
+                assert!(
+                    shown(true_ns - 1) < deadline_ns && deadline_ns <= shown(true_ns),
+                    "{skew:?} {ahead_ns}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn settings_are_written_to_the_file() {
         let home = tempfile::tempdir().unwrap();
         let file = home.path().join("clock");
-        let page = Page::create(&file, b"more").unwrap();
+        let page = Page::create(&file).unwrap();
         let words = || -> Vec<i64> {
             let bytes = std::fs::read(&file).unwrap();
-            assert_eq!(&bytes[PAGE_BYTES..], b"more");
             bytes[..64].chunks(8).map(|word| i64::from_ne_bytes(word.try_into().unwrap())).collect()
         };
         assert_eq!(words(), [2, 0, 0, 0, 0, 0, 0, 0]);
@@ -170,7 +197,7 @@ mod tests {
         let (real, mono) = (setting.realtime.unwrap(), setting.monotonic.unwrap());
         assert_eq!(words(), [4, 3, real.anchor_ns, -7, 1 << 32, mono.anchor_ns, -7, 1 << 32]);
         assert_eq!(page.setting(), setting);
-        let again = Page::create(&file, b"more").unwrap();
+        let again = Page::create(&file).unwrap();
         assert_eq!(words(), [6, 0, 0, 0, 0, 0, 0, 0]);
         drop((page, again));
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// The time on the harness's own clock, in nanoseconds.
 pub(super) fn now_ns(clock: ClockId) -> i64 {
-    // Neither of the two clocks used can fail (clock_gettime(2)).
+    // None of the clocks used can fail (clock_gettime(2)).
     clock.now().map_or(0, |time| time.tv_sec() * 1_000_000_000 + time.tv_nsec())
 }
 

@@ -1,19 +1,21 @@
 //! The nodes' clocks: prepared once per run for all clock faults, each skewed by one injection at a time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{ClockOffset, Cluster, LaunchChange, Probe};
+use ordeal_core::{ClockOffset, Cluster, Probe};
 use serde_json::{Value, json};
 
 use super::args::{Order, Shape};
 use super::check::check;
-use super::nodes::{Node, members};
+use super::nodes::{Node, Unfollowed, members};
 use super::page::Setting;
+use super::tracee;
+use super::waits::{Offer, SyncDisk};
 use super::watch::{self, Log, Repeated};
-use super::{launch, tracee};
+use crate::netns;
 use ordeal_os::mutex::lock;
 
 /// What the clock faults of one run share.
@@ -34,8 +36,10 @@ pub(super) struct Owner {
 #[derive(Clone, Debug)]
 struct Prepared {
     nodes: Arc<[Arc<Node>]>,
-    /// The nodes that can't use the preload library, by name, and why. `None`: it has not been set up.
-    without_preload: Option<BTreeMap<String, String>>,
+    /// `None` unless the nodes were prepared before they started.
+    offers: Option<Arc<[Offer]>>,
+    /// Whether waits on the monotonic clock follow it.
+    monotonic: bool,
 }
 
 /// A skew whose end has not been proved yet.
@@ -53,20 +57,25 @@ impl Clocks {
         Owner { kind, instance: self.owners.fetch_add(1, Ordering::Relaxed) }
     }
 
-    /// Creates the control pages, and has the nodes started with the preload library.
-    pub(crate) fn prepare(&self, cluster: &dyn Cluster) -> Result<(), String> {
+    /// Creates the control pages, and offers the nodes the filter by which their waits follow the wall clock, and the
+    /// `monotonic` one if asked for.
+    pub(super) fn prepare(
+        &self,
+        cluster: &dyn Cluster,
+        monotonic: bool,
+        sync_disk: &SyncDisk,
+    ) -> Result<(), String> {
         self.pages(cluster)?;
         let mut guard = lock(&self.prepared);
-        let Some(prepared) = guard.as_mut().filter(|prepared| prepared.without_preload.is_none()) else {
+        let Some(prepared) = guard.as_mut().filter(|prepared| prepared.offers.is_none()) else {
             return Ok(());
         };
-        let mut without = BTreeMap::new();
-        for node in prepared.nodes.iter() {
-            if let Err(why) = launch::prepare(cluster, node)? {
-                without.insert(node.id.clone(), why);
-            }
-        }
-        prepared.without_preload = Some(without);
+        let failed = |e| format!("cannot prepare for clock faults: {e}");
+        let sockets = netns::in_each(cluster, |_| ordeal_os::seccomp::suspend::bind().map_err(failed))?;
+        let offer =
+            |(node, socket)| Offer::new(node, socket, monotonic, Arc::clone(sync_disk)).map_err(failed);
+        prepared.offers = Some(prepared.nodes.iter().zip(sockets).map(offer).collect::<Result<_, _>>()?);
+        prepared.monotonic = monotonic;
         Ok(())
     }
 
@@ -77,24 +86,21 @@ impl Clocks {
             let count = cluster.spec().nodes.len();
             let nodes =
                 (0..count).map(|index| Node::of(cluster, index).map(Arc::new)).collect::<Result<_, _>>()?;
-            *prepared = Some(Prepared { nodes, without_preload: None });
+            *prepared = Some(Prepared { nodes, offers: None, monotonic: false });
         }
         Ok(())
     }
 
     /// Reverts [`Clocks::prepare`].
-    pub(crate) fn dismantle(&self, cluster: &dyn Cluster) -> Result<(), String> {
+    pub(crate) fn dismantle(&self) -> Result<(), String> {
         let Some(prepared) = lock(&self.prepared).take() else { return Ok(()) };
         let mut left = Vec::new();
         for node in prepared.nodes.iter() {
-            cluster.change_launch(node.index, launch::OWNER, LaunchChange::default());
-            for file in [node.file.clone(), launch::library(node)] {
-                match std::fs::remove_file(&file) {
-                    Err(e) if e.kind() != std::io::ErrorKind::NotFound => {
-                        left.push(format!("{}: {e}", file.display()));
-                    }
-                    _ => {}
+            match std::fs::remove_file(&node.file) {
+                Err(e) if e.kind() != std::io::ErrorKind::NotFound => {
+                    left.push(format!("{}: {e}", node.file.display()));
                 }
+                _ => {}
             }
         }
         if left.is_empty() { Ok(()) } else { Err(format!("cannot remove {}", left.join(", "))) }
@@ -133,7 +139,7 @@ impl Clocks {
             log: Arc::clone(&log),
             threads: Vec::new(),
         });
-        chosen.iter().for_each(|node| node.page.set(wrong));
+        chosen.iter().for_each(|node| node.set(wrong));
         skew.threads.push(watch::watch(chosen.clone(), Arc::clone(&log))?);
         if let Shape::Strobe { period_ms, .. } = order.shape {
             skew.threads.push(watch::strobe(chosen.clone(), wrong, Duration::from_millis(period_ms))?);
@@ -149,10 +155,22 @@ impl Clocks {
         if let (Some(installed), Value::Object(shape)) = (installed.as_object_mut(), json!(order.shape)) {
             installed.extend(shape);
         }
-        if let Some(without) = prepared.without_preload.filter(|without| !without.is_empty()) {
-            installed["waits_not_converted"] = json!(without);
+        if prepared.offers.is_none() {
+            chosen.iter().for_each(|node| node.note(Unfollowed::Unprepared));
+        } else if order.monotonic && !prepared.monotonic {
+            chosen.iter().for_each(|node| node.note(Unfollowed::Monotonic));
         }
         Ok(installed)
+    }
+
+    /// Which waits of these nodes have not followed their clocks, as the verdict lists them.
+    pub(super) fn left_out(&self, nodes: &[usize]) -> BTreeSet<String> {
+        let Some(prepared) = lock(&self.prepared).clone() else { return BTreeSet::new() };
+        let nodes = prepared.nodes.iter().filter(|node| nodes.contains(&node.index));
+        nodes
+            .flat_map(|node| node.unfollowed())
+            .map(|why| format!("clock faults on some waits ({why})"))
+            .collect()
     }
 
     /// Checks the clocks of all nodes, except those that other injections skew.
@@ -197,7 +215,7 @@ fn right_clocks<'a>(prepared: &'a Prepared, skew: &mut Skew) -> Vec<&'a Node> {
     skew.threads.clear();
     let chosen: Vec<&Node> =
         prepared.nodes.iter().map(AsRef::as_ref).filter(|n| skew.nodes.contains(&n.index)).collect();
-    chosen.iter().for_each(|node| node.page.set(Setting::default()));
+    chosen.iter().for_each(|node| node.set(Setting::default()));
     chosen
 }
 

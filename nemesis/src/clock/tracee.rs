@@ -13,6 +13,7 @@
 
 mod maps;
 mod requests;
+mod retime;
 mod session;
 mod stub;
 mod sys;
@@ -33,12 +34,16 @@ use nix::libc;
 use self::maps::{Maps, PAGE, PAGES, REACH};
 pub(crate) use self::requests::stopped_by_signal;
 use self::requests::{Request, ask, is_traced};
-use self::session::Session;
+use self::session::{Session, sleeping_first};
 pub(super) use self::tracer::start as start_tracer;
 pub(super) use self::trouble::Trouble;
 use self::vdso::Plan;
+use super::deadline::{Call, Change, Changed};
 use super::page::{Setting, Skew};
 use super::reading::{Off, Reading};
+
+/// Every program makes this call before it reads a clock, to set up its thread-local storage.
+pub(super) const FIRST_CALL: i64 = libc::SYS_arch_prctl;
 
 /// The cost of patching a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +62,9 @@ pub(super) fn supported() -> Result<(), String> {
 /// Traces processes in a thread of its own: when the thread ends, the kernel detaches it from all processes, also after
 /// an error.
 pub(super) fn tracing<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, String> {
+    if is_traced() {
+        return Ok(work());
+    }
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().name("clock-trace".to_owned()).spawn_scoped(scope, work);
         let thread = thread.map_err(|e| format!("cannot start a thread: {e}"))?;
@@ -64,9 +72,9 @@ pub(super) fn tracing<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, Str
     })
 }
 
-/// The code and data by which the preload library patches its process; empty if that is impossible.
-pub(super) fn preload_pages() -> Vec<u8> {
-    own_plan().map(Plan::for_preload).unwrap_or_default()
+/// The page from which the processes of a faster run make their calls with a timeout.
+pub(super) fn gate() -> Option<u32> {
+    is_traced().then_some(tracer::GATE as u32)
 }
 
 /// The plan for the vDSO of this process. Most other processes on this machine have the same one.
@@ -142,7 +150,7 @@ pub(super) fn patch(pid: i32, file: &Path) -> Result<Patched, Trouble> {
     }
     let mut session = Session::all(pid)?;
     let start = Instant::now();
-    // Since the last scan, it may have executed another program, or patched itself.
+    // Since the last scan, it may have executed another program, and been patched at its start.
     match find_patch(pid) {
         Ok(_) => return Ok(Patched { stopped: start.elapsed() }),
         Err(Trouble::Unpatched) => {}
@@ -228,6 +236,21 @@ fn attach_in(session: &mut Session, pid: i32, file: &Path) -> Result<(), Trouble
     map_control(session, page, file)
 }
 
+/// Changes a call of a thread in a patched process.
+pub(super) fn retime(tid: i32, call: Call, change: Change) -> Result<Changed, Trouble> {
+    if is_traced() {
+        ask(&Request::Retime { tid, call, change })
+    } else {
+        retime_in(Session::one(tid, &[tid])?, tid, &call, change)
+    }
+}
+
+fn retime_in(session: Session, tid: i32, call: &Call, change: Change) -> Result<Changed, Trouble> {
+    let (vdso, page) = find_patch(tid)?;
+    let syscall = vdso + own_plan().map_or(0, Plan::syscall);
+    retime::Thread { session, tid, syscall, scratch: page + 2 * PAGE }.change(call, change)
+}
+
 /// Reads the clocks of a patched process.
 ///
 /// # Errors
@@ -237,7 +260,7 @@ pub(super) fn read(pid: i32) -> Result<Reading, Trouble> {
     if is_traced() {
         ask(&Request::Read { pid })
     } else {
-        read_in(Session::one(pid)?, pid, Setting::default())
+        read_in(Session::one(pid, &sleeping_first(pid)?)?, pid, Setting::default())
     }
 }
 

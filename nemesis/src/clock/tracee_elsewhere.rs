@@ -1,23 +1,20 @@
 //! Replaces `tracee.rs` on architectures without a patch.
 
+#[path = "tracee/trouble.rs"]
+mod trouble;
+
 use std::path::Path;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
+pub(super) use self::trouble::Trouble;
+use super::deadline::{Call, Change, Changed};
 use super::reading::Reading;
 
 const WHY: &str = "clock faults need an x86_64 machine: run there, or without clock faults";
 
-/// Why an operation on a process failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(dead_code, reason = "the others only occur where there is a patch")]
-pub(super) enum Trouble {
-    Gone,
-    NoVdso,
-    Unpatched,
-    Failed(String),
-}
+pub(super) const FIRST_CALL: i64 = nix::libc::SYS_set_tid_address;
 
 /// The cost of patching a process.
 pub(super) struct Patched {
@@ -32,8 +29,12 @@ pub(super) fn tracing<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, Str
     Ok(work())
 }
 
-pub(super) fn preload_pages() -> Vec<u8> {
-    Vec::new()
+pub(super) fn gate() -> Option<u32> {
+    None
+}
+
+pub(super) fn retime(_: i32, _: Call, _: Change) -> Result<Changed, Trouble> {
+    Err(Trouble::Failed(WHY.to_owned()))
 }
 
 pub(super) fn is_patched(_: i32) -> Result<(), Trouble> {

@@ -1,5 +1,5 @@
-//! Background threads during a skew: they patch new processes, strobe the clocks, and sample the offsets for the
-//! report.
+//! Background threads during a skew: they patch the processes that were not patched at their start, strobe the clocks, and
+//! sample the offsets for the report.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
@@ -138,29 +138,23 @@ pub(super) fn patch_new(nodes: &[&Node], log: &Log) -> Result<usize, String> {
         |pid: i32| lock(&log.inner).failed.get(&pid).is_some_and(|(at, _)| at.elapsed() < RETRY_INTERVAL);
     let mut new = members(nodes)?;
     new.retain(|member| unpatched(member.pid) && !tried_lately(member.pid));
-    if new.is_empty() {
-        return Ok(0);
-    }
-    let patch_all = || {
-        let mut patched = 0;
-        for member in &new {
-            let Some(node) = nodes.iter().find(|node| node.index == member.node) else { continue };
-            let result = tracee::patch(member.pid, &node.file);
-            let mut inner = lock(&log.inner);
-            match result {
-                Ok(done) => {
-                    patched += 1;
-                    inner.longest_stop = inner.longest_stop.max(done.stopped);
-                    inner.failed.remove(&member.pid);
-                }
-                Err(Trouble::Gone | Trouble::NoVdso | Trouble::Unpatched) => {}
-                Err(Trouble::Failed(why)) => _ = inner.failed.insert(member.pid, (Instant::now(), why)),
+    let mut patched = 0;
+    for member in &new {
+        let Some(node) = nodes.iter().find(|node| node.index == member.node) else { continue };
+        let result = node.trace(|| tracee::patch(member.pid, &node.file));
+        let mut inner = lock(&log.inner);
+        match result {
+            Ok(done) => {
+                patched += 1;
+                inner.longest_stop = inner.longest_stop.max(done.stopped);
+                inner.failed.remove(&member.pid);
             }
+            Err(Trouble::Gone | Trouble::NoVdso | Trouble::Unpatched) => {}
+            Err(Trouble::Failed(why)) => _ = inner.failed.insert(member.pid, (Instant::now(), why)),
         }
-        lock(&log.inner).patched += patched;
-        patched
-    };
-    tracee::tracing(patch_all)
+    }
+    lock(&log.inner).patched += patched;
+    Ok(patched)
 }
 
 /// Patches all processes, including those that are started meanwhile.
@@ -183,7 +177,7 @@ pub(super) fn watch(nodes: Vec<Arc<Node>>, log: Arc<Log>) -> Result<Repeated, St
         if Instant::now() >= next_sample {
             next_sample += SAMPLE_INTERVAL;
             for node in &nodes {
-                let (offset_ns, monotonic_offset_ns) = node.page.setting().offsets_now();
+                let (offset_ns, monotonic_offset_ns) = node.setting().offsets_now();
                 log.sample(node.index, offset_ns, monotonic_offset_ns, false);
             }
         }
@@ -198,7 +192,7 @@ pub(super) fn strobe(nodes: Vec<Arc<Node>>, wrong: Setting, period: Duration) ->
     Repeated::start("clock-strobe", move || {
         is_wrong = !is_wrong;
         let setting = if is_wrong { wrong } else { Setting::default() };
-        nodes.iter().for_each(|node| node.page.set(setting));
+        nodes.iter().for_each(|node| node.set(setting));
         // After a delay, it continues with the usual period and doesn't catch up.
         next = (next + period).max(Instant::now());
         next

@@ -12,6 +12,7 @@ use crate::cluster::{
     IDLE, TestCluster, build_in as build, make, refuse, sandboxed, say, threads, until, untouched,
 };
 use nix::libc;
+use nix::time::{ClockNanosleepFlags, clock_nanosleep};
 use ordeal_core::{Cluster, Fault, FaultStep, Probe};
 use ordeal_nemesis::FaultContext;
 use serde_json::{Value, json};
@@ -35,10 +36,11 @@ pub(crate) fn play_node(role: &str) -> ! {
             print_clocks();
             std::thread::sleep(Duration::from_millis(2));
         },
-        "wait" => loop {
-            let (waited, error) = wait_a_second();
-            say(&format!("waited {} {error}", waited.as_millis()));
-        },
+        "beat" => {
+            std::thread::spawn(|| beat("hourly", libc::CLOCK_REALTIME, 3_600_000));
+            std::thread::spawn(|| beat("monotonic", libc::CLOCK_MONOTONIC, 20));
+            beat("wall", libc::CLOCK_REALTIME, 20)
+        }
         // Some threads read the clock all the time, while others start and exit.
         "busy" => {
             for _ in 0..3 {
@@ -75,22 +77,14 @@ fn now_ns(clock: libc::clockid_t) -> i64 {
     time.tv_sec * 1_000_000_000 + time.tv_nsec
 }
 
-/// Waits for a condition that is never signalled, with a timeout one second from now by this process's real-time clock.
-/// Returns the actual duration and the error.
-fn wait_a_second() -> (Duration, i32) {
-    let mut mutex = libc::PTHREAD_MUTEX_INITIALIZER;
-    let mut condition = libc::PTHREAD_COND_INITIALIZER;
-    let until_ns = now_ns(libc::CLOCK_REALTIME) + 1_000_000_000;
-    let until = libc::timespec { tv_sec: until_ns / 1_000_000_000, tv_nsec: until_ns % 1_000_000_000 };
-    let start = Instant::now();
-    // SAFETY: both are initialised, and stay where they are.
-    let error = unsafe {
-        libc::pthread_mutex_lock(&raw mut mutex);
-        let error = libc::pthread_cond_timedwait(&raw mut condition, &raw mut mutex, &raw const until);
-        libc::pthread_mutex_unlock(&raw mut mutex);
-        error
-    };
-    (start.elapsed(), error)
+/// Sleeps until one deadline after another, and prints the name after each, or `early` if the clock has not reached it.
+fn beat(name: &str, clock: libc::clockid_t, period_ms: i64) -> ! {
+    loop {
+        let until_ns = now_ns(clock) + period_ms * 1_000_000;
+        let until = Duration::from_nanos(until_ns as u64).into();
+        clock_nanosleep(clock.into(), ClockNanosleepFlags::TIMER_ABSTIME, &until).expect("slept");
+        say(if now_ns(clock) < until_ns { "early" } else { name });
+    }
 }
 
 fn step_of(fault: &dyn Fault, args: &Value) -> FaultStep {
@@ -277,8 +271,6 @@ fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
         }
         for node in 0..2 {
             cluster.start(node).await.expect("started");
-            let env = cluster.launch(node).expect("a launch").env;
-            assert_eq!(env.iter().filter(|(key, _)| key == "LD_PRELOAD").count(), 1, "{env:?}");
         }
         until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
         inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": -600_000})).await;
@@ -304,14 +296,20 @@ fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
         prints(&cluster, 0, (0, 0)).await;
         step.dismantle(&cluster).await.expect("dismantled");
         strobe.dismantle(&cluster).await.expect("dismantled");
-        assert!(cluster.launch(0).expect("a launch").env.is_empty());
+        let from = lines(0);
+        until("programs still start", || lines(0) > from + 5).await;
+        kill.inject(&cluster, &step_of(&*kill, &json!({"nodes": "all"}))).await.expect("killed");
+        until("nothing is left", || {
+            (0..2).all(|node| cluster.init_pid(node).is_none()) && threads("clock-waits") == 0
+        })
+        .await;
         assert!(!cluster.home.path().join("n1/clock").exists());
     });
 }
 
-/// Without the preload library, only the watching thread can patch new programs.
+/// Without the filter, only the watching thread can patch new programs.
 #[test]
-fn programs_without_the_preload_library_are_patched() {
+fn programs_of_unprepared_nodes_are_patched() {
     sandboxed(async {
         let script = format!("sleep 1000 & while [ ! -e go ]; do sleep 0.01; done; {}", rust("print"));
         let cluster = TestCluster::started(1, &script);
@@ -335,32 +333,44 @@ fn programs_without_the_preload_library_are_patched() {
         tokio::join!(inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 60_000})), back);
         prints(&cluster, 0, (60_000, 0)).await;
         heal(&*step, &cluster).await;
+        assert!(cluster.notes.lock().expect("not poisoned").iter().any(|(f, _)| *f == "left-out"));
     });
 }
 
 #[test]
-fn waits_until_absolute_times_have_the_right_length() {
+fn a_heartbeat_on_either_clock_follows_steps_strobes_and_drifts() {
     sandboxed(async {
-        let cluster = TestCluster::new(1, &rust("wait"));
-        let fault = make("clock-step");
-        fault.prepare(&cluster).await.expect("prepared");
+        let cluster = TestCluster::new(1, &rust("beat"));
+        let context = Arc::new(FaultContext { clock_monotonic: true, ..FaultContext::default() });
+        let [step, strobe, drift, pause] =
+            ["clock-step", "clock-strobe", "clock-drift", "pause"].map(|kind| build(kind, &context));
+        step.prepare(&cluster).await.expect("prepared");
         cluster.start(0).await.expect("started");
-        let waits = || -> Vec<u64> {
-            let text = cluster.stdout(0);
-            let wait = |line: &str| line.strip_prefix("waited ")?.strip_suffix(" 110")?.parse().ok();
-            text.lines().filter_map(wait).collect()
+        let beats = |which: &str| cluster.stdout(0).lines().filter(|line| *line == which).count();
+        let goes_on = async |which: &str| {
+            let before = beats(which);
+            until(which, || beats(which) >= before + 5).await;
         };
-        // If the kernel got the skewed time, the wait would last a minute longer, or not at all.
-        for offset_ms in [60_000, -60_000] {
-            inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": offset_ms})).await;
-            // One wait began before the injection. A busy machine may prolong some of the others, but not all.
-            let begun = waits().len() + 1;
-            until("a wait has lasted a second", || waits().iter().skip(begun).any(|&ms| ms < 1_500)).await;
-            let waited_ms = &waits()[begun..];
-            say(&format!("  at {offset_ms} ms it waited {waited_ms:?} ms"));
-            assert!(waited_ms.iter().all(|&ms| ms >= 990), "{waited_ms:?}");
-        }
-        heal(&*fault, &cluster).await;
+        goes_on("wall").await;
+        inject(&*drift, &cluster, json!({"nodes": [0], "ppm": -500_000})).await;
+        goes_on("wall").await;
+        let early = beats("early");
+        goes_on("wall").await;
+        assert_eq!(beats("early"), early);
+        heal(&*drift, &cluster).await;
+        inject(&*strobe, &cluster, json!({"nodes": [0], "offset_ms": -3_600_000, "period_ms": 2})).await;
+        goes_on("wall").await;
+        heal(&*strobe, &cluster).await;
+        // The kernel resumes a wait after a pause, without the filter.
+        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 1_000, "monotonic": true})).await;
+        pause.inject(&cluster, &step_of(&*pause, &json!({"nodes": [0]}))).await.expect("paused");
+        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 7_200_000, "monotonic": true})).await;
+        assert!(pause.heal(&cluster).await.expect("resumed").proved);
+        goes_on("wall").await;
+        goes_on("monotonic").await;
+        until("an hour has passed", || beats("hourly") == 1).await;
+        heal(&*step, &cluster).await;
+        assert!(cluster.notes.lock().expect("not poisoned").iter().all(|(f, _)| *f != "left-out"));
     });
 }
 

@@ -10,6 +10,7 @@ mod as_docker;
 mod assertions;
 mod browser;
 mod campaigns;
+mod clocks;
 mod commands;
 mod common;
 mod compose;

@@ -1,7 +1,6 @@
 //! Runs with faster time, and checks that follow a run.
 
-use std::process::Command;
-
+use crate::clocks::compile;
 use crate::custom::System;
 
 /// A folder for runs, on a machine that can make time faster.
@@ -16,14 +15,9 @@ fn folder(files: &[(&str, &str)]) -> System {
 
 #[test]
 fn every_kind_of_wait_is_shorter_and_none_ends_early() {
-    ordeal_testing::need_program("gcc", "gcc");
     let system = folder(&[("waits.c", include_str!("waits.c"))]);
     for linking in ["-pie", "-static"] {
-        let gcc = Command::new("gcc")
-            .args([linking, "-pthread", "waits.c", "-o", "waits"])
-            .current_dir(system.dir.root())
-            .status();
-        assert!(gcc.unwrap().success());
+        compile(&system.dir, &format!("gcc {linking} -fexceptions -pthread waits.c -o waits"));
         let run = format!(
             "run register --target memory --speed 20 --warmup 0s --for 4s --check ./waits --out run{linking}"
         );

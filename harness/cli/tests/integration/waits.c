@@ -31,6 +31,16 @@ static double real(void) { struct timespec t; syscall(SYS_clock_gettime, CLOCK_M
 static struct timespec deadline(int clock) { struct timespec t; clock_gettime(clock, &t); t.tv_sec += S; return t; }
 static void ignore(int signal) { (void)signal; }
 
+static void count(void *cleanups) { ++*(int *)cleanups; }
+static void child_exits_after(int seconds) { if (!fork()) _exit(sleep(seconds)); }
+
+static useconds_t nap;
+static void *sleep_until_cancelled(void *cleanups) {
+  pthread_cleanup_push(count, cleanups);
+  for (;;) usleep(nap);
+  pthread_cleanup_pop(0);
+}
+
 static void wait_in(int way) {
   struct timespec real_time = deadline(CLOCK_REALTIME), monotonic = deadline(CLOCK_MONOTONIC), left;
   struct timeval value = {S, 0};
@@ -83,12 +93,39 @@ static void wait_in(int way) {
     CHECK(labs(time(0) - (real_time.tv_sec - S)) < S && gettimeofday(&value, 0) == 0 && value.tv_sec >= real_time.tv_sec - S - 1);
     sleep(S);
     break;
+  case 20: // An ignored signal does not end a wait.
+    for (int after = 1; after < S; after += 3) child_exits_after(after);
+    CHECK(epoll_wait(epoll_create1(0), &event, 1, S * 1000) == 0);
+    break;
+  case 21:
+    socketpair(AF_UNIX, SOCK_STREAM, 0, pair);
+    value.tv_sec += 1;
+    setsockopt(pair[0], SOL_SOCKET, SO_RCVTIMEO, &value, size);
+    child_exits_after(S / 4);
+    CHECK(recv(pair[0], byte, 1, 0) == -1 && errno == EAGAIN);
+    break;
+  case 22: // Cancellation unwinds the stack: of a thread that sleeps, and of one that is about to, or has just woken.
+    for (int round = 1; round <= 50; round++) {
+      pthread_t thread;
+      nap = round % 5 ? 0 : 100000000;
+      pthread_create(&thread, 0, sleep_until_cancelled, &word);
+      usleep(S * 1000000 / 50);
+      CHECK(pthread_cancel(thread) == 0 && pthread_join(thread, 0) == 0 && word == round);
+    }
+    break;
+  case 23: // Processor time is not faster.
+    timer_create(CLOCK_PROCESS_CPUTIME_ID, 0, &id);
+    timer_settime(id, 0, &(struct itimerspec){.it_value = {0, 500000000}}, 0);
+    while (clock() < CLOCKS_PER_SEC / 20) {}
+    CHECK(timer_gettime(id, &timer) == 0 && timer.it_value.tv_sec == 0 && timer.it_value.tv_nsec > 0);
+    sleep(S);
+    break;
   }
 }
 
 int main(void) {
   int failed = 0, status;
-  for (int way = 0; way < 20; way++) {
+  for (int way = 0; way < 24; way++) {
     if (fork()) continue;
     double began = seen(), really_began = real();
     wait_in(way);

@@ -12,6 +12,9 @@ pub(super) const REACH: u64 = 1 << 30;
 /// The stack hardly ever grows to the far end of a gap of this size; the kernel leaves it twice as much.
 const STACK_ROOM: u64 = 64 << 20;
 
+/// The end of the addresses that a process can map.
+const TOP: u64 = (1 << 47) - PAGE;
+
 /// The memory map of a process.
 pub(super) struct Maps {
     ranges: Vec<(u64, u64)>,
@@ -47,7 +50,10 @@ impl Maps {
         const SPARE: u64 = 4 * PAGE;
         let bytes = PAGES * PAGE + 2 * SPARE;
         let gaps = || {
-            self.ranges.windows(2).map(|pair| (pair[0].1, pair[1].0)).filter(|(from, to)| to - from >= bytes)
+            let between = self.ranges.windows(2).map(|pair| (pair[0].1, pair[1].0.min(TOP)));
+            // On some kernels, the vDSO is the highest mapping, just above the stack.
+            let last = self.ranges.last().map(|&(_, end)| (end, TOP));
+            between.chain(last).filter(|&(from, to)| to.saturating_sub(from) >= bytes)
         };
         let is_stack = |to: u64| Some(to) == self.stack;
         let below = gaps().rev().find(|(_, to)| *to <= self.vdso.0 && !is_stack(*to));
@@ -74,6 +80,16 @@ mod tests {
                 vec![(0x40_0000, 0x50_0000), (vdso - 2 * REACH, vdso), (vdso, end), (stack, stack + PAGE)];
             Maps { ranges, stack: Some(stack), vdso: (vdso, end) }.hole()
         };
-        assert_eq!((hole(end + (128 << 20)), hole(end + (8 << 20))), (Some(end + 4 * PAGE), None));
+        assert_eq!(
+            (hole(end + (128 << 20)), hole(end + (8 << 20))),
+            (Some(end + 4 * PAGE), Some(end + (8 << 20) + 5 * PAGE))
+        );
+    }
+
+    #[test]
+    fn there_is_room_above_a_vdso_that_directly_follows_the_stack() {
+        let (stack, vdso, end) = (0x7ffd_0000_0000, 0x7ffd_0002_1000, 0x7ffd_0002_3000);
+        let ranges = vec![(0x40_0000, 0x50_0000), (stack, vdso), (vdso, end)];
+        assert_eq!(Maps { ranges, stack: Some(stack), vdso: (vdso, end) }.hole(), Some(end + 4 * PAGE));
     }
 }

@@ -1,7 +1,8 @@
-//! How the harness asks its tracer for something: by a system call that does not exist.
+//! How the harness asks its tracer for something: by a system call with a mark. The filter of a container would refuse a
+//! call that does not exist.
 //!
-//! Its arguments are a buffer, the length of the request in it, and its size. The tracer lets the thread continue when
-//! the answer is in the buffer, and returns its length. Both are JSON.
+//! Its arguments are a buffer, the length of the request in it, its size, and the mark. The tracer lets the thread
+//! continue when the answer is in the buffer, and returns its length. Both are JSON.
 
 use std::path::PathBuf;
 
@@ -10,9 +11,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::Trouble;
+use crate::clock::deadline::{Call, Change};
 
-/// The number of the call.
-pub(super) const CALL: i64 = 0x0dea;
+/// The call, which has no arguments of its own.
+pub(super) const CALL: i64 = libc::SYS_getppid;
+pub(super) const MARK: i32 = 0x0dea_0a5c;
 /// How much longer than its request an answer may be.
 const ANSWER_BYTES: usize = 4_096;
 
@@ -23,6 +26,8 @@ pub(super) enum Request {
     Attach { pid: i32, file: PathBuf },
     /// Read the clocks of the process. Answer: the reading.
     Read { pid: i32 },
+    /// Change a call of the thread. Answer: the result.
+    Retime { tid: i32, call: Call, change: Change },
     /// Answer: those of the threads that a signal has stopped.
     Stopped { tids: Vec<i32> },
 }
@@ -39,7 +44,7 @@ pub(super) fn ask<T: DeserializeOwned>(request: &Request) -> Result<T, Trouble> 
     let length = buffer.len();
     buffer.resize(length + ANSWER_BYTES, 0);
     // SAFETY: the tracer only writes within the buffer.
-    let answered = unsafe { libc::syscall(CALL, buffer.as_mut_ptr(), length, buffer.len()) };
+    let answered = unsafe { libc::syscall(CALL, buffer.as_mut_ptr(), length, buffer.len(), MARK) };
     let answer = usize::try_from(answered).ok().and_then(|length| buffer.get(..length));
     serde_json::from_slice(answer.unwrap_or_default()).map_err(failed)?
 }

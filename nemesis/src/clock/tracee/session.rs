@@ -15,15 +15,14 @@ use nix::libc;
 
 use super::Trouble;
 use super::sys::{self, Registers, Request, Stop, trace};
+use crate::clock::filter::INJECTED;
 use crate::processes::Stat;
 
 /// The longest wait for a thread to stop. It can take long if the thread waits for a disk, or for a child between
 /// `vfork` and `exec`.
 pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(1);
-/// The longest wait until a thread that still runs our code has stopped.
-const STAND_TIMEOUT: Duration = Duration::from_secs(60);
-/// The longest that our code may run.
-const RUN_TIMEOUT: Duration = Duration::from_millis(300);
+/// The longest that our code may take. It never blocks, so it only waits for a processor.
+const RUN_TIMEOUT: Duration = Duration::from_secs(60);
 /// Signals for processor exceptions. If they were blocked, the kernel would reset the process's handlers.
 const SYNCHRONOUS: [i32; 5] = [libc::SIGTRAP, libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
 /// The direction flag in `eflags`, which functions expect to be clear.
@@ -32,10 +31,8 @@ const DIRECTION: u64 = 1 << 10;
 pub(super) struct Session {
     threads: Vec<i32>,
     memory: File,
-    /// Threads that received `SIGSTOP` while they ran our code.
-    to_be_stopped: BTreeSet<i32>,
-    /// Whether the threads stay traced after the session.
-    is_of_tracer: bool,
+    /// If the thread stays traced after the session, the signal with which it continues, or 0.
+    for_tracer: Option<i32>,
 }
 
 impl Session {
@@ -59,10 +56,10 @@ impl Session {
         if session.threads.is_empty() { Err(Trouble::Gone) } else { Ok(session) }
     }
 
-    /// Stops one thread of the process.
-    pub(super) fn one(pid: i32) -> Result<Self, Trouble> {
+    /// Stops the first of these threads of the process that still exists.
+    pub(super) fn one(pid: i32, threads: &[i32]) -> Result<Self, Trouble> {
         let mut session = Session::new(pid)?;
-        for tid in sleeping_first(pid)? {
+        for &tid in threads {
             if let Some(tid) = seize(tid)? {
                 session.settle(tid)?;
             }
@@ -73,21 +70,18 @@ impl Session {
         Err(Trouble::Gone)
     }
 
-    /// Uses a thread that has stopped for the tracer of a faster run. It continues afterwards, also after an error.
-    pub(super) fn of_tracer(tid: i32) -> Result<Self, Trouble> {
-        let mut session = Session::new(tid).inspect_err(|_| resume(tid, 0))?;
-        (session.threads, session.is_of_tracer) = (vec![tid], true);
+    /// Uses a thread that has stopped for the tracer of a faster run. It continues afterwards with this signal or 0, also
+    /// after an error.
+    pub(super) fn of_tracer(tid: i32, signal: i32) -> Result<Self, Trouble> {
+        let mut session = Session::new(tid).inspect_err(|_| resume(tid, signal))?;
+        session.threads.push(tid);
+        session.for_tracer = Some(signal);
         Ok(session)
     }
 
     fn new(pid: i32) -> Result<Self, Trouble> {
-        let memory = OpenOptions::new().read(true).write(true).open(format!("/proc/{pid}/mem"));
-        Ok(Session {
-            threads: Vec::new(),
-            memory: memory.map_err(Trouble::from)?,
-            to_be_stopped: BTreeSet::new(),
-            is_of_tracer: false,
-        })
+        let memory = OpenOptions::new().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
+        Ok(Session { threads: Vec::new(), memory, for_tracer: None })
     }
 
     /// Waits until a seized thread has stopped because of the interrupt, and delivers the signals that come first.
@@ -152,12 +146,26 @@ impl Session {
         let mut registers = sys::registers(tid)?;
         registers.rip = syscall;
         registers.rax = number as u64;
-        [registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8, registers.r9] = args;
+        sys::set_arguments(&mut registers, args);
         let result = self.run(tid, &registers, Request::Step)?.rax as i64;
         if (-4095..0).contains(&result) {
             return Err(Errno::from_raw(-result as i32).into());
         }
         Ok(result as u64)
+    }
+
+    /// The same for a call that may wait: it is interrupted instead. No filter of ours stops it. Returns its raw result.
+    pub(super) fn attempt(
+        &mut self,
+        tid: i32,
+        syscall: u64,
+        number: i64,
+        mut args: [u64; 6],
+    ) -> Result<i64, Trouble> {
+        let mut registers = Registers { rip: syscall, rax: number as u64, ..sys::registers(tid)? };
+        args[5] = u64::from(INJECTED) << 32 | u64::from(args[5] as u32);
+        sys::set_arguments(&mut registers, args);
+        Ok(self.run(tid, &registers, Request::Syscall)?.rax as i64)
     }
 
     /// Makes a thread run code up to its breakpoint, with these two registers and this stack. Returns the registers at
@@ -178,7 +186,7 @@ impl Session {
 
     /// Single-steps a thread until its instruction pointer is no longer `inside`.
     pub(super) fn step_out(&mut self, tid: i32, inside: impl Fn(u64) -> bool) -> Result<(), Trouble> {
-        const STEPS_MAX: usize = 32;
+        const STEPS_MAX: usize = 256;
         for _ in 0..STEPS_MAX {
             if !inside(sys::registers(tid)?.rip) {
                 return Ok(());
@@ -188,7 +196,7 @@ impl Session {
             sys::set_mask(tid, mask)?;
             stepped?;
         }
-        Err(Trouble::Failed(format!("its thread {tid} did not leave the instructions to be patched")))
+        Err(Trouble::Failed(format!("its thread {tid} did not leave the code that it must not be in")))
     }
 
     /// Runs a thread with these registers until it traps, then restores its state.
@@ -204,59 +212,56 @@ impl Session {
         after
     }
 
-    fn until_trap(&mut self, tid: i32, how: Request) -> Result<(), Trouble> {
-        // A failure of the tracer ends the run, so it is more patient.
-        let timeout = if self.is_of_tracer { STAND_TIMEOUT } else { RUN_TIMEOUT };
-        let deadline = Instant::now() + timeout;
-        trace(how, tid, 0)?;
+    fn until_trap(&self, tid: i32, how: Request) -> Result<(), Trouble> {
+        let deadline = Instant::now() + RUN_TIMEOUT;
+        let mut signal = 0;
         loop {
-            match sys::wait(tid, deadline)? {
+            trace(how, tid, signal as usize)?;
+            signal = match sys::wait(tid, deadline)? {
                 Some(Stop::Signal(libc::SIGTRAP)) => return Ok(()),
-                // Like SIGKILL, it can't be blocked.
-                Some(Stop::Signal(libc::SIGSTOP)) => _ = self.to_be_stopped.insert(tid),
+                // The call runs with the interrupt pending.
+                Some(Stop::Signal(sys::AT_CALL)) => {
+                    resume(tid, 0);
+                    return self.until_stop(tid);
+                }
+                // It can't be blocked. This thread goes on nevertheless, until the session ends.
+                Some(Stop::Signal(libc::SIGSTOP)) => libc::SIGSTOP,
                 Some(Stop::Signal(signal)) => {
                     return Err(Trouble::Failed(format!("the injected code was ended by signal {signal}")));
                 }
-                Some(Stop::Event) => {}
+                Some(Stop::Event) => 0,
                 None => {
-                    self.stop_for_sure(tid)?;
+                    // It must not continue before its own registers are restored.
+                    trace(Request::Interrupt, tid, 0)?;
+                    self.until_stop(tid)?;
                     return Err(Trouble::Failed(format!(
-                        "the injected code did not finish within {timeout:?}"
+                        "the injected code did not finish within {RUN_TIMEOUT:?}"
                     )));
                 }
-            }
-            trace(how, tid, 0)?;
+            };
         }
     }
 
-    /// Stops a thread that runs our code. It must not continue before its own registers are restored; on a busy
-    /// machine, stopping it can take long.
-    fn stop_for_sure(&self, tid: i32) -> Result<(), Trouble> {
-        let give_up = Instant::now() + STAND_TIMEOUT;
-        while Instant::now() < give_up {
-            _ = trace(Request::Interrupt, tid, 0);
-            if sys::wait(tid, Instant::now() + STOP_TIMEOUT)?.is_some() {
-                return Ok(());
-            }
-        }
-        Err(Trouble::Failed(format!("its thread {tid} did not stop within {STAND_TIMEOUT:?}")))
+    fn until_stop(&self, tid: i32) -> Result<(), Trouble> {
+        let stop = sys::wait(tid, Instant::now() + RUN_TIMEOUT)?;
+        stop.map(drop)
+            .ok_or_else(|| Trouble::Failed(format!("its thread {tid} did not stop within {RUN_TIMEOUT:?}")))
     }
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
         for &tid in &self.threads {
-            let signal = if self.to_be_stopped.contains(&tid) { libc::SIGSTOP } else { 0 };
-            match self.is_of_tracer {
-                true => resume(tid, signal),
+            match self.for_tracer {
+                Some(signal) => resume(tid, signal),
                 // This fails if the thread has exited, which is fine.
-                false => _ = trace(Request::Detach, tid, signal as usize),
+                None => _ = trace(Request::Detach, tid, 0),
             }
         }
     }
 }
 
-/// Returns a thread to the tracer. It stops again at once, and so shows whether a signal had stopped its process.
+/// Lets a thread continue. It stops again before it leaves the kernel, and so shows whether a signal had stopped its process.
 fn resume(tid: i32, signal: i32) {
     // This fails if the thread has exited, which is fine.
     _ = trace(Request::Interrupt, tid, 0).and_then(|()| trace(Request::Continue, tid, signal as usize));
@@ -280,7 +285,8 @@ fn block_signals(tid: i32) -> Result<u64, Trouble> {
 
 /// Starts to trace a thread and interrupts it; `None` if it has exited.
 fn seize(tid: i32) -> Result<Option<i32>, Trouble> {
-    let seized = trace(Request::Seize, tid, 0).and_then(|()| trace(Request::Interrupt, tid, 0));
+    let seized = trace(Request::Seize, tid, libc::PTRACE_O_TRACESYSGOOD as usize)
+        .and_then(|()| trace(Request::Interrupt, tid, 0));
     match seized {
         Ok(()) => Ok(Some(tid)),
         Err(Errno::ESRCH) => Ok(None),

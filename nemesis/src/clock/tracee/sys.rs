@@ -6,9 +6,22 @@ use nix::errno::Errno;
 use nix::libc::{self, c_int};
 
 use super::Trouble;
+use crate::clock::deadline::Call;
 use crate::processes::Stat;
 
 pub(super) type Registers = libc::user_regs_struct;
+
+/// The results of an interrupted call, which only a tracer sees. Unless a signal's handler runs, the call is made again.
+/// With a handler, that depends on `SA_RESTART`.
+pub(super) const RESTART: i64 = -512;
+pub(super) const RESTART_ALWAYS: i64 = -513;
+pub(super) const RESTART_UNLESS_HANDLED: i64 = -514;
+/// Like the last, but the kernel has noted the deadline, and goes on by restart_syscall(2).
+pub(super) const RESUME: i64 = -516;
+/// The length of the instruction that makes a system call.
+pub(super) const SYSCALL_BYTES: u64 = 2;
+/// The signal of a stop at the start or end of a system call, with `PTRACE_O_TRACESYSGOOD`.
+pub(super) const AT_CALL: c_int = libc::SIGTRAP | 0x80;
 
 /// Constants that the libc crate lacks.
 const PTRACE_GETSIGMASK: i32 = 0x420a;
@@ -25,7 +38,7 @@ pub(super) enum Request {
     Interrupt,
     Continue,
     Step,
-    /// Continue until the end of the system call.
+    /// Continue until the start or end of a system call.
     Syscall,
     /// Stay stopped, but report `SIGCONT`.
     Listen,
@@ -67,6 +80,31 @@ pub(super) fn registers(tid: i32) -> Result<Registers, Errno> {
 pub(super) fn set_registers(tid: i32, registers: &Registers) -> Result<(), Errno> {
     // SAFETY: the kernel reads one such structure from there.
     Errno::result(unsafe { libc::ptrace(libc::PTRACE_SETREGS as _, tid, 0_usize, &raw const *registers) })
+        .map(drop)
+}
+
+/// The call that a thread with these registers is in; its number is -1 if there is none.
+pub(super) fn call_of(registers: &Registers) -> Call {
+    let Registers { orig_rax, rdi, rsi, rdx, r10, r8, r9, rip, .. } = *registers;
+    Call { number: orig_rax as i64, args: [rdi, rsi, rdx, r10, r8, r9], returns_to: rip }
+}
+
+pub(super) fn set_arguments(registers: &mut Registers, args: [u64; 6]) {
+    [registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8, registers.r9] = args;
+}
+
+/// The signal that the thread is about to receive.
+pub(super) fn signal(tid: i32) -> Result<libc::siginfo_t, Errno> {
+    // SAFETY: it has plain numbers, for which zero is a value.
+    let mut signal: libc::siginfo_t = unsafe { std::mem::zeroed() };
+    // SAFETY: the kernel writes one such structure there.
+    Errno::result(unsafe { libc::ptrace(libc::PTRACE_GETSIGINFO as _, tid, 0_usize, &raw mut signal) })?;
+    Ok(signal)
+}
+
+pub(super) fn set_signal(tid: i32, signal: &libc::siginfo_t) -> Result<(), Errno> {
+    // SAFETY: the kernel reads one such structure from there.
+    Errno::result(unsafe { libc::ptrace(libc::PTRACE_SETSIGINFO as _, tid, 0_usize, &raw const *signal) })
         .map(drop)
 }
 

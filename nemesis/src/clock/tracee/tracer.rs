@@ -1,7 +1,7 @@
 //! The tracer of a faster run: it follows every process and thread that the harness starts, and the harness itself.
 //!
 //! It patches each program before its first instruction, sends each system call with a timeout through the gate
-//! (tracer/gate.rs), and answers the harness (requests.rs). Signals and job control pass through unchanged.
+//! (tracer/gate.rs), and answers the harness (requests.rs). Signals and job control pass through (tracer/signals.rs).
 //!
 //! Invariant: it never waits for one thread that may depend on another. Every process needs the tracer to continue,
 //! including the harness, which serves the nodes' disks.
@@ -11,7 +11,7 @@ mod calls;
 mod filter;
 mod gate;
 mod jobs;
-mod speed;
+mod signals;
 
 use std::collections::HashSet;
 use std::io::{Read, Write};
@@ -22,11 +22,14 @@ use nix::libc;
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, kill};
 use nix::unistd::{ForkResult, fork};
 
+pub(super) use self::gate::ADDRESS as GATE;
 use self::jobs::{Jobs, PendingRequest};
-use self::speed::Speed;
+use self::signals::Signals;
 use super::session::Session;
 use super::sys::{self, Request as Trace, trace};
 use super::{Trouble, own_plan, place_code, requests};
+use crate::clock::deadline::clock_of_timer;
+use crate::clock::faster::{self, Speed};
 use crate::clock::nodes::name_of;
 
 const OPTIONS: i32 = libc::PTRACE_O_EXITKILL
@@ -36,8 +39,6 @@ const OPTIONS: i32 = libc::PTRACE_O_EXITKILL
     | libc::PTRACE_O_TRACECLONE
     | libc::PTRACE_O_TRACEFORK
     | libc::PTRACE_O_TRACEVFORK;
-/// The signal of a stop at the end of a system call.
-const AFTER_CALL: i32 = libc::SIGTRAP | 0x80;
 /// The longest wait for the first stop of the harness.
 const FIRST_STOP: Duration = Duration::from_secs(60);
 
@@ -62,6 +63,8 @@ pub(in crate::clock) fn start(
             unblocked.thread_set_mask().map_err(|e| e.to_string())?;
             filter::install()?;
             ordeal_core::speed::note_factor(speed.factor);
+            faster::OF_RUN.get_or_init(|| speed);
+            without_leak_checks();
             return Ok(None);
         }
     };
@@ -76,6 +79,7 @@ pub(in crate::clock) fn start(
         speed,
         stopped: HashSet::new(),
         jobs: Jobs::default(),
+        signals: Signals::default(),
         warn: Some(warn),
     };
     let ended = tracer.seize_harness().and_then(|()| {
@@ -86,12 +90,28 @@ pub(in crate::clock) fn start(
     ended.map(Some).inspect_err(|_| _ = kill(harness, Signal::SIGKILL))
 }
 
+/// LeakSanitizer would end the programs that the harness starts, because it cannot trace them too.
+fn without_leak_checks() {
+    let mut options = std::env::var_os("LSAN_OPTIONS").unwrap_or_default();
+    options.push(":detect_leaks=0");
+    // SAFETY: the process has one thread.
+    unsafe { std::env::set_var("LSAN_OPTIONS", options) };
+}
+
+/// Whether a POSIX timer of the thread counts processor time, which is not faster.
+fn counts_processor_time(tid: i32, timer: i32) -> bool {
+    clock_of_timer(tid, timer).is_some_and(|clock| {
+        matches!(clock, ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID)
+    })
+}
+
 struct Tracer<'w> {
     harness: i32,
     speed: Speed,
     /// The threads that a signal has stopped. In `/proc` they look like those that only wait for the tracer.
     stopped: HashSet<i32>,
     jobs: Jobs,
+    signals: Signals,
     /// `None` after the first warning.
     warn: Option<&'w dyn Fn(&str)>,
 }
@@ -120,7 +140,10 @@ impl Tracer<'_> {
             }
             match () {
                 () if libc::WIFSTOPPED(status) => self.on_stop(tid, libc::WSTOPSIG(status), status >> 16)?,
-                () if tid != self.harness => self.jobs.on_exit(tid),
+                () if tid != self.harness => {
+                    self.jobs.on_exit(tid);
+                    self.signals.on_exit(tid);
+                }
                 () if libc::WIFEXITED(status) => return Ok(Ok(libc::WEXITSTATUS(status))),
                 () => return Ok(Err(Signal::try_from(libc::WTERMSIG(status)).unwrap_or(Signal::SIGKILL))),
             }
@@ -138,8 +161,11 @@ impl Tracer<'_> {
             (libc::PTRACE_EVENT_SECCOMP, _) => self.on_call(tid),
             // Registers can only be changed after the call.
             (libc::PTRACE_EVENT_EXEC, _) => trace(Trace::Syscall, tid, 0),
-            (0, AFTER_CALL) => return self.patch(tid),
-            (0, _) => trace(Trace::Continue, tid, signal as usize),
+            (0, sys::AT_CALL) => return self.patch(tid),
+            (0, _) => {
+                self.signals.deliver(tid, signal);
+                Ok(())
+            }
             (libc::PTRACE_EVENT_STOP, signal) if signal != libc::SIGTRAP => {
                 self.stopped.insert(tid);
                 trace(Trace::Listen, tid, 0)
@@ -168,7 +194,12 @@ impl Tracer<'_> {
                 }
                 (registers.orig_rax, registers.rax) = (u64::MAX, -libc::ENOSYS as u64);
             }
-            _ => gate::enter(&mut registers),
+            libc::SYS_timer_settime | libc::SYS_timer_gettime
+                if counts_processor_time(tid, registers.rdi as i32) => {}
+            _ => {
+                self.signals.on_call(tid);
+                gate::enter(&mut registers);
+            }
         }
         sys::set_registers(tid, &registers)?;
         trace(Trace::Continue, tid, 0)
@@ -176,7 +207,7 @@ impl Tracer<'_> {
 
     /// Makes the clocks of a process faster, and gives it the gate. It must be stopped, and have one thread.
     fn patch(&self, pid: i32) -> Result<(), String> {
-        let patched = Session::of_tracer(pid).and_then(|mut session| {
+        let patched = Session::of_tracer(pid, 0).and_then(|mut session| {
             let placed = place_code(&mut session, pid, self.speed.setting())?;
             gate::place(&mut session, pid, placed.syscall(), &self.speed)?;
             placed.redirect(&mut session)

@@ -154,24 +154,6 @@ impl Plan {
     pub(super) fn syscall(&self) -> u64 {
         self.syscall as u64
     }
-
-    /// The plan for the preload library (preload/clock.rs): the code page, and a page with the size of the vDSO, the
-    /// assumed distance between them, the offsets of distances in the code, and the functions with their first eight
-    /// bytes.
-    pub(super) fn for_preload(&self) -> Vec<u8> {
-        let mut table: Vec<u64> = vec![self.image.len() as u64, PLANNED_BELOW, self.distances.len() as u64];
-        table.extend(self.distances.iter().map(|&at| at as u64));
-        table.push(self.functions.len() as u64);
-        for function in &self.functions {
-            let first =
-                self.image[function.at..].first_chunk::<8>().map_or(0, |first| u64::from_le_bytes(*first));
-            table.extend([function.at as u64, function.entry as u64, first]);
-        }
-        let mut pages = self.code.clone();
-        pages.extend(table.iter().flat_map(|word| word.to_le_bytes()));
-        pages.resize(2 * PAGE_BYTES, 0);
-        pages
-    }
 }
 
 /// The instructions that a jump overwrites in the function at this address, ending with a jump to where it continues;

@@ -266,6 +266,7 @@ impl TestCluster {
         *child = Some(inside(self.network(node), || {
             // The next child of this thread is process 1 of the new namespace.
             unshare(CloneFlags::CLONE_NEWPID).expect("unshare");
+            ordeal_os::seccomp::suspend::install_offered();
             let mut program = Command::new("/bin/sh");
             program.args(["-c", INIT, "init"]).arg(&launch.program).args(&launch.args);
             program.envs(launch.env.iter().cloned());

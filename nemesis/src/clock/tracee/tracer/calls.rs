@@ -3,6 +3,8 @@
 use nix::errno::Errno;
 use nix::libc;
 
+use crate::clock::deadline::{FUTEX_LOCK_PI2, FUTEX_OPERATION, SYS_FUTEX_WAIT};
+
 /// A system call with a timeout.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Call {
@@ -62,13 +64,9 @@ const ITIMERVAL: Format = Format::Times { count: 2, unit_ns: 1_000 };
 
 /// Numbers that the libc crate lacks.
 const SYS_IO_PGETEVENTS: i64 = 333;
-const SYS_FUTEX_WAIT: i64 = 455;
-const FUTEX_LOCK_PI2: i32 = 13;
 const SO_RCVTIMEO_NEW: i32 = 66;
 const SO_SNDTIMEO_NEW: i32 = 67;
 
-/// The bits of the second argument of `futex` that name the operation. Of those that wait, only 0 takes a duration.
-const FUTEX_OPERATION: u32 = 0x7f;
 const FUTEX_WAITS: &[Only] = &[Only {
     argument: 1,
     mask: FUTEX_OPERATION,

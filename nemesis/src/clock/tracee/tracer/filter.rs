@@ -1,17 +1,13 @@
 //! The seccomp filter that stops a thread for the tracer, only at calls that have a timeout.
 
 use nix::libc::{self, sock_filter};
-use ordeal_os::seccomp::{self, ALLOW, ARCHITECTURE, NUMBER, and, answer, any_bit, equal, load};
+use ordeal_os::seccomp::{self, ALLOW, answer, any_bit, equal, load};
 
 use super::calls::{CALLS, Call, Format};
 use super::gate;
+use crate::clock::filter::{self, argument, by_page, if_one_of, unless_injected, unless_null};
 use crate::clock::tracee::requests;
 
-/// Offsets in `struct seccomp_data`. The high half of a 64-bit field follows its low half.
-const INSTRUCTION: u32 = 8;
-const ARGUMENTS: u32 = 16;
-const HIGH: u32 = 4;
-const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
 const TRACE: sock_filter = answer(libc::SECCOMP_RET_TRACE);
 
 /// Installs the filter for this process and its descendants.
@@ -24,43 +20,25 @@ pub(super) fn install() -> Result<(), String> {
 }
 
 fn program() -> Vec<sock_filter> {
-    let mut program = vec![load(ARCHITECTURE), equal(AUDIT_ARCH_X86_64, 1, 0), ALLOW, load(NUMBER)];
-    // Other calls are allowed by their number alone, so the kernel remembers that and does not run the filter for them.
-    for call in CALLS {
-        let checks = checks(call);
-        program.push(equal(call.number as u32, 0, checks.len() as u8));
-        program.extend(checks);
-    }
-    for number in [requests::CALL, libc::SYS_io_uring_setup] {
-        program.extend([equal(number as u32, 0, 1), TRACE]);
-    }
-    program.push(ALLOW);
-    program
+    let request = [if_one_of(3, u32::MAX, &[requests::MARK]), vec![TRACE]].concat();
+    let others = [(requests::CALL, request), (libc::SYS_io_uring_setup, vec![TRACE])];
+    filter::program(CALLS.iter().map(|call| (call.number, checks(call))).chain(others))
 }
 
 /// Decides about one call.
 fn checks(call: &Call) -> Vec<sock_filter> {
-    let argument = |place: u8| ARGUMENTS + 8 * u32::from(place);
-    let mut checks = Vec::new();
-    for only in call.only {
-        checks.extend([load(argument(only.argument)), and(only.mask)]);
-        for (left, value) in (1..=only.values.len() as u8).rev().zip(only.values) {
-            checks.push(equal(*value as u32, left, 0));
-        }
-        checks.push(ALLOW);
-    }
-    match (call.input.map(argument), call.format) {
+    let mut checks =
+        Vec::from_iter(call.only.iter().flat_map(|it| if_one_of(it.argument, it.mask, it.values)));
+    match (call.input, call.format) {
         // Zero does not wait, and a negative number waits for ever.
-        (Some(at), Format::Milliseconds { .. }) => {
-            checks.extend([load(at), equal(0, 1, 0), any_bit(1 << 31, 0, 1), ALLOW]);
+        (Some(place), Format::Milliseconds { .. }) => {
+            checks.extend([load(argument(place)), equal(0, 1, 0), any_bit(1 << 31, 0, 1), ALLOW]);
         }
-        (Some(at), Format::Times { .. }) => {
-            checks.extend([load(at), equal(0, 0, 3), load(at + HIGH), equal(0, 0, 1), ALLOW]);
-        }
+        (Some(place), Format::Times { .. }) => checks.extend(unless_null(place)),
         _ => {}
     }
+    checks.extend(unless_injected());
     // The gate's own call has a short timeout already.
-    checks.extend([load(INSTRUCTION + HIGH), equal(0, 0, 4), load(INSTRUCTION), and(!0xfff)]);
-    checks.extend([equal(gate::ADDRESS as u32, 0, 1), ALLOW, TRACE]);
+    checks.extend(by_page(gate::ADDRESS as u32, ALLOW, TRACE));
     checks
 }

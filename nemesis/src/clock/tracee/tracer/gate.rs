@@ -9,17 +9,24 @@
 use nix::libc;
 
 use super::calls::{CALLS, Call, Format, IsDeadline};
-use super::speed::Speed;
+use crate::clock::faster::Speed;
 use crate::clock::tracee::Trouble;
 use crate::clock::tracee::maps::PAGE;
 use crate::clock::tracee::session::Session;
-use crate::clock::tracee::sys::Registers;
+use crate::clock::tracee::sys::{
+    self, RESTART, RESTART_ALWAYS, RESTART_UNLESS_HANDLED, RESUME, Registers, SYSCALL_BYTES,
+};
 
 /// Its page is at the same address in all processes, so that the filter recognises it. Programs leave this one free,
 /// and sanitizers permit it.
-pub(super) const ADDRESS: u64 = 0x6fff_0000;
+pub(in crate::clock) const ADDRESS: u64 = 0x6fff_0000;
 /// An argument that does not exist.
 const NONE: u8 = 0xff;
+/// The size of the gate's frame, which its code describes, and of the part of the stack that it skips.
+const FRAME_BYTES: usize = 160;
+const RED_ZONE: u64 = 128;
+/// The flag for single steps in `eflags`.
+const TRAP: u64 = 1 << 8;
 
 /// Copies the gate into a stopped process. `syscall`: the address of such an instruction there.
 pub(super) fn place(session: &mut Session, tid: i32, syscall: u64, speed: &Speed) -> Result<(), Trouble> {
@@ -38,12 +45,45 @@ pub(super) fn place(session: &mut Session, tid: i32, syscall: u64, speed: &Speed
 /// Changes the registers of a thread that is about to make a call, so that it goes through the gate instead.
 pub(super) fn enter(registers: &mut Registers) {
     let Some(call) = CALLS.iter().find(|call| call.number as u64 == registers.orig_rax) else { return };
-    let Registers { rdi, rsi, rdx, r10, r8, r9, .. } = *registers;
     // A system call may change `rax`, `rcx` and `r11`, so these are free.
-    registers.r11 = description(call, [rdi, rsi, rdx, r10, r8, r9]);
-    (registers.rax, registers.rcx) = (call.precise as u64, registers.rip);
+    registers.r11 = description(call, sys::call_of(registers).args);
+    (registers.rax, registers.rcx) = ((call.number << 32 | call.precise) as u64, registers.rip);
     // The kernel skips the call -1.
     (registers.orig_rax, registers.rip) = (u64::MAX, ADDRESS);
+}
+
+pub(super) fn contains(address: u64) -> bool {
+    (ADDRESS..ADDRESS + PAGE).contains(&address)
+}
+
+/// Takes a thread out of the gate before a signal's handler runs: to the end of its call if that is over, else to its start.
+pub(super) fn leave(session: &mut Session, tid: i32) -> Result<(), Trouble> {
+    let syscall =
+        ADDRESS + ((&raw const ordeal_gate_syscall).addr() - (&raw const ordeal_gate_start).addr()) as u64;
+    let mut registers = sys::registers(tid)?;
+    if registers.rip == syscall + SYSCALL_BYTES {
+        match registers.rax as i64 {
+            RESTART | RESTART_ALWAYS => registers.rip = syscall,
+            RESTART_UNLESS_HANDLED | RESUME => registers.rax = -libc::EINTR as u64,
+            _ => {}
+        }
+    }
+    sys::set_registers(tid, &Registers { orig_rax: u64::MAX, ..registers })?;
+    session.step_out(tid, |address| contains(address) && address != syscall)?;
+    let mut registers = sys::registers(tid)?;
+    if registers.rip == syscall {
+        let mut frame = [0; FRAME_BYTES];
+        session.read(registers.rsp, &mut frame)?;
+        let word = |at: usize| u64::from_ne_bytes(frame.as_chunks::<8>().0[at / 8]);
+        sys::set_arguments(&mut registers, std::array::from_fn(|place| word(96 + 8 * place)));
+        registers.rax = word(40) >> 32;
+        registers.eflags = word(144);
+        registers.rip = word(152) - SYSCALL_BYTES;
+        registers.rsp += FRAME_BYTES as u64 + RED_ZONE;
+    }
+    // The gate saves and restores the flags, also during single steps.
+    registers.eflags &= !TRAP;
+    Ok(sys::set_registers(tid, &registers)?)
 }
 
 /// What the gate must know about a call. The names of the bytes are at the top of its code.
@@ -76,6 +116,7 @@ fn description(call: &Call, arguments: [u64; 6]) -> u64 {
 
 unsafe extern "C" {
     static ordeal_gate_start: u8;
+    static ordeal_gate_syscall: u8;
     static ordeal_gate_end: u8;
 }
 
@@ -85,13 +126,15 @@ std::arch::global_asm!(
 .balign 16
 .hidden ordeal_gate_start
 .hidden ordeal_gate_end
+.hidden ordeal_gate_syscall
+.globl ordeal_gate_syscall
 .globl ordeal_gate_start
 .globl ordeal_gate_end
 
 // rax: the call, rcx: where to return, r11: its description. The frame, from rsp:
 //   0 the shortened times (32 bytes)
 //  32 the description: 32 input, 33 format, 34 count, 35 is a deadline, 36 output, 37 when, 38 unit (two bytes)
-//  40 the call, then its result
+//  40 the call to make and, in the high half, the original one; then the result
 //  48 the six arguments for the kernel
 //  96 the six arguments as they were, the flags, and where to return
 // After the code: the factor, and the anchors of the monotonic and of the real time.
@@ -161,13 +204,14 @@ ordeal_gate_start:
     call .Lgate_shorten
 
 .Lgate_call:
-    mov rax, [rsp + 40]
+    mov eax, [rsp + 40]
     mov rdi, [rsp + 48]
     mov rsi, [rsp + 56]
     mov rdx, [rsp + 64]
     mov r10, [rsp + 72]
     mov r8, [rsp + 80]
     mov r9, [rsp + 88]
+ordeal_gate_syscall:
     syscall
     mov [rsp + 40], rax
 

@@ -9,11 +9,11 @@ use std::time::Instant;
 
 use serde::Serialize;
 
-use super::speed::Speed;
+use crate::clock::faster::Speed;
 use crate::clock::tracee::requests::Request;
 use crate::clock::tracee::session::{STOP_TIMEOUT, Session, sleeping_first};
 use crate::clock::tracee::sys::{self, Registers, trace};
-use crate::clock::tracee::{Trouble, attach_in, read_in};
+use crate::clock::tracee::{Trouble, attach_in, read_in, retime_in};
 
 /// The requests that wait.
 #[derive(Default)]
@@ -38,12 +38,17 @@ impl Jobs {
                 let tids: Vec<i32> = tids.iter().copied().filter(|tid| stopped.contains(tid)).collect();
                 pending.answer(&Ok(tids));
             }
-            &Some(Request::Attach { pid, .. } | Request::Read { pid }) => self.begin(pending, pid),
+            &Some(Request::Attach { pid, .. } | Request::Read { pid } | Request::Retime { tid: pid, .. }) => {
+                self.begin(pending, pid);
+            }
         }
     }
 
     fn begin(&mut self, pending: PendingRequest, pid: i32) {
-        let threads = sleeping_first(pid).unwrap_or_default();
+        let threads = match pending.request {
+            Some(Request::Retime { tid, .. }) => vec![tid],
+            _ => sleeping_first(pid).unwrap_or_default(),
+        };
         match threads.into_iter().find(|&tid| trace(sys::Request::Interrupt, tid, 0).is_ok()) {
             Some(tid) => self.0.push(Job { pending, pid, tid, deadline: Instant::now() + STOP_TIMEOUT }),
             None => pending.answer::<()>(&Err(Trouble::Gone)),
@@ -55,11 +60,14 @@ impl Jobs {
     pub(super) fn run_in(&mut self, tid: i32, speed: &Speed) -> bool {
         let Some(place) = self.0.iter().position(|job| job.tid == tid) else { return false };
         let Job { pending, pid, .. } = self.0.remove(place);
-        let session = Session::of_tracer(tid);
+        let session = Session::of_tracer(tid, 0);
         match &pending.request {
             Some(Request::Attach { file, .. }) => {
                 let attached = session.and_then(|mut session| attach_in(&mut session, pid, file));
                 pending.answer(&attached);
+            }
+            &Some(Request::Retime { call, change, .. }) => {
+                pending.answer(&session.and_then(|session| retime_in(session, tid, &call, change)));
             }
             _ => pending.answer(&session.and_then(|session| read_in(session, pid, speed.setting()))),
         }
@@ -120,6 +128,8 @@ impl PendingRequest {
         text.truncate(self.registers.rdx as usize);
         let written = memory(self.tid).and_then(|memory| memory.write_all_at(&text, self.registers.rdi));
         (self.registers.orig_rax, self.registers.rax) = (u64::MAX, written.map_or(0, |()| text.len() as u64));
+        // The mark must not stay in its register until the thread makes the real call.
+        self.registers.r10 = 0;
         // This only fails if the harness was killed.
         _ = sys::set_registers(self.tid, &self.registers)
             .and_then(|()| trace(sys::Request::Continue, self.tid, 0));
