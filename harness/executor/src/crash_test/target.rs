@@ -23,8 +23,6 @@ use crate::recording::{Recording, RunFiles};
 
 /// What the recorded run leaves for the trials. It lies beside the run directory, which is tidied.
 const SURROUNDINGS: &str = "surroundings.json";
-/// After a crash, nodes may wait until sessions with their peers have expired. No clean start shows that time.
-const CLUSTER_HANG_MS_MIN: u64 = 30_000;
 
 pub(super) struct Target {
     plan: Plan,
@@ -40,8 +38,7 @@ impl Target {
         let mut plan = Plan { faults: Vec::new(), ..self.plan.clone() };
         let mut promised_ms = None;
         Settings::edit(&mut plan, |settings| promised_ms = settings.recovery_ms.take());
-        let granted_ms = promised_ms.or((plan.nodes > 1).then_some(CLUSTER_HANG_MS_MIN));
-        let granted_ms = granted_ms.filter(|_| trial.is_last_try).unwrap_or(0);
+        let granted_ms = promised_ms.filter(|_| trial.is_last_try).unwrap_or(0);
         Plan { ready_timeout_ms: granted_ms.max(trial.patience.as_millis() as u64), ..plan }
     }
 }

@@ -95,6 +95,7 @@ impl Plans {
         request.only_kinds = Some(vec!["action".to_owned()]);
         request.speed = None;
         request.warmup = None;
+        request.rate = request.rate.filter(Option::is_some);
         request
     }
 

@@ -23,6 +23,10 @@ const SAMPLE: Duration = Duration::from_secs(600);
 /// How often each action runs. The second time, it meets the files of the first.
 const ROUNDS_MIN: usize = 2;
 const ROUNDS_MAX: usize = 3;
+/// After a crash, nodes may wait until sessions with their peers have expired. No clean start shows that time.
+const CLUSTER_HANG_MS_MIN: u64 = 30_000;
+/// The `ready-timeout` of a system that names none.
+const USUAL_READY_TIMEOUT_MS: u64 = 60_000;
 const ACTION: &str = "action";
 
 pub(crate) fn plan(run: &RunCommand, seed: u64, events: &Events) -> Result<Plan> {
@@ -63,6 +67,8 @@ pub(crate) fn plan(run: &RunCommand, seed: u64, events: &Events) -> Result<Plan>
     }
     plan.rate = given.rate.unwrap_or(Some(plan.rate.map_or(RATE_MAX, |rate| rate.min(RATE_MAX))));
     Settings::edit(&mut plan, |settings| settings.disk = given.disk.or(named_disk(&resolved)));
+    let recovery_ms = recovery_ms(&resolved, given);
+    Settings::edit(&mut plan, |settings| settings.recovery_ms = settings.recovery_ms.or(recovery_ms));
     plan.max_outage_ms = None;
     plan.checks.retain(|check| check.when == CheckTime::Healed);
     request.faults = given.faults.clone();
@@ -72,6 +78,13 @@ pub(crate) fn plan(run: &RunCommand, seed: u64, events: &Events) -> Result<Plan>
         step.at_ms = number * interval_ms;
     }
     Ok(plan)
+}
+
+/// The time that a system without a promise has for its recovery, however fast it usually starts.
+fn recovery_ms(Resolved { plan, target, .. }: &Resolved, given: &RunRequest) -> Option<u64> {
+    let is_named = given.ready_timeout.is_some() || plan.ready_timeout_ms != USUAL_READY_TIMEOUT_MS;
+    let of_cluster = (plan.nodes > 1).then_some(CLUSTER_HANG_MS_MIN);
+    is_named.then_some(plan.ready_timeout_ms).max(target.failover_ms()).max(of_cluster)
 }
 
 /// The smallest values of the numeric options. Only with small thresholds does a short run have snapshots or compactions.
