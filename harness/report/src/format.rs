@@ -81,11 +81,16 @@ pub fn kind(kind: EventKind) -> &'static str {
 
 /// An event in one line: when, who, what.
 pub(crate) fn event(event: &Event) -> String {
+    event_line(event, true)
+}
+
+fn event_line(event: &Event, has_times: bool) -> String {
     let who = match &event.process {
         Process::Client(n) => format!("client {n}"),
         Process::Named(name) => name.to_string(),
     };
-    let mut line = format!("#{} {:>9} s  {who}", event.index, seconds(event.time));
+    let time = if has_times { format!(" {:>9} s", seconds(event.time)) } else { String::new() };
+    let mut line = format!("#{}{time}  {who}", event.index);
     if let Some(node) = &event.node {
         let _ = write!(line, " on {node}");
     }
@@ -105,11 +110,12 @@ pub(crate) fn event(event: &Event) -> String {
 /// The events that an anomaly cites, each in a line with the name of its node.
 pub(crate) fn cited(judged: &Judged<'_>, anomaly: &Anomaly) -> impl Iterator<Item = String> {
     let names = names(judged.history);
+    let has_times = judged.history.events.iter().any(|event| event.time > 0);
     anomaly.events.iter().filter_map(|index| judged.history.event(*index)).map(move |cited| {
         let is_ours = judged.plan.is_some() && cited.process == Process::nemesis();
         let process = if is_ours { Process::Named("ordeal".into()) } else { cited.process.clone() };
         let node = cited.node.as_deref().map(|id| names.get(id).to_owned().into());
-        event(&Event { process, node, ..cited.clone() })
+        event_line(&Event { process, node, ..cited.clone() }, has_times)
     })
 }
 
