@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use ordeal_core::sorting::sort_by_number;
 
 use super::budget::Limits;
-use super::object::{Kind, Object};
+use super::object::Object;
 use super::outcome::Refutation;
 use super::problem::Problem;
 use super::suspects::Suspects;
@@ -72,6 +72,10 @@ pub(super) fn find<'s>(
             Contradiction { time: end(failing?), core: Vec::new() }
         }
     };
+    if limits.out_of_time() && (failing.is_some() || first.time == u64::MAX) {
+        // The call that a search could not place is a better witness than an unfinished bisection has.
+        return None;
+    }
     let has_ended = |&at: &u32| !object.time(at).is_open() && end(at) <= first.time;
     let last_of_core = first.core.iter().copied().filter(has_ended).max_by_key(|&at| end(at));
     let last_of_all = || (0..object.len() as u32).find(|&at| end(at) == first.time);
@@ -82,7 +86,7 @@ pub(super) fn find<'s>(
     let mut is_shown = |at: u32| {
         let call = object.time(at);
         let is_running = !call.is_open() && (call.start..call.end).contains(&first.time);
-        is_running && !object.reads_only(at) && states.needs(at).is_some()
+        is_running && !object.reads_only(at) && (core == Some(&[at][..]) || states.needs(at).is_some())
     };
     let shown = core.unwrap_or_default().iter().copied().find(|&at| is_shown(at));
     let witness = shown
@@ -191,7 +195,7 @@ impl<'s> Inquiry<'_, 's> {
             // A lost or repeated overwrite would fit most stale reads and lost updates, and say no more.
             Change::Never(at) | Change::Twice(at, None) => {
                 at != witness
-                    && (object.kind(at) != Kind::Overwrites
+                    && (object.states().leaves(at).is_none()
                         || (wrong_answer.is_none() && object.reads_only(witness)))
             }
             _ => true,

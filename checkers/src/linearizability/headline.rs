@@ -28,6 +28,11 @@ pub(super) fn headline(case: &Case<'_>, gone: Option<&Gone>) -> (String, Option<
             None,
         );
     };
+    // A call that is impossible by itself also makes those fail that see its effect before it ends.
+    let shown = match *core {
+        [alone] if object.time(alone).start <= object.time(shown).end => alone,
+        _ => shown,
+    };
     let mut sentence = String::new();
     for chars in QUOTED {
         sentence = Sentence { case, shown, chars }.text(gone);

@@ -106,7 +106,7 @@ fn headlines_name_the_falsified_operation_in_95_of_100_seeds() {
     for (entry, violation) in planted()
         .filter(|(entry, _)| only.as_ref().is_none_or(|only| only.split(',').any(|name| name == entry.name)))
     {
-        let missed = misses(entry, violation, 100, 200, 100);
+        let missed = misses(entry, violation, 100, 200, 400);
         println!("{} {}: {} of 100", entry.name, violation.entry().name, 100 - missed.len());
         missed.iter().take(5).for_each(|miss| println!("    {miss}"));
         most = most.max(missed.len());
@@ -253,4 +253,10 @@ fn a_stale_read_of_a_transaction_is_not_blamed_on_the_writers() {
         "{}",
         anomaly.message
     );
+}
+
+#[test]
+fn one_stale_read_is_not_explained_by_a_repeated_write() {
+    let anomaly = explained("register", "write 1; cas [1,2]; write 1; read 2; write 3");
+    assert!(anomaly.sentence().contains("although `write 1` by client 2"), "{}", anomaly.message);
 }
