@@ -10,6 +10,7 @@ mod enumerate;
 mod explain;
 mod explorer;
 mod losses;
+mod places;
 mod run;
 mod shape;
 #[cfg(test)]

@@ -138,6 +138,9 @@ pub(crate) fn show(event: Event<'_>) {
                 format!("{after_s:>5} s  {} tried, {} failed", count(states, "state"), thousands(failed));
             lock(&WATCHER).get_or_insert_with(|| Watcher::status(&STATUS));
         }
+        Event::CrashFailed { after_s, symptom } => {
+            timed(after_s, format!("a state has failed ({symptom}); tracing its cause"));
+        }
         Event::CrashFound { after_s, sentence, saved } => {
             timed(after_s, format!("found, in {}: {sentence}", saved.display()));
         }

@@ -52,7 +52,7 @@ impl Watcher {
     pub(crate) fn judging(reading: Reading) -> Self {
         Watcher::spawn(move |done| match is_live() {
             true => on_terminal("{spinner} {elapsed:>4} {wide_msg}", || reading_line(&reading), done),
-            false => in_intervals(|| format!("ordeal: {}", reading_line(&reading)), done),
+            false => in_intervals(|| Some(format!("ordeal: {}", reading_line(&reading))), done),
         })
     }
 
@@ -60,7 +60,9 @@ impl Watcher {
     pub(crate) fn status(line: &'static Mutex<String>) -> Self {
         Watcher::spawn(move |done| match is_live() {
             true => on_terminal("{spinner} {wide_msg}", || lock(line).clone(), done),
-            false => in_intervals(|| lock(line).clone(), done),
+            false => {
+                in_intervals(|| Some(std::mem::take(&mut *lock(line))).filter(|new| !new.is_empty()), done)
+            }
         })
     }
 
@@ -158,12 +160,12 @@ fn on_terminal(template: &str, mut line: impl FnMut() -> String, done: &AtomicBo
 }
 
 /// Prints a line every [`LINE_INTERVAL`], and therefore none if the work takes less time.
-fn in_intervals(line: impl Fn() -> String, done: &AtomicBool) {
+fn in_intervals(line: impl Fn() -> Option<String>, done: &AtomicBool) {
     let mut last_shown = Instant::now();
     while !done.load(Ordering::Relaxed) {
         if last_shown.elapsed() >= LINE_INTERVAL {
             last_shown = Instant::now();
-            eprint(&line());
+            line().iter().for_each(|line| eprint(line));
         }
         std::thread::park_timeout(REFRESH);
     }

@@ -6,6 +6,7 @@
 mod again;
 mod commands;
 pub(crate) mod found;
+mod hangs;
 mod layout;
 mod printed;
 mod process;

@@ -98,6 +98,8 @@ pub enum Event<'a> {
     CrashTrialsBegan { calls: u64, left: Duration },
     /// The counts so far, every few seconds until `ProgressEnded`.
     CrashesTried { after_s: u64, states: u64, failed: u64 },
+    /// The first state with a symptom, before it is traced.
+    CrashFailed { after_s: u64, symptom: &'a str },
     /// A new cause, or a simpler form of one. Its state is never deleted.
     CrashFound { after_s: u64, sentence: &'a str, saved: &'a Path },
     ShrinkBegan { run: &'a Path, dir: &'a Path },

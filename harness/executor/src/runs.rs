@@ -133,6 +133,11 @@ pub(crate) trait Campaign {
         true
     }
 
+    /// The fewest parallel runs, unless the user has chosen a number.
+    fn parallel_min(&self) -> usize {
+        1
+    }
+
     /// Whether `next` has only returned nothing so as not to block, and should be called again at once.
     fn is_busy(&self) -> bool {
         false
@@ -214,7 +219,7 @@ impl Executor {
             if let Some(usage) = meter.as_mut().and_then(|meter| meter.read(running.len())) {
                 governor.observe(usage);
             }
-            let limit = jobs.map_or(governor.limit(), usize::from);
+            let limit = jobs.map_or(governor.limit().max(campaign.parallel_min()), usize::from);
             for run in running
                 .iter()
                 .filter(|run| run.is_wanted() && !interrupted && !campaign.is_wanted(&run.job.id))

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_core::internal::DiskModel;
-use ordeal_nemesis::internal::disk::FileCall;
+use ordeal_nemesis::internal::disk::{FileCall, Verb};
 use serde::{Deserialize, Serialize};
 
 use super::crash::{Crash, Loss};
@@ -19,6 +19,10 @@ pub struct Call {
     pub path: String,
     /// Whether it writes data.
     pub is_write: bool,
+    /// Whether it writes where the file had no space yet.
+    pub allocates: bool,
+    /// Of a rename, the old name.
+    pub renames: Option<String>,
     /// Whether it changes a directory.
     pub is_in_directory: bool,
     shape: u64,
@@ -31,6 +35,9 @@ impl Call {
             text: recorded.to_string(),
             path: recorded.to.as_ref().unwrap_or(&recorded.path).clone(),
             is_write: matches!(recorded.call, FileCall::Write { .. }),
+            allocates: matches!(recorded.call, FileCall::Write { allocates: true, .. }),
+            renames: matches!(&recorded.call, FileCall::Names(names) if names.verb == Verb::Rename)
+                .then(|| recorded.path.clone()),
             is_in_directory: matches!(recorded.call, FileCall::Names(_)),
             shape: run.shapes[call],
         })
@@ -58,7 +65,7 @@ pub struct Cause {
     pub lost: Vec<Call>,
     /// What makes it fail.
     pub exposure: Exposure,
-    /// The call that it has prevented.
+    /// The call that it has prevented, on the disk of the one that has survived.
     pub next: Option<Call>,
     /// The disk on which a power loss does it; `None` if a kill is enough.
     pub disk: Option<DiskModel>,
@@ -84,10 +91,14 @@ impl Cause {
                 last.and_then(|call| Call::of(run, call)).map_or(Exposure::Immediate, Exposure::Survived)
             }
         };
+        let calls = &run.recording.calls;
+        let disk = last.filter(|_| !crash.moment.is_last()).map(|call| calls[call].disk);
+        let next = (crash.moment.calls()..calls.len())
+            .find(|call| disk.is_none_or(|disk| calls[*call].disk == disk));
         Cause {
             lost: lost.iter().filter_map(|call| Call::of(run, *call)).collect(),
             exposure,
-            next: Call::of(run, crash.moment.calls()),
+            next: next.and_then(|call| Call::of(run, call)),
             disk: None,
             rows: rows(run, &crash),
             earlier_rows: Vec::new(),

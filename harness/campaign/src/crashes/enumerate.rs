@@ -1,15 +1,16 @@
-//! Lists the crashes of one run, in passes over its calls.
+//! Lists the crashes of one run, in passes over its calls. The passes of a round take turns.
 //!
-//! The first passes take one crash of each class. The others take all, in an order that is worth cutting short: they
+//! The first round takes one crash of each class. The others take all, in an order that is worth cutting short: they
 //! stride over the run, and lose recent calls before old ones. There can be billions, so they are listed in small steps.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
 use ordeal_core::internal::DiskModel;
 
 use super::crash::{Crash, CrashKind, Loss, Moment};
 use super::losses::{tears, unsynced_calls};
+use super::places::Places;
 use super::run::Run;
 use super::shape::combine;
 use crate::shard::Shard;
@@ -18,6 +19,8 @@ use crate::shard::Shard;
 const STRIDE: usize = 13;
 /// Each round of passes reaches back over this many times as many unsynced calls.
 const DEEPENING: usize = 4;
+/// A pass that finds nothing new keeps its turn for so many prefixes, because neighbours are cheap to replay.
+const PREFIXES_PER_TURN: usize = 64;
 
 /// Which crashes are tried.
 #[derive(Clone, Debug)]
@@ -38,115 +41,127 @@ enum Family {
     Two,
 }
 
-struct Pass {
-    family: Family,
-    disk: DiskModel,
-    /// How many unsynced calls follow the oldest lost one; `None` in a pass for classes.
-    depths: Option<Range<usize>>,
+impl Family {
+    /// For how many turns its pass waits after each crash.
+    fn cost(self) -> usize {
+        match self {
+            Family::NothingOrAll => 1,
+            Family::One | Family::Torn => 4,
+            Family::Two => 16,
+        }
+    }
 }
 
 /// Each loss with its class.
 type Classified = Box<dyn Iterator<Item = (Loss, u64)>>;
 
+struct Pass {
+    family: Family,
+    disk: DiskModel,
+    /// How many unsynced calls follow the oldest lost one; `None` in a pass for classes.
+    depths: Option<Range<usize>>,
+    /// How many prefixes it has visited, the last of them, and the losses that are left there.
+    visited: usize,
+    prefix: usize,
+    losses: Classified,
+    crashes: usize,
+}
+
 pub(super) struct Enumerator {
     run: usize,
     scope: Scope,
-    passes: VecDeque<Pass>,
-    passes_done: usize,
-    /// The number of calls before the present crashes; `None` at the start of a pass.
-    prefix: Option<usize>,
-    losses: Classified,
+    places: Places,
+    /// All prefixes, in the order of the later rounds.
+    strides: Vec<usize>,
+    /// 0 is that of the classes.
+    round: usize,
+    /// Those of the round that have not ended.
+    passes: Vec<Pass>,
     unsynced_max: usize,
     depth: usize,
 }
 
 impl Enumerator {
-    pub(super) fn new(run: usize, scope: Scope) -> Self {
+    pub(super) fn new(number: usize, run: &Run<'_>, scope: Scope) -> Self {
         let mut new = Enumerator {
-            run,
+            run: number,
             scope,
-            passes: VecDeque::new(),
-            passes_done: 0,
-            prefix: None,
-            losses: Box::new(std::iter::empty()),
+            places: Places::of(run),
+            strides: (0..STRIDE).flat_map(|start| (start..=run.shapes.len()).step_by(STRIDE)).collect(),
+            round: 0,
+            passes: Vec::new(),
             unsynced_max: 0,
             depth: 0,
         };
-        new.plan(&[Family::NothingOrAll], None);
-        if new.scope.crash == CrashKind::Power {
-            new.plan(&[Family::One, Family::Torn, Family::Two], None);
-        }
-        new.plan(&[Family::NothingOrAll], Some(&(0..0)));
+        new.plan(None);
         new
     }
 
-    /// The enumerator with the lowest goes first. It is 0 while classes are left, and `None` at the end.
-    pub(super) fn rank(&self) -> Option<usize> {
-        self.passes.front().map(|pass| if pass.depths.is_none() { 0 } else { self.passes_done })
+    /// It is 0 while classes are left, and `None` at the end.
+    pub(super) fn round(&self) -> Option<usize> {
+        (!self.passes.is_empty()).then_some(self.round)
     }
 
     /// Does a bounded amount of work, which may yield a crash. `classes`: those that have had one.
     pub(super) fn step(&mut self, run: &mut Run<'_>, classes: &mut HashSet<u64>) -> Option<Crash> {
-        let Some((loss, class)) = self.losses.next() else {
-            self.advance(run);
+        let turns = |pass: &Pass| pass.crashes * pass.family.cost() + pass.visited / PREFIXES_PER_TURN;
+        let (at, pass) = self.passes.iter_mut().enumerate().min_by_key(|(_, pass)| turns(pass))?;
+        let Some((loss, class)) = pass.losses.next() else {
+            self.advance(at, run);
             return None;
         };
-        let pass = self.passes.front()?;
         let disk = if loss == Loss::NOTHING { DiskModel::default() } else { pass.disk };
         let is_wanted = self.scope.shard.is_none_or(|shard| shard.has(class))
-            && (pass.depths.is_some()
-                || classes.insert(combine([class, disk as u64, self.run.min(1) as u64])));
-        is_wanted.then_some(Crash { run: self.run, moment: Moment::last_with(self.prefix?), disk, loss })
+            && (self.round > 0 || classes.insert(combine([class, disk as u64, self.run.min(1) as u64])));
+        pass.crashes += usize::from(is_wanted);
+        is_wanted.then_some(Crash { run: self.run, moment: Moment::last_with(pass.prefix), disk, loss })
     }
 
-    fn plan(&mut self, families: &[Family], depths: Option<&Range<usize>>) {
-        for &family in families {
+    fn plan(&mut self, depths: Option<&Range<usize>>) {
+        let mut families = Vec::from_iter((self.round <= 1).then_some(Family::NothingOrAll));
+        if self.scope.crash == CrashKind::Power {
+            families.extend([Family::One, Family::Torn, Family::Two]);
+        }
+        for family in families {
             self.passes.extend(self.scope.disks.iter().map(|&disk| Pass {
                 family,
                 disk,
                 depths: depths.cloned(),
+                visited: 0,
+                prefix: 0,
+                losses: Box::new(std::iter::empty()),
+                crashes: 0,
             }));
         }
     }
 
-    /// Goes to the next prefix, or ends the pass.
-    fn advance(&mut self, run: &mut Run<'_>) {
-        let Some(pass) = self.passes.front() else { return };
-        let calls = run.shapes.len();
-        let stride = if pass.depths.is_some() { STRIDE } else { 1 };
-        self.prefix = match self.prefix {
-            None => Some(0),
-            Some(prefix) if prefix + stride <= calls => Some(prefix + stride),
-            Some(prefix) => Some(prefix % stride + 1).filter(|start| *start < stride && *start <= calls),
-        };
-        match self.prefix {
-            Some(prefix) if pass.family == Family::NothingOrAll => {
-                self.losses = nothing_or_all(run, prefix, self.scope.crash);
-            }
-            Some(prefix) => {
-                let unsynced = unsynced_calls(&run.changes(pass.disk, prefix));
-                self.unsynced_max = self.unsynced_max.max(unsynced.len());
-                self.losses = partial(run, prefix, pass, &unsynced);
-            }
-            None => {
-                self.passes.pop_front();
-                self.passes_done += 1;
-                if self.passes.is_empty() && self.depth < self.unsynced_max {
-                    let depths = self.depth..self.depth.max(1) * DEEPENING;
-                    self.plan(&[Family::One, Family::Torn, Family::Two], Some(&depths));
-                    self.depth = depths.end;
-                }
-            }
+    /// Takes a pass to its next prefix, or ends it.
+    fn advance(&mut self, at: usize, run: &mut Run<'_>) {
+        let pass = &mut self.passes[at];
+        let order = if self.round == 0 { &self.places.order } else { &self.strides };
+        let Some(&prefix) = order.get(pass.visited) else { return self.end(at) };
+        pass.visited += 1;
+        pass.prefix = prefix;
+        if pass.family == Family::NothingOrAll {
+            let place = self.places.classes[prefix];
+            let all = (self.scope.crash == CrashKind::Power).then(|| (Loss::Unsynced, combine([place])));
+            pass.losses = Box::new([(Loss::NOTHING, place)].into_iter().chain(all));
+        } else {
+            let unsynced = unsynced_calls(&run.changes(pass.disk, prefix));
+            self.unsynced_max = self.unsynced_max.max(unsynced.len());
+            pass.losses = partial(run, prefix, pass, &unsynced);
         }
     }
-}
 
-/// Their classes are told apart by the calls around the crash, and by whether something was just acknowledged.
-fn nothing_or_all(run: &Run<'_>, prefix: usize, crash: CrashKind) -> Classified {
-    let around = &run.shapes[prefix.saturating_sub(2)..run.shapes.len().min(prefix + 1)];
-    let place = combine(around.iter().copied().chain([run.acknowledges_after(prefix).into()]));
-    let all = (crash == CrashKind::Power).then(|| (Loss::Unsynced, combine([place])));
-    Box::new([(Loss::NOTHING, place)].into_iter().chain(all))
+    fn end(&mut self, at: usize) {
+        self.passes.remove(at);
+        if self.passes.is_empty() && (self.round == 0 || self.depth < self.unsynced_max) {
+            let depths = self.depth..self.depth.max(1) * DEEPENING;
+            self.round += 1;
+            self.depth = depths.end;
+            self.plan(Some(&depths));
+        }
+    }
 }
 
 /// Their classes are told apart by the lost calls and, for a single whole one, by the last call before the crash.

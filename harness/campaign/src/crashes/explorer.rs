@@ -15,6 +15,8 @@ use super::run::Run;
 
 /// No further states are listed while this many failures wait for their explanation.
 const UNEXPLAINED_MAX: usize = 16;
+/// The recorded run gets this many states for one of all its recoveries.
+const RUN_PER_RECOVERIES: usize = 4;
 
 /// What has come of a state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -59,6 +61,8 @@ pub struct Explorer<'a> {
     runs: Vec<Run<'a>>,
     /// By run.
     enumerators: Vec<Enumerator>,
+    /// By run, how many turns it has had.
+    started: Vec<usize>,
     /// The crash before each recovery.
     origins: Vec<Crash>,
     classes: HashSet<u64>,
@@ -74,9 +78,11 @@ pub struct Explorer<'a> {
 impl<'a> Explorer<'a> {
     /// `acknowledged`: how much was, before each call and at the end.
     pub fn new(recording: &'a Recording, acknowledged: &[u64], scope: Scope) -> Self {
+        let run = Run::new(recording, [&[0], acknowledged].concat());
         Explorer {
-            runs: vec![Run::new(recording, [&[0], acknowledged].concat())],
-            enumerators: vec![Enumerator::new(0, scope.clone())],
+            enumerators: vec![Enumerator::new(0, &run, scope.clone())],
+            runs: vec![run],
+            started: vec![0],
             scope,
             origins: Vec::new(),
             classes: HashSet::new(),
@@ -90,9 +96,15 @@ impl<'a> Explorer<'a> {
     /// Adds the calls with which the system has recovered from a crash of the recorded run.
     pub fn add_recovery(&mut self, recovery: &'a Recording, after: Crash) {
         let acknowledged = self.runs[0].acknowledged(after.moment);
+        let run = Run::new(recovery, vec![acknowledged; recovery.calls.len() + 2]);
         // No other part has this recovery.
-        self.enumerators.push(Enumerator::new(self.runs.len(), Scope { shard: None, ..self.scope.clone() }));
-        self.runs.push(Run::new(recovery, vec![acknowledged; recovery.calls.len() + 2]));
+        self.enumerators.push(Enumerator::new(
+            self.runs.len(),
+            &run,
+            Scope { shard: None, ..self.scope.clone() },
+        ));
+        self.runs.push(run);
+        self.started.push(1);
         self.origins.push(after);
     }
 
@@ -116,12 +128,12 @@ impl<'a> Explorer<'a> {
 
     /// Whether one state of each class was listed.
     pub fn has_listed_classes(&self) -> bool {
-        self.enumerators.iter().all(|enumerator| enumerator.rank() != Some(0))
+        self.enumerators.iter().all(|enumerator| enumerator.round() != Some(0))
     }
 
     /// Whether all states are tried, and all failures explained.
     pub fn is_complete(&self) -> bool {
-        self.open.is_empty() && self.enumerators.iter().all(|enumerator| enumerator.rank().is_none())
+        self.open.is_empty() && self.enumerators.iter().all(|enumerator| enumerator.round().is_none())
     }
 
     /// The files that were written through a mapping.
@@ -143,8 +155,12 @@ impl<'a> Explorer<'a> {
 
     /// A step towards the next state that was not tried yet.
     pub fn list(&mut self) -> Next {
-        let ranks = self.enumerators.iter().enumerate().filter_map(|(run, it)| Some((it.rank()?, run)));
-        let Some((rank, run)) = ranks.min() else { return Next::Idle };
+        let turns = |run: usize| {
+            self.started[run] * if run == 0 { 1 } else { RUN_PER_RECOVERIES * self.origins.len() }
+        };
+        let ranks =
+            self.enumerators.iter().enumerate().filter_map(|(run, it)| Some((it.round()?, turns(run), run)));
+        let Some((round, _, run)) = ranks.min() else { return Next::Idle };
         if self.open.len() >= UNEXPLAINED_MAX && self.failures().count() >= UNEXPLAINED_MAX {
             return Next::Idle;
         }
@@ -158,7 +174,8 @@ impl<'a> Explorer<'a> {
             return Next::Busy;
         }
         self.open.push_back((state.crash.clone(), state.id));
-        self.start(state, rank == 0).unwrap_or(Next::Busy)
+        self.started[run] += 1;
+        self.start(state, round == 0).unwrap_or(Next::Busy)
     }
 
     /// A step towards the cause of the oldest failure. `only_new`: of one with a symptom that no known cause has.
@@ -170,6 +187,12 @@ impl<'a> Explorer<'a> {
         let symptom = symptom.to_owned();
         let (crash, id) = self.open[at].clone();
         let run = &mut self.runs[crash.run];
+        if self.asked.is_empty()
+            && let Some(kill) = run.equal_kill(&crash)
+        {
+            self.open[at].0 = kill;
+            return Next::Busy;
+        }
         let lost = run.losses(&crash).calls();
         let shapes: Vec<u64> = lost.iter().map(|call| run.shapes[*call]).collect();
         let explained = match known.iter().position(|cause| cause.covers(&crash, &shapes, &symptom)) {
@@ -190,7 +213,7 @@ impl<'a> Explorer<'a> {
     /// Fails with a crash whose result is needed first.
     fn cause(&mut self, crash: &Crash, lost: &[usize], symptom: String) -> Result<Cause, Crash> {
         let run = &mut self.runs[crash.run];
-        let mut symptoms = BTreeSet::from([symptom]);
+        let mut symptoms = BTreeSet::from([symptom.clone()]);
         let reduced = reduce(crash, lost, &mut |crash| {
             let id = self.asked.entry(crash.clone()).or_insert_with(|| run.state(crash.clone()).id);
             match self.results.get(id) {
@@ -202,6 +225,9 @@ impl<'a> Explorer<'a> {
                 _ => Err(crash.clone()),
             }
         })?;
+        if let Some(kill) = run.equal_kill(&reduced) {
+            return self.cause(&kill, &[], symptom);
+        }
         let cause = Cause::of(run, reduced);
         let origin = self.origin(crash).cloned();
         let earlier_rows = origin.map(|origin| rows(&mut self.runs[0], &origin)).unwrap_or_default();

@@ -63,6 +63,13 @@ impl<'a> Run<'a> {
         State { id: StateId::of(&files, acknowledged), crash, files, acknowledged }
     }
 
+    /// A power loss that only undoes the last calls leaves the state of an earlier kill. Returns that kill.
+    pub(super) fn equal_kill(&mut self, crash: &Crash) -> Option<Crash> {
+        let first_lost = *self.losses(crash).calls().first()?;
+        let kill = Crash { run: crash.run, ..Crash::kill(Moment::last_with(first_lost)) };
+        (self.state(kill.clone()).id == self.state(crash.clone()).id).then_some(kill)
+    }
+
     /// Whether memory may hold stores to a mapped file at this moment, which only a later call writes back.
     pub(super) fn may_hide_stores(&self, moment: Moment) -> bool {
         let mut created_later = HashSet::new();

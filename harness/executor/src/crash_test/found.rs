@@ -40,6 +40,8 @@ pub struct Found {
     pub passed: u64,
     pub failed: u64,
     pub undecided: u64,
+    /// Further states, whose slow starts were not repeated alone.
+    pub suspected_hangs: u64,
     pub failures: Vec<Failure>,
     pub unexplained: Vec<Unexplained>,
     /// Why no crash was tried.
@@ -76,6 +78,7 @@ pub struct Failure {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Unexplained {
     pub standing: Standing,
+    pub after_s: u64,
     pub symptom: String,
     pub detail: String,
     pub saved: PathBuf,
@@ -85,7 +88,7 @@ pub struct Unexplained {
 #[serde(rename_all = "kebab-case")]
 pub enum Standing {
     Failed,
-    /// The user's check has both passed and failed on the same state.
+    /// The user's check has both passed and failed on it, or a hang did not recur.
     Flaky,
     /// It has failed, but only kills are tested, and it may lack stores to a mapped file.
     Mapped,
@@ -117,12 +120,13 @@ impl Found {
 
     pub fn exit(&self) -> Exit {
         let has = |standing| self.unexplained.iter().any(|it| it.standing == standing);
-        if !self.failures.is_empty() || (has(Standing::Failed) && !has(Standing::Flaky)) {
+        if !self.failures.is_empty() || has(Standing::Failed) {
             return Exit::Violation;
         }
         let is_valid = self.is_finished
             && self.obstacle.is_none()
             && self.failed == 0
+            && self.suspected_hangs == 0
             && !has(Standing::Mapped)
             && self.undecided <= self.states() / STATES_PER_UNDECIDED_MIN
             // A part may have no class.
@@ -150,6 +154,7 @@ impl Found {
         self.passed = self.passed.saturating_add(other.passed);
         self.failed = self.failed.saturating_add(other.failed);
         self.undecided = self.undecided.saturating_add(other.undecided);
+        self.suspected_hangs = self.suspected_hangs.saturating_add(other.suspected_hangs);
         other.failures.into_iter().for_each(|failure| self.add(failure));
         self.unexplained.extend(other.unexplained);
         self.obstacle = self.obstacle.or(other.obstacle);

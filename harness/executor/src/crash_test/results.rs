@@ -12,6 +12,7 @@ use super::layout;
 use super::process::{Order, TrialOrder};
 use crate::budget::Budget;
 use crate::error::{Context, Result};
+use crate::event::{Event, Events};
 use crate::folder;
 use crate::journal::Journal;
 use crate::tested::Watch;
@@ -73,7 +74,12 @@ impl Results {
     }
 
     /// Keeps a trial if it is the first with its symptom.
-    pub(super) fn add_unexplained(&mut self, standing: Standing, evidence: Evidence<'_>) -> Result<()> {
+    pub(super) fn add_unexplained(
+        &mut self,
+        standing: Standing,
+        evidence: Evidence<'_>,
+        events: &Events,
+    ) -> Result<()> {
         let Found { failures, unexplained, .. } = &self.found;
         if explain(failures, &evidence.symptom)
             || unexplained.iter().any(|it| it.symptom == evidence.symptom)
@@ -83,7 +89,11 @@ impl Results {
         }
         let saved = self.keep(layout::UNEXPLAINED, &evidence)?;
         let Evidence { symptom, detail, .. } = evidence;
-        self.found.unexplained.push(Unexplained { standing, symptom, detail, saved });
+        let after_s = self.budget.used_s();
+        if standing == Standing::Failed {
+            events.send(Event::CrashFailed { after_s, symptom: &symptom });
+        }
+        self.found.unexplained.push(Unexplained { standing, after_s, symptom, detail, saved });
         self.save()
     }
 
@@ -107,7 +117,8 @@ impl Results {
     pub(super) fn add_failure(&mut self, cause: Cause, evidence: Evidence<'_>) -> Result<PathBuf> {
         let saved = self.keep(layout::FAILURES, &evidence)?;
         let Evidence { symptom, detail, .. } = evidence;
-        let after_s = self.budget.used_s();
+        let first = self.found.unexplained.iter().find(|it| cause.symptoms.contains(&it.symptom));
+        let after_s = first.map_or(self.budget.used_s(), |it| it.after_s);
         self.found.add(Failure { cause, states: 1, after_s, symptom, detail, saved: saved.clone() });
         self.save().map(|()| self.dir.join(saved))
     }

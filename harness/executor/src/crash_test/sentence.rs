@@ -13,7 +13,10 @@ pub(crate) fn sentence(cause: &Cause) -> String {
     if cause.lost.is_empty() {
         return without_loss(cause);
     }
-    let lost = listed(cause.lost.iter().map(|call| match call.is_write && cause.lost.len() == 1 {
+    // Several writes to one file are told apart by their ranges.
+    let is_alone = cause.lost.len() == 1
+        && !matches!(&cause.exposure, Exposure::Survived(call) if call.is_write && call.path == cause.lost[0].path);
+    let lost = listed(cause.lost.iter().map(|call| match call.is_write && is_alone {
         true => format!("the write to `{}`", call.path),
         false => format!("`{}`", call.text),
     }));
@@ -94,7 +97,34 @@ pub(super) fn needs(cause: &Cause) -> String {
     } else {
         ""
     };
-    format!("{crash}{second}.")
+    format!("{crash}{second}.{}", rarity(cause))
+}
+
+/// A sentence if ext4 does more by default than it promises, and so makes this state rare.
+fn rarity(cause: &Cause) -> &'static str {
+    const ZEROS: &str = " By default (`data=ordered`), ext4 seldom leaves zeros in appended data.";
+    let [Call { allocates: true, path, .. }] = &cause.lost[..] else { return "" };
+    match (&cause.exposure, &cause.crash.loss) {
+        (Exposure::Survived(call), _) if call.renames.as_ref() == Some(path) => {
+            " By default (`auto_da_alloc`), ext4 hides this if the rename replaces a file."
+        }
+        (Exposure::Survived(call), _) if call.allocates && call.path == *path => ZEROS,
+        (_, Loss::Torn { tear, .. }) if *tear != Tear::Cut => ZEROS,
+        _ => "",
+    }
+}
+
+/// Why no crash is tried, if the state after none or all of the calls does not pass.
+pub(super) fn obstacle(has_check: bool, calls: usize) -> &'static str {
+    match (has_check, calls) {
+        (true, 0) => {
+            "--check fails without any crash, before --load has begun. Let it accept that state, or create what it \
+                 needs with --setup."
+        }
+        (true, _) => "--check fails without any crash, after the whole of --load. Make it pass there first.",
+        (false, 0) => "the system does not pass its first start, without any crash.",
+        (false, _) => "the system does not pass a restart after the whole run, without any crash.",
+    }
 }
 
 pub(super) fn listed(items: impl IntoIterator<Item = String>) -> String {

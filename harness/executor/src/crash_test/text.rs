@@ -15,6 +15,8 @@ use crate::quote::argument;
 
 /// The most characters of a line of the load in a drawing.
 const PRINTED_CHARS: usize = 100;
+/// The most lines about one failure in the terminal. The report has all.
+const DETAIL_LINES: usize = 7;
 
 impl Found {
     /// `dir`: where its paths start.
@@ -23,7 +25,7 @@ impl Found {
         let mut text = format!("{}\n", report.headline);
         for (number, Section { title, facts, detail, command, .. }) in (1..).zip(&report.sections) {
             text += &format!("\n{number}. {title}\n");
-            let lines = facts.lines().chain(detail.lines()).chain([command.as_str()]);
+            let lines = facts.lines().chain(detail.lines().take(DETAIL_LINES)).chain([command.as_str()]);
             text.extend(lines.map(|line| format!("   {line}\n")));
         }
         let remarks: String = report.remarks.iter().map(|remark| format!("{remark}\n")).collect();
@@ -55,6 +57,7 @@ impl Found {
             (Exit::Valid, _) => format!("No violation in {states}."),
             (_, Some(obstacle)) => format!("Undecided: {obstacle}"),
             _ if !self.is_finished => format!("Undecided: the crash test is unfinished, after {states}."),
+            _ if self.suspected_hangs > 0 => "Undecided: some starts may hang; raise --budget.".to_owned(),
             _ if self.states() == 0 => {
                 "Undecided: the time was over before the first crash; raise --budget.".to_owned()
             }
@@ -102,6 +105,9 @@ impl Found {
         if self.coverage < Coverage::AllStates && self.is_finished && self.obstacle.is_none() {
             left_out
                 .push("the states beyond --budget; a larger one with the same --out continues".to_owned());
+        }
+        if self.suspected_hangs > 0 {
+            left_out.push(format!("repeating {} alone", count(self.suspected_hangs, "slow start")));
         }
         if !self.mapped.is_empty() {
             left_out.push(format!(
@@ -160,7 +166,7 @@ fn unexplained(Unexplained { standing, detail, saved, .. }: &Unexplained, dir: &
     let title = match standing {
         Standing::Failed => "a state has failed, but was not traced to a cause",
         Standing::Flaky => {
-            "undecided: --check both passes and fails on one state; make it depend only on the files and its input"
+            "undecided: one state both passes and fails, so something other than its files has decided"
         }
         Standing::Mapped => {
             "undecided: a state has failed, but may lack stores through `mmap` that a kill would keep"

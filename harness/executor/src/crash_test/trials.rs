@@ -14,16 +14,17 @@ use ordeal_campaign::internal::general_line;
 
 use super::commands::{Commands, misplaced_file};
 use super::found::{Coverage, Found, Standing};
+use super::hangs::Suspects;
 use super::layout;
 use super::process::{self, Order, Reply, TrialOrder};
 use super::recoveries::Recoveries;
 use super::results::{Entry, Evidence, Results};
-use super::sentence::sentence;
+use super::sentence::{obstacle, sentence};
 use super::system::TrialResult;
 use crate::error::{Context, Result};
 use crate::event::{Event, Events};
 use crate::outcome::discard;
-use crate::runs::{Campaign, Ended, Job};
+use crate::runs::{Campaign, Ended, Job, cores};
 use crate::{folder, journal};
 
 const CONTROL_PATIENCE: Duration = Duration::from_secs(120);
@@ -49,7 +50,11 @@ pub(super) struct Attempt {
 
 enum Purpose {
     Control,
-    Explore { records_recovery: bool },
+    Explore {
+        records_recovery: bool,
+    },
+    /// A step towards a cause.
+    Trace,
     Confirm(Confirmation),
 }
 
@@ -69,6 +74,7 @@ pub(super) struct Trials<'a, 'r> {
     recoveries: Recoveries<'a>,
     /// These go before what the explorer chooses.
     waiting: VecDeque<Attempt>,
+    suspects: Suspects<Attempt>,
     started: u64,
     running: usize,
     runs_alone: bool,
@@ -102,6 +108,7 @@ impl<'a, 'r> Trials<'a, 'r> {
             recoveries,
             controls_left: controls.len(),
             waiting: controls.into(),
+            suspects: Suspects::new(),
             started: 0,
             running: 0,
             runs_alone: false,
@@ -132,6 +139,7 @@ impl<'a, 'r> Trials<'a, 'r> {
     /// Notes in the results how far it has come.
     pub(super) fn finish(self) {
         let found = &mut self.results.found;
+        found.suspected_hangs = self.suspects.waiting.len() as u64;
         found.mapped = self.explorer.mapped_files();
         found.coverage = match self.explorer.has_listed_classes() {
             true if self.explorer.is_complete() && !self.is_confirming => Coverage::AllStates,
@@ -158,34 +166,46 @@ impl<'a, 'r> Trials<'a, 'r> {
             if let Some(first) = self.waiting.front() {
                 return if first.is_alone && self.running > 0 { None } else { self.waiting.pop_front() };
             }
-            match self.ask_explorer() {
+            let is_over = self.results.budget.left().is_zero();
+            if !is_over && self.suspects.is_due(self.patience(CONFIRMED_HANG)) {
+                self.waiting.extend(self.suspects.take());
+                continue;
+            }
+            let (next, traces) = match self.explain(is_over) {
+                Next::Idle if !is_over => (self.explorer.list(), false),
+                next => (next, true),
+            };
+            match next {
                 Next::Try { state, is_first_of_class } => {
                     let records_recovery =
                         is_first_of_class && state.crash.run == 0 && self.recoveries.has_room();
-                    return Some(Attempt {
-                        state,
-                        purpose: Purpose::Explore { records_recovery },
-                        is_alone: false,
-                    });
+                    let purpose = if traces { Purpose::Trace } else { Purpose::Explore { records_recovery } };
+                    return Some(Attempt { state, purpose, is_alone: false });
                 }
                 Next::Explained(state, explained) => self.explained(state, explained),
                 Next::Busy => {}
-                Next::Idle => return None,
+                Next::Idle => {
+                    let matters = !is_over
+                        || self.suspects.is_untried()
+                        || (self.has_overtime() && !self.suspects.has_confirmed);
+                    return if self.running == 0 && matters { self.suspects.take() } else { None };
+                }
             }
         }
         self.is_busy = true;
         None
     }
 
-    fn ask_explorer(&mut self) -> Next {
-        let Results { found, budget, .. } = &*self.results;
-        let is_over = budget.left().is_zero();
-        let explains =
-            !self.is_confirming && budget.used_s() < budget.total.saturating_add(OVERTIME).as_secs();
-        let known = Vec::from_iter(found.failures.iter().map(|failure| &failure.cause));
-        match if explains { self.explorer.explain(&known, is_over) } else { Next::Idle } {
-            Next::Idle if !is_over => self.explorer.list(),
-            next => next,
+    fn has_overtime(&self) -> bool {
+        self.results.budget.used_s() < self.results.budget.total.saturating_add(OVERTIME).as_secs()
+    }
+
+    fn explain(&mut self, only_new: bool) -> Next {
+        let known = Vec::from_iter(self.results.found.failures.iter().map(|failure| &failure.cause));
+        if self.is_confirming || !self.has_overtime() {
+            Next::Idle
+        } else {
+            self.explorer.explain(&known, only_new)
         }
     }
 
@@ -222,9 +242,18 @@ impl<'a, 'r> Trials<'a, 'r> {
 
     fn judge(&mut self, attempt: Attempt, out: &Path) -> Result<()> {
         let Reply { result, started_in, recovery } = self.reply(out)?;
+        if attempt.is_alone {
+            self.suspects.ended(matches!(result, TrialResult::Hung { .. }));
+        }
+        // The cause to which it leads is confirmed alone.
+        let traces_hang = self.suspects.has_confirmed && matches!(attempt.purpose, Purpose::Trace);
         let complaint = match result {
-            TrialResult::Hung { .. } if !attempt.is_alone => {
-                self.waiting.push_back(Attempt { is_alone: true, ..attempt });
+            TrialResult::Hung { .. } if !attempt.is_alone && !traces_hang => {
+                let attempt = Attempt { is_alone: true, ..attempt };
+                match attempt.purpose {
+                    Purpose::Explore { .. } => self.suspects.waiting.push_back(attempt),
+                    _ => self.suspects.waiting.push_front(attempt),
+                }
                 return Ok(());
             }
             TrialResult::Passed => None,
@@ -242,7 +271,7 @@ impl<'a, 'r> Trials<'a, 'r> {
         });
         match attempt.purpose {
             Purpose::Control => self.controlled(complaint.map(|(_, evidence)| evidence)),
-            Purpose::Explore { .. } => {
+            Purpose::Explore { .. } | Purpose::Trace => {
                 recovery.map_or(Ok(()), |class| self.add_recovery(class, &state.crash, out))?;
                 self.explored(state, complaint)
             }
@@ -256,20 +285,10 @@ impl<'a, 'r> Trials<'a, 'r> {
     fn controlled(&mut self, failure: Option<Evidence<'_>>) -> Result<()> {
         self.controls_left -= 1;
         let Some(mut evidence) = failure else { return Ok(()) };
-        let obstacle = match (self.commands, evidence.state.crash.moment.calls()) {
-            (Some(_), 0) => {
-                "--check fails without any crash, before --load has begun. Let it accept that state, or create what it \
-                 needs with --setup."
-            }
-            (Some(_), _) => {
-                "--check fails without any crash, after the whole of --load. Make it pass there first."
-            }
-            (None, 0) => "the system does not pass its first start, without any crash.",
-            (None, _) => "the system does not pass a restart after the whole run, without any crash.",
-        };
+        let obstacle = obstacle(self.commands.is_some(), evidence.state.crash.moment.calls());
         self.results.found.obstacle = Some(obstacle.to_owned());
         evidence.detail.extend(self.commands.map(|commands| misplaced_file(&commands.check)));
-        self.results.add_unexplained(Standing::Undecided, evidence)
+        self.results.add_unexplained(Standing::Undecided, evidence, self.events)
     }
 
     fn explored(&mut self, state: &State, complaint: Option<(Standing, Evidence<'_>)>) -> Result<()> {
@@ -287,7 +306,9 @@ impl<'a, 'r> Trials<'a, 'r> {
         };
         self.explorer.observe(state.id, tried.clone());
         self.results.count(state.id, tried);
-        complaint.map_or(Ok(()), |(standing, evidence)| self.results.add_unexplained(standing, evidence))
+        complaint.map_or(Ok(()), |(standing, evidence)| {
+            self.results.add_unexplained(standing, evidence, self.events)
+        })
     }
 
     fn add_recovery(&mut self, class: u64, after: &Crash, out: &Path) -> Result<()> {
@@ -368,6 +389,11 @@ impl Campaign for Trials<'_, '_> {
         let judged = if run.interrupted { Ok(()) } else { self.judge(attempt, run.out) };
         discard(run.out);
         judged
+    }
+
+    /// A cluster that starts slowly mostly waits for an election.
+    fn parallel_min(&self) -> usize {
+        if self.results.found.nodes > 1 && self.usual >= Duration::from_secs(1) { 2 * cores() } else { 1 }
     }
 
     fn is_busy(&self) -> bool {

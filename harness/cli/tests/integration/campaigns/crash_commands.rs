@@ -145,8 +145,10 @@ fn a_kill_is_not_blamed_for_stores_that_were_not_written_back() {
 #[test]
 fn an_interrupted_test_continues_with_the_other_states_of_the_same_programs() {
     let dir = folder();
-    let script =
-        format!("cd {}; [ $1 != 3 ] || [ -e go ] || {{ mkdir -p waits; sleep 1000; }}", dir.root().display());
+    let script = format!(
+        "cd {}; mkdir -p seen/$1; [ $(ls seen | wc -l) -lt 5 ] || [ -e go ] || {{ mkdir -p waits; sleep 1000; }}",
+        dir.root().display()
+    );
     dir.write("check.sh", &script);
     let check = dir.path("check.sh");
     let line = format!(
@@ -154,7 +156,7 @@ fn an_interrupted_test_continues_with_the_other_states_of_the_same_programs() {
         check.display()
     );
     let child = dir.command(&line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    wait_for("the fourth state", || dir.path("waits").exists());
+    wait_for("a state in the middle", || dir.path("waits").exists());
     kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).unwrap();
     Printed::from(child.wait_with_output().unwrap()).exits(3).prints("--out out continues it");
     wait_for("the end of the check", || !is_in_use(&check));
