@@ -9,7 +9,7 @@
 //! `durability` says what a power loss may leave, `backlog` what is stored without a sync, and `failed_sync` what a
 //! failed one drops. `recording` keeps all calls, for a crash after any of them.
 //!
-//! Faults prove their effect by [`Disk::affected`], [`Disk::unsynced`], [`Lost`], [`TrapHit`] and the files themselves.
+//! Faults prove their effect by [`Disk::affected`], `witness`, [`Disk::unsynced`], [`Lost`], [`TrapHit`] and the files themselves.
 //!
 //! Sources: the kernel's `Documentation/filesystems/fuse.rst`; for the states after a power loss, LazyFS (Ramos et al.,
 //! VLDB 2024) and ALICE (Pillai et al., OSDI 2014).
@@ -32,6 +32,7 @@ mod store;
 mod tests;
 mod traps;
 mod tree;
+mod witness;
 
 /// The rules of the disks, and recordings of their calls.
 pub mod internal {

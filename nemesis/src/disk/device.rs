@@ -197,6 +197,11 @@ impl Disk {
         self.hazards.rules.affected(owner)
     }
 
+    /// Whether a system call of the harness meets this action of the owner's rules. Blocks.
+    pub(crate) fn shows(&self, owner: &'static str, action: super::rules::Action) -> bool {
+        super::witness::meets(&self.hazards.rules, owner, action, &self.point, &self.files)
+    }
+
     /// Where the files are stored. Reading there triggers no rule or trap.
     pub(crate) fn files(&self) -> &Path {
         &self.files

@@ -145,6 +145,9 @@ impl Served {
         reply: R,
         act: impl FnOnce(&Core, &Strike, R) + Send + 'static,
     ) {
+        if let Some(strike) = self.hazards.rules.strike_witness(about.pid) {
+            return self.carry_out(about, strike, reply, act);
+        }
         let is_own = LazyCell::new(|| self.is_own(about.pid));
         let name = |ino: INodeNo, child: Option<&OsStr>| self.core.live_name(ino.0, child.map(Path::new));
         self.hazards.census.count(about.call, || (!*is_own).then(|| name(about.ino, about.name)));
@@ -162,7 +165,16 @@ impl Served {
             Space::For { handle, at, bytes } => self.core.needs_space(handle, at, bytes),
         };
         let asked = Asked { call: about.call, names: &names, needs_space: &needs_space };
-        let strike = self.hazards.rules.strike(&asked);
+        self.carry_out(about, self.hazards.rules.strike(&asked), reply, act);
+    }
+
+    fn carry_out<R: Refuse>(
+        &self,
+        about: About<'_>,
+        strike: Strike,
+        reply: R,
+        act: impl FnOnce(&Core, &Strike, R) + Send + 'static,
+    ) {
         let About { call, syncs, pid, .. } = about;
         let act = move |core: &Core, strike: &Strike| match strike.error {
             Some(errno) => {

@@ -3,7 +3,7 @@
 //! Without rules, a call only checks a flag. Each owner's rules draw from a random generator of their own, in the order
 //! of the calls.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, PoisonError};
@@ -18,6 +18,10 @@ use ordeal_os::mutex::lock;
 
 /// Poll interval for whether a delayed caller has been killed.
 const DOOM_POLL: Duration = Duration::from_millis(20);
+/// A proof must not prolong its fault.
+pub(super) const WITNESS_DELAY_MAX: Duration = Duration::from_millis(20);
+/// How many files with a flipped bit are remembered.
+const FILES_MAX: usize = 16;
 
 /// Makes some calls misbehave.
 #[derive(Clone, Debug, PartialEq)]
@@ -58,6 +62,9 @@ struct Set {
     rules: Vec<Rule>,
     rng: Rng,
     affected: BTreeMap<Call, u64>,
+    files: BTreeSet<PathBuf>,
+    /// The thread that observes these rules.
+    witness: Option<u32>,
     generation: u64,
 }
 
@@ -90,6 +97,16 @@ pub(super) struct Wait {
 }
 
 impl Strike {
+    fn add(&mut self, action: Action, owner: &'static str, generation: u64, bit: impl FnOnce() -> u64) {
+        match action {
+            Action::Error(_) | Action::Full => self.error = action.error(),
+            Action::FlipBit => self.flips.push(bit()),
+            Action::Delay { us } => {
+                self.waits.push(Wait { owner, generation, time: Duration::from_micros(us) })
+            }
+        }
+    }
+
     /// Applies [`Strike::flips`].
     pub(super) fn flip(&self, data: &mut [u8]) {
         let bits = data.len() as u64 * 8;
@@ -104,7 +121,17 @@ impl Rules {
     pub(super) fn set(&self, owner: &'static str, rules: Vec<Rule>, seed: u64) {
         let mut sets = lock(&self.sets);
         let generation = sets.get(owner).map_or(0, |set| set.generation + 1);
-        sets.insert(owner, Set { rules, rng: Rng::new(seed), affected: BTreeMap::new(), generation });
+        sets.insert(
+            owner,
+            Set {
+                rules,
+                rng: Rng::new(seed),
+                affected: BTreeMap::new(),
+                files: BTreeSet::new(),
+                witness: None,
+                generation,
+            },
+        );
         self.any.store(sets.values().any(|set| !set.rules.is_empty()), Ordering::Release);
         self.changed.notify_all();
     }
@@ -166,20 +193,37 @@ impl Rules {
                     continue;
                 }
                 *set.affected.entry(asked.call).or_default() += 1;
-                match rule.action {
-                    // On ENOSYS, the kernel would never make this kind of call again.
-                    Action::Error(Errno::ENOSYS) => strike.error = Some(Errno::EOPNOTSUPP),
-                    Action::Error(errno) => strike.error = Some(errno),
-                    Action::Full => strike.error = Some(Errno::ENOSPC),
-                    Action::FlipBit => strike.flips.push(set.rng.next_u64()),
-                    Action::Delay { us } => {
-                        let (generation, time) = (set.generation, Duration::from_micros(us));
-                        strike.waits.push(Wait { owner, generation, time });
-                    }
+                if rule.action == Action::FlipBit && set.files.len() < FILES_MAX {
+                    set.files.extend(asked.names.iter().cloned());
                 }
+                strike.add(rule.action, owner, set.generation, || set.rng.next_u64());
             }
         }
         strike
+    }
+
+    /// Some of the files in whose data this owner's rules have flipped a bit.
+    pub(super) fn struck_files(&self, owner: &'static str) -> BTreeSet<PathBuf> {
+        lock(&self.sets).get(owner).map(|set| set.files.clone()).unwrap_or_default()
+    }
+
+    /// Makes calls that meet all rules of this owner and no others, and that are not counted.
+    pub(super) fn as_witness<T>(&self, owner: &'static str, calls: impl FnOnce() -> T) -> T {
+        let name = |thread| _ = lock(&self.sets).entry(owner).and_modify(|set| set.witness = thread);
+        name(Some(nix::unistd::gettid().as_raw() as u32));
+        let seen = calls();
+        name(None);
+        seen
+    }
+
+    /// What a call of this thread meets, if it is a witness.
+    pub(super) fn strike_witness(&self, thread: u32) -> Option<Strike> {
+        let sets = (!self.none()).then(|| lock(&self.sets))?;
+        let (owner, set) = sets.iter().find(|(_, set)| set.witness == Some(thread))?;
+        let mut strike = Strike::default();
+        set.rules.iter().for_each(|rule| strike.add(rule.action, owner, set.generation, || 0));
+        strike.waits.iter_mut().for_each(|wait| wait.time = wait.time.min(WITNESS_DELAY_MAX));
+        Some(strike)
     }
 
     /// Delays a call, until its rules change or its caller is killed.
@@ -210,6 +254,17 @@ impl Rule {
 }
 
 impl Action {
+    /// With what it makes a call fail.
+    pub(super) fn error(self) -> Option<Errno> {
+        match self {
+            // On ENOSYS, the kernel would never make this kind of call again.
+            Action::Error(Errno::ENOSYS) => Some(Errno::EOPNOTSUPP),
+            Action::Error(errno) => Some(errno),
+            Action::Full => Some(Errno::ENOSPC),
+            Action::FlipBit | Action::Delay { .. } => None,
+        }
+    }
+
     /// Whether it can affect this call.
     fn can_strike(&self, asked: &Asked<'_>) -> bool {
         match self {

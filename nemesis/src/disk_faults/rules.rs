@@ -2,7 +2,8 @@
 //! [`bit_flip`] share.
 //!
 //! Mechanism: rules on the nodes' disks ([`crate::disk::Disk::set_rules`]), one owner per kind of fault.
-//! Proof: the disks count the calls that a rule affected. `inject` waits for the first one, for at most half the
+//! Proof: a system call of the harness meets the error, the delay or the wrong bit, and the disks have counted calls
+//! of the nodes that did. `inject` waits for the first one, for at most half the
 //! fault's duration; a rule that affects no call isn't proved. A full disk is observed instead. Observing
 //! never syncs a disk: that would make the node's unsynced data durable.
 //! Heal: nodes that may have exited are restarted, since many rightly refuse to continue after a disk error, see
@@ -48,6 +49,7 @@ struct Active {
     spec: Spec,
     /// Whether all files are on a full disk. That is proved by [`free_blocks`], not by affected calls.
     is_full: bool,
+    action: Action,
     disks: Vec<(usize, Arc<Disk>)>,
     /// The incarnations of the nodes that were running when the rules were set.
     lives: BTreeMap<usize, Incarnation>,
@@ -57,6 +59,13 @@ impl Active {
     /// How many calls were affected, by node and kind of call.
     fn affected(&self) -> BTreeMap<usize, BTreeMap<Call, u64>> {
         self.disks.iter().map(|(node, disk)| (*node, disk.affected(self.spec.name))).collect()
+    }
+
+    /// Whether the effect shows from outside, on one of the disks.
+    async fn is_met(&self) -> bool {
+        let Active { spec, action, .. } = *self;
+        let disks = self.disks.clone();
+        blocking(move || disks.iter().any(|(_, disk)| disk.shows(spec.name, action))).await.unwrap_or(false)
     }
 
     /// The nodes that have exited since the rules were set.
@@ -105,7 +114,7 @@ impl SetRules {
         let (alive, down) = running(cluster, nodes).await?;
         let lives = alive.into_iter().map(|life| (life.node, life)).collect();
         let is_full = rule.action == Action::Full && rule.path.is_none();
-        let active = self.active.insert(Active { spec, is_full, disks, lives });
+        let active = self.active.insert(Active { spec, is_full, action: rule.action, disks, lives });
         if spec.has(Effect::MayExit) {
             nodes.iter().for_each(|&node| cluster.expect_death(node));
         }
@@ -141,10 +150,13 @@ impl Injection for SetRules {
                 probe.seen["own_call"] = json!({ "blocks_available": free });
             }
         }
-        self.fallback.took_effect |= probe.proved;
         if !probe.proved {
             probe.seen["error"] = json!("the nodes made no access to their files that it affects");
+        } else if !active.is_full && !active.is_met().await {
+            probe.proved = false;
+            probe.seen["error"] = json!("Ordeal's own call on the disk did not meet the fault");
         }
+        self.fallback.took_effect |= probe.proved;
         probe
     }
 

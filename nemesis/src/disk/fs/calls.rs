@@ -14,6 +14,7 @@ use fuser::{
 use nix::errno::Errno;
 use nix::fcntl::FallocateFlags;
 use nix::libc::{O_DSYNC, S_IFMT};
+use nix::sys::statvfs::Statvfs;
 
 use super::super::Call;
 use super::super::attributes::{kind, time};
@@ -365,9 +366,9 @@ impl Filesystem for Served {
         });
     }
 
-    fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
+    fn statfs(&self, request: &Request, ino: INodeNo, reply: ReplyStatfs) {
         let full = self.hazards.rules.full();
-        answer(self.core.space(), reply, |reply, space| {
+        let tell = move |reply: ReplyStatfs, space: Statvfs| {
             let left = |blocks: u64| if full { 0 } else { blocks };
             reply.statfs(
                 space.blocks(),
@@ -379,7 +380,10 @@ impl Filesystem for Served {
                 space.name_max() as u32,
                 space.fragment_size() as u32,
             );
-        });
+        };
+        let strike = self.hazards.rules.strike_witness(request.pid()).unwrap_or_default();
+        let about = About::file(Call::Read, request, ino);
+        self.carry_out(about, strike, reply, move |core, _, reply| answer(core.space(), reply, tell));
     }
 
     fn fallocate(
