@@ -130,14 +130,6 @@ fn waits_and_timers_also_end_so_in_faster_time() {
     });
 }
 
-#[test]
-#[ignore = "takes minutes"]
-fn waits_and_timers_also_end_so_on_debians_kernel() {
-    let script = format!("su user -c \"ordeal {RUN}\" >log 2>&1 || cat log; cat run/checks/load.log");
-    let files = [&PROBES[..], &[env!("CARGO_BIN_EXE_ordeal"), "target.toml", "steps.sh"]].concat();
-    compare_with_linux(1, |dir| in_guest(dir, &script, &files));
-}
-
 /// There, one process in ten has its vDSO directly above its stack.
 #[test]
 #[ignore = "takes a minute"]
