@@ -4,13 +4,17 @@ use ordeal_core::names;
 
 use crate::{Group, Kind, Severity, action, all, find};
 
+/// Faults that are younger than some manifests. An action with such a name hides the fault.
+const FREE_NAMES: [&str; 5] =
+    ["wipe", "end-connections", "silence-connections", "lose-response", "hold-connection"];
+
 /// Refuses actions that have the name of a built-in fault or group.
 ///
 /// # Errors
 /// Which action needs another name.
 pub fn check_action_names(actions: &[String]) -> Result<(), String> {
     let is_taken = |name: &&String| find(name).is_some() || kinds_of(name).is_some();
-    match actions.iter().find(is_taken) {
+    match actions.iter().filter(|name| !FREE_NAMES.contains(&name.as_str())).find(is_taken) {
         None => Ok(()),
         Some(name) => Err(format!(
             "[actions.{name}]: `--faults {name}` already means a built-in fault, so call the action something else"
@@ -52,4 +56,16 @@ pub(super) fn unknown(name: &str, actions: &[String]) -> String {
     let meant = names::meant(name, kinds.iter().chain(&groups).copied());
     let (kinds, groups) = (kinds.join(", "), groups.join(", "));
     format!("there is no fault `{name}`{meant}; faults: {kinds}; groups: {groups}, all, none")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_action_keeps_a_name_that_a_fault_got_later() {
+        let actions = ["wipe".to_owned()];
+        assert!(check_action_names(&actions).is_ok() && check_action_names(&["kill".to_owned()]).is_err());
+        assert_eq!(named("wipe", &actions).unwrap()[0].name, action::NAME);
+    }
 }
