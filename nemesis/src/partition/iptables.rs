@@ -177,10 +177,10 @@ fn script(
         };
         if let Some([port, probe]) = ports {
             for (protocol, target) in [("tcp", tcp), ("udp", others)] {
-                _ = writeln!(
-                    script,
-                    "-A {packets} -p {protocol} -m multiport --ports {port},{probe} -j {target}"
-                );
+                // One rule for all four would need another module of the kernel.
+                for (end, port) in [("sport", port), ("dport", port), ("sport", probe), ("dport", probe)] {
+                    _ = writeln!(script, "-A {packets} -p {protocol} --{end} {port} -j {target}");
+                }
             }
             continue;
         }
