@@ -100,6 +100,7 @@ fn headlines_name_the_falsified_operation() {
 /// `ORDEAL_MODELS=queue,stack` selects models.
 #[test]
 #[ignore = "takes minutes"]
+#[allow(clippy::print_stdout, reason = "it is also a measurement")]
 fn headlines_name_the_falsified_operation_in_95_of_100_seeds() {
     let only = std::env::var("ORDEAL_MODELS").ok();
     let mut most = 0;

@@ -61,7 +61,7 @@ impl Watcher {
         Watcher::spawn(move |done| match is_live() {
             true => on_terminal("{spinner} {wide_msg}", || lock(line).clone(), done),
             false => {
-                in_intervals(|| Some(std::mem::take(&mut *lock(line))).filter(|new| !new.is_empty()), done)
+                in_intervals(|| Some(std::mem::take(&mut *lock(line))).filter(|new| !new.is_empty()), done);
             }
         })
     }

@@ -102,7 +102,7 @@ impl Strike {
             Action::Error(_) | Action::Full => self.error = action.error(),
             Action::FlipBit => self.flips.push(bit()),
             Action::Delay { us } => {
-                self.waits.push(Wait { owner, generation, time: Duration::from_micros(us) })
+                self.waits.push(Wait { owner, generation, time: Duration::from_micros(us) });
             }
         }
     }

@@ -174,7 +174,7 @@ impl Services {
             match kind {
                 // The retry must get through.
                 LOSE_RESPONSE => {
-                    faults.push((format!("{kind}({client}-{server}, times=1)"), Impact::LosesOneAnswer))
+                    faults.push((format!("{kind}({client}-{server}, times=1)"), Impact::LosesOneAnswer));
                 }
                 _ if !is_waited_for => faults.push((both_ways, Impact::Slight)),
                 PARTITION => faults.extend([

@@ -154,6 +154,6 @@ fn strict_allows_what_xfs_leaves() {
 #[test]
 fn only_strict_allows_what_btrfs_leaves() {
     with_loop_devices(|| {
-        assert!(compare("btrfs", "btrfs-progs", seeds(30)) > 0, "the comparison cannot fail")
+        assert!(compare("btrfs", "btrfs-progs", seeds(30)) > 0, "the comparison cannot fail");
     });
 }

@@ -23,7 +23,9 @@ pub(super) fn with_loop_devices(body: impl FnOnce()) {
     if !nix::unistd::geteuid().is_root() || fs::File::open("/dev/loop-control").is_err() {
         ordeal_testing::skip("loop devices need root");
     }
-    crate::machine().no_fuse.into_iter().for_each(|why| ordeal_testing::skip(why));
+    if let Some(why) = crate::machine().no_fuse {
+        ordeal_testing::skip(why);
+    }
     ordeal_testing::in_own_process(|| {
         unshare(CloneFlags::CLONE_NEWNS).unwrap();
         shell("mount --make-rprivate /", Path::new("/"));

@@ -65,7 +65,7 @@ impl Promises {
             Step::WriteBack(..) => {}
             Step::Fsync(name) | Step::Fdatasync(name) => self.sync(name, root),
             Step::Syncfs => {
-                [""].iter().chain(&DIRECTORIES).chain(&FILES).for_each(|name| self.sync(name, root))
+                [""].iter().chain(&DIRECTORIES).chain(&FILES).for_each(|name| self.sync(name, root));
             }
         }
     }
