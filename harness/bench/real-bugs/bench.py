@@ -12,6 +12,7 @@ import time
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from bugs import Bug, Release, Run, Unusable, load
 
@@ -47,6 +48,15 @@ class Search:
         words += [f"speed {self.options.speed}"] if self.options.speed > 1 else []
         return Path(self.options.out, f"seed-{self.options.seed}", re.sub(r"[^\w.]+", "-", " ".join(words)))
 
+    def subcommand(self) -> list[str]:
+        return ["search", "--no-shrink"]
+
+    def count(self) -> int:
+        return len(self.runs())
+
+    def has_decided(self) -> bool:
+        return any(run["verdict"] in ("valid", "invalid") for run in self.runs())
+
     def runs(self) -> list[Run]:
         """The ended runs, up to the first detection."""
         path, runs = self.folder / "runs.jsonl", []
@@ -71,10 +81,10 @@ class Search:
         if self.detection():
             return
         arguments = self.release.install(self.options.packages)
-        command = [self.options.ordeal, "search", self.bug.workload, "--target", self.bug.target]
+        command = [self.options.ordeal, *self.subcommand(), self.bug.workload, "--target", self.bug.target]
         command += ["--budget", f"{self.options.budget}s", "--seed", str(self.options.seed)]
         command += ["--speed", str(self.options.speed)] if self.options.speed > 1 else []
-        command += ["--out", str(self.folder), "--no-shrink", "--", *arguments, *self.bug.settings]
+        command += ["--out", str(self.folder), "--", *arguments, *self.bug.settings]
         log = Path(f"{self.folder}.log")
         log.parent.mkdir(parents=True, exist_ok=True)
         print(f"{self.bug.row}: searching {self.release.name}, see {log}", file=sys.stderr)
@@ -94,7 +104,7 @@ class Search:
             stop(process)
         if process.returncode not in VERDICT_CODES:
             raise Unusable(f"the search ended with code {process.returncode}, see {log}")
-        if not any(run["verdict"] in ("valid", "invalid") for run in self.runs()):
+        if not self.has_decided():
             raise Unusable(f"no run was decided, see {log}")
 
     def result(self) -> str:
@@ -114,10 +124,43 @@ class Search:
             f"[{self.bug.row}]({self.bug.report})",
             release,
             self.result(),
-            str(len(runs)),
+            str(self.count()),
             ", ".join(sorted(others)),
         ]
         return f"| {' | '.join(cells)} |"
+
+
+class CrashTest(Search):
+    """The same with `ordeal crash-test`. Each cause stands for a failing run, and the states are counted."""
+
+    @property
+    def folder(self) -> Path:
+        return Path(f"{super().folder}-crashes")
+
+    def subcommand(self) -> list[str]:
+        return ["crash-test"]
+
+    def found(self) -> dict[str, Any]:
+        path = self.folder / "crash-test.json"
+        return dict(json.loads(path.read_text())) if path.exists() else {}
+
+    def count(self) -> int:
+        return sum(self.found().get(result, 0) for result in ("passed", "failed"))
+
+    def has_decided(self) -> bool:
+        return self.count() > 0
+
+    def runs(self) -> list[Run]:
+        return [
+            {
+                "seed": self.options.seed,
+                "after_s": failure["after_s"],
+                "verdict": "invalid",
+                "faults": ["power-loss" if failure["cause"]["disk"] else "kill"],
+                "anomalies": [{"name": failure["symptom"], "message": failure["detail"]}],
+            }
+            for failure in sorted(self.found().get("failures", []), key=lambda failure: failure["after_s"])
+        ]
 
 
 def stop(process: subprocess.Popen[bytes]) -> None:
@@ -145,6 +188,7 @@ def parse(arguments: list[str]) -> list[Search]:
     add = parser.add_argument
     add("rows", nargs="*", metavar="ROW", help="the rows to run (default: all)")
     add("--controls", action="store_true", help="search the fixed or unaffected releases instead")
+    add("--crash-test", action="store_true", help="use `ordeal crash-test` instead of `ordeal search`")
     add("--seed", type=int, default=1, help="the seed of each search (default: 1)")
     add("--budget", type=seconds, default="10m", help="the duration of each search (default: 10m)")
     add("--speed", type=int, default=1, help="how many times as fast time runs (default: 1)")
@@ -160,7 +204,7 @@ def parse(arguments: list[str]) -> list[Search]:
         parser.error(f"cannot run `{options.ordeal}`: build it, and name it with --ordeal")
     chosen = [bugs[row] for row in options.rows or bugs]
     searches = [
-        Search(bug, release, options)
+        (CrashTest if options.crash_test else Search)(bug, release, options)
         for bug in chosen
         if (release := bug.control if options.controls else bug.affected)
     ]

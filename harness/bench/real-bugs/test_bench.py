@@ -101,7 +101,7 @@ class Benchmark(unittest.TestCase):
     def test_the_search_is_told_only_the_deployment(self) -> None:
         self.bench("A --seed 5 --budget 2m", run(1))
         out = self.dir / "o/seed-5/db-1.0-db-register-nodes-1"
-        search = f"search register --target db --budget 120s --seed 5 --out {out} --no-shrink"
+        search = f"search --no-shrink register --target db --budget 120s --seed 5 --out {out}"
         self.assertEqual(self.lines("calls"), [f"{search} -- --binary {self.dir}/p/db-1.0/bin/db --nodes 1"])
 
     def test_a_row_stops_at_its_first_detection(self) -> None:
@@ -109,6 +109,17 @@ class Benchmark(unittest.TestCase):
         self.assertIn("| [A](report-a) | db 1.0 | **found** after 41 s (seed 7) | 2 | lost |", output)
         self.assertIn("Found 1 of 1", output)
         self.assertTrue((self.dir / "stopped").exists())
+
+    def test_a_cause_of_a_crash_test_counts_by_its_symptom_and_its_kind_of_crash(self) -> None:
+        out = self.dir / "o/seed-1/db-1.0-db-register-nodes-1-crashes"
+        out.mkdir(parents=True)
+        panic = {"symptom": "panic", "detail": "out of range"}
+        failures = [{**panic, "after_s": s, "cause": {"disk": disk}} for s, disk in [(3, "ext4"), (9, None)]]
+        (out / "crash-test.json").write_text(json.dumps({"passed": 5, "failed": 2, "failures": failures}))
+        output = self.bench("A B --crash-test")
+        self.assertIn("| **found** after 9 s (seed 1) | 7 |", output)
+        self.assertIn("Found 1 of 2", output)
+        self.assertTrue(self.lines("calls")[0].startswith("crash-test register"))
 
     def test_only_the_symptom_counts(self) -> None:
         others = [run(1, "lost"), run(2, "panic", message="nil"), run(3, "panic", fault="kill power-loss")]
