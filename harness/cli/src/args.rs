@@ -203,8 +203,8 @@ pub(crate) enum NewCommand {
     Target {
         /// The folder, which must not exist; its last part becomes the system's name
         folder: PathBuf,
-        /// Start from a Compose file or its folder, `shop` (an application with its own operations), `sqlite` (an embedded store), or
-        /// a system that ships with Ordeal (see `ordeal list targets`), instead of the small service. Further Compose
+        /// Start from a Compose file or its folder, `shop` (an application with its own operations), `sqlite` (an embedded store),
+        /// `connections`, or a system that ships with Ordeal (see `ordeal list targets`), instead of the small service. Further Compose
         /// files are merged into the first
         #[arg(long, value_name = "SYSTEM|FILE")]
         from: Vec<String>,

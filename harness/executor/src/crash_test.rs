@@ -264,6 +264,7 @@ fn carry_out(
     let found = &mut results.found;
     found.calls = recording.calls.len() as u64;
     found.nodes = recording.bases.len();
+    found.is_vacuous |= found.states() == 0 && acknowledged.last() != Some(&0);
     found.notes.extend(notes);
     found.obstacle = recording.calls.is_empty().then(|| {
         let place = commands.map_or("the nodes' data directories", |_| "the working directory of --load");

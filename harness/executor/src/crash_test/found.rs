@@ -42,6 +42,8 @@ pub struct Found {
     pub undecided: u64,
     /// Further states, whose slow starts were not repeated alone.
     pub suspected_hangs: u64,
+    /// Whether the run has acknowledged something, but no state from after that has passed.
+    pub is_vacuous: bool,
     pub failures: Vec<Failure>,
     pub unexplained: Vec<Unexplained>,
     /// Why no crash was tried.
@@ -130,7 +132,7 @@ impl Found {
             && !has(Standing::Mapped)
             && self.undecided <= self.states() / STATES_PER_UNDECIDED_MIN
             // A part may have no class.
-            && (self.passed > 0 || self.coverage == Coverage::AllStates);
+            && ((self.passed > 0 && !self.is_vacuous) || self.coverage == Coverage::AllStates);
         if is_valid { Exit::Valid } else { Exit::Undecided }
     }
 
@@ -148,6 +150,7 @@ impl Found {
         self.shard = None;
         self.seconds = self.seconds.max(other.seconds);
         self.is_finished &= other.is_finished;
+        self.is_vacuous &= other.is_vacuous;
         self.coverage = self.coverage.min(other.coverage);
         self.calls = self.calls.max(other.calls);
         self.recoveries = self.recoveries.saturating_add(other.recoveries);

@@ -61,6 +61,9 @@ impl Found {
             _ if self.states() == 0 => {
                 "Undecided: the time was over before the first crash; raise --budget.".to_owned()
             }
+            _ if self.is_vacuous && self.passed == self.states() => {
+                "Undecided: no crash after an acknowledgement was tried; raise --budget.".to_owned()
+            }
             _ => format!("Undecided: only {} of {states} passed.", thousands(self.passed)),
         }
     }

@@ -305,6 +305,7 @@ impl<'a, 'r> Trials<'a, 'r> {
             Some(_) => Tried::Undecided,
         };
         self.explorer.observe(state.id, tried.clone());
+        self.results.found.is_vacuous &= tried != Tried::Passed || state.acknowledged == 0;
         self.results.count(state.id, tried);
         complaint.map_or(Ok(()), |(standing, evidence)| {
             self.results.add_unexplained(standing, evidence, self.events)
