@@ -1,5 +1,7 @@
 //! The first sentence of a violation names its cause.
 
+#![allow(clippy::print_stdout, reason = "the long test is also a measurement")]
+
 use ordeal_checkers::wording::first_sentence;
 use ordeal_checkers::{Budget, Level, Options, judge_named};
 use ordeal_core::{Anomaly, Event, EventKind, History};
@@ -100,7 +102,6 @@ fn headlines_name_the_falsified_operation() {
 /// `ORDEAL_MODELS=queue,stack` selects models.
 #[test]
 #[ignore = "takes minutes"]
-#[allow(clippy::print_stdout, reason = "it is also a measurement")]
 fn headlines_name_the_falsified_operation_in_95_of_100_seeds() {
     let only = std::env::var("ORDEAL_MODELS").ok();
     let mut most = 0;
