@@ -44,7 +44,7 @@ def losses_per_second(command: list[str], out: Path) -> float:
     if search.returncode != 0:
         raise SystemExit(f"{command} exited with {search.returncode}")
     events = (json.loads(line) for history in kept.iterdir() for line in history.read_text().splitlines())
-    losses = sum(event["f"] == "inject" and event["value"].get("proved") is True for event in events)
+    losses: int = sum(event["f"] == "inject" and event["value"].get("proved") is True for event in events)
     return losses / (seen[-1] - seen[0])
 
 

@@ -257,7 +257,7 @@ fn carry_out(
             }
         }
     }
-    let Recorded { recording, acknowledged, notes } = layout::read(&results.dir, layout::CALLS)?;
+    let Recorded { recording, acknowledged, first_write, notes } = layout::read(&results.dir, layout::CALLS)?;
     if acknowledged.len() != recording.calls.len() + 1 {
         return Err(folder::damaged(&results.dir.join(layout::CALLS)));
     }
@@ -278,7 +278,7 @@ fn carry_out(
     let recoveries = Recoveries::new(if request.crashes_recovery { &slots } else { &[] });
     let scope = Scope { crash: request.crash, disks: found.disks.clone(), shard: request.shard };
     let explorer = Explorer::new(&recording, &acknowledged, scope);
-    let mut trials = Trials::new(results, &executor.events, commands, explorer, recoveries);
+    let mut trials = Trials::new(results, &executor.events, commands, explorer, recoveries, first_write);
     earlier.into_iter().try_for_each(|entry| trials.recall(entry))?;
     let interrupted = executor.carry_out(&mut trials);
     trials.finish();

@@ -205,6 +205,10 @@ impl<'a> Search<'a> {
         let &mut Search { executor, request, .. } = self;
         let budget = crashes::budget(request.budget, self.found.explored.crashes.as_ref());
         let Some((budget, claim)) = budget.zip(self.plans.crashes.clone()) else { return Ok(false) };
+        if ordeal_os::secrets::any() {
+            self.found.explored.left_out.insert(crashes::WITH_SECRETS.to_owned());
+            return Ok(false);
+        }
         self.pause_at = request.budget / 2;
         let interrupted = executor.carry_out(self)?;
         self.pause_at = Duration::ZERO;

@@ -128,7 +128,12 @@ impl Commands {
             _ => None,
         };
         acknowledged.push(printed.bytes.len() as u64);
-        Ok(Recorded { recording, acknowledged, notes: note.map(str::to_owned).into_iter().collect() })
+        Ok(Recorded {
+            recording,
+            acknowledged,
+            first_write: 1,
+            notes: note.map(str::to_owned).into_iter().collect(),
+        })
     }
 
     async fn check(&self, &Trial { dir, patience, .. }: &Trial<'_>) -> Result<Outcome> {

@@ -8,7 +8,7 @@ use ordeal_os::beneath;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::system::RECORDING_BYTES_MAX;
+use super::system::CLUSTER_BYTES_MAX;
 use crate::error::{Context, Result, unusable};
 use crate::{folder, saved};
 
@@ -45,7 +45,7 @@ pub(super) fn recovery(number: usize) -> String {
 
 pub(super) fn read<T: DeserializeOwned>(dir: &Path, name: &str) -> Result<T> {
     let file = dir.join(name);
-    let bytes = beneath::read(dir, &file, 8 * RECORDING_BYTES_MAX).map_err(unusable(&file))?;
+    let bytes = beneath::read(dir, &file, 2 * CLUSTER_BYTES_MAX).map_err(unusable(&file))?;
     serde_json::from_slice(&bytes).map_err(|_| folder::damaged(&file))
 }
 
@@ -71,5 +71,5 @@ pub(super) fn write_state(trial: &Path, disks: &[Files]) -> Result<()> {
 pub(super) fn read_state(trial: &Path) -> Result<Vec<Files>> {
     let folders = (0..).map(|disk| trial.join(STATE).join(names::node(disk)));
     let folders = folders.take_while(|folder| beneath::metadata(trial, folder).is_ok_and(|it| it.is_dir()));
-    folders.map(|folder| Files::read(&folder, 8 * RECORDING_BYTES_MAX).at(&folder)).collect()
+    folders.map(|folder| Files::read(&folder, 2 * CLUSTER_BYTES_MAX).at(&folder)).collect()
 }

@@ -32,6 +32,7 @@ pub(super) struct TrialOrder {
     pub(super) acknowledged: u64,
     pub(super) patience: Duration,
     pub(super) is_last_try: bool,
+    pub(super) catch_up_alone: Duration,
     /// The recovery is saved unless it is of one of these classes; `None`: it is not recorded.
     pub(super) known_recoveries: Option<Vec<u64>>,
     /// Replaces the stored check.
@@ -79,7 +80,14 @@ pub fn serve(out: &Path, events: &Events) -> Result<()> {
 fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
     let test = out.ancestors().nth(2).unwrap_or(out);
     let recording = &test.join(layout::RECORDING);
-    let Order::Try(TrialOrder { acknowledged, patience, is_last_try, known_recoveries, check }) = order
+    let Order::Try(TrialOrder {
+        acknowledged,
+        patience,
+        is_last_try,
+        catch_up_alone,
+        known_recoveries,
+        check,
+    }) = order
     else {
         let Some(recorded) = system(test, None)?.record(recording, events)? else { return Ok(None) };
         layout::write(test, layout::CALLS, &recorded)?;
@@ -92,6 +100,7 @@ fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
         acknowledged,
         patience,
         is_last_try,
+        catch_up_alone,
         records_recovery: known_recoveries.is_some(),
     };
     let Some(Outcome { result, started_in, recovery }) = system(test, check)?.try_state(&trial, events)?

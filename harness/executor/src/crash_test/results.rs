@@ -141,6 +141,7 @@ impl Results {
             acknowledged: state.acknowledged,
             patience,
             is_last_try: true,
+            catch_up_alone: patience,
             ..TrialOrder::default()
         };
         layout::write(out, layout::ORDER, &Order::Try(order))?;

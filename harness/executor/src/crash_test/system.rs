@@ -13,6 +13,8 @@ use crate::event::Events;
 
 /// The largest recording: the files at its start, and all that is written.
 pub(super) const RECORDING_BYTES_MAX: u64 = 256 << 20;
+/// The same for all nodes of a target together, with what `before` writes.
+pub(super) const CLUSTER_BYTES_MAX: u64 = 1 << 30;
 
 /// Each method is called in a new process with one thread. It enters the sandbox, and returns `None` outside of it.
 pub(super) trait System {
@@ -27,6 +29,8 @@ pub(super) struct Recorded {
     pub(super) recording: Recording,
     /// How much was acknowledged before each call, and at the end. It never falls, and 0 is nothing.
     pub(super) acknowledged: Vec<u64>,
+    /// From this number on, there is something to lose.
+    pub(super) first_write: u64,
     /// Sentences that qualify the result.
     pub(super) notes: Vec<String>,
 }
@@ -44,6 +48,8 @@ pub(super) struct Trial<'a> {
     pub(super) patience: Duration,
     /// Whether it runs alone, and a hang is not tried again.
     pub(super) is_last_try: bool,
+    /// How long a store may lack data after it is ready, if it has no peer to get it from.
+    pub(super) catch_up_alone: Duration,
     pub(super) records_recovery: bool,
 }
 

@@ -31,6 +31,8 @@ const CONTROL_PATIENCE: Duration = Duration::from_secs(120);
 /// A hang takes so many times the usual time, and at least so many seconds: among other trials, and alone.
 const SUSPECTED_HANG: u32 = 3;
 const CONFIRMED_HANG: u32 = 10;
+/// A single node gets the time of a hang for data that it lacks. Once the verdict is certain, it gets only this.
+const CATCH_UP_LATER: Duration = Duration::from_millis(500);
 const HANG: &str = "hang";
 /// A check must fail in all of so many repetitions. A target, whose start is not deterministic, must in one.
 const REPETITIONS: u32 = 3;
@@ -72,6 +74,8 @@ pub(super) struct Trials<'a, 'r> {
     commands: Option<&'r Commands>,
     explorer: Explorer<'a>,
     recoveries: Recoveries<'a>,
+    /// See [`super::system::Recorded`].
+    first_write: u64,
     /// These go before what the explorer chooses.
     waiting: VecDeque<Attempt>,
     suspects: Suspects<Attempt>,
@@ -93,6 +97,7 @@ impl<'a, 'r> Trials<'a, 'r> {
         commands: Option<&'r Commands>,
         mut explorer: Explorer<'a>,
         recoveries: Recoveries<'a>,
+        first_write: u64,
     ) -> Self {
         let controls =
             [Moment::last_with(results.found.calls as usize), Moment::first_with(0)].map(|moment| Attempt {
@@ -106,6 +111,7 @@ impl<'a, 'r> Trials<'a, 'r> {
             commands,
             explorer,
             recoveries,
+            first_write,
             controls_left: controls.len(),
             waiting: controls.into(),
             suspects: Suspects::new(),
@@ -305,7 +311,7 @@ impl<'a, 'r> Trials<'a, 'r> {
             Some(_) => Tried::Undecided,
         };
         self.explorer.observe(state.id, tried.clone());
-        self.results.found.is_vacuous &= tried != Tried::Passed || state.acknowledged == 0;
+        self.results.found.is_vacuous &= tried != Tried::Passed || state.acknowledged < self.first_write;
         self.results.count(state.id, tried);
         complaint.map_or(Ok(()), |(standing, evidence)| {
             self.results.add_unexplained(standing, evidence, self.events)
@@ -376,6 +382,10 @@ impl Campaign for Trials<'_, '_> {
             acknowledged: attempt.state.acknowledged,
             patience: self.patience(if attempt.is_alone { CONFIRMED_HANG } else { SUSPECTED_HANG }),
             is_last_try: attempt.is_alone,
+            catch_up_alone: match self.results.found.failed {
+                0 => self.usual.max(Duration::from_secs(1)) * CONFIRMED_HANG,
+                _ => CATCH_UP_LATER,
+            },
             known_recoveries: records.then(|| self.recoveries.classes.clone()),
             check: None,
         };

@@ -74,6 +74,12 @@ setup = ["mkdir", "{data_dir}/a", "{data_dir}/b"]
 }
 
 #[test]
+fn data_that_shows_a_while_after_the_start_is_not_lost() {
+    let line = "crash-test --target ./store --crash kill --single-crash --jobs 4";
+    store("").call(&format!("{line} -- {SHORT} -o flaw=late")).exits(0);
+}
+
+#[test]
 fn a_lost_write_is_saved_as_a_run_and_fails_again() {
     let dir = store("");
     let said = first_cause(&dir, "--single-crash", "no-sync");

@@ -7,10 +7,12 @@ import signal
 import socket
 import sys
 import threading
+import time
 
 folder, flaw = sys.argv[1:]
 os.chdir(folder)
 lock = threading.Lock()
+began = time.monotonic()
 
 
 def write(name, mode, text, sync=True):
@@ -29,6 +31,8 @@ def rewrite(in_place):
 
 
 def perform(op):
+    if op["f"] == "read" and flaw == "late" and time.monotonic() < began + 1.5:
+        return {"type": "ok", "value": []}
     if op["f"] == "read":
         return {"type": "ok", "value": [value for key, value in records if key == op["key"]]}
     if op["f"] == "compact":

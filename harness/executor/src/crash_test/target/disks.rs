@@ -10,10 +10,9 @@ use ordeal_nemesis::FaultContext;
 use ordeal_nemesis::internal::disk::{self, FileCall, Files, Losses, Recorder, Recording, Replay};
 use ordeal_runner::{Journal, LiveCluster, RunConfig, RunDir};
 
+use crate::crash_test::system::CLUSTER_BYTES_MAX;
 use crate::error::{Context, Error, Result};
 
-/// The largest recording of all nodes together. It includes what `before` writes.
-const RECORDING_BYTES_MAX: u64 = 1 << 30;
 /// The fault that stops the nodes.
 pub(super) const KILL: &str = "kill";
 /// The fault whose preparation mounts the disks.
@@ -32,7 +31,7 @@ impl RecordedDisks {
     pub(super) fn add_to(config: &mut RunConfig) -> Result<Self> {
         let clock = Arc::new(OnceLock::new());
         let shared = Arc::clone(&clock);
-        let recorder = Recorder::new(RECORDING_BYTES_MAX, move || shared.get().map_or(0, Journal::now));
+        let recorder = Recorder::new(CLUSTER_BYTES_MAX, move || shared.get().map_or(0, Journal::now));
         let context =
             Arc::new(FaultContext { machine: ordeal_nemesis::machine(), ..FaultContext::default() });
         disk::record(&context.disks, &recorder);
@@ -84,7 +83,7 @@ pub(super) fn unrecorded_folders(nodes: usize) -> impl Iterator<Item = PathBuf> 
 pub(super) fn unrecorded(cluster: &LiveCluster) -> Result<Vec<(PathBuf, Files)>> {
     let run = cluster.config().dir.path();
     let read = |folder: PathBuf| {
-        let once = || Files::read(&run.join(&folder), RECORDING_BYTES_MAX);
+        let once = || Files::read(&run.join(&folder), CLUSTER_BYTES_MAX);
         let files = (1..READ_ATTEMPTS).fold(once(), |files, _| files.or_else(|_| once())).at(&folder)?;
         Ok((folder, files))
     };

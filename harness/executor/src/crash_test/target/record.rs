@@ -49,11 +49,12 @@ pub(super) async fn record(mut config: RunConfig) -> Result<(Recorded, Surroundi
 
     let RunConfig { dir, target, .. } = cluster.config();
     let History { events, .. } = read_history(cluster.config())?;
-    if !events.iter().any(|event| is_acknowledgement(cluster.config(), event)) {
+    let writes = events.iter().filter(|event| is_acknowledgement(cluster.config(), event));
+    let Some(written_ns) = writes.map(|event| event.time).min() else {
         return Err(Error::Aborted(
             "no write was acknowledged, so no crash could lose one; see the history".to_owned(),
         ));
-    }
+    };
     let spec = cluster.spec();
     let has_images = spec.nodes.iter().any(|node| matches!(target.container(node, spec), Ok(Some(_))));
     let homes = Vec::from_iter(spec.nodes.iter().filter_map(|node| target.home(node, spec).ok()));
@@ -79,7 +80,11 @@ pub(super) async fn record(mut config: RunConfig) -> Result<(Recorded, Surroundi
     let past = Past::new(dir.path().to_owned(), began, events, started.setup_ns, from_ns);
     let marks = recording.calls.iter().map(|call| call.mark).chain([u64::MAX]);
     let acknowledged = marks.map(|time_ns| past.seen(time_ns)).collect();
-    Ok((Recorded { recording, acknowledged, notes }, Surroundings { past, folders: started.folders }))
+    let first_write = past.seen(written_ns + 1);
+    Ok((
+        Recorded { recording, acknowledged, first_write, notes },
+        Surroundings { past, folders: started.folders },
+    ))
 }
 
 pub(super) fn read_history(config: &RunConfig) -> Result<History> {

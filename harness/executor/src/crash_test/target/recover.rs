@@ -8,8 +8,6 @@ use ordeal_runner::{LiveCluster, RunConfig, RunError};
 
 /// The workloads whose data a node serves as it is stored, without timeouts or work in the background.
 const STORES: [&str; 7] = ["append", "bank", "counter", "log", "register", "set", "wr"];
-/// How long such a node may lack data after it is ready, if it has no peer to get it from.
-const CATCH_UP_ALONE: Duration = Duration::from_millis(500);
 /// The workloads whose final write can be repeated, and changes nothing but its own key.
 const REPEATABLE: [&str; 2] = ["register", "set"];
 
@@ -21,6 +19,8 @@ pub(super) struct Course {
     pub(super) is_hasty: bool,
     /// The longest wait for replicas that make progress.
     pub(super) catch_up: Duration,
+    /// The same for a single node of the [`STORES`].
+    pub(super) catch_up_alone: Duration,
     pub(super) earlier_starts: u64,
 }
 
@@ -96,7 +96,8 @@ async fn serve(
     }
     if !is_complete {
         let is_alone = plan.nodes == 1 && STORES.contains(&workload.name());
-        is_complete = recovery.catch_up(if is_alone { CATCH_UP_ALONE } else { course.catch_up }).await?;
+        is_complete =
+            recovery.catch_up(if is_alone { course.catch_up_alone } else { course.catch_up }).await?;
     }
     let is_unsettled = course.is_hasty && is_complete && Instant::now() < settled;
     if !is_unsettled {

@@ -47,7 +47,14 @@ pub(super) fn carry_out(
         std::fs::write(run.dir.plan(), config.plan.to_json()).at(trial.dir)?;
     }
     let earlier_starts = EARLIER_STARTS * if trial.records_recovery { 2 } else { 1 };
-    let course = Course { stage, actions, is_hasty: !trial.is_last_try, catch_up, earlier_starts };
+    let course = Course {
+        stage,
+        actions,
+        is_hasty: !trial.is_last_try,
+        catch_up,
+        catch_up_alone: trial.catch_up_alone,
+        earlier_starts,
+    };
     let mut times = Times::default();
     let end = runtime.block_on(async {
         let recovery = Recovery::create(config.clone(), events, stage).await?;
@@ -126,6 +133,9 @@ fn result_of(end: &End, stage: Stage, has_data: bool, judgement: &Judgement) -> 
     let is_evidence = |checker: &str| checker != ordeal_judge::internal::RECOVERY;
     let invalid =
         judgement.findings.iter().filter(|it| it.verdict == Verdict::Invalid && is_evidence(&it.checker));
+    // As when this machine has run out of memory.
+    let is_excused =
+        judgement.findings.iter().any(|it| it.checker == "crashes" && it.verdict == Verdict::Unknown);
     let hint = match stage {
         Stage::Starting => {
             "\nThe crash came during the first start. A step that need not survive one belongs in the manifest's `before`."
@@ -147,7 +157,9 @@ fn result_of(end: &End, stage: Stage, has_data: bool, judgement: &Judgement) -> 
                 "{why}{hint}\nIf it only needs more time, say so, as with `-- --promise recovery=2m`."
             ),
         },
-        (None, End::Down(why)) => TrialResult::Undecided { why: why.clone() },
+        (None, End::Down(why)) if is_excused => TrialResult::Undecided { why: why.clone() },
+        // A command of the start has failed. Like a hang, that counts if it happens again alone.
+        (None, End::Down(why)) => TrialResult::Hung { detail: format!("{why}{hint}") },
         (None, End::Complete | End::Unsettled | End::Violated) => match ordeal_report::headline(judgement) {
             // Until a write is acknowledged, checkers may lack evidence, but nothing can be lost.
             Some(why) if has_data => TrialResult::Undecided { why },
