@@ -96,6 +96,9 @@ pub(super) fn find<'s>(
         .into_iter()
         .find_map(|scope| inquiry.story(witness, &first, wrong_answer, scope))
         .unwrap_or_default();
+    // A write that was lost has not answered wrongly.
+    let wrong_answer =
+        wrong_answer.filter(|at| !matches!(story.first(), Some(Change::Never(lost)) if lost == at));
     let shows_it = |core: &&[u32]| {
         let has_late = core.iter().any(|&at| object.time(at).start > first.time);
         core.contains(&wrong_answer.unwrap_or(witness)) && (!has_late || first.core.is_empty())

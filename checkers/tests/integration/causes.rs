@@ -125,6 +125,7 @@ fn events(script: &str) -> Vec<Event> {
         let value: Value = serde_json::from_str(value).unwrap();
         for (index, kind) in (2 * client..).zip(["invoke", end]) {
             let value = if (f, kind) == ("append", "ok") { &Value::Null } else { &value };
+            let value = if (f, kind) == ("write", "invoke") { value.get(1).unwrap_or(value) } else { value };
             let time = (index + 1) * 500_000_000;
             let event = json!({"index": index, "time": time, "process": client, "type": kind, "f": f, "value": value});
             events.push(serde_json::from_value(event).unwrap());
@@ -143,6 +144,12 @@ fn the_earliest_contradiction_is_shown() {
         explained("register", "write 1; read 1; read null; write 2; read 2; read null; read 2; read null");
     assert_eq!(anomaly.blamed(), Some(4), "{}", anomaly.message);
     assert!(anomaly.events.iter().all(|&index| index <= 5), "{}", anomaly.message);
+}
+
+#[test]
+fn a_lost_write_is_shown_by_the_read_that_misses_it() {
+    let anomaly = explained("versioned-register", "write [1,17]; write [2,18]; read [1,17]; read [1,17]");
+    assert_eq!(anomaly.blamed(), Some(4), "{}", anomaly.message);
 }
 
 #[test]
