@@ -131,7 +131,7 @@ class Search:
 
 
 class CrashTest(Search):
-    """The same with `ordeal crash-test`. Each cause stands for a failing run, and the states are counted."""
+    """The same with `ordeal crash-test`. Each saved failure stands for a failing run, and the states are counted."""
 
     @property
     def folder(self) -> Path:
@@ -151,15 +151,17 @@ class CrashTest(Search):
         return self.count() > 0
 
     def runs(self) -> list[Run]:
+        found = self.found()
+        untraced = [state for state in found.get("unexplained", []) if state["standing"] == "failed"]
         return [
             {
                 "seed": self.options.seed,
                 "after_s": failure["after_s"],
                 "verdict": "invalid",
-                "faults": ["power-loss" if failure["cause"]["disk"] else "kill"],
+                "faults": ["kill" if "cause" in failure and not failure["cause"]["disk"] else "power-loss"],
                 "anomalies": [{"name": failure["symptom"], "message": failure["detail"]}],
             }
-            for failure in sorted(self.found().get("failures", []), key=lambda failure: failure["after_s"])
+            for failure in sorted(found.get("failures", []) + untraced, key=lambda failure: failure["after_s"])
         ]
 
 
