@@ -58,7 +58,10 @@ fn healing_reports_why_an_upgrade_cannot_be_finalised() {
 
 #[test]
 fn actions_cannot_have_the_name_of_a_fault() {
-    let faults = all().iter().map(|kind| kind.name);
+    let faults = all()
+        .iter()
+        .map(|kind| kind.name)
+        .filter(|name| !crate::schedule::meaning::FREE_NAMES.contains(name));
     for name in faults.chain(Group::ALL.map(Group::name)).chain(["all", "none"]) {
         let refused = check_action_names(&["backup".to_owned(), name.to_owned()]).unwrap_err();
         assert!(refused.contains(&format!("`--faults {name}` already means a built-in fault")), "{refused}");

@@ -8,7 +8,7 @@
 
 mod drawing;
 mod exclusion;
-mod meaning;
+pub(crate) mod meaning;
 mod minorities;
 mod pacing;
 mod request;

@@ -44,7 +44,8 @@ inventory::collect!(Test);
 #[doc(hidden)]
 #[macro_export]
 macro_rules! register {
-    ($(#[doc = $doc:literal])* #[ignore = $why:literal] fn $name:ident() $body:block) => {
+    ($(#[doc = $doc:literal])* #[ignore = $why:literal] $(#[$attribute:meta])* fn $name:ident() $body:block) => {
+        $(#[$attribute])*
         fn $name() $body
         $crate::register!($name, true);
     };

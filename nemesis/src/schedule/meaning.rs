@@ -5,7 +5,7 @@ use ordeal_core::names;
 use crate::{Group, Kind, Severity, action, all, find};
 
 /// Faults that are younger than some manifests. An action with such a name hides the fault.
-const FREE_NAMES: [&str; 5] =
+pub(crate) const FREE_NAMES: [&str; 5] =
     ["wipe", "end-connections", "silence-connections", "lose-response", "hold-connection"];
 
 /// Refuses actions that have the name of a built-in fault or group.

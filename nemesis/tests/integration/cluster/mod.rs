@@ -253,7 +253,7 @@ impl TestCluster {
 
     pub(crate) fn spawn(&self, node: usize) {
         let mut child = self.children[node].lock().expect("not poisoned");
-        if child.as_mut().is_some_and(|c| matches!(c.try_wait(), Ok(None))) {
+        if child.as_mut().is_some_and(is_running) {
             return;
         }
         std::fs::create_dir_all(&self.spec.nodes[node].data_dir).expect("a directory");
@@ -326,6 +326,13 @@ fn stat(pid: i32) -> Option<(char, u64)> {
     Some((fields[0].chars().next()?, fields[11].parse::<u64>().ok()? + fields[12].parse::<u64>().ok()?))
 }
 
+/// Unlike the runner's process 1, this one starts under the clocks' filter, and is traced then. Waiting for it before
+/// its end would take such a stop for an exit.
+fn is_running(child: &mut Child) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id()));
+    stat.is_ok_and(|stat| !stat.contains(") Z ")) || matches!(child.try_wait(), Ok(None))
+}
+
 /// Whether a datagram sent by one socket reaches the other within a tenth of a second.
 pub(crate) fn arrives(from: &UdpSocket, to: &UdpSocket) -> bool {
     static SENT: AtomicU64 = AtomicU64::new(0);
@@ -352,7 +359,7 @@ impl Cluster for TestCluster {
     fn init_pid(&self, node: usize) -> Option<i32> {
         let mut child = self.children[node].lock().expect("not poisoned");
         let child = child.as_mut()?;
-        matches!(child.try_wait(), Ok(None)).then(|| child.id() as i32)
+        is_running(child).then(|| child.id() as i32)
     }
 
     fn network(&self, node: usize) -> BorrowedFd<'_> {

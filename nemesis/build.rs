@@ -1,5 +1,0 @@
-//! Builds nothing.
-
-fn main() {
-    println!("cargo::rerun-if-changed=build.rs");
-}
