@@ -146,13 +146,6 @@ pub(crate) enum Command {
     /// Enter a sandbox and leave it (`doctor` does this)
     #[command(hide = true, name = "__sandbox-probe")]
     SandboxProbe,
-    /// Record a run, or try one state (`crash-test` does this)
-    #[command(hide = true, name = ordeal_executor::crash_test::TRIAL_COMMAND)]
-    CrashTrial {
-        /// The folder with the order
-        #[arg(long)]
-        out: PathBuf,
-    },
     /// Makes time run faster and exits
     #[command(name = "__speed-probe", hide = true)]
     SpeedProbe,

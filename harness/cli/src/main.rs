@@ -32,6 +32,12 @@ fn main() -> ExitCode {
     if argv.get(1).is_some_and(|first| first == ordeal_core::IN_IMAGE_COMMAND) {
         return ExitCode::from(commands::image::run_in(&argv[2..]));
     }
+    // Building the parser would take a tenth of the time of a short trial.
+    if let [_, first, _, out] = &argv[..]
+        && first == ordeal_executor::crash_test::TRIAL_COMMAND
+    {
+        return commands::crash_test::trial(out.as_ref()).unwrap_or_else(|error| exit::report(&error)).into();
+    }
     let args = match Args::try_parse_from(&argv) {
         Ok(args) => args,
         Err(error) => {
@@ -68,7 +74,6 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         Command::Shrink(args) => commands::campaigns::shrink(&args),
         Command::Search(args) => commands::campaigns::search(&args),
         Command::CrashTest(args) => commands::crash_test::main(&args),
-        Command::CrashTrial { out } => commands::crash_test::trial(&out),
         Command::Merge(args) => commands::campaigns::merge(&args),
         Command::Check(args) => commands::check::main(&args),
         Command::Compare(args) => commands::campaigns::compare(&args),
