@@ -18,6 +18,8 @@ pub const COMMAND: &str = "__trivial-node";
 pub(crate) const LINE: &str = "replaced the state";
 const PORT: u16 = 7000;
 const PAUSE: Duration = Duration::from_millis(3);
+/// Connections are served one at a time, so one that has gone silent must end.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 const LOG_BYTES_MAX: u64 = 256 * 1024;
 /// The state is replaced after this many records.
 const REPLACE_EVERY: u64 = 4;
@@ -98,6 +100,7 @@ fn record(dir: &Path, number: u64) -> std::io::Result<()> {
 }
 
 fn echo(mut stream: TcpStream) {
+    _ = stream.set_read_timeout(Some(IDLE_TIMEOUT));
     let mut byte = [0];
     while stream.read_exact(&mut byte).and_then(|()| stream.write_all(&byte)).is_ok() {}
 }
