@@ -2,17 +2,19 @@
 """Searches releases with publicly reported bugs, without knowing their triggers, and prints the time to detection."""
 
 import argparse
+import hashlib
 import json
+import os
 import re
 import shutil
 import signal
 import subprocess
 import sys
 import time
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, TextIO
 
 from bugs import Bug, Release, Run, Unusable, load
 
@@ -46,7 +48,13 @@ class Search:
         """A blind search is the same for all bugs of a deployment, so they share one folder."""
         words = [self.release.name, self.bug.target, self.bug.workload, *self.bug.settings]
         words += [f"speed {self.options.speed}"] if self.options.speed > 1 else []
-        return Path(self.options.out, f"seed-{self.options.seed}", re.sub(r"[^\w.]+", "-", " ".join(words)))
+        return Path(self.options.out, f"seed-{self.options.seed}", self.folder_name(" ".join(words)))
+
+    def folder_name(self, description: str) -> str:
+        """That of a sealed row is a digest, since paths show in lists of files and processes."""
+        if self.options.sealed:
+            return hashlib.sha256(description.encode()).hexdigest()[:12]
+        return re.sub(r"[^\w.]+", "-", description)
 
     def subcommand(self) -> list[str]:
         return ["search", "--no-shrink"]
@@ -76,18 +84,19 @@ class Search:
         run = self.detection()
         return run is not None and run["after_s"] <= self.options.budget
 
-    def run(self) -> None:
+    def run(self, progress: TextIO) -> None:
         """Starts or resumes the search, until the first detection or the end of the budget."""
         if self.detection():
             return
-        arguments = self.release.install(self.options.packages)
+        package = self.folder_name(self.release.name) if self.options.sealed else self.release.name
+        arguments = self.release.install(self.options.packages / package, progress)
         command = [self.options.ordeal, *self.subcommand(), self.bug.workload, "--target", self.bug.target]
         command += ["--budget", f"{self.options.budget}s", "--seed", str(self.options.seed)]
         command += ["--speed", str(self.options.speed)] if self.options.speed > 1 else []
         command += ["--out", str(self.folder), "--", *arguments, *self.bug.settings]
         log = Path(f"{self.folder}.log")
         log.parent.mkdir(parents=True, exist_ok=True)
-        print(f"{self.bug.row}: searching {self.release.name}, see {log}", file=sys.stderr)
+        print(f"{self.bug.row}: searching {self.release.name}, see {log}", file=progress)
         with log.open("a") as output:
             # In its own session, Ctrl-C reaches it only once, through `stop`.
             process = subprocess.Popen(command, stdout=output, stderr=output, start_new_session=True)
@@ -190,6 +199,8 @@ def parse(arguments: list[str]) -> list[Search]:
     add = parser.add_argument
     add("rows", nargs="*", metavar="ROW", help="the rows to run (default: all)")
     add("--controls", action="store_true", help="search the fixed or unaffected releases instead")
+    add("--sealed", action="store_true", help="run the sealed rows, and print only how many were found")
+    add("--reveal", action="store_true", help="with --sealed: print the table and the errors, which unseals the rows")
     add("--crash-test", action="store_true", help="use `ordeal crash-test` instead of `ordeal search`")
     add("--seed", type=int, default=1, help="the seed of each search (default: 1)")
     add("--budget", type=seconds, default="10m", help="the duration of each search (default: 10m)")
@@ -197,9 +208,14 @@ def parse(arguments: list[str]) -> list[Search]:
     add("--ordeal", default="ordeal", metavar="PATH", help="the program (default: the one in PATH)")
     add("--packages", type=absolute, default=BUILD / "real-bugs/packages", metavar="DIR", help="for the releases")
     add("--out", type=absolute, default=BUILD / "real-bugs", metavar="DIR", help="for the searches")
-    add("--bugs", type=absolute, default=HERE / "bugs.toml", metavar="FILE", help="another data file")
+    add("--bugs", type=absolute, metavar="FILE", help="another data file")
     options = parser.parse_intermixed_args(arguments)
-    bugs = load(options.bugs)
+    if options.reveal and not options.sealed:
+        parser.error("--reveal needs --sealed")
+    if options.sealed:
+        options.packages /= "sealed"
+        options.out /= "sealed"
+    bugs = load(options.bugs or HERE / ("sealed.toml.gz" if options.sealed else "bugs.toml"))
     if unknown := [row for row in options.rows if row not in bugs]:
         parser.error(f"there is no row {unknown[0]}; there are: {' '.join(bugs)}")
     if shutil.which(options.ordeal) is None:
@@ -217,14 +233,19 @@ def parse(arguments: list[str]) -> list[Search]:
 
 def main(arguments: list[str]) -> int:
     searches = parse(arguments)
-    print("| bug | release | result | runs | anomalies of other runs |\n|---|---|---|---|---|", flush=True)
-    for search in searches:
-        try:
-            search.run()
-        except Unusable as error:
-            search.error = str(error)
-        print(search.table_row(), flush=True)
     options = searches[0].options
+    is_hidden = options.sealed and not options.reveal
+    with open(os.devnull, "w") if is_hidden else nullcontext(sys.stdout) as table:
+        print("| bug | release | result | runs | anomalies of other runs |", file=table)
+        print("|---|---|---|---|---|", file=table, flush=True)
+        for search in searches:
+            try:
+                search.run(table if is_hidden else sys.stderr)
+            except Unusable as error:
+                search.error = str(error)
+                if is_hidden:
+                    print(f"{search.bug.row}: could not be installed or searched; --reveal tells why", file=sys.stderr)
+            print(search.table_row(), file=table, flush=True)
     alarms = sum(search.is_control and search.detection() is not None for search in searches)
     count, what = (alarms, "Symptom in") if options.controls else (sum(map(Search.is_found_in_time, searches)), "Found")
     print(f"\n{what} {count} of {len(searches)}, with seed {options.seed} and {options.budget} s each.")

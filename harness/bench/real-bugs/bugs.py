@@ -1,13 +1,13 @@
-"""The benchmark's data, from bugs.toml: publicly reported bugs, and the releases that have or lack them."""
+"""The benchmark's data: publicly reported bugs, and the releases that have or lack them."""
 
+import gzip
 import re
 import shutil
 import subprocess
-import sys
 import tomllib
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Literal, TextIO
 
 INSTALL_TIMEOUT_S = 1800
 # The Python of the targets' nodes: what a package depends on varies with its version.
@@ -34,14 +34,13 @@ class Release:
     def name(self) -> str:
         return f"{self.package}-{self.version}"
 
-    def install(self, packages: Path) -> list[str]:
+    def install(self, folder: Path, progress: TextIO) -> list[str]:
         """Installs the release unless it is there, and returns its arguments."""
-        folder = packages / self.name
         if not self.is_installed(folder):
             command = self.install_command(folder)
-            print(f"installing {self.name} in {folder}", file=sys.stderr)
+            print(f"installing {self.name} in {folder}", file=progress, flush=True)
             try:
-                subprocess.run(command, stdout=sys.stderr, timeout=INSTALL_TIMEOUT_S, check=True)
+                subprocess.run(command, stdout=progress, stderr=progress, timeout=INSTALL_TIMEOUT_S, check=True)
             except subprocess.SubprocessError as error:
                 raise Unusable(f"cannot install {self.name}: {error}") from error
         return [argument.format(dir=folder) for argument in self.arguments]
@@ -111,8 +110,9 @@ class Bug:
 
 
 def load(path: Path) -> dict[str, Bug]:
-    """The bugs of a data file, by row. An unknown key is an error."""
-    data = tomllib.loads(path.read_text())
+    """The bugs of a data file, which may be compressed, by row. An unknown key is an error."""
+    content = path.read_bytes()
+    data = tomllib.loads((gzip.decompress(content) if path.suffix == ".gz" else content).decode())
     releases = {
         release.name: release
         for package in data["package"]

@@ -1,15 +1,20 @@
 """Runs the benchmark with a fake `ordeal` and a fake `micromamba`."""
 
+import gzip
 import json
+import re
 import subprocess
 import sys
 import tempfile
 import unittest
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import bugs
 
 HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[2]
 DATA = """
 [[package]]
 installer = "conda"
@@ -34,6 +39,7 @@ affected = "db-1.0"
 settings = ["--nodes", "1"]
 symptom = { anomalies = ["lost"] }
 """
+SEALED = "--sealed --bugs bugs.toml.gz"
 # Appends the text of script.json to runs.jsonl, then exits with its code or waits for SIGTERM.
 ORDEAL = """
 import json, os, signal, sys
@@ -58,6 +64,8 @@ import sys
 from pathlib import Path
 with open("installations", "a") as installations:
     print(sys.argv[-1], file=installations)
+print("linking", sys.argv[-1])
+print("warning about", sys.argv[-1], file=sys.stderr)
 records = Path(sys.argv[sys.argv.index("--prefix") + 1], "conda-meta")
 records.mkdir(parents=True)
 (records / (sys.argv[-1].replace("==", "-") + "-0.json")).touch()
@@ -77,6 +85,7 @@ class Benchmark(unittest.TestCase):
     def setUp(self) -> None:
         self.dir = Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
         (self.dir / "bugs.toml").write_text(DATA)
+        (self.dir / "bugs.toml.gz").write_bytes(gzip.compress(DATA.encode()))
         for name, text in ("ordeal", ORDEAL), ("micromamba", MICROMAMBA):
             (self.dir / name).write_text(f"#!{sys.executable}{text}")
             (self.dir / name).chmod(0o755)
@@ -166,7 +175,75 @@ class Benchmark(unittest.TestCase):
         self.assertIn("there are: A B", self.bench("Z", code=2))
         self.assertIn("not a duration", self.bench("--budget 10", code=2))
         self.assertIn("packaged control", self.bench("B --controls", code=2))
+        self.assertIn("needs --sealed", self.bench("--reveal", code=2))
+
+    def test_sealed_rows_show_only_their_count(self) -> None:
+        self.assertEqual(self.bench(SEALED, run(20, "lost")), "\nFound 1 of 2, with seed 1 and 600 s each.\n")
+        controls = self.bench(f"{SEALED} --controls", run(20, "panic"), code=1)
+        self.assertEqual(controls, "\nSymptom in 1 of 1, with seed 1 and 600 s each.\n")
+
+    def test_sealed_rows_have_folders_of_their_own_with_neutral_names(self) -> None:
+        self.bench(f"{SEALED} A", run(1))
+        paths = r"--out .*/o/sealed/seed-1/[0-9a-f]{12} -- --binary .*/p/sealed/[0-9a-f]{12}/bin/db "
+        self.assertRegex(self.lines("calls")[0], paths)
+
+    def test_the_error_of_a_sealed_row_names_only_the_row(self) -> None:
+        expected = "\nFound 0 of 1, with seed 1 and 600 s each.\n"
+        expected += "A: could not be installed or searched; --reveal tells why\n"
+        self.assertEqual(self.bench(f"{SEALED} A", end=4, code=2), expected)
+        (self.dir / "micromamba").unlink()
+        self.assertEqual(self.bench(f"{SEALED} A --packages other", code=2), expected)
+        self.assertIn("db-1.0 needs micromamba", self.bench(f"{SEALED} A --packages other --reveal", code=2))
+
+    def test_a_sealed_row_resumes_and_can_be_revealed_afterwards(self) -> None:
+        interrupted = self.bench(f"{SEALED} A", run(20), end="interrupt", code=130)
+        self.assertEqual(interrupted, "interrupted; the same command resumes\n")
+        self.assertIn("Found 1 of 1", self.bench(f"{SEALED} A", run(50, "panic")))
+        revealed = self.bench(f"{SEALED} A --reveal")
+        self.assertIn("| [A](report-a) | db 1.0 | **found** after 50 s (seed 7) | 2 |", revealed)
+        first, second = self.lines("calls")
+        self.assertEqual(first, second)
+        self.assertEqual(self.lines("installations"), ["db==1.0"])
 
     def test_no_row_tells_the_search_about_faults_or_load(self) -> None:
         for bug in bugs.load(HERE / "bugs.toml").values():
             self.assertLessEqual(set(bug.settings[::2]), {"--nodes", "-o"}, bug.row)
+
+
+class SealedRows(unittest.TestCase):
+    """A failure names only rows: no assertion sees their content, and no exception that could quote it escapes."""
+
+    def setUp(self) -> None:
+        self.rows: dict[str, bugs.Bug] = {}
+        with suppress(Exception):
+            self.rows = bugs.load(HERE / "sealed.toml.gz")
+        self.assertTrue(list(self.rows) == [f"S{n}" for n in range(1, 11)], "sealed.toml.gz must have rows S1 to S10")
+
+    def assert_all(self, holds: Callable[[bugs.Bug], object]) -> None:
+        failing = set(self.rows)
+        for row, bug in self.rows.items():
+            with suppress(Exception):
+                if holds(bug):
+                    failing.remove(row)
+        self.assertEqual(sorted(failing), [])
+
+    def test_they_are_other_bugs_of_at_least_five_systems(self) -> None:
+        reports = [bug.report for bug in [*bugs.load(HERE / "bugs.toml").values(), *self.rows.values()]]
+        self.assert_all(lambda bug: reports.count(bug.report) == 1)
+        self.assertGreaterEqual(len({bug.target for bug in self.rows.values()}), 5)
+
+    def test_they_tell_a_shipped_target_only_the_deployment(self) -> None:
+        self.assert_all(lambda bug: bug.target == "etcd" or (ROOT / "targets/systems" / bug.target).is_dir())
+        self.assert_all(lambda bug: set(bug.settings[::2]) <= {"--nodes", "-o"})
+
+    def test_their_rules_name_anomalies_and_faults_that_exist(self) -> None:
+        anomalies, faults = names_in("checkers", "workloads", "harness/judge"), names_in("nemesis")
+        self.assert_all(lambda bug: bug.symptom.anomalies and set(bug.symptom.anomalies) <= anomalies)
+        self.assert_all(lambda bug: {*bug.symptom.needs_one_of, *bug.symptom.ambiguous_with} <= faults)
+        self.assert_all(lambda bug: re.compile(bug.symptom.message))
+
+
+def names_in(*crates: str) -> set[str]:
+    """The string literals of these crates that look like names."""
+    sources = [path for crate in crates for path in (ROOT / crate / "src").rglob("*.rs")]
+    return {name for path in sources for name in re.findall(r'"([\w-]+)"', path.read_text())}
