@@ -27,6 +27,8 @@ OVERTIME_S = 5
 CONTROL_OVERTIME_S = 900
 # Valid, invalid and undecided. Any other exit code means that the search did not work.
 VERDICT_CODES = (0, 1, 3)
+# On the disk `strict`, a new etcd loses its whole log with the power. That looks like the symptoms of most of its rows.
+TARGET_SETTINGS = {"etcd": ["--disk", "ext4"]}
 UNITS_S = {"s": 1, "m": 60, "h": 3600}
 
 
@@ -94,6 +96,7 @@ class Search:
         command += ["--budget", f"{self.options.budget}s", "--seed", str(self.options.seed)]
         command += ["--speed", str(self.options.speed)] if self.options.speed > 1 else []
         command += ["--out", str(self.folder), "--", *arguments, *self.bug.settings]
+        command += [] if "--disk" in self.bug.settings else TARGET_SETTINGS.get(self.bug.target, [])
         log = Path(f"{self.folder}.log")
         log.parent.mkdir(parents=True, exist_ok=True)
         print(f"{self.bug.row}: searching {self.release.name}, see {log}", file=progress)
