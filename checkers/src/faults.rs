@@ -27,12 +27,21 @@ pub(crate) const ABOUT: About =
 #[derive(Clone, Debug, Default)]
 pub struct Faults {
     planned: Vec<String>,
+    one_suffices: bool,
 }
 
 impl Faults {
     /// Expects these kinds of fault.
     pub fn new(planned: Vec<String>) -> Self {
-        Faults { planned }
+        Faults { planned, one_suffices: false }
+    }
+
+    /// If so, one kind that takes effect is enough, and the others are only named. That is for scenarios, whose steps aim
+    /// at moments that may not come.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn one_suffices(self, one_suffices: bool) -> Self {
+        Faults { one_suffices, ..self }
     }
 }
 
@@ -153,13 +162,20 @@ impl Checker for Faults {
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
         let planned = |kind: &String| (kind.clone(), Tally { planned: true, ..Tally::default() });
         let tallies = self.planned.iter().map(planned).collect();
-        Some(Box::new(InjectionTallies { planned: &self.planned, tallies, ..InjectionTallies::default() }))
+        let one_suffices = self.one_suffices;
+        Some(Box::new(InjectionTallies {
+            planned: &self.planned,
+            one_suffices,
+            tallies,
+            ..InjectionTallies::default()
+        }))
     }
 }
 
 #[derive(Default)]
 struct InjectionTallies<'a> {
     planned: &'a [String],
+    one_suffices: bool,
     tallies: BTreeMap<String, Tally>,
     /// The action of each injection that runs one, by kind of fault and id.
     actions: BTreeMap<(String, Option<InjectionId>), String>,
@@ -234,7 +250,7 @@ impl InjectionTallies<'_> {
             .filter_map(|(kind, t)| Some(format!("{kind}: {}", t.unhealed.values().next()?)))
             .collect();
         let any_proved = tallies.values().any(|t| t.proved > 0);
-        let is_required = |t: &Tally| t.planned && !(any_proved && t.never_applied());
+        let is_required = |t: &Tally| t.planned && !(any_proved && (self.one_suffices || t.never_applied()));
         let unproved = || tallies.iter().filter(|(_, t)| t.proved == 0 && is_required(t));
         let was_skipped = |t: &Tally| t.tried > 0 && t.tried == t.skipped.0;
         let unverified: Vec<String> = unproved()
@@ -292,8 +308,15 @@ fn took_effect(tallies: &BTreeMap<String, Tally>) -> Vec<String> {
     let interrupted = tallies.iter().filter(|(_, t)| t.interrupted.0 > 0).map(|(kind, t)| {
         format!("{kind} interrupted by {} {}", t.interrupted.1, count(t.interrupted.0 as usize, "time"))
     });
-    let untested = tallies.iter().filter(|(_, t)| t.never_applied());
-    let untested = untested.map(|(kind, t)| format!("{kind} tested nothing: {}", t.not_applicable.1));
+    let untested = tallies.iter().filter_map(|(kind, t)| {
+        let why = match t.proved {
+            _ if t.never_applied() => &t.not_applicable.1,
+            0 if t.planned && t.tried == 0 => "its turn did not come",
+            0 if t.planned => t.unproved.as_deref()?,
+            _ => return None,
+        };
+        Some(format!("{kind} tested nothing: {why}"))
+    });
     let all = format!("{kinds} of fault took effect, {proved} of {tried} verified, all healed");
     std::iter::once(all).chain(skipped).chain(interrupted).chain(untested).collect()
 }

@@ -5,6 +5,7 @@ use std::future::ready;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
+use ordeal_core::internal::ScenarioMark;
 use ordeal_core::{
     Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultStep, Lock, Machine, Probe, Rng, Words,
 };
@@ -88,6 +89,7 @@ impl<F: TypedFault> AnyFault for F {
 pub(crate) fn own(args: &Value) -> Value {
     let mut args = adaptive::unmarked(args);
     Marks::remove(&mut args);
+    ScenarioMark::remove(&mut args);
     FaultStep { at_ms: 0, for_ms: 0, fault: String::new(), args, trigger: None }.without_conditions().args
 }
 
@@ -150,6 +152,7 @@ impl<F: TypedFault> Adapter<F> {
         }
         let mut args = if self.spec.is(Feature::Adaptive) { adaptive::unmarked(args) } else { args.clone() };
         Marks::remove(&mut args);
+        ScenarioMark::remove(&mut args);
         self.fault.parse(&args)
     }
 
@@ -329,6 +332,10 @@ impl<F: TypedFault> Fault for Adapter<F> {
         step: &'a FaultStep,
     ) -> BoxFuture<'a, Result<Value, String>> {
         Box::pin(async move {
+            if ScenarioMark::of(&step.args).is_some() {
+                // So a search learns which step has led to which calls.
+                self.context.disks.note_calls(cluster);
+            }
             let request = self.request(cluster, &step.args, step.for_ms).await?;
             if let Some(nodes) = self.minority(&step.args) {
                 *self.held.lock().await = self.in_force.away.hold(&nodes, self.spec.has(Effect::DataDamaged));

@@ -152,14 +152,20 @@ impl Disks {
             .ok_or_else(|| format!("no disk is mounted for {}", names::node(node)))
     }
 
-    /// Unmounts the disks, after the last node has exited, and moves the files to the data directories. Idempotent.
-    pub(crate) async fn unmount_all(&self, cluster: &dyn Cluster) -> Result<(), String> {
-        let _busy = self.busy.lock().await;
-        let (mounted, mut calls) = (std::mem::take(&mut *lock(&self.mounted)), BTreeMap::new());
-        mounted.iter().for_each(|disk| disk.hazards.census.add_to(&mut calls));
+    /// Records how often the nodes have made each rare call on their files so far.
+    pub(crate) fn note_calls(&self, cluster: &dyn Cluster) {
+        let mut calls = BTreeMap::new();
+        lock(&self.mounted).iter().for_each(|disk| disk.hazards.census.add_to(&mut calls));
         if !calls.is_empty() {
             cluster.note("file-calls", RunEvent::FileCalls(calls).at(0).value);
         }
+    }
+
+    /// Unmounts the disks, after the last node has exited, and moves the files to the data directories. Idempotent.
+    pub(crate) async fn unmount_all(&self, cluster: &dyn Cluster) -> Result<(), String> {
+        let _busy = self.busy.lock().await;
+        self.note_calls(cluster);
+        let mounted = std::mem::take(&mut *lock(&self.mounted));
         if let Some(why) = mounted.iter().find_map(|disk| disk.hazards.no_syncs.get()) {
             cluster.warn(&format!(
                 "the disks could not see calls of sync and syncfs ({why}), so a power loss discarded what only those had \

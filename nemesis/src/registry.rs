@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, LazyLock};
 
-use ordeal_core::internal::{StepFacts, scheduler_with};
-use ordeal_core::{Effect, Effects, Fault, FaultStep, Plan, Rng, Scheduler};
+use ordeal_core::{Effect, Effects, Fault, FaultStep, Rng};
 use serde_json::{Value, json};
 
 use crate::adapter::{AnyFault, adapt, own};
@@ -173,6 +172,29 @@ impl Registry {
         self.pick_a_primary(step, &Rng::new(step.at_ms));
     }
 
+    /// Aims a step at these nodes, or at all links of the first.
+    pub(crate) fn aim_at_these(self, step: &mut FaultStep, nodes: &[usize]) {
+        self.aim_at(step, nodes.first().copied());
+        self.select(step, &Selection::These(nodes.to_vec()));
+    }
+
+    /// Keeps a step from these nodes, as far as a cluster of this size has others to take their place.
+    pub(crate) fn avoid(self, step: &mut FaultStep, avoided: &BTreeSet<usize>, nodes: usize) {
+        let others: Vec<usize> = (0..nodes).filter(|node| !avoided.contains(node)).collect();
+        if avoided.is_empty() || others.is_empty() {
+            return;
+        }
+        if self.subject(step) == Some(Selection::Primary) {
+            Marks { among: Some(others), ..Marks::of(&step.args) }.write(&mut step.args);
+        } else if let Some(listed) = self.listed(step) {
+            let (mut taken, spare): (Vec<usize>, Vec<usize>) =
+                others.iter().partition(|node| listed.contains(node));
+            taken.extend(spare);
+            taken.truncate(listed.len());
+            self.relist(step, &taken);
+        }
+    }
+
     /// Changes the arguments of a step, as far as that applies to its fault.
     pub fn change(self, step: &mut FaultStep, change: Change<'_>) {
         if let Some(args) = self.fault(&step.fault).and_then(|fault| fault.changed(&step.args, change)) {
@@ -202,17 +224,6 @@ impl Registry {
             Err(_) => own(args).to_string(),
         })
     }
-}
-
-/// The scheduler that follows this plan, with what the registry knows about its faults.
-pub fn scheduler_for(plan: &Plan) -> Box<dyn Scheduler> {
-    scheduler_with(plan, |step| StepFacts {
-        is_lasting: Registry::BUILT_IN.effects(step).is_lasting(),
-        action: match Registry::BUILT_IN.need(step) {
-            Some(Need::Action(action)) => Some(action),
-            _ => None,
-        },
-    })
 }
 
 /// All kinds of fault.

@@ -5,6 +5,8 @@ mod disk;
 mod http_status;
 mod node_names;
 mod reach;
+mod scenario;
+mod stores;
 pub mod suite;
 mod test_event;
 
@@ -13,6 +15,8 @@ pub use disk::{DiskModel, LAYER_CHANGES, LAYER_WORK};
 pub use http_status::HttpStatus;
 pub use node_names::NodeNames;
 pub use reach::Reach;
+pub use scenario::ScenarioMark;
+pub use stores::only_stores;
 pub use test_event::{TestEvent, TestOutcome};
 
 pub use crate::container::{ComposeService, ContainerDetails, folder_in_image};
@@ -20,5 +24,5 @@ pub use crate::fault_words::{Hit, fault_in_words_with, name_and_hit};
 pub use crate::link::switch::{ConnectionRule, HitSocket, Hits, Mishap, PROBE_PORTS, RuleId, SwitchControl};
 pub use crate::nodes::DATA_MOUNT;
 pub use crate::obligations::{LEFT_OUT, Obligation};
-pub use crate::scheduler::{Outage, StepFacts, outage_ms_min, scheduler_with};
+pub use crate::scheduler::{Expectation, Outage, StepFacts, outage_ms_min, scheduler_with};
 pub use crate::settings::{Availability, Damage, SettingError, Settings, TIME_MS_MAX};

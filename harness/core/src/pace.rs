@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::internal::ScenarioMark;
 use crate::{FaultStep, Plan};
 
 const AFTER: &str = "after";
@@ -70,6 +71,7 @@ impl FaultStep {
     /// # Errors
     /// The one that is wrong, and what is expected.
     pub fn check_conditions(&self, has_primary: bool) -> Result<(), String> {
+        ScenarioMark::parse(&self.args).map_err(|why| format!("`{}`: {why}", ScenarioMark::FIELD))?;
         let (after, until) = (&self.args[AFTER], &self.args[UNTIL]);
         if !after.is_null() && self.after().is_none_or(|condition| condition == Condition::NewPrimary) {
             return Err(format!(r#"`{AFTER}` must be "writes" or "ready", not {after}"#));
@@ -100,6 +102,13 @@ impl Plan {
     /// Whether its faults have conditions.
     pub fn is_paced(&self) -> bool {
         self.faults.iter().any(|step| step.after().is_some() || step.until().is_some())
+            || self.has_scenarios()
+    }
+
+    /// Whether its faults are steps of scenarios.
+    #[doc(hidden)]
+    pub fn has_scenarios(&self) -> bool {
+        self.faults.iter().any(|step| !step.args[ScenarioMark::FIELD].is_null())
     }
 }
 

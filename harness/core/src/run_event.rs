@@ -51,8 +51,8 @@ pub enum RunEvent {
         /// By how much.
         by_ms: u64,
     },
-    /// How often nodes created, renamed, deleted or truncated files, by call and pattern of the path. Only runs with disk
-    /// faults have it.
+    /// How often nodes created, renamed, deleted or truncated files so far, by call and pattern of the path. Runs with disk
+    /// faults have it at their end, and with each step of a scenario.
     FileCalls(BTreeMap<String, BTreeMap<String, u64>>),
     /// These nodes left their data directories empty or, in images, wrote nothing to their volumes after the start. If they
     /// keep data, disk faults have missed it.

@@ -43,6 +43,43 @@ pub enum Decision {
     WaitUntil(u64),
     /// To be asked again after the next observation.
     Wait,
+    /// Like [`Decision::Inject`], and to observe [`Observation::Begun`]. For this order, the load ends when it is released.
+    #[doc(hidden)]
+    Hold(Order),
+    /// To heal or withdraw the held order with this tag.
+    #[doc(hidden)]
+    Release(usize),
+    /// Like [`Decision::Await`].
+    #[doc(hidden)]
+    Expect(Expectation),
+}
+
+/// A [`Wait`] with its details.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Expectation {
+    /// The condition.
+    pub condition: Condition,
+    /// When to give up.
+    pub until_ms: u64,
+    /// So many acknowledged writes show that writes succeed.
+    pub writes: u64,
+    /// The nodes that do not count as a new primary.
+    pub hit: Vec<usize>,
+    /// Whether the nodes do not count as ready if one has exited for good.
+    pub needs_all_nodes: bool,
+}
+
+impl Expectation {
+    /// One that a few writes satisfy.
+    pub fn new(condition: Condition, until_ms: u64) -> Self {
+        Expectation { condition, until_ms, writes: 5, hit: Vec::new(), needs_all_nodes: false }
+    }
+}
+
+impl From<Wait> for Expectation {
+    fn from(wait: Wait) -> Self {
+        Expectation::new(wait.condition, wait.until_ms)
+    }
 }
 
 /// A wait for a condition.
@@ -109,6 +146,14 @@ pub enum Observation<'a> {
     },
     /// The load is over. From now on, the scheduler may only order what was due before.
     LoadEnded,
+    /// The injection of a held order begins.
+    #[doc(hidden)]
+    Begun {
+        /// The tag of the order.
+        tag: usize,
+        /// Its nodes, if it locks any or is for the primary.
+        nodes: &'a [usize],
+    },
 }
 
 /// The scheduler that follows the times of a plan, and ignores its conditions.

@@ -187,7 +187,7 @@ impl<'a> RunCheckers<'a> {
         if !kinds.is_empty() {
             checkers.push(Box::new(Coverage::new(plan, workload)));
         }
-        checkers.push(Box::new(Faults::new(kinds)));
+        checkers.push(Box::new(Faults::new(kinds).one_suffices(plan.has_scenarios())));
         checkers.push(Box::new(Crashes));
         checkers.push(Box::new(Recovered::new(dir, plan, topology, workload)));
         checkers.push(Box::new(ClientExits));

@@ -5,17 +5,18 @@ mod injections;
 mod locks;
 mod outages;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ordeal_core::internal::{Outage, Reach, Settings, outage_ms_min};
+use ordeal_core::internal::{Expectation, Outage, Reach, Settings, outage_ms_min};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     Aim, Cluster, Condition, Decision, Fault, FaultStep, HarnessEvent, Lock, Observation, Order, RunEvent,
     Scheduler, Trigger, names,
 };
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -33,6 +34,13 @@ const AIM_INTERVAL: Duration = Duration::from_millis(50);
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// That pause is also this many times as long as the query, for which a target may start programs.
 const WATCH_SHARE: u32 = 10;
+
+/// What the task of a held order has in addition.
+struct Held {
+    /// Takes its tag and its nodes when its injection begins.
+    begun: mpsc::UnboundedSender<(usize, Vec<usize>)>,
+    load_ended: watch::Receiver<bool>,
+}
 
 /// The state shared by the tasks of all faults.
 #[derive(Clone)]
@@ -79,6 +87,12 @@ impl Driver {
         let outage_after =
             |last| outages::next(self.cluster.0.operations(), last, self.outage_ms_min.unwrap_or(0), start);
         let mut next_outage = std::pin::pin!(outage_after(Outage { from_ms: 0, to_ms: Some(0) }));
+        let kind_of = |order: &Order| {
+            let kind = kinds.iter().find(|kind| kind.name() == order.step.fault).cloned();
+            kind.ok_or_else(|| CallError::NotPrepared(order.step.fault.clone()))
+        };
+        let (begun, mut beginnings) = mpsc::unbounded_channel();
+        let mut releases: BTreeMap<usize, watch::Sender<bool>> = BTreeMap::new();
         loop {
             if delay_ms != scheduler.delay_ms() {
                 self.progress.prolong(Duration::from_millis(scheduler.delay_ms().saturating_sub(delay_ms)));
@@ -87,18 +101,25 @@ impl Driver {
             }
             let wake_ms = match scheduler.next(ended_ms.unwrap_or_else(|| since(start))) {
                 Decision::Inject(order) => {
-                    let kind = kinds.iter().find(|kind| kind.name() == order.step.fault);
-                    let kind = kind.ok_or_else(|| CallError::NotPrepared(order.step.fault.clone()))?;
-                    tasks.spawn(self.clone().carry_out(Arc::clone(kind), order, start, stop.clone()));
+                    tasks.spawn(self.clone().carry_out(kind_of(&order)?, order, start, stop.clone(), None));
+                    continue;
+                }
+                Decision::Hold(order) => {
+                    let released = releases.entry(order.tag).or_default().subscribe();
+                    let held = Held { begun: begun.clone(), load_ended: stop.clone() };
+                    tasks.spawn(self.clone().carry_out(kind_of(&order)?, order, start, released, Some(held)));
+                    continue;
+                }
+                Decision::Release(tag) => {
+                    releases.get(&tag).map(|release| release.send_replace(true));
                     continue;
                 }
                 Decision::Await(wait) => {
-                    let (driver, stop) = (self.clone(), stop.clone());
-                    tasks.spawn(async move {
-                        let met = driver.wait_for(wait, &[], start, &stop).await?;
-                        let waited = Observation::Waited { condition: wait.condition, met };
-                        Ok(vec![waited, Observation::Awaited { now_ms: since(start) }])
-                    });
+                    tasks.spawn(self.clone().expect(wait.into(), start, stop.clone()));
+                    continue;
+                }
+                Decision::Expect(expectation) => {
+                    tasks.spawn(self.clone().expect(expectation, start, stop.clone()));
                     continue;
                 }
                 Decision::EndLoad => {
@@ -119,6 +140,7 @@ impl Driver {
                     scheduler.observe(Observation::Event(&outage.event()));
                     next_outage.set(outage_after(outage));
                 }
+                Some((tag, nodes)) = beginnings.recv() => scheduler.observe(Observation::Begun { tag, nodes: &nodes }),
                 Some(finished) = tasks.join_next() => {
                     let observations = finished.map_err(|e| RunError::Harness(e.to_string()))??;
                     observations.into_iter().for_each(|observation| scheduler.observe(observation));
@@ -127,6 +149,7 @@ impl Driver {
                 _ = stop.wait_for(|stopped| *stopped), if ended_ms.is_none() => {
                     ended_ms = Some(since(start));
                     scheduler.observe(Observation::LoadEnded);
+                    releases.values().for_each(|release| _ = release.send_replace(true));
                 }
                 event = events.recv() => event.iter().for_each(|event| scheduler.observe(Observation::Event(event))),
             }
@@ -158,6 +181,18 @@ impl Driver {
         primaries.is_some()
     }
 
+    /// Waits for a condition, and returns what the scheduler learns.
+    async fn expect(
+        self,
+        expectation: Expectation,
+        start: Instant,
+        stop: watch::Receiver<bool>,
+    ) -> Result<Vec<Observation<'static>>, RecorderError> {
+        let met = self.wait_for(&expectation, start, &stop).await?;
+        let waited = Observation::Waited { condition: expectation.condition, met };
+        Ok(vec![waited, Observation::Awaited { now_ms: since(start) }])
+    }
+
     /// Injects and heals one fault, and returns what its scheduler learns.
     async fn carry_out(
         self,
@@ -165,6 +200,7 @@ impl Driver {
         Order { tag, step, is_last_chance, until, stays, .. }: Order,
         start: Instant,
         mut stop: watch::Receiver<bool>,
+        held: Option<Held>,
     ) -> Result<Vec<Observation<'static>>, RecorderError> {
         if step.until() == Some(Condition::NewPrimary) && !self.injections.have_begun() {
             self.count_primaries().await;
@@ -181,24 +217,27 @@ impl Driver {
                 permit.map(|permit| (permit, Duration::ZERO))
             }
         };
-        let (permit, delay) = match turn {
+        let is_withdrawn = *stop.borrow() && held.as_ref().is_some_and(|held| !*held.load_ended.borrow());
+        let (permit, delay) = match turn.map_err(|why| if is_withdrawn { why_withdrawn(&step) } else { why })
+        {
             Ok(turn) => turn,
             Err(why) => return self.injections.skip(&step, why).await.map(|()| vec![finished(false, false)]),
         };
         // A fault that others have delayed is shortened, so that the schedule catches up.
         let (end, hit) = (Instant::now() + planned.saturating_sub(delay), permit.aim.targets());
+        held.as_ref().map(|held| held.begun.send((tag, hit.clone())));
         let Some(attempt) = self.injections.inject(&fault, &step, permit).await? else {
             return Ok(vec![finished(false, false)]);
         };
         let mut observations = Vec::new();
-        if fault.lasts() {
+        if fault.lasts() && (attempt.report.proved || held.is_none()) {
             let least = attempt.in_force_since.map_or(end, |since| since + planned / 2);
             wait_until(end.max(least), &mut stop).await;
             if stays {
                 let _ = stop.wait_for(|stopped| *stopped).await;
             }
             if let Some(wait) = until.filter(|_| attempt.report.proved) {
-                let met = self.wait_for(wait, &hit, start, &stop).await?;
+                let met = self.wait_for(&Expectation { hit, ..wait.into() }, start, &stop).await?;
                 observations.push(Observation::Waited { condition: wait.condition, met });
             }
         }
@@ -315,6 +354,13 @@ impl Driver {
                 return Err(why);
             }
         }
+    }
+}
+
+fn why_withdrawn(step: &FaultStep) -> String {
+    match &step.trigger {
+        Some(trigger) => format!("its scenario went on before {trigger}"),
+        None => "its scenario went on before its nodes were found and free".to_owned(),
     }
 }
 

@@ -3,7 +3,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ordeal_core::{Condition, RunEvent, Wait};
+use ordeal_core::internal::Expectation;
+use ordeal_core::{Condition, RunEvent};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -13,35 +14,40 @@ use crate::operations::Awaited;
 use crate::pause::wait_until;
 use crate::{Progress, RecorderError, trigger};
 
-/// So many acknowledged writes show that writes succeed.
-const WRITES_MIN: u64 = 5;
+/// The interval at which a wait looks whether any node is left.
+const EXITS_INTERVAL: Duration = Duration::from_millis(500);
 /// Shorter waits are neither shown nor recorded.
 const NOTABLE_WAIT_MIN: Duration = Duration::from_secs(2);
 
 impl Driver {
-    /// Waits until the condition is met, and returns whether it was. `hit`: the nodes of the fault that lasts until
-    /// then. `start`: the start of the load.
+    /// Waits until the condition is met, and returns whether it was. `start`: the start of the load.
     pub(super) async fn wait_for(
         &self,
-        Wait { condition, until_ms, .. }: Wait,
-        hit: &[usize],
+        expectation: &Expectation,
         start: Instant,
         stop: &watch::Receiver<bool>,
     ) -> Result<bool, RecorderError> {
+        let &Expectation { condition, until_ms, .. } = expectation;
         let (begun, (give_up, given_up)) = (Instant::now(), watch::channel(false));
         let (deadline, mut stop) = (start + Duration::from_millis(until_ms), stop.clone());
-        let limit = async {
+        let timeout = async {
             if !wait_until(deadline.min(begun + NOTABLE_WAIT_MIN), &mut stop).await
                 && Instant::now() < deadline
             {
                 self.progress.wait(Some(format!("waiting for {condition}")));
                 wait_until(deadline, &mut stop).await;
             }
+        };
+        let limit = async {
+            tokio::select! {
+                () = timeout => {}
+                () = self.all_have_exited() => {}
+            }
             give_up.send_replace(true);
             std::future::pending().await
         };
         let met = tokio::select! {
-            met = self.is_met(condition, hit, given_up) => met,
+            met = self.is_met(expectation, given_up) => met,
             never = limit => never,
         };
         if begun.elapsed() >= NOTABLE_WAIT_MIN {
@@ -52,6 +58,16 @@ impl Driver {
         Ok(met)
     }
 
+    /// Waits until no node runs, and no fault is active whose healing could start one.
+    async fn all_have_exited(&self) {
+        loop {
+            tokio::time::sleep(EXITS_INTERVAL).await;
+            if self.cluster.0.all_exited() && self.progress.faults().is_empty() {
+                return;
+            }
+        }
+    }
+
     /// How many primaries there are besides these nodes when the system has replaced them: as many as usual, if it has
     /// enough other nodes.
     fn successors(&self, hit: &[usize]) -> usize {
@@ -59,7 +75,8 @@ impl Driver {
         self.usual_primaries.load(Ordering::Relaxed).min(others).max(1)
     }
 
-    async fn is_met(&self, condition: Condition, hit: &[usize], mut stop: watch::Receiver<bool>) -> bool {
+    async fn is_met(&self, expectation: &Expectation, mut stop: watch::Receiver<bool>) -> bool {
+        let Expectation { condition, hit, writes, needs_all_nodes, .. } = expectation;
         let cluster = &self.cluster.0;
         let first = match condition {
             Condition::NewPrimary => tokio::select! {
@@ -69,12 +86,13 @@ impl Driver {
             Condition::Ready => {
                 // Only `stop` ends this wait, and the progress already says what it is for.
                 let (timeout, unshown) = (Duration::from_secs(u32::MAX.into()), Progress::default());
-                cluster.wait_ready(cluster.members(), timeout, OnExit::WaitForOthers, &stop, &unshown).await;
-                true
+                let on_exit = if *needs_all_nodes { OnExit::GiveUp } else { OnExit::WaitForOthers };
+                let unready = cluster.wait_ready(cluster.members(), timeout, on_exit, &stop, &unshown).await;
+                unready.is_empty() || !needs_all_nodes
             }
             _ => true,
         };
-        let writes = Awaited { acknowledged: true, ..Awaited::default() };
-        first && cluster.operations().wait(writes, WRITES_MIN, &mut stop).await.is_ok()
+        let acknowledged = Awaited { acknowledged: true, ..Awaited::default() };
+        first && cluster.operations().wait(acknowledged, *writes, &mut stop).await.is_ok()
     }
 }

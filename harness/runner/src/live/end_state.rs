@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_core::internal::only_stores;
 use ordeal_core::{Ask, BoxFuture, CheckTime, Cluster, HarnessEvent, Next, Outcome, Phase, RunEvent};
 use tokio::time::Instant;
 
@@ -64,21 +65,34 @@ async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunErro
     let has_final_reads =
         cluster.is_opened() && config.workload.final_generator(plan).next(asker) != Next::Exhausted;
     let has_checks = plan.checks.iter().any(|check| check.when == CheckTime::Healed);
+    // It has no replicas to wait for, and only gets that time if its reads lack something.
+    let is_alone = config.plan.all_nodes() == 1 && only_stores(config.workload.name()) && !has_checks;
+    let (at_once_ms, if_needed_ms) =
+        if is_alone { (0, config.target.settle_ms()) } else { (config.target.settle_ms(), 0) };
     if has_processes && (has_final_reads || has_checks) {
         // Waited out even if the replicas agree at once, because a loss can come late.
-        let wait_ms = config.workload.settle_ms(plan).max(config.target.settle_ms());
+        let wait_ms = config.workload.settle_ms(plan).max(at_once_ms);
         wait_until(Instant::now() + Duration::from_millis(wait_ms), &mut config.interrupt.clone()).await;
     }
     if !has_final_reads {
         return Ok(());
     }
-    let deadline = Instant::now() + plan.ready_timeout();
-    let patience = if has_processes { CATCH_UP_TIMEOUT } else { Duration::ZERO };
+    let if_needed = Duration::from_millis(if_needed_ms);
+    let deadline = Instant::now() + plan.ready_timeout() + if_needed;
+    let patience = if has_processes { CATCH_UP_TIMEOUT + if_needed } else { Duration::ZERO };
+    let unready =
+        if have_most_exited(cluster) { Vec::from_iter(0..config.plan.all_nodes()) } else { unready.to_vec() };
     let (only_primary, stop) = (plan.only_primary_answers(), config.interrupt.clone());
-    let round = Round { deadline, only_primary, unready: unready.to_vec(), stop, refused: Arc::default() };
+    let round = Round { deadline, only_primary, unready, stop, refused: Arc::default() };
     read_until_settled(cluster, patience, &round).await?;
     cluster.enter(Phase::FinalReads).await?;
     read(cluster, &Round { deadline: deadline.max(Instant::now() + LAST_ROUND), ..round }).await
+}
+
+/// Whether most nodes have exited for good. The others cannot be expected to serve clients, however long the run waits.
+fn have_most_exited(cluster: &LiveCluster) -> bool {
+    let nodes = cluster.driver.as_ref().map(|driver| &driver.cluster.0);
+    nodes.is_some_and(|nodes| 2 * nodes.exited().len() > nodes.members().len())
 }
 
 /// Reads at least once, because a write that timed out may remain half-finished until a read completes it.
@@ -128,6 +142,8 @@ pub(super) async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), Run
 pub(super) async fn write(cluster: &LiveCluster) -> Result<Result<u64, String>, RunError> {
     let (config, plan, clients) = (&cluster.config, &cluster.workload_plan, &cluster.clients);
     let (begun, mut backoff) = (Instant::now(), Backoff::default());
+    let limit =
+        if have_most_exited(cluster) { LAST_ROUND.min(plan.ready_timeout()) } else { plan.ready_timeout() };
     for (attempt, place) in (0..).zip((0..clients.serving.len()).cycle()) {
         let Some(op) = config.workload.final_write(plan, attempt).filter(|_| cluster.is_opened()) else {
             break;
@@ -140,7 +156,7 @@ pub(super) async fn write(cluster: &LiveCluster) -> Result<Result<u64, String>, 
             None => Some(no_answer(clients.op_timeout)),
         };
         let after_ms = begun.elapsed().as_millis() as u64;
-        if error.is_none() || begun.elapsed() >= plan.ready_timeout() || *config.interrupt.borrow() {
+        if error.is_none() || begun.elapsed() >= limit || *config.interrupt.borrow() {
             config.progress.wait(None);
             let operation = clients.name(&op, place);
             let written = error.as_ref().map_or(Ok(attempt + 1), |why| Err(format!("{operation}: {why}")));

@@ -1,0 +1,122 @@
+use ordeal_core::Trigger;
+use serde_json::{Value, json};
+
+use super::*;
+
+fn step(fault: &str, (at_ms, for_ms): (u64, u64), mut args: Value, mut mark: Value) -> FaultStep {
+    mark["number"] = json!(1);
+    args[ScenarioMark::FIELD] = mark;
+    FaultStep { at_ms, for_ms, fault: fault.to_owned(), args, trigger: None }
+}
+
+fn chain(faults: Vec<FaultStep>) -> Chain {
+    let duration_ms = faults.iter().map(FaultStep::end_ms).max().unwrap() + 1_000;
+    Chain::new(
+        &Plan { faults, duration_ms, nodes: 3, ..Plan::nothing("register", "memory") },
+        Registry::BUILT_IN,
+    )
+}
+
+impl Chain {
+    /// The step that it orders now.
+    fn ordered(&mut self, now_ms: u64) -> FaultStep {
+        match self.next(now_ms) {
+            Decision::Hold(order) => order.step,
+            other => panic!("no order: {other:?}"),
+        }
+    }
+
+    /// Takes the wait that it wants now, and ends it later.
+    fn waited(&mut self, now_ms: u64, end_ms: u64, met: bool) -> Expectation {
+        let Decision::Expect(expectation) = self.next(now_ms) else { panic!("no wait") };
+        assert_eq!(self.next(now_ms), Decision::Wait);
+        self.observe(Observation::Waited { condition: expectation.condition, met });
+        self.observe(Observation::Awaited { now_ms: end_ms });
+        expectation
+    }
+
+    fn finished(&mut self, tag: usize, now_ms: u64) {
+        self.observe(Observation::Finished { tag, injected: true, proved: true, now_ms });
+    }
+}
+
+#[test]
+fn steps_keep_their_order_and_pauses_however_long_the_system_takes() {
+    let mut chain = chain(vec![
+        step(
+            "pause",
+            (100, 400),
+            json!({ "nodes": "primary", "until": "new-primary" }),
+            json!({ "writes": 700 }),
+        ),
+        step("kill", (300, 500), json!({ "nodes": [1] }), json!({})),
+    ]);
+    assert_eq!(chain.next(0), Decision::WaitUntil(100));
+    assert_eq!(chain.ordered(100).fault, "pause");
+    // It takes a second to find the primary.
+    assert_eq!(chain.next(1_000), Decision::WaitUntil(1_000 + WAIT_MS));
+    chain.observe(Observation::Begun { tag: 0, nodes: &[2] });
+    assert_eq!(chain.next(1_100), Decision::WaitUntil(1_300));
+    assert_eq!(chain.ordered(1_300).fault, "kill");
+    chain.observe(Observation::Begun { tag: 1, nodes: &[1] });
+    assert_eq!(chain.next(1_300), Decision::WaitUntil(1_500));
+    assert_eq!(chain.waited(1_500, 9_000, true).hit, [2]);
+    assert_eq!(chain.waited(9_000, 12_000, true).writes, 700);
+    assert_eq!([chain.next(12_000), chain.next(12_000)], [Decision::Release(0), Decision::Wait]);
+    chain.finished(0, 12_000);
+    assert_eq!([chain.next(12_000), chain.next(12_300)], [Decision::WaitUntil(12_300), Decision::Release(1)]);
+    chain.finished(1, 12_300);
+    assert_eq!([chain.next(12_300), chain.next(13_300)], [Decision::WaitUntil(13_300), Decision::EndLoad]);
+}
+
+#[test]
+fn names_stand_for_the_nodes_that_were_hit() {
+    let second = |fault: &str, args: Value, mark: Value| {
+        let first = step("kill", (0, 100), json!({ "nodes": "primary" }), json!({ "name": "a" }));
+        let mut chain = chain(vec![first, step(fault, (50, 100), args, mark)]);
+        chain.ordered(0);
+        chain.observe(Observation::Begun { tag: 0, nodes: &[2] });
+        chain.next(0);
+        chain.ordered(50).args
+    };
+    let (same, besides) = (|| json!({ "name": "a" }), || json!({ "name": "b", "besides": ["a"] }));
+    assert_eq!(second("slow-disk", json!({ "nodes": "primary" }), same())["nodes"], json!([2]));
+    assert_eq!(second("partition", json!({ "shape": "one", "node": 0 }), same())["node"], 2);
+    assert_eq!(second("pause", json!({ "nodes": [1] }), besides())["nodes"], json!([1]));
+    assert_eq!(second("pause", json!({ "nodes": [1, 2] }), besides())["nodes"], json!([1, 0]));
+    assert_eq!(second("partition", json!({ "shape": "one", "node": 2 }), besides())["node"], 0);
+    assert_eq!(second("pause", json!({ "nodes": "primary" }), besides())["among"], json!([0, 1]));
+}
+
+#[test]
+fn a_step_whose_event_does_not_come_is_withdrawn_after_its_cause_has_ended() {
+    let mut armed = step("kill", (0, 100), json!({ "nodes": "that-node" }), json!({ "wait_ms": 2_000 }));
+    armed.trigger = Some(Trigger::Primary { node: None });
+    let mut chain = chain(vec![armed, step("pause", (50, 500), json!({ "nodes": [0] }), json!({}))]);
+    chain.ordered(0);
+    chain.ordered(50);
+    chain.observe(Observation::Begun { tag: 1, nodes: &[0] });
+    chain.next(50);
+    assert_eq!(chain.next(550), Decision::Release(1));
+    chain.finished(1, 550);
+    assert_eq!([chain.next(550), chain.next(2_550)], [Decision::WaitUntil(2_550), Decision::Release(0)]);
+}
+
+#[test]
+fn no_scenario_begins_on_a_system_that_is_not_healthy_or_after_its_time() {
+    let scenario = || {
+        chain(vec![step(
+            "kill",
+            (0, 100),
+            json!({ "nodes": [0], "after": "ready" }),
+            json!({ "latest_ms": 500 }),
+        )])
+    };
+    let mut unhealthy = scenario();
+    assert!(unhealthy.waited(0, 300, false).needs_all_nodes);
+    assert_eq!(unhealthy.next(300), Decision::EndLoad);
+    assert_eq!(scenario().next(501), Decision::EndLoad);
+    let mut healthy = scenario();
+    healthy.waited(0, 900, true);
+    assert_eq!(healthy.ordered(900).fault, "kill");
+}
