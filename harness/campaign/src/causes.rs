@@ -35,13 +35,33 @@ pub enum Impact {
 }
 
 impl Impact {
+    /// The effects that count, the main ones first.
+    const EFFECTS: [Effect; 12] = {
+        use Effect::*;
+        [
+            DataDamaged,
+            VersionChanged,
+            Leaves,
+            Joins,
+            Stopped,
+            Operated,
+            LinkCut,
+            Suspended,
+            Starved,
+            ClockWrong,
+            Slowed,
+            LinkDegraded,
+        ]
+    };
+
+    pub(crate) fn all() -> impl Iterator<Item = Impact> {
+        [Impact::UnsyncedLost, Impact::DiskRefuses].into_iter().chain(Impact::EFFECTS.map(Impact::Other))
+    }
+
     /// The main impact of an injection.
     pub fn of(fault: &Injection) -> Option<Impact> {
-        use Effect::{ClockWrong, DataDamaged, Joins, Leaves, LinkCut, LinkDegraded, Operated};
-        use Effect::{Slowed, Starved, Stopped, Suspended, VersionChanged};
-        let lasting = [DataDamaged, VersionChanged, Leaves, Joins];
-        let others = [Stopped, Operated, LinkCut, Suspended, Starved, ClockWrong, Slowed, LinkDegraded];
-        let effect = lasting.into_iter().chain(others).find(|effect| fault.effects.has(*effect))?;
+        use Effect::{Starved, Stopped};
+        let effect = Impact::EFFECTS.into_iter().find(|effect| fault.effects.has(*effect))?;
         Some(match (effect, Registry::BUILT_IN.spec(&fault.fault).group) {
             (Stopped, Group::Disk) => Impact::UnsyncedLost,
             (Starved, Group::Disk) => Impact::DiskRefuses,
@@ -71,6 +91,9 @@ pub struct Variant {
     pub symptom: Symptom,
     /// Those of the faults before the violation; `None` with a fatal line, and for runs of earlier versions.
     pub impacts: Option<BTreeSet<Impact>>,
+    /// The impacts that all of them had, if that is fewer, because runs with similar ones were counted with them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub common_impacts: Option<BTreeSet<Impact>>,
     /// The kinds of fault that all of them had.
     pub faults: BTreeSet<String>,
     /// The disk that loses least among theirs; `None` if one of them had no crash on a disk.
@@ -117,7 +140,15 @@ impl Variant {
         self.impacts.as_ref().is_some_and(BTreeSet::is_empty)
     }
 
+    /// The impacts that each of its runs had before the violation.
+    pub fn certain_impacts(&self) -> BTreeSet<Impact> {
+        self.common_impacts.as_ref().or(self.impacts.as_ref()).cloned().unwrap_or_default()
+    }
+
     fn absorb(&mut self, other: Variant) {
+        let common = &self.certain_impacts() & &other.certain_impacts();
+        self.common_impacts =
+            Some(common).filter(|common| self.impacts.as_ref().is_some_and(|own| own != common));
         self.runs = self.runs.saturating_add(other.runs);
         self.runs_with_line = self.runs_with_line.saturating_add(other.runs_with_line);
         self.first_s = self.first_s.min(other.first_s);
@@ -153,6 +184,12 @@ impl Cause<'_> {
     /// The disk that loses least among those of its runs, if all had a crash on one.
     pub fn disk(&self) -> Option<DiskModel> {
         self.variants.iter().map(|variant| variant.disk).min().flatten()
+    }
+
+    /// The impacts that all its runs had.
+    pub fn impacts(&self) -> BTreeSet<Impact> {
+        let each = self.variants.iter().map(|variant| variant.certain_impacts());
+        each.reduce(|common, impacts| &common & &impacts).unwrap_or_default()
     }
 
     /// The kinds of fault that all its runs had.
@@ -215,6 +252,7 @@ impl Variants {
                 self.0.push(Variant {
                     symptom: Symptom { anomaly: violation.anomaly.clone(), fatal_line: None },
                     impacts: None,
+                    common_impacts: None,
                     faults: failures.common_faults(&violation.anomaly).unwrap_or_default(),
                     disk: None,
                     runs: violation.runs,

@@ -1,42 +1,67 @@
 //! Chooses the runs of a search, and learns from what they show. It knows no system and no bug.
 //!
-//! Each run has a tactic, a few kinds of fault (Groce et al., Swarm Testing, ISSTA 2012), and its own settings. Runs
-//! with the tactic [`Tactic::Random`] depend only on their seed, so they are independent. All others prefer what has
-//! not been tried.
+//! Each run has a few kinds of fault (Groce et al., Swarm Testing, ISSTA 2012), and its own settings. Most runs are a
+//! series of scenarios of these kinds. Runs with the tactic [`Tactic::Random`] are independent of what others have
+//! found. All others prefer what has not been tried, and avoid what has led to failures.
 
-mod drawn;
+mod arrange;
+pub(crate) mod coverage;
 mod events;
+mod experience;
+mod generate;
 mod kinds;
-mod proposal;
-mod tactics;
+mod layout;
+mod learn;
+pub(crate) mod proposal;
+mod scenario;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::{Effect, Plan, Rng};
-use ordeal_nemesis::internal::Registry;
+use ordeal_nemesis::Group;
+use ordeal_nemesis::internal::{Feature, Registry};
 
+use self::coverage::{Coverage, Covered};
 use self::events::KnownEvents;
 pub use self::events::{Cause, Event, Sighting, log_template};
+use self::experience::Experience;
+use self::generate::{Generator, System};
 pub use self::kinds::FaultKind;
-use self::kinds::{draw, draw_evenly, least_tried, pick};
+use self::kinds::{draw, pick};
+use self::layout::Pace;
+use self::proposal::Shown;
 pub use self::proposal::{Lesson, Proposal, Tactic};
+use self::scenario::{On, Step, Until, When};
 use crate::{Shard, Variation, variation};
 
 /// The tactics of sixteen consecutive seeds, in some order.
-const TACTICS: [(Tactic, usize); 7] = {
-    use Tactic::*;
-    [(Random, 3), (Strike, 3), (Storm, 3), (Absence, 2), (Rejoin, 2), (Calm, 2), (SameNode, 1)]
-};
+const TACTICS: [(Tactic, usize); 4] =
+    [(Tactic::Scenarios, 12), (Tactic::Random, 2), (Tactic::Absence, 1), (Tactic::Calm, 1)];
 /// So many more runs change members or versions, if the system can.
 const CHANGES: usize = 4;
+/// The number of kinds in a run with scenarios.
+const KINDS: (u64, u64) = (3, 5);
+/// So many of them are still untried, once the basic ones have been tried.
+const UNTRIED_MAX: usize = 2;
+/// The probability that a run has the kinds and settings of a scenario that has led to new events.
+const RESUMED: f64 = 0.3;
 /// The probability that a fault lasts throughout a run, beneath the others.
-const BACKGROUND: f64 = 0.35;
+const BACKGROUND: f64 = 0.25;
 /// The duration for which faults are drawn, unless the tactic is [`Tactic::Random`].
 const DRAWN_MS: u64 = 25_000;
 /// By how much waiting for the system may prolong a run.
 const EXTRA_MS: u64 = 75_000;
+/// The limits of the time in which scenarios begin. Within them, it is so many times the rest of a run.
+const LOAD_RANGE_MS: (u64, u64) = (30_000, 100_000);
+const LOAD_PER_OVERHEAD: u64 = 9;
+/// What is assumed of the start and the end of a run until one was observed, besides its settling.
+const OVERHEAD_MS: u64 = 3_000;
+/// Only scenarios can be fitted into less time than this.
+const ROOM_MS_MIN: u64 = 45_000;
+/// The value of the setting with which a run is counted if its disks lose whatever POSIX allows, and otherwise.
+const DISKS: [&str; 2] = ["disk=strict", "disk="];
 
 /// The values that settings may take besides their defaults, by name.
 pub type Choices = BTreeMap<String, Vec<String>>;
@@ -59,6 +84,12 @@ pub struct Space {
     pub options: Choices,
     /// Settings of the load.
     pub load: Choices,
+    /// Whether it varies the rules of the disks.
+    #[doc(hidden)]
+    pub varies_disk: bool,
+    /// For how long each run waits after its load, whatever happens.
+    #[doc(hidden)]
+    pub settle_ms: u64,
 }
 
 /// Chooses the runs of one search, or of one part of it.
@@ -67,8 +98,8 @@ pub struct Explorer {
     space: Space,
     registry: Registry,
     events: KnownEvents,
-    /// How many runs have had each kind of fault, and each value of a setting, with each tactic.
-    tried: BTreeMap<(Tactic, String), u32>,
+    coverage: Coverage,
+    experience: Experience,
 }
 
 impl Explorer {
@@ -78,49 +109,78 @@ impl Explorer {
     }
 
     pub(crate) fn with(space: Space, shard: Option<Shard>, registry: Registry) -> Self {
-        Explorer { space, registry, events: KnownEvents::new(shard), tried: BTreeMap::new() }
+        let events = KnownEvents::new(shard);
+        Explorer { space, registry, events, coverage: Coverage::default(), experience: Experience::default() }
     }
 
     /// The run with this seed.
     pub fn propose(&mut self, seed: u64) -> Proposal {
+        self.propose_within(seed, u64::MAX)
+    }
+
+    /// The same, if its load should end within this time.
+    #[doc(hidden)]
+    pub fn propose_within(&mut self, seed: u64, room_ms: u64) -> Proposal {
         let rng = &mut Rng::fork(seed, "explorer");
+        let dropped = self.dropped();
+        let kinds: Vec<FaultKind> =
+            self.space.kinds.iter().filter(|it| !dropped.contains(it.label())).cloned().collect();
+        let kinds: Vec<&FaultKind> = kinds.iter().collect();
+        let is_early = kinds.iter().any(|kind| kind.is_basic() && self.is_untried(kind));
         let mut proposal = Proposal {
             seed,
-            tactic: self.tactic(seed),
+            tactic: self.tactic(seed, is_early || room_ms < ROOM_MS_MIN),
             drawn_ms: DRAWN_MS,
             options: BTreeMap::new(),
             promise: BTreeMap::new(),
             registry: self.registry,
             kinds: Vec::new(),
             background: None,
-            strikes: Vec::new(),
+            scenarios: Vec::new(),
+            pace: self.pace(room_ms),
+            dropped,
             is_fixed: self.space.is_fixed,
-            has_primary: self.space.has_primary,
-            failover_ms: self.space.failover_ms,
+            is_strict: false,
             settings: Vec::new(),
         };
+        let mut resumed = Vec::new();
         // Not every system allows every tactic.
-        for tactic in [proposal.tactic, Tactic::Storm, Tactic::Random] {
+        for tactic in [proposal.tactic, Tactic::Scenarios, Tactic::Random] {
             proposal.tactic = tactic;
-            if self.choose_faults(&mut proposal, rng) {
+            proposal.kinds = self.choose_kinds(tactic, &kinds, &mut resumed, rng);
+            if !proposal.kinds.is_empty() || tactic == Tactic::Calm {
                 break;
             }
         }
-        let Proposal { tactic, ref mut settings, .. } = proposal;
-        proposal.options = self.vary(&self.space.options, tactic, settings, rng);
-        proposal.promise = self.vary(&self.space.load, tactic, settings, rng);
-        proposal.promise.insert(Plan::EXTRA_MS.to_owned(), EXTRA_MS.to_string());
-        let is_healthy = matches!(tactic, Tactic::Calm | Tactic::Absence);
-        if !self.space.is_fixed && !is_healthy && rng.chance(BACKGROUND) {
+        let may_be_unhealthy = !matches!(proposal.tactic, Tactic::Calm | Tactic::Absence);
+        if !self.space.is_fixed && !is_early && may_be_unhealthy && rng.chance(BACKGROUND) {
             let is_free = |kind: &&FaultKind| proposal.kinds.iter().all(|other| !other.clashes_with(kind));
-            let kinds = self.space.kinds.iter().filter(|kind| kind.can_be_background()).filter(is_free);
-            proposal.background = draw(&kinds.collect::<Vec<_>>(), 1, rng, |_| 0).pop();
+            let possible: Vec<_> =
+                kinds.iter().copied().filter(|kind| kind.can_be_background()).filter(is_free).collect();
+            proposal.background = draw(&possible, &possible, 1, rng, |_| 1.0).pop();
         }
-        self.count(&proposal.clone().lesson(BTreeSet::new()));
+        self.choose_settings(&mut proposal, &resumed, rng);
+        match proposal.tactic {
+            Tactic::Random => proposal.drawn_ms = Variation::new(seed).drawn_ms(),
+            Tactic::Scenarios => self.compose(&mut proposal, &kinds, rng),
+            Tactic::Absence => {
+                let fault = proposal.kinds[0].label().to_owned();
+                let step = Step { fault, on: On::One, when: When::LongAfter, until: Until::BeyondPromise };
+                self.plan(std::slice::from_ref(&step));
+                proposal.scenarios.push(vec![step]);
+            }
+            _ => {}
+        }
+        self.experience.plan(&proposal.clone().lesson(BTreeSet::new()));
         proposal
     }
 
-    fn tactic(&self, seed: u64) -> Tactic {
+    fn is_untried(&self, kind: &FaultKind) -> bool {
+        kind.can_repeat() && self.coverage.is_untried(kind.label())
+    }
+
+    /// `wants_scenarios`: whether they take the place of all other tactics.
+    fn tactic(&self, seed: u64, wants_scenarios: bool) -> Tactic {
         let mut deck: Vec<Tactic> =
             TACTICS.into_iter().flat_map(|(tactic, runs)| vec![tactic; runs]).collect();
         if !self.space.kinds.iter().all(FaultKind::can_repeat) {
@@ -130,108 +190,188 @@ impl Explorer {
         Rng::fork(seed / cards, "tactics").shuffle(&mut deck);
         match deck[(seed % cards) as usize] {
             _ if self.space.is_fixed => Tactic::Random,
+            _ if wants_scenarios && !self.space.kinds.is_empty() => Tactic::Scenarios,
             // The high rate is all that a single node can have of it.
             Tactic::Absence if self.space.nodes == 1 => Tactic::Calm,
             tactic => tactic,
         }
     }
 
-    /// How many runs have had this with this tactic. Independent runs must not depend on it.
-    fn tries(&self, tactic: Tactic, what: &str) -> u32 {
-        let tries = self.tried.get(&(tactic, what.to_owned())).filter(|_| tactic != Tactic::Random);
-        tries.copied().unwrap_or(0)
+    fn pace(&self, room_ms: u64) -> Pace {
+        let load_ms = (LOAD_PER_OVERHEAD * self.overhead_ms()).clamp(LOAD_RANGE_MS.0, LOAD_RANGE_MS.1);
+        let failover_ms = self.experience.failover_ms();
+        Pace {
+            failover_ms,
+            patience_ms: self.experience.patience_ms(self.space.failover_ms),
+            promised_ms: self.space.failover_ms.unwrap_or(0),
+            // The last scenario needs its time too.
+            latest_ms: load_ms.min(room_ms.saturating_sub(2 * failover_ms)),
+        }
     }
 
-    /// Draws values for these settings, mostly those that were tried least, and adds them to `drawn`. Returns those that
-    /// are not defaults.
-    fn vary(
+    /// The kinds of fault for a tactic; none if the system has none that fit. Adds the settings that go with them to
+    /// `resumed`.
+    fn choose_kinds(
         &self,
-        choices: &Choices,
         tactic: Tactic,
-        drawn: &mut Vec<String>,
+        all: &[&FaultKind],
+        resumed: &mut Vec<String>,
         rng: &mut Rng,
-    ) -> BTreeMap<String, String> {
-        let varied = choices.iter().filter_map(|(name, values)| {
-            let values: Vec<Option<&String>> = values.iter().map(Some).chain([None]).collect();
-            let tries = |value: &Option<&String>| self.tries(tactic, &choice(name, *value));
-            let least = values.iter().map(tries).min()?;
-            let value = *pick(&values, rng, |value| 1.0 / f64::from(1 + tries(value) - least).powi(2))?;
-            drawn.push(choice(name, value));
-            Some((name.clone(), value?.clone()))
-        });
-        varied.collect()
-    }
-
-    /// Sets the kinds of fault for the proposal's tactic; `false` if the system has none that fit.
-    fn choose_faults(&self, proposal: &mut Proposal, rng: &mut Rng) -> bool {
-        let all = &self.space.kinds;
-        let tactic = proposal.tactic;
-        let tries = |kind: &FaultKind| self.tries(tactic, &kind.name);
-        let such =
-            |is_such: fn(&FaultKind) -> bool| all.iter().filter(|kind| is_such(kind)).collect::<Vec<_>>();
-        let mut kinds = match tactic {
-            Tactic::Calm => return true,
-            Tactic::Random => {
-                proposal.drawn_ms = Variation::new(proposal.seed).drawn_ms();
-                if self.space.is_fixed {
-                    all.clone()
-                } else {
-                    draw(&such(|_| true), *rng.pick(&variation::KINDS), rng, |_| 0)
-                }
-            }
-            Tactic::Storm => draw(&such(FaultKind::can_repeat), rng.between(1, 2) as usize, rng, tries),
-            Tactic::SameNode => draw(&such(FaultKind::can_repeat), rng.between(2, 3) as usize, rng, tries),
-            Tactic::Absence => draw_evenly(&such(FaultKind::takes_a_node_away), rng, tries),
-            Tactic::Rejoin if self.space.nodes > 1 => {
-                let mut kinds = draw_evenly(&such(FaultKind::takes_a_node_away), rng, tries);
-                kinds.extend(draw(&such(FaultKind::halts_a_node), 1, rng, |_| 0));
-                kinds
-            }
-            Tactic::Rejoin => Vec::new(),
-            Tactic::Change => {
-                let changes = least_tried(&such(|kind| !kind.can_repeat()), tries);
-                [changes, such(FaultKind::can_repeat)]
-                    .iter()
-                    .flat_map(|kinds| draw(kinds, 1, rng, tries))
-                    .collect()
-            }
-            Tactic::Strike => {
-                let (cause, strikes) = self.events.choose(all, rng);
-                let mut kinds: Vec<FaultKind> = cause.into_iter().collect();
-                let strikers = all.iter().filter(|kind| strikes.iter().any(|cell| cell.fault == kind.name));
-                kinds.extend(strikers.filter(|kind| !kinds.contains(kind)).cloned().collect::<Vec<_>>());
-                proposal.strikes = strikes;
-                kinds
-            }
+    ) -> Vec<FaultKind> {
+        let some = |is_such: &dyn Fn(&FaultKind) -> bool, count, rng: &mut Rng| {
+            let such: Vec<&FaultKind> = all.iter().copied().filter(|kind| is_such(kind)).collect();
+            draw(&such, all, count, rng, |kind| self.experience.factor(tactic, kind.label()))
         };
-        if !self.space.is_fixed {
-            make_consistent(&mut kinds, all);
-        }
-        proposal.kinds = kinds;
-        !proposal.kinds.is_empty()
+        let mut kinds = match tactic {
+            Tactic::Random if self.space.is_fixed => return self.space.kinds.clone(),
+            Tactic::Random => some(&|_| true, *rng.pick(&variation::KINDS), rng),
+            // A node with a stuck disk may still answer, so the others need not take over.
+            Tactic::Absence if self.space.failover_ms.is_some() => {
+                some(&|kind| kind.takes_a_node_away() && !kind.is(Feature::DelaysCalls), 1, rng)
+            }
+            Tactic::Change => {
+                [some(&|kind| !kind.can_repeat(), 1, rng), some(&FaultKind::can_repeat, 1, rng)].concat()
+            }
+            Tactic::Scenarios => {
+                let count = rng.between(KINDS.0, KINDS.1) as usize;
+                let mut kinds = some(&|kind| kind.is_basic() && self.is_untried(kind), count, rng);
+                let is_early = !kinds.is_empty();
+                if !is_early {
+                    kinds = some(&|kind| self.is_untried(kind), UNTRIED_MAX, rng);
+                }
+                let promising: Vec<_> = self.coverage.promising().collect();
+                let steering = |steps: &[Step]| {
+                    steps.iter().map(|it| self.experience.steering(&it.fault)).product::<f64>()
+                };
+                if !is_early
+                    && rng.chance(RESUMED)
+                    && let Some(it) = pick(&promising, rng, |it| it.weight * steering(it.steps))
+                {
+                    let is_its = |kind: &FaultKind| it.steps.iter().any(|step| step.fault == kind.label());
+                    kinds.extend(some(&|kind| is_its(kind) && !kinds.contains(kind), usize::MAX, rng));
+                    *resumed = it.settings.to_vec();
+                }
+                let is_possible = |kind: &FaultKind| kind.can_repeat() && (kind.is_basic() || !is_early);
+                let more = count.saturating_sub(kinds.len()).max(usize::from(!is_early));
+                kinds.extend(some(&|kind| is_possible(kind) && !kinds.contains(kind), more, rng));
+                kinds
+            }
+            _ => Vec::new(),
+        };
+        make_consistent(&mut kinds, &self.space.kinds);
+        kinds
     }
 
-    fn count(&mut self, Lesson { tactic, kinds, settings, strikes, .. }: &Lesson) {
-        for what in BTreeSet::from_iter(kinds.iter().chain(settings)) {
-            *self.tried.entry((*tactic, what.clone())).or_default() += 1;
+    /// Draws the options, the load and the disk, unless `resumed` has them.
+    fn choose_settings(&self, proposal: &mut Proposal, resumed: &[String], rng: &mut Rng) {
+        let Proposal { tactic, ref mut settings, .. } = *proposal;
+        // `default`: how much more often the default is drawn than another value.
+        let mut vary = |choices: &Choices, default: fn(usize) -> f64| {
+            let varied = choices.iter().filter_map(|(name, others)| {
+                let values: Vec<Option<&String>> = others.iter().map(Some).chain([None]).collect();
+                let weight = |value: &Option<&String>| {
+                    let share = if value.is_some() { 1.0 } else { default(others.len()) };
+                    share * self.experience.factor(tactic, &choice(name, *value))
+                };
+                let kept = values.iter().find(|value| resumed.contains(&choice(name, **value)));
+                let value = *kept.or_else(|| pick(&values, rng, weight))?;
+                settings.push(choice(name, value));
+                Some((name.clone(), value?.clone()))
+            });
+            varied.collect()
+        };
+        proposal.options = vary(&self.space.options, |_| 1.0);
+        // Most runs have the whole mix of operations.
+        proposal.promise = vary(&self.space.load, |others| 2.0 * others as f64);
+        proposal.promise.insert(Plan::EXTRA_MS.to_owned(), EXTRA_MS.to_string());
+        let [strict, usual] =
+            DISKS.map(|disk| if tactic == Tactic::Random { 1.0 } else { self.experience.steering(disk) });
+        proposal.is_strict =
+            self.space.varies_disk && Rng::fork(proposal.seed, "disk").chance(strict / (strict + usual));
+        if proposal.kinds.iter().any(|kind| self.registry.spec(&kind.name).group == Group::Disk) {
+            proposal.settings.push(DISKS[usize::from(!proposal.is_strict)].to_owned());
         }
-        self.events.count(strikes);
+    }
+
+    /// Fills a run with scenarios of its kinds.
+    fn compose(&mut self, proposal: &mut Proposal, all: &[&FaultKind], rng: &mut Rng) {
+        let Space { nodes, has_primary, .. } = self.space;
+        let system = System { nodes, has_primary, fails_over: self.experience.fails_over() };
+        // The weights have already chosen the kinds, so now they count for less.
+        let weight = |kind: &FaultKind| kind.weight(all).sqrt() * self.experience.steering(kind.label());
+        let kinds: Vec<(FaultKind, f64)> =
+            proposal.kinds.iter().map(|kind| (kind.clone(), weight(kind))).collect();
+        let mut planned_ms = 0;
+        while planned_ms <= proposal.pace.latest_ms {
+            let (coverage, events) = (&self.coverage, &self.events);
+            let steps = Generator { system, kinds: &kinds, coverage, events, rng }.scenario();
+            planned_ms += proposal.pace.least_ms(&steps);
+            self.plan(&steps);
+            proposal.scenarios.push(steps);
+        }
+    }
+
+    fn plan(&mut self, steps: &[Step]) {
+        self.coverage.plan(steps);
+        for step in steps {
+            if let When::At(event) = &step.when {
+                self.events.count(event, 1);
+            }
+        }
     }
 
     /// Learns from a run that it has proposed.
     pub fn observe(&mut self, lesson: &Lesson) {
-        self.events.observe(&lesson.events, &lesson.strikes);
+        self.events.observe(&lesson.events);
+        self.experience.observe(lesson);
+        for played in &lesson.scenarios {
+            self.coverage.observe(played, &lesson.settings);
+            for (step, effect) in played.steps.iter().zip(&played.effects) {
+                if let (When::At(event), None) = (&step.when, effect) {
+                    self.events.count(event, -1);
+                }
+            }
+        }
+    }
+
+    /// The same from all that the run has shown. Returns the lesson.
+    #[doc(hidden)]
+    pub fn learn(&mut self, proposal: Proposal, shown: &Shown) -> Lesson {
+        let lesson = learn::lesson(proposal, shown, &self.events, self.space.has_primary);
+        self.observe(&lesson);
+        lesson
     }
 
     /// Learns from a run of an earlier explorer.
     pub fn recall(&mut self, lesson: &Lesson) {
-        self.count(lesson);
+        self.experience.plan(lesson);
+        lesson.scenarios.iter().for_each(|played| self.plan(&played.steps));
         self.observe(lesson);
     }
 
     /// The number of events that runs have shown, and of those at which a fault was aimed.
     pub fn events(&self) -> (usize, usize) {
         self.events.known_and_struck()
+    }
+
+    /// What its scenarios have covered.
+    #[doc(hidden)]
+    pub fn covered(&self) -> Covered {
+        let kinds = self.space.kinds.iter().filter(|kind| kind.can_repeat() && !self.space.is_fixed);
+        Covered { kinds: kinds.count(), ..self.coverage.covered.clone() }
+    }
+
+    /// The kinds and actions that it no longer draws, because they have no effect on the system.
+    #[doc(hidden)]
+    pub fn dropped(&self) -> BTreeSet<String> {
+        let labels = self.space.kinds.iter().map(FaultKind::label);
+        labels.filter(|label| self.coverage.is_dropped(label)).map(str::to_owned).collect()
+    }
+
+    /// The time that a run takes besides its load.
+    #[doc(hidden)]
+    pub fn overhead_ms(&self) -> u64 {
+        self.experience.overhead_ms().unwrap_or(self.space.settle_ms + OVERHEAD_MS)
     }
 }
 

@@ -10,6 +10,7 @@ pub mod explore;
 mod failures;
 mod fatal_line;
 mod governor;
+mod known;
 mod means;
 #[cfg(test)]
 mod new_fault;
@@ -34,7 +35,10 @@ pub use violations::{Example, Violation, Violations};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::causes::{Cause, Impact, KEPT_RUNS, Symptom, Variant, Variants};
+    pub use crate::explore::coverage::{Covered, MISSES_MAX};
+    pub use crate::explore::proposal::{Shown, StepShown};
     pub use crate::fatal_line::general_line;
+    pub use crate::known::{KnownCause, KnownCauseError};
 
     /// The crashes of a recorded run.
     pub mod crashes {

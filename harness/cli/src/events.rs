@@ -109,7 +109,7 @@ pub(crate) fn show(event: Event<'_>) {
             timed(after_s, format!("undecided, in {}: {why}", run.display()));
         }
         Event::SearchOvertime { after_s } => {
-            timed(after_s, "the budget is used up; finishing the runs in progress, which can take minutes");
+            timed(after_s, "the budget is used up; waiting for the first run to end, which can take minutes");
         }
         Event::SearchSuspects { after_s, seed, kept } => {
             let kept = kept.map_or_else(String::new, |run| format!(" (see {})", run.display()));

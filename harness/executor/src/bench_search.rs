@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::Duration;
 
 use ordeal_campaign::explore::Proposal;
 use ordeal_core::Bug;
@@ -177,7 +178,7 @@ impl Campaign for Comparison<'_> {
         let job = match &mut side.plans {
             None => Job::new((id, None), side.words.iter().cloned().chain([format!("--seed={seed}")]), out),
             Some(plans) => {
-                let (proposal, plan) = plans.next(seed)?;
+                let (proposal, plan) = plans.next(seed, Duration::MAX)?;
                 Job::of_plan((id, Some(proposal)), &plan, out)?
             }
         };
@@ -201,7 +202,7 @@ impl Campaign for Comparison<'_> {
             side.seconds += took.as_secs_f64();
             side.found = found;
             if let (Some(plans), Some(proposal)) = (&mut side.plans, proposal) {
-                plans.explorer.observe(&proposal.lesson(Observed::read(out).events));
+                plans.explorer.learn(proposal, &Observed::read(out).shown);
             }
         }
         self.events.send(Event::BenchRunEnded {

@@ -22,6 +22,11 @@ impl Budget {
         self.total.saturating_sub(self.used())
     }
 
+    /// Whether the time so far is this share more than it.
+    pub(crate) fn is_exceeded_by(&self, share: f64) -> bool {
+        self.used().as_secs_f64() > self.total.as_secs_f64() * (1.0 + share)
+    }
+
     fn used(&self) -> Duration {
         self.earlier.saturating_add(self.began.elapsed())
     }

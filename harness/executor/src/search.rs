@@ -11,18 +11,20 @@ mod follow_up;
 pub(crate) mod found;
 pub(crate) mod observed;
 pub(crate) mod plans;
+mod record;
 mod text;
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ordeal_campaign::Shard;
 use ordeal_campaign::explore::{Proposal, Tactic};
-use ordeal_campaign::internal::{KEPT_RUNS, Variant};
+use ordeal_campaign::internal::{KEPT_RUNS, KnownCause};
 use ordeal_core::{Plan, Verdict};
 use ordeal_judge::SkipFinalReads;
-use ordeal_judge::internal::{left_out, skipped_faults};
+use ordeal_judge::internal::skipped_faults;
 
 use self::entry::Entry;
 use self::follow_up::{FollowUp, SHRINK_TIME_MIN};
@@ -30,6 +32,7 @@ pub use self::found::Found;
 use self::found::{Attempts, Explored, Undecided, portable};
 use self::observed::Observed;
 use self::plans::Plans;
+use self::record::Recorder;
 use crate::budget::Budget;
 use crate::crash_test::{CrashTestRequest, Subject, crash_test};
 use crate::error::{Error, Result, usage};
@@ -46,6 +49,11 @@ use crate::{folder, index};
 const FAILURES_MAX: u32 = 5;
 /// The reason for no verdict of those runs.
 const NOT_RUN: &str = "not carried out";
+/// Runs that are still going on are cut off when the budget is exceeded by this share.
+const OVERTIME: f64 = 0.08;
+const CUT_OFF: &str = "the runs that were still going on at the end of the budget";
+/// No run is started if its load would have less time.
+const ROOM_MIN: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug)]
 pub struct SearchRequest {
@@ -58,6 +66,8 @@ pub struct SearchRequest {
     pub shard: Option<Shard>,
     /// Whether a part of the budget is for shrinking.
     pub shrinks: bool,
+    /// The violations that do not make it fail.
+    pub known: BTreeSet<KnownCause>,
     pub out: Option<PathBuf>,
 }
 
@@ -71,6 +81,11 @@ pub fn search(executor: &Executor, request: &SearchRequest) -> Result<Searched> 
     let mut search = Search::open(executor, request)?;
     let ended = search.carry_out();
     search.found.is_finished = matches!(ended, Ok(false));
+    let Explored { used_up_ms, left_out, .. } = &mut search.found.explored;
+    if search.found.is_finished {
+        *used_up_ms = (request.budget.as_millis() as u64).max(*used_up_ms);
+    }
+    left_out.extend(search.has_cut_off.get().then(|| CUT_OFF.to_owned()));
     search.save()?;
     let Search { found, dir, watch, has_run, .. } = search;
     index::update_after(request.out.as_deref(), &dir, &executor.events);
@@ -104,8 +119,11 @@ struct Search<'a> {
     found: Found,
     /// Whether this process has started a run.
     has_run: bool,
-    /// Whether the user knows that the last runs outlast the budget.
+    /// Whether one of its runs has ended. Until then, it waits for that, however long it takes.
+    has_result: bool,
+    /// Whether the user knows that the first run outlasts the budget.
     is_overtime: Cell<bool>,
+    has_cut_off: Cell<bool>,
     /// Consecutive runs that could not be carried out.
     failures: u32,
     /// A run to repeat at normal speed, because a faster one has suspected a violation about time.
@@ -156,6 +174,7 @@ impl<'a> Search<'a> {
             Found { what, shard: request.shard, explored, ..Found::default() }
         });
         found.is_finished = false;
+        found.explored.known.clone_from(&request.known);
         runs.iter().for_each(|run| plans.explorer.recall(&run.lesson));
         // No directory is used twice, whatever the journal knows of it.
         let used = runs.iter().map(|run| run.seed).chain(folder::numbers(&dir));
@@ -171,7 +190,9 @@ impl<'a> Search<'a> {
             watch,
             found,
             has_run: false,
+            has_result: false,
             is_overtime: Cell::new(false),
+            has_cut_off: Cell::new(false),
             failures: 0,
             suspect: None,
             is_repeating: false,
@@ -237,9 +258,26 @@ impl<'a> Search<'a> {
     }
 
     fn save(&mut self) -> Result<()> {
-        self.found.seconds = self.budget.used_s();
-        self.found.explored.events = self.plans.explorer.events();
-        self.found.save(&self.dir)
+        let Recorder { found, dir, .. } = self.recorder();
+        found.save(dir)
+    }
+
+    /// The results, brought up to date.
+    fn recorder(&mut self) -> Recorder<'_> {
+        let Search { found, dir, plans, budget, executor, .. } = self;
+        found.seconds = budget.used_s();
+        found.explored.events = plans.explorer.events();
+        found.explored.scenarios = plans.explorer.covered();
+        Recorder { found, dir, events: &executor.events, named: &plans.named }
+    }
+
+    /// The time that is left for the load of another run; `None` if none is to be started.
+    fn room(&self) -> Option<Duration> {
+        let left = self.budget.left().saturating_sub(self.reserved().max(self.pause_at));
+        let room = self.plans.room(left);
+        let is_used_up = self.request.budget.as_millis() as u64 <= self.found.explored.used_up_ms;
+        let is_first = !self.has_run && !left.is_zero();
+        (!is_used_up && (room >= ROOM_MIN || is_first)).then_some(room.max(ROOM_MIN))
     }
 
     /// The time that is kept for shrinking the violations so far.
@@ -255,58 +293,13 @@ impl<'a> Search<'a> {
             && !ordeal_judge::suspected(&outcome.judgement).iter().all(is_known)
     }
 
-    /// Adds a decided run, and deletes it unless it is among the first or the smallest with its cause.
-    fn add_decided(&mut self, variants: Vec<Variant>, entry: &Entry, out: &Path) -> Result<()> {
-        let Found { violations, explored, .. } = &mut self.found;
-        let mut seen =
-            Vec::from_iter(variants.iter().map(|it| (it.symptom.anomaly.clone(), it.smallest.clone())));
-        seen.sort_by(|(a, _), (b, _)| a.cmp(b));
-        seen.dedup_by(|(a, _), (b, _)| a == b);
-        if !seen.is_empty() {
-            explored.failures.add(seen.iter().map(|(name, _)| name.clone()).collect(), entry.faults.clone());
-        }
-        let mut new = violations.add(seen, entry.after_s);
-        for variant in variants {
-            let name = variant.symptom.anomaly.clone();
-            let is_side_effect = variant.runs_with_line > 0 && variant.symptom.fatal_line.is_none();
-            if explored.variants.add(variant) && !is_side_effect && !new.contains(&name) {
-                new.push(name);
-            }
-        }
-        if !explored.variants.keeps(&entry.seed.to_string()) {
-            discard(out);
-        }
-        self.save()?;
-        for anomaly in &new {
-            self.executor.events.send(Event::SearchFound { after_s: entry.after_s, anomaly, run: out });
-        }
-        Ok(())
-    }
-
-    /// Adds a run without a verdict, and deletes it unless it is among the first with this reason.
-    fn add_undecided(&mut self, reason: String, undecided: Undecided, out: &Path) -> Result<()> {
-        let (run, why) = (self.dir.join(&undecided.run), undecided.headline.clone());
-        self.found.violations.undecided += 1;
-        let is_kept = self.found.explored.add_undecided(reason, undecided);
-        self.save()?;
-        match is_kept {
-            true => self.executor.events.send(Event::SearchUndecided {
-                after_s: self.budget.used_s(),
-                why: &why,
-                run: &run,
-            }),
-            false => discard(out),
-        }
-        Ok(())
-    }
-
     /// Adds a run that could not be carried out.
     fn add_not_run(&mut self, seed: u64, out: &Path) -> Result<()> {
         let why = why_not_run(out);
         let run = if out.exists() { seed.to_string() } else { format!("{seed}.log") };
         let headline = format!("run {seed} could not be carried out: {why}");
         let undecided = Undecided { runs: 1, run, headline, findings: Vec::new(), kept: Vec::new() };
-        self.add_undecided(NOT_RUN.to_owned(), undecided, out)?;
+        self.recorder().add_undecided(NOT_RUN.to_owned(), undecided, out)?;
         self.failures += 1;
         match self.failures < FAILURES_MAX {
             true => Ok(()),
@@ -337,27 +330,29 @@ impl Campaign for Search<'_> {
     type Id = (Proposal, Plan);
 
     fn next(&mut self) -> Result<Option<Job<Self::Id>>> {
-        let (proposal, plan) = match self.suspect.take() {
-            Some(suspect) => suspect,
-            None if self.budget.left() <= self.reserved().max(self.pause_at) => return Ok(None),
-            None => {
+        let (proposal, plan) = match (self.suspect.take(), self.room()) {
+            (Some(suspect), _) => suspect,
+            (None, None) => return Ok(None),
+            (None, Some(room)) => {
                 while self.request.shard.is_some_and(|shard| !shard.has(self.next_seed - self.request.seed)) {
                     self.next_seed += 1;
                 }
                 self.next_seed += 1;
                 // A target that cannot be planned any more has probably changed.
-                self.plans.next(self.next_seed - 1).or_else(|error| self.watch.check().and(Err(error)))?
+                self.plans
+                    .next(self.next_seed - 1, room)
+                    .or_else(|error| self.watch.check().and(Err(error)))?
             }
         };
         self.has_run = true;
         let job = Job::of_plan((proposal, plan.clone()), &plan, self.dir.join(plan.seed.to_string()))?;
-        // A run that ends at a known violation could not show another one.
-        let is_first = self.found.violations.found.is_empty();
-        Ok(Some(if is_first { job.stop_at(&[] as &[&str], SkipFinalReads::AfterViolation) } else { job }))
+        // What follows a violation says little, also if that is known: the explorer steers away from it instead.
+        Ok(Some(job.stop_at(&[] as &[&str], SkipFinalReads::AfterViolation)))
     }
 
     fn ended(&mut self, (proposal, plan): Self::Id, run: Ended<'_>) -> Result<()> {
-        let Ended { out, outcome, interrupted, .. } = run;
+        let Ended { out, outcome, interrupted, took } = run;
+        self.has_result = true;
         // The run may have tested either of two systems. Its directory stays, but does not count.
         self.watch.check()?;
         self.is_repeating &= plan.speed() > 1;
@@ -377,8 +372,13 @@ impl Campaign for Search<'_> {
         let _ = std::fs::remove_file(log(out));
         let judgement = &outcome.judgement;
         let after_s = self.budget.used_s();
-        let observed = Observed::read(out);
-        let variants = failing::variants(&outcome, out, &plan, &observed, after_s);
+        let mut observed = Observed::read(out);
+        let detections = outcome.detections(out);
+        match outcome.anomalies.is_empty() {
+            true => observed.add_duration(took * plan.speed()),
+            false => observed.add_failure(detections.values().map(|seen| seen.time_ns).min()),
+        }
+        let variants = failing::variants(&outcome, &detections, &plan, &observed, after_s);
         let is_independent = proposal.tactic == Tactic::Random;
         let entry = Entry {
             seed: plan.seed,
@@ -388,41 +388,34 @@ impl Campaign for Search<'_> {
             anomalies: entry::anomalies(judgement),
             faults: observed.faults,
             settings: proposal.options.clone().into_iter().chain(proposal.promise.clone()).collect(),
-            lesson: proposal.lesson(observed.events),
+            lesson: self.plans.explorer.learn(proposal, &observed.shown),
         };
-        self.plans.explorer.observe(&entry.lesson);
-        let explored = &mut self.found.explored;
-        for what in left_out(judgement).into_iter().filter(|what| explored.left_out.insert(what.clone())) {
-            self.executor.events.send(Event::LeftOut(&what));
-        }
-        explored.add_assertions(ordeal_judge::assertion_coverage(judgement));
-        entry.faults.iter().for_each(|kind| *explored.kinds.entry(kind.clone()).or_default() += 1);
         let is_decided = entry.verdict == Verdict::Valid || !outcome.anomalies.is_empty();
-        for kind in plan.all_fault_kinds() {
-            let is_named = self.plans.named.contains(&kind);
-            explored.add_attempts(
-                kind,
-                Attempts { is_named, decided: is_decided.into(), undecided: (!is_decided).into() },
-            );
-        }
+        let dropped = self.plans.explorer.dropped();
+        let mut recorder = self.recorder();
+        recorder.add_tested(&plan, judgement, &entry, is_decided);
+        recorder.add_dropped(dropped);
         if is_decided {
-            explored.independent_runs += u32::from(is_independent);
-            self.add_decided(variants, &entry, out)?;
+            recorder.found.explored.independent_runs += u32::from(is_independent);
+            recorder.add_decided(variants, &entry, out)?;
         } else {
             let (reason, undecided) = failing::undecided(judgement, plan.seed.to_string());
-            self.add_undecided(reason, undecided, out)?;
+            recorder.add_undecided(reason, undecided, out)?;
         }
         // After the results, so that they lack nothing that the journal has.
         self.journal.append(&entry)
     }
 
-    /// The last runs must not use up the time for shrinking. Otherwise they are finished, because one that takes long may
-    /// show a node that does not recover.
-    fn is_wanted(&self, _: &Self::Id) -> bool {
-        let is_wanted = self.budget.left() > SHRINK_TIME_MIN || self.reserved().is_zero();
-        if is_wanted && self.budget.left().is_zero() && !self.is_overtime.replace(true) {
+    /// The last runs must neither use up the time for shrinking, nor exceed the budget by much.
+    fn is_wanted(&self, (_, plan): &Self::Id) -> bool {
+        let is_overdue = self.budget.is_exceeded_by(OVERTIME);
+        if is_overdue && !self.has_result && !self.is_overtime.replace(true) {
             self.executor.events.send(Event::SearchOvertime { after_s: self.budget.used_s() });
         }
-        is_wanted
+        // It decides whether a violation is reported.
+        let is_repetition = self.is_repeating && plan.speed() == 1;
+        let is_late = is_overdue && self.has_result && !is_repetition;
+        self.has_cut_off.set(self.has_cut_off.get() || is_late);
+        !is_late && (self.budget.left() > SHRINK_TIME_MIN || self.reserved().is_zero())
     }
 }

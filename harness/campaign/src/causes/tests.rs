@@ -23,6 +23,7 @@ impl Search {
                 text.split_once(": ").map_or((*text, None), |(name, line)| (name, Some(line)));
             names.insert(anomaly.to_owned());
             let is_new = self.variants.add(Variant {
+                common_impacts: None,
                 symptom: Symptom { anomaly: anomaly.to_owned(), fatal_line: line.map(str::to_owned) },
                 impacts: Some(impacts.clone()),
                 faults: BTreeSet::new(),

@@ -1,6 +1,6 @@
 //! The events that runs have shown, and at which of them to strike next.
 //!
-//! A system is most fragile in the middle of a rare transition, and it usually logs one. So a search repeats the fault
+//! A system is most fragile in the middle of a rare transition, and it usually logs one. So a scenario repeats the fault
 //! that led to an event, and stops the node where the event occurs.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,17 +9,15 @@ use ordeal_core::{Rng, Trigger};
 use ordeal_nemesis::internal::Feature;
 use serde::{Deserialize, Serialize};
 
-use super::kinds::{FaultKind, draw, pick};
+use super::kinds::{FaultKind, label, pick};
 use crate::Shard;
 
 /// The length of a log template, in bytes. Shorter texts occur in too many lines.
 const TEMPLATE_BYTES: (usize, usize) = (8, 80);
 /// The most events that are remembered.
 const EVENTS_MAX: usize = 5_000;
-/// The most events at which one run strikes.
-const STRIKES: usize = 4;
-/// The probability that a run strikes at events without a known cause.
-const UNCAUSED: f64 = 0.25;
+/// An event with so many causes probably occurs by itself, from time to time.
+const CAUSES_MAX: usize = 3;
 
 /// Something that a node does, and at which a fault can be aimed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -51,14 +49,6 @@ pub type Cause = (String, Option<String>);
 /// An event, with its cause if there was one.
 pub type Sighting = (Event, Option<Cause>);
 
-/// A fault at an event.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Cell {
-    pub(super) event: Event,
-    pub(super) cause: Option<Cause>,
-    pub(super) fault: String,
-}
-
 /// The text that a line shares with others of its kind: its longest series of words without digits. Of a structured
 /// line, only the message counts.
 pub fn log_template(line: &str) -> Option<&str> {
@@ -80,10 +70,9 @@ pub fn log_template(line: &str) -> Option<&str> {
 
 #[derive(Debug, Default)]
 struct Known {
-    causes: BTreeSet<Option<Cause>>,
+    /// By their labels.
+    causes: BTreeSet<Option<String>>,
     strikes: u32,
-    /// The runs that struck at it and showed new events.
-    rewards: u32,
 }
 
 /// All events so far.
@@ -98,74 +87,55 @@ impl KnownEvents {
         KnownEvents { known: BTreeMap::new(), shard }
     }
 
-    pub(super) fn count(&mut self, strikes: &[Cell]) {
-        strikes.iter().for_each(|cell| self.known.entry(cell.event.clone()).or_default().strikes += 1);
+    pub(super) fn has(&self, event: &Event) -> bool {
+        self.known.contains_key(event)
     }
 
-    /// Takes the events of a run with these strikes.
-    pub(super) fn observe(&mut self, events: &BTreeSet<Sighting>, strikes: &[Cell]) {
-        let before = self.known.len();
+    /// Counts a step at this event, or takes that back if its run did not get to it.
+    pub(super) fn count(&mut self, event: &Event, change: i32) {
+        let strikes = &mut self.known.entry(event.clone()).or_default().strikes;
+        *strikes = strikes.saturating_add_signed(change);
+    }
+
+    /// Takes the events of a run.
+    pub(super) fn observe(&mut self, events: &BTreeSet<Sighting>) {
         for (event, cause) in events {
-            if self.known.len() < EVENTS_MAX || self.known.contains_key(event) {
-                self.known.entry(event.clone()).or_default().causes.insert(cause.clone());
+            if self.known.len() < EVENTS_MAX || self.has(event) {
+                let cause = cause.as_ref().map(|(fault, action)| label(fault, action.as_deref()).to_owned());
+                self.known.entry(event.clone()).or_default().causes.insert(cause);
             }
         }
-        let reward = u32::from(self.known.len() > before);
-        strikes.iter().for_each(|cell| self.known.entry(cell.event.clone()).or_default().rewards += reward);
     }
 
     pub(super) fn known_and_struck(&self) -> (usize, usize) {
         (self.known.len(), self.known.values().filter(|known| known.strikes > 0).count())
     }
 
-    /// Events with one cause are those of a particular transition; many faults lead to a restart or an election.
-    fn weight(&self, event: &Event) -> f64 {
-        let Known { causes, strikes, rewards } = &self.known[event];
+    /// From 0 to 1. Events with one cause are those of a particular transition; many faults lead to a restart or an
+    /// election.
+    fn weight(&self, event: &Event, Known { causes, strikes }: &Known) -> f64 {
         let is_ours =
             self.shard.is_none_or(|shard| shard.has(Rng::fork(0, &format!("{event:?}")).next_u64()));
-        let weight = f64::from(1 + rewards) / (f64::from(1 + strikes) * causes.len() as f64).powi(2);
+        let weight = (f64::from(1 + strikes) * causes.len().min(CAUSES_MAX) as f64).powi(-2);
         if is_ours { weight } else { weight / 100.0 }
     }
 
-    /// The kind of fault that a run needs as the cause of its events, and its strikes; none if nothing can be struck.
-    pub(super) fn choose(&self, kinds: &[FaultKind], rng: &mut Rng) -> (Option<FaultKind>, Vec<Cell>) {
-        let strikers: Vec<&FaultKind> = kinds.iter().filter(|kind| kind.halts_a_node()).collect();
-        let trap = kinds.iter().find(|kind| kind.is(Feature::TrapsCalls) && kind.is_free);
-        let can_strike = |event: &Event| event.trigger().map_or(trap.is_some(), |_| !strikers.is_empty());
-        let after = |fault: Option<&str>| -> Vec<(&Event, &Option<Cause>)> {
-            let all = self
-                .known
-                .iter()
-                .flat_map(|(event, known)| known.causes.iter().map(move |cause| (event, cause)));
-            all.filter(|(event, cause)| cause.as_ref().map(|cause| &*cause.0) == fault && can_strike(event))
-                .collect()
+    /// Draws an event with this cause at which a fault of this kind can strike, with its weight.
+    pub(super) fn choose(
+        &self,
+        cause: Option<&str>,
+        kind: &FaultKind,
+        rng: &mut Rng,
+    ) -> Option<(Event, f64)> {
+        let can_strike = |event: &Event| match event {
+            Event::File(..) => kind.is(Feature::TrapsCalls) && kind.is_free,
+            _ => kind.halts_a_node(),
         };
-        let causes: Vec<&FaultKind> =
-            kinds.iter().filter(|kind| !after(Some(&kind.name)).is_empty()).collect();
-        let Some(any) = draw(&kinds.iter().collect::<Vec<_>>(), 1, rng, |_| 0).pop() else {
-            return (None, Vec::new());
-        };
-        // A cause is as promising as the best of its events.
-        let best = |kind: &FaultKind| {
-            after(Some(&kind.name)).iter().map(|(event, _)| self.weight(event)).fold(0.0, f64::max)
-        };
-        let cause = pick(&causes, rng, |kind| kind.weight(&causes) * best(kind));
-        let cause = cause.filter(|_| after(None).is_empty() || !rng.chance(UNCAUSED));
-        let (mut left, mut cells) = (after(cause.map(|kind| &*kind.name)), Vec::new());
-        while cells.len() < STRIKES {
-            let Some(&(event, cause)) = pick(&left, rng, |(event, _)| self.weight(event)) else { break };
-            left.retain(|(other, _)| *other != event);
-            let striker = match event.trigger() {
-                Some(_) => draw(&strikers, 1, rng, |_| 0).pop(),
-                None => trap.cloned(),
-            };
-            cells.extend(striker.map(|kind| Cell {
-                event: event.clone(),
-                cause: cause.clone(),
-                fault: kind.name,
-            }));
-        }
-        ((!cells.is_empty()).then(|| cause.map_or(any, |kind| (*kind).clone())), cells)
+        let has_cause = |known: &Known| known.causes.iter().any(|known| known.as_deref() == cause);
+        let possible = self.known.iter().filter(|(event, known)| can_strike(event) && has_cause(known));
+        let possible: Vec<(&Event, f64)> =
+            possible.map(|(event, known)| (event, self.weight(event, known))).collect();
+        pick(&possible, rng, |(_, weight)| *weight).map(|&(event, weight)| (event.clone(), weight))
     }
 }
 

@@ -40,7 +40,15 @@ pub struct FaultKind {
     pub is_usual: bool,
     /// Whether it matters little in this system.
     pub is_minor: bool,
+    /// If it runs an operator's action, which one.
+    #[doc(hidden)]
+    pub action: Option<String>,
     spec: Spec,
+}
+
+/// The name of a kind in scenarios and results. Each action is a kind of its own.
+pub(super) fn label<'a>(fault: &'a str, action: Option<&'a str>) -> &'a str {
+    action.unwrap_or(fault)
 }
 
 impl FaultKind {
@@ -56,6 +64,7 @@ impl FaultKind {
             can_overlap: false,
             is_usual: false,
             is_minor: false,
+            action: None,
             spec: registry.spec(name),
         }
     }
@@ -63,6 +72,14 @@ impl FaultKind {
     /// Whether it has this effect.
     pub fn has(&self, effect: Effect) -> bool {
         self.spec.has(effect)
+    }
+
+    pub(super) fn label(&self) -> &str {
+        label(&self.name, self.action.as_deref())
+    }
+
+    pub(super) fn targets(&self) -> Targets {
+        self.spec.targets
     }
 
     pub(super) fn is(&self, feature: Feature) -> bool {
@@ -88,6 +105,45 @@ impl FaultKind {
     pub(super) fn takes_a_node_away(&self) -> bool {
         self.halts_a_node()
             || self.is_free && (self.spec.targets == Targets::Sides || self.is(Feature::DelaysCalls))
+    }
+
+    /// Whether a scenario may choose its nodes.
+    pub(super) fn can_be_aimed(&self) -> bool {
+        self.is_free && self.spec.targets != Targets::Own && !self.has(Effect::DataDamaged)
+    }
+
+    /// Whether it is in force for as long as it lasts. Others do their work, and then only wait for their healing.
+    pub(super) fn has_free_duration(&self) -> bool {
+        let does_its_work =
+            [Effect::Restarted, Effect::Operated, Effect::DataDamaged].into_iter().any(|it| self.has(it));
+        !does_its_work && !self.is(Feature::TrapsCalls) && !self.is(Feature::Instant)
+    }
+
+    /// Whether it takes effect even if it lasts only a moment.
+    pub(super) fn can_be_brief(&self) -> bool {
+        self.is(Feature::Crash)
+            || self.is(Feature::FailsOver)
+            || self.is(Feature::TrapsCalls)
+            || self.has(Effect::Operated)
+    }
+
+    /// Whether its nodes may be of no use for writes.
+    pub(super) fn may_stop_writes(&self) -> bool {
+        let effects = [Effect::Stopped, Effect::Suspended, Effect::LinkCut, Effect::Starved];
+        effects.into_iter().any(|effect| self.has(effect)) || self.is(Feature::DelaysCalls)
+    }
+
+    /// Whether it cannot begin on a node, or would have no effect there, while the `first` is active on it.
+    pub(super) fn needs_other_nodes_than(&self, first: &FaultKind) -> bool {
+        let locks = |kind: &FaultKind| matches!(kind.spec.targets, Targets::Nodes | Targets::Own);
+        locks(self) && locks(first) && (!first.can_overlap || self.clashes_with(first))
+    }
+
+    /// Whether it is tried before all others: an action, or a fault that stops, suspends or isolates a node.
+    pub(super) fn is_basic(&self) -> bool {
+        let effects = [Effect::Operated, Effect::Stopped, Effect::Suspended, Effect::DataDamaged];
+        !self.is_minor
+            && (effects.into_iter().any(|effect| self.has(effect)) || self.spec.targets == Targets::Sides)
     }
 
     /// Whether a system can work under it for a whole run.
@@ -118,41 +174,24 @@ impl FaultKind {
     }
 }
 
-/// Draws up to `count` different kinds; those with fewer `tries` more often.
+/// Draws up to `count` different kinds, by their weight among `all` and this factor.
 pub(super) fn draw(
     kinds: &[&FaultKind],
+    all: &[&FaultKind],
     count: usize,
     rng: &mut Rng,
-    tries: impl Fn(&FaultKind) -> u32,
+    factor: impl Fn(&FaultKind) -> f64,
 ) -> Vec<FaultKind> {
-    let mut drawn: Vec<FaultKind> = Vec::new();
-    for _ in 0..count {
-        let left: Vec<&FaultKind> = kinds.iter().copied().filter(|kind| !drawn.contains(kind)).collect();
-        let weight = |kind: &&FaultKind| kind.weight(kinds) / f64::from(1 + tries(kind)).sqrt();
-        drawn.extend(pick(&left, rng, weight).map(|kind| (*kind).clone()));
+    let mut left: Vec<(&FaultKind, f64)> =
+        kinds.iter().map(|kind| (*kind, kind.weight(all) * factor(kind))).collect();
+    let mut drawn = Vec::new();
+    while drawn.len() < count
+        && let Some(&(kind, _)) = pick(&left, rng, |(_, weight)| *weight)
+    {
+        left.retain(|(other, _)| *other != kind);
+        drawn.push(kind.clone());
     }
     drawn
-}
-
-/// Draws one kind, so that their effects take turns.
-pub(super) fn draw_evenly(
-    kinds: &[&FaultKind],
-    rng: &mut Rng,
-    tries: impl Fn(&FaultKind) -> u32,
-) -> Vec<FaultKind> {
-    let of_class = |kind: &FaultKind| -> u32 {
-        kinds.iter().filter(|other| other.class() == kind.class()).map(|other| tries(other)).sum()
-    };
-    draw(&least_tried(kinds, of_class), 1, rng, tries)
-}
-
-/// The kinds with the fewest `tries`.
-pub(super) fn least_tried<'a>(
-    kinds: &[&'a FaultKind],
-    tries: impl Fn(&FaultKind) -> u32,
-) -> Vec<&'a FaultKind> {
-    let least = kinds.iter().map(|kind| tries(kind)).min();
-    kinds.iter().copied().filter(|kind| Some(tries(kind)) == least).collect()
 }
 
 /// Draws one of the items, in proportion to its weight.

@@ -5,8 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_nemesis::internal::Registry;
 use serde::{Deserialize, Serialize};
 
-use super::events::{Cell, Sighting};
+use super::coverage::Played;
+use super::events::Sighting;
 use super::kinds::FaultKind;
+use super::layout::Pace;
+use super::scenario::Step;
 
 /// How a run arranges its faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -15,20 +18,22 @@ use super::kinds::FaultKind;
 pub enum Tactic {
     /// At random, in quick succession.
     Random,
-    /// At random, with crashes and pauses at events that earlier runs have shown.
+    /// Only in stored searches: crashes and pauses at events.
     Strike,
-    /// One or two kinds, briefly and again and again.
+    /// Only in stored searches: brief faults, again and again.
     Storm,
-    /// Pairs of faults on one node.
+    /// Only in stored searches: pairs of faults on one node.
     SameNode,
-    /// One node is away for very many writes, and the others must carry on.
+    /// One scenario, in which a node is away for so long that the others must have taken over.
     Absence,
-    /// A node misses some writes, and the primary is taken away when it returns.
+    /// Only in stored searches: the primary is taken away when a node returns.
     Rejoin,
     /// Members or versions change, under one other kind of fault.
     Change,
     /// No faults, and the highest rate.
     Calm,
+    /// One scenario after another, while the system stays healthy.
+    Scenarios,
 }
 
 /// The next run. Its caller plans it as usual with these kinds and settings, and passes the plan to [`Proposal::apply`].
@@ -48,10 +53,13 @@ pub struct Proposal {
     pub(super) registry: Registry,
     pub(super) kinds: Vec<FaultKind>,
     pub(super) background: Option<FaultKind>,
-    pub(super) strikes: Vec<Cell>,
+    pub(super) scenarios: Vec<Vec<Step>>,
+    pub(super) pace: Pace,
+    /// The kinds and actions that have no effect on the system.
+    pub(super) dropped: BTreeSet<String>,
     pub(super) is_fixed: bool,
-    pub(super) has_primary: bool,
-    pub(super) failover_ms: Option<u64>,
+    /// Whether its disks, if it has any, lose whatever POSIX allows.
+    pub(super) is_strict: bool,
     /// The value of each free setting, as `name=value`.
     pub(super) settings: Vec<String>,
 }
@@ -63,24 +71,69 @@ pub struct Lesson {
     pub(super) kinds: Vec<String>,
     #[serde(default)]
     pub(super) settings: Vec<String>,
-    pub(super) strikes: Vec<Cell>,
     pub(super) events: BTreeSet<Sighting>,
+    #[serde(default)]
+    pub(super) scenarios: Vec<Played>,
+    /// If it has failed: the kinds and settings that may have made it fail.
+    #[serde(default)]
+    pub(super) suspects: BTreeSet<String>,
+    /// How long its failovers took; `None` for one that did not come.
+    #[serde(default)]
+    pub(super) failovers_ms: Vec<Option<u64>>,
+    /// Its time besides the load, if it reached its end.
+    #[serde(default)]
+    pub(super) overhead_ms: Option<u64>,
+}
+
+/// What a run has shown.
+#[derive(Debug, Default)]
+pub struct Shown {
+    /// Each with the scenario during which it first occurred.
+    pub events: BTreeMap<Sighting, Option<u32>>,
+    /// The steps that it got to, by scenario and position.
+    pub steps: BTreeMap<(u32, u32), StepShown>,
+    /// Whether it has a violation.
+    pub has_failed: bool,
+    /// The scenario during which that was complete; `None` if it took the final reads.
+    pub failed_in: Option<u32>,
+    /// Its time besides the load, if it reached its end.
+    pub overhead_ms: Option<u64>,
+}
+
+/// What became of a step.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StepShown {
+    /// Whether it took effect.
+    pub has_effect: bool,
+    /// How long it lasted.
+    pub lasted_ms: u64,
+    /// Whether it has waited in vain for the condition of its end.
+    pub has_waited_in_vain: bool,
 }
 
 impl Proposal {
     /// The names of its kinds of fault.
     pub fn kinds(&self) -> Vec<String> {
-        self.kinds.iter().chain(&self.background).map(|kind| kind.name.clone()).collect()
+        let mut names: Vec<String> = Vec::new();
+        for kind in self.kinds.iter().chain(&self.background) {
+            names.extend((!names.contains(&kind.name)).then(|| kind.name.clone()));
+        }
+        names
     }
 
-    /// The lesson of its run, which showed these events.
+    /// The lesson of its run, which showed these events, and in which every step took effect.
     pub fn lesson(self, events: BTreeSet<Sighting>) -> Lesson {
+        let played =
+            |steps: Vec<Step>| Played { effects: vec![Some(true); steps.len()], steps, new_events: 0 };
         Lesson {
             tactic: self.tactic,
-            kinds: self.kinds(),
+            kinds: self.kinds.iter().chain(&self.background).map(|kind| kind.label().to_owned()).collect(),
             settings: self.settings,
-            strikes: self.strikes,
             events,
+            scenarios: self.scenarios.into_iter().map(played).collect(),
+            suspects: BTreeSet::new(),
+            failovers_ms: Vec::new(),
+            overhead_ms: None,
         }
     }
 }

@@ -1,26 +1,35 @@
-use ordeal_core::{Condition, FaultStep, Trigger};
+use ordeal_core::internal::ScenarioMark;
+use ordeal_core::{FaultStep, Trigger};
 use serde_json::json;
 
+use super::proposal::StepShown;
 use super::*;
 
-const KINDS: [&str; 10] = [
+/// `failover` is an action that never works.
+const KINDS: [&str; 13] = [
     "kill",
     "pause",
     "partition",
-    "action",
+    "compact",
+    "failover",
     "slow-disk",
     "clock-step",
+    "loss",
+    "reorder",
     "bit-rot",
     "crash-point",
     "join",
     "leave",
 ];
+const BASIC: [&str; 7] = ["kill", "pause", "partition", "compact", "failover", "bit-rot", "crash-point"];
+const FAILOVER_MS: u64 = 7_000;
 
 fn step(fault: &str, at_ms: u64) -> FaultStep {
     let args = match fault {
-        "partition" => json!({ "shape": "primary" }),
+        "partition" => json!({ "shape": "halves", "left": [0] }),
         "action" => json!({ "nodes": [0], "action": "backup" }),
         "slow-disk" => json!({ "nodes": [0], "calls": ["write"], "delay_us": 1_000 }),
+        "loss" | "reorder" => json!({ "links": "all", "share": 0.1 }),
         "crash-point" => {
             json!({ "nodes": [0], "call": "fsync", "nth": 3, "power": false, "torn": 0, "seed": 1 })
         }
@@ -29,156 +38,256 @@ fn step(fault: &str, at_ms: u64) -> FaultStep {
     FaultStep { at_ms, for_ms: 1_000, fault: fault.to_owned(), args, trigger: None }
 }
 
-fn explorer(is_free: bool) -> Explorer {
-    let kind = |name| {
-        let mut kind = FaultKind::of(&step(name, 0));
+fn explorer_of(is_free: bool, nodes: usize) -> Explorer {
+    let kind = |label: &str| {
+        let action = ["compact", "failover"].contains(&label).then(|| label.to_owned());
+        let mut kind = FaultKind::of(&step(if action.is_some() { "action" } else { label }, 0));
         kind.is_free = is_free;
-        kind.can_overlap = ["partition", "action", "slow-disk", "clock-step"].contains(&name);
+        kind.can_overlap = ordeal_nemesis::class(&kind.name) != ordeal_nemesis::class("kill");
+        kind.action = action;
         kind
     };
     let options = [("snapshots".to_owned(), vec!["early".to_owned()])].into();
     let (kinds, failover_ms) = (KINDS.map(kind).into(), Some(40_000));
-    Explorer::new(
-        Space { kinds, nodes: 3, options, has_primary: true, failover_ms, ..Space::default() },
-        None,
-    )
+    Explorer::new(Space { kinds, nodes, options, has_primary: true, failover_ms, ..Space::default() }, None)
+}
+
+fn explorer() -> Explorer {
+    explorer_of(true, 3)
 }
 
 /// The plan of a proposal, from drawn faults that follow one another.
-fn plan(proposal: &Proposal) -> Plan {
+fn plan(proposal: &Proposal, nodes: usize) -> Plan {
     let (kinds, times) = (proposal.kinds(), (0..proposal.drawn_ms - 2_000).step_by(2_000));
     let faults = kinds.iter().cycle().zip(times).map(|(kind, at_ms)| step(kind, at_ms)).collect();
     let drawn =
-        Plan { faults, duration_ms: proposal.drawn_ms, nodes: 3, ..Plan::nothing("register", "simulated") };
+        Plan { faults, duration_ms: proposal.drawn_ms, nodes, ..Plan::nothing("register", "simulated") };
     proposal.apply(Plan { fault_kinds: kinds, ..drawn }, |_| true)
 }
 
-/// What a system shows whose compaction logs one line, and whose restarts log many.
-fn events(plan: &Plan) -> BTreeSet<Sighting> {
-    let mut events = BTreeSet::from([(Event::File("rename".to_owned(), "*.tmp".to_owned()), None)]);
-    for step in &plan.faults {
-        let mut log =
-            |text: String, action| events.insert((Event::Log(text), Some((step.fault.clone(), action))));
-        if Registry::BUILT_IN.effects(step).has(Effect::Stopped) {
-            (0..100).for_each(|line| _ = log(format!("start {line}"), None));
-        } else if step.fault == "action" {
-            log("compacting".to_owned(), Some("compact".to_owned()));
-        }
-    }
-    events
+fn label(step: &FaultStep) -> &str {
+    step.args["action"].as_str().unwrap_or(&step.fault)
 }
 
-fn search(explorer: &mut Explorer, runs: u64) -> Vec<(Proposal, Plan, Lesson)> {
+/// What a system shows whose compaction logs one line and renames a file, and whose restarts log many. It fails at a
+/// fault of the kind `fatal`.
+fn shown(plan: &Plan, fatal: &str) -> Shown {
+    let mut shown = Shown::default();
+    for step in &plan.faults {
+        let mark = ScenarioMark::of(&step.args);
+        let cause = (step.fault.clone(), step.args["action"].as_str().map(str::to_owned));
+        let events = match label(step) {
+            "compact" => {
+                vec![Event::Log("compacting".to_owned()), Event::File("rename".into(), "*.tmp".into())]
+            }
+            "kill" => (0..100).map(|line| Event::Log(format!("start {line}"))).collect(),
+            _ => Vec::new(),
+        };
+        for event in events {
+            shown.events.entry((event, Some(cause.clone()))).or_insert(mark.as_ref().map(|mark| mark.number));
+        }
+        let of_step = StepShown {
+            has_effect: label(step) != "failover",
+            lasted_ms: FAILOVER_MS,
+            ..StepShown::default()
+        };
+        shown.steps.extend(mark.as_ref().map(|mark| ((mark.number, mark.step), of_step)));
+        if label(step) == fatal {
+            return Shown { has_failed: true, failed_in: mark.map(|mark| mark.number), ..shown };
+        }
+    }
+    shown
+}
+
+struct Run {
+    proposal: Proposal,
+    plan: Plan,
+    lesson: Lesson,
+}
+
+fn search_failing(explorer: &mut Explorer, runs: u64, fatal: &str) -> Vec<Run> {
     let run = |seed| {
         let proposal = explorer.propose(seed);
-        let plan = plan(&proposal);
-        let lesson = proposal.clone().lesson(events(&plan));
-        explorer.observe(&lesson);
-        (proposal, plan, lesson)
+        let plan = plan(&proposal, explorer.space.nodes);
+        Run { lesson: explorer.learn(proposal.clone(), &shown(&plan, fatal)), proposal, plan }
     };
     (1..=runs).map(run).collect()
 }
 
+fn search(explorer: &mut Explorer, runs: u64) -> Vec<Run> {
+    search_failing(explorer, runs, "")
+}
+
+fn steps(runs: &[Run]) -> impl Iterator<Item = &FaultStep> {
+    runs.iter().flat_map(|run| &run.plan.faults)
+}
+
 #[test]
-fn a_search_tries_every_tactic_kind_and_setting_in_plans_that_are_possible() {
-    let runs = search(&mut explorer(true), 200);
-    let tactics: BTreeSet<Tactic> = runs.iter().map(|run| run.0.tactic).collect();
-    let kinds: BTreeSet<&String> = runs.iter().flat_map(|run| &run.1.fault_kinds).collect();
-    let options: BTreeSet<usize> = runs.iter().map(|run| run.0.options.len()).collect();
-    assert_eq!((tactics.len(), kinds.len(), options.len()), (8, KINDS.len(), 2));
-    for (_, plan, _) in &runs {
-        let has = |kind: &str| plan.faults.iter().any(|step| step.fault == kind);
-        assert!(plan.faults.iter().all(|step| step.at_ms + step.for_ms <= plan.duration_ms), "{plan:?}");
-        assert!(
-            plan.faults.is_sorted_by_key(|step| step.at_ms) && !(has("leave") && has("bit-rot")),
-            "{plan:?}"
-        );
-        let damaged = plan.faults.iter().filter(|step| step.fault == "bit-rot");
-        assert!(
-            damaged.map(|step| step.args["nodes"].to_string()).collect::<BTreeSet<_>>().len() <= 1,
-            "{plan:?}"
-        );
+fn every_plan_is_possible_and_damages_only_one_node() {
+    for nodes in [3, 5] {
+        for Run { plan, .. } in search(&mut explorer_of(true, nodes), 300) {
+            let has = |kind: &str| plan.faults.iter().any(|step| step.fault == kind);
+            assert!(
+                plan.faults.iter().all(|step| step.for_ms > 0 && step.end_ms() <= plan.duration_ms),
+                "{plan:?}"
+            );
+            assert!(
+                plan.faults.is_sorted_by_key(|step| step.at_ms) && !(has("leave") && has("bit-rot")),
+                "{plan:?}"
+            );
+            assert_eq!(ordeal_nemesis::once_at_a_time(&plan.faults), Ok(()), "{}", plan.to_json());
+            assert!(plan.faults.iter().all(|step| step.check_conditions(true).is_ok()), "{plan:?}");
+            let damage = Vec::from_iter(plan.faults.iter().filter(|step| step.fault == "bit-rot"));
+            assert!(damage.iter().all(|step| step.args["nodes"] == damage[0].args["nodes"]), "{plan:?}");
+            // A name would let the run choose other nodes.
+            let mut marks = damage.iter().filter_map(|step| ScenarioMark::of(&step.args));
+            assert!(marks.all(|mark| mark.name.is_none() && mark.besides.is_empty()), "{plan:?}");
+        }
     }
 }
 
 #[test]
-fn an_absence_outlasts_the_promised_failover_and_its_kinds_take_turns() {
-    let runs = search(&mut explorer(true), 79);
-    let absences: Vec<&Plan> =
-        runs.iter().filter(|run| run.0.tactic == Tactic::Absence).map(|run| &run.1).collect();
-    let kinds: BTreeSet<&str> = absences[..4].iter().map(|plan| &*plan.faults[0].fault).collect();
-    assert_eq!(kinds, ["kill", "partition", "pause", "slow-disk"].into());
-    for plan in absences {
-        let [step] = &plan.faults[..] else { panic!("the others are not healthy: {plan:?}") };
-        let limit_ms = (step.fault != "slow-disk").then_some(40_000);
-        assert!(plan.max_outage_ms == limit_ms && step.for_ms > limit_ms.unwrap_or(0), "{plan:?}");
-    }
-    assert!(runs.iter().all(|run| run.0.tactic == Tactic::Absence || run.1.max_outage_ms.is_none()));
-}
-
-#[test]
-fn the_primary_is_taken_away_when_a_node_rejoins() {
-    let runs = search(&mut explorer(true), 79);
-    let plans: Vec<&Plan> =
-        runs.iter().filter(|run| run.0.tactic == Tactic::Rejoin).map(|run| &run.1).collect();
-    assert!(plans.len() >= 7);
-    for plan in plans {
-        let until = |condition| plan.faults.iter().filter(move |step| step.until() == Some(condition));
-        let returns: Vec<u64> = until(Condition::Writes).map(FaultStep::end_ms).collect();
-        let failovers: Vec<u64> = until(Condition::NewPrimary).map(|step| step.at_ms).collect();
-        assert!(returns.len() > 1 && returns == failovers, "{plan:?}");
-        assert!(until(Condition::NewPrimary).all(|step| step.args.to_string().contains(r#":"primary""#)));
-    }
-}
-
-#[test]
-fn changes_of_members_get_their_turn_early() {
-    let runs = search(&mut explorer(true), 20);
-    assert!(
-        runs.iter().any(|run| run.0.tactic == Tactic::Change && run.0.kinds().contains(&"leave".to_owned()))
-    );
-}
-
-#[test]
-fn a_rare_event_is_struck_soon_and_its_cause_is_repeated() {
-    let runs = search(&mut explorer(true), 60);
-    let trigger = Some(Trigger::Logged { text: "compacting".to_owned(), node: None });
-    let is_struck = |plan: &Plan| {
-        let has_cause =
-            |at_ms| plan.faults.iter().any(|step| step.at_ms == at_ms && step.args["action"] == "compact");
-        plan.faults.iter().any(|step| step.trigger == trigger && has_cause(step.at_ms))
+fn a_search_draws_every_tactic_setting_node_time_and_end() {
+    let runs = search(&mut explorer(), 60);
+    let tactics: BTreeSet<Tactic> = runs.iter().map(|run| run.proposal.tactic).collect();
+    let options: BTreeSet<usize> = runs.iter().map(|run| run.proposal.options.len()).collect();
+    assert_eq!((tactics.len(), options.len()), (5, 2));
+    let scenarios = Vec::from_iter(runs.iter().flat_map(|run| &run.proposal.scenarios));
+    let variants = |part: fn(&Step) -> serde_json::Value| {
+        let name =
+            |it: serde_json::Value| it.as_object().map_or(it.to_string(), |it| it.keys().cloned().collect());
+        BTreeSet::from_iter(scenarios.iter().copied().flatten().map(part).map(name)).len()
     };
-    assert!(runs.iter().any(|run| is_struck(&run.1)));
-    assert!(runs.iter().flat_map(|run| &run.1.faults).any(|step| step.args["path"] == "*.tmp"));
+    assert_eq!(
+        [variants(|it| json!(it.on)), variants(|it| json!(it.when)), variants(|it| json!(it.until))],
+        [10, 5, 6]
+    );
+    assert_eq!(BTreeSet::from_iter(scenarios.iter().map(|steps| steps.len())), (1..=5).collect());
+    let silent = steps(&runs).filter(|step| step.fault == "kill").map(|step| step.args["silent"] == true);
+    assert_eq!(BTreeSet::from_iter(silent), [false, true].into());
 }
 
 #[test]
-fn faults_with_arguments_of_the_user_get_no_triggers() {
-    for (_, plan, _) in search(&mut explorer(false), 100) {
+fn actions_crashes_and_pauses_come_first_and_each_by_itself() {
+    let runs = search(&mut explorer(), 30);
+    let mut seen = BTreeSet::new();
+    for steps in runs.iter().flat_map(|run| &run.proposal.scenarios) {
+        for Step { fault, .. } in steps {
+            assert!(
+                BASIC.contains(&&**fault) || BASIC.iter().all(|kind| seen.contains(kind)),
+                "{fault} after {seen:?}"
+            );
+            assert!(!seen.insert(&**fault) || steps.len() == 1, "{steps:?}");
+        }
+    }
+    assert_eq!(seen.len(), KINDS.len() - 2);
+}
+
+#[test]
+fn pairs_get_covered_and_a_kind_without_effect_is_dropped() {
+    let mut explorer = explorer();
+    let runs = search(&mut explorer, 120);
+    let Covered { kinds, steps: single, pairs, chains, .. } = explorer.covered();
+    assert_eq!((kinds, single.len(), explorer.dropped()), (11, 10, ["failover".to_owned()].into()));
+    let basic = || BASIC.into_iter().filter(|kind| *kind != "failover");
+    assert!(
+        basic().all(|first| basic().all(|second| pairs[first].contains(second))) && chains > 100,
+        "{pairs:?}"
+    );
+    assert!(steps(&runs[10..]).all(|step| label(step) != "failover"));
+}
+
+#[test]
+fn an_absence_outlasts_the_promised_failover_and_other_steps_the_observed_one() {
+    let runs = search(&mut explorer(), 80);
+    let (absences, others): (Vec<&Run>, Vec<&Run>) =
+        runs.iter().partition(|run| run.proposal.tactic == Tactic::Absence);
+    assert!(absences.len() >= 3 && others.iter().all(|run| run.plan.max_outage_ms.is_none()));
+    for Run { plan, .. } in absences {
+        let [step] = &plan.faults[..] else { panic!("the others are not healthy: {plan:?}") };
         assert!(
-            plan.faults.iter().all(|step| step.trigger.is_none() && step.args["shape"] != "one"),
+            plan.max_outage_ms == Some(40_000) && step.for_ms > 40_000 && step.fault != "slow-disk",
             "{plan:?}"
+        );
+    }
+    let is_beyond = |(run, step): &(&Run, &FaultStep)| {
+        let mark = ScenarioMark::of(&step.args);
+        let planned = mark.map(|it| &run.proposal.scenarios[it.number as usize - 1][it.step as usize - 1]);
+        planned.is_some_and(|step| step.until == Until::BeyondFailover)
+    };
+    let all = runs[5..].iter().flat_map(|run| run.plan.faults.iter().map(move |step| (run, step)));
+    assert!(all.filter(is_beyond).map(|(_, step)| step.for_ms).min() > Some(FAILOVER_MS));
+}
+
+#[test]
+fn a_rare_event_is_struck_soon_and_its_cause_follows_the_armed_step() {
+    let runs = search(&mut explorer(), 20);
+    let trigger = Some(Trigger::Logged { text: "compacting".to_owned(), node: None });
+    let is_armed: [&dyn Fn(&FaultStep) -> bool; 2] =
+        [&|it| it.trigger == trigger, &|it| it.args["path"] == "*.tmp"];
+    for is_armed in is_armed {
+        let mut pairs = runs.iter().flat_map(|run| run.plan.faults.windows(2));
+        assert!(pairs.any(|pair| is_armed(&pair[0])
+            && label(&pair[1]) == "compact"
+            && pair[1].at_ms < pair[0].end_ms()));
+    }
+}
+
+#[test]
+fn a_scenario_that_has_led_to_new_events_is_extended() {
+    let runs = search(&mut explorer(), 20);
+    let all = || runs.iter().flat_map(|run| &run.lesson.scenarios);
+    let novel = Vec::from_iter(all().filter(|played| played.new_events > 0).map(|played| &played.steps));
+    assert_eq!(novel.len(), 2);
+    for steps in novel {
+        assert!(
+            all().any(|later| later.steps.len() == steps.len() + 1 && later.steps.starts_with(steps)),
+            "{steps:?}"
         );
     }
 }
 
 #[test]
-fn the_lessons_continue_a_search_but_do_not_change_its_independent_runs() {
-    let (mut first, mut resumed, mut fresh) = (explorer(true), explorer(true), explorer(true));
-    for (.., lesson) in search(&mut first, 50) {
+fn a_search_steers_away_from_a_known_failure() {
+    let with_pause = |fatal| {
+        let runs = search_failing(&mut explorer(), 200, fatal);
+        runs[20..].iter().filter(|run| run.proposal.kinds().contains(&"pause".to_owned())).count()
+    };
+    let (usual, steered) = (with_pause(""), with_pause("pause"));
+    assert!(steered > 0 && 3 * steered < usual, "{steered} of {usual}");
+}
+
+#[test]
+fn faults_with_arguments_of_the_user_keep_their_nodes() {
+    for step in steps(&search(&mut explorer_of(false, 3), 100)) {
+        let mark = ScenarioMark::of(&step.args).unwrap_or_default();
+        assert!(step.trigger.is_none() && step.args["shape"] != "one" && mark.name.is_none(), "{step:?}");
+        assert!(mark.besides.is_empty() && !step.args["nodes"].is_string(), "{step:?}");
+    }
+}
+
+#[test]
+fn nothing_waits_for_the_others_of_a_single_node() {
+    assert!(steps(&search(&mut explorer_of(true, 1), 60)).all(|step| step.until().is_none()));
+}
+
+#[test]
+fn the_lessons_continue_a_search() {
+    let (mut first, mut resumed) = (explorer(), explorer());
+    for Run { lesson, .. } in search_failing(&mut first, 50, "clock-step") {
         resumed.recall(&serde_json::from_value(json!(lesson)).unwrap());
     }
     for seed in 51..75 {
-        let (proposal, unaware) = (first.propose(seed), fresh.propose(seed));
-        assert_eq!(plan(&proposal), plan(&resumed.propose(seed)));
-        assert_eq!(proposal.tactic == Tactic::Random, unaware.tactic == Tactic::Random);
-        assert!(proposal.tactic != Tactic::Random || plan(&proposal) == plan(&unaware));
+        assert_eq!(plan(&first.propose(seed), 3), plan(&resumed.propose(seed), 3));
     }
+    assert_eq!(first.covered(), resumed.covered());
 }
 
 #[test]
-fn some_kills_are_silent() {
-    let steps = search(&mut explorer(true), 60).into_iter().flat_map(|(_, plan, _)| plan.faults);
-    let silent = steps.filter(|step| step.fault == "kill").map(|step| step.args["silent"] == true);
-    assert_eq!(BTreeSet::from_iter(silent), [false, true].into());
+fn failures_do_not_change_the_independent_runs() {
+    let random = |fatal| {
+        let runs = search_failing(&mut explorer(), 120, fatal).into_iter().skip(30);
+        Vec::from_iter(runs.filter(|run| run.proposal.tactic == Tactic::Random).map(|run| run.plan))
+    };
+    assert!(random("").len() > 5 && random("") == random("clock-step"));
 }

@@ -3,6 +3,7 @@
 //! Proposals may be impossible: a refused run costs next to nothing, and the proposal is rejected.
 
 mod faults;
+mod scenarios;
 
 use ordeal_core::internal::suite::Placement;
 use ordeal_core::internal::{DiskModel, Settings};
@@ -34,12 +35,19 @@ pub(super) struct Proposal {
 pub(super) type Reduction = fn(&Best) -> Vec<Proposal>;
 
 /// The reductions that are tried first, because they shorten all later runs most.
-pub(super) const SHORTCUTS: &[Reduction] =
-    &[without_faults, only_one_fault, only_until_seen, only_one_fault_at_its_time, one_fault_after_a_write];
+pub(super) const SHORTCUTS: &[Reduction] = &[
+    without_faults,
+    only_one_scenario,
+    only_one_fault,
+    only_until_seen,
+    only_one_fault_at_its_time,
+    one_fault_after_a_write,
+];
 
 /// The reductions that follow, in order. They remove faults gradually.
 pub(super) const GRADUAL: &[Reduction] = &[
     only_one_kind,
+    half_of_the_scenarios,
     on_ext4,
     half_of_the_faults,
     without_one_fault,
@@ -123,6 +131,34 @@ fn on_ext4(best: &Best) -> Vec<Proposal> {
     Vec::from_iter(is_strict.then(|| with(best, "the disk `ext4`", change)))
 }
 
+/// One of the most likely scenarios alone, soon after the start.
+fn only_one_scenario(best: &Best) -> Vec<Proposal> {
+    const SUSPECTS: usize = 3;
+    let mut numbers = scenarios::by_relevance(&best.candidate.plan, best.seen.ms);
+    numbers.truncate(if numbers.len() > 1 { SUSPECTS } else { 0 });
+    numbers
+        .into_iter()
+        .map(|number| with_scenarios(best, format!("only scenario {number}"), &[number]))
+        .collect()
+}
+
+/// Each half of the scenarios, and then all but one quarter of them.
+fn half_of_the_scenarios(best: &Best) -> Vec<Proposal> {
+    let mut numbers = scenarios::by_relevance(&best.candidate.plan, best.seen.ms);
+    numbers.sort_unstable();
+    let without = |part: &[u32]| {
+        let words = format!("without the scenarios {} to {}", part[0], part[part.len() - 1]);
+        with_scenarios(best, words, &Vec::from_iter(numbers.iter().copied().filter(|it| !part.contains(it))))
+    };
+    let sizes =
+        [2, 4].into_iter().filter(|parts| *parts <= numbers.len()).map(|parts| numbers.len().div_ceil(parts));
+    sizes.flat_map(|size| numbers.chunks(size)).map(without).collect()
+}
+
+fn with_scenarios(best: &Best, words: String, numbers: &[u32]) -> Proposal {
+    with(best, words, |plan| scenarios::keep(plan, numbers, TAIL_MS))
+}
+
 /// One fault alone, soon after the start.
 fn only_one_fault(best: &Best) -> Vec<Proposal> {
     let soon = |place| {
@@ -144,6 +180,8 @@ fn suspects(best: &Best) -> Vec<usize> {
     let plan = &best.candidate.plan;
     let mut suspects = faults::by_relevance(plan, best.seen.ms);
     suspects.retain(|place| plan.faults.len() > 1 && plan.faults[*place].at_ms <= best.seen.ms);
+    // Each costs a run, and a load with scenarios has dozens.
+    suspects.truncate(if plan.has_scenarios() { 5 } else { usize::MAX });
     suspects
 }
 

@@ -142,7 +142,7 @@ pub(crate) struct SearchArgs {
     /// else `all` and the system's actions]
     #[arg(long, value_name = "SCHEDULE")]
     pub(crate) faults: Option<String>,
-    /// Duration of the search; the runs that have begun by then are finished
+    /// Duration of the search. It may take a tenth more, or as long as its first run does
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration)]
     pub(crate) budget: Duration,
     /// The seed of the first run; further runs use the next ones
@@ -161,6 +161,10 @@ pub(crate) struct SearchArgs {
     /// Use all of the budget for searching, and none for confirming and shrinking violations
     #[arg(long)]
     pub(crate) no_shrink: bool,
+    /// A violation that does not make the search fail: ANOMALY, 'ANOMALY after EFFECT' or 'ANOMALY: FATAL LINE', as a
+    /// result prints it. May be repeated
+    #[arg(long, value_name = "CAUSE")]
+    pub(crate) known: Vec<ordeal_campaign::internal::KnownCause>,
     /// The directory for the runs with violations; an earlier search of the same build there continues [default:
     /// results/search/TIME]
     #[arg(long, value_name = "DIR")]

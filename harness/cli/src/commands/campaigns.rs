@@ -75,7 +75,9 @@ fn searched(args: &SearchArgs) -> anyhow::Result<Conclusion> {
     let mut run = command(run.request(), &words, args.stack.build || run.cluster.stack.build)?;
     run.request.speed = run.request.speed.or(args.speed);
     let &SearchArgs { budget, seed, shard, no_shrink, .. } = args;
-    let request = SearchRequest { run, budget, seed, shard, shrinks: !no_shrink, out: args.out.clone() };
+    let known = args.known.iter().cloned().collect();
+    let request =
+        SearchRequest { run, budget, seed, shard, shrinks: !no_shrink, known, out: args.out.clone() };
     Ok(search::search(&executor(args.jobs)?, &request)?.conclusion)
 }
 

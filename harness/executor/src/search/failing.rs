@@ -1,6 +1,6 @@
 //! Describes a run that is not valid, for the results of a search.
 
-use std::path::Path;
+use std::collections::BTreeMap;
 
 use ordeal_campaign::Example;
 use ordeal_campaign::internal::{Impact, Symptom, Variant};
@@ -9,12 +9,12 @@ use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
 
 use super::found::Undecided;
 use super::observed::Observed;
-use crate::outcome::{RunOutcome, fatal_line};
+use crate::outcome::{Detection, RunOutcome, fatal_line};
 
 /// A variant for each fatal line of a run, and for each anomaly without one.
 pub(super) fn variants(
     outcome: &RunOutcome,
-    out: &Path,
+    seen: &BTreeMap<String, Detection>,
     plan: &Plan,
     observed: &Observed,
     after_s: u64,
@@ -40,7 +40,6 @@ pub(super) fn variants(
             symptoms.push((Symptom { anomaly: name.clone(), fatal_line: None }, first));
         }
     }
-    let seen = outcome.detections(out);
     let variant = |(symptom, anomaly): (Symptom, Option<&Anomaly>)| {
         let complete_ns = seen.get(&symptom.anomaly).map_or(u64::MAX, |seen| seen.time_ns);
         let earlier = observed.impacts.iter().filter(|(from_ns, _)| *from_ns <= complete_ns);
@@ -48,6 +47,7 @@ pub(super) fn variants(
         Variant {
             symptom,
             impacts: Some(earlier.map(|(_, impact)| *impact).collect()),
+            common_impacts: None,
             faults: observed.faults.clone(),
             disk: Settings::of(plan).disk.filter(|_| has_crashed),
             runs: 1,

@@ -29,10 +29,10 @@ const SHRINK_TIME_MAX: Duration = Duration::from_secs(600);
 /// The share of runs in which a shrunk plan must fail. It is low, because what only a search finds is rare.
 const SHRUNK_RATE: f64 = 0.5;
 
-/// For each cause that is not shrunk yet, the variant with its smallest run.
+/// For each cause that is neither known nor shrunk yet, the variant with its smallest run.
 fn to_shrink(found: &Found) -> Vec<Variant> {
     let left = found.causes().into_iter().filter(|cause| of_cause(&found.explored.shrunk, cause).is_none());
-    left.map(|cause| cause.variants[0].clone()).collect()
+    left.filter(|cause| !found.is_known(cause)).map(|cause| cause.variants[0].clone()).collect()
 }
 
 /// The time that is kept for shrinking the violations so far.
@@ -101,6 +101,7 @@ impl FollowUp<'_> {
         let left = self.found.causes().into_iter().filter(|cause| {
             of_cause(&explored.shrunk, cause).is_none()
                 && of_cause(&explored.at_normal_speed, cause).is_none()
+                && !self.found.is_known(cause)
         });
         for variant in Vec::from_iter(left.map(|cause| cause.variants[0].clone())) {
             let Variant { symptom, smallest, .. } = &variant;

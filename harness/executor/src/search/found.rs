@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use ordeal_campaign::internal::{Cause, KEPT_RUNS, Variants};
+use ordeal_campaign::internal::{Cause, Covered, KEPT_RUNS, KnownCause, Variants};
 use ordeal_campaign::{Failures, Shard, Violations};
 use ordeal_core::internal::DiskModel;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::crashes;
 use crate::error::{Result, usage};
 use crate::exit::Exit;
 use crate::{crash_test, folder, saved, shard};
@@ -46,6 +47,12 @@ pub(super) struct Explored {
     pub(super) attempts: BTreeMap<String, Attempts>,
     /// The number of events that were seen, and of those at which a fault was aimed.
     pub(super) events: (usize, usize),
+    pub(super) scenarios: Covered,
+    /// The largest budget that it has used up, as far as further runs fit into it.
+    pub(super) used_up_ms: u64,
+    /// The violations that do not make it fail.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) known: BTreeSet<KnownCause>,
     pub(super) failures: Failures,
     pub(super) variants: Variants,
     /// By the name of a variant.
@@ -197,6 +204,8 @@ impl Found {
         // Parts see nearly the same events, and strike at different ones.
         let known = ours.events.0.max(theirs.events.0);
         ours.events = (known, ours.events.1.saturating_add(theirs.events.1).min(known));
+        ours.scenarios.merge(theirs.scenarios);
+        ours.known.extend(theirs.known);
         ours.failures.merge(theirs.failures);
         ours.variants.merge(theirs.variants);
         ours.shrunk.extend(theirs.shrunk);
@@ -216,6 +225,10 @@ impl Found {
         self.explored.variants.causes(&self.violations, &self.explored.failures)
     }
 
+    pub(super) fn is_known(&self, cause: &Cause<'_>) -> bool {
+        KnownCause::cover(&self.explored.known, cause)
+    }
+
     /// The kinds of fault that the search has not tested: their runs come to no verdict, or they were named and had none.
     pub(super) fn untested(&self) -> impl Iterator<Item = (&String, &Attempts)> {
         self.explored.attempts.iter().filter(|(_, it)| match it.decided {
@@ -229,11 +242,14 @@ impl Found {
     }
 
     pub(super) fn has_failing_crash(&self) -> bool {
-        self.explored.crashes.as_ref().is_some_and(|crashes| crashes.exit() == Exit::Violation)
+        self.explored
+            .crashes
+            .as_ref()
+            .is_some_and(|found| crashes::has_new_failure(found, &self.explored.known))
     }
 
     pub(crate) fn exit(&self) -> Exit {
-        if !self.violations.found.is_empty() || self.has_failing_crash() {
+        if self.causes().iter().any(|cause| !self.is_known(cause)) || self.has_failing_crash() {
             Exit::Violation
         } else if self.is_finished && self.is_mostly_decided() && self.untested().next().is_none() {
             Exit::Valid

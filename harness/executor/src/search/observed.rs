@@ -1,12 +1,14 @@
 //! Reads what a run has shown: the faults that took effect, and the events at which later runs can strike.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
+use std::time::Duration;
 
-use ordeal_campaign::explore::{Cause, Event, Sighting, log_template};
-use ordeal_campaign::internal::Impact;
-use ordeal_core::{Injection, Phase, RunEvent, Timeline};
+use ordeal_campaign::explore::{Cause, Event, log_template};
+use ordeal_campaign::internal::{Impact, Shown, StepShown};
+use ordeal_core::internal::{Reach, ScenarioMark};
+use ordeal_core::{HarnessEvent, Injection, InjectionId, Phase, RunEvent, Timeline};
 use ordeal_os::beneath;
 use ordeal_runner::{RunDir, log_lines};
 
@@ -20,13 +22,22 @@ const LOG_BYTES: u64 = 8 << 20;
 /// The most events of a run.
 const EVENTS_MAX: usize = 1_000;
 
+/// How often each call was made on each pattern of paths.
+type FileCalls = BTreeMap<String, BTreeMap<String, u64>>;
+
 /// What a run has shown.
+#[derive(Default)]
 pub(crate) struct Observed {
     /// The kinds of fault that took effect.
     pub(super) faults: BTreeSet<String>,
     /// What they did, each with its start.
     pub(super) impacts: Vec<(u64, Impact)>,
-    pub(crate) events: BTreeSet<Sighting>,
+    /// What the explorer learns from, without what the verdict says.
+    pub(crate) shown: Shown,
+    /// When each injection of a scenario began, and the number of that.
+    beginnings: Vec<(u64, u32)>,
+    /// The time of the load with faults, as the system sees it.
+    load_ns: std::ops::Range<u64>,
 }
 
 impl Observed {
@@ -39,33 +50,93 @@ impl Observed {
         });
         let Timeline { phases, injections, .. } = Timeline::of(&history);
         let proved: Vec<&Injection> = injections.iter().filter(|fault| fault.proved).collect();
-        let faults = proved.iter().map(|fault| fault.fault.clone()).collect();
-        let impacts = proved.iter().filter_map(|fault| Some((fault.from_ns, Impact::of(fault)?))).collect();
-        let mut observed = Observed { faults, impacts, events: BTreeSet::new() };
         let began_ns = |phase| phases.began(phase).map_or(u64::MAX, |(time_ns, _)| time_ns);
-        let load_ns = began_ns(Phase::Load)..began_ns(Phase::Heal);
+        let mut observed = Observed {
+            faults: proved.iter().map(|fault| fault.fault.clone()).collect(),
+            impacts: proved.iter().filter_map(|fault| Some((fault.from_ns, Impact::of(fault)?))).collect(),
+            load_ns: began_ns(Phase::Load)..began_ns(Phase::Heal),
+            ..Observed::default()
+        };
+        observed.add_steps(&history, &injections);
+        // The first count has the calls of the start, which no fault can meet.
+        let mut counted: Option<(u64, FileCalls)> = None;
         for event in &history {
             match RunEvent::of(event) {
-                Some(RunEvent::Primaries { .. }) if load_ns.contains(&event.time) => {
-                    observed.add(Event::Primary, cause(&proved, event.time));
-                }
-                Some(RunEvent::FileCalls(calls)) => {
-                    for (call, paths) in calls {
-                        paths
-                            .into_keys()
-                            .for_each(|path| observed.add(Event::File(call.clone(), path), None));
+                Some(RunEvent::Primaries { .. }) => observed.add(Event::Primary, event.time, &proved),
+                Some(RunEvent::FileCalls(calls)) if observed.load_ns.contains(&event.time) => {
+                    if let Some((since_ns, before)) = &counted {
+                        new_calls(before, &calls).for_each(|call| observed.add(call, *since_ns, &proved));
                     }
+                    counted = Some((event.time, calls));
                 }
                 _ => {}
             }
         }
         log_lines(&run, &mut |_, time_ns, line| {
-            if load_ns.contains(&time_ns) {
-                observed.add_line(line, cause(&proved, time_ns));
-            }
+            log_template(line)
+                .into_iter()
+                .for_each(|text| observed.add(Event::Log(text.to_owned()), time_ns, &proved));
         });
         observed.add_own_logs(&run);
         observed
+    }
+
+    /// Adds that the run has a violation, which was complete at this time if that is known.
+    pub(super) fn add_failure(&mut self, time_ns: Option<u64>) {
+        self.shown.has_failed = true;
+        let during_load = time_ns.filter(|time_ns| self.load_ns.contains(time_ns));
+        self.shown.failed_in = during_load.and_then(|time_ns| self.scenario_at(time_ns));
+    }
+
+    /// Adds how long the whole run took, as the system sees it.
+    pub(super) fn add_duration(&mut self, took: Duration) {
+        let load_ns =
+            Some(self.load_ns.end.saturating_sub(self.load_ns.start)).filter(|_| self.load_ns.end < u64::MAX);
+        self.shown.overhead_ms =
+            load_ns.map(|ns| took.saturating_sub(Duration::from_nanos(ns)).as_millis() as u64);
+    }
+
+    /// Adds what became of the steps of scenarios.
+    fn add_steps(&mut self, history: &[ordeal_core::Event], injections: &[Injection]) {
+        let place = |args: &serde_json::Value| ScenarioMark::of(args).map(|mark| (mark.number, mark.step));
+        let mut places = BTreeMap::new();
+        let mut latest = None;
+        for event in history {
+            let id = InjectionId::of(event);
+            match HarnessEvent::of(event) {
+                Some(HarnessEvent::Inject { args, .. }) => {
+                    let injection = injections.iter().find(|injection| Some(injection.id) == id);
+                    let Some((place, injection)) = place(&args).zip(injection) else { continue };
+                    let lasted_ms = injection.healing_ns.saturating_sub(injection.from_ns) / 1_000_000;
+                    let shown =
+                        StepShown { has_effect: injection.proved, lasted_ms, has_waited_in_vain: false };
+                    self.shown.steps.insert(place, shown);
+                    self.beginnings.push((event.time, place.0));
+                    places.insert(id, place);
+                    latest = Some(place);
+                }
+                Some(HarnessEvent::Injected(report)) if report.was_skipped() => {
+                    self.shown.steps.extend(place(&report.args).map(|place| (place, StepShown::default())));
+                }
+                // Only its first healing tells whether it has hit anything.
+                Some(HarnessEvent::Healed(report)) => {
+                    let shown = places.remove(&id).and_then(|place| self.shown.steps.get_mut(&place));
+                    shown
+                        .into_iter()
+                        .for_each(|it| it.has_effect &= Reach::of(&report.seen).missed.is_none());
+                    latest = latest.filter(|latest| places.values().any(|active| active == latest));
+                }
+                _ if matches!(RunEvent::of(event), Some(RunEvent::Waited { met: false, .. })) => {
+                    let shown = latest.and_then(|place| self.shown.steps.get_mut(&place));
+                    shown.into_iter().for_each(|it| it.has_waited_in_vain = true);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn scenario_at(&self, time_ns: u64) -> Option<u32> {
+        self.beginnings.iter().rfind(|(from_ns, _)| *from_ns <= time_ns).map(|(_, number)| *number)
     }
 
     /// Adds the lines of the logs that a manifest names. Their times are not known, and so neither are their causes.
@@ -77,22 +148,39 @@ impl Observed {
             let Some(file) = (!is_ours).then(|| beneath::open(run.path(), &path).ok()).flatten() else {
                 continue;
             };
-            let lines = BufReader::new(file.take(LOG_BYTES)).split(b'\n').map_while(Result::ok);
-            lines.for_each(|line| self.add_line(&String::from_utf8_lossy(&line), None));
+            for line in BufReader::new(file.take(LOG_BYTES)).split(b'\n').map_while(Result::ok) {
+                let line = String::from_utf8_lossy(&line);
+                log_template(&line)
+                    .into_iter()
+                    .for_each(|text| self.insert(Event::Log(text.to_owned()), None, None));
+            }
         }
     }
 
-    fn add_line(&mut self, line: &str, cause: Option<Cause>) {
-        if let Some(template) = log_template(line) {
-            self.add(Event::Log(template.to_owned()), cause);
+    /// Adds an event, if it occurred during the load with these faults.
+    fn add(&mut self, event: Event, time_ns: u64, faults: &[&Injection]) {
+        if self.load_ns.contains(&time_ns) {
+            self.insert(event, cause(faults, time_ns), self.scenario_at(time_ns));
         }
     }
 
-    fn add(&mut self, event: Event, cause: Option<Cause>) {
-        if self.events.len() < EVENTS_MAX {
-            self.events.insert((event, cause));
+    fn insert(&mut self, event: Event, cause: Option<Cause>, scenario: Option<u32>) {
+        if self.shown.events.len() < EVENTS_MAX {
+            // The logs are read one after another.
+            let first = self.shown.events.entry((event, cause)).or_insert(scenario);
+            *first = scenario.min(*first);
         }
     }
+}
+
+/// The calls that were made between two counts.
+fn new_calls<'a>(before: &'a FileCalls, after: &'a FileCalls) -> impl Iterator<Item = Event> + 'a {
+    after.iter().flat_map(move |(call, paths)| {
+        let is_new = move |(path, count): &(&String, &u64)| {
+            before.get(call).and_then(|it| it.get(*path)) != Some(*count)
+        };
+        paths.iter().filter(is_new).map(move |(path, _)| Event::File(call.clone(), path.clone()))
+    })
 }
 
 /// The last fault that began before this time, unless it was healed long ago.

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::Shard;
 use ordeal_campaign::explore::{Choices, Explorer, FaultKind, Proposal, Space};
-use ordeal_core::internal::{DiskModel, Settings};
-use ordeal_core::{Effect, FaultStep, Plan, Rng};
+use ordeal_campaign::{Shard, end_load_at};
+use ordeal_core::internal::Settings;
+use ordeal_core::{Effect, FaultStep, Plan};
 use ordeal_nemesis::{Clause, Excludes};
 use ordeal_planner::internal::named_disk;
 use ordeal_planner::{RATE_MIN, Resolved, RunRequest};
@@ -34,13 +34,11 @@ pub(crate) struct Plans {
     pub(crate) explorer: Explorer,
     /// A plan with all these faults.
     pub(super) sample: Plan,
-    /// The kinds of fault that the user has asked for by name.
+    /// The kinds of fault, and the actions, that the user has asked for by name.
     pub(super) named: BTreeSet<String>,
     /// The options that it varies, with their values.
     options: Choices,
     pub(super) crashes: Option<Claim>,
-    /// Whether it varies the disk, because none is named.
-    varies_disk: bool,
 }
 
 impl Plans {
@@ -57,8 +55,8 @@ impl Plans {
         let actions = all.target.actions().map(|actions| actions.names()).unwrap_or_default();
         let schedule = request.faults.as_deref().unwrap_or_default();
         let clauses = ordeal_nemesis::parse_with(schedule, &actions).unwrap_or_default();
-        let named =
-            clauses.iter().filter(|it| is_explicit && it.by_name).map(|it| it.kind.name.to_owned()).collect();
+        let names = |clause| named_actions(clause, &actions).chain([clause.kind.name]).map(str::to_owned);
+        let named = clauses.iter().filter(|it| is_explicit && it.by_name).flat_map(names).collect();
         let mut space = Space::default();
         space.kinds = kinds(&all, &usual.plan, &clauses, &actions);
         space
@@ -76,7 +74,8 @@ impl Plans {
             all.workload.load_settings().iter().map(|(name, choices)| ((*name).to_owned(), values(choices)));
         space.load = without(load.collect(), &all.plan.promise);
         let options = space.options.clone();
-        let varies_disk = named_disk(&all).is_none();
+        space.varies_disk = named_disk(&all).is_none();
+        space.settle_ms = all.target.settle_ms();
         let crashes = Claim::of(&all, &clauses).filter(|_| !space.is_fixed);
         Ok(Plans {
             crashes,
@@ -85,7 +84,6 @@ impl Plans {
             sample: all.plan,
             named,
             options,
-            varies_disk,
         })
     }
 
@@ -139,9 +137,16 @@ impl Plans {
         self.request.faults.as_deref().unwrap_or("none")
     }
 
-    /// The run with this seed.
-    pub(crate) fn next(&mut self, seed: u64) -> Result<(Proposal, Plan)> {
-        let proposal = self.explorer.propose(seed);
+    /// How long the load of a run may take, in the times of its plan, if the run must end within this time.
+    pub(super) fn room(&self, time: Duration) -> Duration {
+        time.saturating_mul(self.sample.speed())
+            .saturating_sub(Duration::from_millis(self.explorer.overhead_ms()))
+    }
+
+    /// The run with this seed, whose load should end within this time.
+    pub(crate) fn next(&mut self, seed: u64, room: Duration) -> Result<(Proposal, Plan)> {
+        let room_ms = u64::try_from(room.as_millis()).unwrap_or(u64::MAX);
+        let proposal = self.explorer.propose_within(seed, room_ms);
         let given = &self.request;
         let pairs = |settings: &BTreeMap<String, String>| -> Vec<String> {
             settings.iter().map(|(name, value)| format!("{name}={value}")).collect()
@@ -162,11 +167,25 @@ impl Plans {
             given.rate.unwrap_or(plan.rate.map(|rate| (rate / f64::from(plan.speed())).max(RATE_MIN)));
         plan.warmup_ms = given.warmup.map_or(plan.warmup_ms, |_| drawn.warmup_ms);
         plan.concurrency = given.concurrency.map_or(plan.concurrency, |_| drawn.concurrency);
-        if self.varies_disk && Rng::fork(seed, "disk").chance(0.5) {
-            Settings::edit(&mut plan, |settings| settings.disk = settings.disk.and(Some(DiskModel::Strict)));
-        }
+        fit(&mut plan, room_ms);
         Ok((proposal, plan))
     }
+}
+
+/// Lets the load of a plan end in time, if no fault is lost that the run would need for a verdict.
+fn fit(plan: &mut Plan, room_ms: u64) {
+    let has_no_faults = plan.faults.is_empty() && plan.load_command().is_none();
+    if plan.load_limit_ms() <= room_ms || !(plan.has_scenarios() || has_no_faults) {
+        return;
+    }
+    end_load_at(plan, plan.duration_ms.min(room_ms));
+    let extra_ms = room_ms - plan.duration_ms;
+    Settings::edit(plan, |settings| settings.extra_ms = Some(extra_ms));
+}
+
+/// Those of these actions that a clause names.
+fn named_actions<'a>(clause: &'a Clause, actions: &'a [String]) -> impl Iterator<Item = &'a str> {
+    actions.iter().map(String::as_str).filter(|action| clause.words.iter().any(|word| word == *action))
 }
 
 /// The request for a run in which every kind of fault gets a step.
@@ -185,12 +204,29 @@ fn kinds(all: &Resolved, usual: &Plan, clauses: &[Clause], actions: &[String]) -
             requests.all(|clause| clause.words.are_all(|word| actions.iter().any(|action| action == word)));
         kind.can_overlap = ordeal_nemesis::class(name) != Excludes::LIFECYCLE.class();
         kind.is_usual = usual.fault_kinds.contains(name);
-        // A single node only has links to its clients.
-        kind.is_minor =
-            all.plan.all_nodes() == 1 && (kind.has(Effect::LinkCut) || kind.has(Effect::LinkDegraded));
+        // A single node only has links to its clients, and no clock to differ from.
+        let effects = [Effect::LinkCut, Effect::LinkDegraded, Effect::ClockWrong];
+        kind.is_minor = all.plan.all_nodes() == 1 && effects.into_iter().any(|effect| kind.has(effect));
         Some(kind)
     };
-    all.plan.fault_kinds.iter().filter_map(kind).collect()
+    let by_action = |kind: FaultKind| {
+        if !kind.has(Effect::Operated) {
+            return vec![kind];
+        }
+        let is_asked = |action: &&String| {
+            clauses.iter().filter(|clause| clause.kind.name == kind.name).any(|clause| {
+                let named = Vec::from_iter(named_actions(clause, actions));
+                named.is_empty() || named.contains(&action.as_str())
+            })
+        };
+        let with_action = |action: &String| {
+            let mut kind = kind.clone();
+            kind.action = Some(action.clone());
+            kind
+        };
+        actions.iter().filter(is_asked).map(with_action).collect()
+    };
+    all.plan.fault_kinds.iter().filter_map(kind).flat_map(by_action).collect()
 }
 
 fn without(mut choices: Choices, given: &BTreeMap<String, String>) -> Choices {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use ordeal_campaign::Share;
-use ordeal_campaign::internal::{Cause, Variant};
+use ordeal_campaign::internal::{Cause, Covered, KnownCause, Variant};
 use ordeal_core::internal::DiskModel;
 use ordeal_report::{count, shell_word};
 
@@ -29,11 +29,11 @@ impl Found {
     /// All violations with their runs, and what was tried.
     fn text(&self, dir: &Path) -> String {
         let causes = self.causes();
-        let mut text = self.first_line(causes.len() as u64) + "\n";
+        let mut text = self.first_line(&causes) + "\n";
         for (kind, Attempts { decided, undecided, .. }) in self.untested() {
             let all = u64::from(*decided) + u64::from(*undecided);
             let why = match all {
-                0 => "no run has had it yet. Raise --budget".to_owned(),
+                0 => "it has not taken effect in any run. Raise --budget".to_owned(),
                 _ => format!(
                     "{undecided} of {} with it came to no verdict. Remove the reason below",
                     count(all, "run")
@@ -45,8 +45,10 @@ impl Found {
             );
         }
         text += &left_out_text(&self.explored.left_out);
-        text.extend(causes.iter().map(|cause| self.explored.cause_text(cause, dir)));
-        text.extend(self.explored.crashes.iter().map(|found| crashes::text(found, dir)));
+        text.extend(causes.iter().map(|cause| self.explored.cause_text(cause, self.is_known(cause), dir)));
+        text.extend(
+            self.explored.crashes.iter().map(|found| crashes::text(found, &self.explored.known, dir)),
+        );
         for Undecided { runs, run, headline, findings, kept } in self.explored.undecided.values() {
             let lines = [headline].into_iter().chain(findings).cloned().chain(also_kept(kept.iter(), dir));
             let runs = count((*runs).into(), "run");
@@ -56,7 +58,12 @@ impl Found {
         text + &self.explored.faults_text() + &self.explored.assertions_text()
     }
 
-    fn first_line(&self, distinct: u64) -> String {
+    fn first_line(&self, causes: &[Cause<'_>]) -> String {
+        let distinct = causes.len() as u64;
+        let known = match causes.iter().filter(|cause| self.is_known(cause)).count() {
+            0 => String::new(),
+            known => format!(" ({known} known, {} new)", causes.len() - known),
+        };
         let share = self.violations.share();
         let independent = Share { hits: 0, runs: self.explored.independent_runs };
         let undecided = match self.violations.undecided {
@@ -75,7 +82,10 @@ impl Found {
                 independent.in_words()
             ),
             (_, runs) => {
-                format!("{} in {runs} runs; {share} fail.{undecided}", count(distinct, "distinct violation"))
+                format!(
+                    "{}{known} in {runs} runs; {share} fail.{undecided}",
+                    count(distinct, "distinct violation")
+                )
             }
         };
         let crash = if self.has_failing_crash() { "The crash test has found a violation. " } else { "" };
@@ -84,7 +94,7 @@ impl Found {
 }
 
 impl Explored {
-    fn cause_text(&self, cause: &Cause<'_>, dir: &Path) -> String {
+    fn cause_text(&self, cause: &Cause<'_>, is_known: bool, dir: &Path) -> String {
         let Variant { symptom, smallest, .. } = cause.variants[0];
         let mut lines = vec![smallest.headline.clone()];
         lines.extend(symptom.fatal_line.iter().map(|line| format!("fatal line: {line}")));
@@ -125,8 +135,16 @@ impl Explored {
         }));
         let kept = cause.variants.iter().flat_map(|variant| &variant.kept);
         lines.extend(also_kept(kept.filter(|run| shrunk.is_some() || **run != smallest.run), dir));
+        let flag = crashes::known_flag(&KnownCause::of(cause));
+        lines.extend((!is_known).then(|| format!("to let the search pass with it: {flag}")));
         let runs = count(cause.runs(), "run");
-        format!("\n`{}` in {runs}, first after {} s\n{}", symptom.anomaly, cause.first_s(), indented(lines))
+        let known = if is_known { " (known)" } else { "" };
+        format!(
+            "\n`{}`{known} in {runs}, first after {} s\n{}",
+            symptom.anomaly,
+            cause.first_s(),
+            indented(lines)
+        )
     }
 
     /// The faults of the search without these kinds, as an argument.
@@ -157,10 +175,24 @@ impl Explored {
         if !untried.is_empty() {
             text += &format!("Not yet tried: {}.\n", untried.join(", "));
         }
+        text += &scenarios_text(&self.scenarios);
         text + &format!(
             "Faults were aimed at {struck} of {known} events seen (log lines, calls on files, elections).\n"
         )
     }
+}
+
+fn scenarios_text(Covered { kinds, steps, pairs, chains, novel }: &Covered) -> String {
+    if steps.is_empty() {
+        return String::new();
+    }
+    let pairs: usize = pairs.values().map(|next| next.len()).sum();
+    format!(
+        "Scenarios: {} of {kinds} single steps, {pairs} of {} ordered pairs, {}; {novel} led to new events.\n",
+        steps.len(),
+        kinds.saturating_mul(*kinds),
+        count(*chains, "longer chain")
+    )
 }
 
 fn also_kept<'a>(runs: impl Iterator<Item = &'a String>, dir: &Path) -> Option<String> {

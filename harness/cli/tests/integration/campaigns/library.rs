@@ -25,8 +25,15 @@ fn a_search_finds_a_violation_that_shrinks() {
     run.request.target = Some("memory".to_owned());
     run.request.bug = Some("stale-read".to_owned());
     let out = Some(dir.path().join("search"));
-    let request =
-        SearchRequest { run, budget: Duration::from_secs(1), seed: 1, shard: None, shrinks: false, out };
+    let request = SearchRequest {
+        run,
+        budget: Duration::from_secs(1),
+        seed: 1,
+        shard: None,
+        shrinks: false,
+        known: [].into(),
+        out,
+    };
     let searched = search(&executor, &request).unwrap();
     assert!(found.try_iter().any(|anomaly| anomaly == "nonlinearizable"));
     let failing = &searched.found.violations.found[0].smallest;

@@ -1,0 +1,178 @@
+//! Causes of violations that the user has named as known, so that a search fails only for others.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::str::FromStr;
+
+use ordeal_core::Effect;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::causes::{Cause, Impact, Symptom};
+use crate::fatal_line::general_line;
+
+/// `ANOMALY`, `ANOMALY after IMPACT` or `ANOMALY: FATAL LINE`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct KnownCause {
+    anomaly: String,
+    /// One that its runs must have had before the violation.
+    impact: Option<Impact>,
+    /// A text that their fatal line must contain.
+    line: Option<String>,
+}
+
+/// Why a text names no cause.
+#[derive(Debug, PartialEq, Eq)]
+pub enum KnownCauseError {
+    /// It has another form.
+    Form,
+    /// It has this word after `after`.
+    Impact(String),
+}
+
+fn name(impact: Impact) -> String {
+    json!(impact).as_str().unwrap_or_default().to_owned()
+}
+
+impl fmt::Display for KnownCauseError {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            KnownCauseError::Form => {
+                out.write_str("expected ANOMALY, 'ANOMALY after EFFECT' or 'ANOMALY: FATAL LINE'")?
+            }
+            KnownCauseError::Impact(word) => {
+                write!(
+                    out,
+                    "there is no effect `{word}`; there are {}",
+                    Vec::from_iter(Impact::all().map(name)).join(", ")
+                )?;
+            }
+        }
+        out.write_str(". The result of a search has the text for each violation")
+    }
+}
+
+impl std::error::Error for KnownCauseError {}
+
+impl KnownCause {
+    /// The narrowest one that covers a cause.
+    pub fn of(cause: &Cause<'_>) -> Self {
+        let Symptom { anomaly, fatal_line } = cause.variants[0].symptom.clone();
+        KnownCause { anomaly, impact: cause.impacts().first().copied(), line: fatal_line }
+    }
+
+    /// The runs with this anomaly that had this impact.
+    pub fn after(anomaly: String, impact: Impact) -> Self {
+        KnownCause { anomaly, impact: Some(impact), line: None }
+    }
+
+    /// Whether it covers runs with this symptom, all of which had these impacts.
+    pub fn covers(&self, symptom: &Symptom, impacts: &BTreeSet<Impact>) -> bool {
+        let has_line = |wanted: &String| {
+            symptom
+                .fatal_line
+                .as_ref()
+                .is_some_and(|line| line.contains(wanted) || line.contains(&general_line(wanted)))
+        };
+        // A power loss also stops the node.
+        let has_impact = |impact| {
+            impacts.contains(&impact)
+                || impact == Impact::Other(Effect::Stopped) && impacts.contains(&Impact::UnsyncedLost)
+        };
+        self.anomaly == symptom.anomaly
+            && self.line.as_ref().is_none_or(has_line)
+            && self.impact.is_none_or(has_impact)
+    }
+
+    /// Whether these cover every run of a cause.
+    pub fn cover(known: &BTreeSet<KnownCause>, cause: &Cause<'_>) -> bool {
+        cause
+            .variants
+            .iter()
+            .all(|variant| known.iter().any(|it| it.covers(&variant.symptom, &variant.certain_impacts())))
+    }
+}
+
+impl FromStr for KnownCause {
+    type Err = KnownCauseError;
+
+    fn from_str(text: &str) -> Result<Self, KnownCauseError> {
+        let (head, line) =
+            text.split_once(": ").map_or((text, None), |(head, line)| (head, Some(line.trim())));
+        let (anomaly, impact) =
+            head.split_once(" after ").map_or((head, None), |(name, it)| (name, Some(it.trim())));
+        let anomaly = anomaly.trim();
+        let is_whole = !anomaly.is_empty() && !anomaly.ends_with(':') && !anomaly.ends_with(" after");
+        if !is_whole
+            || line.is_some_and(|line| impact.is_some() || !general_line(line).contains(char::is_alphabetic))
+        {
+            return Err(KnownCauseError::Form);
+        }
+        let named = |word: &str| {
+            Impact::all().find(|it| name(*it) == word).ok_or(KnownCauseError::Impact(word.to_owned()))
+        };
+        Ok(KnownCause {
+            anomaly: anomaly.to_owned(),
+            impact: impact.map(named).transpose()?,
+            line: line.map(str::to_owned),
+        })
+    }
+}
+
+impl fmt::Display for KnownCause {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.line, self.impact) {
+            (Some(line), _) => write!(out, "{}: {line}", self.anomaly),
+            (None, Some(impact)) => write!(out, "{} after {}", self.anomaly, name(impact)),
+            (None, None) => out.write_str(&self.anomaly),
+        }
+    }
+}
+
+impl TryFrom<String> for KnownCause {
+    type Error = KnownCauseError;
+
+    fn try_from(text: String) -> Result<Self, KnownCauseError> {
+        text.parse()
+    }
+}
+
+impl From<KnownCause> for String {
+    fn from(cause: KnownCause) -> String {
+        cause.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_known_cause_covers_only_its_anomaly_effect_and_line() {
+        let covers = |text: &str, anomaly: &str, line: Option<&str>, impacts: &[Impact]| {
+            let known: KnownCause = text.parse().unwrap();
+            assert_eq!(known.to_string(), text);
+            let symptom = Symptom { anomaly: anomaly.to_owned(), fatal_line: line.map(general_line) };
+            known.covers(&symptom, &impacts.iter().copied().collect())
+        };
+        let (stopped, lost) = (Impact::Other(Effect::Stopped), Impact::UnsyncedLost);
+        assert!(covers("lost-element", "lost-element", None, &[]));
+        assert!(!covers("lost-element", "divergence", None, &[]));
+        assert!(covers("divergence after unsynced-lost", "divergence", None, &[lost, stopped]));
+        assert!(!covers("divergence after unsynced-lost", "divergence", None, &[stopped]));
+        assert!(covers("divergence after stopped", "divergence", None, &[lost]));
+        assert!(covers("crash: journal 7 is empty", "crash", Some("IndexError: journal 19 is empty"), &[]));
+        assert!(!covers("crash: journal 7 is empty", "crash", Some("IndexError: list index"), &[]));
+        assert!(!covers("crash: journal 7 is empty", "crash", None, &[]));
+    }
+
+    #[test]
+    fn a_text_that_could_hide_too_much_is_refused() {
+        for text in ["", "crash:", "crash: ", "crash: 12", "crash after", "crash after stopped: line"] {
+            assert_eq!(text.parse::<KnownCause>(), Err(KnownCauseError::Form), "{text}");
+        }
+        let error = "crash after kill".parse::<KnownCause>().unwrap_err().to_string();
+        assert!(error.contains("no effect `kill`; there are") && error.contains("stopped"), "{error}");
+    }
+}

@@ -1,0 +1,100 @@
+//! Adds a run that has ended to the results of a search, and deletes it unless it is worth keeping.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use ordeal_campaign::internal::{MISSES_MAX, Variant};
+use ordeal_core::{Judgement, Plan};
+use ordeal_judge::internal::left_out;
+
+use super::entry::Entry;
+use super::found::{Attempts, Found, Undecided};
+use crate::error::Result;
+use crate::event::{Event, Events};
+use crate::outcome::discard;
+
+pub(super) struct Recorder<'a> {
+    pub(super) found: &'a mut Found,
+    /// The directory of the search.
+    pub(super) dir: &'a Path,
+    pub(super) events: &'a Events,
+    /// The kinds of fault, and the actions, that the user has asked for by name.
+    pub(super) named: &'a BTreeSet<String>,
+}
+
+impl Recorder<'_> {
+    /// Counts what a run has tested. A kind of fault without effect was not tested, even if its run has a verdict.
+    pub(super) fn add_tested(&mut self, plan: &Plan, judgement: &Judgement, entry: &Entry, is_decided: bool) {
+        left_out(judgement).into_iter().for_each(|what| self.leave_out(what));
+        let explored = &mut self.found.explored;
+        explored.add_assertions(ordeal_judge::assertion_coverage(judgement));
+        entry.faults.iter().for_each(|kind| *explored.kinds.entry(kind.clone()).or_default() += 1);
+        for kind in plan.all_fault_kinds() {
+            let is_tested = is_decided && (entry.faults.contains(&kind) || !plan.has_scenarios());
+            let is_named = self.named.contains(&kind);
+            explored.add_attempts(
+                kind,
+                Attempts { is_named, decided: is_tested.into(), undecided: (!is_decided).into() },
+            );
+        }
+    }
+
+    /// Notes the kinds and actions that the search has given up.
+    pub(super) fn add_dropped(&mut self, dropped: BTreeSet<String>) {
+        for kind in dropped {
+            self.leave_out(format!("{kind} (it had no effect in {MISSES_MAX} tries)"));
+            if self.named.contains(&kind) {
+                self.found.explored.add_attempts(kind, Attempts { is_named: true, ..Attempts::default() });
+            }
+        }
+    }
+
+    pub(super) fn leave_out(&mut self, what: String) {
+        if self.found.explored.left_out.insert(what.clone()) {
+            self.events.send(Event::LeftOut(&what));
+        }
+    }
+
+    /// Adds a decided run, and deletes it unless it is among the first or the smallest with its cause.
+    pub(super) fn add_decided(&mut self, variants: Vec<Variant>, entry: &Entry, out: &Path) -> Result<()> {
+        let Found { violations, explored, .. } = self.found;
+        let mut seen =
+            Vec::from_iter(variants.iter().map(|it| (it.symptom.anomaly.clone(), it.smallest.clone())));
+        seen.sort_by(|(a, _), (b, _)| a.cmp(b));
+        seen.dedup_by(|(a, _), (b, _)| a == b);
+        if !seen.is_empty() {
+            explored.failures.add(seen.iter().map(|(name, _)| name.clone()).collect(), entry.faults.clone());
+        }
+        let mut new = violations.add(seen, entry.after_s);
+        for variant in variants {
+            let name = variant.symptom.anomaly.clone();
+            let is_side_effect = variant.runs_with_line > 0 && variant.symptom.fatal_line.is_none();
+            if explored.variants.add(variant) && !is_side_effect && !new.contains(&name) {
+                new.push(name);
+            }
+        }
+        if !explored.variants.keeps(&entry.seed.to_string()) {
+            discard(out);
+        }
+        self.found.save(self.dir)?;
+        for anomaly in &new {
+            self.events.send(Event::SearchFound { after_s: entry.after_s, anomaly, run: out });
+        }
+        Ok(())
+    }
+
+    /// Adds a run without a verdict, and deletes it unless it is among the first with this reason.
+    pub(super) fn add_undecided(&mut self, reason: String, undecided: Undecided, out: &Path) -> Result<()> {
+        let (run, why) = (self.dir.join(&undecided.run), undecided.headline.clone());
+        self.found.violations.undecided += 1;
+        let is_kept = self.found.explored.add_undecided(reason, undecided);
+        self.found.save(self.dir)?;
+        match is_kept {
+            true => {
+                self.events.send(Event::SearchUndecided { after_s: self.found.seconds, why: &why, run: &run })
+            }
+            false => discard(out),
+        }
+        Ok(())
+    }
+}
