@@ -42,6 +42,7 @@ pub mod internal {
     pub use crate::manifest::promises::disk_of;
     pub use crate::manifest::publish::{is_job, published};
     pub use crate::manifest::tables::Publish;
+    pub use crate::systems::etcd::promised_by;
 }
 
 /// All targets in Rust. The default target of a workload is the first one that has it as its default workload.

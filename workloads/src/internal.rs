@@ -12,3 +12,6 @@ pub fn read_back(workload: &dyn Workload, plan: &Plan) -> ReadBack {
         None => ReadBack::new(workload.name(), plan),
     }
 }
+
+/// The operation that returns a member's own copy of the data, and the promise that a client has it.
+pub const DUMP: &str = crate::objects::dumps::FUNCTION;

@@ -75,6 +75,11 @@ pub trait Target: Send + Sync {
         BTreeMap::new()
     }
 
+    /// Whether an option has any effect on a workload. A search varies it only then.
+    fn option_affects(&self, _option: &str, _workload: &str) -> bool {
+        true
+    }
+
     /// How to start the node; `None` if the system runs inside the harness, without processes.
     ///
     /// # Errors

@@ -165,7 +165,10 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         System::Known(entry) => entry.default_nodes,
         System::Described(_, manifest, _) => manifest.nodes,
     };
-    let promise = system.manifest().map(|manifest| manifest.promised_for(&*asks)).unwrap_or_default();
+    let promise = match system.manifest() {
+        Some(manifest) => manifest.promised_for(&*asks),
+        None => ordeal_targets::internal::promised_by(target, asks.name()),
+    };
     let checks = system.manifest().map(Manifest::checks).transpose()?.unwrap_or_default();
     let defaults = system.defaults();
     let mut plan = Plan {

@@ -17,6 +17,27 @@ impl Manifest {
         self.actions.keys().cloned().collect()
     }
 
+    /// Whether this is the name of an action that needs more nodes.
+    fn needs_more(&self, action: &str, nodes: usize) -> bool {
+        self.actions.get(action).is_some_and(|action| nodes < action.min_nodes)
+    }
+
+    /// `survives`, without the clauses of actions that need more nodes.
+    pub(super) fn survived_with(&self, nodes: usize) -> Option<String> {
+        let mut depth = 0;
+        let clauses = self.survives.as_deref()?.split_inclusive(|c| {
+            depth += i32::from(c == '(') - i32::from(c == ')');
+            depth == 0 && ",;".contains(c)
+        });
+        let is_possible = |clause: &&str| {
+            let name = clause.trim_start().split(|c: char| c.is_whitespace() || "(,;".contains(c)).next();
+            !self.needs_more(name.unwrap_or_default().trim_start_matches('-'), nodes)
+        };
+        let possible: String = clauses.filter(is_possible).collect();
+        let possible = possible.trim().trim_end_matches([',', ';']);
+        Some(if possible.is_empty() { "none" } else { possible }.to_owned())
+    }
+
     /// Checks the manifest's actions.
     pub(super) fn check_actions(&self) -> Result<(), String> {
         for name in self.actions.keys() {
@@ -32,10 +53,18 @@ impl Manifest {
 
 impl Actions for ManifestTarget {
     fn names(&self) -> Vec<String> {
-        self.manifest.action_names()
+        let mut names = self.manifest.action_names();
+        names.retain(|name| !self.manifest.needs_more(name, self.nodes));
+        names
     }
 
     fn check(&self, action: &str) -> Result<(), TargetError> {
+        if let Some(config) = self.manifest.actions.get(action).filter(|it| self.nodes < it.min_nodes) {
+            return Err(TargetError::Unsupported(format!(
+                "the action `{action}` needs at least {} nodes; raise `--nodes`, or leave it out",
+                config.min_nodes
+            )));
+        }
         let commands = self.manifest.actions.get(action).into_iter().flat_map(ActionConfig::commands);
         commands.into_iter().try_for_each(|(_, command)| self.manifest.check_program(command, &self.options))
     }
@@ -115,6 +144,26 @@ mod tests {
         assert!(never.ends_with("not yet"), "{never}");
         let refused = target.versions().unwrap().finalise(&cluster).await.unwrap_err();
         assert!(refused.ends_with("the backup store is full"), "{refused}");
+    }
+
+    #[test]
+    fn a_search_gets_only_the_actions_and_options_that_apply() {
+        let dir = tempfile::tempdir().unwrap();
+        let top = "workloads = [\"register\"]\nsurvives = \"kill(n1, on-heal), hang(one, n1), backup, hang\"";
+        let option = "[options.size]\ndefault = \"1\"\nworkloads = [\"register\"]";
+        for (nodes, actions, survives) in [
+            (1, &["backup"][..], "kill(n1, on-heal), backup"),
+            (2, &["backup", "hang"], "kill(n1, on-heal), hang(one, n1), backup, hang"),
+        ] {
+            let text = format!("nodes = {nodes}\n{top}{SYSTEM}min-nodes = 2\n{option}");
+            let system = target(&text, dir.path()).unwrap();
+            assert_eq!(system.actions().unwrap().names(), actions);
+            assert_eq!(system.actions().unwrap().check("hang").is_ok(), nodes == 2);
+            assert_eq!(system.survives(), Some(survives));
+            assert!(system.option_affects("size", "register") && !system.option_affects("size", "set"));
+        }
+        let refused = target(&format!("{SYSTEM}{option}"), dir.path()).err().unwrap().to_string();
+        assert!(refused.contains("`register`, which the system does not serve"), "{refused}");
     }
 
     #[test]

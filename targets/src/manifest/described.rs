@@ -59,6 +59,10 @@ pub(super) struct ManifestTarget {
     /// By node, the client processes that have answered `info`.
     survivors: Mutex<BTreeMap<usize, Survivors>>,
     primaries: PrimaryPoll,
+    /// The number of initial nodes.
+    pub(super) nodes: usize,
+    /// The manifest's `survives`, without the actions that these nodes cannot do.
+    survives: Option<String>,
 }
 
 impl ManifestTarget {
@@ -85,6 +89,8 @@ impl ManifestTarget {
         let images =
             layout.manifests.iter().map(|role| role.node_image(&options)).collect::<Result<_, _>>()?;
         let described = ManifestTarget {
+            nodes,
+            survives: manifest.survived_with(nodes),
             names: served.iter().map(|entry| entry.name).collect(),
             manifest,
             config: config.clone(),
@@ -368,7 +374,7 @@ impl Target for ManifestTarget {
     }
 
     fn survives(&self) -> Option<&str> {
-        self.manifest.survives.as_deref().or(self.manifest.usual_faults())
+        self.survives.as_deref().or(self.manifest.usual_faults())
     }
 
     fn failover_ms(&self) -> Option<u64> {
@@ -378,6 +384,11 @@ impl Target for ManifestTarget {
     fn free_options(&self) -> BTreeMap<String, Vec<String>> {
         let free = self.manifest.options.iter().filter(|(_, option)| !option.vary.is_empty());
         free.map(|(name, option)| (name.clone(), option.vary.clone())).collect()
+    }
+
+    fn option_affects(&self, option: &str, workload: &str) -> bool {
+        let only = self.manifest.options.get(option).map_or(&[][..], |option| &option.workloads);
+        only.is_empty() || only.iter().any(|name| name == workload)
     }
 
     fn settle_ms(&self) -> u64 {

@@ -63,7 +63,8 @@ impl Manifest {
             self.image.take_if(|image| is_free && !image.is_empty() && !image.contains('{'))
         {
             let about = "the image of the nodes".to_owned();
-            let option = OptionConfig { about, default, values: Vec::new(), vary: Vec::new() };
+            let option =
+                OptionConfig { about, default, values: Vec::new(), vary: Vec::new(), workloads: Vec::new() };
             self.options.insert(IMAGE.to_owned(), option);
             self.image = Some(PLACEHOLDER.to_owned());
         }

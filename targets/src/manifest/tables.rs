@@ -39,6 +39,9 @@ pub(super) struct OptionConfig {
     /// Other values under which the system keeps its promises; a search tries them.
     #[serde(default)]
     pub(super) vary: Vec<String>,
+    /// The workloads on which it has an effect. Empty: all.
+    #[serde(default)]
+    pub(super) workloads: Vec<String>,
 }
 
 /// The number of nodes of a role.
@@ -78,6 +81,9 @@ pub(super) struct ActionConfig {
     pub(super) undo: Option<Vec<String>>,
     #[serde(default = "usual_timeout_ms")]
     pub(super) timeout_ms: u64,
+    /// With fewer nodes, the system cannot do it.
+    #[serde(default)]
+    pub(super) min_nodes: usize,
 }
 
 /// The default timeout of each part of an action.

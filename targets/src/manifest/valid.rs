@@ -174,7 +174,13 @@ impl Manifest {
                 "an option cannot be called `{name}`: the placeholder {{{name}}} is reserved"
             ));
         }
-        for (name, OptionConfig { values, vary, .. }) in &self.options {
+        for (name, OptionConfig { values, vary, workloads, .. }) in &self.options {
+            let is_served = |it: &&String| **it == self.workload || self.workloads.contains(it);
+            if let Some(other) = workloads.iter().find(|it| !is_served(it)) {
+                return Err(format!(
+                    "[options.{name}]: `workloads` has `{other}`, which the system does not serve"
+                ));
+            }
             if let Some(value) = vary.iter().find(|value| !values.is_empty() && !values.contains(value)) {
                 return Err(format!(
                     "[options.{name}]: `vary` has `{value}`, which is not among its `values`"

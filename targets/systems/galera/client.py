@@ -1,11 +1,13 @@
 #!/usr/bin/python3
-"""A client of one node of MariaDB: client.py IP"""
+"""A client of one node of MariaDB: client.py IP VALUE_BYTES"""
 import json
 import sys
 
 import pymysql
 
-IP = sys.argv[1]
+from padding import checked, padded
+
+IP, LARGEST = sys.argv[1], int(sys.argv[2])
 TIMEOUT_S = 1
 # The error code of a transaction that was rolled back because of a conflict, on this node or another.
 ROLLED_BACK = 1213
@@ -20,13 +22,15 @@ def append(sql, steps):
     for f, key, value in steps:
         if f == "append":
             sql.execute(
-                "INSERT INTO lists VALUES (%s, %s) ON DUPLICATE KEY UPDATE elements = CONCAT(elements, ',', %s)",
-                (key, value, value),
+                "INSERT INTO lists VALUES (%s, %s, %s) "
+                "ON DUPLICATE KEY UPDATE elements = CONCAT(elements, ',', %s), padding = VALUES(padding)",
+                (key, value, padded(value, LARGEST) if LARGEST else None, value),
             )
         else:
-            sql.execute("SELECT elements FROM lists WHERE id = %s", key)
+            sql.execute("SELECT elements, padding FROM lists WHERE id = %s", key)
             row = sql.fetchone()
             value = [int(element) for element in row[0].split(",")] if row else []
+            value[-1:] = [checked(last, row[1], LARGEST) for last in value[-1:]]
         done.append([f, key, value])
     return done
 

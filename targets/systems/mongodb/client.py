@@ -1,17 +1,23 @@
 #!/usr/bin/python3
-"""A client of the replica set, with one document per key: client.py ADDRESSES WRITE_CONCERN READ_CONCERN"""
+"""A client of the replica set, with one document per key:
+
+client.py ADDRESSES WRITE_CONCERN READ_CONCERN VALUE_BYTES
+"""
 import json
 import os
 import sys
 from typing import Any
 
 import pymongo  # type: ignore[import-not-found, import-untyped, unused-ignore]
+from padding import padded, unpadded
 from pymongo import errors, monitoring, read_concern
 
 MEMBERS, W, READ_CONCERN = sys.argv[1].split(","), sys.argv[2], sys.argv[3]
+LARGEST = int(sys.argv[4])
 WORKLOAD = os.environ["ORDEAL_WORKLOAD"]
 # The server checks this before it writes. One that steps down later answers with another code.
 NOT_WRITABLE_PRIMARY = 10107
+INVALID_OPTIONS = 72
 
 Answer = dict[str, Any]
 
@@ -55,8 +61,37 @@ def problem(error: Exception, certain: bool) -> Answer:
     return {"type": "fail" if certain else "info", "error": name or type(error).__name__}
 
 
+def stored(value: int) -> int | str:
+    return padded(value, LARGEST) if LARGEST else value
+
+
+def numbers(value: Any) -> Any:
+    if isinstance(value, list):
+        return [numbers(each) for each in value]
+    return unpadded(value, LARGEST) if isinstance(value, str) else value
+
+
+def dump(address: str) -> Answer:
+    """The documents of one member. A snapshot says at which cluster time it was taken."""
+    try:
+        member: Any
+        with pymongo.MongoClient(address, directConnection=True, serverSelectionTimeoutMS=1000, socketTimeoutMS=3000) as member:
+            cursor = member.ordeal.command("find", WORKLOAD, readConcern={"level": "snapshot"}, batchSize=2**31 - 1)["cursor"]
+    except errors.PyMongoError as error:
+        # Before version 5, only transactions can read a snapshot.
+        is_old = getattr(error, "code", None) == INVALID_OPTIONS
+        is_down = "Connection refused" in str(error)
+        return {"type": "ok", "value": None} if is_old or is_down else problem(error, certain=True)
+    if cursor["id"]:
+        # They do not fit into one answer.
+        return {"type": "ok", "value": None}
+    entries = {document["_id"]: numbers(document["value"]) for document in cursor["firstBatch"]}
+    time = cursor.get("atClusterTime")
+    return {"type": "ok", "value": {"position": time and [time.time, time.inc], "entries": entries}, "node": address}
+
+
 def read(key: int, session: Any = None) -> Any:
-    return (documents.find_one({"_id": key}, session=session) or {}).get("value")
+    return numbers((documents.find_one({"_id": key}, session=session) or {}).get("value"))
 
 
 def single(f: str, key: int, value: Any) -> Answer:
@@ -64,9 +99,9 @@ def single(f: str, key: int, value: Any) -> Answer:
         if f == "read":
             return {"type": "ok", "value": read(key)}
         if f == "cas":
-            result = documents.update_one({"_id": key, "value": value[0]}, {"$set": {"value": value[1]}})
+            result = documents.update_one({"_id": key, "value": stored(value[0])}, {"$set": {"value": stored(value[1])}})
             return {"type": "ok"} if result.matched_count else {"type": "fail", "error": "another value"}
-        documents.update_one({"_id": key}, {"$push" if f == "add" else "$set": {"value": value}}, upsert=True)
+        documents.update_one({"_id": key}, {"$push" if f == "add" else "$set": {"value": stored(value)}}, upsert=True)
         return {"type": "ok"}
     except errors.WriteConcernError as error:
         # The primary has written it, and the others may follow.
@@ -80,7 +115,7 @@ def single(f: str, key: int, value: Any) -> Answer:
 def step(session: Any, f: str, key: int, value: Any) -> list[Any]:
     if f == "r":
         return [f, key, read(key, session)]
-    documents.update_one({"_id": key}, {"$push": {"value": value}}, upsert=True, session=session)
+    documents.update_one({"_id": key}, {"$push": {"value": stored(value)}}, upsert=True, session=session)
     return [f, key, value]
 
 
@@ -102,7 +137,12 @@ def transaction(steps: list[list[Any]]) -> Answer:
 for line in sys.stdin:
     op = json.loads(line)
     commands.node = None
-    answer = transaction(op["value"]) if op["f"] == "txn" else single(op["f"], op["key"], op.get("value"))
+    if op["f"] == "dump":
+        answer = dump(MEMBERS[op["value"]])
+    elif op["f"] == "txn":
+        answer = transaction(op["value"])
+    else:
+        answer = single(op["f"], op["key"], op.get("value"))
     if commands.node is not None:
         answer["node"] = commands.node
     print(json.dumps(answer), flush=True)

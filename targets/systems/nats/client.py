@@ -1,13 +1,14 @@
 #!/usr/bin/python3
-"""A client of one NATS server: client.py IP COPIES"""
+"""A client of one NATS server: client.py IP COPIES VALUE_BYTES"""
 import json
 import os
 import sys
 import time
 
 from jetstream import Connection, Refused, Unsure
+from padding import padded, unpadded
 
-IP, COPIES = sys.argv[1], int(sys.argv[2])
+IP, COPIES, LARGEST = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 WORKLOAD = os.environ["ORDEAL_WORKLOAD"]
 LIMIT_S = 1.5
 
@@ -28,12 +29,12 @@ def connected(end):
 
 def do(nats, f, subject, value):
     if f in ("append", "add"):
-        return nats.publish(subject, str(value))
+        return nats.publish(subject, padded(value, LARGEST))
     if f == "poll":
-        return [[place, int(text)] for place, text in nats.messages(subject, max(value, 1), 10) if text]
+        return [[place, unpadded(text, LARGEST)] for place, text in nats.messages(subject, max(value, 1), 10) if text]
     # Reads of a log must not go back in time, which Direct Get alone does not promise (NATS's ADR-31).
     messages = nats.current_messages(subject) if WORKLOAD == "log" else nats.messages(subject)
-    return [int(text) for _, text in messages if text]
+    return [unpadded(text, LARGEST) for _, text in messages if text]
 
 
 def answer(op):

@@ -21,14 +21,16 @@ class Unsure(Exception):
 class Connection:
     """A connection with a deadline, `end`, in monotonic time. The user sets it for each operation."""
 
-    def __init__(self, ip, end):
+    def __init__(self, ip, end, user=None):
         self.end, self.asked = end, 0
         self.socket = socket.create_connection((ip, 4222), self.left())
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.reader = self.socket.makefile("rb")
         # Unique in the cluster. The local address is not: connections to different servers can share a port.
         self.inbox = f"answer.{uuid.uuid4().hex}"
-        self.send('CONNECT {"verbose": false, "headers": true, "no_responders": true}', f"SUB {self.inbox}.* 1")
+        login = {"user": user, "pass": user} if user else {}
+        hello = json.dumps({"verbose": False, "headers": True, "no_responders": True, **login})
+        self.send(f"CONNECT {hello}", f"SUB {self.inbox}.* 1")
 
     def left(self):
         left = self.end - time.monotonic()
@@ -45,7 +47,7 @@ class Connection:
         data = self.reader.readline() if length is None else self.reader.read(length + 2)
         if not data.endswith(b"\r\n") or length not in (None, len(data) - 2):
             raise ConnectionError("the connection was closed")
-        return data[:-2].decode()
+        return data[:-2].decode(errors="replace")
 
     def ask(self, subject, text):
         """Sends a message, and yields the status, the headers and the text of each answer."""

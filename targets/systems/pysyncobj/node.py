@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""Serves replicated registers at POST /op: node.py IP PORT PEERS DATA_DIR COMPACT_AFTER RECONNECT BATCH FORK"""
+"""Serves replicated registers at POST /op:
+
+node.py IP PORT PEERS DATA_DIR COMPACT_AFTER RECONNECT BATCH FORK COMPACT_EVERY CHUNK_BYTES VALUE_BYTES
+"""
 
 import json
 import logging
@@ -10,8 +13,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 import pysyncobj  # type: ignore[import-not-found]
+from padding import padded, unpadded
 
-IP, PORT, PEERS, DATA_DIR, COMPACT_AFTER, RECONNECT, BATCH, FORK = sys.argv[1:]
+IP, PORT, PEERS, DATA_DIR, COMPACT_AFTER, RECONNECT, BATCH, FORK = sys.argv[1:9]
+COMPACT_EVERY, CHUNK_BYTES, LARGEST = map(int, sys.argv[9:])
 RAFT_PORT = 4321
 TIMEOUT_S = 1.5
 STATES = ("follower", "candidate", "leader")
@@ -24,7 +29,7 @@ class Registers(pysyncobj.SyncObjConsumer):  # type: ignore[misc]
 
     def __init__(self) -> None:
         super().__init__()
-        self.registers: dict[int, tuple[int, int]] = {}
+        self.registers: dict[int, tuple[int, int | str]] = {}
 
     # Reads are replicated too, because a node's own copy may be outdated.
     @pysyncobj.replicated  # type: ignore[misc]
@@ -37,6 +42,21 @@ class Registers(pysyncobj.SyncObjConsumer):  # type: ignore[misc]
         if f != "read":
             self.registers[key] = (version + 1, value)
         return {"type": "ok", "value": self.registers.get(key)}
+
+
+def stored(value: Any) -> Any:
+    """The input of an operation, with its numbers padded."""
+    if isinstance(value, list):
+        return [stored(each) for each in value]
+    return padded(value, LARGEST) if LARGEST and value is not None else value
+
+
+def perform(op: Json) -> Json:
+    result: Json = registers.apply(op["f"], op["key"], stored(op.get("value")), sync=True, timeout=TIMEOUT_S)
+    if LARGEST and result.get("value"):
+        version, text = result["value"]
+        result["value"] = version, unpadded(text, LARGEST)
+    return result
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -67,7 +87,7 @@ class Handler(BaseHTTPRequestHandler):
             return
         op = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         try:
-            self.reply(registers.apply(op["f"], op["key"], op.get("value"), sync=True, timeout=TIMEOUT_S))
+            self.reply(perform(op))
         except pysyncobj.SyncObjException as error:
             # The library does not say which of its errors are definite.
             self.reply({"type": "info", "error": f"error {error.errorCode} of PySyncObj"})
@@ -83,6 +103,9 @@ config = pysyncobj.SyncObjConf(
     journalFile=f"{DATA_DIR}/journal",
     fullDumpFile=f"{DATA_DIR}/dump",
     logCompactionMinEntries=int(COMPACT_AFTER),
+    logCompactionMinTime=COMPACT_EVERY,
+    logCompactionBatchSize=CHUNK_BYTES,
+    appendEntriesBatchSizeBytes=CHUNK_BYTES,
     connectionRetryTime=float(RECONNECT),
     appendEntriesUseBatch=BATCH == "true",
     useFork=FORK == "true",

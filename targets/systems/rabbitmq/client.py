@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A client of one node of RabbitMQ: client.py IP quorum|mirrored"""
+"""A client of one node of RabbitMQ: client.py IP quorum|mirrored VALUE_BYTES"""
 import gc
 import json
 import signal
@@ -8,7 +8,9 @@ import sys
 import pika
 from pika.exceptions import AMQPError, UnroutableError
 
-IP, KIND = sys.argv[1:]
+from padding import padded, unpadded
+
+IP, KIND, LARGEST = sys.argv[1], sys.argv[2], int(sys.argv[3])
 TIMEOUT_S = 1
 PREFETCH_MAX = 65535
 ARGUMENTS = {"x-queue-type": "quorum"} if KIND == "quorum" else {}
@@ -36,7 +38,7 @@ def take(queue, at_most):
         for method, _, body in channel.consume(queue, inactivity_timeout=TIMEOUT_S / 4):
             if method is None:
                 break
-            values.append(int(body))
+            values.append(unpadded(body, LARGEST))
             last = method.delivery_tag
             if len(values) == waiting:
                 break
@@ -45,7 +47,7 @@ def take(queue, at_most):
         method, _, body = channel.basic_get(queue)
         if method is None:
             break
-        values.append(int(body))
+        values.append(unpadded(body, LARGEST))
         last = method.delivery_tag
     return values, last
 
@@ -66,7 +68,7 @@ def answer(op):
             signal.setitimer(signal.ITIMER_REAL, TIMEOUT_S, 0.2)
         if f == "enqueue":
             asked = True
-            channel.basic_publish("", queue, str(op["value"]), DURABLE, mandatory=True)
+            channel.basic_publish("", queue, padded(op["value"], LARGEST), DURABLE, mandatory=True)
             return {"type": "ok"}
         # Unacknowledged messages return to the queue when the connection ends.
         values, last = take(queue, 1 if f == "dequeue" else sys.maxsize)

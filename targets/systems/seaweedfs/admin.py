@@ -1,13 +1,15 @@
 #!/usr/bin/python3
-"""Asks the masters, and prepares the cluster:
+"""Asks the masters, and prepares and maintains the cluster:
 
 admin.py is-leader MASTER
 admin.py await-leader MASTERS
 admin.py await-volume-servers MASTERS COUNT
 admin.py create-bucket S3 MASTERS
+admin.py shell WEED MASTERS COMMAND
 """
 import http.client
 import json
+import subprocess
 import sys
 import time
 from collections.abc import Callable
@@ -55,6 +57,14 @@ def wait_until(condition: Callable[[], bool]) -> None:
         time.sleep(0.2)
 
 
+def shell(weed: str, masters: str, command: str) -> None:
+    """`weed shell` reports errors only in its output."""
+    script = f"lock\n{command}\nunlock\n"
+    done = subprocess.run([weed, "shell", f"-master={masters}"], input=script, capture_output=True, text=True, check=False)
+    errors = [line for line in (done.stdout + done.stderr).splitlines() if "error:" in line]
+    sys.exit(errors[0] if errors else done.returncode)
+
+
 match sys.argv[1:]:
     case ["is-leader", master]:
         sys.exit(0 if is_leader(master) else 1)
@@ -67,5 +77,7 @@ match sys.argv[1:]:
         wait_until(lambda: request(s3, "PUT", "/ordeal/first", "first", timeout=30) is not None)
         # A new leader creates one volume for that write, and the others up to 15 s later. Writes can block until then.
         wait_until(lambda: any(volumes_of_bucket(master) > 1 for master in masters.split(",")))
+    case ["shell", weed, masters, command]:
+        shell(weed, masters, command)
     case _:
         sys.exit(__doc__)

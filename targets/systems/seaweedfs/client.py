@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A client of the S3 interface: client.py ADDRESS
+"""A client of the S3 interface: client.py ADDRESS VALUE_BYTES
 
 A register is an object. A set is a prefix with one object per element, so reading it asks only the filer.
 """
@@ -14,7 +14,9 @@ from typing import Any
 from urllib.parse import urlencode
 from xml.etree import ElementTree
 
-ADDRESS = sys.argv[1]
+from padding import padded, unpadded
+
+ADDRESS, LARGEST = sys.argv[1], int(sys.argv[2])
 WORKLOAD = os.environ["ORDEAL_WORKLOAD"]
 TIMEOUT_S = 3
 # With the bucket, its objects are gone too.
@@ -84,13 +86,13 @@ def elements(prefix: str) -> list[int]:
 
 def do(f: str, name: str, value: Any) -> Any:
     if f == "read":
-        return elements(f"{name}/") if WORKLOAD == "set" else int(request("GET", f"/{name}"))
+        return elements(f"{name}/") if WORKLOAD == "set" else unpadded(request("GET", f"/{name}"), LARGEST)
     if f == "cas":
         # An object's ETag is the MD5 of its content.
-        etag = hashlib.md5(str(value[0]).encode(), usedforsecurity=False).hexdigest()
-        request("PUT", f"/{name}", str(value[1]), f'"{etag}"')
+        etag = hashlib.md5(padded(value[0], LARGEST).encode(), usedforsecurity=False).hexdigest()
+        request("PUT", f"/{name}", padded(value[1], LARGEST), f'"{etag}"')
     else:
-        request("PUT", f"/{name}/{value}" if f == "add" else f"/{name}", str(value))
+        request("PUT", f"/{name}/{value}" if f == "add" else f"/{name}", padded(value, LARGEST))
     return None
 
 

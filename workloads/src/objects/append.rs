@@ -7,6 +7,7 @@ use ordeal_checkers::ListAppend;
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use serde_json::Value;
 
+use super::dumps::{self, DUMP};
 use super::{Answer, Call, Missing, transactions};
 use crate::draw::{MIX, SKEW};
 
@@ -36,7 +37,7 @@ pub const CALLS: &[Call] = &[Call {
 pub struct Append;
 
 impl Workload for Append {
-    described_by_constants!(transactions::PROMISE, transactions::DURABILITY; MIX, SKEW, transactions::KEY_WRITES);
+    described_by_constants!(transactions::PROMISE, transactions::DURABILITY, DUMP; MIX, SKEW, transactions::KEY_WRITES);
 
     fn is_write(&self, _f: &str, input: &Value) -> bool {
         transactions::has_write(input)
@@ -51,7 +52,7 @@ impl Workload for Append {
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(Box::new(transactions::final_reads(plan)))
+        Some(dumps::end_state(plan, Box::new(transactions::final_reads(plan))))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -59,6 +60,7 @@ impl Workload for Append {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        transactions::checkers(plan, Box::new(ListAppend::new(transactions::level(plan))))
+        let isolation = Box::new(ListAppend::new(transactions::level(plan)));
+        dumps::checkers(plan, transactions::checkers(plan, isolation))
     }
 }

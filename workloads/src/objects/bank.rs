@@ -8,6 +8,7 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Rng, Workload};
 use serde_json::{Map, Value, json};
 
 use super::abilities::supports;
+use super::dumps::{self, DUMP};
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer};
 use crate::draw::{Drawn, Keys, MIX, Readers, SKEW};
@@ -84,7 +85,7 @@ pub(crate) fn checker(balances: Value) -> Bank {
 pub struct Accounts;
 
 impl Workload for Accounts {
-    described_by_constants!(; MIX, SKEW);
+    described_by_constants!(DUMP; MIX, SKEW);
 
     fn opening(&self, plan: &Plan) -> Vec<Op> {
         Vec::from_iter(supports(plan, "open").then(|| op("open", balances(plan))))
@@ -111,7 +112,7 @@ impl Workload for Accounts {
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(replicas(&Accounts, plan, Contents::Any))
+        Some(dumps::end_state(plan, replicas(&Accounts, plan, Contents::Any)))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -124,6 +125,6 @@ impl Workload for Accounts {
         let bank = checker(balances(plan)).with_lagging_replicas();
         let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(bank), Box::new(Stats)];
         checkers.extend(convergence(plan, Convergence::new(["read"]).of_computed()));
-        checkers
+        dumps::checkers(plan, checkers)
     }
 }

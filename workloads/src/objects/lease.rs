@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use self::lifetimes::LIFETIMES;
 use self::load::Load;
+use super::dumps::{self, DUMP};
 use super::{Call, DONE, UNUSED, YES_OR_NO, read_all};
 use crate::draw::MIX;
 use crate::final_reads::EveryKey;
@@ -62,7 +63,7 @@ const LEASE_MS: Promise = Promise {
 pub struct Leases;
 
 impl Workload for Leases {
-    described_by_constants!(LEASE_MS; MIX);
+    described_by_constants!(LEASE_MS, DUMP; MIX);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load::new(plan, number(plan, &LEASE_MS)))
@@ -74,14 +75,14 @@ impl Workload for Leases {
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(Box::new(EveryKey::new(&Leases, plan)))
+        Some(dumps::end_state(plan, Box::new(EveryKey::new(&Leases, plan))))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
         Some(Op::new("grant", Key::Int((UNUSED + attempt) as i64), Value::from(number(plan, &LEASE_MS))))
     }
 
-    fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
-        vec![Box::new(LIFETIMES), Box::new(Stats)]
+    fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
+        dumps::checkers(plan, vec![Box::new(LIFETIMES), Box::new(Stats)])
     }
 }

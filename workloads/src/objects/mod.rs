@@ -12,7 +12,8 @@ macro_rules! described_by_constants {
         configured_by!($($promise,)* super::abilities::WITHOUT, super::abilities::ANSWERS; $($setting),*);
 
         fn functions(&self) -> Vec<&'static str> {
-            CALLS.iter().map(|call| call.f).collect()
+            let has_dump = self.promises().iter().any(|promise| promise.name == super::dumps::DUMP.name);
+            CALLS.iter().map(|call| call.f).chain(has_dump.then_some(super::dumps::FUNCTION)).collect()
         }
 
         fn mutates(&self, f: &str) -> bool {
@@ -25,6 +26,7 @@ mod abilities;
 pub mod append;
 pub mod bank;
 pub mod counter;
+pub(crate) mod dumps;
 pub mod echo;
 pub(crate) mod end_state;
 mod http;
@@ -35,6 +37,7 @@ pub mod lock;
 pub mod log;
 pub mod queue;
 pub mod register;
+mod resting;
 pub mod set;
 #[cfg(test)]
 mod tests;
@@ -114,9 +117,9 @@ const YES_OR_NO: Answer =
 const TAKEN: Answer =
     Answer { what: "a number or null", example: "42", missing: Missing::Refused, fits: is_integer_or_null };
 
-/// Whether this function can change anything. Unknown functions can.
+/// Whether this function can change anything. Unknown functions can, except for a dump.
 fn mutates(calls: &[Call], f: &str) -> bool {
-    calls.iter().find(|call| call.f == f).is_none_or(|call| call.mutates)
+    calls.iter().find(|call| call.f == f).map_or(f != dumps::FUNCTION, |call| call.mutates)
 }
 
 /// Every node runs `f` once for each key.

@@ -13,7 +13,9 @@ use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Key, Next
 use serde_json::{Value, json};
 
 use super::abilities::{is_in_load, omit};
+use super::dumps::{self, DUMP};
 use super::end_state::{Contents, replicas};
+use super::resting::{RESTING, Resting};
 use super::{Answer, Call, Missing, convergence, is_integer_or_null, read_all};
 use crate::draw::{Keys, MIX, Readers, SKEW};
 use crate::typed_op::{NotMine, input};
@@ -125,7 +127,7 @@ pub(crate) fn linearizable(read: &'static str, write: &'static str) -> Box<dyn C
 pub struct Register;
 
 impl Workload for Register {
-    described_by_constants!(; MIX, SKEW, omit!("cas"));
+    described_by_constants!(DUMP; MIX, SKEW, omit!("cas"), RESTING);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load::new(plan))
@@ -136,7 +138,7 @@ impl Workload for Register {
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(replicas(&Register, plan, Contents::Any))
+        Some(dumps::end_state(plan, replicas(&Register, plan, Contents::Any)))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -149,7 +151,7 @@ impl Workload for Register {
             Box::new(Stats),
         ];
         checkers.extend(convergence(plan, Convergence::new(["read"])));
-        checkers
+        dumps::checkers(plan, checkers)
     }
 }
 
@@ -158,6 +160,7 @@ struct Load {
     rng: Rng,
     keys: Keys,
     readers: Readers,
+    resting: Resting,
     has_cas: bool,
     /// The last value written; every value is unique in a run.
     value: i64,
@@ -171,6 +174,7 @@ impl Load {
             rng: Rng::fork(plan.seed, "operations"),
             keys: Keys::new(plan, plan.keys),
             readers: Readers::new(plan, plan.nodes),
+            resting: Resting::new(plan),
             has_cas: is_in_load(plan, "cas"),
             value: 0,
             seen: HashMap::new(),
@@ -189,6 +193,8 @@ impl Generator for Load {
         let draw = self.rng.below(READS + WRITES + SWAPS);
         let op = if draw < READS || self.readers.must_read(ask) {
             RegisterOp::Read { key }
+        } else if self.resting.has_turn() {
+            RegisterOp::Write { key: self.resting.fresh_key(), value: self.unique() }
         } else if let Some(seen) = self.seen.get(&key).copied()
             && self.has_cas
             && draw >= READS + WRITES

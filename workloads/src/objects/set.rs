@@ -14,6 +14,7 @@ use ordeal_checkers::{GrowSet, Linearizable, SetDurability, Stats};
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 use serde_json::json;
 
+use super::dumps::{self, DUMP};
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, are_integers, convergence, read_all, reads_and_writes};
 use crate::draw::{MIX, SKEW};
@@ -84,7 +85,7 @@ pub(crate) fn linearizable(add: &'static str, read: &'static str) -> Box<dyn Che
 pub struct Set;
 
 impl Workload for Set {
-    described_by_constants!(READS, UNACKNOWLEDGED, LOSS; MIX, SKEW);
+    described_by_constants!(READS, UNACKNOWLEDGED, LOSS, DUMP; MIX, SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         // Every element is unique in a run.
@@ -101,7 +102,8 @@ impl Workload for Set {
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
         let all = replicas(&Set, plan, if may_lose(plan) { Contents::Any } else { Contents::Elements });
-        Some(if SetPromises::of(&plan.promise).may_vanish { vanishing::end_state(all) } else { all })
+        let may_vanish = SetPromises::of(&plan.promise).may_vanish;
+        Some(dumps::end_state(plan, if may_vanish { vanishing::end_state(all) } else { all }))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -124,6 +126,6 @@ impl Workload for Set {
         }
         checkers.push(Box::new(Stats));
         checkers.extend(convergence(plan, set_convergence(promises)));
-        checkers
+        dumps::checkers(plan, checkers)
     }
 }

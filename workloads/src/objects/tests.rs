@@ -160,6 +160,45 @@ fn every_setting_of_a_load_changes_it_and_leaves_it_valid() {
 }
 
 #[test]
+fn a_resting_key_is_written_once_and_read_on_every_node_at_the_end() {
+    for (name, read) in [("register", "read"), ("watch", "watch")] {
+        let plan = Plan { promise: [("resting-keys".to_owned(), "some".to_owned())].into(), ..plan(name) };
+        let mut functions = HashMap::<Key, Vec<String>>::new();
+        for event in record(&plan, None, OPERATIONS).events {
+            let key = event.key.filter(|key| matches!(key, Key::Int(key) if *key >= plan.keys as i64));
+            if let Some(key) = key.filter(|_| event.kind == EventKind::Ok) {
+                functions.entry(key).or_default().push(event.f.into_owned());
+            }
+        }
+        assert!((10..50).contains(&functions.len()), "{name}: {}", functions.len());
+        for all in functions.values() {
+            // Two rounds on three nodes.
+            let (writes, reads) = all.split_at(all.len() - 6);
+            assert!(reads.iter().all(|f| f == read), "{all:?}");
+            assert!(writes.len() == 1 || writes == ["put", "delete"], "{all:?}");
+        }
+        assert_eq!(functions.values().flatten().any(|f| f == "delete"), name == "watch");
+    }
+}
+
+#[test]
+fn subscriptions_begin_in_the_future_only_if_the_load_says_so() {
+    for starts in ["past", "any"] {
+        let plan = Plan { promise: [("starts".to_owned(), starts.to_owned())].into(), ..plan("watch") };
+        let mut newest = 0;
+        let mut is_ahead = false;
+        for event in record(&plan, None, OPERATIONS).events {
+            match (event.kind, event.value.as_u64()) {
+                (EventKind::Ok, Some(revision)) => newest = revision,
+                (EventKind::Invoke, Some(from)) if event.f == "watch" => is_ahead |= from > newest + 1,
+                _ => {}
+            }
+        }
+        assert_eq!(is_ahead, starts == "any");
+    }
+}
+
+#[test]
 fn every_object_has_planted_bugs_that_cause_the_expected_anomalies() {
     for entry in objects() {
         let bugs = memory::BUGS.iter().filter(|bug| memory::workload_of(bug.name) == entry.name);

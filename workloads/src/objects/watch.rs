@@ -19,10 +19,12 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 
 use self::deliveries::DELIVERIES;
 use self::delivery::Delivery;
-use self::load::Load;
+use self::load::{Load, STARTS};
 use self::revisions::revisions_checker;
 use self::tails::Tails;
 use super::abilities::omit;
+use super::dumps::{self, DUMP};
+use super::resting::RESTING;
 use super::{Answer, Call, Missing};
 use crate::draw::{MIX, SKEW};
 use crate::promises::{one_of, promised};
@@ -93,7 +95,7 @@ fn entries(plan: &Plan) -> u64 {
 pub struct Watches;
 
 impl Workload for Watches {
-    described_by_constants!(REVISIONS; MIX, SKEW, omit!("delete"));
+    described_by_constants!(REVISIONS, DUMP; MIX, SKEW, omit!("delete"), RESTING, STARTS);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load::new(plan, entries(plan)))
@@ -104,7 +106,7 @@ impl Workload for Watches {
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(Box::new(Tails::new(entries(plan))))
+        Some(dumps::end_state(plan, Box::new(Tails::new(entries(plan)))))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -113,6 +115,9 @@ impl Workload for Watches {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let per_key = promised(plan, &REVISIONS) == "per-key";
-        vec![Box::new(revisions_checker(per_key)), Box::new(DELIVERIES), Box::new(Stats)]
+        dumps::checkers(
+            plan,
+            vec![Box::new(revisions_checker(per_key)), Box::new(DELIVERIES), Box::new(Stats)],
+        )
     }
 }

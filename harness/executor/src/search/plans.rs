@@ -69,6 +69,7 @@ impl Plans {
         space.has_primary = all.target.primary().is_some();
         space.failover_ms = all.target.failover_ms().filter(|_| all.plan.nodes >= REPLICAS_MIN);
         space.options = without(all.target.free_options(), &all.plan.options);
+        space.options.retain(|name, _| all.target.option_affects(name, &all.plan.workload));
         let values = |values: &[&str]| values.iter().skip(1).map(|value| (*value).to_owned()).collect();
         let load =
             all.workload.load_settings().iter().map(|(name, choices)| ((*name).to_owned(), values(choices)));

@@ -10,6 +10,8 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::padding::Padding;
+
 /// A transaction: `POST /v3/kv/txn`. It borrows its conditions, because there may be many equal ones.
 #[derive(Serialize)]
 pub(super) struct Txn<'a> {
@@ -52,24 +54,21 @@ struct Response {
 }
 
 impl RangeReply {
-    /// `[version, value]`; `[0, null]` for a key that does not exist. A value that no client can have written is passed
-    /// on as it is, for the checkers.
-    pub(super) fn versioned(&self) -> Value {
+    /// `[version, value]`; `[0, null]` for a key that does not exist.
+    pub(super) fn versioned(&self, padding: Padding) -> Value {
         let Some(kv) = self.kvs.first() else {
             return json!([0, null]);
         };
-        let bytes = STANDARD.decode(&kv.value).unwrap_or_default();
-        let value = serde_json::from_slice(&bytes)
-            .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(&bytes).into_owned()));
+        let value = padding.number(&STANDARD.decode(&kv.value).unwrap_or_default());
         json!([kv.version.parse::<u64>().ok(), value])
     }
 }
 
 impl TxnReply {
     /// The result of the read in the transaction, as in [`RangeReply::versioned`].
-    pub(super) fn versioned(&self) -> Option<Value> {
+    pub(super) fn versioned(&self, padding: Padding) -> Option<Value> {
         let read = self.responses.iter().find_map(|r| r.response_range.as_ref());
-        read.map(RangeReply::versioned)
+        read.map(|read| read.versioned(padding))
     }
 }
 

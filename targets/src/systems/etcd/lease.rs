@@ -7,8 +7,9 @@ use ordeal_workloads::http::{Failure, HttpClient};
 use serde_json::{Value, json};
 
 use super::api::{base64, number, post, revision};
+use super::padding::Padding;
 
-pub(super) async fn perform(http: &mut HttpClient, op: &Op) -> Result<Value, Failure> {
+pub(super) async fn perform(http: &mut HttpClient, op: &Op, padding: Padding) -> Result<Value, Failure> {
     let Some(Key::Int(lease)) = op.key else {
         return Err(Failure::NotDone("a lease needs a number as its key".to_owned()));
     };
@@ -18,7 +19,8 @@ pub(super) async fn perform(http: &mut HttpClient, op: &Op) -> Result<Value, Fai
         "grant" => {
             let seconds = op.value.as_u64().unwrap_or(0).div_ceil(1_000);
             post(http, "/v3/lease/grant", &json!({ "ID": id, "TTL": seconds })).await?;
-            let bound = post(http, "/v3/kv/put", &json!({ "key": key, "lease": id })).await;
+            let put = json!({ "key": key, "value": base64(padding.text(lease)), "lease": id });
+            let bound = post(http, "/v3/kv/put", &put).await;
             // The lease exists, even if its key does not.
             bound.map_err(|(Failure::Unknown(why) | Failure::NotDone(why))| Failure::Unknown(why))?;
             Ok(op.value.clone())

@@ -10,11 +10,14 @@
 mod actions;
 mod api;
 mod client;
+mod dump;
 mod lease;
 mod objects;
+mod padding;
 mod program;
 #[cfg(test)]
 mod tests;
+mod thresholds;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -27,12 +30,16 @@ use ordeal_core::{
     Versions,
 };
 use ordeal_workloads::http::{HttpClient, Method};
+use ordeal_workloads::internal::DUMP;
 use ordeal_workloads::objects::{self as standard, append, lock, set};
 use ordeal_workloads::register;
 
 use self::client::{EtcdClient, Settings};
+use self::dump::WithDump;
 use self::objects::{Object, ObjectClient};
+use self::padding::Padding;
 use self::program::{NAME, for_processor, supported_etcd};
+use self::thresholds::THRESHOLDS;
 use self::watch::WatchClient;
 use crate::config::BINARY;
 use crate::primaries::PrimaryPoll;
@@ -47,13 +54,16 @@ const PEER_PORT: u16 = 2380;
 const GUARDS_MAX: usize = 127;
 /// An election takes a second or two, and a request that was sent to the old leader times out after 7 s.
 const FAILOVER_MS: u64 = 20_000;
-/// More entries than any run writes.
-const SNAPSHOT_COUNT_MAX: usize = 1_000_000_000;
+/// A compare-and-set carries two values, and etcd accepts requests of 1.5 MiB.
+const VALUE_BYTES_MAX: usize = 512 << 10;
+
+/// The workloads whose keys hold one number each. Their values can be padded, and their clients have `dump`.
+const OF_NUMBERS: [&str; 3] = [register::NAME, standard::watch::NAME, standard::lease::NAME];
 
 const READ_MODE: &str = "read-mode";
 const TXN_GUARDS: &str = "txn-guards";
 const FSYNC: &str = "fsync";
-const SNAPSHOT_COUNT: &str = "snapshot-count";
+const VALUE_BYTES: &str = "value-bytes";
 
 /// The target's entry in the registry.
 pub(crate) const ENTRY: Entry = Entry {
@@ -86,10 +96,15 @@ pub(crate) const ENTRY: Entry = Entry {
             default: "on",
         },
         OptionSpec {
-            name: SNAPSHOT_COUNT,
-            about: "after how many entries a node takes a snapshot and shortens its log",
-            default: "etcd's own, 100000",
+            name: VALUE_BYTES,
+            about: "the size of the largest values of `register`, `watch` and `lease`; most have 100 to 400 bytes",
+            default: "0: a value is only its number",
         },
+        THRESHOLDS[0].option,
+        THRESHOLDS[1].option,
+        THRESHOLDS[2].option,
+        THRESHOLDS[3].option,
+        THRESHOLDS[4].option,
     ],
     kind: Kind::Own(|config| Ok(Box::new(Etcd::new(config)?))),
 };
@@ -103,7 +118,9 @@ struct Etcd {
     settings: Arc<Settings>,
     /// Whether it syncs its writes.
     fsync: bool,
-    snapshot_count: Option<usize>,
+    /// The flags of its thresholds.
+    thresholds: Vec<String>,
+    nodes: usize,
     leaders: PrimaryPoll,
 }
 
@@ -124,13 +141,15 @@ impl Etcd {
     fn new(config: &Config) -> Result<Self, TargetError> {
         let serializable = !first_of(config, READ_MODE, ["linearizable", "serializable"])?;
         let guards = config.number(TXN_GUARDS, &(0..=GUARDS_MAX))?.unwrap_or(0);
+        let padding = Padding(config.number(VALUE_BYTES, &(0..=VALUE_BYTES_MAX))?.unwrap_or(0) as u64);
         Ok(Etcd {
             binary: config.option(BINARY).map(str::to_owned),
             program: OnceLock::new(),
             leaders: PrimaryPoll::new(),
-            settings: Arc::new(Settings::new(serializable, guards)),
+            settings: Arc::new(Settings::new(serializable, guards, padding)),
             fsync: first_of(config, FSYNC, ["on", "off"])?,
-            snapshot_count: config.number(SNAPSHOT_COUNT, &(1..=SNAPSHOT_COUNT_MAX))?,
+            thresholds: thresholds::flags(config)?,
+            nodes: config.nodes,
         })
     }
 
@@ -153,7 +172,7 @@ impl Target for Etcd {
     }
 
     fn survives(&self) -> Option<&str> {
-        Some("all, compact, defrag")
+        Some("all, action")
     }
 
     fn failover_ms(&self) -> Option<u64> {
@@ -161,8 +180,18 @@ impl Target for Etcd {
     }
 
     fn free_options(&self) -> BTreeMap<String, Vec<String>> {
-        let free = [(SNAPSHOT_COUNT, ["10", "1000"]), (TXN_GUARDS, ["10", "100"])];
-        free.map(|(name, values)| (name.to_owned(), values.map(str::to_owned).into())).into()
+        let of_clients: [(&str, &[&str]); 2] = [(TXN_GUARDS, &["10", "100"]), (VALUE_BYTES, &["65536"])];
+        let free = THRESHOLDS.iter().map(|it| (it.option.name, it.vary)).chain(of_clients);
+        free.map(|(name, values)| (name.to_owned(), values.iter().map(|it| (*it).to_owned()).collect()))
+            .collect()
+    }
+
+    fn option_affects(&self, option: &str, workload: &str) -> bool {
+        match option {
+            TXN_GUARDS => workload == register::NAME,
+            VALUE_BYTES => OF_NUMBERS.contains(&workload),
+            _ => true,
+        }
     }
 
     fn launch(&self, node: &NodeSpec, cluster: &ClusterSpec) -> Result<Option<Launch>, TargetError> {
@@ -186,7 +215,7 @@ impl Target for Etcd {
         let mut args: Vec<String> =
             flags.into_iter().flat_map(|(name, value)| [format!("--{name}"), value]).collect();
         args.extend((!self.fsync).then(|| "--unsafe-no-fsync".to_owned()));
-        args.extend(self.snapshot_count.map(|count| format!("--{SNAPSHOT_COUNT}={count}")));
+        args.extend_from_slice(&self.thresholds);
         let mut env = vec![("HOME".to_owned(), text(&node.data_dir))];
         let processor = for_processor(std::env::consts::ARCH);
         env.extend(processor.map(|(name, value)| (name.to_owned(), value.to_owned())));
@@ -196,7 +225,8 @@ impl Target for Etcd {
     fn ready<'a>(&'a self, node: &'a NodeSpec) -> BoxFuture<'a, bool> {
         // Its own report that it is healthy, and a read through it that needs a leader and a quorum.
         let probe = async move {
-            let mut client = EtcdClient::new(address(node), Arc::new(Settings::new(false, 0)));
+            let mut client =
+                EtcdClient::new(address(node), Arc::new(Settings::new(false, 0, Padding::default())));
             let health = probe::send(&mut client.http, Method::GET, "/health", &[]).await;
             let healthy = health.is_ok_and(|r| r.status == 200 && api::is_healthy(&r.body));
             healthy && matches!(client.read("ordeal/ready").await, Outcome::Ok(_))
@@ -205,13 +235,23 @@ impl Target for Etcd {
     }
 
     fn client(&self, workload: &str, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
+        let address = address(node);
+        let padding = self.settings.padding;
         match workload {
-            register::NAME => Ok(Box::new(EtcdClient::new(address(node), Arc::clone(&self.settings)))),
-            set::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Set))),
-            append::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Lists))),
-            lock::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Lock))),
-            standard::watch::NAME => Ok(Box::new(WatchClient::new(address(node)))),
-            standard::lease::NAME => Ok(Box::new(ObjectClient::new(address(node), Object::Lease))),
+            register::NAME => {
+                let client = EtcdClient::new(address, Arc::clone(&self.settings));
+                Ok(Box::new(WithDump { client, address, padding }))
+            }
+            set::NAME => Ok(Box::new(ObjectClient::new(address, Object::Set))),
+            append::NAME => Ok(Box::new(ObjectClient::new(address, Object::Lists))),
+            lock::NAME => Ok(Box::new(ObjectClient::new(address, Object::Lock))),
+            standard::watch::NAME => {
+                Ok(Box::new(WithDump { client: WatchClient::new(address, padding), address, padding }))
+            }
+            standard::lease::NAME => {
+                let client = ObjectClient::new(address, Object::Lease(padding));
+                Ok(Box::new(WithDump { client, address, padding }))
+            }
             other => Err(crate::names::not_served(NAME, other, self.workloads())),
         }
     }
@@ -242,7 +282,8 @@ impl Versions for Etcd {
             leaders: PrimaryPoll::new(),
             settings: Arc::clone(&self.settings),
             fsync: self.fsync,
-            snapshot_count: self.snapshot_count,
+            thresholds: self.thresholds.clone(),
+            nodes: self.nodes,
         };
         other.program()?;
         Ok(Arc::new(other))
@@ -280,4 +321,10 @@ fn address(node: &NodeSpec) -> SocketAddr {
 
 fn text(path: &Path) -> String {
     path.to_string_lossy().into_owned()
+}
+
+/// What a target of the registry promises for a workload, as a manifest's `[promise]` does.
+pub fn promised_by(target: &str, workload: &str) -> BTreeMap<String, String> {
+    let has_dump = target == NAME && OF_NUMBERS.contains(&workload);
+    has_dump.then(|| (DUMP.to_owned(), "true".to_owned())).into_iter().collect()
 }

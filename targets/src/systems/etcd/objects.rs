@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 
 use super::api::{base64, bytes, post};
 use super::lease;
+use super::padding::Padding;
 
 /// How long a lock outlives a dead holder, in seconds.
 const LEASE_S: u64 = 2;
@@ -27,7 +28,7 @@ pub(super) enum Object {
     Set,
     Lists,
     Lock,
-    Lease,
+    Lease(Padding),
 }
 
 /// A connection to one node.
@@ -177,7 +178,7 @@ impl Client for ObjectClient {
                 Object::Set => self.set(op, &key).await,
                 Object::Lists => self.transaction(op).await,
                 Object::Lock => self.lock(op, &key).await,
-                Object::Lease => lease::perform(&mut self.http, op).await,
+                Object::Lease(padding) => lease::perform(&mut self.http, op, padding).await,
             };
             let effect = if op.f == "read" || op.f == "observe" { Effect::Read } else { Effect::Mutation };
             done.map_or_else(|failure| failure.outcome(effect), Outcome::Ok)

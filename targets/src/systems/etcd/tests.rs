@@ -68,7 +68,7 @@ async fn registers_count_their_versions() {
         println!("etcd is not installed: nothing tested here");
         return;
     }
-    let etcd = Etcd::new(&config(&[("txn-guards", "3")])).unwrap();
+    let etcd = Etcd::new(&config(&[("txn-guards", "3"), ("value-bytes", "65536")])).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let cluster = cluster(dir.path(), 0);
     let node = &cluster.nodes[0];
@@ -93,7 +93,7 @@ async fn registers_count_their_versions() {
     assert_eq!(ask(&mut client, read()).await, done(2, json!(11)));
     assert_eq!(ask(&mut client, RegisterOp::Read { key: 2 }).await, done(0, Value::Null));
 
-    let lazy = Etcd::new(&config(&[("read-mode", "serializable")])).unwrap();
+    let lazy = Etcd::new(&config(&[("read-mode", "serializable"), ("value-bytes", "65536")])).unwrap();
     let mut lazy = lazy.client("register", node).unwrap();
     assert_eq!(ask(&mut lazy, read()).await, done(2, json!(11)));
 
@@ -123,7 +123,10 @@ async fn watches_and_leases_work_across_maintenance() {
         println!("etcd is not installed: nothing tested here");
         return;
     }
-    let etcd = Etcd::new(&config(&[("snapshot-count", "2")])).unwrap();
+    let options =
+        [("snapshot-count", "2"), ("compaction-batch", "10"), ("kept-files", "1"), ("value-bytes", "4096")];
+    let etcd = Etcd::new(&config(&options)).unwrap();
+    assert_eq!(etcd.names(), ["compact", "defrag", "backup"], "one node cannot move its leadership");
     let dir = tempfile::tempdir().unwrap();
     let cluster = cluster(dir.path(), 1);
     let node = &cluster.nodes[0];
@@ -137,11 +140,14 @@ async fn watches_and_leases_work_across_maintenance() {
     }
     assert_eq!(client.invoke(&Op::new("delete", Key::Int(2), Value::Null)).await, ok(Value::Null));
     assert_eq!(delivered(&mut client, 3).await, ok(json!([[3, null], [4, 8]])));
-    for action in ["compact", "compact", "defrag"] {
+    for action in ["compact", "compact", "defrag", "backup"] {
         assert_eq!(etcd.act(action, ActionPart::Run, node, &cluster).await, Ok(true), "{action}");
     }
     assert_eq!(delivered(&mut client, 1).await, ok(json!({"compacted": 4})));
     assert_eq!(delivered(&mut client, 4).await, ok(json!([[4, 8]])));
+    let entries = json!({ "ordeal/watch/1": { "value": 8, "version": 1, "revision": 4 } });
+    let dump = Op { f: DUMP.into(), key: None, value: Value::Null };
+    assert_eq!(client.invoke(&dump).await, ok(json!({ "position": 4, "entries": entries })));
 
     let mut client = etcd.client("lease", node).unwrap();
     let hour_ms = json!(3_600_000);
@@ -222,11 +228,11 @@ fn only_errors_before_the_proposal_are_definite() {
 fn answers_of_the_gateway_are_parsed() {
     let range = |body| serde_json::from_str::<api::RangeReply>(body);
     let absent = range(r#"{"header":{"revision":"1"}}"#).unwrap();
-    assert_eq!(absent.versioned(), json!([0, null]));
+    assert_eq!(absent.versioned(Padding(0)), json!([0, null]));
     let present = range(r#"{"header":{},"kvs":[{"key":"aw==","version":"3","value":"MTA="}],"count":"1"}"#);
-    assert_eq!(present.unwrap().versioned(), json!([3, 10]));
+    assert_eq!(present.unwrap().versioned(Padding(0)), json!([3, 10]));
     let foreign = range(r#"{"header":{},"kvs":[{"key":"aw==","version":"3","value":"eHl6"}]}"#);
-    assert_eq!(foreign.unwrap().versioned(), json!([3, "xyz"]));
+    assert_eq!(foreign.unwrap().versioned(Padding(0)), json!([3, -1]));
     assert!(range("{}").is_err(), "an answer without a header is no answer");
 
     let leader = |leader| format!(r#"{{"header":{{"member_id":"7"}},"leader":"{leader}"}}"#);

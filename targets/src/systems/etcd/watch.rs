@@ -14,6 +14,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::api::{base64, bytes, number, post, revision};
+use super::padding::Padding;
 
 /// How long a call waits for a change. etcd serves watches that begin in the past every 100 ms.
 const CHANGE_TIMEOUT: Duration = Duration::from_millis(250);
@@ -26,6 +27,7 @@ const FAILURE_PAUSE: Duration = Duration::from_millis(10);
 pub(super) struct WatchClient {
     http: HttpClient,
     address: SocketAddr,
+    padding: Padding,
     subscription: Option<Subscription>,
 }
 
@@ -40,13 +42,15 @@ struct Subscription {
 }
 
 impl WatchClient {
-    pub(super) fn new(address: SocketAddr) -> Self {
-        WatchClient { http: HttpClient::new(address), address, subscription: None }
+    pub(super) fn new(address: SocketAddr, padding: Padding) -> Self {
+        WatchClient { http: HttpClient::new(address), address, padding, subscription: None }
     }
 
     async fn write(&mut self, op: &Op, key: &str) -> Result<Value, Failure> {
         if op.f == "put" {
-            let put = json!({ "key": key, "value": base64(op.value.to_string()) });
+            let text =
+                op.value.as_i64().map_or_else(|| op.value.to_string().into(), |it| self.padding.text(it));
+            let put = json!({ "key": key, "value": base64(text) });
             return Ok(revision(&post(&mut self.http, "/v3/kv/put", &put).await?)?.into());
         }
         let answer = post(&mut self.http, "/v3/kv/deleterange", &json!({ "key": key })).await?;
@@ -59,7 +63,7 @@ impl WatchClient {
             Some(open) if open.key == key && open.next == from => open,
             _ => Subscription::open(self.address, key, from).await?,
         };
-        let answer = subscription.deliver().await?;
+        let answer = subscription.deliver(self.padding).await?;
         self.subscription = answer.is_array().then_some(subscription);
         Ok(answer)
     }
@@ -102,7 +106,7 @@ impl Subscription {
     }
 
     /// The answer to a call: the changes that have arrived, or else the compaction that has ended the watch.
-    async fn deliver(&mut self) -> Result<Value, String> {
+    async fn deliver(&mut self, padding: Padding) -> Result<Value, String> {
         let (deadline, mut changes) = (Instant::now() + CHANGE_TIMEOUT, Vec::new());
         while changes.len() < CHANGES_MAX {
             let response = match changes.is_empty() {
@@ -126,9 +130,9 @@ impl Subscription {
             }
             for event in response["events"].as_array().into_iter().flatten() {
                 let revision = number(&event["kv"]["mod_revision"]).unwrap_or(0);
-                // A deletion has no value. One that no client can have put is passed on, for the checkers.
-                let value = (event["type"] != "DELETE")
-                    .then(|| serde_json::from_slice(&bytes(&event["kv"]["value"])).unwrap_or(-1_i64));
+                // A deletion has no value.
+                let value =
+                    (event["type"] != "DELETE").then(|| padding.number(&bytes(&event["kv"]["value"])));
                 self.next = self.next.max(revision + 1);
                 changes.push(json!([revision, value]));
             }

@@ -47,7 +47,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     for entry in entries.values_mut() {
         entry.learn_delivered(&mut report);
         for watch in &entry.watches {
-            check_order(watch, &mut report);
+            entry.check_order(watch, &mut report);
             entry.check_gaps(watch, &mut report);
         }
     }
@@ -85,26 +85,6 @@ fn in_words((revision, value): Change) -> String {
     match value {
         Some(value) => format!("the put of {value} at revision {revision}"),
         None => format!("the deletion at revision {revision}"),
-    }
-}
-
-/// Reports the first change of a call that does not come after all before it.
-fn check_order(watch: &Watch<'_>, report: &mut Report) {
-    let (Watch { op, from, .. }, changes) = (watch, watch.changes());
-    for (place, &change) in changes.iter().enumerate() {
-        let previous = place.checked_sub(1).map(|before| changes[before].0);
-        let (name, wrong) = match previous {
-            _ if change.0 < *from => {
-                ("replayed-change", format!("although the subscription was already at revision {from}"))
-            }
-            Some(previous) if change.0 <= previous => match changes[..place].contains(&change) {
-                true => ("replayed-change", "for the second time".to_owned()),
-                false => ("reordered-change", format!("after the change at revision {previous}")),
-            },
-            _ => continue,
-        };
-        let message = format!("{} with {}, {wrong}.", answered(op), in_words(change));
-        return report.note(name, op.key(), &[op], message);
     }
 }
 
@@ -168,6 +148,36 @@ impl<'a> Entry<'a> {
                 report.note("unexpected-change", op.key(), &[op], message);
             }
         }
+    }
+
+    /// Reports the first change of a call that does not come after all before it.
+    fn check_order(&self, watch: &Watch<'_>, report: &mut Report) {
+        let (Watch { op, from, .. }, changes) = (watch, watch.changes());
+        for (place, &change) in changes.iter().enumerate() {
+            let previous = place.checked_sub(1).map(|before| changes[before].0);
+            let (name, wrong) = match previous {
+                _ if change.0 < *from && self.begins_ahead(watch) => (
+                    "premature-change",
+                    format!("before the revision at which the subscription began, {from}"),
+                ),
+                _ if change.0 < *from => {
+                    ("replayed-change", format!("although the subscription was already at revision {from}"))
+                }
+                Some(previous) if change.0 <= previous => match changes[..place].contains(&change) {
+                    true => ("replayed-change", "for the second time".to_owned()),
+                    false => ("reordered-change", format!("after the change at revision {previous}")),
+                },
+                _ => continue,
+            };
+            let message = format!("{} with {}, {wrong}.", answered(op), in_words(change));
+            return report.note(name, op.key(), &[op], message);
+        }
+    }
+
+    /// Whether a call expects a revision that is neither that of a change known by then, nor the one after it.
+    fn begins_ahead(&self, watch: &Watch<'_>) -> bool {
+        let mut near = self.changes.range(watch.from.saturating_sub(1)..=watch.from);
+        !near.any(|(_, (_, witness))| witness.call < watch.op.call)
     }
 
     /// Reports the first known change that a call has passed over.

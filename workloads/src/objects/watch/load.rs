@@ -1,13 +1,28 @@
-//! The load: puts and deletions, one lasting subscription on each node, and short ones that begin in the past.
+//! The load: puts and deletions, one lasting subscription on each node, and short ones that begin in the past. With
+//! [`STARTS`], some of both kinds begin at a revision that does not exist yet.
 
 use std::collections::{HashMap, VecDeque};
 
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Promise, Rng};
 use serde_json::Value;
 
 use super::delivery::Delivery;
-use crate::draw::{Keys, Readers};
+use crate::draw::{Keys, Readers, Setting};
 use crate::objects::abilities::is_in_load;
+use crate::objects::resting::Resting;
+use crate::promises::{one_of, promised};
+
+const VALUES: &[&str] = &["past", "any"];
+/// Where subscriptions begin.
+pub(super) const STARTS: Setting = Setting {
+    promise: Promise {
+        name: "starts",
+        about: "`past`: subscriptions begin at a revision that exists; `any`: some begin in the future",
+        default: VALUES[0],
+        check: |text| one_of(text, VALUES),
+    },
+    values: VALUES,
+};
 
 /// One in this many operations is a `watch`, for clients that also write. It is rare, because it may wait.
 const WATCHES_ONE_IN: u64 = 32;
@@ -17,6 +32,14 @@ const DELETIONS_ONE_IN: u64 = 3;
 const END_PROBABILITY: f64 = 0.5;
 /// A subscription begins at most 2 to the power of this many changes back.
 const BACK_LOG2: u64 = 8;
+/// The share of subscriptions that begin in the future, if any do.
+const FUTURE_PROBABILITY: f64 = 0.5;
+/// They begin at most 2 to the power of this many revisions ahead, so that some are reached soon, and some never.
+const AHEAD_LOG2: u64 = 20;
+/// A short one of them is given up after at most this many calls without a change.
+const EMPTY_CALLS_MAX: u64 = 4;
+/// One in this many turns of resting keys deletes one.
+const RESTING_DELETIONS_ONE_IN: u64 = 3;
 
 pub(super) struct Load {
     rng: Rng,
@@ -24,6 +47,10 @@ pub(super) struct Load {
     readers: Readers,
     nodes: usize,
     has_delete: bool,
+    has_future: bool,
+    resting: Resting,
+    /// The resting keys that were put, and not deleted.
+    rested: Vec<i64>,
     /// The last value put; every value is unique in a run.
     put: i64,
     /// The revisions of the last acknowledged changes of each entry, the newest first.
@@ -36,6 +63,8 @@ struct Subscription {
     key: Key,
     next: u64,
     is_lasting: bool,
+    /// How many more calls may return nothing; `None`: any number.
+    empty_calls: Option<u64>,
 }
 
 impl Load {
@@ -46,6 +75,9 @@ impl Load {
             readers: Readers::new(plan, plan.nodes),
             nodes: plan.nodes.max(1),
             has_delete: is_in_load(plan, "delete"),
+            has_future: promised(plan, &STARTS.promise) == "any",
+            resting: Resting::new(plan),
+            rested: Vec::new(),
             put: 0,
             recent: HashMap::new(),
             subscriptions: HashMap::new(),
@@ -54,11 +86,18 @@ impl Load {
 
     fn watch(&mut self, ask: Ask, key: Key) -> Op {
         let subscription = self.subscriptions.entry(ask.process).or_insert_with(|| {
-            let span = 1 << self.rng.between(0, BACK_LOG2);
-            let back = self.rng.below(span) as usize;
-            let start = self.recent.get(&key).and_then(|recent| recent.get(back));
             // The second client of a node only reads in the usual mix, so no unknown outcome replaces it.
-            Subscription { key, next: start.copied().unwrap_or(1), is_lasting: ask.thread / self.nodes == 1 }
+            let is_lasting = ask.thread / self.nodes == 1;
+            let recent = |back: u64| self.recent.get(&key)?.get(back as usize).copied();
+            if self.has_future && self.rng.chance(FUTURE_PROBABILITY) {
+                let span = 1 << self.rng.between(0, AHEAD_LOG2);
+                let next = recent(0).unwrap_or(1).saturating_add(span + self.rng.below(span));
+                let empty_calls = (!is_lasting).then(|| self.rng.between(1, EMPTY_CALLS_MAX));
+                return Subscription { key, next, is_lasting, empty_calls };
+            }
+            let span = 1 << self.rng.between(0, BACK_LOG2);
+            let next = recent(self.rng.below(span)).unwrap_or(1);
+            Subscription { key, next, is_lasting, empty_calls: None }
         });
         Op::new("watch", subscription.key.clone(), subscription.next.into())
     }
@@ -67,9 +106,27 @@ impl Load {
         let Some(subscription) = self.subscriptions.get_mut(&process) else { return };
         subscription.next = subscription.next.max(delivery.end());
         let has_changes = matches!(delivery, Delivery::Changes(changes) if !changes.is_empty());
-        if has_changes && !subscription.is_lasting && self.rng.chance(END_PROBABILITY) {
+        subscription.empty_calls = subscription.empty_calls.filter(|_| !has_changes).map(|calls| calls - 1);
+        if subscription.empty_calls == Some(0)
+            || has_changes && !subscription.is_lasting && self.rng.chance(END_PROBABILITY)
+        {
             self.subscriptions.remove(&process);
         }
+    }
+
+    fn put(&mut self, key: Key) -> Op {
+        self.put += 1;
+        Op::new("put", key, self.put.into())
+    }
+
+    fn write_resting(&mut self) -> Op {
+        if self.has_delete && !self.rested.is_empty() && self.rng.below(RESTING_DELETIONS_ONE_IN) == 0 {
+            let place = self.rng.below(self.rested.len() as u64) as usize;
+            return Op::new("delete", Key::Int(self.rested.swap_remove(place)), Value::Null);
+        }
+        let key = self.resting.fresh_key();
+        self.rested.push(key);
+        self.put(Key::Int(key))
     }
 }
 
@@ -78,11 +135,12 @@ impl Generator for Load {
         let key = Key::Int(self.keys.next(&mut self.rng) as i64);
         Next::Op(if self.readers.must_read(ask) || self.rng.below(WATCHES_ONE_IN) == 0 {
             self.watch(ask, key)
+        } else if self.resting.has_turn() {
+            self.write_resting()
         } else if self.has_delete && self.rng.below(DELETIONS_ONE_IN) == 0 {
             Op::new("delete", key, Value::Null)
         } else {
-            self.put += 1;
-            Op::new("put", key, self.put.into())
+            self.put(key)
         })
     }
 

@@ -7,6 +7,7 @@ use ordeal_core::{EndState, Event, EventKind, Generator, Key, Op};
 
 use super::delivery::Delivery;
 use crate::final_reads::on_every_node;
+use crate::objects::resting::FIRST_KEY;
 
 /// How far the nodes have delivered the changes since the healing.
 pub(super) struct Tails {
@@ -45,8 +46,10 @@ impl EndState for Tails {
         self.healed = true;
         let mut watches = Vec::new();
         for key in &self.entries {
-            // One call need not get from the beginning to the end.
-            let starts = std::iter::once(1).chain(self.newest.get(key).copied());
+            // One call need not get from the beginning to the end. Resting keys are many, and each call takes time.
+            let newest = self.newest.get(key).copied();
+            let is_resting = matches!(key, Key::Int(key) if *key >= FIRST_KEY) && newest.is_some();
+            let starts = (!is_resting).then_some(1).into_iter().chain(newest);
             watches.extend(starts.map(|from| Op::new("watch", key.clone(), from.into())));
         }
         on_every_node(watches)

@@ -26,6 +26,8 @@ fn a_subscription_delivers_every_change_once_and_in_order() {
         (1, json!([[2, 7], [5, 8]]), found("missed-change")),
         (5, json!([[4, null], [5, 8]]), found("replayed-change")),
         (4, json!([[4, null], [5, 8], [4, null]]), found("replayed-change")),
+        (6, json!([[5, 8]]), found("replayed-change")),
+        (1000, json!([[5, 8]]), found("premature-change")),
         (4, json!([[5, 8], [4, null]]), found("reordered-change")),
         (4, json!([[4, 8]]), found("conflicting-changes")),
         (6, json!([[6, 8]]), found("duplicate-change")),
@@ -100,5 +102,22 @@ fn revisions_increase_in_real_time() {
     ] {
         let history = script(&json!([[1, 2, "delete", null, 5], second]), Vec::new());
         assert_eq!(verdict_of(&revisions_checker(per_key), &history), expected, "{second}");
+    }
+}
+
+#[test]
+fn a_subscription_from_the_future_owes_the_changes_from_its_start_on() {
+    for (answer, expected) in [
+        (json!([[20, 9], [21, 10]]), VALID),
+        (json!([[21, 10]]), found("missed-change")),
+        (json!([[5, 8], [20, 9]]), found("premature-change")),
+    ] {
+        let calls = json!([
+            [10, 11, "watch", 15, []],
+            [12, 13, "put", 9, 20],
+            [14, 15, "put", 10, 21],
+            [16, 17, "watch", 15, answer]
+        ]);
+        assert_eq!(after_three_changes(&calls, Vec::new()), expected);
     }
 }

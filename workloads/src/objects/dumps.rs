@@ -1,0 +1,121 @@
+//! The operation `dump`, with which the final reads take each member's own copy of the data, and their comparison.
+//!
+//! Ordinary reads may all be answered by one node, or show only a part of the state. A dump names the position in the
+//! replication up to which it goes. Only dumps at the same position must be equal, so a member that lags is never
+//! accused. A client gets this operation only with the promise [`DUMP`].
+
+mod compare;
+mod dump;
+mod hidden;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, HashMap};
+
+use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Next, Op, Plan, Promise};
+
+use self::compare::Members;
+use self::dump::Dump;
+pub(crate) use self::dump::FUNCTION;
+use self::hidden::WithoutDumps;
+use crate::promises::{one_of, promised};
+
+/// Whether the system's client has the operation.
+pub(crate) const DUMP: Promise = Promise {
+    name: FUNCTION,
+    about: "`true`: the client answers `dump` with a node's own copy, and the copies are compared at the end",
+    default: "false",
+    check: |text| one_of(text, &["true", "false"]),
+};
+
+fn are_taken(plan: &Plan) -> bool {
+    promised(plan, &DUMP) == "true" && plan.all_nodes() > 1
+}
+
+/// This end state, with a dump of each node after its final reads.
+pub(super) fn end_state(plan: &Plan, of_reads: Box<dyn EndState>) -> Box<dyn EndState> {
+    match are_taken(plan) {
+        true => {
+            let of_one_client = plan.only_primary_answers().then_some(plan.nodes);
+            Box::new(WithDumps { of_reads, of_one_client, round: BTreeMap::new() })
+        }
+        false => of_reads,
+    }
+}
+
+/// These checkers of an object, and the comparison of the dumps.
+pub(super) fn checkers(plan: &Plan, of_object: Vec<Box<dyn Checker>>) -> Vec<Box<dyn Checker>> {
+    if !are_taken(plan) {
+        return of_object;
+    }
+    let of_object = of_object.into_iter().map(|checker| Box::new(WithoutDumps(checker)) as Box<dyn Checker>);
+    of_object.chain([Box::new(Members) as Box<dyn Checker>]).collect()
+}
+
+struct WithDumps {
+    of_reads: Box<dyn EndState>,
+    /// The number of nodes, if one client does all final reads. Otherwise each node has its own.
+    of_one_client: Option<usize>,
+    /// The dumps of the current round, by shard.
+    round: BTreeMap<String, Vec<Dump>>,
+}
+
+impl EndState for WithDumps {
+    fn observe(&mut self, op: &Op, completion: &Event) {
+        if op.f != FUNCTION {
+            self.of_reads.observe(op, completion);
+        } else if completion.kind == EventKind::Ok
+            && let Ok(Some(dump)) = Dump::parse(&completion.value)
+        {
+            self.round.entry(dump.shard.to_string()).or_default().push(dump);
+        }
+    }
+
+    fn next_round(&mut self) -> Box<dyn Generator> {
+        self.round.clear();
+        Box::new(Round {
+            reads: self.of_reads.next_round(),
+            of_one_client: self.of_one_client,
+            begun: HashMap::new(),
+        })
+    }
+
+    /// Members that differ at one position will not catch up, so nobody waits for them.
+    fn outstanding(&self) -> u64 {
+        let behind = self.round.values().flat_map(|dumps| {
+            let lags = |one: &Dump, other: &Dump| one.entries != other.entries && !one.is_level_with(other);
+            dumps.iter().map(move |one| {
+                let lagging = dumps.iter().filter(|other| lags(one, other));
+                lagging.map(|other| one.differences(other).count() as u64).sum::<u64>()
+            })
+        });
+        behind.fold(self.of_reads.outstanding(), u64::saturating_add)
+    }
+}
+
+struct Round {
+    reads: Box<dyn Generator>,
+    of_one_client: Option<usize>,
+    /// How many dumps each thread has begun.
+    begun: HashMap<usize, usize>,
+}
+
+impl Generator for Round {
+    fn next(&mut self, ask: Ask) -> Next {
+        let next = self.reads.next(ask);
+        if next != Next::Exhausted {
+            return next;
+        }
+        let begun = self.begun.entry(ask.thread).or_default();
+        let mut nodes = self.of_one_client.map_or(ask.node..ask.node + 1, |nodes| 0..nodes);
+        let Some(node) = nodes.nth(*begun) else { return Next::Exhausted };
+        *begun += 1;
+        Next::Op(Op { f: FUNCTION.into(), key: None, value: node.into() })
+    }
+
+    fn observe(&mut self, event: &Event) {
+        if event.f != FUNCTION {
+            self.reads.observe(event);
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! Checks that members at the same position have the same data.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ordeal_checkers::format::{count, cut, listed};
+use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::{Anomaly, CLIENT_ERROR, Checker, EarlyAnomaly, Finding, Intake, Operation, names};
+use serde_json::{Value, json};
+
+use super::dump::{Dump, FUNCTION};
+use crate::report::{Report, answered, which};
+
+const NAME: &str = "members";
+/// The most entries that an anomaly names, and the most characters of a name or a value.
+const NAMED_MAX: usize = 10;
+const QUOTED_CHARS: usize = 60;
+
+pub(super) struct Members;
+
+impl Checker for Members {
+    fn name(&self) -> String {
+        NAME.to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::<Dumps>::default())
+    }
+}
+
+/// A dump, and the operation that returned it.
+struct Taken {
+    dump: Dump,
+    node: String,
+    answered: String,
+    events: Vec<u64>,
+}
+
+#[derive(Default)]
+struct Dumps {
+    /// By shard, the dumps that differ in node, position or data.
+    shards: BTreeMap<String, Vec<Taken>>,
+    /// By the position of each node that was asked: why it gave no copy, unless it did once.
+    errors: BTreeMap<u64, Option<String>>,
+    report: Report,
+}
+
+impl Intake for Dumps {
+    fn take(&mut self, op: &Operation<'_>) {
+        if op.f() != FUNCTION {
+            return;
+        }
+        let error = op.complete.and_then(|end| end.error.as_deref());
+        let why = op.output().is_none_or(Value::is_null).then(|| error.unwrap_or("it returned none"));
+        let known = self.errors.entry(op.input().as_u64().unwrap_or(0)).or_insert(Some(String::new()));
+        *known = known.as_ref().and(why).map(|why| cut(why, QUOTED_CHARS).into_owned());
+        if let Some(why) = error.filter(|why| why.starts_with(CLIENT_ERROR)) {
+            self.report.undecided(format!("{}: {why}", which(op)));
+        }
+        match (op.output().map(Dump::parse), op.node()) {
+            (None | Some(Ok(None)), _) => {}
+            (Some(Err(why)), _) => self.report.undecided(format!("{} cannot be parsed: {why}", which(op))),
+            (Some(Ok(Some(_))), None) => {
+                self.report.undecided(format!("{} does not name its node; add \"node\" to it", which(op)));
+            }
+            (Some(Ok(Some(dump))), Some(node)) => {
+                let shard = self.shards.entry(dump.shard.to_string()).or_default();
+                let is_same = |it: &Dump| it.position == dump.position && it.entries == dump.entries;
+                if !shard.iter().any(|known| known.node == node && is_same(&known.dump)) {
+                    let events = op.events().collect();
+                    shard.push(Taken { dump, node: node.to_owned(), answered: answered(op), events });
+                }
+            }
+        }
+    }
+
+    fn catch_up(&mut self, _running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        self.errors.is_empty().then(Vec::new)
+    }
+
+    fn finish(self: Box<Self>) -> Finding {
+        let Dumps { shards, errors, mut report } = *self;
+        let mut left_out = Vec::new();
+        let mut members = 0;
+        let mut entries = 0;
+        for dumps in shards.values() {
+            let nodes: BTreeSet<&str> = dumps.iter().map(|taken| &*taken.node).collect();
+            let Some(usual) = dumps.iter().max_by_key(|taken| holders(dumps, taken).len()) else { continue };
+            let equal = holders(dumps, usual);
+            if equal.len() > 1 {
+                members += equal.len();
+                entries += usual.dump.entries.len();
+            }
+            match divergence(dumps) {
+                Some(anomaly) => report.add(anomaly),
+                None => left_out.extend(nodes.difference(&equal).map(|node| {
+                    format!("comparing the copy of {node} (it was never at the position of {})", usual.node)
+                })),
+            }
+        }
+        left_out.extend(errors.iter().filter_map(|(node, why)| {
+            Some(format!("comparing the copy of {} ({})", names::node(*node as usize), why.as_ref()?))
+        }));
+        let checked = match members {
+            0 => "no two members had equal copies".to_owned(),
+            _ => format!("{} hold equal copies of {}", count(members, "member"), count(entries, "key")),
+        };
+        let finding = report.finding(NAME, checked, false);
+        if left_out.is_empty() { finding } else { finding.with(LEFT_OUT, left_out) }
+    }
+}
+
+/// The nodes that have ever returned the data of this dump.
+fn holders<'a>(dumps: &'a [Taken], of: &Taken) -> BTreeSet<&'a str> {
+    dumps.iter().filter(|taken| taken.dump.entries == of.dump.entries).map(|taken| &*taken.node).collect()
+}
+
+/// Two members that differ at one position. The one with whom fewer agree is blamed.
+fn divergence(dumps: &[Taken]) -> Option<Anomaly> {
+    let pairs = dumps.iter().flat_map(|one| dumps.iter().map(move |other| (one, other)));
+    let (odd, usual) = pairs
+        .filter(|(one, other)| one.node != other.node && one.dump.is_level_with(&other.dump))
+        .filter(|(one, other)| one.dump.entries != other.dump.entries)
+        .min_by_key(|(one, _)| holders(dumps, one).len())?;
+    let names: Vec<&String> = odd.dump.differences(&usual.dump).collect();
+    let first = *names.first()?;
+    let held = |taken: &Taken| match taken.dump.entries.get(first) {
+        Some(value) => cut(&value.to_string(), QUOTED_CHARS).into_owned(),
+        None => "nothing".to_owned(),
+    };
+    let quoted: Vec<String> = names.iter().map(|name| cut(name, QUOTED_CHARS).into_owned()).collect();
+    let message = format!(
+        "{} with {} for {}, but {} with {}, after everything was healed. Both were at position {}, and differ in {}: {}.",
+        odd.answered,
+        held(odd),
+        quoted[0],
+        usual.node,
+        held(usual),
+        odd.dump.position,
+        count(names.len(), "key"),
+        listed(&quoted, NAMED_MAX, ", ")
+    );
+    let anomaly = Anomaly {
+        name: "divergence".to_owned(),
+        message,
+        key: None,
+        events: [&usual.events[..], &odd.events].concat(),
+        details: json!({ "nodes": [odd.node, usual.node], "position": odd.dump.position }),
+    };
+    Some(anomaly.blaming(*odd.events.first()?))
+}

@@ -1,0 +1,106 @@
+use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::{Verdict, Workload};
+use serde_json::{Value, json};
+
+use super::*;
+use crate::by_hand::{Line, VALID, check, event_of, found, with_final_reads};
+
+fn dump(at_ms: u64, node: &str, position: Value, entries: Value) -> Line {
+    Line::new(at_ms, FUNCTION, Value::Null, json!({ "position": position, "entries": entries })).at(node)
+}
+
+fn plan(workload: &str, dump: &str) -> Plan {
+    let promise = [(FUNCTION.to_owned(), dump.to_owned())].into();
+    Plan { nodes: 3, keys: 1, promise, ..Plan::nothing(workload, "memory") }
+}
+
+#[test]
+fn only_members_at_the_same_position_must_be_equal() {
+    for (position, entries, expected) in [
+        (json!(7), json!({"a": 1}), VALID),
+        (json!(6), json!({}), VALID),
+        (Value::Null, json!({}), VALID),
+        (json!(7), json!({}), found("divergence")),
+        (json!(7), json!({"a": 2}), found("divergence")),
+        (json!(7), json!({"a": 1, "deleted": 3}), found("divergence")),
+    ] {
+        let lines =
+            [dump(1000, "n1", json!(7), json!({"a": 1})), dump(1010, "n2", position, entries.clone())];
+        assert_eq!(check(&Members, &lines), expected, "{entries}");
+    }
+    let unknown = [dump(1000, "n1", Value::Null, json!({"a": 1})), dump(1010, "n2", Value::Null, json!({}))];
+    assert_eq!(check(&Members, &unknown), VALID);
+}
+
+#[test]
+fn shards_are_compared_separately_and_a_malformed_dump_decides_nothing() {
+    let of = |node, answer| Line::new(1000, FUNCTION, Value::Null, answer).at(node);
+    let shard = |name: &str| json!({ "shard": name, "position": 1, "entries": { name: 1 } });
+    assert_eq!(check(&Members, &[of("n1", shard("a")), of("n2", shard("b")), of("n3", Value::Null)]), VALID);
+    assert_eq!(check(&Members, &[of("n1", json!([1]))]).0, Verdict::Unknown);
+}
+
+#[test]
+fn the_verdict_names_a_member_that_never_caught_up() {
+    let mut lines = vec![
+        dump(1000, "n1", json!(7), json!({"a": 1})),
+        dump(1000, "n2", json!(6), json!({})),
+        dump(1000, "n3", json!(7), json!({"a": 1})),
+    ];
+    let left_out =
+        |lines: &[Line]| Members.check(&with_final_reads(lines, Vec::new())).measurements.remove(LEFT_OUT);
+    assert!(left_out(&lines).unwrap().to_string().contains("the copy of n2"));
+    lines.push(dump(1100, "n2", json!(8), json!({"a": 1})));
+    assert_eq!(left_out(&lines), None);
+}
+
+#[test]
+fn the_run_waits_for_a_member_that_lags_but_not_for_one_that_differs() {
+    let mut state =
+        crate::find("register").map(|it| (it.build)().end_state(&plan("register", "true"))).unwrap().unwrap();
+    let op = Op { f: FUNCTION.into(), key: None, value: Value::Null };
+    for (position, entries, is_awaited) in
+        [(6, json!({}), true), (8, json!({"a": 1}), false), (7, json!({}), false)]
+    {
+        state.next_round();
+        for answer in
+            [json!({"position": 7, "entries": {"a": 1}}), json!({"position": position, "entries": entries})]
+        {
+            state.observe(&op, &event_of(&op, EventKind::Ok, answer));
+        }
+        assert_eq!(state.outstanding() > 0, is_awaited, "{position}");
+    }
+}
+
+#[test]
+fn only_a_client_that_promises_it_is_asked_for_a_dump() {
+    for entry in crate::WORKLOADS {
+        let workload = (entry.build)();
+        let has_promise = workload.promises().iter().any(|promise| promise.name == FUNCTION);
+        assert_eq!(workload.functions().contains(&FUNCTION), has_promise, "{}", entry.name);
+        for (promise, expected) in [("false", 0), ("true", 1)].into_iter().filter(|_| has_promise) {
+            let plan = plan(entry.name, promise);
+            let mut round = workload.end_state(&plan).unwrap().next_round();
+            let ops = std::iter::from_fn(|| match round.next(Ask { process: 0, thread: 0, node: 0 }) {
+                Next::Op(op) => Some(op),
+                _ => None,
+            });
+            assert_eq!(ops.filter(|op| op.f == FUNCTION).count(), expected, "{}", entry.name);
+            let names: Vec<String> = workload.checkers(&plan).iter().map(|checker| checker.name()).collect();
+            assert_eq!(names.iter().filter(|name| *name == "members").count(), expected, "{}", entry.name);
+        }
+    }
+}
+
+#[test]
+fn a_client_that_routes_is_asked_for_the_dump_of_each_node() {
+    let mut plan = plan("set", "true");
+    plan.promise.insert(Plan::ANSWERS.to_owned(), "primary".to_owned());
+    let mut round = crate::objects::set::Set.end_state(&plan).unwrap().next_round();
+    let mut nodes = Vec::new();
+    while let Next::Op(op) = round.next(Ask { process: 0, thread: 0, node: 1 }) {
+        nodes.extend(op.value.as_u64());
+    }
+    assert_eq!(nodes, [0, 1, 2]);
+    assert!(!crate::objects::set::Set.mutates(FUNCTION));
+}
