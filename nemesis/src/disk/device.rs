@@ -182,6 +182,11 @@ impl Disk {
         }
     }
 
+    /// Forgets the errors that no sync has reported yet.
+    pub(crate) fn forget_errors(&self) {
+        lock(&self.hazards.write_back_errors).clear();
+    }
+
     fn forget_contents(&self) {
         // If it is locked, the disk is being remounted, which also empties the cache.
         let Ok(state) = self.state.try_lock() else { return };

@@ -5,10 +5,14 @@
 //! a call for each write, so only a disk with a layer has them.
 //!
 //! The kernel caches what it reads, so its cache is invalidated when rules start or stop to affect reads.
+//!
+//! The kernel's write-back of a mapped page is never refused. It also happens at each exit, which loses no such page on a
+//! real disk, and the kernel would keep the error for the node's next process. The file's next sync fails instead.
 
 mod calls;
 
 use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -42,6 +46,8 @@ pub(super) struct Hazards {
     pub(super) is_written: AtomicBool,
     /// Why sync(2) and syncfs(2) do not reach the disk.
     pub(super) no_syncs: OnceLock<std::io::Error>,
+    /// By inode: the error that a write-back of mapped pages has met, until a sync has reported it.
+    pub(super) write_back_errors: Mutex<BTreeMap<u64, Errno>>,
     late: AtomicUsize,
 }
 
@@ -66,6 +72,8 @@ struct About<'a> {
     space: Space,
     /// The handle of a file whose data it writes back.
     syncs: Option<u64>,
+    /// Whether it is the kernel's write-back of mapped pages.
+    is_mapped: bool,
 }
 
 /// Whether a call allocates space.
@@ -105,7 +113,16 @@ fn answer<T, R: Refuse>(done: Result<T, Errno>, reply: R, tell: impl FnOnce(R, T
 
 impl<'a> About<'a> {
     fn file(call: Call, request: &Request, ino: INodeNo) -> Self {
-        About { call, pid: request.pid(), ino, name: None, to: None, space: Space::None, syncs: None }
+        About {
+            call,
+            pid: request.pid(),
+            ino,
+            name: None,
+            to: None,
+            space: Space::None,
+            syncs: None,
+            is_mapped: false,
+        }
     }
 
     fn named(call: Call, request: &Request, directory: INodeNo, name: &'a OsStr) -> Self {
@@ -151,13 +168,20 @@ impl Served {
         let is_own = LazyCell::new(|| self.is_own(about.pid));
         let name = |ino: INodeNo, child: Option<&OsStr>| self.core.live_name(ino.0, child.map(Path::new));
         self.hazards.census.count(about.call, || (!*is_own).then(|| name(about.ino, about.name)));
+        let unreported = about.syncs.and_then(|_| lock(&self.hazards.write_back_errors).remove(&about.ino.0));
+        if unreported.is_some() {
+            return self.carry_out(about, Strike { error: unreported, ..Strike::default() }, reply, act);
+        }
         if !self.is_watched(about.call) || *is_own {
             return act(&self.core, &Strike::default(), reply);
         }
         let mut names: Vec<PathBuf> = vec![name(about.ino, about.name)];
         names.extend(about.to.map(|(directory, to)| name(directory, Some(to))));
         if self.hazards.traps.step_on(about.call, &names, about.pid) {
-            return reply.refuse(Errno::EIO);
+            return match about.is_mapped {
+                true => act(&self.core, &Strike::default(), reply),
+                false => reply.refuse(Errno::EIO),
+            };
         }
         let needs_space = || match about.space {
             Space::None => false,
@@ -171,11 +195,14 @@ impl Served {
     fn carry_out<R: Refuse>(
         &self,
         about: About<'_>,
-        strike: Strike,
+        mut strike: Strike,
         reply: R,
         act: impl FnOnce(&Core, &Strike, R) + Send + 'static,
     ) {
-        let About { call, syncs, pid, .. } = about;
+        let About { call, syncs, pid, ino, is_mapped, .. } = about;
+        if let Some(errno) = strike.error.take_if(|_| is_mapped) {
+            lock(&self.hazards.write_back_errors).insert(ino.0, errno);
+        }
         let act = move |core: &Core, strike: &Strike| match strike.error {
             Some(errno) => {
                 if let Some(handle) = syncs {

@@ -178,6 +178,7 @@ impl Injection for SetRules {
             probe.seen["nodes"] = started_json(&self.killed_nodes.try_revive(site.cluster, WATCH).await?);
         } else if active.spec.has(Effect::MayExit) {
             self.killed_nodes.take_down(site.cluster, &nodes).await?;
+            active.disks.iter().for_each(|(_, disk)| disk.forget_errors());
             let revived = self.killed_nodes.heal(site).await?;
             probe.proved &= revived.proved;
             probe.seen["started"] = revived.seen;

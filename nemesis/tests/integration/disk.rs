@@ -1,6 +1,7 @@
 //! Tests of the disk faults with real processes that log what they have synced.
 
 mod crashes;
+mod mapped;
 
 use std::collections::BTreeMap;
 use std::fs;

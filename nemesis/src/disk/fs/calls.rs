@@ -302,7 +302,8 @@ impl Filesystem for Served {
         }
         let space = Space::For { handle: handle.0, at, bytes: u64::from(size) };
         let mut data = data.to_vec();
-        let about = About::file(Call::Write, request, ino).taking(space);
+        let is_mapped = matches!(writer, Writer::Mapping);
+        let about = About { is_mapped, space, ..About::file(Call::Write, request, ino) };
         self.serve(about, reply, move |core, strike, reply| {
             strike.flip(&mut data);
             let written = core.write(handle.0, at, &data, writer, thread);
