@@ -24,11 +24,12 @@ const STEPS: &str = include_str!("clocks/steps.sh");
 const ON_LINUX: &str = r#"
 grep -q ordeal-guest /proc/cmdline || exit
 on() { shift; "$@"; }
-step() { date -s "@$(($(date +%s) + $1))"; }
+# Reading and setting the clock loses time, which must not delay a deadline.
+step() { date -s "@$(($(date +%s) + $1 + 60))"; }
 undo() { step $((0 - $1)); }
 "#;
 const ON_ORDEAL: &str = r#"
-on() { ordeal exec "$1" -- "$(dirname "$(realpath "$0")")/$2" "$3" "$4"; }
+on() { node=$1; shift; ordeal exec "$node" -- "$@"; }
 step() { ordeal inject "clock-step($1s, all)"; }
 undo() { ordeal heal; }
 "#;
@@ -40,8 +41,9 @@ const DIFFERENCES: [(&str, &str); 4] = [
     ("raw-clock_gettime", "raw system call"),
     ("timerfd-cancel-on-set", "`TFD_TIMER_CANCEL_ON_SET`"),
 ];
-/// The probe's units of time. If a busy machine is too slow for one, the outcomes differ, and the next is tried.
+/// The probe's units of time. The next is only tried if the probe has measured that the machine was too slow for one.
 const UNITS_MS: [u32; 3] = [2_000, 6_000, 18_000];
+const LATE: &str = "late";
 const PROBES: [&str; 3] = ["dynamic", "static", "musl"];
 
 /// Runs a compiler in the folder.
@@ -80,25 +82,44 @@ fn compare_with_linux(speed: u32, under_ordeal: impl Fn(&Folder) -> String + Syn
     compile(&dir, "gcc -fexceptions -pthread probe.c -o dynamic");
     compile(&dir, "gcc -fexceptions -pthread probe.c -o static -static");
     compile(&dir, "musl-gcc probe.c -o musl");
-    let known = BTreeSet::from(DIFFERENCES.map(|(way, _)| way));
-    let mut report = String::new();
-    for unit_ms in UNITS_MS {
+    let on_linux = |unit_ms| in_guest(&dir, &format!("UNIT_MS={unit_ms}{ON_LINUX}{STEPS}"), &PROBES);
+    let on_ordeal = |unit_ms| {
         dir.write("steps.sh", format!("UNIT_MS={}{ON_ORDEAL}{STEPS}", unit_ms * speed));
-        let (linux, ordeal) = std::thread::scope(|scope| {
-            let ordeal = scope.spawn(|| under_ordeal(&dir));
-            (in_guest(&dir, &format!("UNIT_MS={unit_ms}{ON_LINUX}{STEPS}"), &PROBES), ordeal.join().unwrap())
+        under_ordeal(&dir)
+    };
+    let [mut linux, mut ordeal] = [LATE; 2].map(str::to_owned);
+    for unit_ms in UNITS_MS {
+        std::thread::scope(|scope| {
+            if is_late(&ordeal) {
+                scope.spawn(|| ordeal = on_ordeal(unit_ms));
+            }
+            if is_late(&linux) {
+                linux = on_linux(unit_ms);
+            }
         });
-        let [linux, ordeal] = [&linux, &ordeal].map(|printed| BTreeSet::from_iter(printed.lines()));
-        let differing = BTreeSet::from_iter(linux.symmetric_difference(&ordeal).map(|line| way_of(line)));
-        if differing == known {
+        if mismatch(&linux, &ordeal).is_none() {
             return;
         }
-        report = format!("these ways differ: {differing:?}");
-        for line in linux.symmetric_difference(&ordeal).filter(|line| !known.contains(way_of(line))) {
-            report += &format!("\n{} {line}", if linux.contains(line) { "Linux: " } else { "Ordeal:" });
-        }
     }
-    panic!("{report}");
+    let late = [&linux, &ordeal].map(|printed| is_late(printed));
+    panic!("too slow on Linux, under Ordeal: {late:?}; {}", mismatch(&linux, &ordeal).unwrap());
+}
+
+fn is_late(printed: &str) -> bool {
+    printed.lines().any(|line| line == LATE)
+}
+
+/// The differences, unless they are exactly the known ones.
+fn mismatch(linux: &str, ordeal: &str) -> Option<String> {
+    let known = BTreeSet::from(DIFFERENCES.map(|(way, _)| way));
+    let [linux, ordeal] =
+        [linux, ordeal].map(|printed| BTreeSet::from_iter(printed.lines().filter(|line| *line != LATE)));
+    let differing = BTreeSet::from_iter(linux.symmetric_difference(&ordeal).map(|line| way_of(line)));
+    let mut report = format!("these ways differ: {differing:?}");
+    for line in linux.symmetric_difference(&ordeal).filter(|line| !known.contains(way_of(line))) {
+        report += &format!("\n{} {line}", if linux.contains(line) { "Linux: " } else { "Ordeal:" });
+    }
+    (differing != known).then_some(report)
 }
 
 fn way_of(line: &str) -> &str {

@@ -1,13 +1,16 @@
 // probe NAME UNIT_MS: waits in every way while the wall clock is stepped four times by years, and prints how each wait
-// ended. It prints `ready` when it expects the next step, which must come within one unit. It never sets a clock.
+// ended. It never sets a clock. Before step N it prints `idle`, waits for the file `go-N` beside the program, and prints
+// `ready`. Only the step has a time limit: if it takes more than half a unit, the probe also prints `late`.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <mqueue.h>
 #include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +28,8 @@
 #define STEPS 4
 #define NS 1000000000L
 #define DAY (86400 * NS)
+// How long a wait may take to begin, or to end after its deadline.
+#define PATIENCE (10 * NS)
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 // The kernel's numbers, which musl's headers lack.
 enum { WAIT = 0, WAIT_BITSET = 9, ON_WALL_CLOCK = 256, FUTEX_WAITV = 449, TO_THREAD = 4 };
@@ -33,6 +38,8 @@ struct wait {
   const struct way *way;
   const char *length;
   int begun_after;
+  _Atomic int thread;
+  _Atomic bool has_ended;
   long span_ns;
   struct timespec span, until;
   char outcome[80];
@@ -43,6 +50,7 @@ struct way {
   const char *name;
   int (*wait)(struct wait *);
   clockid_t clock;
+  enum { DEADLINE, DURATION } ends_at;
 };
 
 static pthread_mutex_t held = PTHREAD_MUTEX_INITIALIZER, inheriting, results = PTHREAD_MUTEX_INITIALIZER;
@@ -233,42 +241,48 @@ static int file_time(struct wait *w) {
 }
 
 #define WALL CLOCK_REALTIME
+// musl turns these deadlines into durations.
+#ifdef __GLIBC__
+#define BY_LIBRARY DEADLINE
+#else
+#define BY_LIBRARY DURATION
+#endif
 static const struct way ways[] = {
     {"clock_nanosleep", sleep_until, WALL},
     {"clock_nanosleep-tai", sleep_until, CLOCK_TAI},
     {"clock_nanosleep-monotonic", sleep_until, CLOCK_MONOTONIC},
-    {"clock_nanosleep-relative", sleep_for, WALL},
-    {"pthread_cond_timedwait", condition, WALL},
+    {"clock_nanosleep-relative", sleep_for, WALL, DURATION},
+    {"pthread_cond_timedwait", condition, WALL, BY_LIBRARY},
     {"pthread_cond_timedwait-monotonic", condition, CLOCK_MONOTONIC},
-    {"pthread_mutex_timedlock", mutex, WALL},
+    {"pthread_mutex_timedlock", mutex, WALL, BY_LIBRARY},
     {"pthread_mutex_timedlock-inheriting", mutex_pi, WALL},
-    {"pthread_rwlock_timedrdlock", rwlock, WALL},
-    {"pthread_timedjoin_np", join, WALL},
-    {"cnd_timedwait", c11, WALL},
-    {"sem_timedwait", semaphore, WALL},
+    {"pthread_rwlock_timedrdlock", rwlock, WALL, BY_LIBRARY},
+    {"pthread_timedjoin_np", join, WALL, BY_LIBRARY},
+    {"cnd_timedwait", c11, WALL, BY_LIBRARY},
+    {"sem_timedwait", semaphore, WALL, BY_LIBRARY},
     {"mq_timedreceive", receive, WALL},
     {"mq_timedsend", send_to, WALL},
     {"futex", futex, WALL},
     {"futex-in-only-thread", futex_alone, WALL},
-    {"futex-relative", futex_for, WALL},
+    {"futex-relative", futex_for, WALL, DURATION},
     {"futex_waitv", futexes, WALL},
     {"timerfd", timerfd, WALL},
     {"timerfd-boottime", timerfd, CLOCK_BOOTTIME},
     {"timerfd-periodic", timerfd_periodic, WALL},
-    {"timerfd-made-relative", timerfd_made_relative, WALL},
+    {"timerfd-made-relative", timerfd_made_relative, WALL, DURATION},
     {"timerfd-cancel-on-set", timerfd_cancel, WALL},
     {"timer_settime", timer, WALL},
-    {"timer_settime-relative", timer_for, WALL},
-    {"poll", polls, WALL},
-    {"pselect", selects, WALL},
-    {"sigtimedwait", signals, WALL},
-    {"epoll_wait", epolls, WALL},
-    {"epoll_wait-in-only-thread", epolls_alone, WALL},
-    {"posted", ended, WALL},
-    {"signalled", ended, WALL},
-    {"cancelled", ended, WALL},
-    {"raw-clock_gettime", raw_clock, WALL},
-    {"file-time", file_time, WALL},
+    {"timer_settime-relative", timer_for, WALL, DURATION},
+    {"poll", polls, WALL, DURATION},
+    {"pselect", selects, WALL, DURATION},
+    {"sigtimedwait", signals, WALL, DURATION},
+    {"epoll_wait", epolls, WALL, DURATION},
+    {"epoll_wait-in-only-thread", epolls_alone, WALL, DURATION},
+    {"posted", ended, WALL, DURATION},
+    {"signalled", ended, WALL, DURATION},
+    {"cancelled", ended, WALL, DURATION},
+    {"raw-clock_gettime", raw_clock, WALL, DURATION},
+    {"file-time", file_time, WALL, DURATION},
 };
 
 static struct wait waits[3 * STEPS * COUNT(ways)], *unused = waits;
@@ -278,19 +292,55 @@ static void *carry_out(void *argument) {
   long until = now(w->way->clock) + w->span_ns;
   w->span = timespec(w->span_ns);
   w->until = timespec(until);
+  w->thread = syscall(SYS_gettid);
   int error = w->way->wait(w), steps = steps_so_far();
   const char *when = now(w->way->clock) < until ? "before" : "after";
   pthread_mutex_lock(&results);
   sprintf(w->outcome, "ended after step %d, %s its deadline, with error %d", steps, when, error);
   pthread_mutex_unlock(&results);
+  w->has_ended = true;
   return 0;
 }
 
-static void begin(const char *length, long span_ns, int steps) {
+// Returns the first of the new waits.
+static struct wait *begin(const char *length, long span_ns, int steps) {
   for (const struct way *way = ways; way < ways + COUNT(ways); way++) {
-    *unused = (struct wait){way, length, steps, span_ns, .outcome = "still waits"};
+    *unused = (struct wait){way, length, steps, .span_ns = span_ns, .outcome = "still waits"};
     start(carry_out, unused++);
   }
+  return unused - COUNT(ways);
+}
+
+static bool is_asleep(struct wait *w) {
+  char path[64], status[64] = "";
+  sprintf(path, "/proc/self/task/%d/stat", w->thread);
+  int fd = open(path, O_RDONLY);
+  if (fd < 0) return false;
+  bool sleeps = read(fd, status, sizeof status - 1) > 0 && strstr(status, ") S ");
+  close(fd);
+  return sleeps;
+}
+
+static bool none(struct wait *w) { (void)w; return false; }
+
+// Call it when the short durations have passed.
+static bool is_not_due(struct wait *w) {
+  if (w->way->ends_at == DURATION) return w->span_ns == DAY;
+  return now(w->way->clock) < w->until.tv_sec * NS + w->until.tv_nsec;
+}
+
+// Returns when each of the waits from this one on has ended or met the condition. If one does not, its outcome shows it.
+static void await(struct wait *w, bool (*is_met)(struct wait *)) {
+  for (long limit = now(CLOCK_MONOTONIC) + PATIENCE; w < unused; w++)
+    while (!w->has_ended && !(w->thread && is_met(w)) && now(CLOCK_MONOTONIC) < limit) poll(0, 0, 10);
+}
+
+// Begins the short waits together with the other probes, so that none has to wait for a slower one.
+static void await_the_others(const char *folder, int step) {
+  char path[4096];
+  snprintf(path, sizeof path, "%s/go-%d", folder, step);
+  puts("idle");
+  while (access(path, F_OK)) poll(0, 0, 10);
 }
 
 static mqd_t queue(void) {
@@ -316,16 +366,25 @@ int main(int count, char **arguments) {
   sigaction(SIGUSR2, &(struct sigaction){.sa_handler = ignore}, 0);
   setvbuf(stdout, 0, _IOLBF, 0);
 
+  const char *folder = dirname(arguments[0]);
+  bool is_late = false;
   for (int steps = steps_so_far(); steps < STEPS; steps++) {
     // Only a step forward ends the long waits, and only a step back prolongs the short ones.
-    begin("long", DAY, steps);
-    begin("short", unit * 5 / 4, steps);
-    rest(unit / 4);
+    await(begin("long", DAY, steps), is_asleep);
+    await_the_others(folder, steps + 1);
+    long began = now(CLOCK_MONOTONIC);
+    await(begin("short", unit, steps), is_asleep);
+    long all_over = now(CLOCK_MONOTONIC) + unit * 5 / 4;
+    rest(unit / 16);
     puts("ready");
     while (steps_so_far() == steps) poll(0, 0, 20);
-    begin("between-steps", unit / 2, steps + 1);
-    rest(unit * 5 / 4);
+    // Ordeal sees to these in turn with the waits that the step has changed, so they show how long that takes.
+    await(begin("between-steps", unit / 16, steps + 1), none);
+    is_late |= now(CLOCK_MONOTONIC) - began > unit / 2;
+    while (now(CLOCK_MONOTONIC) < all_over) poll(0, 0, 20);
+    await(waits, is_not_due);
   }
+  if (is_late) puts("late");
   pthread_mutex_lock(&results);
   for (struct wait *w = waits; w < unused; w++)
     printf("%s %s, %s, begun after step %d: %s\n", w->way->name, arguments[1], w->length, w->begun_after, w->outcome);
