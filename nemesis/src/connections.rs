@@ -124,3 +124,25 @@ impl TypedFault for ConnectionFault {
         Ok(installed)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::Rng;
+
+    use super::*;
+
+    #[test]
+    fn mistyped_arguments_are_refused_with_the_reason() {
+        let fault = (crate::find("hold-connection").unwrap().build)(&std::sync::Arc::default());
+        let read = |text| fault.read(Words::parse(text), &mut Rng::new(1), 3, true);
+        assert_eq!(read("request='SET a'").unwrap()["request"], "SET a");
+        for (text, why) in [
+            ("request='a, b'", "a comma ends an argument"),
+            ("release=on 'a, b'", "a comma ends an argument"),
+            ("n1>n1", "n1 has no link to itself"),
+            ("port=2379, 2380", "needs its unit or its name"),
+        ] {
+            assert!(read(text).unwrap_err().contains(why), "{text}");
+        }
+    }
+}

@@ -165,7 +165,10 @@ pub(crate) fn read_count(words: &mut Words, nodes: usize) -> Result<Option<usize
     };
     match (1..=nodes).contains(&count) {
         true => Ok(Some(count)),
-        false => Err(format!("the number of nodes must be between 1 and {nodes}, not {count}")),
+        false => Err(format!(
+            "the number of nodes must be between 1 and {nodes}, not {count}; any other number needs its unit or its \
+             name, as in 30s, 30% or port=5432"
+        )),
     }
 }
 

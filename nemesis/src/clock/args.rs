@@ -142,6 +142,12 @@ impl ClockFault {
 
     /// Takes the fault's own words, and overrides the drawn arguments.
     pub(super) fn take_words(self, words: &mut Words, args: &mut Args) -> Result<(), ArgsError> {
+        // `+3` would pass for three nodes, with a drawn offset.
+        if let Some(word) =
+            words.iter().find(|word| word.starts_with(['+', '-']) && word.parse::<f64>().is_ok())
+        {
+            return Err(ArgsError::Refused(format!("`{word}` has no unit; expected {}", self.words())));
+        }
         match &mut args.order.shape {
             Shape::Step { offset_ms } => *offset_ms = words.take(signed_ms).unwrap_or(*offset_ms),
             Shape::Strobe { offset_ms, period_ms } => {
@@ -296,6 +302,7 @@ mod tests {
         assert_eq!(read(ClockFault::Drift, "drift=5%"), Ok(Shape::Drift { ppm: 50_000 }));
         assert_eq!(read(ClockFault::Drift, "drift=-0.1"), Ok(Shape::Drift { ppm: -100_000 }));
         assert!(read(ClockFault::Drift, "").is_ok());
+        assert!(KINDS.iter().all(|&kind| read(kind, "+3").unwrap_err().contains("`+3` has no unit")));
         for (kind, bad) in [
             (ClockFault::Step, "period=20ms"),
             (ClockFault::Step, "0ms"),

@@ -95,6 +95,12 @@ fn release(text: &str) -> Result<Trigger, String> {
     }
 }
 
+/// Whether the value of an argument begins with a quote, alone or after `on`, that it does not close.
+fn is_cut_at_a_comma(word: &str) -> bool {
+    let value = word.split_once('=').map_or("", |(_, value)| value.trim_start().trim_start_matches("on "));
+    ['\'', '"'].into_iter().any(|quote| value.strip_prefix(quote).is_some_and(|rest| !rest.contains(quote)))
+}
+
 impl Args {
     fn on(links: Which) -> Self {
         Args {
@@ -129,6 +135,11 @@ impl Args {
 
     /// Only what is written applies: nothing is drawn.
     pub(super) fn read(kind: ConnectionFault, mut words: Words, draw: &mut Draw<'_>) -> Result<Self, String> {
+        if let Some(word) = words.iter().find(|word| is_cut_at_a_comma(word)) {
+            return Err(format!(
+                "`{word}`: a comma ends an argument, also in quotes; use a part of the text that has none"
+            ));
+        }
         let syntax = kind.syntax();
         let mut args = Args { port: port::read(&mut words)?, ..Args::on(Which::Word(Word::Everywhere)) };
         let text = |text: &str| Some(text.to_owned());

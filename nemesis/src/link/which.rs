@@ -158,16 +158,16 @@ fn links(which: &Which, primaries: &[usize], nodes: usize) -> Result<Links, Stri
                 .collect()
         }
         Which::Pairs(Pairs { pairs }) => {
-            for &(from, to) in pairs {
-                selection::checked(&[from, to], nodes)?;
-                if from == to {
-                    return Err(format!("{} has no link to itself", names::node(from)));
-                }
-            }
+            pairs.iter().try_for_each(|&(from, to)| check_pair(from, to, nodes))?;
             pairs.iter().map(|&(from, to)| (End::Node(from), End::Node(to))).collect()
         }
     };
     if links.is_empty() { Err(format!("there is no such link among {nodes} nodes")) } else { Ok(links) }
+}
+
+fn check_pair(from: usize, to: usize, nodes: usize) -> Result<(), String> {
+    selection::checked(&[from, to], nodes)?;
+    if from == to { Err(format!("{} has no link to itself", names::node(from))) } else { Ok(()) }
 }
 
 fn of_nodes(these: &[usize], direction: Direction, nodes: usize) -> Result<Links, String> {
@@ -274,7 +274,7 @@ pub(crate) fn read_pairs(words: &mut Words, nodes: usize) -> Result<Vec<(usize, 
     }) {
         let index = |number: usize| number.checked_sub(1).ok_or("nodes are n1, n2, …");
         let (from, to) = (index(from)?, index(to)?);
-        selection::checked(&[from, to], nodes)?;
+        check_pair(from, to, nodes)?;
         pairs.push((from, to));
         if both {
             pairs.push((to, from));
