@@ -43,8 +43,9 @@ const TACTICS: [(Tactic, usize); 4] =
 const CHANGES: usize = 4;
 /// The number of kinds in a run with scenarios.
 const KINDS: (u64, u64) = (3, 5);
-/// So many of them are still untried, once the basic ones have been tried.
-const UNTRIED_MAX: usize = 2;
+/// The most untried kinds in a run: basic ones, and others once these have been tried.
+const UNTRIED_BASIC_MAX: usize = 7;
+const UNTRIED_MAX: usize = 3;
 /// The probability that a run has the kinds and settings of a scenario that has led to new events.
 const RESUMED: f64 = 0.3;
 /// The probability that a fault lasts throughout a run, beneath the others.
@@ -234,7 +235,8 @@ impl Explorer {
             }
             Tactic::Scenarios => {
                 let count = rng.between(KINDS.0, KINDS.1) as usize;
-                let mut kinds = some(&|kind| kind.is_basic() && self.is_untried(kind), count, rng);
+                let mut kinds =
+                    some(&|kind| kind.is_basic() && self.is_untried(kind), UNTRIED_BASIC_MAX, rng);
                 let is_early = !kinds.is_empty();
                 if !is_early {
                     kinds = some(&|kind| self.is_untried(kind), UNTRIED_MAX, rng);

@@ -225,7 +225,10 @@ impl<'a> Search<'a> {
     fn test_crashes(&mut self) -> Result<bool> {
         let &mut Search { executor, request, .. } = self;
         let budget = crashes::budget(request.budget, self.found.explored.crashes.as_ref());
-        let Some((budget, claim)) = budget.zip(self.plans.crashes.clone()) else { return Ok(false) };
+        let Some((budget, claim)) = budget.zip(self.plans.crashes.clone()).filter(|_| !self.is_used_up())
+        else {
+            return Ok(false);
+        };
         if ordeal_os::secrets::any() {
             self.found.explored.left_out.insert(crashes::WITH_SECRETS.to_owned());
             return Ok(false);
@@ -233,7 +236,9 @@ impl<'a> Search<'a> {
         self.pause_at = request.budget / 2;
         let interrupted = executor.carry_out(self)?;
         self.pause_at = Duration::ZERO;
-        if interrupted || self.budget.left().is_zero() {
+        // The runs may have taken longer than planned.
+        let budget = budget.min(self.budget.left() * 2 / 3);
+        if interrupted || budget < ROOM_MIN {
             return Ok(interrupted);
         }
         self.has_run = true;
@@ -271,13 +276,17 @@ impl<'a> Search<'a> {
         Recorder { found, dir, events: &executor.events, named: &plans.named }
     }
 
+    /// Whether it has finished before with this budget. It may have left a little of it, too little for a run.
+    fn is_used_up(&self) -> bool {
+        self.request.budget.as_millis() as u64 <= self.found.explored.used_up_ms
+    }
+
     /// The time that is left for the load of another run; `None` if none is to be started.
     fn room(&self) -> Option<Duration> {
         let left = self.budget.left().saturating_sub(self.reserved().max(self.pause_at));
         let room = self.plans.room(left);
-        let is_used_up = self.request.budget.as_millis() as u64 <= self.found.explored.used_up_ms;
         let is_first = !self.has_run && !left.is_zero();
-        (!is_used_up && (room >= ROOM_MIN || is_first)).then_some(room.max(ROOM_MIN))
+        (!self.is_used_up() && (room >= ROOM_MIN || is_first)).then_some(room.max(ROOM_MIN))
     }
 
     /// The time that is kept for shrinking the violations so far.

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::common::{Folder, call};
+use crate::common::{Folder, call, need_sandbox};
 use crate::stack::Stack;
 
 fn plan(more: &str) -> Value {
@@ -60,6 +60,58 @@ fn a_fault_waits_until_a_slow_system_works_again() {
     plan["faults"][1]["args"]["after"] = json!("lunch");
     stack.dir.write("plan.json", plan.to_string());
     stack.ordeal("run", "--plan plan.json").exits(2).says(r#"`after` must be "writes" or "ready""#);
+}
+
+#[test]
+fn the_steps_of_a_scenario_hit_the_next_primary_and_the_same_node() {
+    need_sandbox();
+    let step = |at_ms: u64, for_ms: u64, fault: &str, mut args: Value| {
+        args["scenario"]["number"] = json!(1);
+        json!({ "at_ms": at_ms, "for_ms": for_ms, "fault": fault, "args": args })
+    };
+    let mut never = step(900, 100, "pause", json!({ "nodes": "that-node", "scenario": { "wait_ms": 100 } }));
+    never["trigger"] = json!({ "event": "logged", "text": "never logged" });
+    let mut plan = plan("iot --nodes 5 --rate 20 --warmup 0s --for 1s --faults none");
+    plan["promise"] = json!({ "extra-ms": "600000" });
+    plan["faults"] = json!([
+        step(
+            100,
+            400,
+            "kill",
+            json!({ "nodes": "primary", "pick": 0, "after": "ready", "scenario": { "name": "a" } })
+        ),
+        step(200, 100, "kill", json!({ "nodes": "primary", "pick": 0, "scenario": { "besides": ["a"] } })),
+        step(600, 100, "kill", json!({ "nodes": "primary", "scenario": { "name": "a" } })),
+        never,
+    ]);
+    let dir = Folder::with(&[("plan.json", &plan.to_string())]);
+    dir.call("run --plan plan.json --out run").exits(0);
+    assert!(
+        dir.read("run/verdict.json").contains("pause skipped: its scenario went on before a node logged")
+    );
+    let history = dir.json_lines("run/history.jsonl");
+    let injected = history.iter().filter(|event| event["f"] == "inject" && event["value"]["proved"] == true);
+    let nodes = Vec::from_iter(injected.map(|event| &event["value"]["installed"]["nodes"]));
+    assert!(matches!(nodes[..], [first, second, third] if first != second && first == third), "{nodes:?}");
+
+    plan["faults"][0]["args"]["scenario"]["nmae"] = json!("a");
+    dir.write("plan.json", plan.to_string());
+    dir.call("run --plan plan.json").exits(2).says("`scenario`: unknown field `nmae`");
+}
+
+#[test]
+fn a_search_fails_only_for_violations_that_are_not_known() {
+    let dir = Folder::new();
+    let search = |known: &str| {
+        dir.call(&format!(
+            "search register --target memory --budget 1s --jobs 1 --out s {known} -- --bug stale-read"
+        ))
+    };
+    search("").exits(1).prints("to let the search pass with it: --known nonlinearizable\n");
+    search("--known divergence --known 'nonlinearizable after stopped'").exits(1);
+    search("--known 'nonlinearizable after kill'").exits(2).logs("there is no effect `kill`");
+    search("--known nonlinearizable").exits(0).prints("(1 known, 0 new)").prints("`nonlinearizable` (known)");
+    dir.call("merge s").exits(0);
 }
 
 #[test]

@@ -54,6 +54,15 @@ fn shrinking_continues_only_with_the_same_system() {
 }
 
 #[test]
+fn a_run_that_outlasts_the_budget_is_cut_off_once_another_has_ended() {
+    let dir = with_node("exec sleep 1000");
+    // Whichever load comes first ends at once.
+    let load = format!("mkdir {} || sleep 1000", dir.path("first").display());
+    let printed = dir.call(&search("--budget 12s --out s", &load).replace("--jobs 1", "--jobs 2"));
+    printed.exits(0).begins("0 of 1 runs fail").prints("still going on at the end of the budget");
+}
+
+#[test]
 fn a_run_that_cannot_be_carried_out_is_kept_and_listed() {
     let dir = with_node("");
     dir.write("mine/node.sh", "echo no licence; sleep 1; exit 1");
