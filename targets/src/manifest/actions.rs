@@ -59,12 +59,6 @@ impl Actions for ManifestTarget {
     }
 
     fn check(&self, action: &str) -> Result<(), TargetError> {
-        if let Some(config) = self.manifest.actions.get(action).filter(|it| self.nodes < it.min_nodes) {
-            return Err(TargetError::Unsupported(format!(
-                "the action `{action}` needs at least {} nodes; raise `--nodes`, or leave it out",
-                config.min_nodes
-            )));
-        }
         let commands = self.manifest.actions.get(action).into_iter().flat_map(ActionConfig::commands);
         commands.into_iter().try_for_each(|(_, command)| self.manifest.check_program(command, &self.options))
     }
@@ -158,7 +152,6 @@ mod tests {
             let text = format!("nodes = {nodes}\n{top}{SYSTEM}min-nodes = 2\n{option}");
             let system = target(&text, dir.path()).unwrap();
             assert_eq!(system.actions().unwrap().names(), actions);
-            assert_eq!(system.actions().unwrap().check("hang").is_ok(), nodes == 2);
             assert_eq!(system.survives(), Some(survives));
             assert!(system.option_affects("size", "register") && !system.option_affects("size", "set"));
         }

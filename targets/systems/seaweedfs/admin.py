@@ -6,9 +6,11 @@ admin.py await-leader MASTERS
 admin.py await-volume-servers MASTERS COUNT
 admin.py create-bucket S3 MASTERS
 admin.py shell WEED MASTERS COMMAND
+admin.py vacuum WEED MASTERS
 """
 import http.client
 import json
+import random
 import subprocess
 import sys
 import time
@@ -46,9 +48,9 @@ def volume_servers(master: str) -> int:
     return sum(len(rack.get("DataNodes") or []) for rack in racks)
 
 
-def volumes_of_bucket(master: str) -> int:
+def volumes_of_bucket(master: str) -> list[int]:
     layouts = topology(master).get("Layouts") or []
-    return sum(len(layout["writables"] or []) for layout in layouts if layout["collection"] == "ordeal")
+    return [volume for layout in layouts if layout["collection"] == "ordeal" for volume in layout["writables"] or []]
 
 
 def wait_until(condition: Callable[[], bool]) -> None:
@@ -76,8 +78,14 @@ match sys.argv[1:]:
         wait_until(lambda: request(s3, "PUT", "/ordeal", timeout=30) is not None)
         wait_until(lambda: request(s3, "PUT", "/ordeal/first", "first", timeout=30) is not None)
         # A new leader creates one volume for that write, and the others up to 15 s later. Writes can block until then.
-        wait_until(lambda: any(volumes_of_bucket(master) > 1 for master in masters.split(",")))
+        wait_until(lambda: any(len(volumes_of_bucket(master)) > 1 for master in masters.split(",")))
     case ["shell", weed, masters, command]:
         shell(weed, masters, command)
+    case ["vacuum", weed, masters]:
+        # One volume, because the master pauses for 10 s after each if it is asked for all.
+        volumes = [volume for master in masters.split(",") for volume in volumes_of_bucket(master)]
+        if not volumes:
+            sys.exit("no master knows a volume of the bucket")
+        shell(weed, masters, f"volume.vacuum -garbageThreshold=0.0001 -volumeId={random.choice(volumes)}")
     case _:
         sys.exit(__doc__)

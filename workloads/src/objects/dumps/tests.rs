@@ -6,7 +6,8 @@ use super::*;
 use crate::by_hand::{Line, VALID, check, event_of, found, with_final_reads};
 
 fn dump(at_ms: u64, node: &str, position: Value, entries: Value) -> Line {
-    Line::new(at_ms, FUNCTION, Value::Null, json!({ "position": position, "entries": entries })).at(node)
+    let answer = Value::from_iter([("position", position), ("entries", entries)]);
+    Line::new(at_ms, FUNCTION, Value::Null, answer).at(node)
 }
 
 fn plan(workload: &str, dump: &str) -> Plan {

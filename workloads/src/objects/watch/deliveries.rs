@@ -36,6 +36,8 @@ struct Entry<'a> {
     /// The deletions of unknown outcome that explain no delivered deletion yet.
     unknown_deletions: usize,
     watches: Vec<Watch<'a>>,
+    /// Each client with the revisions at which its subscription continued after a delivery.
+    reached: HashSet<(u64, u64)>,
 }
 
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
@@ -92,7 +94,12 @@ impl<'a> Entry<'a> {
     fn take(&mut self, op: OpRef<'a>, report: &mut Report) {
         match (op.f(), op.output()) {
             ("watch", Some(answer)) => match op.input().as_u64().zip(Delivery::parse(answer)) {
-                Some((from, delivery)) => self.watches.push(Watch { op, from, delivery }),
+                Some((from, delivery)) => {
+                    if matches!(delivery, Delivery::Changes(_)) && delivery.end() > from {
+                        self.reached.insert((op.process(), delivery.end()));
+                    }
+                    self.watches.push(Watch { op, from, delivery });
+                }
                 None => report.undecided(format!("{} cannot be parsed", which(op))),
             },
             ("put", _) => self.puts.extend(op.input().as_i64().map(|value| (value, revision(op)))),
@@ -156,7 +163,7 @@ impl<'a> Entry<'a> {
         for (place, &change) in changes.iter().enumerate() {
             let previous = place.checked_sub(1).map(|before| changes[before].0);
             let (name, wrong) = match previous {
-                _ if change.0 < *from && self.begins_ahead(watch) => (
+                _ if change.0 < *from && !self.reached.contains(&(op.process(), *from)) => (
                     "premature-change",
                     format!("before the revision at which the subscription began, {from}"),
                 ),
@@ -172,12 +179,6 @@ impl<'a> Entry<'a> {
             let message = format!("{} with {}, {wrong}.", answered(op), in_words(change));
             return report.note(name, op.key(), &[op], message);
         }
-    }
-
-    /// Whether a call expects a revision that is neither that of a change known by then, nor the one after it.
-    fn begins_ahead(&self, watch: &Watch<'_>) -> bool {
-        let mut near = self.changes.range(watch.from.saturating_sub(1)..=watch.from);
-        !near.any(|(_, (_, witness))| witness.call < watch.op.call)
     }
 
     /// Reports the first known change that a call has passed over.

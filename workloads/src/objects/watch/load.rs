@@ -38,8 +38,8 @@ const FUTURE_PROBABILITY: f64 = 0.5;
 const AHEAD_LOG2: u64 = 20;
 /// A short one of them is given up after at most this many calls without a change.
 const EMPTY_CALLS_MAX: u64 = 4;
-/// One in this many turns of resting keys deletes one.
-const RESTING_DELETIONS_ONE_IN: u64 = 3;
+/// With this many resting keys, the next turn deletes one. So keys of all ages are deleted.
+const RESTING_MAX: usize = 12;
 
 pub(super) struct Load {
     rng: Rng,
@@ -120,7 +120,7 @@ impl Load {
     }
 
     fn write_resting(&mut self) -> Op {
-        if self.has_delete && !self.rested.is_empty() && self.rng.below(RESTING_DELETIONS_ONE_IN) == 0 {
+        if self.has_delete && self.rested.len() >= RESTING_MAX {
             let place = self.rng.below(self.rested.len() as u64) as usize;
             return Op::new("delete", Key::Int(self.rested.swap_remove(place)), Value::Null);
         }

@@ -2,7 +2,7 @@ use ordeal_core::{Event, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{CheckResult, VALID, found, verdict_of};
+use crate::by_hand::{CheckResult, Line, VALID, found, history, verdict_of};
 use crate::objects::tests::script::{FINAL_MS, script, settled};
 
 /// The verdict on a put of 7 at revision 2, a deletion at 4, a put of 8 at 5, and these operations.
@@ -24,9 +24,8 @@ fn a_subscription_delivers_every_change_once_and_in_order() {
         (3, json!([[4, null]]), VALID),
         (4, json!([[5, 8]]), found("missed-change")),
         (1, json!([[2, 7], [5, 8]]), found("missed-change")),
-        (5, json!([[4, null], [5, 8]]), found("replayed-change")),
+        (5, json!([[4, null], [5, 8]]), found("premature-change")),
         (4, json!([[4, null], [5, 8], [4, null]]), found("replayed-change")),
-        (6, json!([[5, 8]]), found("replayed-change")),
         (1000, json!([[5, 8]]), found("premature-change")),
         (4, json!([[5, 8], [4, null]]), found("reordered-change")),
         (4, json!([[4, 8]]), found("conflicting-changes")),
@@ -120,4 +119,11 @@ fn a_subscription_from_the_future_owes_the_changes_from_its_start_on() {
         ]);
         assert_eq!(after_three_changes(&calls, Vec::new()), expected);
     }
+}
+
+#[test]
+fn a_subscription_that_goes_back_replays_a_change() {
+    let watch = |at_ms, from: u64| Line::new(at_ms, "watch", json!(from), json!([[2, 7]])).on("a").by(1);
+    let lines = [Line::new(1, "put", json!(7), json!(2)).on("a"), watch(10, 1), watch(20, 3)];
+    assert_eq!(verdict_of(&DELIVERIES, &history(&lines, Vec::new())), found("replayed-change"));
 }
