@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A client of the S3 interface: client.py ADDRESS VALUE_BYTES
+"""A client of the S3 interface: client.py ADDRESS [VALUE_BYTES]
 
 A register is an object. A set is a prefix with one object per element, so reading it asks only the filer.
 """
@@ -16,7 +16,8 @@ from xml.etree import ElementTree
 
 from padding import padded, unpadded
 
-ADDRESS, LARGEST = sys.argv[1], int(sys.argv[2])
+ADDRESS = sys.argv[1]
+LARGEST = int(sys.argv[2]) if sys.argv[2:] else 0
 WORKLOAD = os.environ["ORDEAL_WORKLOAD"]
 TIMEOUT_S = 3
 # With the bucket, its objects are gone too.
