@@ -15,3 +15,4 @@ pub fn read_back(workload: &dyn Workload, plan: &Plan) -> ReadBack {
 
 /// The operation that returns a member's own copy of the data, and the promise that a client has it.
 pub const DUMP: &str = crate::objects::dumps::FUNCTION;
+pub use crate::objects::resting::RESTING_KEYS;

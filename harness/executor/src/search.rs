@@ -5,6 +5,7 @@
 //! continue after a crash of the machine.
 
 mod crashes;
+mod directory;
 mod entry;
 mod failing;
 mod follow_up;
@@ -12,38 +13,39 @@ pub(crate) mod found;
 pub(crate) mod observed;
 pub(crate) mod plans;
 mod record;
+mod request;
 mod text;
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_campaign::Shard;
 use ordeal_campaign::explore::{Proposal, Tactic};
-use ordeal_campaign::internal::{KEPT_RUNS, KnownCause};
+use ordeal_campaign::internal::KEPT_RUNS;
 use ordeal_core::{Plan, Verdict};
 use ordeal_judge::SkipFinalReads;
 use ordeal_judge::internal::skipped_faults;
 
+use self::directory::Opened;
 use self::entry::Entry;
 use self::follow_up::{FollowUp, SHRINK_TIME_MIN};
 pub use self::found::Found;
-use self::found::{Attempts, Explored, Undecided, portable};
+use self::found::{Explored, Undecided};
 use self::observed::Observed;
 use self::plans::Plans;
 use self::record::Recorder;
+pub use self::request::SearchRequest;
 use crate::budget::Budget;
 use crate::crash_test::{CrashTestRequest, Subject, crash_test};
-use crate::error::{Error, Result, usage};
+use crate::error::{Error, Result};
 use crate::event::Event;
 use crate::exit::{Conclusion, Exit};
-use crate::journal::{self, Journal};
+use crate::index;
+use crate::journal::Journal;
 use crate::outcome::{RunOutcome, beside, discard, log, why_not_run};
 use crate::quote::argument;
 use crate::runs::{Campaign, Ended, Executor, Job, NO_NEW_RUNS, RunCommand};
-use crate::tested::{self, Watch};
-use crate::{folder, index};
+use crate::tested::Watch;
 
 /// The search ends after this many consecutive runs that cannot be carried out.
 const FAILURES_MAX: u32 = 5;
@@ -54,22 +56,6 @@ const OVERTIME: f64 = 0.08;
 const CUT_OFF: &str = "the runs that were still going on at the end of the budget";
 /// No run is started if its load would have less time.
 const ROOM_MIN: Duration = Duration::from_secs(5);
-
-#[derive(Clone, Debug)]
-pub struct SearchRequest {
-    /// What all runs share. Only a search with the same words can be continued or merged.
-    pub run: RunCommand,
-    /// The total time, with that before an interruption.
-    pub budget: Duration,
-    /// The seed of the first run.
-    pub seed: u64,
-    pub shard: Option<Shard>,
-    /// Whether a part of the budget is for shrinking.
-    pub shrinks: bool,
-    /// The violations that do not make it fail.
-    pub known: BTreeSet<KnownCause>,
-    pub out: Option<PathBuf>,
-}
 
 pub struct Searched {
     pub found: Found,
@@ -141,50 +127,14 @@ impl<'a> Search<'a> {
     fn open(executor: &'a Executor, request: &'a SearchRequest) -> Result<Self> {
         let dir = index::campaign_dir(request.out.as_deref(), "search");
         let mut plans = Plans::new(request.run.request.clone(), request.shard, &executor.events)?;
-        let what = format!("{} from seed {}", request.run.words.join(" "), request.seed);
-        let foreign = || {
-            usage(format!(
-                "{} exists already, and does not hold this search: use another --out",
-                dir.display()
-            ))
-        };
-        if !dir.join(found::FILE).exists() && !folder::has_only(&dir, &[journal::FILE, tested::FILE]) {
-            return foreign();
-        }
-        let (journal, runs) = Journal::open::<Entry>(&dir)?;
-        let earlier = Found::read(&dir)?;
-        if let Some(found) = &earlier {
-            let is_moved = portable(&found.what) == portable(&what) && dir.join(tested::FILE).exists();
-            if !(found.what == what || is_moved)
-                || found.shard != request.shard
-                || found.explored.schedule.is_empty()
-            {
-                return foreign();
-            }
-        }
-        // Runs that could not be carried out have tested nothing.
-        let earlier = earlier.filter(|found| !runs.is_empty() || found.violations.runs > 0);
-        let watch = Watch::begin(plans.subject(&executor.program), &dir, earlier.is_some())?;
-        let mut found = earlier.unwrap_or_else(|| {
-            let kinds = plans.sample.fault_kinds.iter().map(|kind| (kind.clone(), 0)).collect();
-            let mut explored = Explored { schedule: plans.faults().to_owned(), kinds, ..Explored::default() };
-            for kind in plans.sample.fault_kinds.iter().filter(|kind| plans.named.contains(*kind)) {
-                explored.add_attempts(kind.clone(), Attempts { is_named: true, ..Attempts::default() });
-            }
-            Found { what, shard: request.shard, explored, ..Found::default() }
-        });
-        found.is_finished = false;
-        found.explored.known.clone_from(&request.known);
-        runs.iter().for_each(|run| plans.explorer.recall(&run.lesson));
-        // No directory is used twice, whatever the journal knows of it.
-        let used = runs.iter().map(|run| run.seed).chain(folder::numbers(&dir));
-        let made = used.filter_map(|seed| u32::try_from(seed.checked_sub(request.seed)?).ok()).max();
+        let Opened { journal, watch, found, next_seed } =
+            directory::open(&dir, request, &mut plans, &executor.program)?;
         Ok(Search {
             executor,
             request,
             dir,
             plans,
-            next_seed: request.seed + made.map_or(0, |made| u64::from(made) + 1),
+            next_seed,
             budget: Budget::start(request.budget, Duration::from_secs(found.seconds)),
             journal,
             watch,

@@ -61,6 +61,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     check_promise(&*workload, &plan.promise)?;
     let manifest = system.manifest().cloned();
     let named_disk = Settings::of(&plan).disk.or(manifest.as_ref().and_then(disk_of));
+    let has_named_keys = request.keys.is_some() || manifest.is_some() && system.defaults().keys.is_some();
     let (target, files) = build_target(system, &plan)?;
     let stack = manifest.map(|it| Stack::of(&it, &target.topology(), plan.all_nodes())).unwrap_or_default();
     if let Some(clients) = request.concurrency.or((!has_clients).then_some(CLIENTS)) {
@@ -100,6 +101,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
         processes,
         notes,
         stack,
+        has_named_keys,
         named_disk,
         _files: files,
     };

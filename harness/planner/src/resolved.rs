@@ -28,6 +28,8 @@ pub struct Resolved {
     /// What the user should know about the changes to a stored plan.
     pub notes: Vec<String>,
     pub(crate) stack: Stack,
+    /// Whether the request or the manifest says how many keys there are.
+    pub(crate) has_named_keys: bool,
     pub(crate) named_disk: Option<DiskModel>,
     /// The files of a system that ships with Ordeal; deleted on drop.
     pub(crate) _files: Option<Scratch>,
@@ -63,6 +65,11 @@ impl Resolved {
             interrupt,
         })
     }
+}
+
+/// Whether the number of keys of a run was given. The system may have no others then.
+pub fn has_named_keys(resolved: &Resolved) -> bool {
+    resolved.has_named_keys
 }
 
 /// The stack of a run.

@@ -37,7 +37,7 @@ pub mod lock;
 pub mod log;
 pub mod queue;
 pub mod register;
-mod resting;
+pub(crate) mod resting;
 pub mod set;
 #[cfg(test)]
 mod tests;

@@ -7,11 +7,13 @@ use ordeal_core::{Plan, Promise};
 use crate::draw::Setting;
 use crate::promises::{one_of, promised};
 
+/// The name of the setting.
+pub const RESTING_KEYS: &str = "resting-keys";
 const VALUES: &[&str] = &["none", "some"];
 /// Whether the load has such keys.
 pub(super) const RESTING: Setting = Setting {
     promise: Promise {
-        name: "resting-keys",
+        name: RESTING_KEYS,
         about: "`some`: now and then, a fresh key is written and then left alone until the final reads",
         default: VALUES[0],
         check: |text| one_of(text, VALUES),

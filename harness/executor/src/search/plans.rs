@@ -9,9 +9,10 @@ use ordeal_campaign::{Shard, end_load_at};
 use ordeal_core::internal::Settings;
 use ordeal_core::{Effect, FaultStep, Plan};
 use ordeal_nemesis::{Clause, Excludes};
-use ordeal_planner::internal::named_disk;
+use ordeal_planner::internal::{has_named_keys, named_disk};
 use ordeal_planner::{RATE_MIN, Resolved, RunRequest};
 use ordeal_targets::internal::Selection;
+use ordeal_workloads::internal::RESTING_KEYS;
 
 use super::crashes::Claim;
 use crate::error::Result;
@@ -74,6 +75,7 @@ impl Plans {
         let load =
             all.workload.load_settings().iter().map(|(name, choices)| ((*name).to_owned(), values(choices)));
         space.load = without(load.collect(), &all.plan.promise);
+        space.load.retain(|name, _| name != RESTING_KEYS || !has_named_keys(&all));
         let options = space.options.clone();
         space.varies_disk = named_disk(&all).is_none();
         space.settle_ms = all.target.settle_ms();
