@@ -18,7 +18,7 @@ mod tests;
 
 pub use cause::{Call, Cause, Exposure};
 pub use crash::{Crash, CrashKind, Loss, Moment, State, StateId, Tear};
-pub use drawing::{Fate, Row};
+pub use drawing::Row;
 pub use enumerate::Scope;
 pub use explorer::{Explained, Explorer, Next, Tried};
 pub use shape::recovery_class;

@@ -11,7 +11,7 @@ pub mod suite;
 mod test_event;
 
 pub use anomalies::TimeBound;
-pub use disk::{DiskModel, LAYER_CHANGES, LAYER_WORK};
+pub use disk::{DiskModel, Fate, LAYER_CHANGES, LAYER_WORK, UnknownDisk};
 pub use http_status::HttpStatus;
 pub use node_names::NodeNames;
 pub use reach::Reach;

@@ -92,7 +92,7 @@ settings! {
     /// Steps of which one each must take effect, by kind and `at_ms`, which each run records itself: `NAME=MS+MS,NAME=MS`.
     named_steps: Vec<(String, Vec<u64>)> = "named-steps", parse_steps, write_steps;
     /// What a power loss may leave on the nodes' disks: `ext4` or `strict`. Without it, `ext4` with no write-back.
-    disk: DiskModel = "disk", DiskModel::parse, DiskModel::to_string;
+    disk: DiskModel = "disk", |text| DiskModel::parse(text).map_err(|e| e.to_string()), DiskModel::to_string;
 }
 
 impl Settings {

@@ -1,9 +1,8 @@
 //! The report of a crash test: for each cause, the calls with what was kept and lost.
 
-use std::ops::Range;
-
 use maud::{Markup, html};
 use ordeal_core::Verdict;
+use ordeal_core::internal::Fate;
 
 use crate::format::{count, thousands, with_code};
 use crate::index::address;
@@ -58,7 +57,7 @@ pub enum Line {
         /// Its name and arguments.
         text: String,
         /// What became of it.
-        mark: Mark,
+        fate: Fate,
     },
     /// With the last line of the load, if that is a command.
     Acknowledged(Option<String>),
@@ -66,22 +65,6 @@ pub enum Line {
     Omitted(usize),
     /// The crash.
     Crash,
-}
-
-/// How a call is drawn.
-pub enum Mark {
-    /// A completed sync.
-    Sync,
-    /// It could not be lost.
-    Durable,
-    /// It could have been lost.
-    Kept,
-    /// It is lost.
-    Lost,
-    /// With each stretch of bytes, and whether that was kept.
-    Torn(Vec<(Range<u64>, bool)>),
-    /// It comes after the crash.
-    NotReached,
 }
 
 impl CrashReport {
@@ -116,7 +99,7 @@ impl CrashReport {
 
 fn row(line: &Line) -> Markup {
     let (class, text) = match line {
-        Line::Call { number, text, mark } => return call(*number, text, mark),
+        Line::Call { number, text, fate } => return call(*number, text, fate),
         Line::Acknowledged(Some(printed)) => ("acknowledged", html! { "printed " code { (printed) } }),
         Line::Acknowledged(None) => ("acknowledged", html! { "operations of clients" }),
         Line::Omitted(calls) => ("omitted", html! { "… " (count(*calls as u64, "call")) }),
@@ -125,16 +108,16 @@ fn row(line: &Line) -> Markup {
     html! { tr class=(class) { td {} td {} td colspan="2" { (text) } } }
 }
 
-fn call(number: usize, text: &str, mark: &Mark) -> Markup {
-    let (class, word) = match mark {
-        Mark::Sync => ("sync", ""),
-        Mark::Durable => ("durable", "durable"),
-        Mark::Kept => ("kept", "not synced, kept"),
-        Mark::Lost => ("lost", "lost"),
-        Mark::Torn(_) => ("lost", "torn"),
-        Mark::NotReached => ("later", "not reached"),
+fn call(number: usize, text: &str, fate: &Fate) -> Markup {
+    let (class, word) = match fate {
+        Fate::Sync => ("sync", ""),
+        Fate::Durable => ("durable", "durable"),
+        Fate::Kept => ("kept", "not synced, kept"),
+        Fate::Lost => ("lost", "lost"),
+        Fate::Torn(_) => ("lost", "torn"),
+        Fate::NotReached => ("later", "not reached"),
     };
-    let stretches = if let Mark::Torn(stretches) = mark { &stretches[..] } else { &[] };
+    let stretches = if let Fate::Torn(stretches) = fate { &stretches[..] } else { &[] };
     html! {
         tr class=(class) {
             td { (thousands(number as u64)) }

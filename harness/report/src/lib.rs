@@ -54,6 +54,6 @@ pub mod internal {
 
     /// The report of a crash test.
     pub mod crashes {
-        pub use crate::crashes::{CrashReport, Line, Mark, Section};
+        pub use crate::crashes::{CrashReport, Line, Section};
     }
 }

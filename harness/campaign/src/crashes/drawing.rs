@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use ordeal_core::internal::Fate;
 use ordeal_nemesis::internal::disk::Part;
 use serde::{Deserialize, Serialize};
 
@@ -16,24 +17,6 @@ const BEFORE: usize = 6;
 const AFTER: usize = 3;
 /// The most lost calls that are shown with their neighbours.
 const LOST_MAX: usize = 8;
-
-/// What became of a call.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Fate {
-    /// It is a sync, and has completed.
-    Sync,
-    /// It could not be lost.
-    Durable,
-    /// It could have been lost.
-    Kept,
-    /// All of it that was not synced is lost.
-    Lost,
-    /// With each stretch of bytes, and whether that was kept.
-    Torn(Vec<(Range<u64>, bool)>),
-    /// It comes after the crash.
-    NotReached,
-}
 
 /// A line of the drawing.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -82,10 +82,17 @@ fn give_away(path: &Path) {
     }
 }
 
-/// Skips the test unless disks and clocks can be faulty.
+/// Skips the test unless disks can be faulty, or recorded.
+pub(crate) fn need_disks() {
+    if let Some(why) = ordeal_nemesis::machine().no_fuse {
+        ordeal_testing::skip(why);
+    }
+}
+
+/// The same for disks and clocks.
 pub(crate) fn need_disk_and_clock_faults() {
-    let machine = ordeal_nemesis::machine();
-    if let Some(why) = machine.no_fuse.or(machine.no_skew) {
+    need_disks();
+    if let Some(why) = ordeal_nemesis::machine().no_skew {
         ordeal_testing::skip(why);
     }
 }

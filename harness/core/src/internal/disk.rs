@@ -1,6 +1,7 @@
-//! What the planner, the sandbox and the faults share about the nodes' disks.
+//! What the planner, the sandbox, the faults and the reports share about the nodes' disks.
 
 use std::fmt;
+use std::ops::Range;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -22,14 +23,19 @@ pub enum DiskModel {
     Strict,
 }
 
+/// A text that names no [`DiskModel`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected `ext4` or `strict`, not `{0}`")]
+pub struct UnknownDisk(String);
+
 impl DiskModel {
     /// Reads its name.
     ///
     /// # Errors
-    /// What was expected instead.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    /// If there is no such disk.
+    pub fn parse(text: &str) -> Result<Self, UnknownDisk> {
         let known = [DiskModel::Ext4, DiskModel::Strict].into_iter().find(|disk| disk.name() == text);
-        known.ok_or_else(|| format!("expected `ext4` or `strict`, not `{text}`"))
+        known.ok_or_else(|| UnknownDisk(text.to_owned()))
     }
 
     /// Its name.
@@ -42,9 +48,9 @@ impl DiskModel {
 }
 
 impl FromStr for DiskModel {
-    type Err = String;
+    type Err = UnknownDisk;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, UnknownDisk> {
         DiskModel::parse(text)
     }
 }
@@ -53,4 +59,22 @@ impl fmt::Display for DiskModel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
+}
+
+/// What a crash has done to a file call.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fate {
+    /// It is a sync, and has completed.
+    Sync,
+    /// It could not be lost.
+    Durable,
+    /// It could have been lost.
+    Kept,
+    /// All of it that was not synced is lost.
+    Lost,
+    /// With each stretch of bytes, and whether that was kept.
+    Torn(Vec<(Range<u64>, bool)>),
+    /// It comes after the crash.
+    NotReached,
 }

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use ordeal_campaign::internal::crashes::{CrashKind, Fate, Row};
+use ordeal_campaign::internal::crashes::{CrashKind, Row};
 use ordeal_core::{Verdict, names};
-use ordeal_report::internal::crashes::{CrashReport, Line, Mark, Section};
+use ordeal_report::internal::crashes::{CrashReport, Line, Section};
 use ordeal_report::{count, thousands};
 
 use super::found::{Coverage, Failure, Found, Standing, Unexplained};
@@ -142,14 +142,7 @@ impl Found {
             Row::Call { number, disk, text, fate } => Line::Call {
                 number: *number,
                 text: if self.nodes > 1 { format!("{}: {text}", names::node(*disk)) } else { text.clone() },
-                mark: match fate {
-                    Fate::Sync => Mark::Sync,
-                    Fate::Durable => Mark::Durable,
-                    Fate::Kept => Mark::Kept,
-                    Fate::Lost => Mark::Lost,
-                    Fate::Torn(stretches) => Mark::Torn(stretches.clone()),
-                    Fate::NotReached => Mark::NotReached,
-                },
+                fate: fate.clone(),
             },
             Row::Acknowledged(length) => {
                 // Only a load command has such output.

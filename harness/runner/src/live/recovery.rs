@@ -1,7 +1,7 @@
 //! The steps of a recovery: a cluster starts on the files that a crash has left, and continues the history up to it.
 //!
 //! create → start → read → (catch up) → final reads → check → write. A step that the system refuses for the plan's
-//! `ready_timeout` returns why.
+//! `ready_timeout` returns a [`Refusal`].
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -71,8 +71,18 @@ pub struct Recovery {
     stage: Stage,
 }
 
-/// The inner error is why the system has refused.
-type Step<'a, T> = BoxFuture<'a, Result<Result<T, String>, RunError>>;
+/// What a system that is ready has refused for all the time that it had, with its last error.
+#[derive(Debug, thiserror::Error)]
+pub enum Refusal {
+    /// A read, or an opening operation.
+    #[error("it is ready, but cannot be read: {0}")]
+    Read(String),
+    /// The final write.
+    #[error("it can be read, but accepts no write: {0}")]
+    Write(String),
+}
+
+type Step<'a, T> = BoxFuture<'a, Result<Result<T, Refusal>, RunError>>;
 
 #[allow(clippy::missing_errors_doc, reason = "each step fails if the harness does")]
 impl Recovery {
@@ -145,7 +155,7 @@ impl Recovery {
                 let _ = cluster.load.opened.set(());
             }
             match cluster.open().await {
-                Err(RunError::NoContact(why)) => return Ok(Err(why)),
+                Err(RunError::NoContact(why)) => return Ok(Err(Refusal::Read(why))),
                 opened => opened?,
             }
             let round = self.round(cluster.config.plan.ready_timeout());
@@ -158,7 +168,7 @@ impl Recovery {
                 read = end_state::read(cluster, &round) => read?,
                 () = refusal => {}
             }
-            Ok(round.refused.get().cloned().map_or(Ok(self.is_complete()), Err))
+            Ok(round.refused.get().cloned().map(Refusal::Read).map_or(Ok(self.is_complete()), Err))
         })
     }
 
@@ -189,7 +199,7 @@ impl Recovery {
 
     /// Tries the workload's final write, and returns the number of attempts.
     pub fn write(&self) -> Step<'_, u64> {
-        Box::pin(end_state::write(&self.cluster))
+        Box::pin(async move { Ok(end_state::write(&self.cluster).await?.map_err(Refusal::Write)) })
     }
 
     fn is_complete(&self) -> bool {

@@ -7,7 +7,7 @@ use nix::unistd::Pid;
 use ordeal_testing::need_program;
 
 use crate::common::{Folder, Printed, is_in_use, need_sandbox, wait_for};
-use crate::user::User;
+use crate::user::{User, need_disks};
 
 /// Replaces a file without syncing the new one.
 const UNSYNCED: &str = "--setup 'echo old > CURRENT' --load 'echo new > CURRENT.tmp; mv CURRENT.tmp CURRENT' \
@@ -18,9 +18,7 @@ const HAS_LINES: &str = "while read line; do grep -qx $line log || exit 1; done"
 
 fn folder() -> Folder {
     need_sandbox();
-    if let Some(why) = ordeal_nemesis::machine().no_fuse {
-        ordeal_testing::skip(why);
-    }
+    need_disks();
     Folder::new()
 }
 

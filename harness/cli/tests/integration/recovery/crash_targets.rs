@@ -6,7 +6,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::common::{Folder, need_sandbox, stdout, wait_for};
-use crate::user::User;
+use crate::user::{User, need_disks};
 
 const STORE: &str = include_str!("store.py");
 const MANIFEST: &str = r#"
@@ -26,14 +26,8 @@ urllib.request.urlopen("http://{ip}:8080/op", json.dumps(dict(f="compact")).enco
 /// Little more than the operations with which every load begins.
 const SHORT: &str = "--for 10ms --rate 1";
 
-fn need_disks() {
-    need_sandbox();
-    if let Some(why) = ordeal_nemesis::machine().no_fuse {
-        ordeal_testing::skip(why);
-    }
-}
-
 fn store(more: &str) -> Folder {
+    need_sandbox();
     need_disks();
     Folder::with(&[("store/store.py", STORE), ("store/target.toml", &format!("{MANIFEST}{more}"))])
 }

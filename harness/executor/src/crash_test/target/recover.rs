@@ -82,10 +82,9 @@ async fn serve(
     let settle_ms = workload.settle_ms(&workload_plan);
     let settle = Duration::from_millis(settle_ms);
     tokio::time::sleep(settle).await;
-    let unread = |why| End::Stuck(format!("it is ready, but cannot be read: {why}"));
     let mut is_complete = match recovery.read().await? {
         Ok(is_complete) => is_complete,
-        Err(why) => return Ok(unread(why)),
+        Err(refusal) => return Ok(End::Stuck(refusal.to_string())),
     };
     times.until_served = began.elapsed().saturating_sub(settle);
     // Before the load, nothing was written that could arrive late.
@@ -103,14 +102,14 @@ async fn serve(
     if !is_unsettled {
         tokio::time::sleep_until(settled.into()).await;
     }
-    if let Err(why) = recovery.final_reads().await? {
-        return Ok(unread(why));
+    if let Err(refusal) = recovery.final_reads().await? {
+        return Ok(End::Stuck(refusal.to_string()));
     }
     let read_ns = cluster.journal().now();
     recovery.check().await;
     let attempts = match recovery.write().await? {
         Ok(attempts) => attempts,
-        Err(why) => return Ok(End::Stuck(format!("it can be read, but accepts no write: {why}"))),
+        Err(refusal) => return Ok(End::Stuck(refusal.to_string())),
     };
     // A write that nobody reads belongs to the recovery: it may land behind a torn record, and break the next start.
     let is_unread = |attempt| {
