@@ -12,7 +12,8 @@ use super::stack::StackArgs;
 use super::values::duration;
 
 const COMMANDS: &str = "Any program, without a manifest";
-const OF_TARGETS: [&str; 6] = ["workload", "target", "services", "build", "seed", "run"];
+/// A workload beside commands is most likely a word of one that lacks its quotes, and gets a message of its own.
+const OF_TARGETS: [&str; 5] = ["target", "services", "build", "seed", "run"];
 const EXAMPLES: &str = "\
 Examples:
   ordeal crash-test --target ./mine
@@ -65,7 +66,7 @@ pub(crate) struct CrashTestArgs {
     pub(crate) out: Option<PathBuf>,
     /// Only start on this saved state again, with the stored commands or another --check
     #[arg(long, value_name = "DIR", conflicts_with_all = OF_TARGETS)]
-    #[arg(conflicts_with_all = ["setup", "load", "crash", "disk", "single_crash", "budget", "shard", "out"])]
+    #[arg(conflicts_with_all = ["workload", "setup", "load", "crash", "disk", "single_crash", "budget", "shard", "out"])]
     pub(crate) again: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) stack: StackArgs,

@@ -45,13 +45,25 @@ fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
 }
 
 fn subject(args: &CrashTestArgs) -> anyhow::Result<Subject> {
-    if let (Some(load), Some(check)) = (args.load.clone(), args.check.clone()) {
-        return Ok(Subject::Commands(Commands { setup: args.setup.clone(), load, check }));
-    }
-    if args.workload.is_none() && args.target.is_empty() {
-        return usage(
-            "say what to test: a system with --target, or any program with both --load and --check",
-        );
+    let has_commands = args.setup.is_some() || args.load.is_some() || args.check.is_some();
+    match (&args.workload, args.load.clone(), args.check.clone()) {
+        (Some(word), ..) if has_commands => {
+            return usage(format!(
+                "`{word}` belongs to no option: put each command in quotes, as in --load 'tool import'"
+            ));
+        }
+        (_, Some(load), Some(check)) => {
+            return Ok(Subject::Commands(Commands { setup: args.setup.clone(), load, check }));
+        }
+        (None, ..) if args.target.is_empty() => {
+            return usage(
+                "say what to test: a system with --target, or any program with both --load and --check",
+            );
+        }
+        (Some(path), ..) if path.contains(['/', '.']) && args.target.is_empty() => {
+            return usage(format!("`{path}` is no workload: to test this system, write --target {path}"));
+        }
+        _ => {}
     }
     let mut words = target_words(args.workload.as_ref(), &args.target, &args.stack.without.services);
     words.extend(args.run.iter().cloned());

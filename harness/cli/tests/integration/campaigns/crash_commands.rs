@@ -92,6 +92,8 @@ fn mistakes_in_the_commands_are_no_violations() {
     crash_test("--load true --check true").exits(3).prints("no file has changed");
     crash_test("--load 'touch f' --check 'mkdir scratch'").exits(0);
     crash_test("--load 'touch f'").exits(2).logs("both --load and --check");
+    crash_test("--load touch f --check true").exits(2).logs("in quotes");
+    crash_test("./mine").exits(2).logs("--target ./mine");
     crash_test("--load 'touch f' --check ''").exits(2);
     crash_test("--load 'head -c 300M /dev/zero > f' --check true").exits(2).logs("256 MiB");
 
