@@ -160,11 +160,11 @@ class CrashTest(Search):
         return sum(self.found().get(result, 0) for result in ("passed", "failed"))
 
     def has_decided(self) -> bool:
-        return self.count() > 0
+        return self.count() > 0 or bool(self.runs())
 
     def runs(self) -> list[Run]:
         found = self.found()
-        untraced = [state for state in found.get("unexplained", []) if state["standing"] == "failed"]
+        untraced = [state for state in found.get("unexplained", []) if state["standing"] in ("failed", "recorded")]
         return [
             {
                 "seed": self.options.seed,

@@ -4,10 +4,12 @@
 //! folder, so an interrupted crash test continues with the same states.
 
 mod again;
+mod attempt;
 mod commands;
 pub(crate) mod found;
 mod hangs;
 mod layout;
+mod patience;
 mod printed;
 mod process;
 mod recoveries;
@@ -32,12 +34,12 @@ use ordeal_report::shell_word;
 pub use self::again::again;
 pub use self::commands::Commands;
 pub use self::found::Found;
-use self::found::{Coverage, FORMAT};
-use self::process::{Alone, Order};
+use self::found::{FORMAT, Standing};
+use self::process::{Alone, Order, Reply};
 pub use self::process::{TRIAL_COMMAND, serve};
 use self::recoveries::{Recoveries, Slots};
 use self::results::{Entry, Results};
-use self::system::Recorded;
+use self::system::{Recorded, TrialResult};
 use self::trials::Trials;
 use crate::budget::Budget;
 use crate::error::{Error, Result, usage};
@@ -84,8 +86,8 @@ pub struct CrashTested {
 
 pub fn crash_test(executor: &Executor, request: &CrashTestRequest) -> Result<CrashTested> {
     let (mut results, earlier) = open(executor, request)?;
-    let is_old = results.found.is_finished
-        && (results.found.coverage == Coverage::AllStates || results.budget.left().is_zero());
+    let is_old =
+        results.found.is_exhausted() || (results.found.is_finished && results.budget.left().is_zero());
     let mut ended = Ok(false);
     if !is_old {
         results.found.is_finished = false;
@@ -148,7 +150,8 @@ fn open(executor: &Executor, request: &CrashTestRequest) -> Result<(Results, Vec
     }
     let (journal, entries) = Journal::open(&dir)?;
     // One that has tried nothing begins again, perhaps with corrected commands.
-    let earlier = Found::read(&dir)?.filter(|found| found.states() > 0 || !entries.is_empty());
+    let earlier = Found::read(&dir)?
+        .filter(|found| found.states() > 0 || !entries.is_empty() || found.has(Standing::Recorded));
     if earlier.as_ref().is_some_and(|found| found.what != new.what || found.shard != new.shard) {
         return foreign();
     }
@@ -247,6 +250,10 @@ fn carry_out(
         let limit = commands.map_or(Duration::MAX, |_| request.budget.max(RECORDING_TIME_MIN));
         let job = process::job((), results.dir.join(layout::TRIALS).join("0"), Order::Record, Vec::new());
         match process::alone(executor, job, limit)? {
+            Alone::Ended(Reply { result: TrialResult::Failed { symptom, detail }, .. }) => {
+                results.add_recorded(symptom, detail);
+                return Ok(false);
+            }
             Alone::Ended(_) => {}
             Alone::Interrupted => return Ok(true),
             Alone::TimedOut => {
@@ -276,7 +283,7 @@ fn carry_out(
     executor.events.send(Event::CrashTrialsBegan { calls: found.calls, left: results.budget.left() });
     let slots = Slots::default();
     let recoveries = Recoveries::new(if request.crashes_recovery { &slots } else { &[] });
-    let scope = Scope { crash: request.crash, disks: found.disks.clone(), shard: request.shard };
+    let scope = Scope { crash: request.crash, disks: found.disks.clone(), shard: request.shard, first_write };
     let explorer = Explorer::new(&recording, &acknowledged, scope);
     let mut trials = Trials::new(results, &executor.events, commands, explorer, recoveries, first_write);
     earlier.into_iter().try_for_each(|entry| trials.recall(entry))?;

@@ -176,7 +176,7 @@ impl<'a> Recording<'a> {
 }
 
 /// Findings quote the user's checks and models.
-fn mask_secrets(judgement: &mut Judgement) -> Result<()> {
+pub(crate) fn mask_secrets(judgement: &mut Judgement) -> Result<()> {
     if secrets::any() {
         let mut masked = serde_json::to_value(&*judgement)?;
         secrets::mask_json(&mut masked);

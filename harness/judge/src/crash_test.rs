@@ -3,7 +3,8 @@
 //! The crash may come before the first operation or within an action, and any time passes until the recovery. So nothing
 //! is demanded of the load or the faults, and leases and deadlines are not judged.
 
-use ordeal_core::{Event, Finding, HarnessEvent, Verdict};
+use ordeal_checkers::Crashes;
+use ordeal_core::{Anomaly, Checker, Event, Finding, HarnessEvent, Judgement, Verdict};
 
 use crate::recovery::RECOVERY;
 use crate::timing::is_about_time;
@@ -31,6 +32,18 @@ pub(crate) fn narrow(findings: &mut Vec<Finding>) {
     });
 }
 
+/// The first anomaly that rests on no timeout. What `recovery` finds does, so a crash test treats it as a hang.
+pub fn timeless_violation(judgement: &Judgement) -> Option<&Anomaly> {
+    let invalid =
+        judgement.findings.iter().filter(|it| it.verdict == Verdict::Invalid && it.checker != RECOVERY);
+    invalid.flat_map(|finding| &finding.anomalies).find(|anomaly| !is_about_time(anomaly))
+}
+
+/// Whether a node has exited for a reason outside the system, as when this machine has run out of memory.
+pub fn has_excused_exit(judgement: &Judgement) -> bool {
+    judgement.findings.iter().any(|it| it.checker == Crashes.name() && it.verdict == Verdict::Unknown)
+}
+
 #[cfg(test)]
 mod tests {
     use ordeal_checkers::internal::keyless_anomaly;
@@ -53,6 +66,8 @@ mod tests {
             finding("set", Verdict::Invalid, &["stale-too-long", "lost-element"]),
             finding("obligations", Verdict::Unknown, &[]),
         ];
+        let judgement = Judgement::of(findings.clone());
+        assert_eq!(timeless_violation(&judgement).map(|it| &*it.name), Some("lost-element"));
         narrow(&mut findings);
         let left = Vec::from_iter(findings.iter().map(|it| (&*it.checker, it.anomalies.len())));
         assert_eq!(left, [("set", 1), ("obligations", 0)]);

@@ -47,7 +47,7 @@ pub use timing::is_time_bound;
 pub mod internal {
     pub use ordeal_report::internal::left_out;
 
-    pub use crate::crash_test::CRASH;
+    pub use crate::crash_test::{CRASH, has_excused_exit, timeless_violation};
     pub use crate::obligations::skipped_faults;
     pub use crate::recovery::RECOVERY;
     pub use crate::session::is_undecided;

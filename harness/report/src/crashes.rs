@@ -32,7 +32,7 @@ pub struct CrashReport {
     pub remarks: Vec<String>,
 }
 
-/// A saved state.
+/// A saved state, or the recorded run.
 pub struct Section {
     /// What has happened, and what to change.
     pub title: String,
@@ -40,10 +40,12 @@ pub struct Section {
     pub facts: String,
     /// How it fails.
     pub detail: String,
-    /// The command that tries it again.
+    /// The command that tries or checks it again.
     pub command: String,
     /// Its folder, relative to the page.
     pub saved: String,
+    /// `false` for the recorded run.
+    pub is_state: bool,
     /// The calls around each of its crashes.
     pub drawings: Vec<Vec<Line>>,
 }
@@ -86,7 +88,12 @@ impl CrashReport {
                 }
                 pre { (section.detail) }
                 p {
-                    "To start on " a href={ "./" (address(&section.saved)) "/" } { "the saved state" } " again: "
+                    @let folder = address(&section.saved);
+                    @if section.is_state {
+                        "To start on " a href={ "./" (folder) "/" } { "the saved state" } " again: "
+                    } @else {
+                        "To check " a href={ "./" (folder) "/report.html" } { "the recorded run" } " again: "
+                    }
                     code { (section.command) }
                 }
             }

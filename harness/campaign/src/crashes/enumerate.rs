@@ -31,6 +31,8 @@ pub struct Scope {
     pub disks: Vec<DiskModel>,
     /// Parts share out the classes, because each has its own recording.
     pub shard: Option<Shard>,
+    /// From this amount of acknowledgements on, there is something to lose.
+    pub first_write: u64,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -85,8 +87,8 @@ impl Enumerator {
     pub(super) fn new(number: usize, run: &Run<'_>, scope: Scope) -> Self {
         let mut new = Enumerator {
             run: number,
+            places: Places::of(run, scope.first_write),
             scope,
-            places: Places::of(run),
             strides: (0..STRIDE).flat_map(|start| (start..=run.shapes.len()).step_by(STRIDE)).collect(),
             round: 0,
             passes: Vec::new(),

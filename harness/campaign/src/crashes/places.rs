@@ -18,7 +18,7 @@ pub(super) struct Places {
 }
 
 impl Places {
-    pub(super) fn of(run: &Run<'_>) -> Places {
+    pub(super) fn of(run: &Run<'_>, first_write: u64) -> Places {
         let calls = &run.recording.calls;
         let mut classes = vec![0; calls.len() + 1];
         // Snapshots, compactions and rotations change files as a whole.
@@ -45,8 +45,9 @@ impl Places {
         // At the first visit to a place, there is often nothing to lose yet.
         for prefix in prefixes.values().map(|all| all[all.len() / 2]) {
             let with_same_call = counts.entry(run.shapes[..prefix].last()).or_default();
-            let is_early = run.acknowledged(Moment::last_with(prefix)) == 0;
-            ranked.push((*with_same_call + usize::from(is_routine[prefix]) + usize::from(is_early), prefix));
+            let is_early = run.acknowledged(Moment::last_with(prefix)) < first_write;
+            let rank = *with_same_call + usize::from(is_routine[prefix]) + usize::from(is_early);
+            ranked.push(((rank, is_early), prefix));
             *with_same_call += 1;
         }
         ranked.sort_by_key(|(rank, _)| *rank);

@@ -131,7 +131,7 @@ fn names(verb: Verb, file: FileId, edits: Vec<EntryEdit>) -> FileCall {
 }
 
 fn power(disk: DiskModel) -> Scope {
-    Scope { crash: CrashKind::Power, disks: vec![disk], shard: None }
+    Scope { crash: CrashKind::Power, disks: vec![disk], shard: None, first_write: 1 }
 }
 
 /// How many bytes of a file are not zero.
@@ -295,4 +295,19 @@ fn steps_that_are_not_atomic_need_no_loss_and_a_large_write_needs_a_tear() {
     let cause =
         program.only_cause(DiskModel::Ext4, |state| written(state, 0, "log").is_none_or(|it| it % 9000 == 0));
     assert!(cause.is_torn() && cause.exposure == Exposure::Immediate);
+}
+
+#[test]
+fn the_first_state_has_something_to_lose() {
+    let mut program = Program::default();
+    // In the history of a target, events come before any write.
+    program.acknowledge().write("config", None, 1).rename("config", "settings").write("id", None, 1);
+    program.write("log", None, 1).sync("log").acknowledge().write("log", None, 1).sync("log");
+    let (recording, marks) = program.recorded();
+    let mut explorer = Explorer::new(&recording, &marks, Scope { first_write: 2, ..power(DiskModel::Ext4) });
+    let first = (0..100).find_map(|_| match explorer.list() {
+        Next::Try { state, .. } => Some(state.acknowledged),
+        _ => None,
+    });
+    assert_eq!(first, Some(2));
 }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use tokio::net::unix::pipe;
 
 use super::printed::{self, Printed};
-use super::system::{Outcome, RECORDING_BYTES_MAX, Recorded, System, Trial, TrialResult};
+use super::system::{CatchUp, FirstRun, Outcome, RECORDING_BYTES_MAX, Recorded, System, Trial, TrialResult};
 use crate::error::{Context, Error, Result, usage};
 use crate::event::Events;
 use crate::outcome::discard;
@@ -43,7 +43,7 @@ pub struct Commands {
 }
 
 impl System for Commands {
-    fn record(&self, dir: &Path, _: &Events) -> Result<Option<Recorded>> {
+    fn record(&self, dir: &Path, _: &Events) -> Result<Option<FirstRun>> {
         in_sandbox(async {
             fs::create_dir_all(data(dir)).at(dir)?;
             if let Some(setup) = &self.setup {
@@ -51,7 +51,7 @@ impl System for Commands {
                     .await?
                     .expect_success("--setup", setup)?;
             }
-            self.record_load(dir).await
+            self.record_load(dir).await.map(FirstRun::Recorded)
         })
     }
 
@@ -157,7 +157,7 @@ impl Commands {
                 detail: format!("--check did not end within {} s{}", patience.as_secs(), ran.quoted()),
             },
         };
-        Ok(Outcome { result, started_in, recovery: None })
+        Ok(Outcome { result, started_in, catch_up: CatchUp::default(), recovery: None })
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Shard;
-use ordeal_campaign::internal::crashes::{Cause, CrashKind};
+use ordeal_campaign::internal::crashes::{Cause, CrashKind, Tried};
 use ordeal_core::internal::DiskModel;
 use serde::{Deserialize, Serialize};
 
@@ -76,7 +76,7 @@ pub struct Failure {
     pub saved: PathBuf,
 }
 
-/// The first state with a symptom that no cause has.
+/// The first state with a symptom that no cause has, or the recorded run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Unexplained {
     pub standing: Standing,
@@ -90,6 +90,8 @@ pub struct Unexplained {
 #[serde(rename_all = "kebab-case")]
 pub enum Standing {
     Failed,
+    /// It is the recorded run, which has a violation without any crash.
+    Recorded,
     /// The user's check has both passed and failed on it, or a hang did not recur.
     Flaky,
     /// It has failed, but only kills are tested, and it may lack stores to a mapped file.
@@ -120,19 +122,37 @@ impl Found {
         self.passed.saturating_add(self.failed).saturating_add(self.undecided)
     }
 
+    /// `is_after_write`: whether the state had something to lose.
+    pub(super) fn count(&mut self, tried: &Tried, is_after_write: bool) {
+        match tried {
+            Tried::Passed => self.passed += 1,
+            Tried::Failed(_) => self.failed += 1,
+            Tried::Undecided => self.undecided += 1,
+        }
+        self.is_vacuous &= !(is_after_write && *tried == Tried::Passed);
+    }
+
+    pub(super) fn has(&self, standing: Standing) -> bool {
+        self.unexplained.iter().any(|it| it.standing == standing)
+    }
+
+    /// Whether it has ended, and more time would change nothing.
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.is_finished && (self.coverage == Coverage::AllStates || self.has(Standing::Recorded))
+    }
+
     pub fn exit(&self) -> Exit {
-        let has = |standing| self.unexplained.iter().any(|it| it.standing == standing);
-        if !self.failures.is_empty() || has(Standing::Failed) {
+        if !self.failures.is_empty() || self.has(Standing::Failed) || self.has(Standing::Recorded) {
             return Exit::Violation;
         }
         let is_valid = self.is_finished
             && self.obstacle.is_none()
             && self.failed == 0
             && self.suspected_hangs == 0
-            && !has(Standing::Mapped)
+            && !self.has(Standing::Mapped)
             && self.undecided <= self.states() / STATES_PER_UNDECIDED_MIN
             // A part may have no class.
-            && ((self.passed > 0 && !self.is_vacuous) || self.coverage == Coverage::AllStates);
+            && ((self.passed > 0 && !self.is_vacuous) || (self.shard.is_some() && self.coverage == Coverage::AllStates));
         if is_valid { Exit::Valid } else { Exit::Undecided }
     }
 
@@ -179,5 +199,23 @@ impl Found {
         known.states = known.states.saturating_add(new.states);
         known.after_s = known.after_s.min(new.after_s);
         known.cause.symptoms.extend(new.cause.symptoms);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pass_needs_a_state_that_has_passed_after_a_write() {
+        for coverage in [Coverage::SomeClasses, Coverage::AllStates] {
+            let mut found = Found { is_finished: true, is_vacuous: true, coverage, ..Found::default() };
+            (0..20).for_each(|_| found.count(&Tried::Passed, false));
+            assert_eq!(found.exit(), Exit::Undecided);
+            found.count(&Tried::Undecided, true);
+            assert_eq!(found.exit(), Exit::Undecided);
+            found.count(&Tried::Passed, true);
+            assert_eq!(found.exit(), Exit::Valid);
+        }
     }
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::commands::Commands;
 use super::layout;
-use super::system::{Outcome, System, Trial, TrialResult};
+use super::system::{CatchUp, FirstRun, Outcome, System, Trial, TrialResult, Violation};
 use super::target::Target;
 use crate::error::{Context, Error, Result, usage};
 use crate::event::Events;
@@ -33,6 +33,7 @@ pub(super) struct TrialOrder {
     pub(super) patience: Duration,
     pub(super) is_last_try: bool,
     pub(super) catch_up_alone: Duration,
+    pub(super) short_wait: Option<Duration>,
     /// The recovery is saved unless it is of one of these classes; `None`: it is not recorded.
     pub(super) known_recoveries: Option<Vec<u64>>,
     /// Replaces the stored check.
@@ -43,6 +44,7 @@ pub(super) struct TrialOrder {
 pub(super) struct Reply {
     pub(super) result: TrialResult,
     pub(super) started_in: Duration,
+    pub(super) catch_up: CatchUp,
     /// The class of the recovery, if that was saved.
     pub(super) recovery: Option<u64>,
 }
@@ -54,6 +56,11 @@ struct NotCarriedOut {
 }
 
 impl Reply {
+    /// One with nothing but a result.
+    pub(super) fn of(result: TrialResult) -> Reply {
+        Reply { result, started_in: Duration::ZERO, catch_up: CatchUp::default(), recovery: None }
+    }
+
     /// That of a process that has ended, or its error.
     pub(super) fn read(out: &Path) -> Result<Reply> {
         match layout::read(out, layout::REPLY) {
@@ -85,13 +92,21 @@ fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
         patience,
         is_last_try,
         catch_up_alone,
+        short_wait,
         known_recoveries,
         check,
     }) = order
     else {
-        let Some(recorded) = system(test, None)?.record(recording, events)? else { return Ok(None) };
-        layout::write(test, layout::CALLS, &recorded)?;
-        return Ok(Some(Reply { result: TrialResult::Passed, started_in: Duration::ZERO, recovery: None }));
+        let result = match system(test, None)?.record(recording, events)? {
+            None => return Ok(None),
+            Some(FirstRun::Recorded(recorded)) => {
+                layout::write(test, layout::CALLS, &recorded).map(|()| TrialResult::Passed)?
+            }
+            Some(FirstRun::Violated(Violation { symptom, detail })) => {
+                TrialResult::Failed { symptom, detail }
+            }
+        };
+        return Ok(Some(Reply::of(result)));
     };
     let trial = Trial {
         recording,
@@ -101,9 +116,11 @@ fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
         patience,
         is_last_try,
         catch_up_alone,
+        short_wait,
         records_recovery: known_recoveries.is_some(),
     };
-    let Some(Outcome { result, started_in, recovery }) = system(test, check)?.try_state(&trial, events)?
+    let Some(Outcome { result, started_in, catch_up, recovery }) =
+        system(test, check)?.try_state(&trial, events)?
     else {
         return Ok(None);
     };
@@ -113,7 +130,7 @@ fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
     if class.is_some() {
         layout::write(out, layout::RECOVERY, &recovery)?;
     }
-    Ok(Some(Reply { result, started_in, recovery: class }))
+    Ok(Some(Reply { result, started_in, catch_up, recovery: class }))
 }
 
 fn system(test: &Path, check: Option<String>) -> Result<Box<dyn System>> {

@@ -64,13 +64,17 @@ impl Results {
         self.unsaved.drain(..).try_for_each(|entry| self.journal.append(&entry))
     }
 
-    pub(super) fn count(&mut self, state: StateId, tried: Tried) {
-        match tried {
-            Tried::Passed => self.found.passed += 1,
-            Tried::Failed(_) => self.found.failed += 1,
-            Tried::Undecided => self.found.undecided += 1,
-        }
-        self.unsaved.push(Entry::Tried(state, tried));
+    /// Notes that the recorded run has a violation.
+    pub(super) fn add_recorded(&mut self, symptom: String, detail: String) {
+        let after_s = self.budget.used_s();
+        let saved = layout::RECORDING.into();
+        self.found.unexplained.push(Unexplained {
+            standing: Standing::Recorded,
+            after_s,
+            symptom,
+            detail,
+            saved,
+        });
     }
 
     /// Keeps a trial if it is the first with its symptom.

@@ -102,7 +102,7 @@ pub(super) fn needs(cause: &Cause) -> String {
 
 /// A sentence if ext4 does more by default than it promises, and so makes this state rare.
 fn rarity(cause: &Cause) -> &'static str {
-    const ZEROS: &str = " By default (`data=ordered`), ext4 seldom leaves zeros in appended data.";
+    const ZEROS: &str = " By default (`data=ordered`), ext4 leaves such zeros mainly if an append fits into the file's last block.";
     let [Call { allocates: true, path, .. }] = &cause.lost[..] else { return "" };
     match (&cause.exposure, &cause.crash.loss) {
         (Exposure::Survived(call), _) if call.renames.as_ref() == Some(path) => {
@@ -123,7 +123,10 @@ pub(super) fn obstacle(has_check: bool, calls: usize) -> &'static str {
         }
         (true, _) => "--check fails without any crash, after the whole of --load. Make it pass there first.",
         (false, 0) => "the system does not pass its first start, without any crash.",
-        (false, _) => "the system does not pass a restart after the whole run, without any crash.",
+        (false, _) => {
+            "the system does not pass a restart after the whole run, without any crash. All that it needs must be in \
+             its data directories, and survive a stop: test that with `ordeal run --faults 'kill(all, SIGTERM)'`."
+        }
     }
 }
 

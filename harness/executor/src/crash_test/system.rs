@@ -19,9 +19,21 @@ pub(super) const CLUSTER_BYTES_MAX: u64 = 1 << 30;
 /// Each method is called in a new process with one thread. It enters the sandbox, and returns `None` outside of it.
 pub(super) trait System {
     /// Records a run. It may create `dir` for what its trials need.
-    fn record(&self, dir: &Path, events: &Events) -> Result<Option<Recorded>>;
+    fn record(&self, dir: &Path, events: &Events) -> Result<Option<FirstRun>>;
 
     fn try_state(&self, trial: &Trial<'_>, events: &Events) -> Result<Option<Outcome>>;
+}
+
+/// What has come of the recorded run.
+pub(super) enum FirstRun {
+    Recorded(Recorded),
+    /// Every later state would fail for the same reason, so none is tried.
+    Violated(Violation),
+}
+
+pub(super) struct Violation {
+    pub(super) symptom: String,
+    pub(super) detail: String,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -50,6 +62,8 @@ pub(super) struct Trial<'a> {
     pub(super) is_last_try: bool,
     /// How long a store may lack data after it is ready, if it has no peer to get it from.
     pub(super) catch_up_alone: Duration,
+    /// It replaces any wait for missing data that is longer.
+    pub(super) short_wait: Option<Duration>,
     pub(super) records_recovery: bool,
 }
 
@@ -66,8 +80,24 @@ impl Trial<'_> {
 pub(super) struct Outcome {
     pub(super) result: TrialResult,
     pub(super) started_in: Duration,
+    pub(super) catch_up: CatchUp,
     /// The calls of the start, if they were asked for and may be crashed too.
     pub(super) recovery: Option<Recording>,
+}
+
+/// How the wait for data that the first reads lacked has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum CatchUp {
+    Took(Duration),
+    InVain,
+    /// In vain, after the [short wait](Trial::short_wait).
+    CutShort,
+}
+
+impl Default for CatchUp {
+    fn default() -> Self {
+        CatchUp::Took(Duration::ZERO)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

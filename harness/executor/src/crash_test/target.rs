@@ -6,6 +6,7 @@ mod plan;
 mod record;
 mod recover;
 mod trial;
+mod verdict;
 
 use std::path::Path;
 
@@ -16,7 +17,7 @@ use ordeal_runner::RunDir;
 
 pub(super) use self::plan::plan;
 use super::layout;
-use super::system::{Outcome, Recorded, System, Trial};
+use super::system::{FirstRun, Outcome, System, Trial};
 use crate::error::{Context, Result};
 use crate::event::Events;
 use crate::recording::{Recording, RunFiles};
@@ -44,7 +45,7 @@ impl Target {
 }
 
 impl System for Target {
-    fn record(&self, dir: &Path, events: &Events) -> Result<Option<Recorded>> {
+    fn record(&self, dir: &Path, events: &Events) -> Result<Option<FirstRun>> {
         let files = RunFiles { out: Some(dir.to_owned()), ..RunFiles::default() };
         let run = Recording { dir: RunDir::create(dir).at(dir)?, files: &files, events };
         let resolved = resolve(&self.plan, &run.dir)?;
@@ -53,12 +54,18 @@ impl System for Target {
         }
         let (runtime, interrupt) = run.begin()?;
         let config = resolved.config(run.dir.clone(), Default::default(), interrupt)?;
-        let ended = runtime.block_on(record::record(config));
+        let ended = runtime.block_on(record::run(config));
         runtime.shutdown_background();
         run.drop_data();
-        let (recorded, surroundings) = ended.context(run.ended_early())?;
+        let ended = ended.context(run.ended_early())?;
+        // It wins over whatever makes the recording useless.
+        if let Some(violation) = verdict::of_recording(&run, resolved.workload.clone())? {
+            return Ok(Some(FirstRun::Violated(violation)));
+        }
+        let (recorded, surroundings) =
+            ended.recorded().context(format!("cannot try the crashes of the run in {}", dir.display()))?;
         layout::write(dir.parent().unwrap_or(dir), SURROUNDINGS, &surroundings)?;
-        Ok(Some(recorded))
+        Ok(Some(FirstRun::Recorded(recorded)))
     }
 
     fn try_state(&self, trial: &Trial<'_>, events: &Events) -> Result<Option<Outcome>> {

@@ -25,7 +25,7 @@ impl Found {
         let mut text = format!("{}\n", report.headline);
         for (number, Section { title, facts, detail, command, .. }) in (1..).zip(&report.sections) {
             text += &format!("\n{number}. {title}\n");
-            let lines = facts.lines().chain(detail.lines().take(DETAIL_LINES)).chain([command.as_str()]);
+            let lines = facts.lines().chain(shortened(detail)).chain([command.as_str()]);
             text.extend(lines.map(|line| format!("   {line}\n")));
         }
         let remarks: String = report.remarks.iter().map(|remark| format!("{remark}\n")).collect();
@@ -52,6 +52,9 @@ impl Found {
         let failed = thousands(self.failed);
         let causes = count(self.failures.len() as u64, "cause");
         match (self.exit(), &self.obstacle) {
+            (Exit::Violation, _) if self.failed == 0 && self.has(Standing::Recorded) => {
+                "The recorded run has a violation, so its crashes were not tried.".to_owned()
+            }
             (Exit::Violation, _) if self.failures.is_empty() => format!("{failed} of {states} failed."),
             (Exit::Violation, _) => format!("{failed} of {states} failed, with {causes}."),
             (Exit::Valid, _) => format!("No violation in {states}."),
@@ -105,7 +108,7 @@ impl Found {
 
     fn left_out(&self) -> Vec<String> {
         let mut left_out = Vec::new();
-        if self.coverage < Coverage::AllStates && self.is_finished && self.obstacle.is_none() {
+        if self.coverage < Coverage::AllStates && self.is_finished && self.states() > 0 {
             left_out
                 .push("the states beyond --budget; a larger one with the same --out continues".to_owned());
         }
@@ -158,8 +161,19 @@ impl Found {
     }
 }
 
+/// The first line says what has happened. A log and advice follow, of which the end matters most.
+fn shortened(detail: &str) -> impl Iterator<Item = &str> {
+    let omitted = detail.lines().count().saturating_sub(DETAIL_LINES);
+    detail.lines().take(1).chain(detail.lines().skip(1 + omitted))
+}
+
 fn unexplained(Unexplained { standing, detail, saved, .. }: &Unexplained, dir: &Path) -> Section {
     let title = match standing {
+        Standing::Recorded => {
+            let section = section("the system has failed without any crash", detail, saved, dir);
+            let command = format!("ordeal check {}", argument(dir.join(saved)));
+            return Section { command, is_state: false, ..section };
+        }
         Standing::Failed => "a state has failed, but was not traced to a cause",
         Standing::Flaky => {
             "undecided: one state both passes and fails, so something other than its files has decided"
@@ -181,6 +195,7 @@ fn section(sentence: &str, detail: &str, saved: &Path, dir: &Path) -> Section {
         detail: detail.to_owned(),
         command: format!("ordeal crash-test --again {}", argument(dir.join(saved))),
         saved: saved.to_string_lossy().into_owned(),
+        is_state: true,
         drawings: Vec::new(),
     }
 }

@@ -8,32 +8,30 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use ordeal_campaign::internal::crashes::{
-    Cause, Crash, CrashKind, Explained, Explorer, Moment, Next, State, StateId, Tried,
+    Crash, CrashKind, Explained, Explorer, Moment, Next, State, StateId, Tried,
 };
 use ordeal_campaign::internal::general_line;
 
+use super::attempt::{Attempt, Confirmation, Purpose};
 use super::commands::{Commands, misplaced_file};
 use super::found::{Coverage, Found, Standing};
 use super::hangs::Suspects;
 use super::layout;
+use super::patience::Patience;
 use super::process::{self, Order, Reply, TrialOrder};
 use super::recoveries::Recoveries;
 use super::results::{Entry, Evidence, Results};
 use super::sentence::{obstacle, sentence};
-use super::system::TrialResult;
+use super::system::{CatchUp, TrialResult};
 use crate::error::{Context, Result};
 use crate::event::{Event, Events};
 use crate::outcome::discard;
 use crate::runs::{Campaign, Ended, Job, cores};
 use crate::{folder, journal};
 
-const CONTROL_PATIENCE: Duration = Duration::from_secs(120);
-/// A hang takes so many times the usual time, and at least so many seconds: among other trials, and alone.
-const SUSPECTED_HANG: u32 = 3;
-const CONFIRMED_HANG: u32 = 10;
-/// A single node gets the time of a hang for data that it lacks. Once the verdict is certain, it gets only this.
-const CATCH_UP_LATER: Duration = Duration::from_millis(500);
 const HANG: &str = "hang";
+const CUT_SHORT: &str = "The counts include states that had only a short wait for their missing data. \
+                         The saved ones had the whole wait.";
 /// A check must fail in all of so many repetitions. A target, whose start is not deterministic, must in one.
 const REPETITIONS: u32 = 3;
 /// The crash test ends after so many consecutive trials that cannot be carried out.
@@ -43,29 +41,6 @@ const OVERTIME: Duration = Duration::from_secs(60);
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the explorer may look for a state before the executor gets its turn.
 const SLICE: Duration = Duration::from_millis(20);
-
-pub(super) struct Attempt {
-    state: State,
-    purpose: Purpose,
-    is_alone: bool,
-}
-
-enum Purpose {
-    Control,
-    Explore {
-        records_recovery: bool,
-    },
-    /// A step towards a cause.
-    Trace,
-    Confirm(Confirmation),
-}
-
-struct Confirmation {
-    cause: Box<Cause>,
-    /// The state that was reduced to it.
-    explains: StateId,
-    repetition: u32,
-}
 
 pub(super) struct Trials<'a, 'r> {
     results: &'r mut Results,
@@ -85,7 +60,7 @@ pub(super) struct Trials<'a, 'r> {
     controls_left: usize,
     is_confirming: bool,
     is_busy: bool,
-    usual: Duration,
+    patience: Patience,
     errors: u32,
     saved_at: Instant,
 }
@@ -99,12 +74,8 @@ impl<'a, 'r> Trials<'a, 'r> {
         recoveries: Recoveries<'a>,
         first_write: u64,
     ) -> Self {
-        let controls =
-            [Moment::last_with(results.found.calls as usize), Moment::first_with(0)].map(|moment| Attempt {
-                state: explorer.state(Crash::kill(moment)),
-                purpose: Purpose::Control,
-                is_alone: true,
-            });
+        let controls = [Moment::last_with(results.found.calls as usize), Moment::first_with(0)]
+            .map(|moment| Attempt::new(explorer.state(Crash::kill(moment)), Purpose::Control, true));
         Trials {
             results,
             events,
@@ -120,7 +91,7 @@ impl<'a, 'r> Trials<'a, 'r> {
             runs_alone: false,
             is_confirming: false,
             is_busy: false,
-            usual: Duration::ZERO,
+            patience: Patience::default(),
             errors: 0,
             saved_at: Instant::now(),
         }
@@ -154,14 +125,6 @@ impl<'a, 'r> Trials<'a, 'r> {
         };
     }
 
-    fn patience(&self, factor: u32) -> Duration {
-        if self.controls_left > 0 {
-            CONTROL_PATIENCE
-        } else {
-            self.usual.max(Duration::from_secs(1)) * factor
-        }
-    }
-
     fn choose(&mut self) -> Option<Attempt> {
         let began = Instant::now();
         self.is_busy = false;
@@ -173,7 +136,7 @@ impl<'a, 'r> Trials<'a, 'r> {
                 return if first.is_alone && self.running > 0 { None } else { self.waiting.pop_front() };
             }
             let is_over = self.results.budget.left().is_zero();
-            if !is_over && self.suspects.is_due(self.patience(CONFIRMED_HANG)) {
+            if !is_over && self.suspects.is_due(self.patience.of_start(true)) {
                 self.waiting.extend(self.suspects.take());
                 continue;
             }
@@ -186,7 +149,7 @@ impl<'a, 'r> Trials<'a, 'r> {
                     let records_recovery =
                         is_first_of_class && state.crash.run == 0 && self.recoveries.has_room();
                     let purpose = if traces { Purpose::Trace } else { Purpose::Explore { records_recovery } };
-                    return Some(Attempt { state, purpose, is_alone: false });
+                    return Some(Attempt::new(state, purpose, false));
                 }
                 Next::Explained(state, explained) => self.explained(state, explained),
                 Next::Busy => {}
@@ -231,7 +194,7 @@ impl<'a, 'r> Trials<'a, 'r> {
         self.is_confirming = true;
         let state = self.explorer.state(confirmation.cause.crash.clone());
         let is_alone = confirmation.cause.symptoms.contains(HANG);
-        self.waiting.push_back(Attempt { state, purpose: Purpose::Confirm(confirmation), is_alone });
+        self.waiting.push_back(Attempt::new(state, Purpose::Confirm(confirmation), is_alone));
     }
 
     fn reply(&mut self, out: &Path) -> Result<Reply> {
@@ -239,15 +202,14 @@ impl<'a, 'r> Trials<'a, 'r> {
         self.errors = if reply.is_ok() { 0 } else { self.errors + 1 };
         match reply {
             Err(error) if self.controls_left == 0 && self.errors < ERRORS_MAX => {
-                let result = TrialResult::Undecided { why: error.with_causes() };
-                Ok(Reply { result, started_in: Duration::ZERO, recovery: None })
+                Ok(Reply::of(TrialResult::Undecided { why: error.with_causes() }))
             }
             reply => reply,
         }
     }
 
     fn judge(&mut self, attempt: Attempt, out: &Path) -> Result<()> {
-        let Reply { result, started_in, recovery } = self.reply(out)?;
+        let Reply { result, started_in, catch_up, recovery } = self.reply(out)?;
         if attempt.is_alone {
             self.suspects.ended(matches!(result, TrialResult::Hung { .. }));
         }
@@ -267,11 +229,18 @@ impl<'a, 'r> Trials<'a, 'r> {
             TrialResult::Hung { detail } => Some((Standing::Failed, HANG.to_owned(), detail)),
             TrialResult::Undecided { why } => Some((Standing::Undecided, general_line(&why), why)),
         };
+        if !self.patience.accepts(catch_up, complaint.as_ref().map(|(_, symptom, _)| &**symptom)) {
+            self.waiting.push_front(Attempt { was_cut_short: true, ..attempt });
+            return Ok(());
+        }
+        if catch_up == CatchUp::CutShort && complaint.is_some() {
+            self.results.found.notes.insert(CUT_SHORT.to_owned());
+        }
         if attempt.is_alone && complaint.is_none() {
-            self.usual = self.usual.max(started_in);
+            self.patience.passed_alone(started_in);
         }
         let state = &attempt.state;
-        let patience = self.patience(CONFIRMED_HANG);
+        let patience = attempt.patience(&self.patience, true);
         let complaint = complaint.map(|(standing, symptom, detail)| {
             (standing, Evidence { out, state, symptom, detail, patience })
         });
@@ -311,8 +280,8 @@ impl<'a, 'r> Trials<'a, 'r> {
             Some(_) => Tried::Undecided,
         };
         self.explorer.observe(state.id, tried.clone());
-        self.results.found.is_vacuous &= tried != Tried::Passed || state.acknowledged < self.first_write;
-        self.results.count(state.id, tried);
+        self.results.found.count(&tried, state.acknowledged >= self.first_write);
+        self.results.unsaved.push(Entry::Tried(state.id, tried));
         complaint.map_or(Ok(()), |(standing, evidence)| {
             self.results.add_unexplained(standing, evidence, self.events)
         })
@@ -375,18 +344,14 @@ impl Campaign for Trials<'_, '_> {
         self.started += 1;
         self.running += 1;
         self.runs_alone = attempt.is_alone;
-        // Recording makes a start slower than usual.
-        let records =
-            !attempt.is_alone && matches!(attempt.purpose, Purpose::Explore { records_recovery: true });
+        let short_wait = self.patience.short_wait(self.results.found.nodes);
         let order = TrialOrder {
             acknowledged: attempt.state.acknowledged,
-            patience: self.patience(if attempt.is_alone { CONFIRMED_HANG } else { SUSPECTED_HANG }),
+            patience: attempt.patience(&self.patience, attempt.is_alone),
             is_last_try: attempt.is_alone,
-            catch_up_alone: match self.results.found.failed {
-                0 => self.usual.max(Duration::from_secs(1)) * CONFIRMED_HANG,
-                _ => CATCH_UP_LATER,
-            },
-            known_recoveries: records.then(|| self.recoveries.classes.clone()),
+            catch_up_alone: self.patience.of_start(true),
+            short_wait: short_wait.filter(|_| attempt.may_be_cut_short()),
+            known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes.clone()),
             check: None,
         };
         let out = self.results.dir.join(layout::TRIALS).join(self.started.to_string());
@@ -404,7 +369,7 @@ impl Campaign for Trials<'_, '_> {
 
     /// A cluster that starts slowly mostly waits for an election.
     fn parallel_min(&self) -> usize {
-        if self.results.found.nodes > 1 && self.usual >= Duration::from_secs(1) { 2 * cores() } else { 1 }
+        if self.results.found.nodes > 1 && self.patience.starts_slowly() { 2 * cores() } else { 1 }
     }
 
     fn is_busy(&self) -> bool {

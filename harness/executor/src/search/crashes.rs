@@ -12,7 +12,7 @@ use ordeal_planner::Resolved;
 use ordeal_planner::internal::named_disk;
 use ordeal_report::shell_word;
 
-use crate::crash_test::found::{Coverage, Standing};
+use crate::crash_test::found::Standing;
 use crate::crash_test::{CrashKind, CrashTested, Found};
 use crate::error::Result;
 use crate::exit::Exit;
@@ -67,8 +67,7 @@ fn worst_crash(clauses: &[Clause], is_usable: impl Fn(&str) -> bool) -> Option<C
 pub(super) fn budget(of_search: Duration, so_far: Option<&Found>) -> Option<Duration> {
     let share = (of_search / PARTS).min(TIME_MAX);
     let is_over = |it: &Found| {
-        it.is_finished
-            && (it.obstacle.is_some() || it.coverage == Coverage::AllStates || it.seconds >= share.as_secs())
+        it.is_exhausted() || (it.is_finished && (it.obstacle.is_some() || it.seconds >= share.as_secs()))
     };
     (share >= TIME_MIN && !so_far.is_some_and(is_over)).then_some(share)
 }

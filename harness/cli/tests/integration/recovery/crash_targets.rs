@@ -23,6 +23,19 @@ const COMPACT: &str = r#"actions.compact.run = ["python3", "-c", '''
 import json, urllib.request
 urllib.request.urlopen("http://{ip}:8080/op", json.dumps(dict(f="compact")).encode()).read()''']
 "#;
+const STACK: &str = r#"
+services:
+  store:
+    image: ../images:busybox-1
+    entrypoint: [python3, -S, /store.py, /data, none]
+    command: []
+    environment: {TOKEN: $TOKEN}
+    volumes: ["/usr:/usr:ro", "/lib:/lib:ro", "/lib64:/lib64:ro", "./store.py:/store.py:ro"]
+    expose: [8080]
+    healthcheck: {test: [CMD, "true"]}
+x-ordeal: {workload: set, keys: 2}
+"#;
+const RECORDED: &str = "The recorded run has a violation";
 /// Little more than the operations with which every load begins.
 const SHORT: &str = "--for 10ms --rate 1";
 
@@ -55,16 +68,20 @@ fn first_cause(dir: &Folder, flags: &str, flaw: &str) -> String {
 }
 
 #[test]
-fn a_correct_store_passes_although_its_preparation_could_not_be_repeated() {
+fn a_correct_store_passes_although_its_preparation_could_not_be_repeated_and_a_start_fails_once() {
     let once = r#"
-before = [["sh", "-c", "cd {data_dir}; if mkdir db; then touch db/a; fi; test -e db/a"]]
+before = [
+    ["sh", "-c", "cd {data_dir}; if mkdir db; then touch db/a; fi; test -e db/a"],
+    ["sh", "-c", "test ! -e {data_dir}/log.new || ! mkdir {dir}/../failed"],
+]
 setup = ["mkdir", "{data_dir}/a", "{data_dir}/b"]
 "#;
-    store(once)
-        .call(&format!("crash-test --target ./store --crash kill --single-crash --out c -- {SHORT}"))
+    let dir = store(once);
+    dir.call(&format!("crash-test --target ./store --crash kill --single-crash --out c -- {SHORT}"))
         .exits(0)
         .prints("all distinct states")
         .prints("0 failed, 0 undecided");
+    assert!(dir.path("failed").exists());
 }
 
 #[test]
@@ -128,19 +145,63 @@ health = ["true"]"#,
     user.expect(&line, 0, &["0 failed, 0 undecided", "Left out: crashes during the first start"]);
 }
 
-#[test]
-fn the_second_half_of_a_search_begins_with_a_crash_test() {
-    let dir = store("");
-    let search = "search --target ./store --faults kill --budget 1h --out s -- -o flaw=exit";
-    until(&dir, search, "s/1/history.jsonl");
+/// Begins a search, and moves it to the middle of its budget. Returns the command that continues it.
+fn half_searched(dir: &Folder, arguments: &str) -> String {
+    let search = format!("search --target ./store --faults kill --budget 1h --out s -- {arguments}");
+    until(dir, &search, "s/1/history.jsonl");
     let mut found = dir.json("s/search.json");
     found["seconds"] = 1_800.into();
     found["found"]["runs"] = 1.into();
     dir.write("s/search.json", found.to_string());
-    let said = until_found(&dir, search, "s/crash-test/failures/1");
+    search
+}
+
+#[test]
+fn the_second_half_of_a_search_begins_with_a_crash_test() {
+    let dir = store("");
+    let said = until_found(&dir, &half_searched(&dir, "-o flaw=exit"), "s/crash-test/failures/1");
     let again = "--again s/crash-test/failures/1";
     assert!(said.starts_with("The crash test has found a violation.") && said.contains(again), "{said}");
     dir.call("merge s").exits(1).prints(again);
+}
+
+#[test]
+fn a_violation_in_the_recorded_run_is_one() {
+    let dir = store("");
+    let line = "crash-test --target ./store --out c --junit junit.xml -- --for 500ms -o flaw=invention";
+    dir.call(line).exits(1).begins(RECORDED).prints("987654").prints("ordeal check c/recording");
+    assert!(dir.read("junit.xml").contains("<failure") && dir.path("c/recording/report.html").exists());
+    dir.call("check c/recording").exits(1);
+    dir.call(line).exits(1).prints("Nothing was run");
+    dir.call("merge c").exits(1).begins(RECORDED);
+
+    let said = until_found(&dir, &half_searched(&dir, "-o flaw=invention"), "s/crash-test/report.html");
+    assert!(said.starts_with("The crash test has found a violation.") && said.contains(RECORDED), "{said}");
+    assert!(said.contains("ordeal check s/crash-test/recording"), "{said}");
+}
+
+#[test]
+fn a_command_of_the_start_counts_if_it_fails_twice() {
+    store("before = [['test', '!', '-e', '{data_dir}/log.new']]")
+        .call(&format!("crash-test --target ./store --crash kill --single-crash -- {SHORT}"))
+        .exits(1)
+        .prints("the node was not started")
+        .prints("create(log.new)");
+}
+
+#[test]
+fn a_search_leaves_out_the_crash_test_of_a_stack_with_secrets() {
+    need_disks();
+    let files =
+        [("store/store.py", STORE), ("store/compose.yaml", STACK), ("store/.env", "TOKEN=hunter-2222")];
+    let script = "ordeal search --target ./store --faults kill --budget 1m --jobs 1 --out s >out 2>&1 &
+        until [ -e s/1/history.jsonl ]; do kill -0 $!; sleep 0.1; done
+        kill $!; wait; cat out; ! grep -r hunter-2222 s";
+    User::with(&["busybox-1"], &files).expect(
+        script,
+        0,
+        &["the crash test (it would store secrets unmasked"],
+    );
 }
 
 #[test]

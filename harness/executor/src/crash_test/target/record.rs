@@ -35,7 +35,18 @@ struct Started {
     folders: Vec<(PathBuf, Files)>,
 }
 
-pub(super) async fn record(mut config: RunConfig) -> Result<(Recorded, Surroundings)> {
+/// A run that has reached its end.
+pub(super) struct Ended {
+    cluster: LiveCluster,
+    disks: RecordedDisks,
+    began: SystemTime,
+    created_ns: u64,
+    started: Started,
+    /// What is left out.
+    notes: Vec<String>,
+}
+
+pub(super) async fn run(mut config: RunConfig) -> Result<Ended> {
     let disks = RecordedDisks::add_to(&mut config)?;
     let began = SystemTime::now();
     let cluster = LiveCluster::create(config).await?;
@@ -46,45 +57,58 @@ pub(super) async fn record(mut config: RunConfig) -> Result<(Recorded, Surroundi
     let stopped = cluster.stop_completely(Ok(())).await;
     let started = driven?;
     stopped?;
+    Ok(Ended { cluster, disks, began, created_ns, started, notes })
+}
 
-    let RunConfig { dir, target, .. } = cluster.config();
-    let History { events, .. } = read_history(cluster.config())?;
-    let writes = events.iter().filter(|event| is_acknowledgement(cluster.config(), event));
-    let Some(written_ns) = writes.map(|event| event.time).min() else {
-        return Err(Error::Aborted(
-            "no write was acknowledged, so no crash could lose one; see the history".to_owned(),
-        ));
-    };
-    let spec = cluster.spec();
-    let has_images = spec.nodes.iter().any(|node| matches!(target.container(node, spec), Ok(Some(_))));
-    let homes = Vec::from_iter(spec.nodes.iter().filter_map(|node| target.home(node, spec).ok()));
-    // Neither an entrypoint nor a command such as `initdb` claims to survive a crash.
-    let from_ns = if has_images {
-        notes.push("crashes during the first start (what images write then counts as synced)".to_owned());
-        started.ready_ns
-    } else if homes.iter().any(|home| !home.before.is_empty() || !home.files.is_empty()) {
-        notes.push(
-            "crashes until `[files]` and `before` have prepared the nodes (that counts as synced)".to_owned(),
-        );
-        let starts =
-            events.iter().filter(|it| matches!(HarnessEvent::of(it), Some(HarnessEvent::NodeStarted { .. })));
-        starts.map(|event| event.time).filter(|time| *time <= started.ready_ns).max().unwrap_or(created_ns)
-    } else {
-        created_ns
-    };
-    if started.folders.iter().any(|(folder, _)| folder.ends_with(Container::SHARED)) {
-        notes.push("shared volumes (every state has them as they were after the first start)".to_owned());
+impl Ended {
+    /// Puts the file calls in one order with the history.
+    pub(super) fn recorded(self) -> Result<(Recorded, Surroundings)> {
+        let Ended { cluster, disks, began, created_ns, started, mut notes } = self;
+        let RunConfig { dir, target, .. } = cluster.config();
+        let History { events, .. } = read_history(cluster.config())?;
+        let writes = events.iter().filter(|event| is_acknowledgement(cluster.config(), event));
+        let Some(written_ns) = writes.map(|event| event.time).min() else {
+            return Err(Error::Aborted(
+                "no write was acknowledged, so no crash could lose one; see the history".to_owned(),
+            ));
+        };
+        let spec = cluster.spec();
+        let has_images = spec.nodes.iter().any(|node| matches!(target.container(node, spec), Ok(Some(_))));
+        let homes = Vec::from_iter(spec.nodes.iter().filter_map(|node| target.home(node, spec).ok()));
+        // Neither an entrypoint nor a command such as `initdb` claims to survive a crash.
+        let from_ns = if has_images {
+            notes.push("crashes during the first start (what images write then counts as synced)".to_owned());
+            started.ready_ns
+        } else if homes.iter().any(|home| !home.before.is_empty() || !home.files.is_empty()) {
+            notes.push(
+                "crashes until `[files]` and `before` have prepared the nodes (that counts as synced)"
+                    .to_owned(),
+            );
+            let starts = events
+                .iter()
+                .filter(|it| matches!(HarnessEvent::of(it), Some(HarnessEvent::NodeStarted { .. })));
+            starts
+                .map(|event| event.time)
+                .filter(|time| *time <= started.ready_ns)
+                .max()
+                .unwrap_or(created_ns)
+        } else {
+            created_ns
+        };
+        if started.folders.iter().any(|(folder, _)| folder.ends_with(Container::SHARED)) {
+            notes.push("shared volumes (every state has them as they were after the first start)".to_owned());
+        }
+        let notes = notes.iter().map(|what| format!("Left out: {what}.")).collect();
+        let recording = disks.finish(from_ns, u64::MAX)?;
+        let past = Past::new(dir.path().to_owned(), began, events, started.setup_ns, from_ns);
+        let marks = recording.calls.iter().map(|call| call.mark).chain([u64::MAX]);
+        let acknowledged = marks.map(|time_ns| past.seen(time_ns)).collect();
+        let first_write = past.seen(written_ns + 1);
+        Ok((
+            Recorded { recording, acknowledged, first_write, notes },
+            Surroundings { past, folders: started.folders },
+        ))
     }
-    let notes = notes.iter().map(|what| format!("Left out: {what}.")).collect();
-    let recording = disks.finish(from_ns, u64::MAX)?;
-    let past = Past::new(dir.path().to_owned(), began, events, started.setup_ns, from_ns);
-    let marks = recording.calls.iter().map(|call| call.mark).chain([u64::MAX]);
-    let acknowledged = marks.map(|time_ns| past.seen(time_ns)).collect();
-    let first_write = past.seen(written_ns + 1);
-    Ok((
-        Recorded { recording, acknowledged, first_write, notes },
-        Surroundings { past, folders: started.folders },
-    ))
 }
 
 pub(super) fn read_history(config: &RunConfig) -> Result<History> {

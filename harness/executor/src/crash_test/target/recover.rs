@@ -6,6 +6,8 @@ use ordeal_core::{ActionPart, EventKind, Key};
 use ordeal_runner::internal::{Recovery, Stage, Start};
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
 
+use crate::crash_test::system::CatchUp;
+
 /// The workloads whose data a node serves as it is stored, without timeouts or work in the background.
 const STORES: [&str; 7] = ["append", "bank", "counter", "log", "register", "set", "wr"];
 /// The workloads whose final write can be repeated, and changes nothing but its own key.
@@ -21,6 +23,8 @@ pub(super) struct Course {
     pub(super) catch_up: Duration,
     /// The same for a single node of the [`STORES`].
     pub(super) catch_up_alone: Duration,
+    /// It replaces either, if it is shorter.
+    pub(super) short_wait: Option<Duration>,
     pub(super) earlier_starts: u64,
 }
 
@@ -42,6 +46,7 @@ pub(super) enum End {
 pub(super) struct Times {
     /// From the start to the end of the first reads.
     pub(super) until_served: Duration,
+    pub(super) catch_up: CatchUp,
     /// When a program other than the workload's clients may have changed the data, in the history's time.
     pub(super) disturbed_ns: Option<u64>,
 }
@@ -95,8 +100,15 @@ async fn serve(
     }
     if !is_complete {
         let is_alone = plan.nodes == 1 && STORES.contains(&workload.name());
-        is_complete =
-            recovery.catch_up(if is_alone { course.catch_up_alone } else { course.catch_up }).await?;
+        let whole = if is_alone { course.catch_up_alone } else { course.catch_up };
+        let short = course.short_wait.filter(|short| *short < whole);
+        let since = Instant::now();
+        is_complete = recovery.catch_up(short.unwrap_or(whole)).await?;
+        times.catch_up = match (is_complete, short) {
+            (true, _) => CatchUp::Took(since.elapsed()),
+            (false, None) => CatchUp::InVain,
+            (false, Some(_)) => CatchUp::CutShort,
+        };
     }
     let is_unsettled = course.is_hasty && is_complete && Instant::now() < settled;
     if !is_unsettled {

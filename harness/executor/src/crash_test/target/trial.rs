@@ -5,20 +5,19 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::mount::{MsFlags, mount};
-use ordeal_core::{Anomaly, EventKind, Judgement, Plan, Verdict};
+use ordeal_core::EventKind;
 use ordeal_nemesis::internal::disk::Files;
 use ordeal_planner::Resolved;
-use ordeal_runner::internal::{Recovery, Stage};
+use ordeal_runner::internal::Recovery;
 use ordeal_runner::{RunConfig, RunDir, cluster_spec};
 
 use super::disks::{RecordedDisks, unrecorded_folders};
 use super::past::Crashed;
 use super::record::{Surroundings, read_history};
-use super::recover::{Course, End, Times, is_acknowledgement, recover};
+use super::recover::{Course, Times, is_acknowledgement, recover};
+use super::verdict;
 use crate::crash_test::system::{Outcome, Trial, TrialResult};
 use crate::error::{Context, Result, usage};
-use crate::judge;
-use crate::outcome::fatal_line;
 use crate::recording::Recording;
 
 /// The recorded run, a recorded recovery and any other start each have their own process ids.
@@ -53,6 +52,7 @@ pub(super) fn carry_out(
         is_hasty: !trial.is_last_try,
         catch_up,
         catch_up_alone: trial.catch_up_alone,
+        short_wait: trial.short_wait,
         earlier_starts,
     };
     let mut times = Times::default();
@@ -63,23 +63,7 @@ pub(super) fn carry_out(
         recovery.cluster().stop(Ok(())).await.and(end)
     })?;
 
-    let limits = ordeal_judge::usual_limits();
-    let workload = |_: &Plan| Ok(resolved.workload.clone());
-    let mut result = result_of(
-        &end,
-        stage,
-        has_data,
-        &judge::judge_run(&run.dir, &limits, run.events, workload)?.judgement,
-    );
-    if result != TrialResult::Passed {
-        // Only now is a report worth its time.
-        result = result_of(
-            &end,
-            stage,
-            has_data,
-            &run.judge(&runtime, resolved.workload.clone(), None, |_| {})?.judgement,
-        );
-    }
+    let result = verdict::of_recovery(run, resolved.workload.clone(), &end, stage, has_data)?;
     run.drop_data();
     runtime.shutdown_background();
     let recovery = match disks.filter(|_| result == TrialResult::Passed) {
@@ -90,7 +74,7 @@ pub(super) fn carry_out(
         }
         None => None,
     };
-    Ok(Outcome { result, started_in: times.until_served, recovery })
+    Ok(Outcome { result, started_in: times.until_served, catch_up: times.catch_up, recovery })
 }
 
 /// Puts the files into the trial's directory, and mounts that where the run was recorded.
@@ -126,48 +110,4 @@ fn first_write_ns(config: &RunConfig, restart_ns: u64) -> Result<Option<u64>> {
     let later = read_history(config)?.events.into_iter().filter(|event| event.time >= restart_ns);
     let mut invocations = later.filter(|it| it.kind == EventKind::Invoke && it.process.client().is_some());
     Ok(invocations.find(|it| config.workload.is_write(&it.f, &it.value)).map(|event| event.time))
-}
-
-fn result_of(end: &End, stage: Stage, has_data: bool, judgement: &Judgement) -> TrialResult {
-    // What `recovery` finds rests on a timeout, so it is a hang.
-    let is_evidence = |checker: &str| checker != ordeal_judge::internal::RECOVERY;
-    let invalid =
-        judgement.findings.iter().filter(|it| it.verdict == Verdict::Invalid && is_evidence(&it.checker));
-    // As when this machine has run out of memory.
-    let is_excused =
-        judgement.findings.iter().any(|it| it.checker == "crashes" && it.verdict == Verdict::Unknown);
-    let hint = match stage {
-        Stage::Starting => {
-            "\nThe crash came during the first start. A step that need not survive one belongs in the manifest's `before`."
-        }
-        _ => "",
-    };
-    match (invalid.flat_map(|finding| &finding.anomalies).next(), end) {
-        // It is tried again, with all its time.
-        (found, End::Unsettled) if found.is_some() || has_data => ordeal_report::headline(judgement)
-            .map_or(TrialResult::Passed, |detail| TrialResult::Hung { detail }),
-        (Some(anomaly), End::Down(why)) => {
-            TrialResult::Failed { symptom: symptom(anomaly), detail: format!("{why}{hint}") }
-        }
-        (Some(anomaly), _) => {
-            TrialResult::Failed { symptom: symptom(anomaly), detail: format!("{}{hint}", anomaly.message) }
-        }
-        (None, End::Stuck(why)) => TrialResult::Hung {
-            detail: format!(
-                "{why}{hint}\nIf it only needs more time, say so, as with `-- --promise recovery=2m`."
-            ),
-        },
-        (None, End::Down(why)) if is_excused => TrialResult::Undecided { why: why.clone() },
-        // A command of the start has failed. Like a hang, that counts if it happens again alone.
-        (None, End::Down(why)) => TrialResult::Hung { detail: format!("{why}{hint}") },
-        (None, End::Complete | End::Unsettled | End::Violated) => match ordeal_report::headline(judgement) {
-            // Until a write is acknowledged, checkers may lack evidence, but nothing can be lost.
-            Some(why) if has_data => TrialResult::Undecided { why },
-            _ => TrialResult::Passed,
-        },
-    }
-}
-
-fn symptom(anomaly: &Anomaly) -> String {
-    fatal_line(anomaly).map_or_else(|| anomaly.name.clone(), |line| format!("{}: {line}", anomaly.name))
 }

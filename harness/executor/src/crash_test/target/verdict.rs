@@ -1,0 +1,82 @@
+//! What the checkers' findings mean for a crash test, in the recorded run and in a recovery.
+
+use ordeal_core::{Anomaly, Judgement, Workload};
+use ordeal_judge::RunJudged;
+use ordeal_judge::internal::{has_excused_exit, timeless_violation};
+use ordeal_runner::internal::Stage;
+use std::sync::Arc;
+
+use super::recover::End;
+use crate::crash_test::system::{TrialResult, Violation};
+use crate::error::Result;
+use crate::judge;
+use crate::outcome::fatal_line;
+use crate::recording::{Recording, mask_secrets};
+
+/// The violation that the recorded run shows without any crash. Then that run gets its verdict and its report.
+pub(super) fn of_recording(run: &Recording<'_>, workload: Arc<dyn Workload>) -> Result<Option<Violation>> {
+    let judged = judged(run, workload)?;
+    let violation = timeless_violation(&judged.judgement)
+        .map(|anomaly| Violation { symptom: symptom(anomaly), detail: anomaly.message.clone() });
+    Ok(violation.inspect(|_| _ = judge::save(&run.dir, &judged, run.events)))
+}
+
+/// `has_data`: whether a write was acknowledged before the crash.
+pub(super) fn of_recovery(
+    run: &Recording<'_>,
+    workload: Arc<dyn Workload>,
+    end: &End,
+    stage: Stage,
+    has_data: bool,
+) -> Result<TrialResult> {
+    let judged = judged(run, workload)?;
+    let result = result_of(end, stage, has_data, &judged.judgement);
+    if result != TrialResult::Passed {
+        // Only now is a report worth its time.
+        judge::save(&run.dir, &judged, run.events);
+    }
+    Ok(result)
+}
+
+fn judged(run: &Recording<'_>, workload: Arc<dyn Workload>) -> Result<RunJudged> {
+    let mut judged = judge::judge_run(&run.dir, &ordeal_judge::usual_limits(), run.events, |_| Ok(workload))?;
+    mask_secrets(&mut judged.judgement)?;
+    Ok(judged)
+}
+
+fn result_of(end: &End, stage: Stage, has_data: bool, judgement: &Judgement) -> TrialResult {
+    let hint = match stage {
+        Stage::Starting => {
+            "\nThe crash came during the first start. A step that need not survive one belongs in the manifest's `before`."
+        }
+        _ => "",
+    };
+    match (timeless_violation(judgement), end) {
+        // It is tried again, with all its time.
+        (found, End::Unsettled) if found.is_some() || has_data => ordeal_report::headline(judgement)
+            .map_or(TrialResult::Passed, |detail| TrialResult::Hung { detail }),
+        (Some(anomaly), End::Down(why)) => {
+            TrialResult::Failed { symptom: symptom(anomaly), detail: format!("{why}{hint}") }
+        }
+        (Some(anomaly), _) => {
+            TrialResult::Failed { symptom: symptom(anomaly), detail: format!("{}{hint}", anomaly.message) }
+        }
+        (None, End::Stuck(why)) => TrialResult::Hung {
+            detail: format!(
+                "{why}{hint}\nIf it only needs more time, say so, as with `-- --promise recovery=2m`."
+            ),
+        },
+        (None, End::Down(why)) if has_excused_exit(judgement) => TrialResult::Undecided { why: why.clone() },
+        // A command of the start has failed. Like a hang, that counts if it happens again alone.
+        (None, End::Down(why)) => TrialResult::Hung { detail: format!("{why}{hint}") },
+        (None, End::Complete | End::Unsettled | End::Violated) => match ordeal_report::headline(judgement) {
+            // Until a write is acknowledged, checkers may lack evidence, but nothing can be lost.
+            Some(why) if has_data => TrialResult::Undecided { why },
+            _ => TrialResult::Passed,
+        },
+    }
+}
+
+fn symptom(anomaly: &Anomaly) -> String {
+    fatal_line(anomaly).map_or_else(|| anomaly.name.clone(), |line| format!("{}: {line}", anomaly.name))
+}
