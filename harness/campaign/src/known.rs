@@ -62,9 +62,9 @@ impl KnownCause {
         KnownCause { anomaly, impact: cause.impacts().first().copied(), line: fatal_line }
     }
 
-    /// The runs with this anomaly that had this impact.
-    pub fn after(anomaly: String, impact: Impact) -> Self {
-        KnownCause { anomaly, impact: Some(impact), line: None }
+    /// The runs with this anomaly that had this impact, if one is given.
+    pub fn after(anomaly: String, impact: Option<Impact>) -> Self {
+        KnownCause { anomaly, impact, line: None }
     }
 
     /// Whether it covers runs with this symptom, all of which had these impacts.

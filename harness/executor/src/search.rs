@@ -192,6 +192,8 @@ impl<'a> Search<'a> {
             return Ok(interrupted);
         }
         self.has_run = true;
+        self.found.explored.crashes_from_s.get_or_insert(self.budget.used_s());
+        self.save()?;
         let run = RunCommand { request: self.plans.of_actions(), words: request.run.words.clone() };
         let tested = crash_test(
             executor,

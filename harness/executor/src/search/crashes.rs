@@ -75,14 +75,15 @@ pub(super) fn budget(of_search: Duration, so_far: Option<&Found>) -> Option<Dura
 /// Its part of the result of the search in this directory.
 pub(super) fn text(found: &Found, known: &BTreeSet<KnownCause>, dir: &Path) -> String {
     let text = found.conclusion(dir).text;
-    let flag = |(symptom, impact): (Symptom, Impact)| known_flag(&KnownCause::after(symptom.anomaly, impact));
+    let flag = |(symptom, impact): (Symptom, Option<Impact>)| {
+        known_flag(&KnownCause::after(symptom.anomaly, impact))
+    };
     let flags = Vec::from_iter(BTreeSet::from_iter(violations(found).map(flag))).join(" ");
     match found.exit() {
         Exit::Violation if !has_new_failure(found, known) => format!("\nCrash test (known): {text}"),
-        Exit::Violation if !flags.is_empty() => {
+        Exit::Violation => {
             format!("\nCrash test: {text}To let the search pass with these: {flags}\n")
         }
-        Exit::Violation => format!("\nCrash test: {text}"),
         _ => format!("\nCrash test: {}\n", text.lines().next().unwrap_or_default()),
     }
 }
@@ -92,13 +93,17 @@ pub(super) fn known_flag(cause: &KnownCause) -> String {
     format!("--known {}", shell_word(&cause.to_string()))
 }
 
-/// How each of its violations shows, and what it takes.
-fn violations(found: &Found) -> impl Iterator<Item = (Symptom, Impact)> {
-    let impact = |has_lost| if has_lost { Impact::UnsyncedLost } else { Impact::Other(Effect::Stopped) };
+/// How each of its violations shows, and what it takes; nothing, if the recorded run has it.
+fn violations(found: &Found) -> impl Iterator<Item = (Symptom, Option<Impact>)> {
+    let impact =
+        |has_lost| Some(if has_lost { Impact::UnsyncedLost } else { Impact::Other(Effect::Stopped) });
     let traced =
         found.failures.iter().map(move |it| (&it.symptom, &it.detail, impact(it.cause.disk.is_some())));
-    let untraced = found.unexplained.iter().filter(|it| it.standing == Standing::Failed);
-    let untraced = untraced.map(move |it| (&it.symptom, &it.detail, impact(found.crash != CrashKind::Kill)));
+    let untraced = found.unexplained.iter().filter_map(move |it| match it.standing {
+        Standing::Failed => Some((&it.symptom, &it.detail, impact(found.crash != CrashKind::Kill))),
+        Standing::Recorded => Some((&it.symptom, &it.detail, None)),
+        _ => None,
+    });
     traced.chain(untraced).map(|(anomaly, detail, impact)| {
         (Symptom { anomaly: anomaly.clone(), fatal_line: Some(general_line(detail)) }, impact)
     })
@@ -106,10 +111,8 @@ fn violations(found: &Found) -> impl Iterator<Item = (Symptom, Impact)> {
 
 /// Whether it has a violation that none of these covers.
 pub(super) fn has_new_failure(found: &Found, known: &BTreeSet<KnownCause>) -> bool {
-    let is_known =
-        |(symptom, impact): (Symptom, Impact)| known.iter().any(|it| it.covers(&symptom, &[impact].into()));
-    let mut violations = violations(found).peekable();
-    found.exit() == Exit::Violation && (violations.peek().is_none() || !violations.all(is_known))
+    violations(found)
+        .any(|(symptom, impact)| !known.iter().any(|it| it.covers(&symptom, &impact.into_iter().collect())))
 }
 
 /// Stores its result. Without a verdict, it is left out, and the search goes on. Returns whether it was interrupted.

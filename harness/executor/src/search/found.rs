@@ -66,6 +66,9 @@ pub(super) struct Explored {
     pub(super) assertions: BTreeMap<String, bool>,
     /// What was left out on purpose.
     pub(super) left_out: BTreeSet<String>,
+    /// The time of the search at which its crash test began.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) crashes_from_s: Option<u64>,
     /// Its paths start where those of the runs do.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) crashes: Option<crash_test::Found>,

@@ -2,14 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use ordeal_core::internal::only_stores;
 use ordeal_core::{ActionPart, EventKind, Key};
 use ordeal_runner::internal::{Recovery, Stage, Start};
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
 
 use crate::crash_test::system::CatchUp;
 
-/// The workloads whose data a node serves as it is stored, without timeouts or work in the background.
-const STORES: [&str; 7] = ["append", "bank", "counter", "log", "register", "set", "wr"];
 /// The workloads whose final write can be repeated, and changes nothing but its own key.
 const REPEATABLE: [&str; 2] = ["register", "set"];
 
@@ -21,7 +20,7 @@ pub(super) struct Course {
     pub(super) is_hasty: bool,
     /// The longest wait for replicas that make progress.
     pub(super) catch_up: Duration,
-    /// The same for a single node of the [`STORES`].
+    /// The same for a single node that only stores data.
     pub(super) catch_up_alone: Duration,
     /// It replaces either, if it is shorter.
     pub(super) short_wait: Option<Duration>,
@@ -99,7 +98,7 @@ async fn serve(
         return Ok(End::Violated);
     }
     if !is_complete {
-        let is_alone = plan.nodes == 1 && STORES.contains(&workload.name());
+        let is_alone = plan.nodes == 1 && only_stores(workload.name());
         let whole = if is_alone { course.catch_up_alone } else { course.catch_up };
         let short = course.short_wait.filter(|short| *short < whole);
         let since = Instant::now();
