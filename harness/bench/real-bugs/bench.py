@@ -68,16 +68,19 @@ class Search:
         return any(run["verdict"] in ("valid", "invalid") for run in self.runs())
 
     def runs(self) -> list[Run]:
-        """The ended runs, up to the first detection."""
+        """The ended runs and the failures of its crash test, up to the first detection."""
         path, runs = self.folder / "runs.jsonl", []
         # What follows the last line break is still being written.
         for line in path.read_bytes().split(b"\n")[:-1] if path.exists() else []:
             # A crash may have cut a line off.
             with suppress(ValueError):
                 runs.append(json.loads(line))
-            if runs and self.bug.symptom.shown_by(runs[-1]):
-                break
-        return runs
+        if (self.folder / "crash-test").exists():
+            from_s = read_json(self.folder / "search.json")["explored"]["crashes_from_s"]
+            runs += crash_failures(self.folder / "crash-test", self.options.seed, from_s)
+        runs.sort(key=lambda run: run["after_s"])
+        first = next((place for place, run in enumerate(runs) if self.bug.symptom.shown_by(run)), len(runs))
+        return runs[: first + 1]
 
     def detection(self) -> Run | None:
         return next(filter(self.bug.symptom.shown_by, self.runs()), None)
@@ -152,29 +155,41 @@ class CrashTest(Search):
     def subcommand(self) -> list[str]:
         return ["crash-test"]
 
-    def found(self) -> dict[str, Any]:
-        path = self.folder / "crash-test.json"
-        return dict(json.loads(path.read_text())) if path.exists() else {}
-
     def count(self) -> int:
-        return sum(self.found().get(result, 0) for result in ("passed", "failed"))
+        return sum(read_json(self.folder / "crash-test.json").get(result, 0) for result in ("passed", "failed"))
 
     def has_decided(self) -> bool:
         return self.count() > 0 or bool(self.runs())
 
     def runs(self) -> list[Run]:
-        found = self.found()
-        untraced = [state for state in found.get("unexplained", []) if state["standing"] in ("failed", "recorded")]
-        return [
-            {
-                "seed": self.options.seed,
-                "after_s": failure["after_s"],
-                "verdict": "invalid",
-                "faults": ["kill" if "cause" in failure and not failure["cause"]["disk"] else "power-loss"],
-                "anomalies": [{"name": failure["symptom"], "message": failure["detail"]}],
-            }
-            for failure in sorted(found.get("failures", []) + untraced, key=lambda failure: failure["after_s"])
-        ]
+        return crash_failures(self.folder, self.options.seed, 0)
+
+
+def read_json(path: Path) -> dict[str, Any]:
+    return dict(json.loads(path.read_text())) if path.exists() else {}
+
+
+def crash_failures(folder: Path, seed: int, from_s: int) -> list[Run]:
+    """The saved failures of a crash test that began at this time, each as a failing run."""
+    found = read_json(folder / "crash-test.json")
+    untraced = [state for state in found.get("unexplained", []) if state["standing"] in ("failed", "recorded")]
+    return [
+        {
+            "seed": seed,
+            "after_s": from_s + failure["after_s"],
+            "verdict": "invalid",
+            "faults": crash_faults(failure, found.get("crash")),
+            "anomalies": [{"name": failure["symptom"], "message": failure["detail"]}],
+        }
+        for failure in sorted(found.get("failures", []) + untraced, key=lambda failure: failure["after_s"])
+    ]
+
+
+def crash_faults(failure: dict[str, Any], crash: str | None) -> list[str]:
+    if failure.get("standing") == "recorded":
+        return []
+    has_lost_calls = failure["cause"]["disk"] if "cause" in failure else crash != "kill"
+    return ["power-loss" if has_lost_calls else "kill"]
 
 
 def stop(process: subprocess.Popen[bytes]) -> None:

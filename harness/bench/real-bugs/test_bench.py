@@ -119,6 +119,14 @@ class Benchmark(unittest.TestCase):
         self.assertIn("Found 1 of 1", output)
         self.assertTrue((self.dir / "stopped").exists())
 
+    def test_the_crash_test_within_a_search_counts_from_its_beginning(self) -> None:
+        out = self.dir / "o/seed-1/db-1.0-db-register-nodes-1"
+        (out / "crash-test").mkdir(parents=True)
+        (out / "search.json").write_text(json.dumps({"explored": {"crashes_from_s": 300}}))
+        failure = {"symptom": "panic", "detail": "out of range", "after_s": 20, "cause": {"disk": None}}
+        (out / "crash-test/crash-test.json").write_text(json.dumps({"failures": [failure]}))
+        self.assertIn("**found** after 320 s", self.bench("A"))
+
     def test_a_cause_of_a_crash_test_counts_by_its_symptom_and_its_kind_of_crash(self) -> None:
         out = self.dir / "o/seed-1/db-1.0-db-register-nodes-1-crashes"
         out.mkdir(parents=True)
