@@ -280,7 +280,8 @@ impl LocalCluster {
             true => HarnessEvent::NodeStopped { node, status },
             false => {
                 let log = last_output(&self.dir.node(&node));
-                let disk_full = disk_full(self.dir.path()) || names_full_disk(&log);
+                let is_in_log = !self.state(index).was_starved && names_full_disk(&log);
+                let disk_full = is_in_log || disk_full(self.dir.path());
                 HarnessEvent::NodeExited(NodeExit { node, status, log, disk_full })
             }
         };

@@ -27,6 +27,8 @@ pub(super) struct State {
     pub(super) exit_tolerated: bool,
     /// Every later exit is expected, too.
     pub(super) exits_expected: bool,
+    /// Whether a fault has denied it a resource. A full disk in its log may then be that fault, not the machine.
+    pub(super) was_starved: bool,
     /// How its process ended the last time.
     pub(super) last_exit: Option<Exit>,
     /// Whether its restart policy will start it again.

@@ -50,4 +50,9 @@ impl LocalCluster {
         let is_starting = self.nodes[node].starting.try_lock().is_err();
         self.init_pid(node).is_none() && !self.state(node).restart_due && !is_starting
     }
+
+    /// Notes that a fault denies the node a resource.
+    pub(crate) fn note_starved(&self, node: usize) {
+        self.state(node).was_starved = true;
+    }
 }

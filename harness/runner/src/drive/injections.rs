@@ -113,6 +113,9 @@ impl Injections {
     ) -> Result<Option<Attempt>, RecorderError> {
         let effects = kind.effects(&step.args);
         let intended = Effects::new(&effects, &json!({ "nodes": aim.nodes() }));
+        if effects.contains(&Effect::Starved) {
+            aim.nodes().into_iter().for_each(|node| self.cluster.0.note_starved(node));
+        }
         let Some((id, fault)) = self.begin(kind, intended, ticket) else {
             return self.skip(step, "another one of its kind was active".to_owned()).await.map(|()| None);
         };

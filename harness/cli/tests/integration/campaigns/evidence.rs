@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::tested::{search, with_node};
 use crate::common::{Folder, Printed, wait_for};
+use crate::user::need_disks;
 
 /// Ends with the first line of the file `lines`, and takes it out.
 const CRASHES: &str = r#"sleep 1; d=${0%/*}/..; head -n 1 "$d/lines" >&2; sed -i 1d "$d/lines"; exit 1"#;
@@ -38,6 +39,17 @@ fn crashes_are_told_apart_by_their_fatal_lines_and_announced_runs_stay() {
     dir.write("lines", [SHORT, EMPTY].concat());
     let repeated = dir.call("repeat s/3 --runs 2 --jobs 1 --out again").exits(1);
     repeated.begins("1 of 2 runs fail with `crash`").prints("for another cause: IndexError");
+}
+
+#[test]
+fn an_injected_full_disk_in_the_log_does_not_excuse_a_later_crash() {
+    let write = "head -c 5000 /dev/zero >> /tmp/ordeal-data/file";
+    let script =
+        format!("while {write}; do sleep 0.1; done; until {write}; do sleep 0.1; done; sleep 2; exit 1");
+    let dir = with_node(&script);
+    need_disks();
+    let run = "run --target ./mine --faults 'disk-full(n1) at 1s for 1s' --load 'sleep 1000' --for 5m --stop-at-violation";
+    dir.call(run).exits(1).says("No space left");
 }
 
 #[test]

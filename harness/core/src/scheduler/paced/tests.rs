@@ -38,6 +38,7 @@ fn follow(plan: &Plan, mut system: System) -> (Vec<(String, u64, u64)>, u64) {
             }
             Decision::WaitUntil(ms) => ms,
             Decision::Wait => plan.load_limit_ms(),
+            other => panic!("only scenarios have {other:?}"),
         };
         assert!(wake_ms > now_ms, "the scheduler spins at {now_ms}");
         now_ms = pending.iter().map(|(at_ms, _)| *at_ms).fold(wake_ms, u64::min);
