@@ -54,9 +54,10 @@ const BACKGROUND: f64 = 0.25;
 const DRAWN_MS: u64 = 25_000;
 /// By how much waiting for the system may prolong a run.
 const EXTRA_MS: u64 = 75_000;
-/// The limits of the time in which scenarios begin. Within them, it is so many times the rest of a run.
+/// The limits of the time in which scenarios begin. Within them, it is so many times the rest of a run, or its settling.
 const LOAD_RANGE_MS: (u64, u64) = (30_000, 100_000);
-const LOAD_PER_OVERHEAD: u64 = 9;
+const LOAD_PER_OVERHEAD: u64 = 3;
+const LOAD_PER_SETTLING: u64 = 9;
 /// What is assumed of the start and the end of a run until one was observed, besides its settling.
 const OVERHEAD_MS: u64 = 3_000;
 /// Only scenarios can be fitted into less time than this.
@@ -199,14 +200,16 @@ impl Explorer {
     }
 
     fn pace(&self, room_ms: u64) -> Pace {
-        let load_ms = (LOAD_PER_OVERHEAD * self.overhead_ms()).clamp(LOAD_RANGE_MS.0, LOAD_RANGE_MS.1);
+        let load_ms = (LOAD_PER_OVERHEAD * self.overhead_ms()).max(LOAD_PER_SETTLING * self.space.settle_ms);
         let failover_ms = self.experience.failover_ms();
         Pace {
             failover_ms,
             patience_ms: self.experience.patience_ms(self.space.failover_ms),
             promised_ms: self.space.failover_ms.unwrap_or(0),
             // The last scenario needs its time too.
-            latest_ms: load_ms.min(room_ms.saturating_sub(2 * failover_ms)),
+            latest_ms: load_ms
+                .clamp(LOAD_RANGE_MS.0, LOAD_RANGE_MS.1)
+                .min(room_ms.saturating_sub(2 * failover_ms)),
         }
     }
 

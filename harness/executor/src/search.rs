@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ordeal_campaign::explore::{Proposal, Tactic};
-use ordeal_campaign::internal::KEPT_RUNS;
+use ordeal_campaign::internal::{KEPT_RUNS, Shown};
 use ordeal_core::{Plan, Verdict};
 use ordeal_judge::SkipFinalReads;
 use ordeal_judge::internal::skipped_faults;
@@ -319,7 +319,11 @@ impl Campaign for Search<'_> {
         self.is_repeating &= plan.speed() > 1;
         let outcome = match outcome {
             Some(outcome) if !interrupted || !outcome.anomalies.is_empty() => outcome,
-            None if !interrupted => return self.add_not_run(plan.seed, out),
+            None if !interrupted => {
+                // Its scenarios are still to be tried.
+                self.plans.explorer.learn(proposal, &Shown::default());
+                return self.add_not_run(plan.seed, out);
+            }
             _ => {
                 discard(out);
                 return Ok(());

@@ -148,7 +148,8 @@ impl<'a> Generator<'a> {
         let is_action = kind.has(Effect::Operated);
         let follows_one = previous.is_some_and(|step| step.on.is_one());
         match when {
-            _ if kind.has(Effect::DataDamaged) || !kind.can_be_aimed() => return On::Drawn,
+            // A single node has no links to others.
+            _ if !kind.can_be_aimed() || nodes == 1 && targets == Targets::Links => return On::Drawn,
             When::At(_) if kind.is(Feature::TrapsCalls) => {
                 return self.one_of(&[(On::All, 1.0), (On::Same, only_if(follows_one, 2.0))], On::All);
             }

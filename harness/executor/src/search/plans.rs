@@ -78,7 +78,7 @@ impl Plans {
         space.load.retain(|name, _| name != RESTING_KEYS || !has_named_keys(&all));
         let options = space.options.clone();
         space.varies_disk = named_disk(&all).is_none();
-        space.settle_ms = all.target.settle_ms();
+        space.settle_ms = if all.plan.nodes > 1 { all.target.settle_ms() } else { 0 };
         let crashes = Claim::of(&all, &clauses).filter(|_| !space.is_fixed);
         Ok(Plans {
             crashes,
@@ -235,4 +235,66 @@ fn kinds(all: &Resolved, usual: &Plan, clauses: &[Clause], actions: &[String]) -
 fn without(mut choices: Choices, given: &BTreeMap<String, String>) -> Choices {
     choices.retain(|name, _| !given.contains_key(name));
     choices
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_campaign::explore::{Event, Tactic};
+    use ordeal_campaign::internal::{Shown, StepShown};
+    use ordeal_core::internal::ScenarioMark;
+
+    use super::*;
+
+    const MANIFEST: &str = r#"
+        name = "mine"
+        workload = "register"
+        program = "sh"
+        port = 80
+        primary = ["sh"]
+        failover = "5s"
+        actions = { compact = { run = ["sh"] }, backup = { run = ["sh"] } }
+    "#;
+
+    #[test]
+    fn every_plan_of_a_search_is_accepted_by_its_run() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("target.toml"), MANIFEST).unwrap();
+        let file = dir.path().join("plan.json");
+        let mut stored = RunRequest::default();
+        stored.plan = Some(file.clone());
+        for (nodes, faults) in [
+            (1, None),
+            (2, None),
+            (3, Some("all, action, bit-rot, wipe")),
+            (5, Some("kill(minority), partition(primary), pause, delay(n1), compact(n2)")),
+        ] {
+            let mut request = RunRequest::default();
+            request.target = Some(dir.path().display().to_string());
+            request.nodes = Some(nodes);
+            request.faults = faults.map(str::to_owned);
+            let mut plans = Plans::new(request, None, &Events::new(|_| {})).unwrap();
+            for seed in 1..=60 {
+                let (proposal, plan) = plans.next(seed, Duration::from_secs(10 * seed)).unwrap();
+                let wants_scenarios = matches!(proposal.tactic, Tactic::Scenarios | Tactic::Absence);
+                assert_eq!(plan.has_scenarios(), wants_scenarios, "{}", plan.to_json());
+                std::fs::write(&file, plan.to_json()).unwrap();
+                ordeal_planner::resolve(&stored).map(drop).unwrap();
+                let mut shown = Shown::default();
+                for step in &plan.faults {
+                    let with_effect = StepShown { has_effect: true, ..StepShown::default() };
+                    shown
+                        .steps
+                        .extend(ScenarioMark::of(&step.args).map(|it| ((it.number, it.step), with_effect)));
+                    let events = [
+                        Event::Log(format!("after {}", step.fault)),
+                        Event::File("rename".into(), "*".into()),
+                    ];
+                    shown
+                        .events
+                        .extend(events.map(|event| ((event, Some((step.fault.clone(), None))), Some(1))));
+                }
+                plans.explorer.learn(proposal, &shown);
+            }
+        }
+    }
 }
