@@ -19,7 +19,7 @@ use crate::typed::Need;
 
 /// The longest wait for ready nodes, and for anything else if a step names none.
 const WAIT_MS: u64 = 45_000;
-/// The longest wait for a new primary if none came the last time.
+/// The longest wait for the others to take over from a node, if they did not the last time.
 const BRIEF_WAIT_MS: u64 = 2_500;
 /// The longest wait for a number of writes, once writes succeed.
 const WRITES_WAIT_MS: u64 = 20_000;
@@ -189,13 +189,10 @@ impl Chain {
                 Expectation { needs_all_nodes: true, ..expect(Condition::Ready, WAIT_MS) }
             }
             (Task::Gate(condition), _) => expect(condition, wait_ms),
-            (Task::Until(condition), Progress::Begun(hit)) => {
-                let is_brief = condition == Condition::NewPrimary && self.lacks_failover;
-                Expectation {
-                    hit: hit.clone(),
-                    ..expect(condition, if is_brief { BRIEF_WAIT_MS } else { wait_ms })
-                }
-            }
+            (Task::Until(condition), Progress::Begun(hit)) => Expectation {
+                hit: hit.clone(),
+                ..expect(condition, if self.lacks_failover { BRIEF_WAIT_MS } else { wait_ms })
+            },
             (Task::WritesBefore(writes), _) | (Task::Writes(writes), Progress::Begun(_))
                 if !self.has_waited_in_vain =>
             {
@@ -267,13 +264,11 @@ impl Scheduler for Chain {
             Observation::Finished { tag, .. } => self.steps[tag].progress = Progress::Finished,
             Observation::Waited { condition, met } => {
                 self.has_waited_in_vain = !met;
-                match condition {
-                    Condition::NewPrimary => self.lacks_failover = !met,
-                    Condition::Ready if !met => {
-                        self.tasks.clear();
-                        self.duration_ms = 0;
-                    }
-                    _ => {}
+                if matches!(self.tasks.front(), Some((.., Task::Until(_)))) {
+                    self.lacks_failover = !met;
+                } else if condition == Condition::Ready && !met {
+                    self.tasks.clear();
+                    self.duration_ms = 0;
                 }
             }
             Observation::Awaited { now_ms } => self.finish_task(now_ms),

@@ -11,8 +11,8 @@ const EARLIER_SUSPECTS: u32 = 1;
 
 /// `known`: the events of the runs before it.
 pub(super) fn lesson(proposal: Proposal, shown: &Shown, known: &KnownEvents, has_primary: bool) -> Lesson {
+    let patience_ms = proposal.pace.patience_ms;
     let mut lesson = proposal.lesson(shown.events.keys().cloned().collect());
-    let last_reached = shown.steps.keys().next_back().map_or(0, |(number, _)| *number);
     let mut counted = BTreeSet::new();
     for (number, played) in (1..).zip(&mut lesson.scenarios) {
         let step_shown = |position: u32| shown.steps.get(&(number, position));
@@ -21,8 +21,9 @@ pub(super) fn lesson(proposal: Proposal, shown: &Shown, known: &KnownEvents, has
         let events = shown.events.iter().filter(|(_, during)| **during == Some(number));
         let new = events.filter(|((event, _), _)| !known.has(event) && counted.insert(event));
         played.new_events = new.count() as u32;
-        // The end of the load may have cut the last one short.
-        let first = step_shown(1).filter(|it| it.has_effect && number < last_reached);
+        // The end of the load may have cut its wait short.
+        let first = step_shown(1)
+            .filter(|it| it.has_effect && (!it.has_waited_in_vain || it.lasted_ms >= patience_ms));
         let failover = first.filter(|_| measures_failover(&played.steps, has_primary));
         lesson.failovers_ms.extend(failover.map(|it| (!it.has_waited_in_vain).then_some(it.lasted_ms)));
     }

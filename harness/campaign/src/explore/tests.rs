@@ -272,6 +272,23 @@ fn nothing_waits_for_the_others_of_a_single_node() {
 }
 
 #[test]
+fn nothing_waits_for_a_new_primary_if_none_has_come() {
+    let mut explorer = explorer();
+    let mut waits = Vec::new();
+    for seed in 1..=40 {
+        let proposal = explorer.propose(seed);
+        let plan = plan(&proposal, 3);
+        let mut shown = shown(&plan, "");
+        let in_vain = StepShown { has_effect: true, lasted_ms: 60_000, has_waited_in_vain: true };
+        shown.steps.values_mut().for_each(|step| *step = in_vain);
+        explorer.learn(proposal, &shown);
+        let scenarios = plan.faults.iter().filter(|_| plan.has_scenarios());
+        waits.push(scenarios.filter(|step| step.until() == Some(ordeal_core::Condition::NewPrimary)).count());
+    }
+    assert!(waits[0] > 0 && waits[5..].iter().all(|waits| *waits == 0), "{waits:?}");
+}
+
+#[test]
 fn the_lessons_continue_a_search() {
     let (mut first, mut resumed) = (explorer(), explorer());
     for Run { lesson, .. } in search_failing(&mut first, 50, "clock-step") {
