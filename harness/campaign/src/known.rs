@@ -39,7 +39,7 @@ impl fmt::Display for KnownCauseError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             KnownCauseError::Form => {
-                out.write_str("expected ANOMALY, 'ANOMALY after EFFECT' or 'ANOMALY: FATAL LINE'")?
+                out.write_str("expected ANOMALY, 'ANOMALY after EFFECT' or 'ANOMALY: FATAL LINE'")?;
             }
             KnownCauseError::Impact(word) => {
                 write!(

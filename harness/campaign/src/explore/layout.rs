@@ -169,7 +169,7 @@ impl<'a> Layout<'a> {
         match on {
             On::Another => {}
             On::NextPrimary => {
-                avoided.retain(|it| it.kind.takes_a_node_away() || kind.needs_other_nodes_than(it.kind))
+                avoided.retain(|it| it.kind.takes_a_node_away() || kind.needs_other_nodes_than(it.kind));
             }
             On::Others => avoided.truncate(1),
             _ => avoided.clear(),

@@ -25,7 +25,7 @@ pub(super) struct Recorder<'a> {
 impl Recorder<'_> {
     /// Counts what a run has tested. A kind of fault without effect was not tested, even if its run has a verdict.
     pub(super) fn add_tested(&mut self, plan: &Plan, judgement: &Judgement, entry: &Entry, is_decided: bool) {
-        left_out(judgement).into_iter().for_each(|what| self.leave_out(what));
+        left_out(judgement).into_iter().for_each(|what| self.leave_out(&what));
         let explored = &mut self.found.explored;
         explored.add_assertions(ordeal_judge::assertion_coverage(judgement));
         entry.faults.iter().for_each(|kind| *explored.kinds.entry(kind.clone()).or_default() += 1);
@@ -42,16 +42,16 @@ impl Recorder<'_> {
     /// Notes the kinds and actions that the search has given up.
     pub(super) fn add_dropped(&mut self, dropped: BTreeSet<String>) {
         for kind in dropped {
-            self.leave_out(format!("{kind} (it had no effect in {MISSES_MAX} tries)"));
+            self.leave_out(&format!("{kind} (it had no effect in {MISSES_MAX} tries)"));
             if self.named.contains(&kind) {
                 self.found.explored.add_attempts(kind, Attempts { is_named: true, ..Attempts::default() });
             }
         }
     }
 
-    pub(super) fn leave_out(&mut self, what: String) {
-        if self.found.explored.left_out.insert(what.clone()) {
-            self.events.send(Event::LeftOut(&what));
+    fn leave_out(&mut self, what: &str) {
+        if self.found.explored.left_out.insert(what.to_owned()) {
+            self.events.send(Event::LeftOut(what));
         }
     }
 
@@ -91,7 +91,11 @@ impl Recorder<'_> {
         self.found.save(self.dir)?;
         match is_kept {
             true => {
-                self.events.send(Event::SearchUndecided { after_s: self.found.seconds, why: &why, run: &run })
+                self.events.send(Event::SearchUndecided {
+                    after_s: self.found.seconds,
+                    why: &why,
+                    run: &run,
+                });
             }
             false => discard(out),
         }
