@@ -54,7 +54,7 @@ const NOT_RUN: &str = "not carried out";
 /// Runs that are still going on are cut off when the budget is exceeded by this share.
 const OVERTIME: f64 = 0.08;
 const CUT_OFF: &str = "the runs that were still going on at the end of the budget";
-/// No run is started if its load would have less time.
+/// Near the end of the budget, no run is started whose load would have less time.
 const ROOM_MIN: Duration = Duration::from_secs(5);
 
 pub struct Searched {
@@ -237,8 +237,9 @@ impl<'a> Search<'a> {
     fn room(&self) -> Option<Duration> {
         let left = self.budget.left().saturating_sub(self.reserved().max(self.pause_at));
         let room = self.plans.room(left);
-        let is_first = !self.has_run && !left.is_zero();
-        (!self.is_used_up() && (room >= ROOM_MIN || is_first)).then_some(room.max(ROOM_MIN))
+        // A short search would otherwise end much too early, or run nothing.
+        let is_due = !left.is_zero() && (!self.has_run || left > self.budget.total.mul_f64(OVERTIME));
+        (!self.is_used_up() && (room >= ROOM_MIN || is_due)).then_some(room.max(ROOM_MIN))
     }
 
     /// The time that is kept for shrinking the violations so far.

@@ -40,6 +40,11 @@ impl Workload for Business {
         on_every_node(final_reads(plan).filter(|op| !matches!(op, ClaimOp::ReadCopy(..))))
     }
 
+    fn settle_ms(&self, _plan: &Plan) -> u64 {
+        // An adjustment that has timed out may still take effect. The premiums must be at rest when they are read.
+        2_000
+    }
+
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
         Some(Box::new(EveryKey::new(&Business, plan)))
     }

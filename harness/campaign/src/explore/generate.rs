@@ -52,7 +52,12 @@ impl<'a> Generator<'a> {
             let second = self.step(std::slice::from_ref(&first), &second.0, true);
             return vec![first, second];
         }
-        let is_ours = |steps: &[Step]| steps.iter().all(|step| self.kind(step).is_some());
+        let is_hopeless = |step: &Step| {
+            self.system.fails_over == Some(false)
+                && (step.until == Until::NewPrimary || step.on == On::NextPrimary)
+        };
+        let is_ours =
+            |steps: &[Step]| steps.iter().all(|step| self.kind(step).is_some() && !is_hopeless(step));
         let promising: Vec<_> = coverage.promising().filter(|it| is_ours(it.steps)).collect();
         let is_extension = self.rng.chance(EXTENSION);
         let (mut steps, length) = match pick(&promising, self.rng, |it| it.weight).filter(|_| is_extension) {

@@ -43,12 +43,12 @@ fn crashes_are_told_apart_by_their_fatal_lines_and_announced_runs_stay() {
 
 #[test]
 fn an_injected_full_disk_in_the_log_does_not_excuse_a_later_crash() {
-    let write = "head -c 5000 /dev/zero >> /tmp/ordeal-data/file";
-    let script =
-        format!("while {write}; do sleep 0.1; done; until {write}; do sleep 0.1; done; sleep 2; exit 1");
-    let dir = with_node(&script);
+    let dir = with_node(
+        "[ ! -e data/file ] || { echo 'No space left on device' >&2; sleep 2; exit 1; }
+         while :; do head -c 5000 /dev/zero >> data/file; sleep 0.1; done",
+    );
     need_disks();
-    let run = "run --target ./mine --faults 'disk-full(n1) at 1s for 1s' --load 'sleep 1000' --for 5m --stop-at-violation";
+    let run = "run --target ./mine --faults 'disk-full(n1) at 1s for 1s' --load 'sleep 1000' --for 1m --stop-at-violation";
     dir.call(run).exits(1).says("No space left");
 }
 

@@ -64,7 +64,10 @@ fn a_fault_that_was_named_and_never_drawn_is_not_tested() {
     for line in
         ["search --target ./mine --faults 'kill, clock' --budget 0s --out s -- --load true", "merge s"]
     {
-        let said = dir.call(line).exits(3).prints("Not tested: kill; no run has had it yet. Raise --budget");
+        let said = dir
+            .call(line)
+            .exits(3)
+            .prints("Not tested: kill; it has not taken effect in any run. Raise --budget");
         assert_eq!(said.stdout.matches("Not tested").count(), 1, "{said}");
     }
 }
