@@ -240,6 +240,12 @@ impl Found {
         })
     }
 
+    /// Whether violations have ended all runs before any fault took effect.
+    pub(super) fn lacks_faults(&self) -> bool {
+        let kinds = &self.explored.kinds;
+        !self.violations.found.is_empty() && !kinds.is_empty() && kinds.values().all(|runs| *runs == 0)
+    }
+
     pub(super) fn is_mostly_decided(&self) -> bool {
         self.violations.share().is_representative(self.violations.undecided)
     }
@@ -254,7 +260,11 @@ impl Found {
     pub(crate) fn exit(&self) -> Exit {
         if self.causes().iter().any(|cause| !self.is_known(cause)) || self.has_failing_crash() {
             Exit::Violation
-        } else if self.is_finished && self.is_mostly_decided() && self.untested().next().is_none() {
+        } else if self.is_finished
+            && self.is_mostly_decided()
+            && self.untested().next().is_none()
+            && !self.lacks_faults()
+        {
             Exit::Valid
         } else {
             Exit::Undecided

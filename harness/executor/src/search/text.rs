@@ -30,6 +30,10 @@ impl Found {
     fn text(&self, dir: &Path) -> String {
         let causes = self.causes();
         let mut text = self.first_line(&causes) + "\n";
+        if self.lacks_faults() {
+            text +=
+                "No fault was tested: a violation ended each run before its first one. Mend that first.\n";
+        }
         for (kind, Attempts { decided, undecided, .. }) in self.untested() {
             let all = u64::from(*decided) + u64::from(*undecided);
             let why = match all {
@@ -224,6 +228,21 @@ mod tests {
         let expected =
             "Undecided in 4 runs, such as s/3\n   recovery: why\n   stats: little\n   also kept: s/7 s/8\n";
         assert!(text.contains(expected), "{text}");
+    }
+
+    #[test]
+    fn a_known_violation_that_keeps_all_faults_from_being_tested_prevents_a_pass() {
+        for (runs_with_kill, exit) in [(0, Exit::Undecided), (1, Exit::Valid)] {
+            let mut found = Found { is_finished: true, ..Found::default() };
+            let plan = ordeal_core::Plan::nothing("register", "memory");
+            let example = ordeal_campaign::Example::new("1".to_owned(), String::new(), &plan);
+            found.violations.add(vec![("stale".to_owned(), example)], 1);
+            found.explored.variants.complete(&found.violations, &found.explored.failures);
+            found.explored.known.insert("stale".parse().unwrap());
+            found.explored.kinds.insert("kill".to_owned(), runs_with_kill);
+            assert_eq!(found.exit(), exit);
+            assert_eq!(found.text(Path::new("")).contains("No fault was tested"), exit == Exit::Undecided);
+        }
     }
 
     #[test]
