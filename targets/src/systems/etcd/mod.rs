@@ -324,6 +324,7 @@ fn text(path: &Path) -> String {
 }
 
 /// What a target of the registry promises for a workload, as a manifest's `[promise]` does.
+#[doc(hidden)]
 pub fn promised_by(target: &str, workload: &str) -> BTreeMap<String, String> {
     let has_dump = target == NAME && OF_NUMBERS.contains(&workload);
     has_dump.then(|| (DUMP.to_owned(), "true".to_owned())).into_iter().collect()
