@@ -15,7 +15,7 @@
 //! # }
 //! ```
 //!
-//! `harness/control/README.md` describes the calls and their protocol.
+//! `harness/manual/reference/control-protocol.md` describes the calls and their protocol.
 
 mod cluster;
 mod control;

@@ -1,6 +1,7 @@
 //! Lets a shell or a test drive a live cluster: the control socket, and the sessions of `ordeal up`.
 //!
-//! `harness/control/README.md` describes the protocol. An [`Endpoint`] and an [`Owner`] are made outside the sandbox,
+//! `harness/manual/reference/control-protocol.md` describes the protocol.
+//! An [`Endpoint`] and an [`Owner`] are made outside the sandbox,
 //! because they need the host's network, processes and terminal; everything else runs inside.
 
 mod calls;

@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn the_manual_describes_every_call() {
-        let manual = include_str!("../README.md");
+        let manual = include_str!("../../manual/reference/control-protocol.md");
         let refusal = Request::parse(br#"{"call":""}"#).unwrap_err().message;
         let calls: Vec<&str> =
             refusal.split("one of").nth(1).unwrap().split('`').skip(1).step_by(2).collect();

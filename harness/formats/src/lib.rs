@@ -6,7 +6,7 @@
 //! open operations, not with the file, in all formats but `plume`. [`Reader::collect`] builds a whole
 //! [`History`](ordeal_core::History) for checkers that need one.
 //!
-//! The README of this crate describes the formats. Three rules hold for all of them:
+//! `harness/manual/reference/history-formats.md` describes the formats. Three rules hold for all of them:
 //! - A malformed line is an error with its number and what was expected, never a guess and never a panic.
 //! - A last line that was cut off is set aside and reported; in formats with one line per operation it is an error.
 //! - Different values stay different.

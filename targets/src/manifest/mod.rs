@@ -12,7 +12,8 @@
 //! "redis.conf" = "redis.conf.template"
 //! ```
 //!
-//! `README.md` here lists every key. Commands that the harness runs for a manifest (clients, `setup`, readiness
+//! `harness/manual/reference/manifest.md` lists every key.
+//! Commands that the harness runs for a manifest (clients, `setup`, readiness
 //! checks) start in the manifest's folder, those that a node runs in the node's.
 
 mod actions;

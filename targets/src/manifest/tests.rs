@@ -93,8 +93,11 @@ pub(super) fn keys_of<T: serde::de::DeserializeOwned>() -> Vec<String> {
 
 #[test]
 fn the_manual_explains_every_key() {
-    let manual =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/manifest/README.md")).unwrap();
+    let manual = std::fs::read_to_string(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../harness/manual/reference/manifest.md"
+    ))
+    .unwrap();
     for key in keys_of::<Manifest>() {
         let row =
             [format!("`{key}`"), format!("`[{key}]`"), format!("`[[{key}]]`"), format!("`[{key}.NAME]`")];

@@ -17,7 +17,7 @@ const LEVEL: &str = "level";
 /// The isolation that both workloads promise.
 pub(super) const PROMISE: Promise = Promise {
     name: LEVEL,
-    about: "an isolation level, from read-uncommitted to strict-serializable (see checkers/README.md)",
+    about: "an isolation level, from read-uncommitted to strict-serializable (see harness/manual/reference/checkers.md)",
     default: "strict-serializable",
     check: |text| Level::named(text).map(drop),
 };

@@ -14,7 +14,7 @@ use super::{Expect, Summaries};
 use crate::excerpt::Excerpt;
 
 const MORE_ON_CHECK: &str = "\
-Formats and details: harness/formats/README.md; models: `ordeal list checkers`";
+Details: harness/manual/guides/checking-a-history.md; models: `ordeal list checkers`";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = MORE_ON_CHECK)]

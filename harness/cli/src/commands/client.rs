@@ -47,7 +47,9 @@ pub(crate) fn check(command: &[String], without: &[String]) -> anyhow::Result<Ex
     };
     print(&match exit {
         Exit::Valid => "The client follows the protocol, and all operations succeeded.\n".to_owned(),
-        Exit::Usage => format!("The client does not follow the protocol (see workloads/README.md).{hint}\n"),
+        Exit::Usage => format!(
+            "The client does not follow the protocol (see harness/manual/reference/client-protocol.md).{hint}\n"
+        ),
         Exit::Violation => {
             "The client follows the protocol, but its answers contradict each other.\n".to_owned()
         }

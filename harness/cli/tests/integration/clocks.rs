@@ -136,7 +136,7 @@ fn on_this_kernel(dir: &Folder, flags: &str) -> String {
 
 #[test]
 fn waits_and_timers_end_as_on_linux_except_where_the_manual_says_so() {
-    let manual = include_str!("../../../manual/clock-faults.md");
+    let manual = include_str!("../../../manual/reference/clock-faults.md");
     assert!(DIFFERENCES.iter().all(|(_, words)| manual.contains(words)));
     compare_with_linux(1, |dir| on_this_kernel(dir, ""));
 }

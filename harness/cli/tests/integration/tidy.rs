@@ -189,7 +189,7 @@ fn every_bug_is_in_the_track_record() {
 /// The table of operations in the manual matches the registry.
 #[test]
 fn the_manual_has_every_operation_of_every_object() {
-    let manual = fs::read_to_string(root().join("workloads/README.md")).unwrap();
+    let manual = fs::read_to_string(root().join("harness/manual/reference/client-protocol.md")).unwrap();
     let mut table = String::from("| object | operation | answer | |\n|---|---|---|---|\n");
     for entry in ordeal_workloads::WORKLOADS {
         for call in entry.calls {
@@ -212,7 +212,7 @@ fn the_manual_has_every_operation_of_every_object() {
         .split("<!-- calls: begin -->\n")
         .nth(1)
         .and_then(|rest| rest.split("<!-- calls: end -->").next());
-    assert_eq!(shown.map(str::trim), Some(table.trim()), "workloads/README.md: the table should be\n{table}");
+    assert_eq!(shown.map(str::trim), Some(table.trim()), "client-protocol.md: the table should be\n{table}");
 }
 
 #[test]

@@ -124,8 +124,11 @@ fn mistakes_in_roles_name_their_remedy() {
 
 #[test]
 fn the_manual_explains_every_key_of_a_role() {
-    let manual =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/manifest/README.md")).unwrap();
+    let manual = std::fs::read_to_string(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../harness/manual/reference/manifest.md"
+    ))
+    .unwrap();
     let section = manual.split("\n## Roles\n").nth(1).unwrap().split("\n#").next().unwrap();
     for key in keys_of::<super::RoleConfig>() {
         let forms = [format!("`{key}`"), format!(".{key}]")];
