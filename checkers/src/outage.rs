@@ -60,18 +60,26 @@ const CITED_MAX: usize = 3;
 pub struct Outage {
     limit_ms: Option<u64>,
     op_timeout_ms: Option<u64>,
+    ignores_latency: bool,
 }
 
 impl Outage {
     /// Without a limit it only measures; with one, a longer outage is a violation.
     pub fn new(limit_ms: Option<u64>) -> Self {
-        Outage { limit_ms, op_timeout_ms: None }
+        Outage { limit_ms, ..Outage::default() }
     }
 
     /// Excuses the time in which injected latency makes operations exceed this timeout. 0 means none.
     #[must_use]
     pub fn with_op_timeout_ms(self, timeout_ms: u64) -> Self {
         Outage { op_timeout_ms: (timeout_ms > 0).then_some(timeout_ms), ..self }
+    }
+
+    /// Whether an operation that succeeds is good, however long it takes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ignoring_latency(self, ignores_latency: bool) -> Self {
+        Outage { ignores_latency, ..self }
     }
 
     /// Also measures reads, which have these functions, and all other operations separately.
@@ -121,6 +129,7 @@ struct Measured {
 struct AvailabilityLog<'c> {
     limit_ms: Option<u64>,
     op_timeout_ns: u64,
+    ignores_latency: bool,
     events: Vec<Event>,
     operations: Vec<OpTiming>,
     thinning: Thinning,
@@ -175,6 +184,7 @@ impl<'c> AvailabilityLog<'c> {
         AvailabilityLog {
             limit_ms: outage.limit_ms,
             op_timeout_ns: outage.op_timeout_ms.map_or(u64::MAX, |ms| ms.saturating_mul(1_000_000)),
+            ignores_latency: outage.ignores_latency,
             events: Vec::new(),
             operations: Vec::new(),
             thinning: Thinning::default(),
@@ -209,7 +219,8 @@ impl<'c> AvailabilityLog<'c> {
             let why = "no operation succeeded outside faults, so there is no baseline";
             return Finding::new(ABOUT.name, verdict, why);
         };
-        let slices = self.slices(load, |seen| baseline.is_bad(seen));
+        let is_good = |seen: &OpTiming| self.ignores_latency && seen.kind == EventKind::Ok;
+        let slices = self.slices(load, |seen| baseline.is_bad(seen) && !is_good(seen));
         let measure = |scope: Scope| {
             // Writes may usually take much longer than reads.
             let [before, calm] = [&before, &calm]

@@ -111,6 +111,17 @@ fn the_start_of_client_programs_does_not_count() {
 }
 
 #[test]
+fn a_system_that_is_only_slow_has_no_outage_if_latency_is_ignored() {
+    let slow = lasting(out(0, 0, 0), |_, at_ms| if at_ms < 3_000 { 5 } else { 600 + at_ms % 70 });
+    let failing = out(2, 3_000, 5_500);
+    let verdicts = |history| {
+        [false, true].map(|it| Outage::new(Some(2_000)).ignoring_latency(it).check(history).verdict)
+    };
+    assert_eq!(verdicts(&slow), [Verdict::Invalid, Verdict::Valid]);
+    assert_eq!(verdicts(&failing), [Verdict::Invalid; 2]);
+}
+
+#[test]
 fn an_outage_just_after_healing_counts_for_the_healed_fault() {
     let of = |from_ms| Outage::new(None).check(&out(3, from_ms, 8_000));
     let finding = of(5_100);

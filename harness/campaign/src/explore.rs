@@ -14,13 +14,13 @@ mod layout;
 mod learn;
 pub(crate) mod proposal;
 mod scenario;
+mod settings;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{Effect, Plan, Rng};
-use ordeal_nemesis::Group;
+use ordeal_core::{Effect, Rng};
 use ordeal_nemesis::internal::{Feature, Registry};
 
 use self::coverage::{Coverage, Covered};
@@ -31,8 +31,8 @@ use self::generate::{Generator, System};
 pub use self::kinds::FaultKind;
 use self::kinds::{draw, pick};
 use self::layout::Pace;
-use self::proposal::Shown;
 pub use self::proposal::{Lesson, Proposal, Tactic};
+use self::proposal::{Room, Shown};
 use self::scenario::{On, Step, Until, When};
 use crate::{Shard, Variation, variation};
 
@@ -41,19 +41,20 @@ const TACTICS: [(Tactic, usize); 4] =
     [(Tactic::Scenarios, 12), (Tactic::Random, 2), (Tactic::Absence, 1), (Tactic::Calm, 1)];
 /// So many more runs change members or versions, if the system can.
 const CHANGES: usize = 4;
-/// The number of kinds in a run with scenarios.
+/// The number of kinds in a run with scenarios, and the least number of basic ones among them.
 const KINDS: (u64, u64) = (3, 5);
+const BASIC_MIN: usize = 2;
 /// The most untried kinds in a run: basic ones, and others once these have been tried.
 const UNTRIED_BASIC_MAX: usize = 7;
-const UNTRIED_MAX: usize = 3;
+const UNTRIED_MAX: usize = 2;
+/// The share of the runs with scenarios that have the highest rate, while the search can afford that.
+const SATURATED: f64 = 0.25;
 /// The probability that a run has the kinds and settings of a scenario that has led to new events.
 const RESUMED: f64 = 0.3;
 /// The probability that a fault lasts throughout a run, beneath the others.
 const BACKGROUND: f64 = 0.25;
 /// The duration for which faults are drawn, unless the tactic is [`Tactic::Random`].
 const DRAWN_MS: u64 = 25_000;
-/// By how much waiting for the system may prolong a run.
-const EXTRA_MS: u64 = 75_000;
 /// The limits of the time in which scenarios begin. Within them, it is so many times the rest of a run, or its settling.
 const LOAD_RANGE_MS: (u64, u64) = (30_000, 100_000);
 const LOAD_PER_OVERHEAD: u64 = 3;
@@ -62,8 +63,6 @@ const LOAD_PER_SETTLING: u64 = 9;
 const OVERHEAD_MS: u64 = 3_000;
 /// Only scenarios can be fitted into less time than this.
 const ROOM_MS_MIN: u64 = 45_000;
-/// The value of the setting with which a run is counted if its disks lose whatever POSIX allows, and otherwise.
-const DISKS: [&str; 2] = ["disk=strict", "disk="];
 
 /// The values that settings may take besides their defaults, by name.
 pub type Choices = BTreeMap<String, Vec<String>>;
@@ -117,12 +116,12 @@ impl Explorer {
 
     /// The run with this seed.
     pub fn propose(&mut self, seed: u64) -> Proposal {
-        self.propose_within(seed, u64::MAX)
+        self.propose_within(seed, Room::UNLIMITED)
     }
 
-    /// The same, if its load should end within this time.
+    /// The same within these limits.
     #[doc(hidden)]
-    pub fn propose_within(&mut self, seed: u64, room_ms: u64) -> Proposal {
+    pub fn propose_within(&mut self, seed: u64, room: Room) -> Proposal {
         let rng = &mut Rng::fork(seed, "explorer");
         let dropped = self.dropped();
         let kinds: Vec<FaultKind> =
@@ -131,7 +130,7 @@ impl Explorer {
         let is_early = kinds.iter().any(|kind| kind.is_basic() && self.is_untried(kind));
         let mut proposal = Proposal {
             seed,
-            tactic: self.tactic(seed, is_early || room_ms < ROOM_MS_MIN),
+            tactic: self.tactic(seed, is_early, room),
             drawn_ms: DRAWN_MS,
             options: BTreeMap::new(),
             promise: BTreeMap::new(),
@@ -139,10 +138,11 @@ impl Explorer {
             kinds: Vec::new(),
             background: None,
             scenarios: Vec::new(),
-            pace: self.pace(room_ms),
+            pace: self.pace(room.load_ms),
             dropped,
             is_fixed: self.space.is_fixed,
             is_strict: false,
+            is_saturated: false,
             settings: Vec::new(),
         };
         let mut resumed = Vec::new();
@@ -155,6 +155,8 @@ impl Explorer {
             }
         }
         let may_be_unhealthy = !matches!(proposal.tactic, Tactic::Calm | Tactic::Absence);
+        let is_drawn = proposal.tactic == Tactic::Scenarios && Rng::fork(seed, "rate").chance(SATURATED);
+        proposal.is_saturated = !may_be_unhealthy || is_drawn && room.may_saturate && !is_early;
         if !self.space.is_fixed && !is_early && may_be_unhealthy && rng.chance(BACKGROUND) {
             let is_free = |kind: &&FaultKind| proposal.kinds.iter().all(|other| !other.clashes_with(kind));
             let possible: Vec<_> =
@@ -181,8 +183,8 @@ impl Explorer {
         kind.can_repeat() && self.coverage.is_untried(kind.label())
     }
 
-    /// `wants_scenarios`: whether they take the place of all other tactics.
-    fn tactic(&self, seed: u64, wants_scenarios: bool) -> Tactic {
+    /// `is_early`: whether basic kinds are still to be tried.
+    fn tactic(&self, seed: u64, is_early: bool, room: Room) -> Tactic {
         let mut deck: Vec<Tactic> =
             TACTICS.into_iter().flat_map(|(tactic, runs)| vec![tactic; runs]).collect();
         if !self.space.kinds.iter().all(FaultKind::can_repeat) {
@@ -190,7 +192,10 @@ impl Explorer {
         }
         let cards = deck.len() as u64;
         Rng::fork(seed / cards, "tactics").shuffle(&mut deck);
-        match deck[(seed % cards) as usize] {
+        let tactic = deck[(seed % cards) as usize];
+        let is_barred = matches!(tactic, Tactic::Absence | Tactic::Calm) && !room.may_saturate;
+        let wants_scenarios = is_early || is_barred || room.load_ms < ROOM_MS_MIN;
+        match tactic {
             _ if self.space.is_fixed => Tactic::Random,
             _ if wants_scenarios && !self.space.kinds.is_empty() => Tactic::Scenarios,
             // The high rate is all that a single node can have of it.
@@ -256,6 +261,9 @@ impl Explorer {
                     kinds.extend(some(&|kind| is_its(kind) && !kinds.contains(kind), usize::MAX, rng));
                     *resumed = it.settings.to_vec();
                 }
+                let is_possible = |kind: &FaultKind| kind.can_repeat() && kind.is_basic();
+                let lacking = BASIC_MIN.saturating_sub(kinds.iter().filter(|kind| kind.is_basic()).count());
+                kinds.extend(some(&|kind| is_possible(kind) && !kinds.contains(kind), lacking, rng));
                 let is_possible = |kind: &FaultKind| kind.can_repeat() && (kind.is_basic() || !is_early);
                 let more = count.saturating_sub(kinds.len()).max(usize::from(!is_early));
                 kinds.extend(some(&|kind| is_possible(kind) && !kinds.contains(kind), more, rng));
@@ -267,41 +275,15 @@ impl Explorer {
         kinds
     }
 
-    /// Draws the options, the load and the disk, unless `resumed` has them.
-    fn choose_settings(&self, proposal: &mut Proposal, resumed: &[String], rng: &mut Rng) {
-        let Proposal { tactic, ref mut settings, .. } = *proposal;
-        // `default`: how much more often the default is drawn than another value.
-        let mut vary = |choices: &Choices, default: fn(usize) -> f64| {
-            let varied = choices.iter().filter_map(|(name, others)| {
-                let values: Vec<Option<&String>> = others.iter().map(Some).chain([None]).collect();
-                let weight = |value: &Option<&String>| {
-                    let share = if value.is_some() { 1.0 } else { default(others.len()) };
-                    share * self.experience.factor(tactic, &choice(name, *value))
-                };
-                let kept = values.iter().find(|value| resumed.contains(&choice(name, **value)));
-                let value = *kept.or_else(|| pick(&values, rng, weight))?;
-                settings.push(choice(name, value));
-                Some((name.clone(), value?.clone()))
-            });
-            varied.collect()
-        };
-        proposal.options = vary(&self.space.options, |_| 1.0);
-        // Most runs have the whole mix of operations.
-        proposal.promise = vary(&self.space.load, |others| 2.0 * others as f64);
-        proposal.promise.insert(Plan::EXTRA_MS.to_owned(), EXTRA_MS.to_string());
-        let [strict, usual] =
-            DISKS.map(|disk| if tactic == Tactic::Random { 1.0 } else { self.experience.steering(disk) });
-        proposal.is_strict =
-            self.space.varies_disk && Rng::fork(proposal.seed, "disk").chance(strict / (strict + usual));
-        if proposal.kinds.iter().any(|kind| self.registry.spec(&kind.name).group == Group::Disk) {
-            proposal.settings.push(DISKS[usize::from(!proposal.is_strict)].to_owned());
-        }
-    }
-
     /// Fills a run with scenarios of its kinds.
     fn compose(&mut self, proposal: &mut Proposal, all: &[&FaultKind], rng: &mut Rng) {
         let Space { nodes, has_primary, .. } = self.space;
-        let system = System { nodes, has_primary, fails_over: self.experience.fails_over() };
+        let system = System {
+            nodes,
+            has_primary,
+            fails_over: self.experience.fails_over(),
+            is_saturated: proposal.is_saturated,
+        };
         // The weights have already chosen the kinds, so now they count for less.
         let weight = |kind: &FaultKind| kind.weight(all).sqrt() * self.experience.steering(kind.label());
         let kinds: Vec<(FaultKind, f64)> =
@@ -390,9 +372,4 @@ fn make_consistent(kinds: &mut Vec<FaultKind>, all: &[FaultKind]) {
     if any(kinds, Effect::Leaves) && !any(kinds, Effect::Joins) {
         kinds.extend(all.iter().filter(|kind| kind.has(Effect::Joins)).cloned());
     }
-}
-
-/// The name under which a value of a setting is counted; `None` is the default.
-fn choice(name: &str, value: Option<&String>) -> String {
-    format!("{name}={}", value.map_or("", String::as_str))
 }

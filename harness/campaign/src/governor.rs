@@ -1,6 +1,8 @@
 //! Chooses the number of parallel runs. Most runs mainly wait, so one per core would leave the machine idle; too many
 //! would slow down the systems under test until their timeouts fire.
 
+use std::collections::VecDeque;
+
 /// The share of the cores that stays idle.
 const RESERVE: f64 = 0.15;
 /// With less idle time than this share, the machine is overloaded.
@@ -9,8 +11,9 @@ const OVERLOADED: f64 = 0.04;
 const MEMORY_SHARE: f64 = 0.5;
 /// The most runs per core.
 const PER_CORE_MAX: usize = 8;
-/// For so many measurements after a stall, the number does not change.
-const HOLD: u32 = 8;
+/// A stall is only known when its run ends, so it is blamed on the most runs of so many measurements. For as many more,
+/// the number only grows slowly.
+const HOLD: usize = 8;
 
 /// What the runs used in the last few seconds, and what was left.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,13 +36,16 @@ pub struct Usage {
 pub struct Governor {
     cores: usize,
     limit: usize,
-    held: u32,
+    /// The latest limits.
+    recent: VecDeque<usize>,
+    /// The limit that a stall has left, and for how many more measurements that matters.
+    ceiling: Option<(usize, usize)>,
 }
 
 impl Governor {
     /// For a process that may use this many cores.
     pub fn new(cores: usize) -> Self {
-        Governor { cores, limit: cores, held: 0 }
+        Governor { cores, limit: cores, recent: VecDeque::new(), ceiling: None }
     }
 
     /// How many runs there may be now.
@@ -49,8 +55,10 @@ impl Governor {
 
     /// Adapts to a measurement. The number grows by half at most, because a run's needs change with its phases.
     pub fn observe(&mut self, usage: Usage) {
-        if self.held > 0 || usage.runs == 0 {
-            self.held = self.held.saturating_sub(1);
+        self.recent.push_front(self.limit);
+        self.recent.truncate(HOLD);
+        self.ceiling = self.ceiling.and_then(|(ceiling, left)| Some((ceiling, left.checked_sub(1)?)));
+        if usage.runs == 0 {
             return;
         }
         let (cores, runs) = (self.cores as f64, usage.runs as f64);
@@ -64,15 +72,18 @@ impl Governor {
             self.limit = (self.limit - 1).max(self.cores.min(self.limit));
         } else if usage.runs >= self.limit {
             let more = (by_time.min(by_memory) as usize).min(usage.runs.div_ceil(2));
-            self.limit = (self.limit + more).min(PER_CORE_MAX * self.cores);
+            let ceiling = self.ceiling.map_or(usize::MAX, |(ceiling, left)| ceiling + (HOLD - left) / 2);
+            self.limit = (self.limit + more).min(ceiling).min(PER_CORE_MAX * self.cores);
         }
     }
 
     /// Backs off, because the harness of a run did not get its turn in time. Parallel runs record the same stall, so
     /// further ones do not count for a while.
     pub fn stalled(&mut self) {
-        if self.held == 0 {
-            (self.limit, self.held) = ((self.limit * 2 / 3).max(1), HOLD);
+        if self.ceiling.is_none() {
+            let peak = self.recent.iter().fold(self.limit, |peak, limit| peak.max(*limit));
+            let ceiling = (peak * 2 / 3).max(1);
+            (self.limit, self.ceiling) = (self.limit.min(ceiling), Some((ceiling, HOLD)));
         }
     }
 }
@@ -116,5 +127,25 @@ mod tests {
         assert_eq!(governor.limit(), 7);
         assert_eq!(settled(&mut governor, 0.3, 0, 0.0), 11);
         assert_eq!(settled(&mut governor, 0.3, 0, 2.0), 6);
+    }
+
+    #[test]
+    fn an_overload_that_is_over_does_not_lower_the_number_twice() {
+        let mut governor = Governor::new(4);
+        assert_eq!(settled(&mut governor, 0.3, 0, 0.0), 11);
+        let measure = |governor: &mut Governor, idle_cores: f64| {
+            let (runs, available_bytes) = (governor.limit(), 1 << 30);
+            governor.observe(Usage {
+                runs,
+                used_cores: 4.0 - idle_cores,
+                idle_cores,
+                used_bytes: 0,
+                available_bytes,
+            });
+            governor.limit()
+        };
+        assert_eq!((0..7).map(|_| measure(&mut governor, 0.0)).min(), Some(4));
+        governor.stalled();
+        assert_eq!([0; 3].map(|_| measure(&mut governor, 3.0)), [6, 8, 8]);
     }
 }

@@ -36,7 +36,7 @@ pub use violations::{Example, Violation, Violations};
 pub mod internal {
     pub use crate::causes::{Cause, Impact, KEPT_RUNS, Symptom, Variant, Variants};
     pub use crate::explore::coverage::{Covered, MISSES_MAX};
-    pub use crate::explore::proposal::{Shown, StepShown};
+    pub use crate::explore::proposal::{Room, Shown, StepShown};
     pub use crate::fatal_line::general_line;
     pub use crate::known::{KnownCause, KnownCauseError};
 

@@ -83,6 +83,8 @@ settings! {
     prepare: String = Plan::PREPARE, any_text, String::clone;
     /// The share of operations that must succeed: `total`, or a number from 0 to 1.
     availability: Availability = Settings::AVAILABILITY, Availability::parse, Availability::text;
+    /// Whether operations that succeed slowly count towards `--max-outage`: `true`, as without it, or `false`.
+    slow_is_outage: bool = "slow-is-outage", parse_flag, bool::to_string;
     /// What a node does with damaged files: `any`, or `handled`: it may refuse them, but has no runtime error.
     damage: Damage = Settings::DAMAGE, Damage::parse, Damage::text;
     /// How soon after the healing every node is ready and serves clients again: a duration, such as `30s`.
@@ -222,6 +224,10 @@ impl Damage {
 
 fn any_text(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
+}
+
+fn parse_flag(text: &str) -> Result<bool, String> {
+    text.parse().map_err(|_| "expected true or false".to_owned())
 }
 
 fn parse_extra_ms(text: &str) -> Result<u64, String> {
@@ -385,6 +391,7 @@ mod tests {
             "proxy,mail",
             "disk, clock",
             "total",
+            "false",
             "handled",
             "30s",
             "kill,pause",

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::Duration;
 
 use ordeal_campaign::explore::Proposal;
+use ordeal_campaign::internal::Room;
 use ordeal_core::Bug;
 use ordeal_judge::SkipFinalReads;
 use ordeal_planner::RunRequest;
@@ -178,7 +178,7 @@ impl Campaign for Comparison<'_> {
         let job = match &mut side.plans {
             None => Job::new((id, None), side.words.iter().cloned().chain([format!("--seed={seed}")]), out),
             Some(plans) => {
-                let (proposal, plan) = plans.next(seed, Duration::MAX)?;
+                let (proposal, plan) = plans.next(seed, Room::UNLIMITED)?;
                 Job::of_plan((id, Some(proposal)), &plan, out)?
             }
         };

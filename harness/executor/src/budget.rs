@@ -27,7 +27,7 @@ impl Budget {
         self.used().as_secs_f64() > self.total.as_secs_f64() * (1.0 + share)
     }
 
-    fn used(&self) -> Duration {
+    pub(crate) fn used(&self) -> Duration {
         self.earlier.saturating_add(self.began.elapsed())
     }
 }

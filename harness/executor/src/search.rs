@@ -14,6 +14,7 @@ pub(crate) mod observed;
 pub(crate) mod plans;
 mod record;
 mod request;
+mod saturation;
 mod text;
 
 use std::cell::Cell;
@@ -21,7 +22,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ordeal_campaign::explore::{Proposal, Tactic};
-use ordeal_campaign::internal::{KEPT_RUNS, Shown};
+use ordeal_campaign::internal::{KEPT_RUNS, Room, Shown};
 use ordeal_core::{Plan, Verdict};
 use ordeal_judge::SkipFinalReads;
 use ordeal_judge::internal::skipped_faults;
@@ -35,6 +36,7 @@ use self::observed::Observed;
 use self::plans::Plans;
 use self::record::Recorder;
 pub use self::request::SearchRequest;
+use self::saturation::Saturation;
 use crate::budget::Budget;
 use crate::crash_test::{CrashTestRequest, Subject, crash_test};
 use crate::error::{Error, Result};
@@ -44,7 +46,7 @@ use crate::index;
 use crate::journal::Journal;
 use crate::outcome::{RunOutcome, beside, discard, log, why_not_run};
 use crate::quote::argument;
-use crate::runs::{Campaign, Ended, Executor, Job, NO_NEW_RUNS, RunCommand};
+use crate::runs::{Campaign, Ended, Executor, Job, NO_NEW_RUNS, RunCommand, cores};
 use crate::tested::Watch;
 
 /// The search ends after this many consecutive runs that cannot be carried out.
@@ -100,6 +102,7 @@ struct Search<'a> {
     plans: Plans,
     next_seed: u64,
     budget: Budget,
+    saturation: Saturation,
     journal: Journal,
     watch: Watch,
     found: Found,
@@ -136,6 +139,7 @@ impl<'a> Search<'a> {
             plans,
             next_seed,
             budget: Budget::start(request.budget, Duration::from_secs(found.seconds)),
+            saturation: Saturation::new(cores(), Duration::from_secs(found.seconds)),
             journal,
             watch,
             found,
@@ -233,13 +237,16 @@ impl<'a> Search<'a> {
         self.request.budget.as_millis() as u64 <= self.found.explored.used_up_ms
     }
 
-    /// The time that is left for the load of another run; `None` if none is to be started.
-    fn room(&self) -> Option<Duration> {
+    /// What is left for another run; `None` if none is to be started.
+    fn room(&self) -> Option<Room> {
         let left = self.budget.left().saturating_sub(self.reserved().max(self.pause_at));
         let room = self.plans.room(left);
         // A short search would otherwise end much too early, or run nothing.
         let is_due = !left.is_zero() && (!self.has_run || left > self.budget.total.mul_f64(OVERTIME));
-        (!self.is_used_up() && (room >= ROOM_MIN || is_due)).then_some(room.max(ROOM_MIN))
+        (!self.is_used_up() && (room >= ROOM_MIN || is_due)).then_some(Room {
+            load_ms: u64::try_from(room.max(ROOM_MIN).as_millis()).unwrap_or(u64::MAX),
+            may_saturate: self.saturation.is_affordable(self.budget.used()),
+        })
     }
 
     /// The time that is kept for shrinking the violations so far.
@@ -307,6 +314,9 @@ impl Campaign for Search<'_> {
             }
         };
         self.has_run = true;
+        if proposal.is_saturated {
+            self.saturation.spend(Duration::from_millis(plan.duration_ms) / plan.speed());
+        }
         let job = Job::of_plan((proposal, plan.clone()), &plan, self.dir.join(plan.seed.to_string()))?;
         // What follows a violation says little, also if that is known: the explorer steers away from it instead.
         Ok(Some(job.stop_at(&[] as &[&str], SkipFinalReads::AfterViolation)))

@@ -4,7 +4,7 @@
 use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, UnknownOperations};
 use ordeal_core::internal::suite::{self, is_suite};
-use ordeal_core::internal::{NodeNames, Obligation};
+use ordeal_core::internal::{NodeNames, Obligation, Settings};
 use ordeal_core::{
     Anomaly, Checker, Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, Topology, Verdict,
     Workload,
@@ -180,7 +180,9 @@ impl<'a> RunCheckers<'a> {
         }
         // A load that is a command records no client operations.
         if plan.load_command().is_none() && (!kinds.is_empty() || plan.max_outage_ms.is_some()) {
-            let outage = Outage::new(plan.max_outage_ms).with_op_timeout_ms(plan.op_timeout_ms);
+            let outage = Outage::new(plan.max_outage_ms)
+                .with_op_timeout_ms(plan.op_timeout_ms)
+                .ignoring_latency(Settings::of(plan).slow_is_outage == Some(false));
             checkers.push(Box::new(outage.with_reads_where(|op| !workload.is_write(op.f(), op.input()))));
         }
         let of_operations = checkers.len();

@@ -8,14 +8,16 @@ use super::layout::Layout;
 use super::proposal::{Proposal, Tactic};
 use crate::Variation;
 
-const RATES: [f64; 4] = [0.5, 1.0, 1.0, 2.5];
+/// Factors for the rate. The load takes most of the processor time, so more runs fit beside one with a low rate.
+const RATES: [f64; 6] = [0.25, 0.25, 0.25, 0.5, 1.0, 2.5];
+/// They do not lower a rate below this, or steps would wait long for writes.
+const RATE_FLOOR: f64 = 40.0;
+const WARM_UP_MS: u64 = 500;
 const KEYS: [u64; 4] = [2, 5, 10, 20];
 /// Operations per second that few systems reach on one machine. A limit keeps the history small enough to check.
 const RATE_MAX: f64 = 10_000.0;
 /// The writes per second that are expected at that rate.
 const WRITES_PER_S_MAX: f64 = 1_000.0;
-/// The share of the runs with scenarios that have that rate.
-const SATURATED: f64 = 0.1;
 /// The share of runs in which killed nodes are lost with their machine.
 const SILENT: f64 = 0.3;
 /// The load after the last step, and after a long absence.
@@ -51,11 +53,10 @@ impl Proposal {
         plan.fault_kinds.retain(|name| self.background.iter().all(|kind| kind.name != *name));
         if self.tactic != Tactic::Random {
             plan.keys = plan.keys.min(*rng.pick(&KEYS));
-            plan.rate = plan.rate.map(|rate| rate * *rng.pick(&RATES));
+            plan.rate = plan.rate.map(|rate| (rate * *rng.pick(&RATES)).max(rate.min(RATE_FLOOR)));
+            plan.warmup_ms = plan.warmup_ms.min(WARM_UP_MS);
         }
-        if matches!(self.tactic, Tactic::Calm | Tactic::Absence)
-            || !self.scenarios.is_empty() && rng.chance(SATURATED)
-        {
+        if self.is_saturated {
             plan.rate = Some(RATE_MAX);
             plan.concurrency *= rng.between(1, 3) as usize;
         }
@@ -103,7 +104,11 @@ impl Proposal {
         let is_absence = self.tactic == Tactic::Absence;
         let end_ms = plan.faults.iter().map(FaultStep::end_ms).max().unwrap_or(0);
         plan.duration_ms = end_ms + if is_absence { RETURN_MS } else { TAIL_MS };
-        plan.max_outage_ms = plan.max_outage_ms.or(is_absence.then_some(self.pace.promised_ms));
+        if is_absence && plan.max_outage_ms.is_none() {
+            plan.max_outage_ms = Some(self.pace.promised_ms);
+            // At the highest rate, and beside other runs, latency says nothing about a failover.
+            Settings::edit(plan, |settings| settings.slow_is_outage = Some(false));
+        }
     }
 }
 

@@ -26,6 +26,8 @@ pub(super) struct System {
     pub(super) has_primary: bool,
     /// Whether another node has become primary when the primary was away; `None` until that was tried.
     pub(super) fails_over: Option<bool>,
+    /// Whether its load has the highest rate. Only then can a node fall far behind within a run.
+    pub(super) is_saturated: bool,
 }
 
 pub(super) struct Generator<'a> {
@@ -148,7 +150,7 @@ impl<'a> Generator<'a> {
     }
 
     fn on(&mut self, earlier: &[Step], kind: &FaultKind, when: &When) -> On {
-        let System { nodes, has_primary, fails_over } = self.system;
+        let System { nodes, has_primary, fails_over, .. } = self.system;
         let (previous, targets) = (earlier.last(), kind.targets());
         let is_action = kind.has(Effect::Operated);
         let follows_one = previous.is_some_and(|step| step.on.is_one());
@@ -200,7 +202,7 @@ impl<'a> Generator<'a> {
         let choices = [
             (Until::Soon, 4.0),
             (Until::Writes, only_if(can_write && !is_primary, 1.5)),
-            (Until::ManyWrites, only_if(can_write, 1.0)),
+            (Until::ManyWrites, only_if(can_write, if self.system.is_saturated { 10.0 } else { 1.0 })),
             (Until::NewPrimary, only_if(can_write && is_primary && !kind.is(Feature::DelaysCalls), 3.0)),
             (Until::BeyondFailover, if kind.is(Feature::DelaysCalls) { 4.0 } else { 0.8 }),
         ];

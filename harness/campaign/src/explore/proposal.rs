@@ -36,6 +36,20 @@ pub enum Tactic {
     Scenarios,
 }
 
+/// What a search can afford for its next run.
+#[derive(Clone, Copy, Debug)]
+pub struct Room {
+    /// The time within which its load should end.
+    pub load_ms: u64,
+    /// Whether it may have the highest rate, and so take the processors from other runs.
+    pub may_saturate: bool,
+}
+
+impl Room {
+    /// That of a search without a budget.
+    pub const UNLIMITED: Room = Room { load_ms: u64::MAX, may_saturate: true };
+}
+
 /// The next run. Its caller plans it as usual with these kinds and settings, and passes the plan to [`Proposal::apply`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -50,6 +64,9 @@ pub struct Proposal {
     pub options: BTreeMap<String, String>,
     /// Settings of the load.
     pub promise: BTreeMap<String, String>,
+    /// Whether it has the highest rate.
+    #[doc(hidden)]
+    pub is_saturated: bool,
     pub(super) registry: Registry,
     pub(super) kinds: Vec<FaultKind>,
     pub(super) background: Option<FaultKind>,

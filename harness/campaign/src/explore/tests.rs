@@ -1,5 +1,5 @@
-use ordeal_core::internal::ScenarioMark;
-use ordeal_core::{FaultStep, Trigger};
+use ordeal_core::internal::{ScenarioMark, Settings};
+use ordeal_core::{FaultStep, Plan, Trigger};
 use serde_json::json;
 
 use super::proposal::StepShown;
@@ -184,6 +184,21 @@ fn actions_crashes_and_pauses_come_first_and_each_by_itself() {
 }
 
 #[test]
+fn every_run_with_scenarios_has_basic_kinds_and_none_saturates_unless_it_may() {
+    let mut explorer = explorer();
+    for seed in 1..=80 {
+        let proposal = explorer.propose_within(seed, Room { may_saturate: false, ..Room::UNLIMITED });
+        let basic = proposal.kinds.iter().filter(|kind| kind.is_basic()).count();
+        assert!(
+            !proposal.is_saturated && (proposal.tactic != Tactic::Scenarios || basic >= 2),
+            "{proposal:?}"
+        );
+        let shown = shown(&plan(&proposal, 3), "");
+        explorer.learn(proposal, &shown);
+    }
+}
+
+#[test]
 fn pairs_get_covered_and_a_kind_without_effect_is_dropped() {
     let mut explorer = explorer();
     let runs = search(&mut explorer, 120);
@@ -204,6 +219,7 @@ fn an_absence_outlasts_the_promised_failover_and_other_steps_the_observed_one() 
         runs.iter().partition(|run| run.proposal.tactic == Tactic::Absence);
     assert!(absences.len() >= 3 && others.iter().all(|run| run.plan.max_outage_ms.is_none()));
     for Run { plan, .. } in absences {
+        assert_eq!(Settings::of(plan).slow_is_outage, Some(false));
         let [step] = &plan.faults[..] else { panic!("the others are not healthy: {plan:?}") };
         assert!(
             plan.max_outage_ms == Some(40_000) && step.for_ms > 40_000 && step.fault != "slow-disk",

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::explore::{Choices, Explorer, FaultKind, Proposal, Space};
+use ordeal_campaign::internal::Room;
 use ordeal_campaign::{Shard, end_load_at};
 use ordeal_core::internal::Settings;
 use ordeal_core::{Effect, FaultStep, Plan};
@@ -146,10 +147,9 @@ impl Plans {
             .saturating_sub(Duration::from_millis(self.explorer.overhead_ms()))
     }
 
-    /// The run with this seed, whose load should end within this time.
-    pub(crate) fn next(&mut self, seed: u64, room: Duration) -> Result<(Proposal, Plan)> {
-        let room_ms = u64::try_from(room.as_millis()).unwrap_or(u64::MAX);
-        let proposal = self.explorer.propose_within(seed, room_ms);
+    /// The run with this seed, within these limits.
+    pub(crate) fn next(&mut self, seed: u64, room: Room) -> Result<(Proposal, Plan)> {
+        let proposal = self.explorer.propose_within(seed, room);
         let given = &self.request;
         let pairs = |settings: &BTreeMap<String, String>| -> Vec<String> {
             settings.iter().map(|(name, value)| format!("{name}={value}")).collect()
@@ -170,7 +170,7 @@ impl Plans {
             given.rate.unwrap_or(plan.rate.map(|rate| (rate / f64::from(plan.speed())).max(RATE_MIN)));
         plan.warmup_ms = given.warmup.map_or(plan.warmup_ms, |_| drawn.warmup_ms);
         plan.concurrency = given.concurrency.map_or(plan.concurrency, |_| drawn.concurrency);
-        fit(&mut plan, room_ms);
+        fit(&mut plan, room.load_ms);
         Ok((proposal, plan))
     }
 }
@@ -274,7 +274,8 @@ mod tests {
             request.faults = faults.map(str::to_owned);
             let mut plans = Plans::new(request, None, &Events::new(|_| {})).unwrap();
             for seed in 1..=60 {
-                let (proposal, plan) = plans.next(seed, Duration::from_secs(10 * seed)).unwrap();
+                let (proposal, plan) =
+                    plans.next(seed, Room { load_ms: 10_000 * seed, may_saturate: true }).unwrap();
                 let wants_scenarios = matches!(proposal.tactic, Tactic::Scenarios | Tactic::Absence);
                 assert_eq!(plan.has_scenarios(), wants_scenarios, "{}", plan.to_json());
                 std::fs::write(&file, plan.to_json()).unwrap();
