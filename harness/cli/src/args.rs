@@ -2,6 +2,7 @@
 
 mod crash_test;
 mod generate;
+mod help;
 mod history;
 mod many;
 mod run;
@@ -21,6 +22,7 @@ use ordeal_planner::NODES_MAX;
 
 pub(crate) use self::crash_test::{Crash, CrashTestArgs};
 pub(crate) use self::generate::{GenerateArgs, HistoryFormat, KeyDistribution};
+pub(crate) use self::help::command;
 pub(crate) use self::history::{CheckArgs, ExportArgs, ExportFormat, ReportArgs, ShowArgs};
 pub(crate) use self::many::{AuditArgs, CompareArgs, MergeArgs, RepeatArgs, SearchArgs, ShrinkArgs};
 pub(crate) use self::run::{Expect, RunArgs, Summaries};
@@ -55,14 +57,10 @@ pub(crate) fn unknown_command(error: &clap::Error) -> Option<String> {
 }
 
 const AFTER_HELP: &str = "\
-With a Compose file in this folder:
-  ordeal test --build -- pytest tests     your tests, while services fail
-  ordeal up                               a shell in the stack, to inject faults by hand
-
-With a manifest:
-  ordeal new target mine                  an example to adapt
+Examples:
+  ordeal test --build -- pytest tests     your tests, while the services of a Compose file fail
+  ordeal new target mine                  a system to adapt
   ordeal run --target ./mine              clients, faults and a verdict
-  ordeal crash-test --target ./mine       every crash of one run
 
 Exit codes:
   0  valid                    1  a violation was found
@@ -71,29 +69,29 @@ Exit codes:
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Repeat your own test suite against a Compose stack while its services fail, and report wrong answers
+    /// Repeat your own test suite against a Compose stack while its services fail
     Test(Box<TestArgs>),
     /// Test a system: run a workload, inject faults, and check the recorded history
     Run(Box<RunArgs>),
-    /// Start a cluster or a Compose stack, and open a shell or run a command in its network, to inject faults by hand
+    /// Start a cluster or a Compose stack, and open a shell or run a command in it
     Up(Box<UpArgs>),
     #[command(flatten)]
     Session(SessionCommand),
-    /// Run the targets unmodified and with each planted bug, and report bugs missed and false positives
+    /// Run the targets with and without planted bugs, and report wrong verdicts
     Audit(AuditArgs),
     /// Run a plan several times and report how often it fails in the same way
     Repeat(RepeatArgs),
-    /// Reduce a failing run to the smallest plan that still fails: fewer and shorter faults, less load
+    /// Reduce a failing run to the smallest plan that still fails
     Shrink(ShrinkArgs),
     /// Run many different plans within a time budget and list the distinct violations
     Search(SearchArgs),
-    /// Record one run of a system or any program, and try the states that a kill or a power loss could leave
+    /// Record one run of any program, and try each state that a crash could leave
     CrashTest(Box<CrashTestArgs>),
-    /// Combine the parts of a search, a crash test or an audit that ran on several machines
+    /// Combine the parts of a search, a crash test or an audit
     Merge(MergeArgs),
     /// Check a recorded run again, or any history file
     Check(CheckArgs),
-    /// Compare several runs of two builds and report the significant differences; fails if the second build is worse
+    /// Compare several runs of two builds; fails if the second is significantly worse
     Compare(CompareArgs),
     /// Show a run: its verdict, or its history line by line
     Show(ShowArgs),
@@ -132,7 +130,7 @@ pub(crate) enum Command {
         /// The shell
         shell: clap_complete::Shell,
     },
-    /// Print the JSON Schema of a run's files; the one for histories describes a single line
+    /// Print the JSON Schema of a plan, a verdict or one line of a history
     Schema {
         /// The file
         #[arg(value_enum)]
@@ -388,6 +386,6 @@ mod tests {
 
     #[test]
     fn the_command_line_is_consistent() {
-        Args::command().debug_assert();
+        command().debug_assert();
     }
 }

@@ -128,6 +128,10 @@ pub(crate) struct ShrinkArgs {
 }
 
 #[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  ordeal search --target ./mine --budget 10m
+  ordeal search --target ./mine --faults process,network --out night -- --nodes 5")]
 pub(crate) struct SearchArgs {
     /// The operations to run (see `ordeal list workloads`) [default: the target's usual workload]
     #[arg(required_unless_present = "target")]

@@ -37,17 +37,17 @@ pub(crate) struct RunArgs {
     pub(crate) faults: Option<String>,
     /// Upgrade the nodes one by one during the load. Versions are names from the manifest's `[versions]`, paths of
     /// programs, or images
-    #[arg(long, value_name = "FROM..TO", value_parser = upgrade, hide_short_help = true)]
+    #[arg(long, value_name = "FROM..TO", value_parser = upgrade)]
     pub(crate) upgrade: Option<Upgrade>,
     /// Return some nodes to the old version before all are upgraded
-    #[arg(long, requires = "upgrade", hide_short_help = true)]
+    #[arg(long, requires = "upgrade")]
     pub(crate) roll_back: bool,
     /// Duration of the load with faults, e.g. 30s or 2m [default: the manifest's, else 20s, or up to 60s for many kinds
     /// of fault; waiting for a slow system can triple that and add 2m]
     #[arg(long = "for", alias = "time-limit", value_name = "DURATION", value_parser = load_time)]
     pub(crate) duration: Option<Duration>,
     /// Duration of the warm-up, a load without faults [default: the manifest's, else 2s]
-    #[arg(long, value_name = "DURATION", value_parser = duration, hide_short_help = true)]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) warmup: Option<Duration>,
     /// Let all clocks and timeouts run this many times as fast, e.g. 5. Durations and rates are those that the system
     /// sees. The factor is lowered if the machine does not keep up; limits of time are not judged [default: 1]
@@ -55,24 +55,24 @@ pub(crate) struct RunArgs {
     pub(crate) speed: Option<u32>,
     /// Fail the run if an outage lasts longer than this. In an outage, no read or no write succeeds, or most operations
     /// at more than half of the nodes fail or are slow. Time in which faults leave no working majority does not count
-    #[arg(long, value_name = "DURATION", value_parser = duration, hide_short_help = true)]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) max_outage: Option<Duration>,
     /// Fail the run unless this share of the operations succeeds: `total`, or a number from 0 to 1
-    #[arg(long, value_name = "SHARE", hide_short_help = true)]
+    #[arg(long, value_name = "SHARE")]
     pub(crate) availability: Option<String>,
     /// For Maelstrom's nodes: the delay of every message between nodes and services [default: 0]
-    #[arg(long, value_name = "MILLISECONDS", hide_short_help = true)]
+    #[arg(long, value_name = "MILLISECONDS")]
     pub(crate) latency: Option<String>,
     /// For Maelstrom's nodes: the neighbours in `broadcast`: grid, line, total, tree2, tree3 or tree4 [default: grid]
-    #[arg(long, hide_short_help = true)]
+    #[arg(long)]
     pub(crate) topology: Option<String>,
     /// Maelstrom's name for `--promise level=LEVEL`
-    #[arg(long, value_name = "LEVEL", hide_short_help = true)]
+    #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency_models: Option<String>,
     /// Also check the run with this command; its exit code is a verdict, as for `ordeal`. It runs after the run, with
     /// the prefix `load:` during the load, with `healed:` on the healed system, with `within 15s:` there until
     /// it passes or the time is up; may be repeated
-    #[arg(long, value_name = "COMMAND", hide_short_help = true)]
+    #[arg(long, value_name = "COMMAND")]
     pub(crate) check: Vec<String>,
     /// Run this plan.json; other options override it. Its faults stay unless `--faults` is given. For a plan from
     /// another machine, `--target` names the manifest on this one
@@ -82,7 +82,7 @@ pub(crate) struct RunArgs {
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// End the load soon after the first violation, or only after one of the anomalies named
-    #[arg(long, value_name = "ANOMALY,…", num_args = 0.., require_equals = true, value_delimiter = ',', hide_short_help = true)]
+    #[arg(long, value_name = "ANOMALY,…", num_args = 0.., require_equals = true, value_delimiter = ',')]
     pub(crate) stop_at_violation: Option<Vec<String>>,
     /// Skip the final reads: once a violation has ended the load, or always (`shrink` does this)
     #[arg(long, value_enum, hide = true, requires = "stop_at_violation")]
@@ -93,7 +93,7 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) summaries: Summaries,
     /// The verdict that counts as success; `invalid` swaps the exit codes 0 and 1
-    #[arg(long, value_enum, default_value = "valid", hide_short_help = true)]
+    #[arg(long, value_enum, default_value = "valid")]
     pub(crate) expect: Expect,
 }
 
@@ -116,37 +116,37 @@ pub(crate) struct ClusterArgs {
     pub(crate) prepare: Option<String>,
     /// What a power loss may leave: `ext4`, or `strict`, where a name needs a sync of its own directory and writes tear at
     /// 512 bytes [default: the manifest's, else ext4]
-    #[arg(long, hide_short_help = true)]
+    #[arg(long)]
     pub(crate) disk: Option<DiskModel>,
     /// Let clock faults skew the monotonic clock too; no real machine does this
-    #[arg(long, hide_short_help = true)]
+    #[arg(long)]
     pub(crate) clock_monotonic: bool,
     /// Capture the run's network traffic in this file (classic pcap)
-    #[arg(long, value_name = "FILE", hide_short_help = true)]
+    #[arg(long, value_name = "FILE")]
     pub(crate) pcap: Option<PathBuf>,
     /// Number of nodes in the cluster [default: the target's]
     #[arg(long, alias = "node-count", value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
     pub(crate) nodes: Option<u8>,
     /// Number of additional nodes, which the `join` fault adds during the run [default: the target's]
-    #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u8).range(0..=i64::from(NODES_MAX)), hide_short_help = true)]
+    #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u8).range(0..=i64::from(NODES_MAX)))]
     pub(crate) join: Option<u8>,
     /// Place nodes in regions with a round-trip time between them, e.g. `eu: n1 n2; us: n3; eu-us 80ms`. Clients are in
     /// their node's region, or in the one that lists `clients`
-    #[arg(long, value_name = "REGIONS", hide_short_help = true)]
+    #[arg(long, value_name = "REGIONS")]
     pub(crate) regions: Option<String>,
     /// Operations per second over all clients, or `max` [default: the manifest's, else 200]
     #[arg(long, value_parser = rate)]
     pub(crate) rate: Option<Rate>,
     /// Number of concurrent clients, or `2n` for two per node; client i talks to node i mod nodes, counting the nodes
     /// that serve clients, also those that join [default: the manifest's, else 4n]
-    #[arg(long, value_parser = concurrency, hide_short_help = true)]
+    #[arg(long, value_parser = concurrency)]
     pub(crate) concurrency: Option<Concurrency>,
     /// Number of keys (objects) that the clients use [default: the manifest's, else 20]
-    #[arg(long, alias = "key-count", value_parser = clap::value_parser!(u64).range(1..=KEYS_MAX), hide_short_help = true)]
+    #[arg(long, alias = "key-count", value_parser = clap::value_parser!(u64).range(1..=KEYS_MAX))]
     pub(crate) keys: Option<u64>,
     /// Timeout of an operation; after it, the outcome of one that can change something counts as unknown [default: the
     /// manifest's, else 2s]
-    #[arg(long, value_name = "DURATION", value_parser = duration, hide_short_help = true)]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) op_timeout: Option<Duration>,
     /// Timeout for the nodes to become ready, at the start and after the faults [default: the manifest's, else 60s]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
@@ -155,23 +155,23 @@ pub(crate) struct ClusterArgs {
     #[arg(long)]
     pub(crate) seed: Option<u64>,
     /// Test this build of the system
-    #[arg(long, value_name = "PATH", hide_short_help = true)]
+    #[arg(long, value_name = "PATH")]
     pub(crate) binary: Option<PathBuf>,
     /// The read mode, for targets with several (see `ordeal list targets`)
-    #[arg(long, value_name = "MODE", hide_short_help = true)]
+    #[arg(long, value_name = "MODE")]
     pub(crate) read_mode: Option<String>,
     /// An option of the target (see `ordeal list targets`); may be repeated
     #[arg(long = "option", short = 'o', value_name = "NAME=VALUE")]
     pub(crate) options: Vec<String>,
     /// A guarantee that the system claims, for workloads that can check several, e.g. `level=serializable` (see
     /// `ordeal list workloads`); may be repeated
-    #[arg(long, value_name = "NAME=VALUE", hide_short_help = true)]
+    #[arg(long, value_name = "NAME=VALUE")]
     pub(crate) promise: Vec<String>,
     /// The run directory, which must not exist [default: results/TARGET-WORKLOAD/TIME-SEED]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
     /// Keep the nodes' data after a run without a violation
-    #[arg(long, hide_short_help = true)]
+    #[arg(long)]
     pub(crate) keep_data: bool,
 }
 

@@ -63,11 +63,11 @@ pub(crate) enum SessionCommand {
         #[arg(long, short = 'n', default_value = "100")]
         lines: usize,
     },
-    /// Inside a cluster: run a command on a node, in its data directory, and exit with its code
+    /// Inside a cluster: run a command on a node, and exit with its code
     Exec {
         /// The node, e.g. `n1` or `db-1`
         node: String,
-        /// The command
+        /// The command; it runs in the node's data directory
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
         command: Vec<OsString>,
     },

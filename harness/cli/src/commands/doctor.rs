@@ -99,8 +99,8 @@ fn probe(command: &str, success: &str) -> anyhow::Result<Result<String, String>>
 /// What the faults need of the machine.
 fn check_faults() -> [Check; 6] {
     let machine = ordeal_nemesis::machine();
-    let fallback = "not installed: partitions use the built-in fallback (poisoned neighbour entries), which can drop \
-                    packets but not reject them; `apt-get install iptables`";
+    let fallback =
+        "not installed: partitions can drop packets, but not reject them; `apt-get install iptables`";
     let iptables = machine.iptables_restore.map(|path| format!("{} makes partitions", path.display()));
     let check = |name, lack: Option<String>, ability: &str, group: &str| {
         let missing = lack.map(|why| format!("{why}; until then `--faults all` leaves out {group} faults"));
