@@ -89,7 +89,7 @@ impl TypedFault for Partition {
         // Any node can stand for the primary here.
         shape.cuts(&variant, draw.nodes, &[0])?;
         if variant.reject && draw.context.machine.iptables_restore.is_none() {
-            return Err("`reject` needs iptables, which is not installed; leave it out".to_owned().into());
+            return Err("`reject` needs iptables, which is not installed: `apt-get install iptables`, or leave it out".to_owned().into());
         }
         Ok(Args { shape, variant })
     }

@@ -113,7 +113,11 @@ pub(crate) fn fault_context(
         ..FaultContext::default()
     });
     if plan.speed() > 1
-        && let Some(why) = no_other_users().filter(|_| has_other_user(plan, &**target))
+        && let Some(why) = context
+            .machine
+            .no_skew
+            .clone()
+            .or_else(|| no_other_users().filter(|_| has_other_user(plan, &**target)))
     {
         return invalid(format!("--speed is not available here: {why}"));
     }

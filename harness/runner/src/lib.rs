@@ -62,4 +62,5 @@ pub mod internal {
     pub use crate::live::stack::{connections, enter, has_finished, renew, revive};
     pub use crate::logs::load_lengths;
     pub use crate::progress::take_warnings;
+    pub use crate::sandbox::remedy::APPARMOR_COMMAND;
 }

@@ -28,9 +28,11 @@ use ordeal_os::files::cannot;
 pub(super) use self::copy::seed;
 pub(super) use self::one_user::ignore_changes_of_user;
 pub(super) use self::output::Pipes;
+use super::SandboxError;
 use super::enter::map_user;
 use super::places::{HOSTS, RESOLV_CONF, SHARED_MEMORY, bind};
 use super::read_only::set_read_only;
+use super::remedy::Step;
 
 /// The environment variable that passes a [`Container`] as JSON to a node's init process.
 pub(crate) const CONTAINER: &str = "ORDEAL_NODE_CONTAINER";
@@ -51,8 +53,9 @@ const DEVICE_LINKS: [(&str, &str); 5] = [
 /// What could not be done. The process is then in no usable state.
 pub fn enter_container(container: &Container) -> io::Result<()> {
     let outside = (geteuid().as_raw(), getegid().as_raw());
-    unshare(CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWNS)
-        .map_err(|e| io::Error::other(super::SandboxError::new("create namespaces for the image", e)))?;
+    unshare(CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWNS).map_err(|e| {
+        io::Error::other(SandboxError::at(Step::CreateNamespaces, "create namespaces for the image", e))
+    })?;
     map_user(container.user, outside).map_err(io::Error::other)?;
     super::enter::make_mounts_private().map_err(io::Error::other)?;
     let mut mounts = container.mounts.clone();
@@ -84,7 +87,9 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
     // No link of the image can know this name.
     let host = PathBuf::from(format!(".host-{:x}", RandomState::new().hash_one(())));
     fs::create_dir(root.join(&host)).map_err(cannot("write to", &root))?;
-    pivot_root(&root, &root.join(&host)).map_err(|e| cannot("change the root to", &root)(e.into()))?;
+    pivot_root(&root, &root.join(&host)).map_err(|e| {
+        io::Error::other(SandboxError::at(Step::ChangeRoot, "change the root to the image", e))
+    })?;
     std::env::set_current_dir("/")?;
 
     let names = names.iter().map(|(path, text)| (Path::new(path), text));

@@ -40,6 +40,7 @@ use super::disks::{forward_calls, unmount_other_disks};
 use super::enter::{file_limits, make_mounts_private, mount_proc};
 use super::places::separate;
 use super::read_only::{WRITABLE, restrict};
+use super::remedy::for_other_user;
 
 /// The hidden command under which the harness runs itself as a node's init.
 pub const INIT_COMMAND: &str = "__init";
@@ -292,8 +293,9 @@ fn find_user(name: &str) -> Result<User, String> {
     }
     // The node must own its data directory.
     let data = Path::new("data");
-    chown(data, Some(user.uid), Some(user.gid))
-        .map_err(|e| format!("cannot make {name} the owner of the node's data: {e}"))?;
+    chown(data, Some(user.uid), Some(user.gid)).map_err(|e| {
+        format!("cannot make {name} the owner of the node's data: {e}. {}", for_other_user(e))
+    })?;
     Ok(user)
 }
 

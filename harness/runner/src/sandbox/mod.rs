@@ -19,6 +19,7 @@ mod netlink;
 mod offload;
 mod places;
 mod read_only;
+pub(crate) mod remedy;
 mod shell;
 mod switch;
 

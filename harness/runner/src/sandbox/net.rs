@@ -27,6 +27,7 @@ use ordeal_core::{End, Fabric, LinkCounters, LinkRule, names};
 use super::SandboxError;
 use super::netlink::{Netlink, Veth};
 use super::offload::segment_in_software;
+use super::remedy::Step;
 use super::switch::{CLIENTS_NUMBER, MAC_PREFIX, Port, Switch};
 
 /// The address from which clients send requests to nodes.
@@ -88,8 +89,9 @@ impl Network {
     /// What the kernel refused.
     pub fn build(nodes: usize, wiring: &Wiring) -> Result<Self, SandboxError> {
         let namespaces = (0..nodes).map(|_| new_namespace()).collect::<nix::Result<Vec<_>>>();
-        let nodes = namespaces.map_err(|e| SandboxError::new("create a network namespace", e))?;
-        let unlinked = |e| SandboxError::new("link the nodes' network namespaces", e);
+        let nodes = namespaces
+            .map_err(|e| SandboxError::at(Step::CreateNamespaces, "create a network namespace", e))?;
+        let unlinked = |e| SandboxError::at(Step::Link, "link the nodes' network namespaces", e);
         let switch = match wiring {
             Wiring::Bridge => {
                 bridge(&nodes).map_err(unlinked)?;

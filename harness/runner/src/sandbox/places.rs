@@ -28,11 +28,6 @@ const STICKY_MODE: u32 = 0o1777;
 /// and so do the node's own directory and its disks. If they mention [`DATA_MOUNT`], its data is there too.
 pub(super) fn separate(texts: &[OsString], mut disks: Vec<PathBuf>) -> Result<(), SandboxError> {
     let failed = |e: std::io::Error| SandboxError::of_io("give the node its own /tmp", &e);
-    if Path::new(SHARED_MEMORY).is_dir() {
-        let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
-        mount(Some("tmpfs"), SHARED_MEMORY, Some("tmpfs"), flags, Some("mode=1777"))
-            .map_err(|e| SandboxError::new("give the node its own /dev/shm", e))?;
-    }
     let home = std::env::current_dir().map_err(failed)?;
     let own = home.join(OWN_TMP);
     if !own.is_dir() {
@@ -40,10 +35,10 @@ pub(super) fn separate(texts: &[OsString], mut disks: Vec<PathBuf>) -> Result<()
         // The harness's umask may have removed bits.
         std::fs::set_permissions(&own, Permissions::from_mode(STICKY_MODE)).map_err(failed)?;
     }
-    let needed = texts.iter().flat_map(|text| named(text)).chain(below_tmp(&home));
+    let needed = texts.iter().flat_map(|text| named(text)).chain(below_replaced(&home));
     let mut needed: BTreeSet<PathBuf> = needed.collect();
     let data_mount = needed.take(Path::new(DATA_MOUNT));
-    // After `/tmp` is replaced, they can only be reached through open files.
+    // After `/tmp` and `/dev/shm` are replaced, they can only be reached through open files.
     let open = |path: PathBuf| {
         let held = OpenOptions::new().read(true).custom_flags(O_PATH).open(&path).ok()?;
         Some((path, held))
@@ -52,9 +47,14 @@ pub(super) fn separate(texts: &[OsString], mut disks: Vec<PathBuf>) -> Result<()
     if let Some(at) = data_mount {
         needed.extend(open(home.join("data")).map(|(_, held)| (at, held)));
     }
-    disks.retain(|disk| disk.starts_with(TMP));
+    disks.retain(|disk| below_replaced(disk).is_some());
     let disks: Vec<(PathBuf, File)> = disks.into_iter().filter_map(open).collect();
     bind(&own, Path::new(TMP)).map_err(failed)?;
+    if Path::new(SHARED_MEMORY).is_dir() {
+        let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
+        mount(Some("tmpfs"), SHARED_MEMORY, Some("tmpfs"), flags, Some("mode=1777"))
+            .map_err(|e| SandboxError::new("give the node its own /dev/shm", e))?;
+    }
     for (path, held) in needed {
         match held.metadata().map_err(failed)?.is_dir() {
             true if path.is_dir() => {}
@@ -80,10 +80,12 @@ pub(super) fn bind(what: &Path, at: &Path) -> std::io::Result<()> {
     Ok(mount(Some(what), at, None::<&str>, flags, None::<&str>)?)
 }
 
-/// The direct child of `/tmp` that contains this path.
-fn below_tmp(path: &Path) -> Option<PathBuf> {
-    let name = path.strip_prefix(TMP).ok()?.components().next()?;
-    Some(Path::new(TMP).join(name))
+/// The direct child of `/tmp` or `/dev/shm` that contains this path.
+fn below_replaced(path: &Path) -> Option<PathBuf> {
+    [TMP, SHARED_MEMORY].into_iter().find_map(|folder| {
+        let name = path.strip_prefix(folder).ok()?.components().next()?;
+        Some(Path::new(folder).join(name))
+    })
 }
 
 /// The direct children of `/tmp` that a text may mention. A name can contain separators such as spaces, or end at one,
@@ -134,7 +136,7 @@ mod tests {
         let text = OsStr::new("--data=/tmp/a b/c:/tmp/d,/var/tmp/e /tmp/");
         let found = ["/tmp/a", "/tmp/a b", "/tmp/d", "/tmp/d,", "/tmp/e", "/tmp/e "].map(PathBuf::from);
         assert_eq!(named(text), found, "candidates need not exist");
-        assert_eq!(below_tmp(Path::new("/tmp/run/nodes/n1")), Some(PathBuf::from("/tmp/run")));
-        assert_eq!(below_tmp(Path::new("/work/tmp")), None);
+        assert_eq!(below_replaced(Path::new("/tmp/run/nodes/n1")), Some(PathBuf::from("/tmp/run")));
+        assert_eq!(below_replaced(Path::new("/work/tmp")), None);
     }
 }
