@@ -95,7 +95,6 @@ pub mod internal {
     pub use crate::registry::{Entry, Registry};
     pub use crate::schedule::confine_minorities;
     pub use crate::selection::Selection;
-    pub use crate::silence::no_silence;
     pub use crate::typed::{Change, Draw, FaultError, Injection, Installed, Need, Request, Site, TypedFault};
 }
 

@@ -23,7 +23,7 @@ use serde::Serialize;
 use tokio::net::TcpStream;
 
 use self::connections::Forgotten;
-pub use self::routes::no_silence;
+pub(crate) use self::routes::no_silence;
 use crate::netns::Namespaces;
 use crate::nodes::Incarnation;
 use crate::processes::blocking;

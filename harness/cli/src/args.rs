@@ -122,7 +122,11 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Image(ImageCommand),
     /// Check what this machine supports, and how to get what is missing
-    Doctor,
+    Doctor {
+        /// Only print the AppArmor profile that this program needs on Ubuntu 24.04, and how to load it
+        #[arg(long)]
+        apparmor: bool,
+    },
     /// Run one node of a reference target (the harness does this)
     Node(NodeArgs),
     /// Print the completion script for a shell
@@ -141,12 +145,14 @@ pub(crate) enum Command {
         /// The directory to write to; created if missing
         dir: PathBuf,
     },
-    /// Enter a sandbox and leave it (`doctor` does this)
-    #[command(hide = true, name = "__sandbox-probe")]
-    SandboxProbe,
-    /// Makes time run faster and exits
-    #[command(name = "__speed-probe", hide = true)]
-    SpeedProbe,
+    /// Try one mechanism (`doctor` does this)
+    #[command(hide = true, name = "__try")]
+    Try {
+        /// Its name
+        mechanism: String,
+        /// The directory for the cluster
+        dir: PathBuf,
+    },
     /// Answer every operation at once (`bench clients` does this)
     #[command(hide = true, name = "__echo-client")]
     EchoClient,

@@ -101,14 +101,14 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         Command::Fault(FaultCommand::Test(args)) => commands::fault::test(&args),
         Command::TrivialNode(args) => commands::node::trivial(&args),
         Command::Image(command) => commands::image::main(&command),
-        Command::Doctor => commands::doctor::main(),
+        Command::Doctor { apparmor: true } => commands::doctor::print_profile(),
+        Command::Doctor { apparmor: false } => commands::doctor::main(),
         Command::MaelstromNode { settings, command } => commands::node::maelstrom(&settings, &command),
         Command::Node(args) => commands::node::main(&args),
         Command::Schema { file } => commands::schema::main(file),
         Command::Completions { shell } => commands::manual::completions(shell),
         Command::Man { dir } => commands::manual::pages(&dir),
-        Command::SandboxProbe => commands::doctor::probe_sandbox(),
-        Command::SpeedProbe => commands::doctor::probe_speed(),
+        Command::Try { mechanism, dir } => commands::doctor::trial(&mechanism, &dir),
     };
     exit.map(ExitCode::from)
 }

@@ -25,7 +25,7 @@ const FR_ACT_TO_TBL: u8 = 1;
 const FR_ACT_UNREACHABLE: u8 = 7;
 
 /// Why nodes cannot be silenced on this machine, and the remedy; `None` if they can. Changes nothing.
-pub fn no_silence() -> Option<&'static str> {
+pub(crate) fn no_silence() -> Option<&'static str> {
     static IS_MISSING: LazyLock<bool> = LazyLock::new(|| {
         let list = Message::new(RTM_GETRULE, NLM_F_DUMP).bytes(&header(AF_INET, 0));
         Socket::open(SockProtocol::NetlinkRoute).is_ok_and(|it| it.get(list).is_err_and(is_unsupported))

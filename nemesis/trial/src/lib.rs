@@ -3,24 +3,28 @@
 //!
 //! All but [`choose`] runs inside the sandbox, in a process that ends afterwards.
 
+mod cluster;
+mod mechanism;
 mod node;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use ordeal_core::null::NullWorkload;
-use ordeal_core::{
-    Cluster, Event, Fault, FaultStep, HarnessEvent, History, NodeExit, Plan, Probe, Rng, Words,
-};
+use ordeal_core::{Cluster, Event, Fault, HarnessEvent, History, NodeExit, Probe, Rng};
 use ordeal_nemesis::{Clause, FaultContext};
-use ordeal_runner::{LiveCluster, Progress, RunConfig, RunDir, RunError};
-use tokio::sync::watch;
+use ordeal_runner::{LiveCluster, RunDir, RunError};
 
+pub use cluster::Try;
+use cluster::{create, plan, try_one};
 pub use node::{COMMAND, run_node};
 
-/// The duration of a fault as if in a run; gradual faults take a part of it to take effect.
-const FOR_MS: u64 = 2_000;
+/// What only Ordeal's own crates use. It may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::mechanism::{MECHANISMS, Mechanism, MechanismError, Prepared};
+}
+
 /// The timeout for the nodes to become ready between two faults.
 const READY: Duration = Duration::from_secs(20);
 /// Threads and descriptors whose number may vary.
@@ -47,17 +51,6 @@ pub struct Trial {
     pub fault: Result<Arc<dyn Fault>, String>,
     /// All tries so far.
     pub tries: Vec<Try>,
-}
-
-/// One injection with its probe and its healing.
-#[derive(Clone, Debug)]
-pub struct Try {
-    /// How long the injection took, in microseconds.
-    pub inject_us: u64,
-    /// How long the healing took, in microseconds.
-    pub heal_us: u64,
-    /// What went wrong; `None` if the fault worked.
-    pub failed: Option<String>,
 }
 
 /// The faults to try: those of a list as for `ordeal run --faults`, or all.
@@ -96,20 +89,8 @@ pub async fn test(
     let mounted = mounts();
     let faults = trials.iter().filter_map(|trial| trial.fault.as_ref().ok().cloned()).collect();
     let history = dir.history();
-    let (_interrupt, interrupted) = watch::channel(false);
-    let config = RunConfig {
-        plan: plan(settings),
-        target: Arc::new(node::Trivial),
-        workload: Arc::new(NullWorkload),
-        faults,
-        dir,
-        harness,
-        class: ordeal_nemesis::class,
-        capture: None,
-        progress: Arc::new(Progress::default()),
-        interrupt: interrupted,
-    };
-    let cluster = LiveCluster::create(config).await?;
+    let plan = plan(settings.nodes, settings.seed, READY);
+    let (cluster, _interrupt) = create(plan, node::Trivial::Plain, faults, dir, harness).await?;
     let started = cluster.start().await;
     let mut left = match cluster.processes().filter(|_| started.is_ok()) {
         Some(processes) => try_all(settings, trials, (&cluster, processes), complain).await,
@@ -122,16 +103,6 @@ pub async fn test(
         left.push(format!("{mounted} mounts became {after}"));
     }
     Ok(left)
-}
-
-fn plan(settings: &Settings) -> Plan {
-    Plan {
-        nodes: settings.nodes,
-        op_timeout_ms: 1_000,
-        ready_timeout_ms: READY.as_millis() as u64,
-        seed: settings.seed,
-        ..Plan::nothing("null", "trivial")
-    }
 }
 
 /// Tries all faults, and returns what they left behind.
@@ -154,7 +125,7 @@ async fn try_all(
         let trial = &mut trials[i];
         let Ok(fault) = &trial.fault else { continue };
         tracing::info!(fault = fault.name(), done, of = order.len(), "trying");
-        let tried = try_one(&**fault, trial.clause.words.clone(), rng, (live, cluster)).await;
+        let tried = try_one(&**fault, trial.clause.words.clone(), rng, (live, cluster), READY).await;
         if let Some(why) = &tried.failed {
             complain(&format!("{}: {why}", fault.name()));
         }
@@ -180,57 +151,6 @@ async fn try_all(
         }
     }
     left
-}
-
-async fn try_one(
-    fault: &dyn Fault,
-    words: Words,
-    rng: &mut Rng,
-    (live, cluster): (&LiveCluster, &dyn Cluster),
-) -> Try {
-    let nodes = cluster.spec().nodes.len();
-    let args = match words.is_empty() {
-        true => Ok(fault.draw(rng, nodes, false)),
-        false => fault.read(words, rng, nodes, false),
-    };
-    let step = match args {
-        Ok(args) => {
-            FaultStep { at_ms: 0, for_ms: FOR_MS, fault: fault.name().to_owned(), args, trigger: None }
-        }
-        Err(why) => return Try { inject_us: 0, heal_us: 0, failed: Some(why) },
-    };
-    let (mut inject_us, mut heal_us, mut failed) = (0, 0, Vec::new());
-    let injected_and_healed = async {
-        let injected = live.inject(step.clone()).await?;
-        inject_us = injected.inject_time.as_micros() as u64;
-        live.heal(Some(injected.id)).await
-    };
-    match injected_and_healed.await {
-        Ok(healed) => heal_us = healed.iter().map(|healed| healed.heal_time.as_micros() as u64).sum(),
-        Err(error) => failed.push(format!("{}: {error}", step.args)),
-    }
-    if let Some(id) = all_ready(cluster).await {
-        failed.push(format!("{id} is not ready {} s after the heal of {}", READY.as_secs(), step.args));
-    }
-    Try { inject_us, heal_us, failed: (!failed.is_empty()).then(|| failed.join("; ")) }
-}
-
-/// Waits until all nodes answer; the id of one that does not.
-async fn all_ready(cluster: &dyn Cluster) -> Option<String> {
-    let deadline = Instant::now() + READY;
-    for node in &cluster.spec().nodes {
-        while !cluster.ready(node.index).await {
-            if Instant::now() >= deadline {
-                return Some(node.id.clone());
-            }
-            // A node may exit because its data was damaged, and starts again without it.
-            if cluster.init_pid(node.index).is_none() {
-                let _ = cluster.start(node.index).await;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    }
-    None
 }
 
 /// Nodes that exited although no fault was meant to end them.

@@ -2,13 +2,18 @@
 //! nothing: it appends records to a log and syncs it, replaces a file by renaming, reads back, logs, and answers
 //! connections.
 
+use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::path::Path;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Target, TargetError};
+use nix::unistd::{User, geteuid};
+use ordeal_core::{
+    BoxFuture, Client, ClusterSpec, Container, Home, Launch, Mount, NodeSpec, Target, TargetError,
+};
 use ordeal_runner::sandbox::THIS_PROGRAM;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -16,6 +21,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 pub const COMMAND: &str = "__trivial-node";
 /// The line that the node logs after every [`REPLACE_EVERY`] records; `crash-at-line` waits for it.
 pub(crate) const LINE: &str = "replaced the state";
+const OTHER_USER: &str = "nobody";
 const PORT: u16 = 7000;
 const PAUSE: Duration = Duration::from_millis(3);
 /// Connections are served one at a time, so one that has gone silent must end.
@@ -25,7 +31,14 @@ const LOG_BYTES_MAX: u64 = 256 * 1024;
 const REPLACE_EVERY: u64 = 4;
 
 /// The target that starts such nodes.
-pub(crate) struct Trivial;
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Trivial {
+    Plain,
+    /// As with `user` in a manifest.
+    OtherUser,
+    /// In an empty image, into which this program's libraries are mounted.
+    InImage,
+}
 
 impl Target for Trivial {
     fn name(&self) -> &'static str {
@@ -38,7 +51,40 @@ impl Target for Trivial {
 
     fn launch(&self, node: &NodeSpec, _: &ClusterSpec) -> Result<Option<Launch>, TargetError> {
         let args = vec![COMMAND.to_owned(), node.ip.to_string(), node.data_dir.display().to_string()];
-        Ok(Some(Launch { program: THIS_PROGRAM.into(), args, env: Vec::new() }))
+        let mut env = Vec::new();
+        if *self == Trivial::InImage {
+            let path = std::env::join_paths(library_folders()).unwrap_or_default();
+            env.push(("LD_LIBRARY_PATH".to_owned(), path.display().to_string()));
+        }
+        Ok(Some(Launch { program: THIS_PROGRAM.into(), args, env }))
+    }
+
+    fn home(&self, _: &NodeSpec, _: &ClusterSpec) -> Result<Home, TargetError> {
+        Ok(Home { user: (*self == Trivial::OtherUser).then(|| OTHER_USER.to_owned()), ..Home::default() })
+    }
+
+    fn container(&self, node: &NodeSpec, _: &ClusterSpec) -> Result<Option<Container>, TargetError> {
+        if *self != Trivial::InImage {
+            return Ok(None);
+        }
+        let folder = |name| {
+            let path = node.data_dir.with_file_name(name);
+            std::fs::create_dir_all(&path)
+                .map_err(|e| TargetError::Unsupported(format!("cannot create {}: {e}", path.display())))?;
+            Ok::<_, TargetError>(path)
+        };
+        // The node's own folder is mounted in the container, so the root is put together outside it.
+        let mut container = Container::new(folder("../image")?, folder("../root")?);
+        container.digest = "0".to_owned();
+        container.layer = Some(folder(Container::LAYER)?);
+        // The loader is found by a link in one of these.
+        let loader = ["/lib", "/lib64"].map(PathBuf::from).into_iter().filter(|it| it.exists());
+        for folder in loader.chain(library_folders()) {
+            let mut mount = Mount::new(&folder, &folder);
+            mount.read_only = true;
+            container.mounts.push(mount);
+        }
+        Ok(Some(container))
     }
 
     fn ready<'a>(&'a self, node: &'a NodeSpec) -> BoxFuture<'a, bool> {
@@ -56,6 +102,28 @@ impl Target for Trivial {
     fn client(&self, _: &str, _: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
         Err(TargetError::Unsupported("the trivial target serves no workload".to_owned()))
     }
+}
+
+/// Why [`Trivial::OtherUser`] cannot start although other targets with a `user` might; `None` if it can.
+pub(crate) fn no_other_user() -> Option<&'static str> {
+    if !geteuid().is_root() {
+        None
+    } else if !matches!(User::from_name(OTHER_USER), Ok(Some(_))) {
+        Some("there is no user `nobody`")
+    } else {
+        let is_private = std::fs::metadata(THIS_PROGRAM).is_ok_and(|it| it.mode() & 0o001 == 0);
+        is_private.then_some("other users may not execute this program")
+    }
+}
+
+/// The folders of the shared libraries that this process has loaded.
+fn library_folders() -> BTreeSet<PathBuf> {
+    let maps = std::fs::read("/proc/self/maps").unwrap_or_default();
+    let folder = |line: &str| {
+        let (folder, name) = line[line.find('/')?..].rsplit_once('/')?;
+        (name.contains(".so") && !folder.is_empty()).then(|| PathBuf::from(folder))
+    };
+    String::from_utf8_lossy(&maps).lines().filter_map(folder).collect()
 }
 
 /// Runs the node until it fails.

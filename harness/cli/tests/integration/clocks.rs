@@ -62,7 +62,7 @@ fn idle(files: &[(&str, &str)]) -> System {
 }
 
 /// Runs a script on Debian's kernel, with these files of the folder.
-fn in_guest(dir: &Folder, script: &str, files: &[&str]) -> String {
+pub(crate) fn in_guest(dir: &Folder, script: &str, files: &[&str]) -> String {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     need_program("qemu-system-x86_64", "qemu-system-x86");
     need_program("cpio", "cpio");

@@ -17,6 +17,8 @@ for folder in /run /dev/shm /etc/docker; do
     [ ! -d $folder ] || mount -t tmpfs private $folder
 done
 install -d -o 65534 -m 700 /run/user/65534
+# Containers get the device with this mode, which distributions set.
+[ ! -e /dev/fuse ] || { cp -a /dev/fuse /run && chmod 666 /run/fuse && mount --bind /run/fuse /dev/fuse; }
 # Containerd would create a folder in /opt.
 unshare --mount sh -c 'mount -t tmpfs private /opt; exec "$@"' - "$@" >&2 &
 echo started
@@ -51,13 +53,21 @@ ENV COLOUR=wrong
 "#;
 const BY_HAND: &str = "build -q -f app/Recipe --target wanted app -t";
 
-struct Machine {
+pub(crate) struct Machine {
     namespaces: Child,
     user: User,
 }
 
 impl Machine {
     fn start(stack: &str) -> Machine {
+        let user =
+            User::with(&[], &[("compose.yaml", stack), ("app/Recipe", DOCKERFILE), ("app/code", "v1")]);
+        let machine = Machine::of(user);
+        machine.run("cp /bin/busybox app").exits(0);
+        machine
+    }
+
+    pub(crate) fn of(user: User) -> Machine {
         need_program("/usr/sbin/dockerd", "docker.io");
         need_program("/usr/bin/podman", "podman");
         let unshare = || {
@@ -69,8 +79,6 @@ impl Machine {
         if !unshare().arg("true").output().is_ok_and(|output| output.status.success()) {
             skip("only root can start a private dockerd");
         }
-        let user =
-            User::with(&[], &[("compose.yaml", stack), ("app/Recipe", DOCKERFILE), ("app/code", "v1")]);
         let mut command = unshare();
         command.args(["sh", "-ec", MACHINE, "-"]).args(DAEMON.split(' '));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(File::create(user.path("log")).unwrap());
@@ -78,7 +86,6 @@ impl Machine {
         let started = BufReader::new(machine.namespaces.stdout.take().unwrap()).lines().next();
         assert!(started.is_some(), "{}", machine.user.read("log"));
         wait_for("dockerd", || machine.shell("docker version").output().unwrap().status.success());
-        machine.run("cp /bin/busybox app").exits(0);
         machine
     }
 
@@ -93,7 +100,7 @@ impl Machine {
         command
     }
 
-    fn run(&self, script: &str) -> Printed {
+    pub(crate) fn run(&self, script: &str) -> Printed {
         Printed::of(&mut self.shell(script))
     }
 
@@ -174,7 +181,7 @@ fn an_engine_that_does_not_answer_is_quoted() {
         |script: &str| machine.run(&format!("{NO_DAEMON}; {script}")).says("unix:///run/missing.sock");
     without("plan").exits(2).logs("an engine that may have it does not answer");
     without("ORDEAL_ENGINE=docker plan --build").exits(2).logs("no engine answers");
-    without("ordeal doctor").says("no  images");
+    without("ordeal doctor").says("no  engines");
     machine.cleanly("ordeal doctor; plan --build").says("docker and podman can build").logs("with docker");
     without("plan")
         .exits(0)

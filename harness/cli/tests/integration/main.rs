@@ -29,6 +29,7 @@ mod memory;
 mod node_files;
 mod obligations;
 mod pace;
+mod platforms;
 mod programs;
 mod quorums;
 mod record;
