@@ -9,6 +9,7 @@ import pytest
 from support import SHOP, crash, processes_naming
 
 import ordeal
+from ordeal._server import bundled_program
 
 
 @pytest.fixture
@@ -20,8 +21,22 @@ def run(tmp_path):
 def test_a_missing_program_names_the_remedy(monkeypatch, tmp_path):
     monkeypatch.delenv("ORDEAL", raising=False)
     monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr("ordeal._server.bundled_program", lambda site: None)
     with pytest.raises(ordeal.ProgramError, match="cannot run ordeal.*variable ORDEAL"):
         ordeal.Cluster.start(SHOP)
+
+
+@pytest.mark.parametrize("place", ["bin/ordeal", "lib/site/bin/ordeal"], ids=["venv", "target"])
+def test_only_a_program_from_the_wheel_counts_as_bundled(tmp_path, place):
+    site = tmp_path / "lib/site"
+    record = site / "ordeal-1.0.dist-info/RECORD"
+    for file in (record, tmp_path / "bin/ordeal", tmp_path / place):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+    record.write_text("ordeal/__init__.py,,\n")
+    assert bundled_program(site) is None
+    record.write_text("ordeal/__init__.py,,\n../../bin/ordeal,,\n")
+    assert bundled_program(site) == str(tmp_path / place)
 
 
 def test_a_failed_start_has_the_reason(run):

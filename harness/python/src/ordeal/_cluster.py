@@ -44,8 +44,8 @@ class Cluster(Control):
     def start(cls, target: str | os.PathLike[str], *args: str | os.PathLike[str]) -> Cluster:
         """Starts a target (a manifest, its folder, or a system that comes with Ordeal), and waits until it is ready.
 
-        `args` are further arguments of `ordeal up`. The program is that of the variable `ORDEAL`, or else `ordeal` from
-        `PATH`. The cluster ends with this process at the latest.
+        `args` are further arguments of `ordeal up`. The program is that of the variable `ORDEAL`, else the one that
+        came in the wheel, else `ordeal` from `PATH`. The cluster ends with this process at the latest.
         """
         server = Server([os.fspath(argument) for argument in ("--target", target, *args)])
         return cls(server.socket, server)

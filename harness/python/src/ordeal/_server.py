@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import os
 import socket
 import subprocess
@@ -20,11 +21,23 @@ EXIT_TIMEOUT_S = 60
 STDERR_BYTES_MAX = 16 << 10
 
 
+def bundled_program(site: Path) -> str | None:
+    """The program that was installed with the package in this folder, if its wheel had one."""
+    for record in site.glob("ordeal-*.dist-info/RECORD"):
+        for row in csv.reader(record.read_text(encoding="utf-8").splitlines()):
+            if row and Path(row[0]).name == "ordeal":
+                # `pip install --target` moves it to the first place, and does not correct the record.
+                for program in (site / "bin/ordeal", site / row[0]):
+                    if program.is_file():
+                        return str(program.resolve())
+    return None
+
+
 class Server:
     """Starts a cluster, and waits until it is ready."""
 
     def __init__(self, args: Sequence[str]) -> None:
-        program = os.environ.get("ORDEAL") or "ordeal"
+        program = os.environ.get("ORDEAL") or bundled_program(Path(__file__).parents[1]) or "ordeal"
         self._stderr = b""
         # A file never blocks its writer, as a pipe does.
         self._stderr_file = tempfile.TemporaryFile()  # noqa: SIM115
