@@ -7,6 +7,8 @@ use std::collections::VecDeque;
 const RESERVE: f64 = 0.15;
 /// With less idle time than this share, the machine is overloaded.
 const OVERLOADED: f64 = 0.04;
+/// With this multiple of its cores, a job takes those of others: its limit is not enforced.
+const OVERDRAWN: f64 = 1.1;
 /// The share of the available memory that further runs may take.
 const MEMORY_SHARE: f64 = 0.5;
 /// The most runs per core.
@@ -66,7 +68,8 @@ impl Governor {
         let idle_cores = usage.idle_cores.min(cores - usage.used_cores);
         let by_time = (idle_cores - RESERVE * cores) / (usage.used_cores / runs).max(0.01);
         let by_memory = MEMORY_SHARE * usage.available_bytes as f64 / (usage.used_bytes.max(1) as f64 / runs);
-        if by_memory < MEMORY_SHARE {
+        let is_overdrawn = usage.used_cores > OVERDRAWN * cores && usage.runs <= self.limit;
+        if by_memory < MEMORY_SHARE || is_overdrawn {
             self.limit = (self.limit - 1).max(1);
         } else if idle_cores < OVERLOADED * cores && usage.runs <= self.limit {
             self.limit = (self.limit - 1).max(self.cores.min(self.limit));
@@ -117,6 +120,12 @@ mod tests {
         ] {
             assert_eq!(settled(&mut Governor::new(4), cores_per_run, gb_per_run, other_cores), runs);
         }
+    }
+
+    #[test]
+    fn a_job_leaves_the_other_cores_of_its_machine_alone() {
+        assert_eq!(settled(&mut Governor::new(2), 0.3, 0, 0.0), 5);
+        assert_eq!(settled(&mut Governor::new(2), 1.5, 0, 0.0), 1);
     }
 
     #[test]

@@ -45,7 +45,6 @@ pub(crate) fn confirm(
     plan.set_speed(1);
     let confirmed = Confirmed { share: Share { hits: 0, runs: 0 }, run: None, interrupted: false };
     let mut campaign = Confirmation { plan, symptom, prefix, begun: 0, confirmed };
-    let executor = Executor { jobs: executor.jobs.or(Some(RUNS as u16)), ..executor.clone() };
     let interrupted = executor.carry_out(&mut campaign)?;
     Ok(Confirmed { interrupted, ..campaign.confirmed })
 }
@@ -68,6 +67,10 @@ impl Campaign for Confirmation<'_> {
         self.begun += 1;
         let out = beside(self.prefix, &format!("-normal-{}", self.begun));
         Ok(Some(Job::of_plan((), &self.plan, out)?.stop_at(&[&*self.symptom.anomaly], SkipFinalReads::Never)))
+    }
+
+    fn parallel_min(&self) -> usize {
+        RUNS as usize
     }
 
     fn ended(&mut self, (): (), Ended { out, outcome, interrupted, .. }: Ended<'_>) -> Result<()> {

@@ -50,7 +50,7 @@ use crate::outcome::beside;
 use crate::quote::argument;
 use crate::runs::{Executor, NO_NEW_RUNS, RunCommand};
 use crate::tested::{self, Compare, Scripts, Watch};
-use crate::{folder, index, saved};
+use crate::{folder, index, saved, shard};
 
 /// Commands have this long for their recording, even with a smaller budget.
 const RECORDING_TIME_MIN: Duration = Duration::from_secs(60);
@@ -86,6 +86,7 @@ pub struct CrashTested {
 
 pub fn crash_test(executor: &Executor, request: &CrashTestRequest) -> Result<CrashTested> {
     let (mut results, earlier) = open(executor, request)?;
+    shard::announce(request.shard, &executor.events);
     let is_old =
         results.found.is_exhausted() || (results.found.is_finished && results.budget.left().is_zero());
     let mut ended = Ok(false);
@@ -152,9 +153,10 @@ fn open(executor: &Executor, request: &CrashTestRequest) -> Result<(Results, Vec
     // One that has tried nothing begins again, perhaps with corrected commands.
     let earlier = Found::read(&dir)?
         .filter(|found| found.states() > 0 || !entries.is_empty() || found.has(Standing::Recorded));
-    if earlier.as_ref().is_some_and(|found| found.what != new.what || found.shard != new.shard) {
+    if earlier.as_ref().is_some_and(|found| found.what != new.what) {
         return foreign();
     }
+    earlier.iter().try_for_each(|found| shard::expect_same(found.shard, new.shard, &dir))?;
     let is_new = earlier.is_none();
     let watch = watch(executor, request, &dir, !is_new)?;
     let found = earlier.unwrap_or(new);

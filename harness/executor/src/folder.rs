@@ -9,6 +9,8 @@ use crate::error::{Error, Result, unusable, usage};
 
 /// The size of the largest file with the state of a campaign.
 const STATE_BYTES_MAX: u64 = 256 << 20;
+/// What an empty file system may have.
+pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 
 /// Refuses a folder with a symbolic link or a special file among its own entries. Ordeal puts none there.
 pub(crate) fn expect_plain(dir: &Path) -> Result<()> {
@@ -25,10 +27,11 @@ pub(crate) fn expect_plain(dir: &Path) -> Result<()> {
 
 /// Whether a folder is missing, or has nothing but entries of these names. An empty one may be a mount point.
 pub(crate) fn has_only(dir: &Path, names: &[&str]) -> bool {
-    let is_listed =
-        |name: &std::ffi::OsStr| name == "lost+found" || names.iter().any(|listed| name == *listed);
+    // A kill may have interrupted `beneath::replace`.
+    let is_unfinished = |name: &str| name.starts_with('.') && name.ends_with(".new");
+    let is_listed = |name: &str| name == LOST_AND_FOUND || names.contains(&name) || is_unfinished(name);
     match std::fs::read_dir(dir) {
-        Ok(entries) => entries.flatten().all(|entry| is_listed(&entry.file_name())),
+        Ok(entries) => entries.flatten().all(|entry| entry.file_name().to_str().is_some_and(is_listed)),
         Err(_) => !dir.exists(),
     }
 }

@@ -20,6 +20,7 @@ mod folder;
 mod index;
 mod journal;
 mod judge;
+mod limits;
 pub mod merge;
 mod outcome;
 pub mod quote;

@@ -16,8 +16,8 @@ use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
 use crate::quote::argument;
 use crate::search::found::{Found, portable};
-use crate::tested::{Compare, Tested};
-use crate::{crash_test, folder};
+use crate::tested::{self, Compare, Tested};
+use crate::{crash_test, folder, journal};
 
 /// A campaign without `--shard`.
 const WHOLE: Shard = Shard { part: 1, parts: 1 };
@@ -42,7 +42,9 @@ struct Part {
 }
 
 pub fn merge(dirs: &[PathBuf], events: &Events) -> Result<Conclusion> {
-    let read: Vec<Part> = dirs.iter().map(|dir| read(dir)).collect::<Result<_>>()?;
+    let has_any = !dirs.iter().all(|dir| is_unused(dir));
+    let used = dirs.iter().filter(|dir| !(has_any && is_unused(dir)));
+    let read: Vec<Part> = used.map(|dir| read(dir)).collect::<Result<_>>()?;
     for (at, part) in read.iter().enumerate() {
         read[..at].iter().try_for_each(|earlier| expect_same(earlier, part))?;
     }
@@ -63,6 +65,12 @@ pub fn merge(dirs: &[PathBuf], events: &Events) -> Result<Conclusion> {
     let whole = combine(parts)?;
     let exit = if whole.exit == Exit::Valid && !gaps.is_empty() { Exit::Undecided } else { whole.exit };
     Ok(Conclusion { exit, ..whole }.noting(&(gaps + &tested.doubts())))
+}
+
+/// Whether no part has saved anything in this folder. One that was evicted so early counts as missing.
+fn is_unused(dir: &Path) -> bool {
+    dir.is_dir()
+        && (dir.ends_with(folder::LOST_AND_FOUND) || folder::has_only(dir, &[journal::FILE, tested::FILE]))
 }
 
 /// Refuses two parts that do not belong together.

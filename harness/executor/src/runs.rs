@@ -1,5 +1,6 @@
 //! Carries out the runs of all campaigns, each as its own process.
 
+mod memory_cap;
 mod pace;
 mod usage;
 
@@ -16,15 +17,18 @@ use nix::unistd::Pid;
 use ordeal_campaign::Governor;
 use ordeal_core::Plan;
 use ordeal_judge::SkipFinalReads;
+use ordeal_os::program::exit_code;
 use ordeal_planner::RunRequest;
 use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use self::memory_cap::MemoryCap;
 use self::pace::Pace;
 use self::usage::Meter;
 use crate::error::{Context, Result};
 use crate::event::{Event, Events};
+use crate::limits::{cores, job_memory};
 use crate::outcome::{RunOutcome, beside, discard, log};
 use crate::signals;
 
@@ -133,7 +137,7 @@ pub(crate) trait Campaign {
         true
     }
 
-    /// The fewest parallel runs, unless the user has chosen a number.
+    /// The fewest parallel runs, unless the user has chosen a number, or the job lacks the memory.
     fn parallel_min(&self) -> usize {
         1
     }
@@ -213,13 +217,19 @@ impl Executor {
         })?;
         let mut governor = Governor::new(cores());
         let mut meter = jobs.is_none().then(Meter::start);
+        let mut cap = job_memory(0).map(|memory| MemoryCap::new(memory.left_bytes()));
         let mut pace = Pace::default();
         loop {
-            let interrupted = *interrupt.borrow();
+            let interrupted = *interrupt.borrow() || signals::is_terminated();
+            if interrupted {
+                stop(running);
+            }
             if let Some(usage) = meter.as_mut().and_then(|meter| meter.read(running.len())) {
                 governor.observe(usage);
+                cap.iter_mut().for_each(|cap| cap.observe(usage));
             }
-            let limit = jobs.map_or(governor.limit().max(campaign.parallel_min()), usize::from);
+            let fitting = cap.as_ref().map_or(usize::MAX, |cap| cap.runs);
+            let limit = jobs.map_or(governor.limit().max(campaign.parallel_min()).min(fitting), usize::from);
             for run in running
                 .iter()
                 .filter(|run| run.is_wanted() && !interrupted && !campaign.is_wanted(&run.job.id))
@@ -248,10 +258,7 @@ impl Executor {
             let mut asked_to_stop = interrupt.clone();
             let out = tokio::select! {
                 Some(ended) = processes.join_next() => ended.context("a task panicked")??,
-                Ok(_) = asked_to_stop.wait_for(|stop| *stop), if !interrupted => {
-                    stop(running);
-                    continue;
-                }
+                Ok(_) = asked_to_stop.wait_for(|stop| *stop), if !interrupted => continue,
                 () = tokio::time::sleep(if is_busy { Duration::ZERO } else { TICK }) => continue,
             };
             let Some(run) = running.extract_if(.., |run| run.job.out == out).next() else { continue };
@@ -272,7 +279,8 @@ impl Executor {
             if jobs.is_none() && is_overloaded {
                 governor.stalled();
             }
-            if run.is_wanted() {
+            // What an eviction does to the nodes is no evidence against them.
+            if run.is_wanted() && !signals::is_terminated() {
                 campaign.ended(
                     run.job.id,
                     Ended { out: &out, outcome, took: run.began.elapsed(), interrupted },
@@ -291,11 +299,6 @@ fn stop<Id>(running: &[ActiveRun<Id>]) {
             run.order.send_replace(Order::Stop);
         }
     }
-}
-
-/// The number of cores that this process may use.
-pub(crate) fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// Runs `ordeal run` or a helper to its end, and returns its directory.
@@ -350,7 +353,9 @@ async fn run(
         }
         tokio::select! {
             ended = child.wait() => {
-                ended?;
+                if signals::may_be_eviction(exit_code(ended?)) && order == Order::GoOn {
+                    let _ = tokio::time::timeout(signals::EVICTION_TIME, ordered.changed()).await;
+                }
                 return Ok(out);
             }
             Ok(()) = ordered.changed() => {}

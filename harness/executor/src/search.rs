@@ -42,12 +42,13 @@ use crate::crash_test::{CrashTestRequest, Subject, crash_test};
 use crate::error::{Error, Result};
 use crate::event::Event;
 use crate::exit::{Conclusion, Exit};
-use crate::index;
 use crate::journal::Journal;
+use crate::limits::cores;
 use crate::outcome::{RunOutcome, beside, discard, log, why_not_run};
 use crate::quote::argument;
-use crate::runs::{Campaign, Ended, Executor, Job, NO_NEW_RUNS, RunCommand, cores};
+use crate::runs::{Campaign, Ended, Executor, Job, NO_NEW_RUNS, RunCommand};
 use crate::tested::Watch;
+use crate::{index, shard};
 
 /// The search ends after this many consecutive runs that cannot be carried out.
 const FAILURES_MAX: u32 = 5;
@@ -67,6 +68,7 @@ pub struct Searched {
 
 pub fn search(executor: &Executor, request: &SearchRequest) -> Result<Searched> {
     let mut search = Search::open(executor, request)?;
+    shard::announce(request.shard, &executor.events);
     let ended = search.carry_out();
     search.found.is_finished = matches!(ended, Ok(false));
     let Explored { used_up_ms, left_out, .. } = &mut search.found.explored;
@@ -168,7 +170,8 @@ impl<'a> Search<'a> {
         left_out.iter().for_each(|what| executor.events.send(Event::LeftOut(what)));
         self.save()?;
         if self.test_crashes()? || executor.carry_out(self)? {
-            return Ok(true);
+            // What discarded runs have written must not look like another build later.
+            return self.watch.check().map(|()| true);
         }
         let Search { dir, plans, budget, watch, found, has_run, .. } = self;
         let mut follow_up = FollowUp { executor, dir, plans, budget, watch, found, has_run };

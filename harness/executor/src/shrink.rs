@@ -25,9 +25,10 @@ use crate::confirm::{Confirmed, confirm};
 use crate::error::{Context, Error, Result, usage};
 use crate::event::{Event, Events};
 use crate::index;
+use crate::limits::cores;
 use crate::outcome::{discard, log, why_not_run};
 use crate::quote::argument;
-use crate::runs::{Campaign, Ended, Executor, Job, RunCommand, cores};
+use crate::runs::{Campaign, Ended, Executor, Job, RunCommand};
 use crate::source::Source;
 use crate::tested::{Compare, Subject};
 

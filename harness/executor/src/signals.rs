@@ -1,6 +1,8 @@
 //! The runtime of a request, and the signals that ask it to stop: INT (Ctrl-C), TERM, HUP, unless they are ignored.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use ordeal_os::mutex::lock;
@@ -9,6 +11,21 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
 use crate::error::{Context, Result};
+
+/// Slurm and systemd end a job with a signal to each of its processes, in any order. This is how long that may take.
+pub(crate) const EVICTION_TIME: Duration = Duration::from_secs(2);
+
+static IS_TERMINATED: AtomicBool = AtomicBool::new(false);
+
+/// Whether [`interrupted`] has seen SIGTERM. Unlike the signals of a terminal, that may have reached the nodes too.
+pub(crate) fn is_terminated() -> bool {
+    IS_TERMINATED.load(Ordering::Relaxed)
+}
+
+/// Whether an exit code, as a shell reports it, is that of a signal with which jobs are ended.
+pub(crate) fn may_be_eviction(code: i32) -> bool {
+    [Signal::SIGTERM, Signal::SIGKILL].iter().any(|signal| code == 128 + *signal as i32)
+}
 
 /// A runtime that uses only the thread that blocks on it.
 pub fn runtime() -> Result<tokio::runtime::Runtime> {
@@ -28,6 +45,7 @@ pub fn interrupted(on_signal: impl Fn(bool) + Send + 'static) -> Result<watch::R
         let (interrupt, on_signal) = (interrupt.clone(), Arc::clone(&on_signal));
         tokio::spawn(async move {
             while arrivals.recv().await.is_some() {
+                IS_TERMINATED.fetch_or(heeded == Signal::SIGTERM, Ordering::Relaxed);
                 lock(&on_signal)(interrupt.send_replace(true));
             }
         });

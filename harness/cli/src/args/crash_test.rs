@@ -54,8 +54,9 @@ pub(crate) struct CrashTestArgs {
     /// The seed of the target's recorded run
     #[arg(long, default_value = "1")]
     pub(crate) seed: u64,
-    /// Run one part of a crash test split over several machines, e.g. 3/20; `ordeal merge` combines the results
-    #[arg(long, value_name = "PART/PARTS", value_parser = shard::parse)]
+    /// Run one part of a crash test split over several machines, e.g. 3/20. `auto` takes it from the variables of
+    /// Slurm, Kubernetes or a parallel CI job. `ordeal merge` combines the results
+    #[arg(long, value_name = "PART/PARTS", value_parser = shard::argument)]
     pub(crate) shard: Option<Shard>,
     /// Number of states to try in parallel [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]

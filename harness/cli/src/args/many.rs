@@ -58,8 +58,9 @@ pub(crate) struct AuditArgs {
     /// Let time run this many times as fast, as for `ordeal run`; bugs that are about time keep the normal speed
     #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
     pub(crate) speed: Option<u32>,
-    /// Run one part of an audit split over several machines, e.g. 3/20; `ordeal merge` combines the tables
-    #[arg(long, value_name = "PART/PARTS", value_parser = shard::parse)]
+    /// Run one part of an audit split over several machines, e.g. 3/20. `auto` takes it from the variables of
+    /// Slurm, Kubernetes or a parallel CI job. `ordeal merge` combines the tables
+    #[arg(long, value_name = "PART/PARTS", value_parser = shard::argument)]
     pub(crate) shard: Option<Shard>,
     /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]
@@ -156,8 +157,9 @@ pub(crate) struct SearchArgs {
     /// `--rate` is given, the rate is divided by it
     #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
     pub(crate) speed: Option<u32>,
-    /// Run one part of a search split over several machines, e.g. 3/20; `ordeal merge` combines the results
-    #[arg(long, value_name = "PART/PARTS", value_parser = shard::parse)]
+    /// Run one part of a search split over several machines, e.g. 3/20. `auto` takes it from the variables of
+    /// Slurm, Kubernetes or a parallel CI job. `ordeal merge` combines the results
+    #[arg(long, value_name = "PART/PARTS", value_parser = shard::argument)]
     pub(crate) shard: Option<Shard>,
     /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]

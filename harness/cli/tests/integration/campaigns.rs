@@ -3,6 +3,7 @@
 
 mod crash_commands;
 mod evidence;
+mod jobs;
 mod library;
 mod tested;
 

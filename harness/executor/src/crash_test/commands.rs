@@ -182,7 +182,10 @@ fn in_sandbox<T>(work: impl Future<Output = Result<T>>) -> Result<Option<T>> {
     match sandbox::enter()? {
         Entered::Inside => signals::runtime()?.block_on(work).map(Some),
         Entered::Outside(Ok(_)) => Ok(None),
-        Entered::Outside(Err(signal)) => Err(Error::Aborted(format!("the harness was killed by {signal}"))),
+        Entered::Outside(Err(signal)) => {
+            std::thread::sleep(signals::EVICTION_TIME);
+            Err(Error::Aborted(format!("the harness was killed by {signal}")))
+        }
     }
 }
 
@@ -238,5 +241,10 @@ async fn run(
     let (code, ()) = tokio::join!(ended, log.read(Some(reader)));
     // Only the data directory passes from one command to the next.
     discard(&home.join("tmp"));
-    Ok(Ran { code: code?, log: log.text() })
+    let code = code?;
+    if code.is_some_and(signals::may_be_eviction) {
+        // If it is one, this process ends too, and accuses nobody.
+        tokio::time::sleep(signals::EVICTION_TIME).await;
+    }
+    Ok(Ran { code, log: log.text() })
 }

@@ -25,8 +25,9 @@ use super::sentence::{obstacle, sentence};
 use super::system::{CatchUp, TrialResult};
 use crate::error::{Context, Result};
 use crate::event::{Event, Events};
+use crate::limits::cores;
 use crate::outcome::discard;
-use crate::runs::{Campaign, Ended, Job, cores};
+use crate::runs::{Campaign, Ended, Job};
 use crate::{folder, journal};
 
 const HANG: &str = "hang";

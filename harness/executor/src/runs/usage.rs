@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use ordeal_campaign::Usage;
 
+use crate::limits::available_bytes;
+
 /// The time over which usage is averaged.
 const WINDOW: Duration = Duration::from_secs(4);
 /// The unit of times in `/proc`, on every architecture that Ordeal runs on.
@@ -34,7 +36,7 @@ impl Meter {
         let mut usage = Usage::default();
         usage.runs = runs;
         usage.used_bytes = used_bytes;
-        usage.available_bytes = available_bytes()?;
+        usage.available_bytes = available_bytes(used_bytes)?;
         usage.idle_cores = cores(self.idle_ticks, before.idle_ticks);
         usage.used_cores = cores(used_ticks, before.used_ticks);
         // The time of a killed node's processes may be added to no parent.
@@ -70,22 +72,9 @@ fn descendants() -> (u64, u64) {
     sum
 }
 
-/// The number after this many words in the line of a file that begins with this word.
-fn number(file: &str, first: &str, place: usize) -> Option<u64> {
-    let text = fs::read_to_string(file).ok()?;
-    text.lines().find(|line| line.starts_with(first))?.split_whitespace().nth(place)?.parse().ok()
-}
-
 fn idle_ticks() -> u64 {
-    number("/proc/stat", "cpu ", 4).unwrap_or(0)
-}
-
-/// The memory that the machine and this container have left.
-fn available_bytes() -> Option<u64> {
-    let of_machine = number("/proc/meminfo", "MemAvailable:", 1)? * 1_024;
-    let in_use = number("/sys/fs/cgroup/memory.stat", "anon ", 1).unwrap_or(0);
-    let limit = number("/sys/fs/cgroup/memory.max", "", 0);
-    Some(limit.map_or(of_machine, |limit| of_machine.min(limit.saturating_sub(in_use))))
+    let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
+    stat.split_whitespace().nth(4).and_then(|ticks| ticks.parse().ok()).unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -94,6 +83,6 @@ mod tests {
 
     #[test]
     fn this_process_and_this_machine_are_measured() {
-        assert!(descendants().1 > 1 << 20 && available_bytes() > Some(0) && idle_ticks() > 0);
+        assert!(descendants().1 > 1 << 20 && available_bytes(0) > Some(0) && idle_ticks() > 0);
     }
 }

@@ -7,9 +7,9 @@ use super::found::{self, Attempts, Explored, Found, portable};
 use super::plans::Plans;
 use super::request::SearchRequest;
 use crate::error::{Result, usage};
-use crate::folder;
 use crate::journal::{self, Journal};
 use crate::tested::{self, Watch};
+use crate::{folder, shard};
 
 /// What a search begins or continues with.
 pub(super) struct Opened {
@@ -32,12 +32,10 @@ pub(super) fn open(dir: &Path, request: &SearchRequest, plans: &mut Plans, progr
     let earlier = Found::read(dir)?;
     if let Some(found) = &earlier {
         let is_moved = portable(&found.what) == portable(&what) && dir.join(tested::FILE).exists();
-        if !(found.what == what || is_moved)
-            || found.shard != request.shard
-            || found.explored.schedule.is_empty()
-        {
+        if !(found.what == what || is_moved) || found.explored.schedule.is_empty() {
             return foreign();
         }
+        shard::expect_same(found.shard, request.shard, dir)?;
     }
     // Runs that could not be carried out have tested nothing.
     let earlier = earlier.filter(|found| !runs.is_empty() || found.violations.runs > 0);

@@ -150,7 +150,7 @@ fn set_aside(dir: &RunDir) -> Result<()> {
 fn move_contents(from: &Path, to: &Path) -> Result<()> {
     let moved = || -> std::io::Result<()> {
         for entry in fs::read_dir(from)?.collect::<Result<Vec<_>, _>>()? {
-            if entry.file_name() != FOLDER && entry.file_name() != "lost+found" {
+            if entry.file_name() != FOLDER && entry.file_name() != crate::folder::LOST_AND_FOUND {
                 fs::rename(entry.path(), to.join(entry.file_name()))?;
             }
         }

@@ -26,7 +26,7 @@ pub(super) fn search(more: &str, load: &str) -> String {
     format!("search --target ./mine --faults none --jobs 1 --no-shrink {more} -- --load '{load}'")
 }
 
-fn start(dir: &Folder, line: &str) -> Child {
+pub(super) fn start(dir: &Folder, line: &str) -> Child {
     dir.command(line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
