@@ -11,6 +11,8 @@
 //! Source: vdso(7), ptrace(2); patching the vDSO of single processes is how chaos-mesh's `TimeChaos` works;
 //! step and strobe are Jepsen's `bump-time` and `strobe-time`.
 
+#![cfg_attr(not(target_arch = "x86_64"), allow(dead_code, reason = "some items only serve faster runs"))]
+
 mod args;
 mod check;
 mod deadline;
@@ -21,9 +23,9 @@ mod page;
 mod reading;
 mod skew;
 mod speed;
-#[cfg(target_arch = "x86_64")]
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 mod tracee;
-#[cfg(not(target_arch = "x86_64"))]
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
 #[path = "clock/tracee_elsewhere.rs"]
 mod tracee;
 mod waits;

@@ -69,7 +69,6 @@ pub(super) enum Change {
 
 /// The result of a [`Change`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(not(target_arch = "x86_64"), allow(dead_code, reason = "calls are only changed on x86_64"))]
 pub(super) enum Changed {
     /// The kernel has the new deadline.
     Armed,
@@ -151,7 +150,6 @@ impl Times {
 }
 
 /// A time as `struct timespec`.
-#[cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "calls are only changed on x86_64"))]
 pub(super) fn timespec(ns: i64) -> Vec<u8> {
     [ns / NS, ns % NS].map(i64::to_ne_bytes).concat()
 }

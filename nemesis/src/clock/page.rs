@@ -17,8 +17,8 @@ use nix::sys::mman::{MapFlags, ProtFlags, mmap, munmap};
 use super::reading::{ClockId, now_ns};
 use ordeal_os::mutex::lock;
 
-/// The size of a memory page and of the control page.
-pub(super) const PAGE_BYTES: usize = 4096;
+/// The size of the file. The kernel's pages may be larger.
+const PAGE_BYTES: usize = 4096;
 const WORDS: usize = 8;
 /// The clocks that have deadlines, by the skew that applies to them.
 pub(super) const WALL_CLOCKS: [i32; 2] = [libc::CLOCK_REALTIME, libc::CLOCK_TAI];

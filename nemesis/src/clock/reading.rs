@@ -22,7 +22,6 @@ pub(super) struct Off {
 
 impl Off {
     /// From a reading between two readings of the true time.
-    #[cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "clocks are only read on x86_64"))]
     pub(super) fn between(before_ns: i64, shown_ns: i64, after_ns: i64) -> Self {
         let at_ns = before_ns + (after_ns - before_ns) / 2;
         Off { at_ns, offset_ns: shown_ns - at_ns, error_ns: (after_ns - before_ns) / 2 + 1 }

@@ -1,8 +1,8 @@
 //! Faster time for a process and all its descendants.
 //!
 //! Mechanism: the patch of the clock faults, applied to every process when it starts, makes the clocks run faster. A
-//! seccomp filter stops each system call that has a timeout, and a tracer (tracee/tracer.rs) lets the process shorten it.
-//! A process can have only one tracer, so the clock faults ask this one to do their work.
+//! seccomp filter stops each system call that has a timeout, and a tracer (tracee/x86_64/tracer.rs) lets the process
+//! shorten it. A process can have only one tracer, so the clock faults ask this one to do their work.
 //!
 //! The factor never changes while processes run: a wait that has begun would then end too early.
 //! Not faster: system calls that read a clock without the vDSO, file times, and timers inside the kernel.

@@ -9,17 +9,27 @@
 //! the next skew then needs no stop.
 //!
 //! In a faster run, every process has the patch from its start, with an empty control page, and is traced already. The
-//! tracer (tracee/tracer.rs) then maps the node's control page, and reads the clocks.
+//! tracer (tracee/x86_64/tracer.rs) then maps the node's control page, and reads the clocks.
+//!
+//! Instructions and registers are only known to tracee/x86_64.rs and tracee/aarch64.rs, which export the same names.
 
+#[cfg(target_arch = "aarch64")]
+mod aarch64;
+// It only computes, so it is tested on x86-64 too.
+#[cfg(all(test, target_arch = "x86_64"))]
+#[path = "tracee/aarch64/hook.rs"]
+mod aarch64_hook;
 mod maps;
 mod requests;
 mod retime;
 mod session;
+mod stops;
 mod stub;
 mod sys;
-mod tracer;
 mod trouble;
 mod vdso;
+#[cfg(target_arch = "x86_64")]
+mod x86_64;
 
 use std::fs::File;
 use std::os::unix::ffi::OsStrExt;
@@ -31,19 +41,21 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::libc;
 
-use self::maps::{Maps, PAGE, PAGES, REACH};
+#[cfg(target_arch = "aarch64")]
+use self::aarch64 as arch;
+pub(super) use self::arch::{FIRST_CALLS, gate_page, start_tracer};
+use self::arch::{PAGE, REACH};
+use self::maps::{Maps, PAGES};
 pub(crate) use self::requests::stopped_by_signal;
 use self::requests::{Request, ask, is_traced};
 use self::session::{Session, sleeping_first};
-pub(super) use self::tracer::start as start_tracer;
 pub(super) use self::trouble::Trouble;
 use self::vdso::Plan;
+#[cfg(target_arch = "x86_64")]
+use self::x86_64 as arch;
 use super::deadline::{Call, Change, Changed};
 use super::page::{Setting, Skew};
 use super::reading::{Off, Reading};
-
-/// Every program makes this call before it reads a clock, to set up its thread-local storage.
-pub(super) const FIRST_CALL: i64 = libc::SYS_arch_prctl;
 
 /// The cost of patching a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,11 +84,6 @@ pub(super) fn tracing<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, Str
     })
 }
 
-/// The page from which the processes of a faster run make their calls with a timeout.
-pub(super) fn gate() -> Option<u32> {
-    is_traced().then_some(tracer::GATE as u32)
-}
-
 /// The plan for the vDSO of this process. Most other processes on this machine have the same one.
 fn own_plan() -> Result<&'static Plan, &'static String> {
     static PLAN: OnceLock<Result<Plan, String>> = OnceLock::new();
@@ -99,14 +106,16 @@ fn find_pages(pid: i32) -> Result<(u64, u64, bool), Trouble> {
     let vdso = vdso_of(pid)?;
     let memory = File::open(format!("/proc/{pid}/mem")).map_err(Trouble::from)?;
     // In a process with another vDSO, this address has other code; `patch` compares the whole vDSO.
-    let at = vdso + own_plan().map_or(0, Plan::clock_gettime);
-    let mut first = [0; 5];
+    let at = vdso + own_plan().map_or(0, Plan::first_jump);
+    let mut first = [0; arch::JUMP_BYTES];
     memory.read_exact_at(&mut first, at)?;
-    let page = vdso::jump_target(at, first).ok_or(Trouble::Unpatched)? & !(PAGE - 1);
-    // The sequence number of the control page directly follows the mark.
-    let mut bytes = [0; stub::MARK.len() + 8];
-    let read = memory.read_exact_at(&mut bytes, page + stub::MARK_AT as u64);
-    let sequence = bytes.strip_prefix(stub::MARK).filter(|_| read.is_ok()).ok_or(Trouble::Unpatched)?;
+    let page = arch::jump_target(at, first).ok_or(Trouble::Unpatched)? & !(PAGE - 1);
+    let mut mark = [0; stub::MARK.len()];
+    let mut sequence = [0; 8];
+    let read = memory.read_exact_at(&mut mark, page + stub::MARK_AT as u64);
+    if read.is_err() || mark != *stub::MARK || memory.read_exact_at(&mut sequence, page + PAGE).is_err() {
+        return Err(Trouble::Unpatched);
+    }
     Ok((vdso, page, sequence != [0; 8]))
 }
 
@@ -181,6 +190,7 @@ fn place_code(session: &mut Session, pid: i32, speed: Setting) -> Result<Placed,
     let plan = own_plan().ok().filter(|plan| plan.fits(&image)).ok_or_else(|| {
         Trouble::Failed("cannot patch its vDSO; 32-bit programs are not supported".to_owned())
     })?;
+    arch::lead_to_vdso(session, pid, vdso + plan.clock_gettime())?;
     let no_room = || Trouble::Failed("there is no room near its vDSO".to_owned());
     let private = (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE) as u64;
     let executable = (libc::PROT_READ | libc::PROT_EXEC) as u64;
@@ -219,14 +229,15 @@ impl Placed {
 fn map_control(session: &mut Session, page: u64, file: &Path) -> Result<(), Trouble> {
     session.write(page + 2 * PAGE, &[file.as_os_str().as_bytes(), b"\0"].concat())?;
     let stack = page + PAGES * PAGE;
-    let after = session.execute(session.worker()?, page + stub::set_up() as u64, stack, 0, page)?;
-    let action = match after.rbx {
+    let [failed_step, result] =
+        session.execute(session.worker()?, page + stub::set_up() as u64, stack, [0, page])?;
+    let action = match failed_step {
         0 => return Ok(()),
         1 => "open",
         2 => "map",
         _ => "unprotect the scratch page next to",
     };
-    let error = Errno::from_raw((after.rax as i64).wrapping_neg() as i32);
+    let error = Errno::from_raw((result as i64).wrapping_neg() as i32);
     Err(Trouble::Failed(format!("it cannot {action} {}: {error}", file.display())))
 }
 
@@ -274,7 +285,7 @@ fn read_in(mut session: Session, pid: i32, speed: Setting) -> Result<Reading, Tr
     session.write(buffer, &times)?;
     let function = vdso + own_plan().map_or(0, Plan::clock_gettime);
     let before_ns = super::reading::now_ns(nix::time::ClockId::CLOCK_REALTIME);
-    session.execute(worker, page + stub::reader() as u64, stack, function, buffer)?;
+    session.execute(worker, page + stub::reader() as u64, stack, [function, buffer])?;
     let after_ns = super::reading::now_ns(nix::time::ClockId::CLOCK_REALTIME);
     session.read(buffer, &mut times)?;
     drop(session);

@@ -12,9 +12,9 @@ pub(super) use self::trouble::Trouble;
 use super::deadline::{Call, Change, Changed};
 use super::reading::Reading;
 
-const WHY: &str = "clock faults need an x86_64 machine: run there, or without clock faults";
+const WHY: &str = "clock faults need an x86-64 or aarch64 machine: run there, or without clock faults";
 
-pub(super) const FIRST_CALL: i64 = nix::libc::SYS_set_tid_address;
+pub(super) const FIRST_CALLS: [(i64, Option<i32>); 0] = [];
 
 /// The cost of patching a process.
 pub(super) struct Patched {
@@ -29,7 +29,7 @@ pub(super) fn tracing<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, Str
     Ok(work())
 }
 
-pub(super) fn gate() -> Option<u32> {
+pub(super) fn gate_page() -> Option<u32> {
     None
 }
 
@@ -50,7 +50,7 @@ pub(super) fn read(_: i32) -> Result<Reading, Trouble> {
 }
 
 pub(super) fn start_tracer(_: u32, _: &dyn Fn(&str)) -> Result<Option<Result<i32, Signal>>, String> {
-    Err("that needs an x86_64 machine".to_owned())
+    Err("that needs an x86-64 machine".to_owned())
 }
 
 pub(crate) fn stopped_by_signal(_: Vec<i32>) -> Option<Vec<i32>> {

@@ -1,19 +1,13 @@
 //! Finds the vDSO of a process, and room for our pages near it.
 
 use super::Trouble;
-use crate::clock::page::PAGE_BYTES;
+use super::arch::{PAGE, REACH};
 
-pub(super) const PAGE: u64 = PAGE_BYTES as u64;
 /// Our pages: code, control, scratch.
 pub(super) const PAGES: u64 = 3;
-/// A jump reaches 2 GiB.
-pub(super) const REACH: u64 = 1 << 30;
 
 /// The stack hardly ever grows to the far end of a gap of this size; the kernel leaves it twice as much.
 const STACK_ROOM: u64 = 64 << 20;
-
-/// The end of the addresses that a process can map.
-const TOP: u64 = (1 << 47) - PAGE;
 
 /// The memory map of a process.
 pub(super) struct Maps {
@@ -49,10 +43,12 @@ impl Maps {
     pub(super) fn hole(&self) -> Option<u64> {
         const SPARE: u64 = 4 * PAGE;
         let bytes = PAGES * PAGE + 2 * SPARE;
+        // The stack is near the end of the address space, whose size depends on the kernel.
+        let top = self.stack.unwrap_or(0).max(self.vdso.0).next_power_of_two() - PAGE;
         let gaps = || {
-            let between = self.ranges.windows(2).map(|pair| (pair[0].1, pair[1].0.min(TOP)));
+            let between = self.ranges.windows(2).map(|pair| (pair[0].1, pair[1].0.min(top)));
             // On some kernels, the vDSO is the highest mapping, just above the stack.
-            let last = self.ranges.last().map(|&(_, end)| (end, TOP));
+            let last = self.ranges.last().map(|&(_, end)| (end, top));
             between.chain(last).filter(|&(from, to)| to.saturating_sub(from) >= bytes)
         };
         let is_stack = |to: u64| Some(to) == self.stack;
@@ -64,7 +60,8 @@ impl Maps {
             gaps().find(|&(from, to)| from >= self.vdso.1 && is_free(from, to)).map(|(from, _)| from + SPARE)
         };
         let near = |address: &u64| address.abs_diff(self.vdso.0) < REACH;
-        below.filter(near).or_else(|| above().filter(near))
+        // The kernel's pages may be smaller than ours.
+        below.filter(near).or_else(|| above().filter(near)).map(|address| address & !(PAGE - 1))
     }
 }
 
@@ -74,7 +71,7 @@ mod tests {
 
     #[test]
     fn there_is_room_above_the_vdso_if_all_below_it_is_reserved() {
-        let (vdso, end) = (0x7f00_0000_0000, 0x7f00_0000_2000);
+        let (vdso, end) = (0x7f00_0000_0000, 0x7f00_0001_0000);
         let hole = |stack: u64| {
             let ranges =
                 vec![(0x40_0000, 0x50_0000), (vdso - 2 * REACH, vdso), (vdso, end), (stack, stack + PAGE)];
@@ -88,7 +85,7 @@ mod tests {
 
     #[test]
     fn there_is_room_above_a_vdso_that_directly_follows_the_stack() {
-        let (stack, vdso, end) = (0x7ffd_0000_0000, 0x7ffd_0002_1000, 0x7ffd_0002_3000);
+        let (stack, vdso, end) = (0x7ffd_0000_0000, 0x7ffd_0002_1000, 0x7ffd_0003_0000);
         let ranges = vec![(0x40_0000, 0x50_0000), (stack, vdso), (vdso, end)];
         assert_eq!(Maps { ranges, stack: Some(stack), vdso: (vdso, end) }.hole(), Some(end + 4 * PAGE));
     }

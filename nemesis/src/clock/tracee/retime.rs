@@ -6,8 +6,9 @@
 
 use nix::libc;
 
+use super::arch;
 use super::session::Session;
-use super::sys::{self, RESTART, RESTART_ALWAYS, RESTART_UNLESS_HANDLED, RESUME, SYSCALL_BYTES};
+use super::sys::{self, RESTART, RESTART_ALWAYS, RESUME};
 use super::trouble::Trouble;
 use crate::clock::deadline::{Call, Change, Changed, Times, timespec};
 use crate::clock::reading::{ClockId, now_ns};
@@ -46,12 +47,9 @@ impl Thread {
         clock: ClockId,
         deadline_ns: i64,
     ) -> Result<Changed, Trouble> {
-        let mut registers = sys::registers(self.tid)?;
+        let mut registers = self.session.take_over(self.tid)?;
         // A signal may have ended the call, and the thread may have made another.
-        if sys::call_of(&registers) != *call
-            || registers.rax as i64 != RESTART
-            || call.times(self.tid)? != Some(given)
-        {
+        if !arch::was_suspended_in(&registers, call) || call.times(self.tid)? != Some(given) {
             return Ok(Changed::Over);
         }
         let left_ns = (deadline_ns - now_ns(clock)).max(0);
@@ -69,29 +67,15 @@ impl Thread {
             0 if call.sets_timer() => (0, Changed::Armed),
             _ => (attempted, Changed::Over),
         };
-        registers.rax = result as u64;
+        arch::set_result(&mut registers, result);
         sys::set_registers(self.tid, &registers)?;
         Ok(changed)
     }
 
     /// The kernel itself begins those calls again that it cannot resume.
-    fn restart(&self, call: &Call) -> Result<(), Trouble> {
-        let mut registers = sys::registers(self.tid)?;
-        let Call { number, args, returns_to } = sys::call_of(&registers);
-        if args != call.args || ![call.number, libc::SYS_restart_syscall, -1].contains(&number) {
-            return Ok(());
-        }
-        match registers.rax as i64 {
-            RESUME if returns_to == call.returns_to => {
-                registers.orig_rax = call.number as u64;
-                registers.rax = RESTART_UNLESS_HANDLED as u64;
-            }
-            // It is about to resume.
-            libc::SYS_restart_syscall if returns_to + SYSCALL_BYTES == call.returns_to => {
-                registers.rax = call.number as u64;
-            }
-            _ => {}
-        }
+    fn restart(&mut self, call: &Call) -> Result<(), Trouble> {
+        let mut registers = self.session.take_over(self.tid)?;
+        arch::begin_again(&mut registers, call);
         Ok(sys::set_registers(self.tid, &registers)?)
     }
 

@@ -1,9 +1,8 @@
 //! A process whose threads are stopped by ptrace, to read and write its memory, and to run some code of ours in it.
 //!
 //! The process doesn't notice: the registers and the signal mask of the thread that ran our code are restored; signals
-//! are blocked while it runs; an interrupted system call is restarted, because its number and its result (`-ERESTART…`)
-//! are among the registers. When the session ends, all threads continue. The kernel stops those again that a signal had
-//! stopped before.
+//! are blocked while it runs; an interrupted system call goes on. When the session ends, all threads continue. The
+//! kernel stops those again that a signal had stopped before.
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
@@ -13,23 +12,20 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::libc;
 
-use super::Trouble;
+use super::stops::{resume, until_trap, without_signals};
 use super::sys::{self, Registers, Request, Stop, trace};
+use super::{Trouble, arch};
 use crate::clock::filter::INJECTED;
 use crate::processes::Stat;
 
 /// The longest wait for a thread to stop. It can take long if the thread waits for a disk, or for a child between
 /// `vfork` and `exec`.
 pub(super) const STOP_TIMEOUT: Duration = Duration::from_secs(1);
-/// The longest that our code may take. It never blocks, so it only waits for a processor.
-const RUN_TIMEOUT: Duration = Duration::from_secs(60);
-/// Signals for processor exceptions. If they were blocked, the kernel would reset the process's handlers.
-const SYNCHRONOUS: [i32; 5] = [libc::SIGTRAP, libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
-/// The direction flag in `eflags`, which functions expect to be clear.
-const DIRECTION: u64 = 1 << 10;
 
 pub(super) struct Session {
     threads: Vec<i32>,
+    /// Those whose registers may have changed.
+    taken_over: BTreeSet<i32>,
     memory: File,
     /// If the thread stays traced after the session, the signal with which it continues, or 0.
     for_tracer: Option<i32>,
@@ -81,7 +77,7 @@ impl Session {
 
     fn new(pid: i32) -> Result<Self, Trouble> {
         let memory = OpenOptions::new().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
-        Ok(Session { threads: Vec::new(), memory, for_tracer: None })
+        Ok(Session { threads: Vec::new(), taken_over: BTreeSet::new(), memory, for_tracer: None })
     }
 
     /// Waits until a seized thread has stopped because of the interrupt, and delivers the signals that come first.
@@ -116,9 +112,7 @@ impl Session {
 
     /// The thread that runs our code, preferably one in a system call.
     pub(super) fn worker(&self) -> Result<i32, Trouble> {
-        let in_call =
-            |tid: &&i32| sys::registers(**tid).is_ok_and(|registers| registers.orig_rax as i64 >= 0);
-        let worker = self.threads.iter().find(in_call).or_else(|| self.threads.first());
+        let worker = self.threads.iter().find(|tid| arch::is_in_call(**tid)).or_else(|| self.threads.first());
         worker.copied().ok_or(Trouble::Gone)
     }
 
@@ -143,11 +137,11 @@ impl Session {
         number: i64,
         args: [u64; 6],
     ) -> Result<u64, Trouble> {
-        let mut registers = sys::registers(tid)?;
-        registers.rip = syscall;
-        registers.rax = number as u64;
-        sys::set_arguments(&mut registers, args);
-        let result = self.run(tid, &registers, Request::Step)?.rax as i64;
+        let result = self.run(tid, |own| {
+            sys::set_registers(tid, &arch::for_call(own, syscall, number, args))?;
+            until_trap(tid, Request::Step)?;
+            Ok(arch::result(&sys::registers(tid)?))
+        })?;
         if (-4095..0).contains(&result) {
             return Err(Errno::from_raw(-result as i32).into());
         }
@@ -162,95 +156,67 @@ impl Session {
         number: i64,
         mut args: [u64; 6],
     ) -> Result<i64, Trouble> {
-        let mut registers = Registers { rip: syscall, rax: number as u64, ..sys::registers(tid)? };
         args[5] = u64::from(INJECTED) << 32 | u64::from(args[5] as u32);
-        sys::set_arguments(&mut registers, args);
-        Ok(self.run(tid, &registers, Request::Syscall)?.rax as i64)
+        self.run(tid, |own| {
+            sys::set_registers(tid, &arch::for_call(own, syscall, number, args))?;
+            until_trap(tid, Request::Syscall)?;
+            arch::interrupt_call(tid)
+        })
     }
 
-    /// Makes a thread run code up to its breakpoint, with these two registers and this stack. Returns the registers at
-    /// the breakpoint.
+    /// Makes a thread run code of stub.rs up to its breakpoint, on this stack. Returns its outputs.
     pub(super) fn execute(
         &mut self,
         tid: i32,
         code: u64,
         stack: u64,
-        rbx: u64,
-        r12: u64,
-    ) -> Result<Registers, Trouble> {
-        let mut registers = sys::registers(tid)?;
-        (registers.rip, registers.rsp, registers.rbx, registers.r12) = (code, stack, rbx, r12);
-        registers.eflags &= !DIRECTION;
-        self.run(tid, &registers, Request::Continue)
+        inputs: [u64; 2],
+    ) -> Result<[u64; 2], Trouble> {
+        self.run(tid, |own| {
+            sys::set_registers(tid, &arch::for_code(own, code, stack, inputs))?;
+            until_trap(tid, Request::Continue)?;
+            Ok(arch::outputs(&sys::registers(tid)?))
+        })
     }
 
     /// Single-steps a thread until its instruction pointer is no longer `inside`.
     pub(super) fn step_out(&mut self, tid: i32, inside: impl Fn(u64) -> bool) -> Result<(), Trouble> {
         const STEPS_MAX: usize = 256;
         for _ in 0..STEPS_MAX {
-            if !inside(sys::registers(tid)?.rip) {
+            if !inside(arch::next_instruction(&sys::registers(tid)?)) {
                 return Ok(());
             }
-            let mask = block_signals(tid)?;
-            let stepped = self.until_trap(tid, Request::Step);
-            sys::set_mask(tid, mask)?;
-            stepped?;
+            without_signals(tid, || until_trap(tid, Request::Step))?;
         }
         Err(Trouble::Failed(format!("its thread {tid} did not leave the code that it must not be in")))
     }
 
-    /// Runs a thread with these registers until it traps, then restores its state.
-    fn run(&mut self, tid: i32, from: &Registers, how: Request) -> Result<Registers, Trouble> {
-        let before = sys::registers(tid)?;
-        let mask = block_signals(tid)?;
-        // This keeps the kernel from restarting a system call.
-        let set = sys::set_registers(tid, &Registers { orig_rax: u64::MAX, ..*from }).map_err(Trouble::from);
-        let after = set.and_then(|()| self.until_trap(tid, how)).and_then(|()| Ok(sys::registers(tid)?));
-        let restored = sys::set_registers(tid, &before);
-        sys::set_mask(tid, mask)?;
-        restored?;
-        after
-    }
-
-    fn until_trap(&self, tid: i32, how: Request) -> Result<(), Trouble> {
-        let deadline = Instant::now() + RUN_TIMEOUT;
-        let mut signal = 0;
-        loop {
-            trace(how, tid, signal as usize)?;
-            signal = match sys::wait(tid, deadline)? {
-                Some(Stop::Signal(libc::SIGTRAP)) => return Ok(()),
-                // The call runs with the interrupt pending.
-                Some(Stop::Signal(sys::AT_CALL)) => {
-                    resume(tid, 0);
-                    return self.until_stop(tid);
-                }
-                // It can't be blocked. This thread goes on nevertheless, until the session ends.
-                Some(Stop::Signal(libc::SIGSTOP)) => libc::SIGSTOP,
-                Some(Stop::Signal(signal)) => {
-                    return Err(Trouble::Failed(format!("the injected code was ended by signal {signal}")));
-                }
-                Some(Stop::Event) => 0,
-                None => {
-                    // It must not continue before its own registers are restored.
-                    trace(Request::Interrupt, tid, 0)?;
-                    self.until_stop(tid)?;
-                    return Err(Trouble::Failed(format!(
-                        "the injected code did not finish within {RUN_TIMEOUT:?}"
-                    )));
-                }
-            };
+    /// The registers of a thread, in order to change them.
+    pub(super) fn take_over(&mut self, tid: i32) -> Result<Registers, Trouble> {
+        if self.taken_over.insert(tid) {
+            arch::take_over(tid)?;
         }
+        Ok(sys::registers(tid)?)
     }
 
-    fn until_stop(&self, tid: i32) -> Result<(), Trouble> {
-        let stop = sys::wait(tid, Instant::now() + RUN_TIMEOUT)?;
-        stop.map(drop)
-            .ok_or_else(|| Trouble::Failed(format!("its thread {tid} did not stop within {RUN_TIMEOUT:?}")))
+    /// Gives `work` the registers of a thread, and restores its state afterwards.
+    fn run<T>(
+        &mut self,
+        tid: i32,
+        work: impl FnOnce(&Registers) -> Result<T, Trouble>,
+    ) -> Result<T, Trouble> {
+        let own = self.take_over(tid)?;
+        without_signals(tid, || {
+            let done = arch::keeping_vectors(tid, || work(&own));
+            sys::set_registers(tid, &own)?;
+            done
+        })
     }
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
+        self.taken_over.iter().copied().for_each(arch::hand_back);
         for &tid in &self.threads {
             match self.for_tracer {
                 Some(signal) => resume(tid, signal),
@@ -261,12 +227,6 @@ impl Drop for Session {
     }
 }
 
-/// Lets a thread continue. It stops again before it leaves the kernel, and so shows whether a signal had stopped its process.
-fn resume(tid: i32, signal: i32) {
-    // This fails if the thread has exited, which is fine.
-    _ = trace(Request::Interrupt, tid, 0).and_then(|()| trace(Request::Continue, tid, signal as usize));
-}
-
 /// The live threads of a process, first those that sleep in a system call: they can't be in the middle of code that must
 /// not be interrupted.
 pub(super) fn sleeping_first(pid: i32) -> Result<Vec<i32>, Trouble> {
@@ -274,13 +234,6 @@ pub(super) fn sleeping_first(pid: i32) -> Result<Vec<i32>, Trouble> {
     let (sleeping, others): (Vec<_>, Vec<_>) =
         with_state.filter(|(_, state)| !matches!(state, 'Z' | 'X')).partition(|(_, state)| *state == 'S');
     Ok(sleeping.into_iter().chain(others).map(|(tid, _)| tid).collect())
-}
-
-fn block_signals(tid: i32) -> Result<u64, Trouble> {
-    let mask = sys::mask(tid)?;
-    let open = SYNCHRONOUS.iter().fold(0_u64, |open, signal| open | 1 << (signal - 1));
-    sys::set_mask(tid, !open)?;
-    Ok(mask)
 }
 
 /// Starts to trace a thread and interrupts it; `None` if it has exited.

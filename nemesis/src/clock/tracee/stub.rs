@@ -1,7 +1,7 @@
-//! The code that is copied into the processes. It is position-independent.
+//! The layout of the code that is copied into the processes. It is position-independent; each architecture has its own.
 //!
 //! ```text
-//! page 0, code     the functions below; RELOCATED: the overwritten beginnings of the vDSO's functions, each
+//! page 0, code     our functions; RELOCATED: the overwritten beginnings of the vDSO's functions, each
 //!                  followed by a jump back; SPEED: the setting of a faster run; MARK: identifies the page
 //! page 1, control  the node's control page (page.rs), shared with the harness
 //! page 2, scratch  a stack and a buffer, with which the harness reads the clocks
@@ -21,33 +21,44 @@ pub(super) fn code() -> &'static [u8] {
     }
 }
 
-/// The offsets of the functions that replace the vDSO's: `clock_gettime`, `gettimeofday`, `time`.
-pub(super) fn entries() -> [usize; 3] {
-    [&raw const ordeal_clock_gettime, &raw const ordeal_gettimeofday, &raw const ordeal_time].map(offset)
+/// The offsets of what replaces a function of the vDSO.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Replacement {
+    pub(super) entry: usize,
+    /// Where it expects the beginning of the original, if it calls that.
+    pub(super) relocated: Option<usize>,
 }
 
-/// The offset of the code that reads the clocks for the harness. `rbx` has the address of the vDSO's `clock_gettime`,
-/// `r12` that of a buffer for six times: the real time by a system call, by the vDSO, and by a system call again; then
+pub(super) fn clock_gettime() -> Replacement {
+    Replacement { entry: offset(&raw const ordeal_clock_gettime), relocated: Some(0x800) }
+}
+
+pub(super) fn gettimeofday() -> Replacement {
+    Replacement { entry: offset(&raw const ordeal_gettimeofday), relocated: Some(0x880) }
+}
+
+/// The offset of the code that reads the clocks for the harness. Its inputs are the vDSO's `clock_gettime`,
+/// and a buffer for six times: the real time by a system call, by the vDSO, and by a system call again; then
 /// the same for the monotonic time. It ends with a breakpoint.
 pub(super) fn reader() -> usize {
     offset(&raw const ordeal_clock_read)
 }
 
 /// The offset of the code that maps the control page, after the three pages were mapped and the file's name was written
-/// into the last one. `r12` has the address of the first page. It ends with a breakpoint; `rbx` is then 0, or the step
-/// that failed: 1 opening the file, 2 mapping it, 3 making the scratch page writable. The error is in `rax`.
+/// into the last one. Its second input is the first page. It ends with a breakpoint, and has two outputs: 0, or the step
+/// that failed (1 opening the file, 2 mapping it, 3 making the scratch page writable); and the result of that step.
 pub(super) fn set_up() -> usize {
     offset(&raw const ordeal_clock_set_up)
 }
 
-fn offset(label: *const u8) -> usize {
+pub(super) fn offset(label: *const u8) -> usize {
     // SAFETY: every label lies in the code, which begins with this one.
     unsafe { label.offset_from_unsigned(&raw const ordeal_clock_start) }
 }
 
-/// The offsets of the relocated beginnings of the original functions; `time` needs none.
-pub(super) const RELOCATED: [Option<usize>; 3] = [Some(0x800), Some(0x880), None];
-/// The space for each of them.
+/// How much of page 0 is used.
+pub(super) const CODE_BYTES: usize = 0x1000;
+/// The space for each relocated beginning.
 pub(super) const RELOCATED_BYTES: usize = 0x80;
 /// The offset of the setting that makes the clocks faster. It has the format of a control page.
 pub(super) const SPEED_AT: usize = 0xf80;
@@ -61,217 +72,6 @@ unsafe extern "C" {
     static ordeal_clock_end: u8;
     static ordeal_clock_gettime: u8;
     static ordeal_gettimeofday: u8;
-    static ordeal_time: u8;
     static ordeal_clock_read: u8;
     static ordeal_clock_set_up: u8;
 }
-
-std::arch::global_asm!(
-    r#"
-.pushsection .text.ordeal_clock, "ax", @progbits
-.balign 16
-.hidden ordeal_clock_start
-.hidden ordeal_clock_end
-.hidden ordeal_clock_gettime
-.hidden ordeal_gettimeofday
-.hidden ordeal_time
-.hidden ordeal_clock_read
-.hidden ordeal_clock_set_up
-.globl ordeal_clock_start
-.globl ordeal_clock_end
-.globl ordeal_clock_gettime
-.globl ordeal_gettimeofday
-.globl ordeal_time
-.globl ordeal_clock_read
-.globl ordeal_clock_set_up
-ordeal_clock_start:
-
-// rcx: a time in ns, rdi: the offset of its skew in a control page, r10: its flag.
-// Returns the time that the process sees in rax; the carry flag is clear if that is the same.
-.Lordeal_shown:
-    lea r8, [rip + ordeal_clock_start + {speed_at}]
-    call .Lordeal_skewed
-    cmovc rcx, rax
-    setc sil
-    lea r8, [rip + ordeal_clock_start + 0x1000]
-    call .Lordeal_skewed
-    jc 2f
-    mov rax, rcx
-    shr sil, 1
-2:  ret
-
-// The same for one control page, at r8.
-.Lordeal_skewed:
-    lea r9, [r8 + rdi]
-5:  mov r11, [r8]
-    test r11b, 1                // being written
-    jnz 6f
-    test [r8 + 8], r10
-    jz 7f
-    mov rax, rcx
-    sub rax, [r9]
-    imul qword ptr [r9 + 16]
-    shrd rax, rdx, 32
-    add rax, [r9 + 8]
-    add rax, rcx
-    cmp r11, [r8]               // written meanwhile
-    jne 5b
-    test rax, rax               // a clock that counts from boot is never negative
-    jns 4f
-    xor eax, eax
-4:  stc
-    ret
-6:  pause
-    jmp 5b
-7:  clc
-    ret
-
-ordeal_clock_gettime:
-    endbr64
-    push rbx
-    push r12
-    sub rsp, 8
-    mov ebx, edi
-    mov r12, rsi
-    call ordeal_clock_start + 0x800
-    test eax, eax
-    jnz 8f
-    cmp ebx, 11
-    ja 9f
-    mov eax, 1
-    mov ecx, ebx
-    shl eax, cl
-    test eax, 0x821             // REALTIME 0, REALTIME_COARSE 5, TAI 11
-    jz 2f
-    mov edi, 16
-    mov r10d, 1
-    jmp 3f
-2:  test eax, 0xd2              // MONOTONIC 1, _RAW 4, _COARSE 6, BOOTTIME 7
-    jz 9f
-    mov edi, 40
-    mov r10d, 2
-3:  imul rcx, [r12], 1000000000
-    add rcx, [r12 + 8]
-    call .Lordeal_shown
-    jnc 9f
-    xor edx, edx
-    mov ecx, 1000000000
-    div rcx
-    mov [r12], rax
-    mov [r12 + 8], rdx
-9:  xor eax, eax
-8:  add rsp, 8
-    pop r12
-    pop rbx
-    ret
-
-ordeal_gettimeofday:
-    endbr64
-    push rbx
-    push r12
-    sub rsp, 8
-    mov r12, rdi
-    call ordeal_clock_start + 0x880
-    test eax, eax
-    jnz 9f
-    test r12, r12
-    jz 9f
-    mov edi, 16
-    mov r10d, 1
-    imul rcx, [r12], 1000000000
-    imul rax, [r12 + 8], 1000
-    add rcx, rax
-    call .Lordeal_shown
-    mov ecx, 1000000000
-    jnc 8f
-    xor edx, edx
-    div rcx
-    mov [r12], rax
-    mov rax, rdx
-    xor edx, edx
-    mov ecx, 1000
-    div rcx
-    mov [r12 + 8], rax
-8:  xor eax, eax
-9:  add rsp, 8
-    pop r12
-    pop rbx
-    ret
-
-ordeal_time:
-    endbr64
-    push rbx
-    sub rsp, 16
-    mov rbx, rdi
-    mov edi, 5
-    mov rsi, rsp
-    call ordeal_clock_gettime
-    mov rax, [rsp]
-    test rbx, rbx
-    jz 2f
-    mov [rbx], rax
-2:  add rsp, 16
-    pop rbx
-    ret
-
-ordeal_clock_read:
-    xor r13d, r13d              // CLOCK_REALTIME, then CLOCK_MONOTONIC
-5:  mov eax, 228                // clock_gettime
-    mov edi, r13d
-    mov rsi, r12
-    syscall
-    mov edi, r13d
-    lea rsi, [r12 + 16]
-    call rbx
-    mov eax, 228
-    mov edi, r13d
-    lea rsi, [r12 + 32]
-    syscall
-    add r12, 48
-    inc r13d
-    cmp r13d, 2
-    jb 5b
-    int3
-
-ordeal_clock_set_up:
-    mov ebx, 1
-    mov eax, 257                // openat(AT_FDCWD, scratch, O_CLOEXEC)
-    mov rdi, -100
-    lea rsi, [r12 + 0x2000]
-    mov edx, 0x80000
-    xor r10d, r10d
-    syscall
-    test rax, rax
-    js 9f
-    mov r13, rax
-    mov ebx, 2
-    mov eax, 9                  // mmap(control, 0x1000, PROT_READ, MAP_SHARED | MAP_FIXED, fd, 0)
-    lea rdi, [r12 + 0x1000]
-    mov esi, 0x1000
-    mov edx, 1
-    mov r10d, 0x11
-    mov r8, r13
-    xor r9d, r9d
-    syscall
-    mov r14, rax
-    mov eax, 3                  // close(fd)
-    mov rdi, r13
-    syscall
-    mov rax, r14
-    test rax, rax
-    js 9f
-    mov ebx, 3
-    mov eax, 10                 // mprotect(scratch, 0x1000, PROT_READ | PROT_WRITE)
-    lea rdi, [r12 + 0x2000]
-    mov esi, 0x1000
-    mov edx, 3
-    syscall
-    test rax, rax
-    jnz 9f
-    xor ebx, ebx
-9:  int3
-ordeal_clock_end:
-.popsection
-"#,
-    speed_at = const SPEED_AT,
-);

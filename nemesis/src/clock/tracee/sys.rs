@@ -6,7 +6,6 @@ use nix::errno::Errno;
 use nix::libc::{self, c_int};
 
 use super::Trouble;
-use crate::clock::deadline::Call;
 use crate::processes::Stat;
 
 pub(super) type Registers = libc::user_regs_struct;
@@ -18,8 +17,6 @@ pub(super) const RESTART_ALWAYS: i64 = -513;
 pub(super) const RESTART_UNLESS_HANDLED: i64 = -514;
 /// Like the last, but the kernel has noted the deadline, and goes on by restart_syscall(2).
 pub(super) const RESUME: i64 = -516;
-/// The length of the instruction that makes a system call.
-pub(super) const SYSCALL_BYTES: u64 = 2;
 /// The signal of a stop at the start or end of a system call, with `PTRACE_O_TRACESYSGOOD`.
 pub(super) const AT_CALL: c_int = libc::SIGTRAP | 0x80;
 
@@ -70,27 +67,30 @@ pub(super) fn trace(request: Request, tid: i32, data: usize) -> Result<(), Errno
 }
 
 pub(super) fn registers(tid: i32) -> Result<Registers, Errno> {
-    // SAFETY: they are plain numbers, for which zero is a value.
-    let mut registers: Registers = unsafe { std::mem::zeroed() };
-    // SAFETY: the kernel writes one such structure there.
-    Errno::result(unsafe { libc::ptrace(libc::PTRACE_GETREGS as _, tid, 0_usize, &raw mut registers) })?;
-    Ok(registers)
+    let mut bytes = [0; size_of::<Registers>()];
+    read_register_set(tid, libc::NT_PRSTATUS, &mut bytes)?;
+    // SAFETY: they are plain numbers.
+    Ok(unsafe { std::mem::transmute::<[u8; size_of::<Registers>()], Registers>(bytes) })
 }
 
 pub(super) fn set_registers(tid: i32, registers: &Registers) -> Result<(), Errno> {
-    // SAFETY: the kernel reads one such structure from there.
-    Errno::result(unsafe { libc::ptrace(libc::PTRACE_SETREGS as _, tid, 0_usize, &raw const *registers) })
+    // SAFETY: they are plain numbers, without padding.
+    let bytes = unsafe { std::mem::transmute::<Registers, [u8; size_of::<Registers>()]>(*registers) };
+    write_register_set(tid, libc::NT_PRSTATUS, &bytes)
+}
+
+pub(super) fn read_register_set(tid: i32, set: c_int, bytes: &mut [u8]) -> Result<(), Errno> {
+    let mut buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
+    // SAFETY: the kernel only writes within the buffer, and its length.
+    Errno::result(unsafe { libc::ptrace(libc::PTRACE_GETREGSET as _, tid, set as usize, &raw mut buffer) })
         .map(drop)
 }
 
-/// The call that a thread with these registers is in; its number is -1 if there is none.
-pub(super) fn call_of(registers: &Registers) -> Call {
-    let Registers { orig_rax, rdi, rsi, rdx, r10, r8, r9, rip, .. } = *registers;
-    Call { number: orig_rax as i64, args: [rdi, rsi, rdx, r10, r8, r9], returns_to: rip }
-}
-
-pub(super) fn set_arguments(registers: &mut Registers, args: [u64; 6]) {
-    [registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8, registers.r9] = args;
+pub(super) fn write_register_set(tid: i32, set: c_int, bytes: &[u8]) -> Result<(), Errno> {
+    let mut buffer = libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() };
+    // SAFETY: the kernel only reads the buffer, and writes its length.
+    Errno::result(unsafe { libc::ptrace(libc::PTRACE_SETREGSET as _, tid, set as usize, &raw mut buffer) })
+        .map(drop)
 }
 
 /// The signal that the thread is about to receive.
@@ -121,19 +121,18 @@ pub(super) fn set_mask(tid: i32, mask: u64) -> Result<(), Errno> {
     Errno::result(unsafe { libc::ptrace(PTRACE_SETSIGMASK as _, tid, MASK_BYTES, &raw const mask) }).map(drop)
 }
 
+/// Reads a word from the memory of a stopped thread.
+pub(super) fn peek(tid: i32, address: u64) -> Result<[u8; 8], Errno> {
+    Errno::clear();
+    // SAFETY: reads from the other process; the answer is a value, also if it is -1 without an error.
+    let read = unsafe { libc::ptrace(libc::PTRACE_PEEKDATA as _, tid, address as usize, 0_usize) };
+    if read == -1 && Errno::last_raw() != 0 { Err(Errno::last()) } else { Ok(read.to_ne_bytes()) }
+}
+
 /// Writes to the memory of a stopped thread in whole words, for kernels that permit nothing else.
 pub(super) fn poke(tid: i32, address: u64, bytes: &[u8]) -> Result<(), Errno> {
     for (at, chunk) in (address..).step_by(8).zip(bytes.chunks(8)) {
-        let mut word = [0_u8; 8];
-        if chunk.len() < 8 {
-            Errno::clear();
-            // SAFETY: reads from the other process; the answer is a value, also if it is -1 without an error.
-            let read = unsafe { libc::ptrace(libc::PTRACE_PEEKDATA as _, tid, at as usize, 0_usize) };
-            if read == -1 && Errno::last_raw() != 0 {
-                return Err(Errno::last());
-            }
-            word = read.to_ne_bytes();
-        }
+        let mut word = if chunk.len() < 8 { peek(tid, at)? } else { [0; 8] };
         word[..chunk.len()].copy_from_slice(chunk);
         let word = usize::from_ne_bytes(word);
         // SAFETY: writes into the other process only.

@@ -88,10 +88,11 @@ impl<'n> Follower<'n> {
         let libc::seccomp_data { nr, args, instruction_pointer, .. } = suspended.data;
         let call = Call { number: nr.into(), args, returns_to: instruction_pointer };
         let failures = self.failures.remove(&tid).unwrap_or(0);
-        let done = match call.number {
+        let is_first = tracee::FIRST_CALLS.iter().any(|(number, _)| *number == call.number);
+        let done = match is_first {
             _ if failures >= FAILURES_MAX => Ok(()),
-            tracee::FIRST_CALL => self.patch(tid),
-            _ => self.begin(tid, call),
+            true => self.patch(tid),
+            false => self.begin(tid, call),
         };
         // Tracing ends the suspension. Unless the call was made for it, the thread then makes it again.
         let has_proceeded = listener.proceed(&suspended);
@@ -100,7 +101,7 @@ impl<'n> Follower<'n> {
             self.failures.insert(tid, failures + 1);
         }
         // The proof finds programs without the patch.
-        if (has_proceeded || failures + 1 == FAILURES_MAX) && call.number != tracee::FIRST_CALL {
+        if (has_proceeded || failures + 1 == FAILURES_MAX) && !is_first {
             self.give_up(tid, trouble);
         }
     }

@@ -34,13 +34,17 @@ pub(super) fn filter(monotonic: bool) -> Vec<sock_filter> {
         }
         checks.extend(unless_null(pointer));
         checks.extend(unless_injected());
-        match tracee::gate() {
+        match tracee::gate_page() {
             // This filter takes precedence over that of a faster run, which must see the call first.
             Some(gate) => checks.extend(by_page(gate, SUSPEND, ALLOW)),
             None => checks.push(SUSPEND),
         }
         (number, checks)
     });
-    let others = [tracee::FIRST_CALL, libc::SYS_sync, libc::SYS_syncfs].map(|number| (number, vec![SUSPEND]));
-    program(deadlines.into_iter().chain(others))
+    let first_calls = tracee::FIRST_CALLS.map(|(number, second_argument)| {
+        let checks = second_argument.map(|value| if_one_of(1, u32::MAX, &[value]));
+        (number, [checks.unwrap_or_default(), vec![SUSPEND]].concat())
+    });
+    let syncs = [libc::SYS_sync, libc::SYS_syncfs].map(|number| (number, vec![SUSPEND]));
+    program(deadlines.into_iter().chain(first_calls).chain(syncs))
 }

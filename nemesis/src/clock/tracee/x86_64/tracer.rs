@@ -22,15 +22,14 @@ use nix::libc;
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, kill};
 use nix::unistd::{ForkResult, fork};
 
-pub(super) use self::gate::ADDRESS as GATE;
 use self::jobs::{Jobs, PendingRequest};
 use self::signals::Signals;
-use super::session::Session;
-use super::sys::{self, Request as Trace, trace};
-use super::{Trouble, own_plan, place_code, requests};
 use crate::clock::deadline::clock_of_timer;
 use crate::clock::faster::{self, Speed};
 use crate::clock::nodes::name_of;
+use crate::clock::tracee::session::Session;
+use crate::clock::tracee::sys::{self, Request as Trace, trace};
+use crate::clock::tracee::{Trouble, own_plan, place_code, requests};
 
 const OPTIONS: i32 = libc::PTRACE_O_EXITKILL
     | libc::PTRACE_O_TRACESECCOMP
@@ -41,6 +40,11 @@ const OPTIONS: i32 = libc::PTRACE_O_EXITKILL
     | libc::PTRACE_O_TRACEVFORK;
 /// The longest wait for the first stop of the harness.
 const FIRST_STOP: Duration = Duration::from_secs(60);
+
+/// The page from which the processes of a faster run make their calls with a timeout.
+pub(in crate::clock) fn gate_page() -> Option<u32> {
+    requests::is_traced().then_some(gate::ADDRESS as u32)
+}
 
 /// Forks. The parent traces the child until that ends, and returns its code or signal. The child returns `None`.
 pub(in crate::clock) fn start(

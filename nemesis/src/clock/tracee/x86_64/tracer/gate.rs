@@ -11,15 +11,14 @@ use nix::libc;
 use super::calls::{CALLS, Call, Format, IsDeadline};
 use crate::clock::faster::Speed;
 use crate::clock::tracee::Trouble;
-use crate::clock::tracee::maps::PAGE;
 use crate::clock::tracee::session::Session;
-use crate::clock::tracee::sys::{
-    self, RESTART, RESTART_ALWAYS, RESTART_UNLESS_HANDLED, RESUME, Registers, SYSCALL_BYTES,
-};
+use crate::clock::tracee::sys::{self, RESTART, RESTART_ALWAYS, RESTART_UNLESS_HANDLED, RESUME, Registers};
+use crate::clock::tracee::x86_64::code::PAGE;
+use crate::clock::tracee::x86_64::thread::{SYSCALL_BYTES, call_of, set_arguments};
 
 /// Its page is at the same address in all processes, so that the filter recognises it. Programs leave this one free,
 /// and sanitizers permit it.
-pub(in crate::clock) const ADDRESS: u64 = 0x6fff_0000;
+pub(super) const ADDRESS: u64 = 0x6fff_0000;
 /// An argument that does not exist.
 const NONE: u8 = 0xff;
 /// The size of the gate's frame, which its code describes, and of the part of the stack that it skips.
@@ -46,7 +45,7 @@ pub(super) fn place(session: &mut Session, tid: i32, syscall: u64, speed: &Speed
 pub(super) fn enter(registers: &mut Registers) {
     let Some(call) = CALLS.iter().find(|call| call.number as u64 == registers.orig_rax) else { return };
     // A system call may change `rax`, `rcx` and `r11`, so these are free.
-    registers.r11 = description(call, sys::call_of(registers).args);
+    registers.r11 = description(call, call_of(registers).args);
     (registers.rax, registers.rcx) = ((call.number << 32 | call.precise) as u64, registers.rip);
     // The kernel skips the call -1.
     (registers.orig_rax, registers.rip) = (u64::MAX, ADDRESS);
@@ -75,7 +74,7 @@ pub(super) fn leave(session: &mut Session, tid: i32) -> Result<(), Trouble> {
         let mut frame = [0; FRAME_BYTES];
         session.read(registers.rsp, &mut frame)?;
         let word = |at: usize| u64::from_ne_bytes(frame.as_chunks::<8>().0[at / 8]);
-        sys::set_arguments(&mut registers, std::array::from_fn(|place| word(96 + 8 * place)));
+        set_arguments(&mut registers, std::array::from_fn(|place| word(96 + 8 * place)));
         registers.rax = word(40) >> 32;
         registers.eflags = word(144);
         registers.rip = word(152) - SYSCALL_BYTES;
