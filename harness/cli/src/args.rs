@@ -153,6 +153,12 @@ pub(crate) enum Command {
         /// The directory for the cluster
         dir: PathBuf,
     },
+    /// Try only the sandbox
+    #[command(hide = true, name = "__sandbox-probe")]
+    SandboxProbe,
+    /// Try only faster time
+    #[command(hide = true, name = "__speed-probe")]
+    SpeedProbe,
     /// Answer every operation at once (`bench clients` does this)
     #[command(hide = true, name = "__echo-client")]
     EchoClient,

@@ -108,6 +108,8 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         Command::Schema { file } => commands::schema::main(file),
         Command::Completions { shell } => commands::manual::completions(shell),
         Command::Man { dir } => commands::manual::pages(&dir),
+        Command::SandboxProbe => commands::doctor::probe("sandbox"),
+        Command::SpeedProbe => commands::doctor::probe("speed"),
         Command::Try { mechanism, dir } => commands::doctor::trial(&mechanism, &dir),
     };
     exit.map(ExitCode::from)

@@ -14,7 +14,7 @@ use ordeal_runner::internal::APPARMOR_COMMAND;
 use ordeal_trial::internal::MECHANISMS;
 
 use self::trials::Answer;
-pub(crate) use self::trials::trial;
+pub(crate) use self::trials::{probe, trial};
 use crate::exit::print;
 
 pub(crate) fn main() -> anyhow::Result<Exit> {

@@ -79,8 +79,7 @@ async fn try_one(
         return Ok(Answer::Unknown(format!("not tried: {why}")));
     }
     let _core = cores.acquire().await?;
-    let mut command = tokio::process::Command::new(THIS_PROGRAM);
-    command.arg0("ordeal").args(["__try", mechanism.name]).arg(dir).stdin(Stdio::null()).kill_on_drop(true);
+    let mut command = trial_command(mechanism.name, &dir);
     let Ok(output) = tokio::time::timeout(TIMEOUT, command.output()).await else {
         let why =
             format!("no result within {} s; try again when the machine is less busy", TIMEOUT.as_secs());
@@ -94,6 +93,19 @@ async fn try_one(
         false if lines.is_empty() => no(&format!("the trial ended with {}", output.status)),
         false => no(&lines.join(" ")),
     })
+}
+
+/// One trial in a temporary directory, for the hidden commands of earlier releases.
+pub(crate) fn probe(name: &str) -> anyhow::Result<Exit> {
+    let folder = tempfile::tempdir().context("cannot create a directory")?;
+    let status = trial_command(name, &folder.path().join(name)).into_std().status()?;
+    Ok(status.code().map_or(Exit::Harness, Exit::from_code))
+}
+
+fn trial_command(name: &str, dir: &Path) -> tokio::process::Command {
+    let mut command = tokio::process::Command::new(THIS_PROGRAM);
+    command.arg0("ordeal").args(["__try", name]).arg(dir).stdin(Stdio::null()).kill_on_drop(true);
+    command
 }
 
 /// `ordeal __try MECHANISM DIR`: the process of one trial.
