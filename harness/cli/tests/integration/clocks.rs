@@ -43,6 +43,9 @@ const DIFFERENCES: [(&str, &str); 4] = [
 ];
 /// The probe's units of time. The next is only tried if the probe has measured that the machine was too slow for one.
 const UNITS_MS: [u32; 3] = [2_000, 6_000, 18_000];
+const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+/// The kernel that runs this machine's programs.
+const OWN_KERNEL: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
 const LATE: &str = "late";
 const PROBES: [&str; 3] = ["dynamic", "static", "musl"];
 
@@ -63,29 +66,46 @@ fn idle(files: &[(&str, &str)]) -> System {
 
 /// Runs a script on Debian's kernel, with these files of the folder.
 pub(crate) fn in_guest(dir: &Folder, script: &str, files: &[&str]) -> String {
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    need_program("qemu-system-x86_64", "qemu-system-x86");
+    on_kernel(OWN_KERNEL, dir, script, files)
+}
+
+fn on_kernel(kernel: &str, dir: &Folder, script: &str, files: &[&str]) -> String {
+    let repository = Path::new(REPOSITORY);
+    match kernel {
+        "amd64" => need_program("qemu-system-x86_64", "qemu-system-x86"),
+        _ => need_program("qemu-system-aarch64", "qemu-system-arm"),
+    }
     need_program("cpio", "cpio");
-    if !repository.join("target/guest/amd64/fetched").exists() {
-        skip("there is no kernel for the guest; run `harness/testing/guest fetch amd64`");
+    if !repository.join(format!("target/guest/{kernel}/fetched")).exists() {
+        skip(format!("there is no kernel for the guest; run `harness/testing/guest fetch {kernel}`"));
     }
     let script = Folder::with(&[("script", script)]);
     let mut guest = Command::new(repository.join("harness/testing/guest"));
-    Printed::of(guest.args(["run", "amd64"]).arg(script.path("script")).args(files).current_dir(dir.root()))
+    Printed::of(guest.args(["run", kernel]).arg(script.path("script")).args(files).current_dir(dir.root()))
         .exits(0)
         .both()
 }
 
-/// `under_ordeal` runs `steps.sh` as a load, and returns its output. `speed`: how much faster time is there.
-fn compare_with_linux(speed: u32, under_ordeal: impl Fn(&Folder) -> String + Sync) {
+/// An idle system with the [`PROBES`] for this machine.
+fn with_probes() -> Folder {
     let System { dir } = idle(&[("probe.c", include_str!("clocks/probe.c"))]);
     compile(&dir, "gcc -fexceptions -pthread probe.c -o dynamic");
     compile(&dir, "gcc -fexceptions -pthread probe.c -o static -static");
     compile(&dir, "musl-gcc probe.c -o musl");
-    let on_linux = |unit_ms| in_guest(&dir, &format!("UNIT_MS={unit_ms}{ON_LINUX}{STEPS}"), &PROBES);
+    dir
+}
+
+/// `under_ordeal` runs `steps.sh` as a load, and returns its output. `speed`: how much faster time is there.
+fn compare_with_linux(
+    kernel: &str,
+    dir: &Folder,
+    speed: u32,
+    under_ordeal: impl Fn(&Folder) -> String + Sync,
+) {
+    let on_linux = |unit_ms| on_kernel(kernel, dir, &format!("UNIT_MS={unit_ms}{ON_LINUX}{STEPS}"), &PROBES);
     let on_ordeal = |unit_ms| {
         dir.write("steps.sh", format!("UNIT_MS={}{ON_ORDEAL}{STEPS}", unit_ms * speed));
-        under_ordeal(&dir)
+        under_ordeal(dir)
     };
     let [mut linux, mut ordeal] = [LATE; 2].map(str::to_owned);
     for unit_ms in UNITS_MS {
@@ -138,17 +158,34 @@ fn on_this_kernel(dir: &Folder, flags: &str) -> String {
 fn waits_and_timers_end_as_on_linux_except_where_the_manual_says_so() {
     let manual = include_str!("../../../manual/reference/clock-faults.md");
     assert!(DIFFERENCES.iter().all(|(_, words)| manual.contains(words)));
-    compare_with_linux(1, |dir| on_this_kernel(dir, ""));
+    compare_with_linux(OWN_KERNEL, &with_probes(), 1, |dir| on_this_kernel(dir, ""));
 }
 
 #[test]
 #[ignore = "takes a minute"]
 fn waits_and_timers_also_end_so_in_faster_time() {
-    compare_with_linux(2, |dir| {
+    compare_with_linux(OWN_KERNEL, &with_probes(), 2, |dir| {
         let printed = on_this_kernel(dir, "--speed 2");
         assert!(dir.read("run/plan.json").contains(r#""speed""#), "the machine is too busy");
         printed
     });
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn waits_and_timers_also_end_so_on_arm64() {
+    let Ok(kernel) = std::env::var("ORDEAL_TEST_ARM64_KERNEL") else {
+        skip("`harness/testing/arm64 test` builds its programs, and runs it");
+    };
+    let dir = Folder::with(&[("target.toml", IDLE)]);
+    let programs = [&PROBES[..], &["ordeal"]].concat();
+    for program in &programs {
+        std::fs::copy(format!("{REPOSITORY}/target/arm64/bin/{program}"), dir.path(program)).unwrap();
+    }
+    let script =
+        format!("su user -c \"ordeal {RUN}\" >log 2>&1 || {{ cat log; exit 1; }}; cat run/checks/load.log");
+    let files = [&programs[..], &["target.toml", "steps.sh"]].concat();
+    compare_with_linux(&kernel, &dir, 1, |dir| on_kernel(&kernel, dir, &script, &files));
 }
 
 /// There, one process in ten has its vDSO directly above its stack.
