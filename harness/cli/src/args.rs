@@ -22,7 +22,6 @@ use ordeal_planner::NODES_MAX;
 
 pub(crate) use self::crash_test::{Crash, CrashTestArgs};
 pub(crate) use self::generate::{GenerateArgs, HistoryFormat, KeyDistribution};
-pub(crate) use self::help::command;
 pub(crate) use self::history::{CheckArgs, ExportArgs, ExportFormat, ReportArgs, ShowArgs};
 pub(crate) use self::many::{AuditArgs, CompareArgs, MergeArgs, RepeatArgs, SearchArgs, ShrinkArgs};
 pub(crate) use self::run::{Expect, RunArgs, Summaries};
@@ -39,8 +38,16 @@ pub(crate) struct Args {
     /// Print only a one-line verdict, and errors
     #[arg(long, short, global = true)]
     pub(crate) quiet: bool,
+    /// End a run with every finding; ORDEAL_VERBOSE=1 does the same
+    #[arg(long, short, global = true)]
+    pub(crate) verbose: bool,
     #[command(subcommand)]
     pub(crate) command: Command,
+}
+
+/// The parser, with its help arranged.
+pub(crate) fn command() -> clap::Command {
+    help::arranged(Args::command())
 }
 
 /// The message for an unknown command; `None` if that is not the error. Clap would suggest hidden commands too.
@@ -207,7 +214,7 @@ pub(crate) enum NewCommand {
         /// The folder, which must not exist; its last part becomes the system's name
         folder: PathBuf,
         /// Start from a Compose file or its folder, `shop` (an application with its own operations), `sqlite` (an embedded store),
-        /// `connections`, or a system that ships with Ordeal (see `ordeal list targets`), instead of the small service. Further Compose
+        /// `wallet` (a Compose stack with tests), `connections`, or a system that ships with Ordeal (see `ordeal list targets`), instead of the small service. Further Compose
         /// files are merged into the first
         #[arg(long, value_name = "SYSTEM|FILE")]
         from: Vec<String>,

@@ -64,6 +64,9 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
     if args.quiet {
         terminal::be_quiet();
     }
+    if args.verbose || std::env::var_os("ORDEAL_VERBOSE").is_some_and(|value| value == "1") {
+        terminal::be_verbose();
+    }
     ordeal_images::report_progress_to(|line| terminal::eprint(&format!("ordeal: {line}")));
     ordeal_images::internal::report_warnings_to(|line| terminal::warn(&format!("ordeal: {line}")));
     let exit = match args.command {

@@ -9,7 +9,7 @@ use ordeal_report::{Case, Judged, junit_suite, plain_json};
 use serde_json::{Value, json};
 
 use crate::args::{Expect, Summaries};
-use crate::terminal::{is_quiet, style, warn};
+use crate::terminal::{is_quiet, is_verbose, style, warn};
 
 /// The most characters of an error in the summary files.
 const ERROR_CHARS: usize = 8_000;
@@ -33,6 +33,17 @@ pub(crate) fn printed(judged: &Judged<'_>, as_json: bool) -> String {
         false if is_quiet() => ordeal_report::verdict_line(judged.judgement),
         false => ordeal_report::text(judged, style()),
     }
+}
+
+/// The same at the end of a run, where the text is short.
+pub(crate) fn after_run(judged: &Judged<'_>, as_json: bool) -> String {
+    if as_json || is_quiet() || is_verbose() {
+        return printed(judged, as_json);
+    }
+    let below = judged.dir.and_then(|dir| dir.strip_prefix(std::env::current_dir().ok()?).ok());
+    // A command would take `-run` for an option.
+    let below = below.filter(|dir| dir.to_string_lossy().starts_with(|first| first != '-'));
+    ordeal_report::internal::brief(&Judged { dir: below.or(judged.dir), ..*judged }, style())
 }
 
 /// Writes the summary files. If a violation is expected, that is the only test, so that it agrees with the exit code.

@@ -1,4 +1,4 @@
-//! Output settings: `--quiet`, colours, width, and messages on standard error.
+//! Output settings: `--quiet`, `--verbose`, colours, width, and messages on standard error.
 
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,6 +7,7 @@ use ordeal_report::{Style, plain};
 
 /// Whether `--quiet` was given.
 static QUIET: AtomicBool = AtomicBool::new(false);
+static VERBOSE: AtomicBool = AtomicBool::new(false);
 
 /// From now on prints only the verdict and errors.
 pub(crate) fn be_quiet() {
@@ -16,6 +17,15 @@ pub(crate) fn be_quiet() {
 /// Whether to print only the verdict and errors.
 pub(crate) fn is_quiet() -> bool {
     QUIET.load(Ordering::Relaxed)
+}
+
+/// From now on a run ends with every finding.
+pub(crate) fn be_verbose() {
+    VERBOSE.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn is_verbose() -> bool {
+    VERBOSE.load(Ordering::Relaxed)
 }
 
 /// Colours and line breaks for standard output.

@@ -10,6 +10,7 @@ use ordeal_core::{
     Plan, RunEvent, Timeline, Verdict, Workload,
 };
 use ordeal_report::CAVEATS;
+use ordeal_report::internal::UNTRIED;
 
 /// The name of its finding.
 const NAME: &str = "coverage";
@@ -76,7 +77,14 @@ impl Intake for Observed<'_> {
         if let Some(Writes { during, after, in_service }) = self.writes() {
             let percent = (in_service * 100.0).round();
             parts.push(format!("{} acknowledged during faults, {after} after them", count(during, "write")));
-            parts.push(format!("in service for {percent} % of the load"));
+            // The finding `outage` also counts shorter gaps, and slow or failing nodes.
+            if percent < 100.0 {
+                let gap_s = self.of.gap_ns as f64 / 1e9;
+                parts.push(format!(
+                    "gaps of over {gap_s} s between writes took {} % of the load",
+                    100.0 - percent
+                ));
+            }
             if in_service < IN_SERVICE_MIN {
                 caveats.push(format!("writes succeeded in only {percent} % of the load's time"));
             }
@@ -164,7 +172,6 @@ fn unmet(events: &[Event]) -> BTreeSet<Condition> {
 
 /// Adds the groups of faults that a run did not try to the finding about its coverage, unless it has them.
 pub fn note_untried(judgement: &mut Judgement, groups: &[&str]) {
-    const UNTRIED: &str = "untried";
     let lacks_them =
         |finding: &&mut Finding| finding.checker == NAME && !finding.measurements.contains_key(UNTRIED);
     for finding in judgement.findings.iter_mut().filter(lacks_them) {
@@ -218,8 +225,8 @@ mod tests {
         let tested = finding(&[0, 1, 2, 7, 8, 9], &["n1", "n2", "n1"]);
         assert_eq!(
             tested.summary,
-            "2 changes of primary seen; 1 restart; 10 writes acknowledged during faults, 30 after them; in service for 59 % \
-             of the load"
+            "2 changes of primary seen; 1 restart; 10 writes acknowledged during faults, 30 after them; gaps of over 1 s \
+             between writes took 41 % of the load"
         );
         assert_eq!(tested.measurements[CAVEATS], json!([]));
     }

@@ -107,6 +107,16 @@ pub(crate) fn repeats_only_faults(judgement: &Judgement) -> bool {
     session(judgement).is_some() && test(judgement).is_none_or(|test| test.command.is_empty())
 }
 
+/// What a terminal calls that command.
+pub(crate) fn run_again_label(judgement: &Judgement) -> &'static str {
+    if repeats_only_faults(judgement) { "same faults" } else { "run again" }
+}
+
+/// Whether the plan has all that happened in the run.
+pub(crate) fn follows_plan(judgement: &Judgement) -> bool {
+    session(judgement).is_none()
+}
+
 /// Where the output of the suite or command is, relative to the run directory.
 pub(crate) fn output<'j>(judged: &Judged<'j>) -> Option<&'j str> {
     let plan = judged.plan.filter(|plan| plan.load_command().is_some())?;

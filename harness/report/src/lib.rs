@@ -4,6 +4,7 @@
 mod anomalies;
 mod axis;
 mod blamed;
+mod brief;
 mod clocks;
 mod compat;
 mod crashes;
@@ -46,11 +47,12 @@ pub use text::{Style, event, history, text, verdict_line};
 /// What only Ordeal's own crates share. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::brief::brief;
     pub use crate::driver::{LOAD_LOG, SESSION, SESSION_COMMAND, SESSION_TEST};
     pub use crate::during::faults_at;
     pub use crate::executions::{COMMAND_TIMES, CommandTimes, Test};
     pub use crate::junit::junit_with_left_out;
-    pub use crate::sentence::left_out;
+    pub use crate::sentence::{UNTRIED, left_out};
 
     /// The report of a crash test.
     pub mod crashes {

@@ -46,6 +46,8 @@ pub(crate) fn after_headline(judgement: &Judgement) -> Vec<&str> {
 
 /// The measurement in which a valid finding lists the reasons why its run has tested little.
 pub const CAVEATS: &str = "caveats";
+/// The measurement with the groups of faults that a run did not try.
+pub const UNTRIED: &str = "untried";
 
 /// What a run has left out on purpose, each as a phrase with the reason. It does not change the verdict.
 pub fn left_out(judgement: &Judgement) -> Vec<String> {
@@ -54,15 +56,18 @@ pub fn left_out(judgement: &Judgement) -> Vec<String> {
 
 /// The sentences that stand beside the verdict: the headline, or why a valid run has tested little; then what it left out.
 pub(crate) fn lead(judgement: &Judgement) -> Vec<String> {
-    let caveats = || {
-        let caveats = phrases(judgement, CAVEATS);
-        (!caveats.is_empty()).then(|| format!("This run has tested little: {}.", caveats.join(", and ")))
-    };
     let left_out = left_out(judgement).into_iter().map(|phrase| format!("Left out: {phrase}."));
-    headline(judgement).or_else(caveats).into_iter().chain(left_out).collect()
+    headline(judgement).or_else(|| caveats(judgement)).into_iter().chain(left_out).collect()
 }
 
-fn phrases(judgement: &Judgement, measurement: &str) -> Vec<String> {
+/// Why a valid run has tested little.
+pub(crate) fn caveats(judgement: &Judgement) -> Option<String> {
+    let caveats = phrases(judgement, CAVEATS);
+    (!caveats.is_empty()).then(|| format!("This run has tested little: {}.", caveats.join(", and ")))
+}
+
+/// The texts that findings list in this measurement.
+pub(crate) fn phrases(judgement: &Judgement, measurement: &str) -> Vec<String> {
     let lists =
         judgement.findings.iter().filter_map(|finding| finding.measurements.get(measurement)?.as_array());
     lists.flatten().filter_map(|phrase| Some(phrase.as_str()?.to_owned())).collect()

@@ -26,7 +26,7 @@ const SUMMARY_INDENT: usize = 11;
 /// The longest headline, in characters.
 const HEADLINE: usize = 300;
 /// The same where it is the only place for a failure.
-const SOLE_HEADLINE: usize = 4_000;
+pub(crate) const SOLE_HEADLINE: usize = 4_000;
 /// The longest line, and the shortest even on a narrow terminal, in characters.
 const LINE_CHARS: usize = 100;
 const NARROW_CHARS: usize = 30;
@@ -45,7 +45,7 @@ impl Style {
     }
 
     /// The characters left in a line after the indentation.
-    fn room(self, indent: usize) -> usize {
+    pub(crate) fn room(self, indent: usize) -> usize {
         let width = self.width.map_or(LINE_CHARS, |width| width.min(LINE_CHARS));
         width.saturating_sub(indent).max(NARROW_CHARS)
     }
@@ -67,7 +67,7 @@ pub fn verdict_line(judgement: &Judgement) -> String {
 }
 
 /// Escapes untrusted text, and puts it in one line.
-fn line(text: &str) -> String {
+pub(crate) fn line(text: &str) -> String {
     format::plain(text).replace('\n', "\\n")
 }
 
@@ -92,7 +92,7 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
         if let Some(file) = driver::output(judged) {
             writeln!(out, "  output      {dir}/{file}")?;
         }
-        let label = if driver::repeats_only_faults(judged.judgement) { "same faults" } else { "run again" };
+        let label = driver::run_again_label(judged.judgement);
         writeln!(out, "  {label:<11} {command}")?;
     }
     writeln!(out)?;
@@ -121,7 +121,7 @@ fn write_lead(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::
 }
 
 /// The verdict and what was run, in one line.
-fn write_verdict(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
+pub(crate) fn write_verdict(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
     let (word, verdict) = driver::verdict_word(judged.judgement);
     write!(out, "{}", style.paint(verdict, &word))?;
     if let Some(plan) = judged.plan {
@@ -132,21 +132,31 @@ fn write_verdict(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fm
     writeln!(out)
 }
 
-fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
+/// The operations, time, nodes and clients.
+pub(crate) fn extent(judged: &Judged<'_>) -> String {
     let Totals { ok, fail, info, time_ns_max } = format::totals(judged);
     let [all, ok, fail, info] = [ok + fail + info, ok, fail, info].map(format::thousands);
     let has_clients = !driver::is_without_clients(judged);
     let operations = has_clients.then(|| format!("{all} operations: {ok} ok, {fail} failed, {info} unknown"));
     let time =
         (judged.totals.is_none() || time_ns_max > 0).then(|| format!("{} s", format::seconds(time_ns_max)));
-    write!(out, "  {}", Vec::from_iter(operations.into_iter().chain(time)).join("; "))?;
+    let mut parts = vec![Vec::from_iter(operations.into_iter().chain(time)).join("; ")];
     if let Some(plan) = judged.plan {
-        write!(out, ", {}", line(&format::nodes(plan, judged.history)))?;
-        if has_clients {
-            write!(out, ", {}", format::count(plan.concurrency as u64, "client"))?;
-        }
+        parts.push(format::nodes(plan, judged.history));
+        parts.extend(has_clients.then(|| format::count(plan.concurrency as u64, "client")));
     }
-    writeln!(out)?;
+    parts.join(", ")
+}
+
+/// The commonest errors of operations.
+pub(crate) fn errors(judged: &Judged<'_>) -> Vec<String> {
+    let phrase = |(f, error, times)| format!("`{f}` ended {} with: {error}", format::count(times, "time"));
+    format::commonest_errors(judged).into_iter().take(ERRORS).map(phrase).collect()
+}
+
+fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
+    writeln!(out, "  {}", line(&extent(judged)))?;
+    let has_clients = !driver::is_without_clients(judged);
     let faults = format::faults(judged);
     if !faults.is_empty() {
         let each = faults.iter().map(|(name, (all, proved))| format!("{name} {all} ({proved} proved)"));
@@ -156,11 +166,7 @@ fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::f
     if let Some(versions) = format::versions(judged) {
         writeln!(out, "  versions: {}", line(&versions))?;
     }
-    for (f, error, failures) in format::commonest_errors(judged).into_iter().take(ERRORS) {
-        let failed =
-            format!("`{}` ended {} with: {}", line(&f), format::count(failures, "time"), line(&error));
-        write_wrapped(out, "  ", &failed, style)?;
-    }
+    errors(judged).iter().try_for_each(|error| write_wrapped(out, "  ", &line(error), style))?;
     writeln!(out)
 }
 
@@ -200,13 +206,24 @@ fn write_anomaly(out: &mut String, judged: &Judged<'_>, anomaly: &Anomaly, style
     for line in format::plain(&anomaly.message).lines() {
         write_wrapped(out, "      ", line, style)?;
     }
+    write_events(out, judged, anomaly, style)?;
+    writeln!(out)
+}
+
+/// The events that an anomaly cites.
+pub(crate) fn write_events(
+    out: &mut String,
+    judged: &Judged<'_>,
+    anomaly: &Anomaly,
+    style: Style,
+) -> std::fmt::Result {
     for event in format::cited(judged, anomaly).take(EVENTS) {
         write_wrapped(out, "        ", &line(&event), style)?;
     }
     if anomaly.events.len() > EVENTS {
         writeln!(out, "        … and {} more events", anomaly.events.len() - EVENTS)?;
     }
-    writeln!(out)
+    Ok(())
 }
 
 fn write_wrapped(out: &mut String, indent: &str, line: &str, style: Style) -> std::fmt::Result {
@@ -214,7 +231,7 @@ fn write_wrapped(out: &mut String, indent: &str, line: &str, style: Style) -> st
 }
 
 /// Breaks a line between words to fit this width; longer words stay whole.
-fn wrap(line: &str, room: usize) -> Vec<String> {
+pub(crate) fn wrap(line: &str, room: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in line.split(' ') {
         let last = lines.last_mut().filter(|last| last.chars().count() + word.chars().count() < room);

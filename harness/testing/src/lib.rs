@@ -5,6 +5,7 @@
 //! returns [`main`] from its own.
 
 mod child;
+mod generated;
 mod needs;
 mod skipped;
 
@@ -15,6 +16,8 @@ use std::process::ExitCode;
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
 pub use child::{in_namespaces, in_own_process};
+#[doc(hidden)]
+pub use generated::assert_generated;
 #[doc(hidden)]
 pub use inventory;
 pub use needs::{corpora, need_namespaces, need_program};

@@ -3,9 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use clap::{Arg, Command, CommandFactory};
-
-use super::Args;
+use clap::{Arg, Command};
 
 /// Every command, by task. The short help describes only the first group.
 const TASKS: [(&str, &[&str]); 8] = [
@@ -22,8 +20,8 @@ const TASKS: [(&str, &[&str]); 8] = [
 /// The commands with so many options that these are grouped, and shortened for `-h`.
 const LARGE: [&str; 6] = ["test", "run", "up", "search", "crash-test", "generate"];
 /// Those of their options that `-h` shows.
-const COMMON: &str = "target bug nodes option without build load setup check for rate faults crash plan budget known out \
-                      json junit operations violation format output";
+const COMMON: &str = "target nodes option build load setup check for faults crash plan budget known out json operations \
+                      violation format output";
 
 /// The options of each topic. Others keep the heading that they have.
 const TOPICS: [(&str, &str); 5] = [
@@ -36,9 +34,7 @@ const TOPICS: [(&str, &str); 5] = [
 
 const TEMPLATE: &str = "{about-with-newline}\n{usage-heading} {usage}{after-help}\n\nOptions:\n{options}";
 
-/// The parser, with its help arranged.
-pub(crate) fn command() -> Command {
-    let all = Args::command();
+pub(super) fn arranged(all: Command) -> Command {
     let [short, long] = [false, true].map(|is_long| overview(&all, is_long));
     let arrange = |command: Command| match LARGE.contains(&command.get_name()) {
         true => command.mut_args(|option| shorten(by_topic(option))),

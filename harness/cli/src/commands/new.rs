@@ -34,7 +34,12 @@ pub(crate) fn target(folder: &Path, from: &[String], without: &[String]) -> anyh
     if from.len() > 1 || !without.is_empty() {
         return usage("--without and a second --from are only for Compose files");
     }
-    let at = create(folder, || system.write_to(folder).and_then(|()| adapt(folder)))?;
+    let at = create(folder, || system.write_to(folder))?;
+    if !folder.join("target.toml").exists() {
+        print(&format!("{at}/compose.yaml describes the stack; its first lines say how to test it.\n"));
+        return Ok(Exit::Valid);
+    }
+    adapt(folder)?;
     print(&format!(
         "{at}/target.toml describes the system; adapt it to yours.\n\n  ordeal target check {at}              start it, and try each \
          operation\n  ordeal run --target {at}              test it with faults\n"

@@ -67,7 +67,7 @@ pub(super) fn carry_out(
             return Ok(Exit::Valid as u8);
         }
         Ok(run(resolved, options, &events(), &|judged| {
-            print(&summaries::printed(judged, as_json));
+            print(&summaries::after_run(judged, as_json));
             summaries::write(files, judged, expect);
         })?)
     };
@@ -86,7 +86,7 @@ pub(crate) fn up(args: &UpArgs) -> anyhow::Result<u8> {
     let request = prepared(args.request(), args.cluster.stack.build)?;
     Ok(session::up(resolve(&request, &events)?, &options, &events, &|judged| {
         if !serve {
-            print(&summaries::printed(judged, false));
+            print(&summaries::after_run(judged, false));
         }
     })?)
 }

@@ -124,7 +124,8 @@ async fn try_workload(
     target: &dyn Target,
     cluster: &ClusterSpec,
 ) -> anyhow::Result<Exit> {
-    eprint(&format!("ordeal: {} on {}, {} nodes", plan.workload, target.name(), cluster.founders));
+    let nodes = ordeal_report::count(cluster.founders as u64, "node");
+    eprint(&format!("ordeal: {} on {}, {nodes}", plan.workload, target.name()));
     let serving = target.topology().serving(cluster.founders);
     let connect = |place: usize| Ok(target.client_for(workload, &cluster.nodes[serving[place]])?);
     let settle = Duration::from_millis(target.settle_ms());

@@ -9,10 +9,16 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
+pub(crate) fn repository() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
+}
+
 pub(crate) fn ordeal(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ordeal"));
     // The machine's own container engines are left alone.
     command.args(args).env("ORDEAL_ENGINE", "none");
+    // Tests look at single findings. Those of the tutorial see the short form.
+    command.env("ORDEAL_VERBOSE", "1");
     // The tests may run in the background of a script, which ignores SIGINT.
     ordeal_os::signals::restore_defaults(&mut command);
     command

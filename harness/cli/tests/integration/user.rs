@@ -60,7 +60,7 @@ impl User {
         let path = format!("{}/bin:/usr/sbin:/usr/bin:/sbin:/bin", self.0.root().display());
         command.env_clear().env("HOME", self.0.root()).env("PATH", path).env("ORDEAL_ENGINE", "none");
         // Otherwise skopeo looks for logins in a folder that podman, run by root, makes unreadable.
-        command.env("XDG_RUNTIME_DIR", self.0.root());
+        command.env("XDG_RUNTIME_DIR", self.0.root()).env("ORDEAL_VERBOSE", "1");
         command
     }
 

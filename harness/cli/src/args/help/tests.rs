@@ -1,13 +1,11 @@
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::Path;
 
 use super::*;
+use crate::args::command;
 
 /// The columns and lines of a screen.
 const SCREEN: (usize, usize) = (100, 40);
-const BEGIN: &str = "<!-- commands: begin -->\n";
-const END: &str = "<!-- commands: end -->";
 
 fn built() -> Command {
     let mut all = command().term_width(SCREEN.0);
@@ -81,15 +79,5 @@ fn the_manual_has_every_command_and_option() {
         wanted.extend(commands.map(|name| sections(all.find_subcommand(name).unwrap(), "ordeal")));
     }
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../manual/reference/commands.md");
-    let text = fs::read_to_string(&page).unwrap();
-    let (before, rest) = text.split_once(BEGIN).unwrap();
-    let (shown, after) = rest.split_once(END).unwrap();
-    if std::env::var_os("ORDEAL_TEST_REWRITE").is_some() {
-        fs::write(&page, format!("{before}{BEGIN}{wanted}{END}{after}")).unwrap();
-    }
-    assert!(
-        shown == wanted,
-        "{} was out of date; ORDEAL_TEST_REWRITE=1 lets this test rewrite it",
-        page.display()
-    );
+    ordeal_testing::assert_generated(&page, "commands", &wanted);
 }
