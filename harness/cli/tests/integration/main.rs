@@ -25,6 +25,7 @@ mod images;
 mod machines;
 mod maelstrom;
 mod manifests;
+mod manual;
 mod memory;
 mod node_files;
 mod obligations;

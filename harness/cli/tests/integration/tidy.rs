@@ -3,16 +3,14 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
-}
+use crate::common::repository;
 
 /// Every Rust source below a folder, with its text.
 fn sources(folder: &str) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
-    let mut folders = vec![root().join(folder)];
+    let mut folders = vec![repository().join(folder)];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(&folder).unwrap().map(Result::unwrap) {
             let path = entry.path();
@@ -29,7 +27,7 @@ fn sources(folder: &str) -> Vec<(PathBuf, String)> {
 
 /// The names below `[dependencies]` of a crate's manifest.
 fn dependencies(folder: &str) -> BTreeSet<String> {
-    let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
+    let manifest = fs::read_to_string(repository().join(folder).join("Cargo.toml")).unwrap();
     let section = manifest.split("[dependencies]").nth(1).unwrap_or("");
     let lines = section.lines().skip(1).take_while(|line| !line.starts_with('['));
     let name = |line: &str| line.split(['.', ' ', '=']).next().unwrap_or("").to_owned();
@@ -51,7 +49,7 @@ fn the_top_level_has_only_agreed_entries() {
         "targets",
         "results",
     ];
-    for entry in fs::read_dir(root()).unwrap().map(Result::unwrap) {
+    for entry in fs::read_dir(repository()).unwrap().map(Result::unwrap) {
         let name = entry.file_name().into_string().unwrap();
         // Cargo writes to `target`.
         assert!(name.starts_with('.') || name == "target" || agreed.contains(&name.as_str()), "{name}");
@@ -90,7 +88,7 @@ const LAYERS: &[(&str, &str)] = &[
 #[test]
 fn crates_depend_only_on_lower_layers() {
     // Each pattern's folder is a crate of the same name, on which `targets` may depend.
-    let patterns = fs::read_dir(root().join("targets/patterns")).unwrap();
+    let patterns = fs::read_dir(repository().join("targets/patterns")).unwrap();
     let patterns: Vec<String> =
         patterns.map(|pattern| pattern.unwrap().file_name().into_string().unwrap()).collect();
     let nodes = patterns.iter().map(|pattern| (format!("targets/patterns/{pattern}"), "kit raft"));
@@ -150,9 +148,10 @@ fn only_the_cli_prints() {
 #[test]
 fn every_file_is_in_its_registry() {
     for folder in ["checkers/src", "nemesis/src", "workloads/src", "harness/cli/src/commands"] {
-        let registry = ["lib.rs", "mod.rs"].map(|name| fs::read_to_string(root().join(folder).join(name)));
+        let registry =
+            ["lib.rs", "mod.rs"].map(|name| fs::read_to_string(repository().join(folder).join(name)));
         let registry = registry.into_iter().flatten().next().unwrap();
-        for entry in fs::read_dir(root().join(folder)).unwrap().map(Result::unwrap) {
+        for entry in fs::read_dir(repository().join(folder)).unwrap().map(Result::unwrap) {
             let name = entry.path().file_stem().unwrap().to_str().unwrap().to_owned();
             let known = ["lib", "mod"].contains(&name.as_str()) || registry.contains(&format!("mod {name};"));
             assert!(known, "{folder}/{name} is not in the registry");
@@ -172,7 +171,7 @@ fn every_bug_says_how_it_is_caught() {
 /// The last audit has tried as many planted bugs as each target has now. It may have missed some.
 #[test]
 fn every_bug_is_in_the_track_record() {
-    let record = fs::read_to_string(root().join("results/README.md")).unwrap();
+    let record = fs::read_to_string(repository().join("results/README.md")).unwrap();
     for target in ordeal_targets::TARGETS.iter().filter(|target| !target.bugs.is_empty()) {
         let start = format!("| `{}` | ", target.name);
         let mut rows = record.lines().filter_map(|line| line.strip_prefix(&start));
@@ -184,35 +183,6 @@ fn every_bug_is_in_the_track_record() {
             target.name
         );
     }
-}
-
-/// The table of operations in the manual matches the registry.
-#[test]
-fn the_manual_has_every_operation_of_every_object() {
-    let manual = fs::read_to_string(root().join("harness/manual/reference/client-protocol.md")).unwrap();
-    let mut table = String::from("| object | operation | answer | |\n|---|---|---|---|\n");
-    for entry in ordeal_workloads::WORKLOADS {
-        for call in entry.calls {
-            let key = if call.has_key() { r#","key":3"# } else { "" };
-            let value = |value: &str| match value {
-                "null" => String::new(),
-                value => format!(r#","value":{value}"#),
-            };
-            table += &format!(
-                "| `{}` | `{{\"f\":\"{}\"{key}{}}}` | `{{\"type\":\"ok\"{}}}` | {} |\n",
-                entry.name,
-                call.f,
-                value(call.value),
-                value(call.answer.example),
-                call.about
-            );
-        }
-    }
-    let shown = manual
-        .split("<!-- calls: begin -->\n")
-        .nth(1)
-        .and_then(|rest| rest.split("<!-- calls: end -->").next());
-    assert_eq!(shown.map(str::trim), Some(table.trim()), "client-protocol.md: the table should be\n{table}");
 }
 
 #[test]

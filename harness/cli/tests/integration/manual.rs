@@ -1,0 +1,104 @@
+//! Tests that the manual agrees with the program, and with itself.
+
+mod tutorial;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use ordeal_testing::assert_generated;
+use serde_json::Value;
+
+use crate::common::{call, repository};
+
+fn reference(page: &str) -> PathBuf {
+    repository().join("harness/manual/reference").join(page)
+}
+
+#[test]
+fn the_client_protocol_has_every_operation_of_every_object() {
+    let mut table = String::from("| object | operation | answer | |\n|---|---|---|---|\n");
+    for entry in ordeal_workloads::WORKLOADS {
+        for call in entry.calls {
+            let key = if call.has_key() { r#","key":3"# } else { "" };
+            let value = |value: &str| match value {
+                "null" => String::new(),
+                value => format!(r#","value":{value}"#),
+            };
+            table += &format!(
+                "| `{}` | `{{\"f\":\"{}\"{key}{}}}` | `{{\"type\":\"ok\"{}}}` | {} |\n",
+                entry.name,
+                call.f,
+                value(call.value),
+                value(call.answer.example),
+                call.about
+            );
+        }
+    }
+    assert_generated(&reference("client-protocol.md"), "calls", &table);
+}
+
+#[test]
+fn the_catalogue_has_every_fault_workload_and_checker() {
+    let lists = call("list --json").json();
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    for name in ["faults", "workloads", "checkers"] {
+        let mut list = String::new();
+        for entry in lists[name].as_array().unwrap() {
+            let flag = if entry["kind"] == "model" { "--model " } else { "" };
+            let group =
+                entry["group"].as_str().map_or_else(String::new, |group| match entry["in_all"] == true {
+                    true => format!(" ({group})"),
+                    false => " (only by name)".to_owned(),
+                });
+            list += &format!("- `{flag}{}`{group}: {}\n", text(&entry["name"]), text(&entry["about"]));
+            for promise in entry["promises"].as_array().into_iter().flatten() {
+                let [name, default, about] = ["name", "default", "about"].map(|field| text(&promise[field]));
+                list += &format!("  - `{name}={default}`: {about}\n");
+            }
+        }
+        assert_generated(&reference("catalogue.md"), name, &list);
+    }
+}
+
+/// The Markdown files in and below a folder, without those of runs, builds and packages.
+fn pages(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let found = paths.flat_map(|path| match path.file_name().unwrap().to_str().unwrap() {
+        name if name.ends_with(".md") => vec![path],
+        name if name.starts_with('.') || ["target", "node_modules", "tests"].contains(&name) => Vec::new(),
+        _ if path.is_dir() && !path.is_symlink() && !folder.ends_with("results") => pages(&path),
+        _ => Vec::new(),
+    });
+    found.collect()
+}
+
+/// A page without its blocks of code.
+fn prose(page: &Path) -> String {
+    fs::read_to_string(page).unwrap().split("```").step_by(2).collect()
+}
+
+fn has_heading(page: &Path, anchor: &str) -> bool {
+    prose(page).lines().filter(|line| line.starts_with('#')).any(|line| {
+        let words = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        words.replace(|c: char| !c.is_alphanumeric() && !"-_".contains(c), "") == anchor
+    })
+}
+
+#[test]
+fn every_link_leads_to_a_file_and_a_heading() {
+    let mut broken = Vec::new();
+    let pages = pages(&repository());
+    assert!(pages.contains(&reference("commands.md")));
+    for page in pages {
+        let text = prose(&page);
+        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        for link in links.filter(|link| !link.contains("://")) {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.parent().unwrap().join(file) };
+            if !target.exists() || !(anchor.is_empty() || has_heading(&target, anchor)) {
+                broken.push(format!("{}: {link}", page.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{broken:#?}");
+}
