@@ -18,7 +18,6 @@ Examples:
   ordeal run --target ./mine --faults partition,kill --for 1m
   ordeal run --target compose.yaml --target compose.ci.yaml --without proxy --load ./load.sh
   ordeal run --plan results/mine-register/latest/plan.json
-
 For an ordinary test suite and a Compose file, use `ordeal test`.")]
 pub(crate) struct RunArgs {
     /// The operations to run (see `ordeal list workloads`) [default: the target's usual workload]
