@@ -142,7 +142,8 @@ fn open(executor: &Executor, request: &CrashTestRequest) -> Result<(Results, Vec
     let dir = request.out.clone().unwrap_or_else(new_dir);
     let foreign = || {
         usage(format!(
-            "{} exists already, and does not hold this crash test: use another --out",
+            "{} exists already, and does not hold this crash test: only one with the same commands and settings \
+             continues there. Use another --out",
             dir.display()
         ))
     };

@@ -38,7 +38,9 @@ pub fn read_verdict(dir: &RunDir) -> Result<VerdictFile> {
     expect_regular(dir)?;
     let text = beneath::read_to_string(dir.path(), &dir.verdict(), VERDICT_BYTES_MAX).map_err(|e| {
         let at = dir.path().display();
-        Error::Usage(format!("{at}: no verdict ({e}); check the run with `ordeal check {at}`"))
+        let is_unfinished = e.kind() == std::io::ErrorKind::NotFound && dir.history().exists();
+        let why = if is_unfinished { "the run has not reached its end".to_owned() } else { e.to_string() };
+        Error::Usage(format!("{at}: no verdict ({why}); check the run with `ordeal check {at}`"))
     })?;
     let read = VerdictFile::from_json(&text);
     read.map_err(|why| Error::Usage(format!("{}: {why}", dir.verdict().display())))

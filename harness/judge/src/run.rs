@@ -81,6 +81,11 @@ pub(crate) fn conclude(
 ) -> RunJudged {
     let mut findings = findings(dir, &plan, checkers, &mut file);
     let end = judge_end(&file.history, &mut findings);
+    let is_final = |event| HarnessEvent::of(event) == Some(HarnessEvent::Phase(Phase::FinalReads));
+    if end.is_some() && !file.history.events.iter().any(is_final) {
+        // Nobody may have waited for the nodes, so the lack of a complaint shows nothing.
+        findings.retain(|finding| finding.checker != RECOVERY || finding.verdict != Verdict::Valid);
+    }
     findings.extend(end);
     findings.extend(end_state::finding(&file.history));
     if let Some(misaddressed) = maelstrom::misaddressed(dir, &plan) {

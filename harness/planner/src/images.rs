@@ -8,7 +8,8 @@ pub(crate) fn record_compose(plan: &mut Plan, digest: Option<&str>) -> Option<St
     let before = Settings::of(plan).compose;
     Settings::edit(plan, |settings| settings.compose = digest.map(str::to_owned));
     (before? != digest?).then(|| {
-        "the Compose file, or a variable that it uses, has changed since the plan was made".to_owned()
+        "warning: the Compose file, or a variable that it uses, has changed since the plan was made"
+            .to_owned()
     })
 }
 

@@ -25,6 +25,9 @@ pub fn find_workload(name: &str) -> Result<Arc<dyn Workload>, PlanError> {
             "the workload `{name}` needs a --target whose manifest has [operations]; to check a history file, use \
              `--model PROGRAM`"
         )),
+        None if name.contains(['/', '.']) => invalid(format!(
+            "there is no workload `{name}`; to test the system there, write `--target {name}`"
+        )),
         None => {
             let known: Vec<_> = ordeal_workloads::WORKLOADS.iter().map(|w| w.name).collect();
             let meant = names::meant(name, known.iter().copied());

@@ -40,15 +40,17 @@ impl Brief<'_> {
         self.row("tested", [text::extent(self.judged)])?;
         self.row("faults", self.faults())?;
         self.row("versions", format::versions(self.judged))?;
-        let decisive = sentence::decisive(self.judged.judgement);
-        match decisive {
-            None => self.row("checked", self.checked())?,
-            Some(finding) => self.write_other_trouble(finding)?,
-        }
-        self.row("not tested", self.not_tested())?;
-        match decisive {
-            None => self.row("warning", sentence::caveats(self.judged.judgement))?,
-            Some(finding) => self.write_failure(finding)?,
+        match sentence::decisive(self.judged.judgement) {
+            None => {
+                self.row("checked", self.checked())?;
+                self.row("not tested", self.not_tested())?;
+                self.row("warning", sentence::caveats(self.judged.judgement))?;
+            }
+            Some(finding) => {
+                self.row("not tested", sentence::left_out(self.judged.judgement))?;
+                self.write_failure(finding)?;
+                self.write_other_trouble(finding)?;
+            }
         }
         self.write_next_steps()?;
         writeln!(self.out)?;
@@ -99,17 +101,15 @@ impl Brief<'_> {
     fn not_tested(&self) -> Vec<String> {
         let judgement = self.judged.judgement;
         let mut phrases = Vec::new();
-        if judgement.verdict == Verdict::Valid {
-            let faults = format::faults(self.judged);
-            let groups = sentence::phrases(judgement, sentence::UNTRIED);
-            if faults.is_empty() {
-                phrases.push("any fault".to_owned());
-            } else if !groups.is_empty() {
-                phrases.push(format!("--faults {}", groups.join(",")));
-            }
-            let missed = faults.iter().filter(|(_, (_, proved))| *proved == 0);
-            phrases.extend(missed.map(|(kind, _)| format!("{kind} (it never took effect)")));
+        let faults = format::faults(self.judged);
+        let groups = sentence::phrases(judgement, sentence::UNTRIED);
+        if faults.is_empty() {
+            phrases.push("any fault".to_owned());
+        } else if !groups.is_empty() {
+            phrases.push(format!("--faults {}", groups.join(",")));
         }
+        let missed = faults.iter().filter(|(_, (_, proved))| *proved == 0);
+        phrases.extend(missed.map(|(kind, _)| format!("{kind} (it never took effect)")));
         phrases.extend(sentence::left_out(judgement));
         phrases
     }
@@ -141,7 +141,11 @@ impl Brief<'_> {
                 text::write_events(&mut self.out, self.judged, first, self.style)?;
             }
             if !more.is_empty() {
-                writeln!(self.out, "  … and {} more in the report", more.len())?;
+                writeln!(
+                    self.out,
+                    "  The report has {} of this check.",
+                    format::count(more.len() as u64, "more violation")
+                )?;
             }
         }
         writeln!(self.out)

@@ -12,6 +12,8 @@ use ordeal_core::internal::suite::{Doubt, Examination, Purpose, Repetition, Suit
 const NAME: &str = "suite";
 /// The most failures that a summary lists. The measurement has all.
 const LISTED_MAX: usize = 3;
+/// The exit code of a shell that cannot find a command.
+const NOT_FOUND: i32 = 127;
 
 /// The events of a run.
 #[derive(Default)]
@@ -119,6 +121,9 @@ impl Course {
             format!("Its output is in {}: {lines}", it.output)
         };
         Some(match self.of(Purpose::Baseline).collect::<Vec<_>>()[..] {
+            [first, ..] if first.exit_code == Some(NOT_FOUND) => {
+                format!("a program was not found: install it, or correct the command. {}", failure(first))
+            }
             [first, ..] if !first.has_passed() && first.requests == 0 => format!(
                 "it fails without any fault, before it reaches a published port: correct the command, and let the tests use \
                  `localhost` and a port that the stack publishes. {}",
@@ -135,10 +140,14 @@ impl Course {
                 "it passes once, but fails the second time on the same stack: let the tests use new names, or clean up. {}",
                 failure(second)
             ),
-            [first, second, ..] if second.requests == 0 => format!(
-                "{}: turn off the cache of its results (`go test -count=1`), and let the tests use `localhost` and a port \
-                 that the stack publishes. Its output is in {}",
-                if first.requests == 0 { "it sent no request" } else { "it sent no request the second time" },
+            [first, second, ..] if first.requests == 0 && second.requests == 0 => format!(
+                "it sent no request: see in {} whether it has found and run any test (Go needs `-count=1`), and let the \
+                 tests use `localhost` and a port that the stack publishes",
+                second.output
+            ),
+            [_, second, ..] if second.requests == 0 => format!(
+                "it sent no request the second time: turn off the cache of its results (`go test -count=1`). Its output \
+                 is in {}",
                 second.output
             ),
             _ => return None,

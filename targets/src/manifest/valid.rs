@@ -16,13 +16,19 @@ use crate::names::is_plain_name;
 const STOP_SIGNALS: [&str; 8] =
     ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"];
 
-/// An error in this text, with what cannot be seen in its line.
+/// An error in this text, with what cannot be seen in its line, or the key that was meant.
 fn explained(error: &toml::de::Error, text: &str) -> String {
     let before = error.span().and_then(|span| text.get(..span.start));
     let line = before.and_then(|before| text.split('\n').nth(before.matches('\n').count()));
     match line.and_then(ordeal_os::text::invisible) {
         Some(hint) => format!("{}\n{hint}", error.to_string().trim_end()),
-        None => error.to_string(),
+        None => {
+            // Serde names the keys only in its message.
+            let mut keys = error.message().split('`').skip(1).step_by(2);
+            let unknown = keys.next().filter(|_| error.message().starts_with("unknown field"));
+            let meant = unknown.map(|key| ordeal_core::names::meant(key, keys)).unwrap_or_default();
+            error.to_string().replacen("`, expected ", &format!("`{meant}, expected "), 1)
+        }
     }
 }
 

@@ -119,3 +119,19 @@ fn manifests_and_plans_are_read_however_they_were_saved() {
         dir.call(command).exits(2).says("has a no-break space");
     }
 }
+
+#[test]
+fn the_slips_of_a_first_manifest_are_explained() {
+    need_sandbox();
+    let dir = Folder::new();
+    dir.call("new target mine").exits(0);
+    dir.call("run ./mine").exits(2).logs("write `--target ./mine`");
+    dir.replace("mine/target.toml", "nodes = 1", "node = 1");
+    dir.call("run --target ./mine").exits(2).logs("did you mean `nodes`?");
+    dir.replace("mine/target.toml", "node = 1", "nodes = 1\nbefore = [['mkdir', '{data_dir}/once']]");
+    let run = dir.call("run --target ./mine --for 1s --faults 'kill(n1) at 100ms for 200ms' --out run");
+    run.exits(4).logs("when it was restarted").logs("`before` must also succeed at a restart");
+    dir.call("show run").exits(2).logs("has not reached its end");
+    let checked = dir.call("check run").exits(3);
+    assert!(!checked.stdout.contains("became ready again"), "{checked}");
+}

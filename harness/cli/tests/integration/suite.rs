@@ -130,6 +130,8 @@ fn an_unfit_suite_is_undecided_with_its_output_and_the_remedy() {
         .prints("correct the command");
     dir.call("test '[ -e cached ] || python3 tests/run.py notes; touch cached'").exits(3).prints("-count=1");
     dir.call("test 'python3 tests/run.py notes && mkdir once'").exits(3).prints("fails the second time");
+    dir.call("test no-such-runner").exits(3).prints("a program was not found");
+    dir.call("test true").exits(3).prints("whether it has found and run any test");
     dir.call("test --faults 'kill at 1s' true").exits(2).logs("leave out times");
     dir.replace("target.toml", "publish", "# publish");
     dir.call("test true").exits(2).logs("publishes no port");

@@ -36,11 +36,13 @@ pub fn again(executor: &Executor, saved: &Path, check: Option<String>) -> Result
     let lock = beneath::open(&trial, &trial.join(layout::ORDER)).at(&trial)?;
     // Repetitions of one state take turns in its folder, where the file system has locks.
     let _ = lock.lock();
+    let has_other_check = check.is_some();
     let job = process::job((), out.clone(), Order::Try(TrialOrder { check, ..order }), disks);
     let Alone::Ended(reply) = process::alone(executor, job, Duration::MAX)? else {
         return Ok(Conclusion::new("Interrupted.\n".to_owned(), Exit::Undecided));
     };
     let (headline, exit) = match reply.result {
+        TrialResult::Passed if has_other_check => ("This command exited with 0:", Exit::Valid),
         TrialResult::Passed => ("The state passes.", Exit::Valid),
         TrialResult::Failed { .. } | TrialResult::Hung { .. } => ("The state fails:", Exit::Violation),
         TrialResult::Undecided { .. } => ("The state is undecided:", Exit::Undecided),

@@ -115,8 +115,8 @@ pub(super) async fn read_until_settled(
             break outstanding;
         }
         if begun.elapsed() >= EXPLAIN_AFTER {
-            let why = "replicas differ or lack acknowledged writes; waiting for them to catch up";
-            config.progress.wait(Some(why.to_owned()));
+            let why = "reads differ or lack acknowledged writes";
+            config.progress.wait(Some(format!("{why}; waiting up to {} s for progress", patience.as_secs())));
         }
         let next = limit.min(Instant::now() + PAUSE_MIN.max(begun.elapsed() / 4));
         if wait_until(next, &mut config.interrupt.clone()).await {

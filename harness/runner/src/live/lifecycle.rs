@@ -171,7 +171,8 @@ pub(super) async fn settle(
     config: &RunConfig,
     journal: &Journal,
 ) -> Result<Vec<usize>, RunError> {
-    cluster.start_nodes(&cluster.started()).await.map_err(RunError::Start)?;
+    let restarted = cluster.start_nodes(&cluster.started()).await;
+    restarted.map_err(|why| RunError::Start(format!("when it was restarted after the faults: {why}")))?;
     let timeout = config.plan.ready_timeout();
     // A node that misses the promised time may still become ready for the final reads.
     let promised = Settings::of(&config.plan).recovery_ms.map(Duration::from_millis);
