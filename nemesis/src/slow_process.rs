@@ -36,7 +36,9 @@ const LOOK_PERIODS: u64 = 8;
 const LOOK_MS: (u64, u64) = (200, 1_000);
 /// The sampling interval. It divides no common period.
 const LOOK_INTERVAL: Duration = Duration::from_micros(1_300);
-/// How much longer a probe may take to see every node both stopped and running.
+/// Fewer samples, as on a slow machine, say too little about a share.
+const LOOKS_MIN: usize = 30;
+/// How much longer a probe may take to get these, and to see every node both stopped and running.
 const LOOK_LONGER: Duration = Duration::from_secs(2);
 /// The minimum share of the requested stopped time that must be observed. It is low because threads are late on a busy
 /// machine.
@@ -171,7 +173,7 @@ fn observe(slowed: &[Incarnation], slice: Slice) -> Result<Probe, String> {
     Ok(Probe { proved, seen: seen.collect() })
 }
 
-/// Samples all nodes for some periods, and longer if one was not seen both stopped and running.
+/// Samples all nodes for some periods, and longer if one has few samples, or was not seen both stopped and running.
 fn tally(slowed: &[Incarnation], slice: Slice) -> Result<Vec<Tally>, String> {
     let window_ms = (slice.period.as_millis() as u64 * LOOK_PERIODS).clamp(LOOK_MS.0, LOOK_MS.1);
     let end = Instant::now() + Duration::from_millis(window_ms);
@@ -184,7 +186,8 @@ fn tally(slowed: &[Incarnation], slice: Slice) -> Result<Vec<Tally>, String> {
             tally.stopped += usize::from(!tally.dead && processes.iter().all(Process::is_stopping));
         }
         let now = Instant::now();
-        let all_seen = tallies.iter().all(|tally| tally.has_both());
+        let all_seen =
+            tallies.iter().all(|tally| tally.dead || (tally.has_both() && tally.looks >= LOOKS_MIN));
         if now >= end && (all_seen || now >= end + LOOK_LONGER) {
             return Ok(tallies);
         }

@@ -59,14 +59,14 @@ pub struct Trial {
 /// When the list cannot be understood.
 pub fn choose(asked: Option<&str>, nodes: usize) -> Result<Vec<Trial>, String> {
     let context = Arc::new(FaultContext { machine: ordeal_nemesis::machine(), ..FaultContext::default() });
-    let asked = match asked {
-        Some(text) => ordeal_nemesis::parse(text)?,
-        None => {
-            let name = |kind: &ordeal_nemesis::Kind| format!("{}({})", kind.name, kind.example_args());
-            let all: Vec<String> = ordeal_nemesis::all().iter().map(name).collect();
-            ordeal_nemesis::parse(&all.join(", "))?
-        }
-    };
+    let all = Vec::from_iter(ordeal_nemesis::all().iter().map(|kind| kind.name)).join(", ");
+    let mut asked = ordeal_nemesis::parse(asked.unwrap_or(&all))?;
+    // Some kinds cannot do without arguments.
+    for clause in asked.iter_mut().filter(|clause| clause.by_name && clause.words.is_empty()) {
+        let example =
+            ordeal_nemesis::parse(&format!("{}({})", clause.kind.name, clause.kind.example_args()))?;
+        example.into_iter().for_each(|example| clause.words = example.words);
+    }
     let trial = |clause: Clause| {
         let fault = clause.kind.usable(&context, nodes);
         Trial { clause, fault, tries: Vec::new() }

@@ -105,6 +105,7 @@ fn unavailable_faults_are_skipped_and_listed_in_the_plan() {
 fn every_available_fault_takes_effect_and_heals() {
     need_sandbox();
     let dir = Folder::new();
+    dir.call("fault test --rounds 1 --nodes 2 --faults restart-with").exits(0).prints("works");
     let table = dir.call("fault test --out test").exits(0).stdout;
     for line in table.lines().skip(1) {
         assert!(line.contains(" works ") || line.contains(" skipped "), "{table}");
