@@ -148,6 +148,7 @@ fn a_process_that_cannot_be_examined_refuses_the_run_or_prevents_the_proof() {
             "-sys_ptrace",
             env!("CARGO_BIN_EXE_ordeal"),
         ]);
+        command.arg("--verbose");
         Printed::of(command.args(words(line)).env("ORDEAL_ENGINE", "none").current_dir(dir.root()))
     };
     let remedy = "--cap-add SYS_PTRACE";
