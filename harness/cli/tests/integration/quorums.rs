@@ -59,9 +59,12 @@ fn a_fault_on_a_minority_takes_the_node_that_is_not_ready_yet() {
 
 #[test]
 fn so_does_one_on_request() {
-    let stack = Stack::new(&SLOW_PROXIES);
+    // A proxy that restarts is not ready before the last kill, however slow the machine is.
+    let held = "import os, time\nwhile os.path.exists(sys.path[0] + '/hold'): time.sleep(0.05)\nServer((";
+    let stack = Stack::new(&SLOW_PROXIES[..1]);
+    stack.dir.replace("stack/proxy.py", "Server((", held);
     let kills = "for turn in 1 2 3 4 5 6; do ordeal inject 'kill(minority, api)' && ordeal heal; done";
-    stack.dir.write("kills.sh", kills);
+    stack.dir.write("kills.sh", format!("touch stack/hold; {kills}; rm stack/hold"));
     stack.ordeal("up", "-- sh kills.sh");
     let stopped = stopped(&stack);
     assert_eq!((stopped.len(), BTreeSet::from_iter(&stopped).len()), (6, 1), "{stopped:?}");

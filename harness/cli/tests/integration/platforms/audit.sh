@@ -11,7 +11,7 @@ ordeal invoke n2 count [7,2] --key m0
 '
 for bug in '' last-writer-wins; do
     code=0
-    ordeal up inventory ${bug:+--bug $bug} --nodes 2 --keys 1 --concurrency 2 --prepare disk --op-timeout 2m --ready-timeout 5m \
+    ordeal -v up inventory ${bug:+--bug $bug} --nodes 2 --keys 1 --concurrency 2 --prepare disk --op-timeout 2m --ready-timeout 5m \
         -- sh -ec "$steps" || code=$?
     echo "${bug:-correct}: exit $code"
 done
