@@ -39,7 +39,7 @@ pub mod internal {
     pub use crate::compose::yaml::is_compose_file;
     pub use crate::manifest::images::build_images;
     pub use crate::manifest::inputs::Inputs;
-    pub use crate::manifest::promises::disk_of;
+    pub use crate::manifest::promises::{disk_of, option_default};
     pub use crate::manifest::publish::{is_job, published};
     pub use crate::manifest::tables::Publish;
     pub use crate::systems::etcd::promised_by;

@@ -143,7 +143,7 @@ impl Workload for Custom {
     configured_by!(ANSWERS; MIX, SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Retries::at_any_node(self.names(|fields| fields.retry).leak()).around(self.load(plan))
+        Retries::at_any_node(self.names(|fields| fields.retry).leak()).around(plan, self.load(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

@@ -33,7 +33,7 @@ pub(crate) struct EveryKey {
 
 impl EveryKey {
     pub(crate) fn new(workload: &'static dyn Workload, plan: &Plan) -> Self {
-        EveryKey { workload, plan: plan.clone(), read_back: ReadBack::new(workload.name(), plan) }
+        EveryKey { workload, plan: plan.clone(), read_back: ReadBack::new(workload, plan) }
     }
 
     /// The reads that are owed, and that no thread has among the workload's own.

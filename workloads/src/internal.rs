@@ -3,13 +3,15 @@
 use ordeal_core::{Plan, Workload};
 
 pub use crate::custom::saved::is_decided;
+pub use crate::patterns::{PATTERNS, Pattern, find_pattern};
 pub use crate::read_back::{FinalRead, ReadBack};
+pub use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
 /// What a workload reads back, before the first write.
 pub fn read_back(workload: &dyn Workload, plan: &Plan) -> ReadBack {
     match workload.declaration().filter(|_| workload.name() == crate::custom::NAME) {
         Some(declaration) => crate::custom::read_back(&declaration),
-        None => ReadBack::new(workload.name(), plan),
+        None => ReadBack::new(workload, plan),
     }
 }
 

@@ -56,6 +56,7 @@ pub mod model;
 pub mod objects;
 pub mod orders;
 pub mod patients;
+mod patterns;
 mod program;
 mod projected;
 mod promises;
@@ -69,6 +70,7 @@ pub mod stocks;
 pub mod telecom;
 pub mod trades;
 mod typed_op;
+mod use_case;
 
 use std::net::SocketAddr;
 

@@ -13,6 +13,27 @@ pub(crate) const PATTERN: Promise = Promise {
     check: |text| one_of(text, &["true", "false"]),
 };
 
+/// Whether a use case may send a request again.
+pub(crate) const IDEMPOTENCY_KEYS: Promise = Promise {
+    name: "idempotency-keys",
+    about: "`true`: a request that is sent again has one effect; `false`: no request is sent again",
+    default: "true",
+    check: |text| one_of(text, &["true", "false"]),
+};
+
+pub(crate) fn has_pattern(plan: &Plan) -> bool {
+    promised(plan, &PATTERN) != "false"
+}
+
+pub(crate) fn has_idempotency_keys(plan: &Plan) -> bool {
+    promised(plan, &IDEMPOTENCY_KEYS) != "false"
+}
+
+/// The number that a system states for a promise: as that promise, or else as its option of the same name.
+pub(crate) fn stated(plan: &Plan, promise: &Promise) -> Option<u64> {
+    plan.promise.get(promise.name).or(plan.options.get(promise.name))?.parse().ok()
+}
+
 /// When a system whose promise allows it may deliver something again.
 pub(crate) const REPEATS: Promise = Promise {
     name: "repeats",

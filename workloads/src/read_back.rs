@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::{Key, Plan};
+use ordeal_core::{Key, Plan, Workload};
 use serde_json::Value;
 
 /// The writes of a workload, and the final reads that show each of them. One that is not listed stores nothing that
@@ -110,20 +110,22 @@ pub struct ReadBack {
 }
 
 impl ReadBack {
-    /// That of a standard object or a use case.
-    pub(crate) fn new(workload: &str, plan: &Plan) -> Self {
-        let is = |name: &str, value: &str| {
-            plan.promise.get(name).is_some_and(|text| text.split(',').any(|part| part.trim() == value))
-        };
-        let variant = |read: &'static str| match (workload, read) {
-            ("queue", "drain") if is("without", "drain") => "dequeue",
-            ("trades", "copies") if is("pattern", "false") => "read",
-            _ => read,
-        };
-        let function = |f: &str| (f.to_owned(), Keys::of(workload, f));
+    /// That of a standard object or a use case. A business core keeps those reads of a row that it has, or else
+    /// takes its `read`.
+    pub(crate) fn new(workload: &dyn Workload, plan: &Plan) -> Self {
+        let name = workload.name();
+        let functions = workload.functions();
+        let without = plan.promise.get("without").map_or("", String::as_str);
+        let lacks_drain = without.split(',').any(|f| f.trim() == "drain");
+        let variant = |read: &'static str| if read == "drain" && lacks_drain { "dequeue" } else { read };
+        let function = |f: &str| (f.to_owned(), Keys::of(name, f));
         let mut read_back = ReadBack::default();
-        for (writes, reads) in READS.iter().filter(|(name, _)| *name == workload).flat_map(|(_, rows)| *rows)
-        {
+        for (writes, reads) in READS.iter().filter(|row| row.0 == name).flat_map(|(_, rows)| *rows) {
+            let mut reads = reads.to_vec();
+            reads.retain(|read| functions.contains(read));
+            if reads.is_empty() {
+                reads.push("read");
+            }
             read_back.add(writes.iter().map(|f| function(f)), reads.iter().map(|f| function(variant(f))));
         }
         read_back

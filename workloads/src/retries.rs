@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
-use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, Generator, HarnessEvent, Key, Next, Op};
+use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, Generator, HarnessEvent, Key, Next, Op, Plan};
+
+use crate::promises::has_idempotency_keys;
 
 /// The most retries of a request; their pauses add up to 23 s.
 const RETRIES_MAX: u32 = 16;
@@ -42,9 +44,14 @@ impl Retries {
         Retries { same_node: true, ..Retries::at_any_node(functions) }
     }
 
-    /// Adds retries to a load.
-    pub(crate) fn around(self, load: impl Generator + 'static) -> Box<dyn Generator> {
-        Box::new(Retrying { load: Box::new(load), rules: self, requests: Requests::default() })
+    /// Adds retries to a load, unless the system has no idempotency keys.
+    pub(crate) fn around(self, plan: &Plan, load: impl Generator + 'static) -> Box<dyn Generator> {
+        let functions = if has_idempotency_keys(plan) { self.functions } else { &[] };
+        Box::new(Retrying {
+            load: Box::new(load),
+            rules: Retries { functions, ..self },
+            requests: Requests::default(),
+        })
     }
 }
 

@@ -11,7 +11,7 @@ use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
 use crate::error::{PlanError, invalid};
 use crate::steps::{check_steps, has_other_user, refused, setting, usable};
 use crate::systems::{System, action_names, cluster_spec};
-use crate::{Resolved, RunRequest};
+use crate::{Resolved, RunRequest, use_cases};
 
 /// The default faults: they find the most bugs, and need nothing special of the machine.
 const DEFAULT_FAULTS: &str = "partition, kill, pause";
@@ -30,14 +30,17 @@ pub(crate) fn asked_faults(
     system: &System,
     plan: &Plan,
 ) -> Result<Vec<Clause>, PlanError> {
-    let of_system = system.defaults().faults;
-    let usual = of_system.as_deref().or(workload.usual_faults()).unwrap_or(DEFAULT_FAULTS);
+    let stated = system.defaults().faults.or_else(|| Some(use_cases::default_faults(plan)?.clauses));
+    let usual = stated.as_deref().or(workload.usual_faults()).unwrap_or(DEFAULT_FAULTS);
     let actions = system.action_names(plan);
     let asked = request.faults.as_deref().unwrap_or(usual);
     let mut clauses = ordeal_nemesis::parse_with(asked, &actions).map_err(in_faults(request))?;
     if request.faults.is_none() {
         // Defaults that do not fit into a short load are dropped silently.
         clauses.retain(|clause| clause.when.times(plan.duration_ms).is_ok());
+    }
+    if request.faults.is_none() && system.defaults().faults.is_none() && system.joining().is_none() {
+        clauses.retain(|clause| !clause.kind.adds_a_node());
     }
     if let Some(kinds) = &request.only_kinds {
         clauses
@@ -133,11 +136,13 @@ pub(crate) fn fault_context(
     Ok(context)
 }
 
-/// Sets the faults: those requested, scheduled from the seed, else those of the plan.
+/// Sets the faults: those requested, scheduled from the seed, else those of the plan. `are_optional`: neither the user
+/// nor the manifest has named them, so those that the target cannot have are left out.
 pub(crate) fn choose_faults(
     resolved: &mut Resolved,
     request: &RunRequest,
     asked: Option<Vec<Clause>>,
+    are_optional: bool,
     context: &Arc<FaultContext>,
 ) -> Result<(), PlanError> {
     let Some(mut clauses) = asked else {
@@ -180,6 +185,11 @@ pub(crate) fn choose_faults(
         asked.extend(object.map(|fault| Asked { clause, fault: &**fault }));
     }
     let (setting, topology) = (setting(plan, &*resolved.target), resolved.target.topology());
+    if are_optional {
+        asked.retain(|one| {
+            ordeal_nemesis::schedule_with_roles(std::slice::from_ref(one), setting, &topology).is_ok()
+        });
+    }
     let workload = &resolved.workload;
     // The conditions are about writes.
     let has_writes = workload.functions().iter().any(|f| workload.mutates(f));
@@ -195,6 +205,8 @@ pub(crate) fn choose_faults(
     if plan.is_paced() && request.faults.is_none() {
         Settings::edit(plan, |settings| _ = settings.in_service.get_or_insert(IN_SERVICE));
     }
+    let kinds: BTreeSet<&str> = asked.iter().map(|one| one.clause.kind.name).collect();
+    resolved.faults.retain(|fault| kinds.contains(fault.name()));
     plan.fault_kinds = resolved.faults.iter().map(|fault| fault.name().to_owned()).collect();
     plan.faults_skipped = unusable;
     check_steps(&resolved.plan, &resolved.target, &*resolved.workload)

@@ -20,6 +20,7 @@ mod stack;
 mod steps;
 mod suite;
 mod systems;
+mod use_cases;
 mod workloads;
 
 pub use error::PlanError;

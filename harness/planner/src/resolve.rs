@@ -20,7 +20,7 @@ use crate::stack::Stack;
 use crate::systems::{System, build_target, find_target, refuse_compose_flags};
 use crate::{
     CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, check_promise, disk,
-    first_launch, images, moved, named_faults, read_plan, settings, suite, workload_of,
+    first_launch, images, moved, named_faults, read_plan, settings, suite, use_cases, workload_of,
 };
 
 /// The default number of clients: enough for concurrent operations on one key. Every second client only reads.
@@ -62,7 +62,9 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     let manifest = system.manifest().cloned();
     let named_disk = Settings::of(&plan).disk.or(manifest.as_ref().and_then(disk_of));
     let has_named_keys = request.keys.is_some() || manifest.is_some() && system.defaults().keys.is_some();
+    let has_optional_faults = request.faults.is_none() && system.defaults().faults.is_none();
     let (target, files) = build_target(system, &plan)?;
+    use_cases::record_roles(&mut plan, &target.topology());
     let stack = manifest.map(|it| Stack::of(&it, &target.topology(), plan.all_nodes())).unwrap_or_default();
     if let Some(clients) = request.concurrency.or((!has_clients).then_some(CLIENTS)) {
         plan.concurrency = clients.for_nodes(target.topology().serving(plan.all_nodes()).len());
@@ -109,7 +111,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     let is_new = asked.is_some();
     match is_suite(&resolved.plan) {
         true => suite::choose_faults(&mut resolved, request, &context)?,
-        false => choose_faults(&mut resolved, request, asked.clone(), &context)?,
+        false => choose_faults(&mut resolved, request, asked.clone(), has_optional_faults, &context)?,
     }
     asked.as_ref().inspect(|clauses| named_faults::record(&mut resolved.plan, clauses, request));
     if is_new && survives_its_damage(&resolved) {
@@ -201,6 +203,11 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         return Ok((plan, system, Vec::new()));
     }
     settings::apply(&mut plan, request)?;
+    // The promises may have selected a business core.
+    let asks = ordeal_workloads::business::core_of(&plan).unwrap_or(asks);
+    if let Some(manifest) = system.manifest() {
+        use_cases::record_options(&mut plan, &*asks, manifest);
+    }
     if request.is_session {
         if workload == Plan::COMMAND {
             plan.checks.insert(0, idle_load(plan.duration_ms)?);
@@ -208,10 +215,14 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         plan.joining = request.join.map_or(0, usize::from);
         return Ok((plan, system, Vec::new()));
     }
+    let has_duration = request.duration.is_some() || defaults.duration_ms.is_some();
+    if !has_duration && request.faults.is_none() && defaults.faults.is_none() {
+        let needed_ms = use_cases::default_faults(&plan).map_or(0, |faults| faults.duration_ms_min);
+        plan.duration_ms = plan.duration_ms.max(needed_ms);
+    }
     let mut asked = asked_faults(request, &*asks, &system, &plan)?;
-    let is_drawn = asked.iter().all(|clause| clause.when == When::Drawn);
-    if is_drawn && request.duration.is_none() && defaults.duration_ms.is_none() {
-        plan.duration_ms = ordeal_nemesis::usual_duration_ms(&asked);
+    if !has_duration && asked.iter().all(|clause| clause.when == When::Drawn) {
+        plan.duration_ms = plan.duration_ms.max(ordeal_nemesis::usual_duration_ms(&asked));
     }
     plan.joining = joining(request, &asked, system.joining(), plan.duration_ms)?;
     if let Some(upgrade) = &request.upgrade {

@@ -16,6 +16,11 @@ pub fn disk_of(manifest: &Manifest) -> Option<DiskModel> {
     manifest.disk
 }
 
+/// The default of one of a manifest's options.
+pub fn option_default<'a>(manifest: &'a Manifest, name: &str) -> Option<&'a str> {
+    manifest.options.get(name).map(|option| option.default.as_str())
+}
+
 impl Manifest {
     /// The promises that concern this workload, for its plan.
     pub fn promised_for(&self, workload: &dyn Workload) -> BTreeMap<String, String> {

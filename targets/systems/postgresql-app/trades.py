@@ -2,6 +2,12 @@
 from flaws import LOCK, RETRY
 from web import Database, Fields, Refusal, route
 
+SCHEMA = """
+create table trades (correlation_id text primary key, status text not null, details jsonb not null);
+create table positions (counterparty text primary key, position bigint not null default 0);
+create table ledger (line bigserial primary key, correlation_id text, counterparty text, volume bigint, position bigint);
+"""
+
 
 @route("GET", "/trades/*")
 def read(db: Database, _: Fields, trade: str) -> Fields:

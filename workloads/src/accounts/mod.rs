@@ -12,6 +12,7 @@ mod checkers;
 mod http;
 mod load;
 mod op;
+mod use_case;
 
 pub use answers::{Opening, Transfer};
 pub use http::client;
@@ -81,7 +82,7 @@ impl Workload for Accounts {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(load::Load::new(plan))
+        RETRIES.around(plan, load::Load::new(plan))
     }
 
     /// Every node returns the partition map, a snapshot, and each account.

@@ -13,8 +13,8 @@ mod http;
 mod load;
 mod op;
 mod requests;
+mod use_case;
 
-pub(crate) use business::Business;
 pub use http::client;
 pub use op::{Adjustment, ClaimOp, Confirmation, Document, NAME, NewClaim};
 
@@ -69,7 +69,7 @@ impl Workload for Claims {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(load::Load::new(plan))
+        RETRIES.around(plan, load::Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

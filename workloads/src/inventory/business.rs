@@ -52,7 +52,7 @@ impl Workload for Business {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(Load::of_business(plan))
+        RETRIES.around(plan, Load::of_business(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

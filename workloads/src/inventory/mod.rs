@@ -14,8 +14,8 @@ mod checkers;
 mod http;
 mod load;
 mod op;
+mod use_case;
 
-pub(crate) use business::Business;
 pub use http::client;
 pub use op::{InventoryOp, NAME, PRIORITY_PREFIX, PRIORITY_WAREHOUSE};
 
@@ -55,7 +55,7 @@ impl Workload for Inventory {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(Load::new(plan))
+        RETRIES.around(plan, Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

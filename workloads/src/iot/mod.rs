@@ -11,6 +11,7 @@
 mod checkers;
 mod http;
 mod op;
+mod use_case;
 
 pub use http::client;
 pub use op::{IotOp, NAME};
@@ -69,15 +70,18 @@ impl Workload for Iot {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(Load {
-            rng: Rng::fork(plan.seed, "operations"),
-            machines: Keys::new(plan, plan.keys),
-            thresholds: Machine::default().thresholds().to_vec(),
-            readers: Readers::new(plan, plan.nodes),
-            requests: 0,
-            events_from: [1; CONSUMERS],
-            log_from: [0; CONSUMERS],
-        })
+        RETRIES.around(
+            plan,
+            Load {
+                rng: Rng::fork(plan.seed, "operations"),
+                machines: Keys::new(plan, plan.keys),
+                thresholds: Machine::default().thresholds().to_vec(),
+                readers: Readers::new(plan, plan.nodes),
+                requests: 0,
+                events_from: [1; CONSUMERS],
+                log_from: [0; CONSUMERS],
+            },
+        )
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

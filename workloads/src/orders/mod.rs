@@ -15,6 +15,7 @@ mod event;
 mod http;
 mod load;
 mod op;
+mod use_case;
 
 pub use event::{Event, What};
 pub use http::client;
@@ -49,7 +50,7 @@ impl Workload for Orders {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(load::Load::new(plan))
+        RETRIES.around(plan, load::Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

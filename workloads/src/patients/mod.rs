@@ -8,6 +8,7 @@
 //! The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
 mod http;
+mod use_case;
 
 pub use http::client;
 
@@ -108,7 +109,7 @@ impl Workload for Patients {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(load(plan))
+        RETRIES.around(plan, load(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

@@ -11,6 +11,7 @@ mod checkers;
 mod http;
 mod load;
 mod op;
+mod use_case;
 
 pub use http::client;
 pub use op::{NAME, Score, ScoreOp};
@@ -46,7 +47,7 @@ impl Workload for Scores {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(Load::new(plan))
+        RETRIES.around(plan, Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

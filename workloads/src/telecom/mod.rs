@@ -15,6 +15,7 @@ mod customers;
 mod http;
 mod load;
 mod op;
+mod use_case;
 
 pub use customers::REGIONS;
 pub use http::client;
@@ -52,7 +53,7 @@ impl Workload for Telecom {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(load::Load::new(plan))
+        RETRIES.around(plan, load::Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

@@ -10,10 +10,13 @@ use crate::retries::Retries;
 /// A load of writes with the values 1, 2, …
 fn writes(retries: Retries) -> Box<dyn Generator> {
     let mut value = 0;
-    retries.around(Mix::new(Rng::new(1)).with(1, move |_, _| {
-        value += 1;
-        Op::new("write", Key::Int(0), json!(value))
-    }))
+    retries.around(
+        &ordeal_core::Plan::nothing("patients", ""),
+        Mix::new(Rng::new(1)).with(1, move |_, _| {
+            value += 1;
+            Op::new("write", Key::Int(0), json!(value))
+        }),
+    )
 }
 
 /// Runs one operation every 100 ms, at two nodes in turn; `outcome` takes the step.

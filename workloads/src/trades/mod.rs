@@ -18,9 +18,9 @@ mod checkers;
 mod http;
 mod load;
 mod op;
+mod use_case;
 
 pub use answers::Details;
-pub(crate) use business::Business;
 pub use http::client;
 pub use op::{NAME, TradeOp};
 
@@ -57,7 +57,7 @@ impl Workload for Trades {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(load::Load::new(plan))
+        RETRIES.around(plan, load::Load::new(plan))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

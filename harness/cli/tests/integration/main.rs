@@ -45,6 +45,7 @@ mod stack;
 mod suite;
 mod systems;
 mod tidy;
+mod use_cases;
 mod user;
 
 fn main() -> std::process::ExitCode {

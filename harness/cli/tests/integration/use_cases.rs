@@ -1,0 +1,12 @@
+//! Tests the use cases on services other than the reference nodes.
+
+mod accounts;
+mod claims;
+mod inventory;
+mod iot;
+mod orders;
+mod patients;
+mod scores;
+mod stocks;
+mod telecom;
+mod trades;

@@ -1,0 +1,1 @@
+//! Tests `accounts` on services other than the reference nodes.

@@ -1,0 +1,1 @@
+//! Tests `claims` on services other than the reference nodes.

@@ -1,0 +1,1 @@
+//! Tests `inventory` on services other than the reference nodes.

@@ -1,0 +1,1 @@
+//! Tests `iot` on services other than the reference nodes.

@@ -1,0 +1,1 @@
+//! Tests `orders` on services other than the reference nodes.

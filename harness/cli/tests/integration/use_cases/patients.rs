@@ -1,0 +1,1 @@
+//! Tests `patients` on services other than the reference nodes.

@@ -1,0 +1,1 @@
+//! Tests `scores` on services other than the reference nodes.

@@ -1,0 +1,1 @@
+//! Tests `stocks` on services other than the reference nodes.

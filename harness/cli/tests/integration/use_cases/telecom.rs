@@ -1,0 +1,1 @@
+//! Tests `telecom` on services other than the reference nodes.

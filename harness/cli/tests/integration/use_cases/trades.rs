@@ -1,0 +1,1 @@
+//! Tests `trades` on services other than the reference nodes.

@@ -1,0 +1,31 @@
+//! Adapts the plan of a use case to what its target states.
+
+use ordeal_core::{Plan, Topology, Workload};
+use ordeal_targets::internal::option_default;
+use ordeal_targets::manifest::Manifest;
+use ordeal_workloads::internal::{DefaultFaults, find_pattern};
+
+/// Records the defaults of the options that state a promise, because a run is checked without its manifest.
+pub(crate) fn record_options(plan: &mut Plan, workload: &dyn Workload, manifest: &Manifest) {
+    if find_pattern(&plan.workload).is_none() {
+        return;
+    }
+    for promise in workload.promises() {
+        if let Some(default) = option_default(manifest, promise.name) {
+            plan.options.entry(promise.name.to_owned()).or_insert_with(|| default.to_owned());
+        }
+    }
+}
+
+/// Records the promises that the target's roles state.
+pub(crate) fn record_roles(plan: &mut Plan, topology: &Topology) {
+    let Some(pattern) = find_pattern(&plan.workload) else { return };
+    for (name, value) in pattern.use_case.promises_of_roles(plan, topology) {
+        plan.promise.insert(name.to_owned(), value);
+    }
+}
+
+/// The default faults that follow from the plan's promises.
+pub(crate) fn default_faults(plan: &Plan) -> Option<DefaultFaults> {
+    find_pattern(&plan.workload)?.use_case.default_faults(plan)
+}

@@ -1,0 +1,19 @@
+//! `accounts` as a [`UseCase`].
+
+use std::sync::Arc;
+
+use ordeal_core::{Op, Workload};
+use serde_json::Value;
+
+use super::Accounts;
+use crate::use_case::{Exchange, UseCase};
+
+impl UseCase for Accounts {
+    fn core(&self) -> Arc<dyn Workload> {
+        Arc::new(Accounts)
+    }
+
+    fn exchange(&self, _op: &Op, _output: Option<&Value>) -> Option<Exchange> {
+        None
+    }
+}

@@ -1,0 +1,20 @@
+//! `inventory` as a [`UseCase`].
+
+use std::sync::Arc;
+
+use ordeal_core::{Op, Workload};
+use serde_json::Value;
+
+use super::Inventory;
+use super::business::Business;
+use crate::use_case::{Exchange, UseCase};
+
+impl UseCase for Inventory {
+    fn core(&self) -> Arc<dyn Workload> {
+        Arc::new(Business)
+    }
+
+    fn exchange(&self, _op: &Op, _output: Option<&Value>) -> Option<Exchange> {
+        None
+    }
+}

@@ -1,0 +1,19 @@
+//! `iot` as a [`UseCase`].
+
+use std::sync::Arc;
+
+use ordeal_core::{Op, Workload};
+use serde_json::Value;
+
+use super::Iot;
+use crate::use_case::{Exchange, UseCase};
+
+impl UseCase for Iot {
+    fn core(&self) -> Arc<dyn Workload> {
+        Arc::new(Iot)
+    }
+
+    fn exchange(&self, _op: &Op, _output: Option<&Value>) -> Option<Exchange> {
+        None
+    }
+}

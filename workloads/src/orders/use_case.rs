@@ -1,0 +1,19 @@
+//! `orders` as a [`UseCase`].
+
+use std::sync::Arc;
+
+use ordeal_core::{Op, Workload};
+use serde_json::Value;
+
+use super::Orders;
+use crate::use_case::{Exchange, UseCase};
+
+impl UseCase for Orders {
+    fn core(&self) -> Arc<dyn Workload> {
+        Arc::new(Orders)
+    }
+
+    fn exchange(&self, _op: &Op, _output: Option<&Value>) -> Option<Exchange> {
+        None
+    }
+}

@@ -1,0 +1,19 @@
+//! `stocks` as a [`UseCase`].
+
+use std::sync::Arc;
+
+use ordeal_core::{Op, Workload};
+use serde_json::Value;
+
+use super::Stocks;
+use crate::use_case::{Exchange, UseCase};
+
+impl UseCase for Stocks {
+    fn core(&self) -> Arc<dyn Workload> {
+        Arc::new(Stocks)
+    }
+
+    fn exchange(&self, _op: &Op, _output: Option<&Value>) -> Option<Exchange> {
+        None
+    }
+}

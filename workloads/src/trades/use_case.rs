@@ -1,0 +1,20 @@
+//! `trades` as a [`UseCase`].
+
+use std::sync::Arc;
+
+use ordeal_core::{Op, Workload};
+use serde_json::Value;
+
+use super::Trades;
+use super::business::Business;
+use crate::use_case::{Exchange, UseCase};
+
+impl UseCase for Trades {
+    fn core(&self) -> Arc<dyn Workload> {
+        Arc::new(Business)
+    }
+
+    fn exchange(&self, _op: &Op, _output: Option<&Value>) -> Option<Exchange> {
+        None
+    }
+}
