@@ -7,6 +7,11 @@ pub use crate::patterns::{PATTERNS, Pattern, find_pattern};
 pub use crate::read_back::{FinalRead, ReadBack};
 pub use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
+/// The OpenAPI document of a use case.
+pub fn contract_document(workload: &str) -> Option<&'static str> {
+    crate::forward::Contract::of(workload).map(|contract| contract.document)
+}
+
 /// What a workload reads back, before the first write.
 pub fn read_back(workload: &dyn Workload, plan: &Plan) -> ReadBack {
     match workload.declaration().filter(|_| workload.name() == crate::custom::NAME) {

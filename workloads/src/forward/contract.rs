@@ -31,6 +31,7 @@ static CONTRACTS: LazyLock<Vec<Contract>> = LazyLock::new(|| {
 /// The HTTP contract of a use case.
 pub struct Contract {
     name: &'static str,
+    pub(crate) document: &'static str,
     routes: Vec<Route>,
     calls: Vec<Call>,
 }
@@ -95,7 +96,7 @@ impl Contract {
             }
         }
         let calls = routes.iter().map(|route| Call::any(route.id, !route.is_read())).collect();
-        Contract { name, routes, calls }
+        Contract { name, document, routes, calls }
     }
 
     /// The route of a request, with the parameters in its path and its query.
