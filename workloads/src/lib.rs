@@ -47,6 +47,7 @@ mod final_reads;
 mod fixed;
 pub mod forward;
 pub mod http;
+mod http_exchange;
 #[doc(hidden)]
 pub mod internal;
 pub mod inventory;

@@ -63,12 +63,13 @@ impl Report {
         self.undecided.get_or_insert(why.into());
     }
 
-    /// The finding. `checked` summarises what was checked; with `vacuous`, the verdict is vacuous instead of valid.
+    /// The finding. `checked` says what holds, so a violation replaces it; with `vacuous`, the verdict is vacuous
+    /// instead of valid.
     pub(crate) fn finding(self, checker: &str, checked: String, vacuous: bool) -> Finding {
         let violations: usize = self.found.values().sum();
         let (verdict, summary) = if violations > 0 {
             let kinds: Vec<String> = self.found.iter().map(|(name, n)| format!("{n} {name}")).collect();
-            (Verdict::Invalid, format!("{} ({checked})", kinds.join(", ")))
+            (Verdict::Invalid, kinds.join(", "))
         } else if let Some(why) = self.undecided {
             (Verdict::Unknown, format!("{why} ({checked})"))
         } else if vacuous {
@@ -185,4 +186,17 @@ pub(crate) fn with_input(op: &Operation<'_>) -> String {
     };
     let value = value.map_or_else(String::new, |value| format!(" {value}"));
     Asked::of(op).named_at(format!("{}{value}", op.f()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_violation_replaces_the_text_of_success() {
+        let summary =
+            |anomalies| Report::of(anomalies, &[]).finding("copies", "all agree".to_owned(), false).summary;
+        assert_eq!(summary(Vec::new()), "all agree");
+        assert_eq!(summary(vec![anomaly("copies-disagree", None, &[], "")]), "1 copies-disagree");
+    }
 }

@@ -1,18 +1,27 @@
 //! Selects the events of a history that `ordeal show` prints.
 
-use std::collections::VecDeque;
+mod names;
 
+use std::collections::{BTreeSet, HashMap, VecDeque};
+
+use ordeal_core::internal::NodeNames;
 use ordeal_core::{Event, EventKind, Process};
+use ordeal_judge::internal::request;
+use ordeal_report::internal::{Request, history_line, is_about, keys_of};
 use serde_json::Value;
+
+pub(crate) use self::names::RunNames;
 
 /// Events shown before and after the one of `--around`.
 const AROUND: usize = 10;
+/// The most keys among which one is suggested for a mistyped one.
+const OTHER_KEYS_MAX: usize = 10_000;
 
-/// Filters on events. An event that lacks the field, such as a fault, passes.
+/// Filters on events. Faults pass those by key, node and client.
 #[derive(Debug, Default, PartialEq, Eq, clap::Args)]
 pub(crate) struct Excerpt {
     /// Show only the history's events about this key
-    #[arg(long)]
+    #[arg(long, allow_negative_numbers = true)]
     key: Option<String>,
     /// Show only the history's operations on this node
     #[arg(long)]
@@ -46,6 +55,7 @@ impl Excerpt {
         self.key.is_some() || self.node.is_some() || client
     }
 
+    /// Applies the filters that need only the event.
     fn has(&self, event: &Event) -> bool {
         let process = match (&event.process, self.process.as_deref()) {
             (_, None) => true,
@@ -53,38 +63,31 @@ impl Excerpt {
             (Process::Named(name), Some(asked)) => name == asked || asked.parse::<u64>().is_ok(),
         };
         process
-            && is(self.key.as_ref(), event.key.as_ref())
-            && self.key.as_ref().is_none_or(|key| steps_have(event, key))
-            && is(self.node.as_ref(), event.node.as_ref())
             && self.kind.is_none_or(|kind| kind == event.kind)
             && self.since.is_none_or(|since| since <= event.time)
             && self.until.is_none_or(|until| event.time <= until)
     }
 }
 
-/// Whether a field matches its filter; a missing filter or field matches.
-fn is(asked: Option<&String>, actual: Option<&impl ToString>) -> bool {
-    asked.is_none_or(|asked| actual.is_none_or(|actual| actual.to_string() == *asked))
-}
-
-/// Whether a transaction has a step `[f, key, value]` or `[f, {key: value}]` with this key. Other events match.
-fn steps_have(event: &Event, key: &str) -> bool {
-    let Some(steps) =
-        event.value.as_array().filter(|_| event.key.is_none() && event.process.client().is_some())
-    else {
-        return true;
-    };
-    let has_key = |step: &Value| match &step[1] {
-        Value::String(own) => own == key,
-        Value::Object(by_key) => by_key.contains_key(key),
-        own => key.parse::<Value>().is_ok_and(|key| key == *own),
-    };
-    steps.is_empty() || !steps.iter().all(|step| step[0].is_string()) || steps.iter().any(has_key)
+/// An operation whose completion has not come yet.
+struct Pending {
+    invoke: Event,
+    has_key: bool,
 }
 
 /// Applies an excerpt to a stream of events.
 pub(crate) struct Chosen<'a> {
     excerpt: &'a Excerpt,
+    run: &'a RunNames,
+    node_names: NodeNames,
+    /// The ids of the nodes of `--node`.
+    pub(crate) nodes: Option<Vec<String>>,
+    /// The events that the violations of `--key` cite.
+    cited: BTreeSet<u64>,
+    /// Other keys, as long as that of `--key` has not occurred.
+    other_keys: Option<BTreeSet<String>>,
+    /// By client.
+    pending: HashMap<u64, Pending>,
     /// The latest events, kept until the one of `--around` comes.
     before: VecDeque<String>,
     /// How many more events to show, that one included.
@@ -94,18 +97,38 @@ pub(crate) struct Chosen<'a> {
 }
 
 impl<'a> Chosen<'a> {
-    pub(crate) fn new(excerpt: &'a Excerpt) -> Self {
-        Chosen { excerpt, before: VecDeque::new(), after: 0, found: false }
+    /// Fails if the run has no such node.
+    pub(crate) fn new(excerpt: &'a Excerpt, run: &'a RunNames) -> anyhow::Result<Self> {
+        let cited = excerpt.key.as_ref().and_then(|key| run.cited(key));
+        Ok(Chosen {
+            excerpt,
+            run,
+            node_names: NodeNames::of(&run.topology),
+            nodes: excerpt.node.as_ref().map(|name| run.nodes(name)).transpose()?,
+            other_keys: (excerpt.key.is_some() && cited.is_none()).then(BTreeSet::new),
+            cited: cited.unwrap_or_default(),
+            pending: HashMap::new(),
+            before: VecDeque::new(),
+            after: 0,
+            found: false,
+        })
     }
 
     /// Takes the next event, and appends what is to be shown.
     pub(crate) fn add(&mut self, event: &Event, text: &mut String) {
+        let (request, has_key) = self.follow(event);
+        let is_clients = event.process.client().is_some();
+        let key = self.excerpt.key.as_deref().filter(|_| is_clients);
+        let nodes = self.nodes.as_ref().zip(event.node.as_deref());
+        let passes = self.excerpt.has(event)
+            && (key.is_none() || has_key)
+            && nodes.is_none_or(|(nodes, node)| nodes.iter().any(|id| id == node));
         let is_asked = self.excerpt.around == Some(event.index);
-        if !is_asked && !self.excerpt.has(event) {
+        if !is_asked && !passes {
             return;
         }
-        self.found |= event.process.client().is_some();
-        let line = ordeal_report::event(event, None).unwrap_or_default();
+        self.found |= is_clients;
+        let line = history_line(event, &self.node_names, request.as_ref(), key.filter(|_| has_key));
         if is_asked {
             text.extend(self.before.drain(..));
             self.after = AROUND + 1;
@@ -119,6 +142,43 @@ impl<'a> Chosen<'a> {
                 self.before.pop_front();
             }
         }
+    }
+
+    /// Pairs completions with invocations. Returns the event's request, and whether it is about the key of `--key`.
+    fn follow(&mut self, event: &Event) -> (Option<Request>, bool) {
+        let Some(client) = event.process.client() else { return (None, false) };
+        let is_invocation = event.kind == EventKind::Invoke;
+        let pending = self.pending.remove(&client).filter(|_| !is_invocation);
+        let invoke = if is_invocation { Some(event) } else { pending.as_ref().map(|it| &it.invoke) };
+        let output = (event.kind == EventKind::Ok).then_some(&event.value);
+        let request = self.run.plan.as_ref().and_then(|plan| request(&plan.workload, invoke?, output));
+        let has_key = self.excerpt.key.as_ref().is_some_and(|key| {
+            pending.is_some_and(|it| it.has_key)
+                || (!is_invocation && self.cited.contains(&event.index))
+                || is_about(event, key)
+                || request.as_ref().is_some_and(|it| it.mentions(event, key))
+        });
+        if is_invocation {
+            let has_key = has_key || self.cited.contains(&event.index);
+            self.pending.insert(client, Pending { invoke: event.clone(), has_key });
+        }
+        match &mut self.other_keys {
+            Some(_) if has_key => self.other_keys = None,
+            Some(keys) if keys.len() < OTHER_KEYS_MAX => keys.extend(keys_of(event)),
+            _ => {}
+        }
+        (request, has_key)
+    }
+
+    /// Whether the key of `--key` has not occurred so far.
+    pub(crate) fn lacks_key(&self) -> bool {
+        self.other_keys.is_some()
+    }
+
+    /// Fails in that case.
+    pub(crate) fn expect_key(&self) -> anyhow::Result<()> {
+        let missing = self.excerpt.key.as_ref().zip(self.other_keys.as_ref());
+        missing.map_or(Ok(()), |(key, others)| self.run.refuse_key(key, others))
     }
 
     /// Whether operations were sought and none was found.
@@ -145,22 +205,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn transactions_are_filtered_by_the_keys_of_their_steps() {
-        let excerpt = Excerpt { key: Some("16".to_owned()), ..Excerpt::default() };
-        for (value, is_shown) in [
-            (r#"[["r",3,[16]],["append",16,1]]"#, true),
-            (r#"[["w","16",1]]"#, true),
-            (r#"[["poll",{"16":[[0,1]]}]]"#, true),
-            (r#"[["r",3,[16]],["append",160,16]]"#, false),
-            (r#"[["poll",{"1":[[16,16]]}]]"#, false),
-            ("[1,2]", true),
-        ] {
-            let line = format!(r#"{{"index":0,"time":0,"process":0,"type":"ok","f":"txn","value":{value}}}"#);
-            assert_eq!(excerpt.has(&History::parse(&(line + "\n")).unwrap().events[0]), is_shown, "{value}");
-        }
-    }
-
-    #[test]
     fn events_are_filtered_by_their_fields() {
         let line = |index: u64| {
             let time = index * 1_000_000;
@@ -174,8 +218,10 @@ mod tests {
             }
         };
         let history = History::parse(&(0..100).map(|index| line(index) + "\n").collect::<String>()).unwrap();
+        let run = RunNames::default();
         let shown = |excerpt: Excerpt| {
-            let (mut chosen, mut text) = (Chosen::new(&excerpt), String::new());
+            let mut chosen = Chosen::new(&excerpt, &run).unwrap();
+            let mut text = String::new();
             history.events.iter().for_each(|event| chosen.add(event, &mut text));
             let index = |line: &str| line[1..].split(' ').next()?.parse::<u64>().ok();
             text.lines().map(|line| index(line).unwrap()).collect::<Vec<_>>()
@@ -196,7 +242,7 @@ mod tests {
         let both = shown(Excerpt { around: Some(41), process: some("nemesis"), ..Excerpt::default() });
         assert_eq!(both, [4, 8, 12, 16, 20, 24, 28, 32, 36, 40, 41, 44, 48, 52, 56, 60, 64, 68, 72, 76, 80]);
         let lacks = |excerpt: Excerpt| {
-            let mut chosen = Chosen::new(&excerpt);
+            let mut chosen = Chosen::new(&excerpt, &run).unwrap();
             history.events.iter().for_each(|event| chosen.add(event, &mut String::new()));
             chosen.lacks_operations()
         };

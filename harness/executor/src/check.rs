@@ -12,6 +12,7 @@ use std::path::Path;
 use ordeal_checkers::UnknownOperations;
 use ordeal_core::{Checker, Finding, Judgement, Totals, Verdict};
 use ordeal_formats::{Profile, Reader};
+use ordeal_judge::internal::add_evidence;
 use ordeal_judge::{HistoryJudged, add_cited, judge_history};
 use ordeal_planner::workload_of_run;
 use ordeal_report::{Judged, Operations};
@@ -167,6 +168,14 @@ fn check_file(
         events.send(Event::HistoryNote(path, note));
     }
     add_cited(path, &options, &judgement, &mut file.history, request.report.is_some());
+    add_evidence(
+        path,
+        &options,
+        request.workload.as_deref(),
+        &mut judgement,
+        &mut file,
+        request.report.is_some(),
+    );
     ordeal_report::note_faults(&mut judgement, &file.history);
     let name = (!file::is_input(path)).then_some(path);
     let judged = Judged {

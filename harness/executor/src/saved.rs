@@ -35,15 +35,26 @@ pub fn expect_regular(dir: &RunDir) -> Result<()> {
     expect_single(dir)
 }
 
-fn expect_single(dir: &RunDir) -> Result<()> {
-    if dir.plan().exists() || dir.history().exists() || !dir.path().join(journal::FILE).exists() {
+/// Refuses a folder that has none of the files of a run, and says what it is instead.
+pub(crate) fn expect_single(dir: &RunDir) -> Result<()> {
+    if !dir.path().is_dir() || [dir.plan(), dir.history(), dir.verdict()].iter().any(|file| file.exists()) {
         return Ok(());
     }
     let at = argument(dir.path());
-    usage(format!(
-        "{at} holds many runs, not one. Name the directory of a run in it; `ordeal merge {at}` prints the result of a \
-         search, an audit or a crash test"
-    ))
+    let latest = dir.path().join("latest");
+    usage(if dir.path().join(journal::FILE).exists() {
+        format!(
+            "{at} holds many runs, not one. Name the directory of a run in it; `ordeal merge {at}` prints the result \
+             of a search, an audit or a crash test"
+        )
+    } else if RunDir::open(&latest).plan().exists() {
+        format!("{at} has several runs: name one of them, such as {}", argument(&latest))
+    } else {
+        format!(
+            "{at} is neither a run nor a campaign: it has no plan.json; name the directory of a run, such as \
+             results/TARGET-WORKLOAD/latest"
+        )
+    })
 }
 
 /// Reads the saved verdict of a run.

@@ -7,7 +7,7 @@ use ordeal_judge::internal::is_about_time;
 use ordeal_planner::RunRequest;
 use ordeal_runner::RunDir;
 
-use crate::error::{Result, usage};
+use crate::error::Result;
 use crate::event::Events;
 use crate::outcome::RunOutcome;
 use crate::{resolve, saved};
@@ -24,14 +24,6 @@ impl Source {
     /// Reads the directory of a run, or its `plan.json`.
     pub(crate) fn read(path: &Path, events: &Events) -> Result<Source> {
         let file = if path.is_dir() { path.join("plan.json") } else { path.to_owned() };
-        if path.is_dir() && !file.exists() {
-            let latest = path.join("latest");
-            let hint = match latest.exists() {
-                true => format!("; name one of the runs in it, such as {}", latest.display()),
-                false => "; name the directory of a run, or a plan".to_owned(),
-            };
-            return usage(format!("{} has no plan.json{hint}", path.display()));
-        }
         if path.is_dir() {
             saved::expect_regular(&RunDir::open(path))?;
         }

@@ -2,7 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use ordeal_runner::RunDir;
+
 use crate::error::{Result, usage};
+use crate::saved;
 
 /// Jepsen's names for the history, in order of preference.
 const HISTORIES: [&str; 4] = ["history.edn", "history.edn.gz", "history.json", "history.txt"];
@@ -14,11 +17,7 @@ const OTHERS: [&str; 4] = ["jepsen.log", "results.edn", "test.jepsen", "test.fre
 pub fn history(folder: &Path) -> Result<Option<PathBuf>> {
     let latest = folder.join("latest");
     if latest.join("plan.json").is_file() {
-        return usage(format!(
-            "{} has several runs: name one of them, such as {}",
-            folder.display(),
-            latest.display()
-        ));
+        saved::expect_single(&RunDir::open(folder))?;
     }
     // A copied store may lack the link `latest`; names of tests begin with their date.
     let within = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());

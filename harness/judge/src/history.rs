@@ -138,19 +138,24 @@ pub fn add_cited(
     history: &mut History,
     drawn: bool,
 ) {
-    let anomalies = judgement.findings.iter().flat_map(|finding| &finding.anomalies);
-    let cited: BTreeSet<u64> = anomalies.flat_map(|anomaly| anomaly.events.iter().copied()).collect();
+    let cited = cited(judgement);
     // Markers in files of other tools share their index with an event.
     history.events.retain(|event| event.process.client().is_some() || !cited.contains(&event.index));
     let there: BTreeSet<u64> = history.events.iter().map(|event| event.index).collect();
     // Standard input cannot be read again.
     if !cited.is_subset(&there) && path.is_file() {
-        let wanted = around(&cited, if drawn { AROUND } else { 0 });
+        let wanted = around(&cited, if drawn && cited.len() <= EXPLAINED { AROUND } else { 0 });
         let found = look_up(path, &wanted).or_else(|| read_again(path, options, &wanted));
         let found = found.into_iter().flatten().filter(|event| !there.contains(&event.index));
         history.events.extend(found);
     }
     history.events.sort_by_key(|event| event.index);
+}
+
+/// The indices of all cited events.
+pub(crate) fn cited(judgement: &Judgement) -> BTreeSet<u64> {
+    let anomalies = judgement.findings.iter().flat_map(|finding| &finding.anomalies);
+    anomalies.flat_map(|anomaly| anomaly.events.iter().copied()).collect()
 }
 
 /// Events shown before and after each cited one.
@@ -159,8 +164,7 @@ const AROUND: u64 = 40;
 const EXPLAINED: usize = 200;
 
 /// Disjoint ranges of indices, in order, that cover the cited events.
-fn around(cited: &BTreeSet<u64>, around: u64) -> Vec<(u64, u64)> {
-    let around = if cited.len() > EXPLAINED { 0 } else { around };
+pub(crate) fn around(cited: &BTreeSet<u64>, around: u64) -> Vec<(u64, u64)> {
     let mut ranges: Vec<(u64, u64)> = Vec::new();
     for index in cited {
         let (first, last) = (index.saturating_sub(around), index.saturating_add(around));
@@ -172,10 +176,16 @@ fn around(cited: &BTreeSet<u64>, around: u64) -> Vec<(u64, u64)> {
     ranges
 }
 
+/// Whether one of such ranges has this index.
+pub(crate) fn is_within(ranges: &[(u64, u64)], index: u64) -> bool {
+    let after = ranges.partition_point(|(first, _)| *first <= index);
+    after > 0 && index <= ranges[after - 1].1
+}
+
 /// The most ranges to look up one by one; for more, the whole file is read again.
 const LOOKUPS_MAX: usize = 1_000;
 
-fn look_up(path: &Path, wanted: &[(u64, u64)]) -> Option<Vec<Event>> {
+pub(crate) fn look_up(path: &Path, wanted: &[(u64, u64)]) -> Option<Vec<Event>> {
     let file = File::open(path).ok().filter(|_| wanted.len() <= LOOKUPS_MAX)?;
     let found: Option<Vec<_>> =
         wanted.iter().map(|(first, last)| events_between(&file, *first, *last)).collect();
@@ -183,11 +193,10 @@ fn look_up(path: &Path, wanted: &[(u64, u64)]) -> Option<Vec<Event>> {
     found.map(|found| found.concat()).filter(|found| !found.is_empty())
 }
 
-fn read_again(path: &Path, options: &ReadOptions, wanted: &[(u64, u64)]) -> Option<Vec<Event>> {
+pub(crate) fn read_again(path: &Path, options: &ReadOptions, wanted: &[(u64, u64)]) -> Option<Vec<Event>> {
     let mut events = Vec::new();
     let mut keep = |event: &Event| {
-        let after = wanted.partition_point(|(first, _)| *first <= event.index);
-        if after > 0 && event.index <= wanted[after - 1].1 {
+        if is_within(wanted, event.index) {
             events.push(event.clone());
         }
     };

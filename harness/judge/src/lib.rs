@@ -10,6 +10,7 @@ mod coverage;
 mod crash_test;
 mod early;
 mod end_state;
+mod evidence;
 mod exceptions;
 mod follow;
 mod history;
@@ -48,6 +49,7 @@ pub mod internal {
     pub use ordeal_report::internal::left_out;
 
     pub use crate::crash_test::{CRASH, has_excused_exit, timeless_violation};
+    pub use crate::evidence::{add_evidence, request};
     pub use crate::obligations::skipped_faults;
     pub use crate::recovery::RECOVERY;
     pub use crate::session::is_undecided;

@@ -17,6 +17,7 @@ use ordeal_runner::RunDir;
 use crate::availability::Availability;
 use crate::client_exits::ClientExits;
 use crate::coverage::{Coverage, note_untried};
+use crate::evidence::add_evidence;
 use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
 use crate::obligations::{self, Obligations};
@@ -101,6 +102,7 @@ pub(crate) fn conclude(
     obligations::conclude(&mut findings, &judged_by);
     let mut judgement = Judgement::of(findings);
     add_cited(&dir.history(), &OPTIONS, &judgement, &mut file.history, true);
+    add_evidence(&dir.history(), &OPTIONS, Some(&plan.workload), &mut judgement, &mut file, true);
     speed::note(&mut judgement, &plan);
     stalls::excuse(&mut judgement, &file.history);
     ordeal_report::note_faults(&mut judgement, &file.history);

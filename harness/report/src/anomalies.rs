@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::axis::{anomalies, lasted};
 use crate::blamed::is_proof;
 use crate::picture::Scene;
-use crate::{Judged, cycle, differences, driver, format, picture, sentence};
+use crate::{Judged, Operations, cycle, differences, driver, format, picture, sentence};
 
 /// The first anomalies are drawn, and of later ones the first of each kind.
 const DRAWN: usize = 6;
@@ -18,6 +18,7 @@ const IN_ORDER: usize = 4;
 /// The section of the anomaly with this number. The first anomaly is drawn at the top of the page instead.
 pub(crate) fn section(
     judged: &Judged<'_>,
+    operations: &Operations,
     scene: &Scene<'_>,
     id: &str,
     anomaly: &Anomaly,
@@ -33,7 +34,8 @@ pub(crate) fn section(
             @if let Some(key) = &anomaly.key { " (key " (key) ")" }
         }
         p { (format::with_code(&sentence::of(anomaly))) }
-        @if nth > 0 && (nth < DRAWN || is_first_of_kind(judged, id, anomaly)) { (drawn(judged, scene, id, anomaly)) }
+        @if nth > 0 && (nth < DRAWN || is_first_of_kind(judged, id, anomaly)) { (drawn(scene, anomaly)) }
+        (links(judged, operations, id, anomaly))
         (full(judged, anomaly))
     }
 }
@@ -43,14 +45,28 @@ fn is_first_of_kind(judged: &Judged<'_>, id: &str, anomaly: &Anomaly) -> bool {
 }
 
 /// The drawings and tables that explain the anomaly.
-pub(crate) fn drawn(judged: &Judged<'_>, scene: &Scene<'_>, id: &str, anomaly: &Anomaly) -> Markup {
+pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     html! {
         (cycle::drawn(anomaly))
         (picture::drawn(scene, anomaly))
         (differences::table(anomaly, &scene.names))
         (order(anomaly, &scene.names))
+    }
+}
+
+/// Links from the anomaly to the timeline and to the table of the history.
+pub(crate) fn links(judged: &Judged<'_>, operations: &Operations, id: &str, anomaly: &Anomaly) -> Markup {
+    let mut cited = anomaly.events.iter().filter_map(|index| judged.history.event(*index));
+    let has_rows = !operations.rows.is_empty() && cited.any(|event| event.process.client().is_some());
+    html! {
         @if lasted(judged, anomaly).is_some() {
-            p.note { a href="#time" data-anomaly=(id) { "Show this on the timeline" } }
+            p {
+                a href="#time" data-anomaly=(id) { "Show this on the timeline" }
+                @if has_rows {
+                    " · " a href="#history" data-rows=(id) { "its rows in the history" }
+                    @if let Some(key) = &anomaly.key { " · " a href="#history" data-key=(id) { "the history of key " (key) } }
+                }
+            }
         }
     }
 }
@@ -70,6 +86,7 @@ fn order(anomaly: &Anomaly, names: &NodeNames) -> Markup {
         None => (&order["before"], &last[..]),
     };
     let earlier = order["total"].as_u64().unwrap_or_default().saturating_sub(last.len() as u64);
+    let what = |op: &Value| format::unquoted(op.get("request").unwrap_or(&op["op"]));
     let who = |op: &Value| match op["node"].as_str().map(|id| names.get(id)) {
         Some(node) => format!("client {} on {node}", op["process"]),
         None => format!("client {}", op["process"]),
@@ -84,11 +101,11 @@ fn order(anomaly: &Anomaly, names: &NodeNames) -> Markup {
                     tr { th { "operation" } th { "by" } th { "state after it" } }
                     tr { td { (earlier) " earlier operations" } td {} td { code { (format::unquoted(before)) } } }
                     @for op in last {
-                        tr { td { code { (format::unquoted(&op["op"])) } } td { (who(op)) } td { (state_after(op)) } }
+                        tr { td { code { (what(op)) } } td { (who(op)) } td { (state_after(op)) } }
                     }
                     @if !impossible.is_null() {
                         tr.impossible {
-                            td { code { (format::unquoted(&impossible["op"])) } }
+                            td { code { (what(impossible)) } }
                             td { (who(impossible)) }
                             td { "impossible in every possible state" }
                         }
@@ -144,7 +161,7 @@ mod tests {
         let judged = Judged::of_file(&history, &judgement);
         let scene = Scene::of(&judged, &[]);
         let is_drawn = |(nth, (id, anomaly)): (usize, (String, &Anomaly))| {
-            section(&judged, &scene, &id, anomaly, nth).into_string().contains("<svg")
+            section(&judged, &Operations::default(), &scene, &id, anomaly, nth).into_string().contains("<svg")
         };
         let drawn: Vec<bool> = anomalies(&judged).enumerate().map(is_drawn).collect();
         assert_eq!(drawn, [false, true, true, true, true, true, false, true, false]);

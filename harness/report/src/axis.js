@@ -2,6 +2,8 @@
 // drawn one by one when zoomed in, and merged by pixel otherwise.
 'use strict';
 (async () => {
+  // Links to the timeline also stand below this script.
+  await new Promise(resolve => addEventListener('DOMContentLoaded', resolve));
   const data = JSON.parse(document.getElementById('run').textContent);
   const [canvas, pick, tip] = ['axis', 'pick', 'tip'].map(id => document.getElementById(id));
   const pen = canvas.getContext('2d');
@@ -19,13 +21,20 @@
   const label = id => data.labels[data.nodes.indexOf(id)] || id;
   let view = [0, Math.max(data.end, 1)], width = 0, left = 0, right = 0, spots = [], tracks = {}, ops = null, loud = [];
 
-  // Operations: columns of numbers, see operations.rs.
-  async function unpack() {
-    const text = atob(document.getElementById('operations').textContent);
+  // The table of the history, and for each operation whether it passes the table's filters.
+  let table = null, passing = null;
+  const passes = i => !passing || passing[i];
+
+  function inflate(base64) {
+    const text = atob(base64);
     const packed = new Uint8Array(text.length);
     for (let i = 0; i < text.length; i++) packed[i] = text.charCodeAt(i);
-    const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream('gzip'));
-    const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
+    return new Response(new Blob([packed]).stream().pipeThrough(new DecompressionStream('gzip')));
+  }
+
+  // Operations: columns of numbers, see operations.rs.
+  async function unpack() {
+    const bytes = new Uint8Array(await inflate(document.getElementById('operations').textContent).arrayBuffer());
     let at = 0;
     const number = () => {
       let sum = 0, unit = 1, byte;
@@ -50,12 +59,12 @@
       return before += n % 2 ? -(n + 1) / 2 : n / 2;
     });
     const client = column(Float64Array, number), node = column(Uint16Array, number);
-    const call = column(Uint16Array, number);
+    const call = column(Uint16Array, number), isSample = column(Uint8Array, number);
     const outcome = column(Uint8Array, i => call[i] % 3);
     const level = column(Uint8Array, i => levelOf(took[i]));
     let longest = 0;
     for (let i = 0; i < data.count; i++) longest = Math.max(longest, took[i]);
-    return {from, took, index, client, node, call, outcome, level, longest, ...lanes(from, took, node)};
+    return {from, took, index, client, node, call, isSample, outcome, level, longest, ...lanes(from, took, node)};
   }
 
   // Each operation gets the first lane of its node that is free.
@@ -259,11 +268,14 @@
   function operations(colour) {
     const [first, last] = seen(), {lane} = tracks;
     const counts = [0, 0, 0];
-    for (let i = first; i < last; i++) counts[ops.outcome[i]]++;
-    loud = counts.map(n => n < (last - first) / 50);
+    for (let i = first; i < last; i++) if (passes(i)) counts[ops.outcome[i]]++;
+    const drawn = counts.reduce((sum, n) => sum + n);
+    canvas.dataset.drawn = drawn;
+    loud = counts.map(n => n < drawn / 50);
     const line = i => tracks.nodes[ops.node[i]].y + ops.lane[i] * lane;
-    if (last - first <= SINGLE) {
+    if (drawn <= SINGLE) {
       for (let i = first; i < last; i++) {
+        if (!passes(i)) continue;
         const bar = box(ops.from[i], end(i), line(i), Math.max(lane - 1, 1), colour[OUTCOMES[ops.outcome[i]]], 0.55);
         if (bar && lane > 9 && bar[2] > 24) text(words(i), bar[0] + 2, line(i) + lane - 2, colour.text, bar[2] - 4);
       }
@@ -272,6 +284,7 @@
     // Of operations that share a pixel the last one shows, but a rare outcome always does.
     const across = Math.ceil(right - left), rows = new Map();
     for (let i = first; i < last; i++) {
+      if (!passes(i)) continue;
       const y = line(i);
       if (!rows.has(y)) rows.set(y, new Uint8Array(across + 1));
       const from = clamp(Math.floor(x(ops.from[i]) - left), 0, across), to = clamp(Math.floor(x(end(i)) - left), 0, across);
@@ -298,13 +311,13 @@
     let low = LEVELS, high = 0;
     for (let i = first; i < last; i++) {
       const at = Math.floor(x(end(i)) - left);
-      if (at < 0 || at >= across || ops.took[i] < 0) continue;
+      if (at < 0 || at >= across || ops.took[i] < 0 || !passes(i)) continue;
       const outcome = ops.outcome[i], level = ops.level[i], place = Math.floor(at / bin);
       low = Math.min(low, level);
       high = Math.max(high, level);
       points[at * LEVELS + level] = seenOf(points[at * LEVELS + level], outcome);
       if (outcome === 0) levels[place * LEVELS + level]++;
-      (outcome === 0 ? ended : failed)[place] += data.every[outcome];
+      (outcome === 0 ? ended : failed)[place] += data.every[outcome] * ops.isSample[i];
     }
     if (high < low) return;
     const {latency, rate} = tracks;
@@ -387,7 +400,7 @@
     }
   }
 
-  // Cited operations are always visible.
+  // Cited operations are framed, however short they are.
   function anomalies(colour) {
     if (data.anomalies.length) text('violation', 2, tracks.anomalies + 7, colour.bad, left - 6);
     for (const anomaly of data.anomalies) {
@@ -395,7 +408,7 @@
       if (bar) spots.push([bar[0] - 4, bar[1], bar[2] + 8, 8, anomaly.words, anomaly.id]);
       for (const i of anomaly.rows || []) {
         const x0 = x(ops.from[i]), x1 = Math.max(x(end(i)), x0 + 3);
-        if (x1 < left || x0 > right) continue;
+        if (x1 < left || x0 > right || !passes(i)) continue;
         const y = tracks.nodes[ops.node[i]].y + ops.lane[i] * tracks.lane;
         pen.strokeStyle = colour.bad;
         pen.lineWidth = 2;
@@ -405,7 +418,7 @@
     }
   }
 
-  const words = i => data.told[ops.index[i]] || data.functions[Math.floor(ops.call[i] / 3)];
+  const words = i => table?.words(ops.index[i]) || data.told[ops.index[i]] || data.functions[Math.floor(ops.call[i] / 3)];
 
   function told(i) {
     const node = data.labels[ops.node[i]], at = node ? ' on ' + node : '';
@@ -421,7 +434,7 @@
     if (node >= 0) {
       const at = Math.floor((py - tracks.nodes[node].y) / lane);
       for (let i = first; i < last; i++) {
-        if (ops.node[i] !== node || ops.lane[i] !== at) continue;
+        if (ops.node[i] !== node || ops.lane[i] !== at || !passes(i)) continue;
         const distance = Math.max(x(ops.from[i]) - px, px - x(end(i)), 0);
         if (distance < nearest) [best, nearest] = [i, distance];
       }
@@ -446,6 +459,12 @@
     from = clamp((from + to - span) / 2, 0, Math.max(data.end - span, 0));
     view = [from, from + span];
     draw();
+    table?.update();
+  }
+  // Shows an anomaly or a test, with the same time again on either side.
+  function zoomTo({from, to}) {
+    const around = Math.max(to - from, data.stamped ? 2e6 : 10);
+    look(from - around, to + around);
   }
   const move = part => look(...view.map(edge => edge + part * (view[1] - view[0])));
   const zoom = (factor, at = (view[0] + view[1]) / 2) => look(at - (at - view[0]) * factor, at + (view[1] - at) * factor);
@@ -488,13 +507,9 @@
   };
   canvas.onpointerleave = () => tip.hidden = true;
   canvas.ondblclick = actions.all;
-  // A link to an anomaly or a test zooms to it, with the same time again on either side.
   for (const link of document.querySelectorAll('[data-anomaly], [data-zoom]')) {
-    link.onclick = () => {
-      const {from, to} = [...data.anomalies, ...data.executions].find(({id}) => id === (link.dataset.anomaly || link.dataset.zoom));
-      const around = Math.max(to - from, data.stamped ? 2e6 : 10);
-      look(from - around, to + around);
-    };
+    const target = link.dataset.anomaly || link.dataset.zoom;
+    link.onclick = () => zoomTo([...data.anomalies, ...data.executions].find(({id}) => id === target));
   }
   // A short test would vanish behind a long start.
   const first = [...data.executions, ...data.anomalies, ...data.faults].reduce((least, {from}) => Math.min(least, from), data.end);
@@ -517,6 +532,14 @@
       anomaly.from = Math.min(...anomaly.rows.map(i => ops.from[i]));
       anomaly.to = Math.max(...anomaly.rows.map(end));
     }
+  }
+  if (ops && document.getElementById('rows')) {
+    const restrict = mask => {
+      passing = mask;
+      draw();
+    };
+    const timeline = {outcomes: WORDS, view: () => view, all: actions.all, zoomTo, restrict, end, moment, duration};
+    table = historyTable(await inflate(data.rows).json(), ops, data, timeline);
   }
   draw();
   canvas.dataset.ready = ops ? data.count : 'no operations';

@@ -8,21 +8,22 @@ use ordeal_core::internal::suite::SuiteEvent;
 use ordeal_core::{Effect, Effects, HarnessEvent, Operation, Timeline};
 use serde_json::{Value, json};
 
+use crate::blamed::blamed;
 use crate::execution_table::anchor;
 use crate::executions::Execution;
 use crate::pairs::{cut, is_stamped, known, with_key};
-use crate::{Judged, Operations, clocks, driver, format, sentence};
+use crate::{Judged, Operations, clocks, driver, format, sentence, table};
 
-/// The script that draws the timeline; it loads nothing.
-const SCRIPT: &str = include_str!("axis.js");
+/// The scripts that fill the table and draw the timeline; they load nothing.
+const SCRIPT: &str = concat!(include_str!("table.js"), include_str!("axis.js"));
 
 /// Operations this close to a cited event, by index, are described in words of this length at most.
 const AROUND: u64 = 40;
 const CHARS: usize = 80;
-/// The most operations described in words.
+/// The most operations described in words, in a page without a table.
 const DESCRIBED_MAX: usize = 4_000;
 
-/// The axis with its controls, and the data that it draws.
+/// The axis with its controls, the table of the history, and their data.
 pub(crate) fn axis(
     judged: &Judged<'_>,
     timeline: &Timeline,
@@ -42,7 +43,7 @@ pub(crate) fn axis(
     let described: serde_json::Map<String, Value> = known
         .iter()
         .filter(near)
-        .take(DESCRIBED_MAX)
+        .take(if operations.rows.is_empty() { DESCRIBED_MAX } else { 0 })
         .map(|op| (op.index().to_string(), cut(&with_key(op), CHARS).into()))
         .collect();
     let stamped = packed.stamped || (packed.count == 0 && is_stamped(judged.history));
@@ -77,6 +78,7 @@ pub(crate) fn axis(
         "exits": exits(judged, &names, &time),
         "logs": judged.logs.iter().map(|line| json!([line.node, time(line.time_ns), line.text])).collect::<Vec<_>>(),
         "told": described,
+        "rows": operations.packed_rows(),
     });
     html! {
         h2 id="time" { "Timeline" }
@@ -105,6 +107,7 @@ pub(crate) fn axis(
         @if !has_clients && timeline.faults.iter().any(|fault| fault.cut().next().is_some()) {
             p.note { code { "a | b" } " means that a and b cannot reach each other. A fault is healed when Ordeal has undone it." }
         }
+        (table::section(judged, operations))
         script type="application/json" id="run" { (embedded(&data)) }
         script type="text/plain" id="operations" { (PreEscaped(packed.text)) }
         script { (PreEscaped(SCRIPT)) }
@@ -206,7 +209,16 @@ fn of_time(judged: &Judged<'_>, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
     let described = anomalies(judged).filter_map(|(id, anomaly)| {
         let (from_ns, to_ns) = lasted(judged, anomaly)?;
         let (from, to) = (time(from_ns), time(to_ns));
-        Some(json!({ "id": id, "words": sentence::of(anomaly), "from": from, "to": to, "events": anomaly.events }))
+        Some(json!({
+            "id": id,
+            "title": sentence::title(&anomaly.name),
+            "key": anomaly.key.as_ref().map(ToString::to_string),
+            "words": sentence::of(anomaly),
+            "from": from,
+            "to": to,
+            "events": anomaly.events,
+            "blamed": blamed(anomaly),
+        }))
     });
     described.collect()
 }

@@ -7,7 +7,7 @@ use ordeal_core::{Anomaly, Finding, Verdict};
 
 use crate::escape::{shell_word, without_commands};
 use crate::text::{self, Style, line};
-use crate::{Judged, driver, format, pairs, sentence};
+use crate::{Judged, driver, format, outages, pairs, sentence};
 
 /// The column where the text of a row begins.
 const INDENT: usize = 14;
@@ -38,6 +38,7 @@ impl Brief<'_> {
         self.row("tested", [text::extent(self.judged)])?;
         self.row("faults", self.faults())?;
         self.row("versions", format::versions(self.judged))?;
+        self.row("outage", outages::unexcused(self.judged))?;
         match sentence::decisive(self.judged.judgement) {
             None => {
                 self.row("checked", self.checked())?;
@@ -160,6 +161,11 @@ impl Brief<'_> {
         if let Some(file) = driver::output(self.judged) {
             self.unbroken_row("output", &format!("{path}/{file}"))?;
         }
+        let first = sentence::decisive(judgement).and_then(|finding| finding.anomalies.first());
+        if let Some(key) = first.and_then(|anomaly| anomaly.key.as_ref()) {
+            let key = shell_word(&key.to_string());
+            self.unbroken_row("history", &format!("ordeal show {} --key {key}", shell_word(&path)))?;
+        }
         self.unbroken_row(driver::run_again_label(judgement), &driver::run_again(self.judged, dir))?;
         let has_faults_to_remove = self.judged.plan.is_some_and(|plan| plan.faults.len() > 1);
         match judgement.verdict == Verdict::Invalid && has_faults_to_remove && driver::follows_plan(judgement)
@@ -234,6 +240,19 @@ mod tests {
 VALID";
         assert!(text.contains(rows), "{text}");
         assert!(shown(vec![valid("bank")]).contains("not tested  any fault"));
+    }
+
+    #[test]
+    fn an_outage_is_named_unless_faults_forced_it() {
+        let outage = |not_forced_ms: f64| {
+            let finding = Finding::new(finding_names::OUTAGE, Verdict::Valid, "").with("longest_ms", 9_000);
+            shown(vec![finding.with("longest_not_forced_ms", not_forced_ms)])
+        };
+        let text = outage(8_100.0);
+        for part in ["  outage  ", "8.1 s while a majority was healthy", "--max-outage", "\nVALID"] {
+            assert!(text.contains(part), "{part}: {text}");
+        }
+        assert!(!outage(0.0).contains("outage"));
     }
 
     #[test]

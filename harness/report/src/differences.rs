@@ -20,7 +20,8 @@ pub(crate) fn table(anomaly: &Anomaly, names: &NodeNames) -> Markup {
     if answers.is_empty() || answers.iter().any(|answer| answer["node"].is_null()) {
         return html! {};
     }
-    let values: Vec<&Value> = answers.iter().map(|answer| &answer["answer"]).collect();
+    let values: Vec<&Value> =
+        answers.iter().map(|answer| answer.get("response").unwrap_or(&answer["answer"])).collect();
     let (fields, equal) = fields(&values);
     let columns: Vec<(&str, Vec<String>)> = match fields.is_empty() {
         true => vec![("answer", apart(&values.iter().map(ToString::to_string).collect::<Vec<_>>()))],

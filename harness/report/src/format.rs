@@ -12,6 +12,8 @@ use ordeal_core::{Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History,
 use serde_json::Value;
 
 pub(crate) use crate::escape::plain;
+use crate::keys::{mentions, shows};
+use crate::request::{Wording, body_text};
 use crate::{Judged, Totals};
 
 /// Nanoseconds as seconds, rounded to milliseconds as in the checkers' sentences.
@@ -81,10 +83,29 @@ pub fn kind(kind: EventKind) -> &'static str {
 
 /// An event in one line: when, who, what.
 pub(crate) fn event(event: &Event) -> String {
-    event_line(event, true)
+    event_line(event, true, &action(event, None, None))
 }
 
-fn event_line(event: &Event, has_times: bool) -> String {
+/// What an event does: as its contract says, or else as recorded. A long value is cut around `focus`.
+pub(crate) fn action(event: &Event, wording: Option<Wording>, focus: Option<&str>) -> String {
+    if let Some(wording) = wording {
+        return wording.text(event.kind);
+    }
+    let mut text = event.f.to_string();
+    if let Some(key) = &event.key {
+        let _ = write!(text, " {key}");
+    }
+    if event.value.is_null() && event.kind != EventKind::Ok {
+        return text;
+    }
+    let usual = format!("{text} {}", shorten(&event.value));
+    if focus.is_some_and(|key| !shows(&usual, key) && mentions(&event.value, key)) {
+        return format!("{text} {}", body_text(&event.value, focus));
+    }
+    usual
+}
+
+pub(crate) fn event_line(event: &Event, has_times: bool, action: &str) -> String {
     let who = match &event.process {
         Process::Client(n) => format!("client {n}"),
         Process::Named(name) => name.to_string(),
@@ -94,13 +115,7 @@ fn event_line(event: &Event, has_times: bool) -> String {
     if let Some(node) = &event.node {
         let _ = write!(line, " on {node}");
     }
-    let _ = write!(line, "  {:<6} {}", kind(event.kind), event.f);
-    if let Some(key) = &event.key {
-        let _ = write!(line, " {key}");
-    }
-    if !event.value.is_null() || event.kind == EventKind::Ok {
-        let _ = write!(line, " {}", shorten(&event.value));
-    }
+    let _ = write!(line, "  {:<6} {action}", kind(event.kind));
     if let Some(error) = &event.error {
         let _ = write!(line, "  ({error})");
     }
@@ -110,12 +125,14 @@ fn event_line(event: &Event, has_times: bool) -> String {
 /// The events that an anomaly cites, each in a line with the name of its node.
 pub(crate) fn cited(judged: &Judged<'_>, anomaly: &Anomaly) -> impl Iterator<Item = String> {
     let names = names(judged.history);
+    let key = anomaly.key.as_ref().map(ToString::to_string);
     let has_times = judged.history.events.iter().any(|event| event.time > 0);
     anomaly.events.iter().filter_map(|index| judged.history.event(*index)).map(move |cited| {
         let is_ours = judged.plan.is_some() && cited.process == Process::nemesis();
         let process = if is_ours { Process::Named("ordeal".into()) } else { cited.process.clone() };
         let node = cited.node.as_deref().map(|id| names.get(id).to_owned().into());
-        event_line(&Event { process, node, ..cited.clone() }, has_times)
+        let action = action(cited, Wording::of(anomaly, cited), key.as_deref());
+        event_line(&Event { process, node, ..cited.clone() }, has_times, &action)
     })
 }
 

@@ -15,17 +15,22 @@ mod during;
 mod escape;
 mod execution_table;
 mod executions;
+mod fields;
 mod format;
 mod index;
 mod judged;
 mod junit;
+mod keys;
 mod markdown;
 mod operations;
 mod outages;
 mod page;
 mod pairs;
 mod picture;
+mod request;
+mod rows;
 mod sentence;
+mod table;
 #[cfg(test)]
 mod testing;
 mod text;
@@ -51,8 +56,13 @@ pub mod internal {
     pub use crate::driver::{LOAD_LOG, SESSION, SESSION_COMMAND, SESSION_TEST};
     pub use crate::during::faults_at;
     pub use crate::executions::{COMMAND_TIMES, CommandTimes, Test};
+    pub use crate::fields::abridged;
     pub use crate::junit::junit_with_left_out;
+    pub use crate::keys::{is_about, keys_of};
+    pub use crate::operations::list_operations;
+    pub use crate::request::{Request, Terms, Wording};
     pub use crate::sentence::{UNTRIED, left_out};
+    pub use crate::text::history_line;
 
     /// The report of a crash test.
     pub mod crashes {

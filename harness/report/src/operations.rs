@@ -7,7 +7,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use ordeal_core::{EventKind, History, Operation};
+use ordeal_core::{EventKind, History, Judgement, Operation};
+
+use crate::pairs::known;
+use crate::request::Terms;
+use crate::rows::{Row, rows};
 
 /// The most operations kept. Of more, only every second, fourth, … one is kept.
 const KEPT: usize = 1_000_000;
@@ -32,6 +36,22 @@ pub struct Operations {
     nodes: Names,
     /// Whether times are in nanoseconds, rather than positions in the file.
     stamped: bool,
+    /// Those that the table lists. Each has a mark.
+    pub(crate) rows: Vec<Row>,
+}
+
+/// Lists the operations of these events, which may be ranges of the history, in the table of the report.
+pub fn list_operations(operations: &mut Operations, part: &History, judgement: &Judgement, terms: Terms<'_>) {
+    let mut listed = known(part, judgement);
+    let mut unmarked = BTreeMap::from_iter(listed.iter().map(|op| (op.index(), *op)));
+    operations.marks.iter().for_each(|mark| _ = unmarked.remove(&mark.index));
+    // Without a mark or a completion, the outcome is not known here.
+    listed.retain(|op| op.complete.is_some() || !unmarked.contains_key(&op.index()));
+    for op in unmarked.values().filter(|op| op.complete.is_some()) {
+        let mark = operations.mark(op);
+        operations.marks.push(Mark { is_sample: false, ..mark });
+    }
+    operations.rows = rows(&listed, judgement, terms);
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +64,8 @@ struct Mark {
     function: u16,
     node: u16,
     outcome: u8,
+    /// Whether it stands for the operations that were left out, and so counts towards the throughput.
+    is_sample: bool,
 }
 
 /// Computes the number to store for an operation, given the previous operation.
@@ -98,6 +120,7 @@ impl Default for Operations {
             functions: Names::default(),
             nodes: Names::default(),
             stamped: false,
+            rows: Vec::new(),
         }
     }
 }
@@ -126,6 +149,20 @@ impl Operations {
         }
     }
 
+    /// How many were taken.
+    pub(crate) fn count(&self) -> u64 {
+        self.seen.iter().sum()
+    }
+
+    /// The rows as JSON, compressed and in base64.
+    pub(crate) fn packed_rows(&self) -> String {
+        let json = serde_json::to_string(&self.rows).unwrap_or_default();
+        let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
+        // Writing to a vector cannot fail.
+        let _ = packer.write_all(json.as_bytes());
+        STANDARD.encode(packer.finish().unwrap_or_default())
+    }
+
     fn mark(&mut self, op: &Operation<'_>) -> Mark {
         let last = op.complete.map_or(0, |event| event.time);
         let is_stamped = op.invoke.time.max(last) > 0;
@@ -142,6 +179,7 @@ impl Operations {
             function: self.functions.number(op.f()),
             node: self.nodes.number(op.node().unwrap_or_default()),
             outcome: outcome(op) as u8,
+            is_sample: true,
         }
     }
 
@@ -160,7 +198,7 @@ impl Operations {
 
     /// All operations by start time, with the cited ones added if they were left out. Stored by column, as LEB128
     /// numbers: the time since the previous start; the duration plus 1, or 0 if it has no end; the difference to the
-    /// previous index (zigzag); client; node; function times 3 plus outcome.
+    /// previous index (zigzag); client; node; function times 3 plus outcome; whether it is a sample.
     pub(crate) fn packed(&self, cited: &[Operation<'_>]) -> Packed {
         let functions = self.functions.clone();
         let nodes = self.nodes.clone();
@@ -179,13 +217,14 @@ impl Operations {
         let end_ns = ends.max().unwrap_or(0);
         let unit_ns = if end_ns.saturating_sub(origin_ns) > EXACT_NS && all.stamped { 1_000 } else { 1 };
         let at = |mark: &Mark| (mark.from_ns - origin_ns) / unit_ns;
-        let columns: [&Column<'_>; 6] = [
+        let columns: [&Column<'_>; 7] = [
             &|before, mark| at(mark) - before.map_or(0, at),
             &|_, mark| if mark.took_ns == u64::MAX { 0 } else { mark.took_ns / unit_ns + 1 },
             &|before, mark| zigzag(mark.index.wrapping_sub(before.map_or(0, |mark| mark.index)) as i64),
             &|_, mark| mark.client,
             &|_, mark| u64::from(mark.node),
             &|_, mark| u64::from(mark.function) * OUTCOMES as u64 + u64::from(mark.outcome),
+            &|_, mark| u64::from(mark.is_sample),
         ];
         let mut packer = GzEncoder::new(
             Vec::new(),
@@ -277,7 +316,7 @@ mod tests {
         let mut bytes = Vec::new();
         GzDecoder::new(&*STANDARD.decode(packed.text).unwrap()).read_to_end(&mut bytes).unwrap();
         let columns: Vec<&[u8]> = bytes.chunks(3).collect();
-        assert_eq!(columns, [[0, 10, 10], [6, 6, 6], [0, 4, 4], [0, 2, 4], [0, 0, 0], [0, 1, 2]]);
+        assert_eq!(columns, [[0, 10, 10], [6, 6, 6], [0, 4, 4], [0, 2, 4], [0, 0, 0], [0, 1, 2], [1, 1, 1]]);
         assert_eq!((packed.count, packed.unit_ns, packed.end_ns), (3, 1, 25));
     }
 

@@ -1,8 +1,8 @@
-//! The effect of each fault on clients, as a table.
+//! The effect of faults on clients: a table, and a sentence about an outage that no fault forced.
 
 use maud::{Markup, html};
 use ordeal_core::FaultWindow;
-use ordeal_core::internal::NodeNames;
+use ordeal_core::internal::{NodeNames, finding_names};
 use serde_json::Value;
 
 use crate::{Judged, format};
@@ -19,6 +19,23 @@ const COLUMNS: &[Column] = &[
     ("outage", "outage_ms", " ms"),
     ("outage after healing", "recovery_ms", " ms"),
 ];
+
+/// The precision of the sentence.
+const OUTAGE_MS_MIN: f64 = 100.0;
+
+/// The longest outage while a majority was healthy, if no limit judges it.
+pub(crate) fn unexcused(judged: &Judged<'_>) -> Option<String> {
+    let plan = judged.plan.filter(|plan| plan.max_outage_ms.is_none())?;
+    let outage = judged.judgement.findings.iter().find(|finding| finding.checker == finding_names::OUTAGE)?;
+    let longest_ms =
+        outage.measurements.get("longest_not_forced_ms")?.as_f64().filter(|ms| *ms >= OUTAGE_MS_MIN)?;
+    Some(format!(
+        "reads or writes failed or were slow for {:.1} s while a majority was healthy; to demand availability, set \
+         --max-outage{}",
+        longest_ms / 1e3,
+        if plan.speed() > 1 { " and --speed 1" } else { "" }
+    ))
+}
 
 /// The table from the finding `outage`, if there is one.
 pub(crate) fn table(judged: &Judged<'_>, faults: &[FaultWindow]) -> Markup {

@@ -1,5 +1,5 @@
 //! The report of a run as one self-contained HTML file: the verdict, a drawing of the first violation, the timeline,
-//! and all findings. It loads nothing, and opens without a server.
+//! the history, and all findings. It loads nothing, and opens without a server.
 
 use std::cell::LazyCell;
 use std::cmp::Reverse;
@@ -43,6 +43,11 @@ pre.reasons{white-space:pre-wrap;overflow-wrap:anywhere}pre.output{max-height:32
 tr:target{background:var(--block)}#brief:checked~div [data-outcome=passed]:not(:target){display:none}\
 .tools{display:flex;flex-wrap:wrap;gap:.4rem;align-items:baseline}.tools button{font:inherit;min-width:2rem}\
 .legend{margin:0 .6rem}.legend .ok{color:var(--good)}.legend .fail{color:var(--doubt)}.legend .info{color:var(--open)}.legend .impossible{color:var(--bad)}\
+#filters{gap:.4rem 1rem;margin-bottom:.4rem}#filters :is(input,select){font:inherit;max-width:14rem}.open{color:var(--open)}\
+.rows{max-height:70vh}#rows{width:100%;min-width:64rem;font-size:13px}#rows th{position:sticky;top:0;background:var(--page)}\
+#rows td{border-top:1px solid var(--block);white-space:nowrap}#rows td:nth-child(6){white-space:normal;overflow-wrap:normal}\
+#rows td:is(:nth-child(8),:last-child){white-space:normal;font:12px/1.6 ui-monospace,monospace;width:30%}\
+.cited{background:#8882}.blamed{background:#f443}\
 #pick{position:absolute;bottom:0;background:var(--open);opacity:.25;pointer-events:none}\
 #tip{position:absolute;top:0;max-width:30rem;padding:.3rem .5rem;white-space:pre-wrap;overflow-wrap:anywhere;font-size:12px;background:var(--page);border:1px solid;pointer-events:none}";
 
@@ -75,8 +80,10 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
         }
         @if !reasons.is_empty() { pre.reasons { (reasons.join("\n")) } }
         @for (id, anomaly) in anomalies.iter().take(1) {
-            (anomalies::drawn(judged, &scene, id, anomaly))
+            (anomalies::drawn(&scene, anomaly))
+            (anomalies::links(judged, operations, id, anomaly))
         }
+        @if let Some(outage) = outages::unexcused(judged) { p.unknown { "Outage: " (outage) "." } }
         (facts(judged))
         (axis::axis(judged, &timeline, operations, &executions))
         (execution_table::section(judged, &executions))
@@ -92,7 +99,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
             }
         }
         @for (nth, (id, anomaly)) in anomalies.iter().enumerate() {
-            (anomalies::section(judged, &scene, id, anomaly, nth))
+            (anomalies::section(judged, operations, &scene, id, anomaly, nth))
         }
         (outages::table(judged, &timeline.faults))
         (events(judged.history))

@@ -14,6 +14,7 @@ use crate::blamed::blamed;
 use crate::during::Faults;
 use crate::format::seconds;
 use crate::pairs::{cited, cut, in_words, is_stamped, known, with_key};
+use crate::request::Wording;
 use crate::{Judged, format};
 
 const WIDTH: f64 = 960.0;
@@ -34,6 +35,8 @@ const TIME_WIDTH: f64 = 64.0;
 const LAST: f64 = 200.0;
 /// About the width of a letter.
 const LETTER: f64 = 6.5;
+/// The letters that a request and its response share.
+const REQUEST_CHARS: usize = 140;
 
 /// Places times, which are sorted, at equal distances.
 struct Axis {
@@ -86,7 +89,7 @@ impl<'h> Scene<'h> {
 }
 
 /// The picture, if the anomaly cites operations.
-pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
+pub(crate) fn drawn<'h>(scene: &Scene<'h>, anomaly: &Anomaly) -> Markup {
     let mut operations = cited(&scene.operations, anomaly);
     if operations.is_empty() {
         return html! {};
@@ -107,7 +110,9 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     times.dedup();
     let axis = Axis { times };
     let faults = during(&scene.faults, &operations);
-    let mut rows: Vec<(u64, &str)> = Vec::new();
+    let has_requests = operations.iter().any(|op| Wording::of(anomaly, op.invoke).is_some());
+    let row = |op: &Operation<'h>| Row::of(op, has_requests);
+    let mut rows: Vec<Row<'_>> = Vec::new();
     for row in operations.iter().map(row) {
         if !rows.contains(&row) {
             rows.push(row);
@@ -115,28 +120,25 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     }
     let top = 6.0 + faults.len() as f64 * FAULT_ROW;
     let bottom = top + rows.len() as f64 * ROW;
-    let missed = missed(anomaly, &operations);
+    let missed = missed(anomaly, &operations, has_requests);
     // All reads that lack a lost element are wrong.
     let is_lost =
         anomaly.details["elements"].is_array() && operations.iter().any(|op| without(op, &missed).is_some());
     let impossible = impossible.filter(|_| !is_lost);
-    // The key of the anomaly is in its title.
-    let caption_of =
-        |op: &Operation<'_>| if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) };
     // The text of an operation ends where the client's next one begins.
     let room = |nth: usize| {
         let next = operations[nth + 1..].iter().find(|other| row(other) == row(&operations[nth]));
         next.map_or(WIDTH, |next| axis.x(next.call))
     };
     let y =
-        |op: &Operation<'_>| top + rows.iter().position(|known| *known == row(op)).unwrap_or(0) as f64 * ROW;
+        |op: &Operation<'h>| top + rows.iter().position(|known| *known == row(op)).unwrap_or(0) as f64 * ROW;
     html! {
         div.wide {
             svg viewBox=(format!("0 0 {WIDTH} {}", bottom + TIMES)) xmlns="http://www.w3.org/2000/svg" {
                 @for (nth, fault) in faults.iter().enumerate() {
                     (fault_bar(&axis, fault, &scene.names, nth as f64 * FAULT_ROW, bottom))
                 }
-                @for (nth, (client, node)) in rows.iter().enumerate() {
+                @for (nth, Row { client, node, .. }) in rows.iter().enumerate() {
                     text x="4" y=(top + nth as f64 * ROW + 29.0) {
                         "client " (client) @if !node.is_empty() { " on " (scene.names.get(node)) }
                     }
@@ -145,11 +147,13 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
                     @let lacks = without(op, &missed);
                     @let is_wrong = impossible.map_or(lacks.is_some(), |index| index == op.index());
                     @let class = if is_wrong { "impossible" } else { format::kind(op.kind()) };
-                    @let caption = lacks.unwrap_or_else(|| caption_of(op));
+                    @let caption = caption(op, anomaly, lacks.as_deref());
+                    @let last = op.complete.unwrap_or(op.invoke);
+                    @let from = if has_requests { axis.x(op.call).min(latest_start(&caption)) } else { axis.x(op.call) };
                     g {
-                        title { (format::event(op.complete.unwrap_or(op.invoke))) }
+                        title { (format::event_line(last, true, &format::action(last, Wording::of(anomaly, last), None))) }
                         (interval(&axis, op, y(op) + 19.0, class, is_whole))
-                        (label(axis.x(op.call), room(nth), y(op), &caption))
+                        (label(from, room(nth), y(op), &caption))
                     }
                 }
                 @if stamped { (times_below(&axis, bottom + 14.0)) }
@@ -165,16 +169,59 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     }
 }
 
-fn row<'h>(op: &Operation<'h>) -> (u64, &'h str) {
-    (op.process(), op.node().unwrap_or_default())
+#[derive(PartialEq)]
+struct Row<'h> {
+    client: u64,
+    node: &'h str,
+    /// Requests have long captions, so each gets a row of its own.
+    request: Option<u64>,
+}
+
+impl<'h> Row<'h> {
+    fn of(op: &Operation<'h>, is_request: bool) -> Self {
+        Row {
+            client: op.process(),
+            node: op.node().unwrap_or_default(),
+            request: is_request.then(|| op.index()),
+        }
+    }
+}
+
+/// The words above an operation. `lacks`: the values that it should have read.
+fn caption(op: &Operation<'_>, anomaly: &Anomaly, lacks: Option<&str>) -> String {
+    let sent = Wording::of(anomaly, op.invoke);
+    if let Some(lacks) = lacks {
+        return format!("{} without {lacks}", sent.as_ref().map_or(op.f(), |sent| &sent.request));
+    }
+    let Some(sent) = sent else {
+        // The key of the anomaly is in its title.
+        return if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) };
+    };
+    let request = sent.text(EventKind::Invoke);
+    let received =
+        op.complete.filter(|end| end.kind == EventKind::Ok).and_then(|end| Wording::of(anomaly, end));
+    match received.filter(|received| !received.body.is_empty()) {
+        Some(Wording { body, .. }) => {
+            let room = REQUEST_CHARS.saturating_sub(body.chars().count()).max(REQUEST_CHARS / 2);
+            format!("{} → {body}", cut(&request, room))
+        }
+        None => request,
+    }
+}
+
+/// Where a caption must begin to fit into the picture.
+fn latest_start(caption: &str) -> f64 {
+    (WIDTH - (caption.chars().count() + 2) as f64 * LETTER).max(4.0)
 }
 
 /// Values that reads should have returned, each from some time on: the elements that the anomaly names, and the values
 /// written by cited operations.
-fn missed(anomaly: &Anomaly, operations: &[Operation<'_>]) -> Vec<(u64, String)> {
+fn missed(anomaly: &Anomaly, operations: &[Operation<'_>], has_requests: bool) -> Vec<(u64, String)> {
     let elements = anomaly.details["elements"].as_array().into_iter().flatten();
     let named = elements.filter_map(|element| Some((0, element["element"].as_str()?.to_owned())));
-    let is_single = |value: &Value| !value.is_null() && !value.is_array() && !value.is_object();
+    // In a use case, numbers are positions or tokens, and no elements.
+    let is_single =
+        |value: &Value| value.is_string() || (!has_requests && (value.is_number() || value.is_boolean()));
     let written = operations.iter().filter(|op| op.kind() == EventKind::Ok && is_single(op.input()));
     named.chain(written.map(|op| (op.ret, op.input().to_string()))).collect()
 }
@@ -232,7 +279,7 @@ fn fitted(text: &str, width: f64) -> String {
     cut(text, ((width - 8.0) / LETTER) as usize)
 }
 
-/// Describes a read list by the values that it lacks.
+/// The values that a read list lacks.
 fn without(op: &Operation<'_>, missed: &[(u64, String)]) -> Option<String> {
     let answer = op.output()?.as_array()?;
     // Elements are named as text or as JSON.
@@ -241,7 +288,7 @@ fn without(op: &Operation<'_>, missed: &[(u64, String)]) -> Option<String> {
     let lacking = missed.iter().filter(|(from_ns, wanted)| *from_ns < op.call && !shown.contains(wanted));
     let lacking: BTreeSet<&str> = lacking.map(|(_, wanted)| &**wanted).collect();
     let lacking: Vec<&str> = lacking.into_iter().collect();
-    (!lacking.is_empty()).then(|| format!("{} without {}", op.f(), lacking.join(", ")))
+    (!lacking.is_empty()).then(|| lacking.join(", "))
 }
 
 fn times_below(axis: &Axis, y: f64) -> Markup {

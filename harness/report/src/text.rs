@@ -2,9 +2,12 @@
 
 use std::fmt::Write;
 
+use ordeal_core::internal::NodeNames;
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Verdict};
 
 use crate::escape::without_commands;
+use crate::keys::shows;
+use crate::request::Request;
 use crate::{Judged, Totals, driver, format, pairs, sentence};
 
 /// How text is formatted.
@@ -23,8 +26,11 @@ pub(crate) const EVENTS: usize = 12;
 const ERRORS: usize = 4;
 /// The column where the name and summary of a finding begin.
 const SUMMARY_INDENT: usize = 11;
+/// The column where a cited event begins, and how much further its other lines do.
+const EVENT_INDENT: usize = 8;
+const HANGING_INDENT: usize = 2;
 /// The longest headline, in characters.
-const HEADLINE: usize = 300;
+const HEADLINE: usize = 600;
 /// The same where it is the only place for a failure.
 pub(crate) const SOLE_HEADLINE: usize = 4_000;
 /// The longest line, and the shortest even on a narrow terminal, in characters.
@@ -218,7 +224,10 @@ pub(crate) fn write_events(
     style: Style,
 ) -> std::fmt::Result {
     for event in format::cited(judged, anomaly).take(EVENTS) {
-        write_wrapped(out, "        ", &line(&event), style)?;
+        for (nth, part) in wrap(&line(&event), style.room(EVENT_INDENT + HANGING_INDENT)).iter().enumerate() {
+            let indent = if nth == 0 { EVENT_INDENT } else { EVENT_INDENT + HANGING_INDENT };
+            writeln!(out, "{:indent$}{part}", "")?;
+        }
     }
     if anomaly.events.len() > EVENTS {
         writeln!(out, "        … and {} more events", anomaly.events.len() - EVENTS)?;
@@ -253,6 +262,23 @@ pub fn history(history: &History, key: Option<&str>) -> String {
 pub fn event(event: &Event, key: Option<&str>) -> Option<String> {
     let other = key.is_some_and(|wanted| event.key.as_ref().is_some_and(|key| key.to_string() != wanted));
     (!other).then(|| line(&format::event(event)) + "\n")
+}
+
+/// An event as `ordeal show` prints it, with a newline. The line shows the `key` for which it was chosen.
+pub fn history_line(
+    event: &Event,
+    names: &NodeNames,
+    request: Option<&Request>,
+    key: Option<&str>,
+) -> String {
+    let mut action = format::action(event, request.map(|request| request.wording(event, key)), key);
+    if let Some(key) = key.filter(|key| !shows(&action, key)) {
+        let _ = write!(action, "  (key {key})");
+    }
+    // Faults have the ids of nodes, and verdicts their names.
+    let both = event.node.as_deref().and_then(|id| Some(format!("{id} ({})", names.0.get(id)?)));
+    let named = both.map(|both| Event { node: Some(both.into()), ..event.clone() });
+    line(&format::event_line(named.as_ref().unwrap_or(event), true, &action)) + "\n"
 }
 
 #[cfg(test)]

@@ -28,12 +28,17 @@ static CONTRACTS: LazyLock<Vec<Contract>> = LazyLock::new(|| {
     )
 });
 
+/// The key below a path with the parameters that its methods share.
+const ALL_METHODS: &str = "parameters";
+
 /// The HTTP contract of a use case.
 pub struct Contract {
     name: &'static str,
     pub(crate) document: &'static str,
     routes: Vec<Route>,
     calls: Vec<Call>,
+    /// The parameters of queries: path, method or else [`ALL_METHODS`], and name.
+    queries: Vec<[&'static str; 3]>,
 }
 
 /// An operation of a contract.
@@ -79,6 +84,8 @@ impl Contract {
 
     fn parse(name: &'static str, document: &'static str) -> Contract {
         let (mut routes, mut path, mut method) = (Vec::<Route>::new(), "", "");
+        let mut queries = Vec::new();
+        let mut parameter = "";
         for line in
             document.lines().skip_while(|line| *line != "paths:").take_while(|line| *line != "components:")
         {
@@ -92,11 +99,34 @@ impl Contract {
                 (8, Some(("\"202\"", _))) => {
                     routes.iter_mut().next_back().into_iter().for_each(|it| it.may_accept = true);
                 }
+                (_, Some(("- name", name))) => parameter = name.trim(),
+                (_, Some(("in", " query"))) => queries.push([path, method, parameter]),
                 _ => {}
             }
         }
         let calls = routes.iter().map(|route| Call::any(route.id, !route.is_read())).collect();
-        Contract { name, document, routes, calls }
+        Contract { name, document, routes, calls, queries }
+    }
+
+    /// The method and URL of an operation. Takes its parameters out of `fields`, which leaves the body.
+    pub(crate) fn request_line(&self, id: &str, fields: &mut Map<String, Value>) -> Option<(String, String)> {
+        let route = self.routes.iter().find(|route| route.id == id)?;
+        let filled = |segment: &str| {
+            let value = segment.strip_prefix('{').and_then(|name| fields.remove(name.strip_suffix('}')?));
+            value.map_or_else(|| segment.to_owned(), |value| in_url(&value))
+        };
+        let mut url = Vec::from_iter(route.path.split('/').map(filled)).join("/");
+        let mut separator = "?";
+        for &[path, method, name] in &self.queries {
+            if path == route.path
+                && [route.method, ALL_METHODS].contains(&method)
+                && let Some(value) = fields.remove(name).filter(|value| !value.is_null())
+            {
+                url.extend([separator, name, "=", &in_url(&value)]);
+                separator = "&";
+            }
+        }
+        Some((route.method.to_uppercase(), url))
     }
 
     /// The route of a request, with the parameters in its path and its query.
@@ -109,5 +139,14 @@ impl Contract {
             parameters.insert(name.to_owned(), text.parse::<u64>().map_or_else(|_| text.into(), Value::from));
         }
         Some((route, parameters))
+    }
+}
+
+/// A parameter as a URL has it.
+fn in_url(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Array(items) => Vec::from_iter(items.iter().map(in_url)).join(","),
+        other => other.to_string(),
     }
 }

@@ -63,3 +63,16 @@ async fn a_request_has_the_parameters_of_its_path_and_its_query() {
     );
     assert!(matches!(through("claims", &op("read-copy", json!(7)), copy).await, Outcome::Fail(_)));
 }
+
+#[test]
+fn parameters_go_into_the_url_and_leave_the_body() {
+    let request = |workload: &str, operation: &str, mut fields: Value| {
+        let contract = Contract::of(workload).unwrap();
+        let (method, url) = contract.request_line(operation, fields.as_object_mut().unwrap()).unwrap();
+        format!("{method} {url} {fields}")
+    };
+    let put = json!({ "region": "r1", "id": "c2", "epoch": 3, "plan": "p" });
+    assert_eq!(request("telecom", "put", put), r#"PUT /customers/r1/c2?epoch=3 {"plan":"p"}"#);
+    assert_eq!(request("accounts", "balances", json!({ "ids": ["a", "b"] })), "GET /balances?ids=a,b {}");
+    assert_eq!(request("iot", "log", json!({ "from": 1, "limit": 2 })), "GET /log?from=1&limit=2 {}");
+}

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
+use std::path::{Path, PathBuf};
 
 use ordeal_core::{Event, EventKind, Process};
 use ordeal_executor::{Exit, file, saved, store};
@@ -12,22 +13,12 @@ use ordeal_simulator::write_edn;
 
 use crate::args::{ExportArgs, ExportFormat};
 use crate::events::events;
-use crate::exit::{print, print_piece, usage};
+use crate::exit::{print, print_piece};
 
 const COLUMNS: &str = "index,time_ns,process,node,type,f,key,value,error\n";
 
 pub(crate) fn main(args: &ExportArgs) -> anyhow::Result<Exit> {
-    let run = RunDir::open(&args.path);
-    let path = match args.path.is_dir() {
-        false => args.path.clone(),
-        true if run.history().symlink_metadata().is_ok() => {
-            saved::expect_regular(&run).map(|()| run.history())?
-        }
-        true => match store::history(&args.path)? {
-            Some(history) => history,
-            None => return usage(format!("{} has no history", args.path.display())),
-        },
-    };
+    let path = if args.path.is_dir() { history_in(&args.path)? } else { args.path.clone() };
     let (reader, _) = file::open(&path, &ReadOptions { format: args.from, independent: false }, &events())?;
     let reader = reader.keeping_floats();
     let mut text = if args.format == ExportFormat::Csv { COLUMNS.to_owned() } else { String::new() };
@@ -57,6 +48,18 @@ pub(crate) fn main(args: &ExportArgs) -> anyhow::Result<Exit> {
     }
     print(&text);
     Ok(Exit::Valid)
+}
+
+/// The history of a run, or of a test that Jepsen has stored.
+fn history_in(folder: &Path) -> anyhow::Result<PathBuf> {
+    let run = RunDir::open(folder);
+    if run.history().symlink_metadata().is_err()
+        && let Some(stored) = store::history(folder)?
+    {
+        return Ok(stored);
+    }
+    saved::expect_regular(&run)?;
+    Ok(run.history())
 }
 
 /// Whether the lines of this format are in the order of events, as Jepsen's are.

@@ -8,7 +8,7 @@ use ordeal_runner::RunDir;
 
 use crate::args::ShowArgs;
 use crate::events::events;
-use crate::excerpt::{Chosen, Excerpt};
+use crate::excerpt::{Chosen, Excerpt, RunNames};
 use crate::exit::{print, print_piece};
 use crate::summaries;
 use crate::terminal::eprint;
@@ -54,15 +54,34 @@ fn count(dir: &RunDir) -> anyhow::Result<(Totals, Option<String>)> {
 
 fn show_history(dir: &RunDir, excerpt: &Excerpt) -> anyhow::Result<()> {
     let path = dir.history();
-    let (mut text, mut chosen) = (String::new(), Chosen::new(excerpt));
+    let findings = saved::read_verdict(dir).into_iter().flat_map(|saved| saved.judgement.findings);
+    let run = RunNames {
+        plan: ordeal_planner::read_plan(&dir.plan()).ok(),
+        topology: dir.topology(),
+        anomalies: findings.flat_map(|finding| finding.anomalies).collect(),
+    };
+    let mut chosen = Chosen::new(excerpt, &run)?;
+    let mut text = String::new();
     let read = file::open(&path, &OPTIONS, &events())?.0.events(&mut |event| {
         chosen.add(event, &mut text);
-        print_piece(&mut text);
+        // Faults alone would bury the error about a mistyped key.
+        if !chosen.lacks_key() {
+            print_piece(&mut text);
+        }
     });
+    if read.is_ok() {
+        chosen.expect_key()?;
+    }
     print(&text);
     file::or_usage(&path, read)?;
     if chosen.lacks_operations() {
         eprint("ordeal: no operation matches these filters");
+        for id in chosen.nodes.iter().flatten() {
+            eprint(&format!(
+                "ordeal: the logs of {id} are in {}",
+                dir.path().join("nodes").join(id).display()
+            ));
+        }
     }
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! Tests the HTML pages in headless Chromium, controlled by WebDriver.
 
+mod history;
 mod without_clients;
 
 use std::io::{BufRead, BufReader};

@@ -3,6 +3,7 @@
 //! Most tests use the in-memory target, some need real nodes. None depends on the speed of the machine: a slow one may
 //! make a run vacuous, but never invalid.
 
+mod evidence;
 mod histories;
 
 use std::io::{BufRead, BufReader};

@@ -1,0 +1,49 @@
+//! Collects what leads from a verdict to the operations behind it.
+
+mod contract;
+mod divergence;
+mod listing;
+mod quotations;
+#[cfg(test)]
+mod tests;
+
+use std::path::Path;
+
+use ordeal_core::{Event, Judgement};
+use ordeal_formats::ReadOptions;
+use ordeal_report::internal::{Request, list_operations};
+use ordeal_workloads::internal::{find_pattern, http_exchange};
+use serde_json::Value;
+
+use crate::history::HistoryJudged;
+
+/// An invocation and its output in the terms of this workload's contract; `None` unless it is a use case.
+pub fn request(workload: &str, invoke: &Event, output: Option<&Value>) -> Option<Request> {
+    let exchange = http_exchange(workload, invoke, output)?;
+    Some(Request {
+        operation: exchange.operation,
+        line: format!("{} {}", exchange.method, exchange.url),
+        body: exchange.body,
+        response: exchange.response,
+    })
+}
+
+/// Restates the violations of a use case in the terms of its contract, and, if there will be a report, lists operations
+/// for its table. `file` must have the cited events.
+pub fn add_evidence(
+    path: &Path,
+    options: &ReadOptions,
+    workload: Option<&str>,
+    judgement: &mut Judgement,
+    file: &mut HistoryJudged,
+    drawn: bool,
+) {
+    let terms = |invoke: &Event, output: Option<&Value>| request(workload?, invoke, output);
+    if workload.and_then(find_pattern).is_some() {
+        contract::restate(judgement, &file.history, path, &terms);
+    }
+    if drawn {
+        let part = listing::part(path, options, judgement, file);
+        list_operations(&mut file.operations, &part, judgement, &terms);
+    }
+}

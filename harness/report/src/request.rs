@@ -1,0 +1,87 @@
+//! Operations in the terms of an HTTP contract. The judge supplies them, because only a workload knows its contract.
+
+use ordeal_core::{Anomaly, Event, EventKind};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::fields::abridged;
+use crate::keys::mentions;
+
+/// The field of an anomaly's details with the [`Wording`] of its events.
+const REQUESTS: &str = "requests";
+/// The longest body in a line of text.
+pub(crate) const BODY_CHARS: usize = 300;
+
+/// Translates an invocation, with the output if it succeeded; `None` if no contract describes it.
+pub type Terms<'a> = &'a dyn Fn(&Event, Option<&Value>) -> Option<Request>;
+
+/// A request and its response.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Request {
+    /// The `operationId`.
+    pub operation: &'static str,
+    /// Method and URL.
+    pub line: String,
+    /// Null if there is none.
+    pub body: Value,
+    /// Null if there is none.
+    pub response: Value,
+}
+
+impl Request {
+    /// What an event of this operation has sent or received.
+    pub(crate) fn body_of(&self, event: &Event) -> &Value {
+        if event.kind == EventKind::Ok { &self.response } else { &self.body }
+    }
+
+    /// Whether that names the key.
+    pub fn mentions(&self, event: &Event, key: &str) -> bool {
+        key.parse::<i64>().is_err() && mentions(self.body_of(event), key)
+    }
+
+    /// An event of this operation, with long lists cut around `focus`.
+    pub fn wording(&self, event: &Event, focus: Option<&str>) -> Wording {
+        Wording {
+            event: event.index,
+            operation: self.operation.to_owned(),
+            request: self.line.clone(),
+            body: body_text(self.body_of(event), focus),
+        }
+    }
+}
+
+/// Empty for null.
+pub(crate) fn body_text(body: &Value, focus: Option<&str>) -> String {
+    if body.is_null() { String::new() } else { abridged(body, focus, BODY_CHARS) }
+}
+
+/// An event in the terms of the contract, as a verdict stores it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Wording {
+    event: u64,
+    pub(crate) operation: String,
+    pub(crate) request: String,
+    /// Of the response if the event is a success, else of the request.
+    pub(crate) body: String,
+}
+
+impl Wording {
+    /// Records the wordings of an anomaly's events.
+    pub fn note(anomaly: &mut Anomaly, wordings: &[Wording]) {
+        if !wordings.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {
+            anomaly.details[REQUESTS] = serde_json::json!(wordings);
+        }
+    }
+
+    /// The wording that an anomaly has recorded for this event.
+    pub(crate) fn of(anomaly: &Anomaly, event: &Event) -> Option<Wording> {
+        let mut all = anomaly.details[REQUESTS].as_array()?.iter();
+        Wording::deserialize(all.find(|wording| wording["event"] == event.index)?).ok()
+    }
+
+    /// `standing: GET /matches/m1 → {home: 1}`.
+    pub(crate) fn text(&self, kind: EventKind) -> String {
+        let arrow = if kind == EventKind::Ok && !self.body.is_empty() { " →" } else { "" };
+        format!("{}: {}{arrow} {}", self.operation, self.request, self.body).trim_end().to_owned()
+    }
+}
