@@ -38,7 +38,7 @@ pub(crate) const ENTRY: Entry = Entry {
 
 const LEASE_MS: &str = "lease-ms";
 const USUAL_LEASE_MS: usize = 1_000;
-/// Below half the clients' default timeout, so that they learn that the outcome is unknown, and retry.
+/// Below half the clients' default timeout, so that they learn that the outcome is unknown.
 const REQUEST_TIMEOUT_MS: u64 = 800;
 
 /// The planted bugs, with the anomalies that reveal them and the faults that trigger them.

@@ -8,14 +8,12 @@ use serde_json::{Value, json};
 
 use super::op::{Score, ScoreOp};
 use crate::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, judge, outcome, result};
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, outcome};
 use crate::mismatch::Fields;
 use crate::typed_op::{client_with, perform};
 
 /// The most pages of one stream that are read.
-const PAGES_MAX: usize = 10_000;
-/// One in this many goals is sent again although it succeeded.
-const SENT_AGAIN_ONE_IN: usize = 8;
+pub(super) const PAGES_MAX: usize = 10_000;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
@@ -31,8 +29,8 @@ struct NewScore<'a> {
 }
 
 /// A score in a response.
-#[derive(Deserialize)]
-struct ScoreBody {
+#[derive(Serialize, Deserialize)]
+pub(super) struct ScoreBody {
     home: u32,
     away: u32,
     event: String,
@@ -59,47 +57,38 @@ struct CurrentScore {
 }
 
 #[derive(Deserialize)]
-struct Page {
+#[serde(bound = "E: Deserialize<'de>")]
+pub(super) struct Page<E> {
     #[serde(deserialize_with = "or_empty")]
-    events: Vec<Event>,
-    next: Option<u64>,
+    pub(super) events: Vec<E>,
+    pub(super) next: Option<u64>,
 }
 
 #[derive(Deserialize)]
 struct Event {
     sequence: u64,
-    request_id: String,
+    /// A service without idempotency keys has none.
+    request_id: Option<String>,
     #[serde(flatten)]
     score: ScoreBody,
 }
 
 async fn ask(http: &mut HttpClient, of: &str, op: ScoreOp) -> Outcome {
     match op {
-        ScoreOp::Goal(score) => send_goal(http, of, &score).await.map_or_else(|failed| failed, Outcome::Ok),
+        ScoreOp::Goal(score) => outcome(Effect::Mutation, put_goal(http, of, &score).await, |body| {
+            let Written { sequence, score: stored } = parse(body)?;
+            let sent = ScoreBody { home: score.0, away: score.1, event: score.2.clone() };
+            Ok(Fields::default().equal("score", json!(stored), json!(sent)).output((sequence, &score)))
+        }),
         ScoreOp::Read => read_outcome(http.get(&format!("/matches/{of}")).await, true),
         ScoreOp::ReadDatabase => read_outcome(http.get(&format!("/matches/{of}?from=database")).await, false),
         ScoreOp::Events(from) => events(http, of, from).await.map_or_else(|failed| failed, Outcome::Ok),
     }
 }
 
-/// Sends a goal. If the outcome is unknown, it is sent once more; sometimes also if it succeeded. The request id
-/// prevents a second effect.
-async fn send_goal(http: &mut HttpClient, of: &str, score: &Score) -> Result<Value, Outcome> {
-    let path = format!("/matches/{of}/score");
+pub(super) async fn put_goal(http: &mut HttpClient, of: &str, score: &Score) -> Result<Reply, HttpError> {
     let body = NewScore { request_id: &score.2, home: score.0, away: score.1, event: &score.2 };
-    let classified = http.json_with_retry(Method::PUT, &path, &body).await;
-    let Written { sequence, score: stored } = result(Effect::Mutation, classified, parse)?;
-    let mut fields = Fields::default();
-    fields.equal("score", json!(Score::from(stored)), json!(score));
-    if number(&score.2).is_some_and(|n| n % SENT_AGAIN_ONE_IN == 0)
-        && let Ok(reply) = judge(http.json(Method::PUT, &path, &body).await)
-    {
-        let again: Written = result(Effect::Mutation, Ok(reply), parse)?;
-        let expected = format_args!("{sequence}, as before the goal was sent again");
-        fields.require(again.sequence == sequence, "sequence", again.sequence, expected);
-        fields.equal("score", json!(Score::from(again.score)), json!(score));
-    }
-    Ok(fields.output((sequence, score)))
+    http.json(Method::PUT, &format!("/matches/{of}/score"), &body).await
 }
 
 /// Reads the stream from this number on, page by page.
@@ -107,8 +96,9 @@ async fn events(http: &mut HttpClient, of: &str, first: u64) -> Result<Value, Ou
     let mut events = Vec::new();
     let mut from = first;
     for _ in 0..PAGES_MAX {
-        let page: Page = http.page(&format!("/matches/{of}/events?from={from}")).await?;
+        let page: Page<Event> = http.page(&format!("/matches/{of}/events?from={from}")).await?;
         for Event { sequence, request_id, score } in page.events {
+            let request_id = request_id.unwrap_or_else(|| score.event.clone());
             events.push(json!([sequence, Score::from(score), request_id]));
         }
         match page.next {
@@ -117,11 +107,6 @@ async fn events(http: &mut HttpClient, of: &str, first: u64) -> Result<Value, Ou
         }
     }
     Err(endless(PAGES_MAX))
-}
-
-/// The number in the name of a goal.
-fn number(goal: &str) -> Option<usize> {
-    goal.strip_prefix('g')?.parse().ok()
 }
 
 fn read_outcome(answer: Result<Reply, HttpError>, may_hit: bool) -> Outcome {

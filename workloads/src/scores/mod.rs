@@ -7,7 +7,9 @@
 //! Every goal is unique in a run. Some are sent twice, like in a feed with at-least-once delivery. The contract is
 //! `openapi.yaml` in this folder, and [`client`] is its client.
 
+mod business;
 mod checkers;
+mod faults;
 mod http;
 mod load;
 mod op;
@@ -22,6 +24,7 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::final_reads::{EveryKey, on_every_node};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{FEEDS, HITS, VIEWERS, answered};
@@ -40,7 +43,7 @@ pub struct Scores;
 
 impl Workload for Scores {
     named_by_constants!();
-    configured_by!(; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, faults::LEASE; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         ScoreOp::read(op).is_ok()
@@ -69,10 +72,10 @@ impl Workload for Scores {
         let names = RegisterNames { read: "read".into(), write: "goal".into(), cas: None };
         let register = VersionedRegister { names };
         let own: Vec<Box<dyn Checker>> = vec![
-            Box::new(answered(Linearizable::new(register).only(|f| matches!(f, "goal" | "read")))),
-            Box::new(answered(Convergence::new(["read", "read-database", "events"]))),
             Box::new(FEEDS),
             Box::new(VIEWERS),
+            Box::new(answered(Linearizable::new(register).only(|f| matches!(f, "goal" | "read")))),
+            Box::new(answered(Convergence::new(["read", "read-database", "events"]))),
             Box::new(HITS),
         ];
         with_shared_checkers(own, RETRIES.functions, checkers::constants)

@@ -4,9 +4,9 @@ info:
   version: "1"
   summary: Live scores of matches, behind caches
   description: |
-    One node is the database, the others are caches. Every node, including the database, serves the whole contract:
-    goals can be reported to any node, and scores can be read from any node. Each match is linearizable across all
-    nodes.
+    Caches stand in front of a database, which clients need not reach. Every node with clients serves the whole contract:
+    goals can be reported to any, and scores can be read from any. Each match is linearizable across all nodes, whatever
+    their wall clocks say.
 
     A match is a stream of *events*, numbered from 1 without gaps. Its *score* is that of the last event.
 
@@ -24,7 +24,17 @@ info:
 
     Every goal carries a `request_id` chosen by the client, unique for the match. A retry sends the same body, to any
     node. Any number of attempts have one effect, and a retry returns the event of the first attempt, even if newer
-    events exist.
+    events exist. With `--promise idempotency-keys=false`, no goal is sent twice, and events need no `request_id`.
+
+    **Default faults.** They cut nodes off for longer than the promise or option `lease-ms` (default 1000, at most 60000):
+    the time for which a cache serves its copies without the database. If the target has a role named `db`, they also delay
+    its messages before that, and restart it meanwhile.
+
+    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about caches and the
+    numbers of events. With `--promise pattern=false`, none of it is requested, required or checked. What remains: each
+    match is linearizable, and its events have every acknowledged goal once, in an order that never changes. `events` is
+    always read from the beginning (`from=0`, then each `next`). The response to a goal needs no body, and 404 means that a
+    match has no goal.
 servers:
   - url: http://{node}:8080
     description: any node
@@ -40,6 +50,7 @@ paths:
       summary: The score of a match
       parameters:
         - name: from
+          x-pattern: true
           in: query
           description: |
             `any`: a cache may answer from its copy. `database`: the answer comes from the database; a cache forwards the
@@ -57,6 +68,7 @@ paths:
                     required: [hit]
                     properties:
                       hit:
+                        x-pattern: true
                         type: boolean
                         description: Whether a cache answered from its copy, without asking the database.
               examples:
@@ -177,7 +189,7 @@ components:
       type: object
       required: [sequence, score]
       properties:
-        sequence: {type: integer, minimum: 0, description: The number of the event; 0 before the first event.}
+        sequence: {type: integer, minimum: 0, x-pattern: true, description: The number of the event; 0 before the first event.}
         score:
           oneOf:
             - $ref: "#/components/schemas/Score"
@@ -196,8 +208,8 @@ components:
         - type: object
           required: [sequence, request_id]
           properties:
-            sequence: {type: integer, minimum: 1}
-            request_id: {$ref: "#/components/schemas/Id"}
+            sequence: {type: integer, minimum: 1, x-pattern: true}
+            request_id: {$ref: "#/components/schemas/Id", x-pattern: true}
     Error:
       type: object
       required: [error, definite]

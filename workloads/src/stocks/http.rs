@@ -7,7 +7,7 @@ use ordeal_core::{Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::op::StockOp;
+use super::op::{StockOp, request_id};
 use crate::body::{or_empty, parse, parse_nullable};
 use crate::http::{Effect, HttpClient, Method, endless, outcome};
 use crate::mismatch::Fields;
@@ -75,7 +75,8 @@ struct Feed {
 #[derive(Deserialize)]
 struct Entry {
     position: u64,
-    request_id: String,
+    /// A service without idempotency keys has none.
+    request_id: Option<String>,
     token: u64,
     price: u64,
 }
@@ -86,11 +87,6 @@ fn granted(body: &[u8], name: &mut Option<String>, renewed: Option<u64>) -> Resu
     let mut fields = Fields::default();
     fields.equal("holder", &holder, name.get_or_insert_with(|| holder.clone()));
     Ok(fields.equal("token", token, renewed.unwrap_or(token)).output(token))
-}
-
-/// Prices are unique, so they identify their requests.
-fn request_id(price: u64) -> String {
-    format!("u{price}")
 }
 
 impl StocksClient {
@@ -167,7 +163,9 @@ impl StocksClient {
             }
             for (entry, position) in entries.into_iter().zip(from..) {
                 fields.equal("position", entry.position, position);
-                fields.equal("request_id", entry.request_id, request_id(entry.price));
+                if let Some(id) = entry.request_id {
+                    fields.equal("request_id", id, request_id(entry.price));
+                }
                 feed.push((entry.token, entry.price));
             }
         }

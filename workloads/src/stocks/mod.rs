@@ -7,10 +7,17 @@
 //!
 //! Every price is unique in a run. The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
+mod business;
 mod checkers;
+mod coordinators;
+mod faults;
 mod http;
 mod load;
 mod op;
+mod terms;
+#[cfg(test)]
+mod tests;
+pub(crate) mod timetable;
 mod use_case;
 
 pub use http::client;
@@ -19,16 +26,18 @@ pub use op::{
     usual_coordinators,
 };
 
-use ordeal_checkers::models::RegisterNames;
-use ordeal_checkers::{Linearizable, Register, Staleness};
-use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use ordeal_checkers::{Linearizable, Register};
+use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::{Checker, EndState, Finding, Generator, Op, Plan, Verdict, Workload};
 
 use crate::draw::{MIX, SKEW, Setting, fresh_id};
+use crate::fixed::Fixed;
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{FENCING_TOKENS, Takeover, audit_checker, prices};
+use checkers::{FENCING_TOKENS, LocalReads, Takeover, audit_checker, prices, register_names};
 use load::{Load, Symbols};
-use op::{coordinators, option};
+use terms::{LEASE, STALENESS, lease_ms, staleness_ms};
 
 /// A one-line description.
 pub const ABOUT: &str = "stock prices with one writer each: leases, fencing tokens, strong and local reads";
@@ -43,7 +52,10 @@ pub struct Stocks;
 impl Workload for Stocks {
     named_by_constants!();
     // With fewer writes, a run may have no `release` that succeeds.
-    configured_by!(; Setting { values: &["usual", "writes"], ..MIX }, SKEW);
+    configured_by!(
+        PATTERN, IDEMPOTENCY_KEYS, LEASE, STALENESS, coordinators::PROMISE;
+        Setting { values: &["usual", "writes"], ..MIX }, SKEW
+    );
 
     fn is_well_formed(&self, op: &Op) -> bool {
         StockOp::read(op).is_ok()
@@ -74,18 +86,16 @@ impl Workload for Stocks {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let names =
-            |read: &str| RegisterNames { read: read.to_owned().into(), write: "update".into(), cas: None };
-        let staleness = option(plan, STALENESS_MS, USUAL_STALENESS_MS);
-        let lease = option(plan, LEASE_MS, USUAL_LEASE_MS);
-        let register = Register { names: names("read"), ..Register::default() };
-        let price_nodes = plan.nodes.saturating_sub(coordinators(plan));
+        let register = Register { names: register_names("read"), ..Register::default() };
+        let price_nodes = plan.nodes.saturating_sub(coordinators::declared(plan).len());
+        let scope = Finding::new("scope", Verdict::Valid, "a lease that ends early is not a violation");
         let own: Vec<Box<dyn Checker>> = vec![
             Box::new(FENCING_TOKENS),
             Box::new(prices(Linearizable::new(register).only(|f| matches!(f, "read" | "update")))),
-            Box::new(prices(Staleness::new(names("read-local")).max_ms(Some(staleness)))),
+            Box::new(LocalReads { staleness_ms: staleness_ms(plan) }),
             Box::new(audit_checker(price_nodes)),
-            Box::new(Takeover { lease_ms: lease, price_nodes }),
+            Box::new(Takeover { lease_ms: lease_ms(plan), price_nodes }),
+            Box::new(Fixed(scope.with(LEFT_OUT, ["that a healthy holder keeps its lease"]))),
         ];
         with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }

@@ -1,6 +1,6 @@
 //! The operations of `stocks`, and the options of its targets.
 
-use ordeal_core::{Key, Op, Plan};
+use ordeal_core::{Key, Op};
 use serde_json::{Value, json};
 
 use crate::typed_op::NotMine;
@@ -12,26 +12,25 @@ pub const NAME: &str = "stocks";
 pub const COORDINATORS: &str = "coordinators";
 /// The option that sets the duration of a lease, in milliseconds.
 pub const LEASE_MS: &str = "lease-ms";
-/// The default duration: short, so that many leases expire in a run.
+/// The reference target's duration: short, so that many leases expire in a run.
 pub const USUAL_LEASE_MS: u64 = 1_500;
 /// The option that sets the staleness bound of local reads, in milliseconds.
 pub const STALENESS_MS: &str = "staleness-ms";
-/// The default staleness bound.
+/// The reference target's staleness bound.
 pub const USUAL_STALENESS_MS: u64 = 1_000;
 
-/// The default number of coordinators in a cluster of this size.
+/// The reference target's number of coordinators in a cluster of this size.
 pub const fn usual_coordinators(nodes: usize) -> usize {
     nodes / 2
 }
 
-/// A numeric option of the plan, or its default.
-pub(super) fn option(plan: &Plan, name: &str, usual: u64) -> u64 {
-    plan.options.get(name).and_then(|text| text.parse().ok()).unwrap_or(usual)
+pub(super) fn symbol_name(n: u64) -> String {
+    format!("s{n}")
 }
 
-/// The number of coordinators in the plan.
-pub(super) fn coordinators(plan: &Plan) -> usize {
-    option(plan, COORDINATORS, usual_coordinators(plan.nodes) as u64) as usize
+/// Prices are unique, so they identify their requests.
+pub(super) fn request_id(price: u64) -> String {
+    format!("u{price}")
 }
 
 /// An operation on the lease or the price of a symbol.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use axum::extract::{DefaultBodyLimit, State};
+use axum::extract::{DefaultBodyLimit, RawQuery, State};
 use axum::http::StatusCode;
 use axum::routing::{any, get, post};
 use axum::{Json as Answered, Router};
@@ -16,6 +16,7 @@ use crate::coordinators::{Outcome, PROPOSE, Proposal, TABLE};
 use crate::expiry::Watch;
 use crate::leases::{Answer, Command, Leases};
 use crate::maintenance::every;
+use crate::replicas::{Quote, READ_OR_ACQUIRE, Replicas};
 use crate::routes::{LeaseAnswer, REQUESTS_MAX};
 
 /// How often leases are checked, relative to their duration.
@@ -24,6 +25,7 @@ const CHECKS_PER_LEASE: u32 = 40;
 /// A coordinator.
 pub(crate) struct Coordinator {
     pub(crate) leases: Consensus<Leases>,
+    pub(crate) price_nodes: Replicas,
     pub(crate) clock: Clock,
     pub(crate) terms: Terms,
     pub(crate) request_ids: RequestIds,
@@ -82,11 +84,10 @@ impl Coordinator {
 /// All routes of a coordinator: lease lookups of clients, and commands of price nodes.
 pub(crate) fn router(coordinator: Arc<Coordinator>) -> Router {
     let consensus = coordinator.leases.routes();
-    let misdirected = || any(async || Err::<(), _>(not_a_price_node()));
     let clients = Router::new()
         .route("/leases/{symbol}", get(lookup).fallback(async || not_a_price_node()))
-        .route("/prices/{symbol}", misdirected())
-        .route("/audit/{symbol}", misdirected())
+        .route("/prices/{symbol}", get(read).fallback(async || not_a_price_node()))
+        .route("/audit/{symbol}", any(async || not_a_price_node()))
         .with_state(Arc::clone(&coordinator));
     let nodes = Router::new()
         .route(PROPOSE, post(propose))
@@ -110,6 +111,23 @@ fn not_a_price_node() -> ApiError {
 
 async fn lookup(State(coordinator): Shared, Path(symbol): Path<Id>) -> JsonResult<LeaseAnswer> {
     Ok(Answered(coordinator.leases.read(|leases| leases.0.get(&symbol).cloned()).await?.into()))
+}
+
+/// Forwards the read of a client that knows nothing of roles, which has no `consistency`.
+async fn read(
+    State(coordinator): Shared,
+    Path(symbol): Path<Id>,
+    RawQuery(query): RawQuery,
+) -> JsonResult<Quote> {
+    if query.is_some() {
+        return Err(not_a_price_node());
+    }
+    for at in coordinator.price_nodes.others() {
+        if let Some(Some(quote)) = coordinator.price_nodes.post(at, READ_OR_ACQUIRE, &symbol).await {
+            return Ok(Answered(quote));
+        }
+    }
+    Err(ApiError::unavailable("the holder cannot be reached"))
 }
 
 async fn propose(State(coordinator): Shared, Json(proposal): Json<Proposal>) -> Answered<Outcome> {

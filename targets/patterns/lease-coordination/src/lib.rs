@@ -108,6 +108,7 @@ async fn run_coordinator(server: Server, args: Args) -> anyhow::Result<()> {
     let leases = Consensus::start(options).await?;
     let coordinator = Arc::new(Coordinator {
         leases: leases.clone(),
+        price_nodes: Replicas::from_outside(&args.node.peers[args.coordinators..], args.timeout())?,
         clock: args.clock(),
         terms: args.terms(),
         request_ids: RequestIds::new(&args.node.id),

@@ -18,6 +18,8 @@ pub(crate) const FENCE: &str = "/replicas/fence";
 pub(crate) const ACCEPT: &str = "/replicas/take";
 /// Forwards a strong read to the holder.
 pub(crate) const READ: &str = "/replicas/read";
+/// Forwards a read without `consistency` from a coordinator to any price node.
+pub(crate) const READ_OR_ACQUIRE: &str = "/replicas/read-or-acquire";
 /// Reads all prices of a holder.
 pub(crate) const FOLLOW: &str = "/replicas/follow";
 /// The longest message, in bytes: all prices of a node, or the recent requests of a symbol.
@@ -72,6 +74,11 @@ impl Replicas {
         let options = PeerOptions::usual(timeout, MESSAGE_BYTES_MAX);
         let names = peers.iter().map(|peer| peer.id.clone()).collect();
         Ok(Replicas { names, own, peers: Arc::new(PeerClient::new(peers, options)?) })
+    }
+
+    /// For a node that is none of them.
+    pub(crate) fn from_outside(peers: &[Peer], timeout: Duration) -> anyhow::Result<Self> {
+        Replicas::new(peers, peers.len(), timeout)
     }
 
     pub(crate) fn others(&self) -> impl Iterator<Item = usize> + use<> {

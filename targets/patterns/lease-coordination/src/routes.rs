@@ -15,7 +15,8 @@ use crate::maintenance::Copies;
 use crate::price_node::{Grant, PriceNode};
 use crate::prices::{Cell, Holding};
 use crate::replicas::{
-    ACCEPT, Accept, FENCE, FOLLOW, Fence, MESSAGE_BYTES_MAX, Quote, Quotes, READ, ReplicaAnswer,
+    ACCEPT, Accept, FENCE, FOLLOW, Fence, MESSAGE_BYTES_MAX, Quote, Quotes, READ, READ_OR_ACQUIRE,
+    ReplicaAnswer,
 };
 use crate::store::{Audited, Rejected};
 
@@ -57,6 +58,7 @@ pub(crate) fn router(node: Node) -> Router {
         .route(FENCE, post(fence))
         .route(ACCEPT, post(accept))
         .route(READ, post(read_here))
+        .route(READ_OR_ACQUIRE, post(read_for_coordinator))
         .route(FOLLOW, post(quotes))
         .layer(DefaultBodyLimit::max(MESSAGE_BYTES_MAX));
     Router::new()
@@ -111,7 +113,8 @@ async fn release(
 struct NewPrice {
     request_id: Id,
     price: u64,
-    token: u64,
+    /// Without one, the node uses its own, and acquires the lease if necessary.
+    token: Option<u64>,
 }
 
 async fn update(
@@ -119,14 +122,17 @@ async fn update(
     Path(symbol): Path<Id>,
     Json(NewPrice { request_id, price, token }): Json<NewPrice>,
 ) -> JsonResult<Value> {
+    let token = match token {
+        Some(token) => token,
+        None => node.price_node.acquire(&symbol).await?.token,
+    };
     let token = node.price_node.update(&symbol, token, price, request_id).await?;
     Ok(Answer(json!({ "token": token })))
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Consistency {
-    #[default]
     Strong,
     Local,
 }
@@ -134,8 +140,7 @@ enum Consistency {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ReadQuery {
-    #[serde(default)]
-    consistency: Consistency,
+    consistency: Option<Consistency>,
 }
 
 async fn read(
@@ -144,8 +149,9 @@ async fn read(
     Query(query): Query<ReadQuery>,
 ) -> JsonResult<Quote> {
     let quote = match query.consistency {
-        Consistency::Strong => read_strong(&node.price_node, &symbol).await,
-        Consistency::Local => node.copies.read(&symbol),
+        None => read_or_acquire(&node.price_node, &symbol).await,
+        Some(Consistency::Strong) => read_strong(&node.price_node, &symbol).await,
+        Some(Consistency::Local) => node.copies.read(&symbol),
     };
     let unknown = || ApiError::unavailable("the holder cannot be reached, or the local copy is too old");
     quote.map(Answer).ok_or_else(unknown)
@@ -159,6 +165,19 @@ async fn read_strong(price_node: &PriceNode, symbol: &Id) -> Option<Quote> {
     let holder = price_node.holder(symbol)?;
     let at = price_node.replicas.others().find(|&at| price_node.replicas.names[at] == holder.as_str())?;
     price_node.replicas.post::<Option<Quote>>(at, READ, symbol).await?
+}
+
+/// A strong read for a client that knows nothing of leases: a symbol without a holder gets one.
+async fn read_or_acquire(price_node: &PriceNode, symbol: &Id) -> Option<Quote> {
+    if price_node.holder(symbol).is_none() && price_node.acquire(symbol).await.is_err() {
+        // Probably another node was faster.
+        price_node.fetch_leases().await?;
+    }
+    read_strong(price_node, symbol).await
+}
+
+async fn read_for_coordinator(State(node): Shared, Json(symbol): Json<Id>) -> Answer<Option<Quote>> {
+    Answer(read_or_acquire(&node.price_node, &symbol).await)
 }
 
 async fn audit(

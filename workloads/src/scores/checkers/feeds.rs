@@ -8,9 +8,9 @@ use ordeal_checkers::format::{Asked, count};
 use ordeal_core::{EventKind, Finding, History, Key, Operation};
 use serde::Deserialize;
 
-use super::seen;
+use super::{in_words, responded, seen, which};
 use crate::batch::Batch;
-use crate::report::{Report, answered, which};
+use crate::report::Report;
 use crate::scores::op::{Score, ScoreOp};
 
 const NAME: &str = "feeds";
@@ -32,7 +32,7 @@ struct Page<'h, 'o> {
 #[derive(Default)]
 struct Match<'h, 'o> {
     /// Reported goals, by name.
-    goals: HashMap<String, &'o Operation<'h>>,
+    goals: BTreeMap<String, &'o Operation<'h>>,
     pages: Vec<Page<'h, 'o>>,
     /// Scores that were returned.
     shown: Vec<super::ObservedScore<'h, 'o>>,
@@ -78,11 +78,6 @@ fn acknowledged(op: &Operation<'_>, goal: &str) -> String {
     Asked::of(op).did("acknowledged", format!("goal {goal}"))
 }
 
-/// `2:1 by g17`.
-fn in_words(Score(home, away, goal): &Score) -> String {
-    format!("{home}:{away} by {goal}")
-}
-
 /// A page must begin with the requested event and have no gaps.
 fn check_page(of: &Key, page: &Page<'_, '_>, report: &mut Report) {
     let first = page.from.max(1);
@@ -91,7 +86,7 @@ fn check_page(of: &Key, page: &Page<'_, '_>, report: &mut Report) {
             let message = format!(
                 "{} with event {number} in the place of event {expected}. It was asked for the events \
                  from {first} on.",
-                answered(page.op)
+                responded(page.op)
             );
             report.note("event-gap", Some(of), &[page.op], message);
             return;
@@ -114,7 +109,7 @@ fn check_agreement<'o>(
             if before != event {
                 let message = format!(
                     "{} with goal {} as event {}, where {} had goal {}. The scores are {} and {}.",
-                    answered(page.op),
+                    responded(page.op),
                     event.2,
                     event.0,
                     which(earlier),
@@ -129,7 +124,7 @@ fn check_agreement<'o>(
             if place != event.0 {
                 let message = format!(
                     "{} with goal {} as event {}, though it is event {place} already, as {} shows.",
-                    answered(page.op),
+                    responded(page.op),
                     event.2,
                     event.0,
                     which(earlier)
@@ -145,7 +140,7 @@ fn check_agreement<'o>(
         {
             let message = format!(
                 "{} with the score {} as event {}, which is {} in {}.",
-                answered(shown.op),
+                responded(shown.op),
                 in_words(score),
                 shown.sequence,
                 in_words(&event.1),
@@ -167,13 +162,13 @@ fn check_origin(
     for (event, page) in stream.values() {
         match all.goals.get(&event.2) {
             None => {
-                let message = format!("{} with goal {}, which nobody ever told.", answered(page), event.2);
+                let message = format!("{} with goal {}, which no client has sent.", responded(page), event.2);
                 report.note("unknown-goal", Some(of), &[page], message);
             }
             Some(goal) if goal.kind() == EventKind::Fail => {
                 let message = format!(
                     "{} with goal {}, though {} had certainly failed.",
-                    answered(page),
+                    responded(page),
                     event.2,
                     which(goal)
                 );
@@ -189,31 +184,30 @@ fn check_acknowledged(of: &Key, all: &Match<'_, '_>, report: &mut Report) -> usi
     let whole = all.pages.iter().filter(|page| page.from <= 1).max_by_key(|page| page.op.call);
     let Some(whole) = whole else { return 0 };
     let mut looked_for = 0;
-    let is_due = |op: &Operation<'_>| op.f() == "goal" && op.ret < whole.op.call;
-    for goal in all.shown.iter().filter(|shown| is_due(shown.op)) {
+    let mut due: Vec<_> = all.goals.iter().filter(|(_, op)| op.ret < whole.op.call).collect();
+    due.sort_by_key(|(_, op)| op.call);
+    for (name, goal) in due {
+        let Some(output) = goal.output() else { continue };
         looked_for += 1;
-        let Some(score) = &goal.score else { continue };
-        match whole.events.iter().find(|event| event.2 == score.2) {
-            None => {
+        match (whole.events.iter().find(|event| event.2 == *name), output[0].as_u64()) {
+            (None, _) => {
                 let message = format!(
-                    "{} as event {}, but {} shows all events without it.",
-                    acknowledged(goal.op, &score.2),
-                    goal.sequence,
+                    "{}, but {} shows all events without it.",
+                    acknowledged(goal, name),
                     which(whole.op)
                 );
-                report.note("lost-goal", Some(of), &[goal.op, whole.op], message);
+                report.note("lost-goal", Some(of), &[goal, whole.op], message);
             }
-            Some(event) if event.0 != goal.sequence => {
+            (Some(event), Some(sequence)) if event.0 != sequence => {
                 let message = format!(
-                    "{} as event {}, but {} shows it as event {}.",
-                    acknowledged(goal.op, &score.2),
-                    goal.sequence,
+                    "{} as event {sequence}, but {} shows it as event {}.",
+                    acknowledged(goal, name),
                     which(whole.op),
                     event.0
                 );
-                report.note("misplaced-goal", Some(of), &[goal.op, whole.op], message);
+                report.note("misplaced-goal", Some(of), &[goal, whole.op], message);
             }
-            Some(_) => {}
+            _ => {}
         }
     }
     looked_for

@@ -1,11 +1,12 @@
 //! The cache hits: how often caches answer reads on their own, and how much faster. Without any hit, the verdict is
 //! vacuous.
 
+use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::{Finding, History, Operation, Verdict};
 use serde_json::{Value, json};
 
+use super::which;
 use crate::batch::Batch;
-use crate::report::which;
 
 const NAME: &str = "hits";
 
@@ -30,11 +31,17 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         return Finding::new(
             NAME,
             Verdict::Vacuous,
-            format!("none of {reads} reads was answered from a copy"),
+            format!(
+                "none of {reads} reads had `hit` true; for a service without caches, use `--promise pattern=false`"
+            ),
         );
     }
     let ratio = answered as f64 / reads as f64;
     Finding::new(NAME, Verdict::Valid, format!("{answered} of {reads} reads were answered from a copy"))
+        .with(
+            LEFT_OUT,
+            ["the speed of cached reads (only measured)", "ingestion from a broker (goals are requests)"],
+        )
         .with("hits", answered)
         .with("hit_ratio", (ratio * 1000.0).round() / 1000.0)
         .with("hit_latency_ms", quantiles(hits))

@@ -4,17 +4,17 @@ mod feeds;
 mod hits;
 mod viewers;
 
+use ordeal_checkers::format::Asked;
 use ordeal_core::{Checker, Event, EventKind, Operation};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(super) use feeds::FEEDS;
 pub(super) use hits::HITS;
 pub(super) use viewers::VIEWERS;
 
 use crate::adapter::Adapter;
-use crate::report::which;
-use crate::responses::{Constant, response_to};
+use crate::responses::Constant;
 use crate::scores::op::Score;
 
 /// Hides from a checker whether a copy or the database answered, because both must return the same.
@@ -32,6 +32,26 @@ fn without_hit(event: &Event) -> Event {
         answer.truncate(2);
     }
     event
+}
+
+/// The `operationId` of an operation.
+fn operation_id<'h>(op: &Operation<'h>) -> &'h str {
+    if matches!(op.f(), "read" | "read-database") { "standing" } else { op.f() }
+}
+
+/// `` `standing` on n2 at 20.775 s ``.
+fn which(op: &Operation<'_>) -> String {
+    Asked::of(op).named_at(operation_id(op))
+}
+
+/// `` n2 answered `standing` at 20.775 s ``.
+fn responded(op: &Operation<'_>) -> String {
+    Asked::of(op).did("answered", operation_id(op))
+}
+
+/// `2:1 by g17`.
+fn in_words(Score(home, away, goal): &Score) -> String {
+    format!("{home}:{away} by {goal}")
 }
 
 /// A score that an operation returned.
@@ -57,6 +77,8 @@ fn seen<'h, 'o>(op: &'o Operation<'h>) -> Result<Option<ObservedScore<'h, 'o>>, 
             }));
         }
         ("events", Some([.., last])) => last,
+        // The business core has no numbers.
+        (_, Some([Value::Null, _])) => return Ok(None),
         _ => answer,
     };
     let sequence = shown.get(0).and_then(Value::as_u64);
@@ -67,11 +89,16 @@ fn seen<'h, 'o>(op: &'o Operation<'h>) -> Result<Option<ObservedScore<'h, 'o>>, 
     }
 }
 
-/// What never changes: the score of a goal, and the response to it.
+/// What never changes: the score of a goal, and its number.
 pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
-    let of_goal = |score: &Value| (format!("the score of goal {}", score[2]), score.clone());
+    let of_goal = |score: &Value| {
+        (format!("the score of goal {}", score[2]), json!({ "home": score[0], "away": score[1] }))
+    };
     match op.f() {
-        "goal" => vec![of_goal(op.input()), response_to(&op.input()[2], output)],
+        "goal" => vec![
+            of_goal(op.input()),
+            (format!("the `sequence` of goal {}", op.input()[2]), output[0].clone()),
+        ],
         "events" => output.as_array().into_iter().flatten().map(|event| of_goal(&event[1])).collect(),
         _ => Vec::new(),
     }

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 
 use ordeal_core::{Finding, History, Key, Operation};
 
-use super::{ObservedScore, seen};
+use super::{ObservedScore, responded, seen, which};
 use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
-use crate::report::{Report, answered, which};
+use crate::report::Report;
 
 const NAME: &str = "viewers";
 
@@ -63,7 +63,7 @@ fn check_match(of: &Key, seen: &[ObservedScore<'_, '_>], report: &mut Report) {
         let tell = |before: &ObservedScore<'_, '_>| {
             format!(
                 "{} with the score of event {}{}, after {} had shown that of event {}.",
-                answered(now.op),
+                responded(now.op),
                 now.sequence,
                 if now.op.output().is_some_and(|answer| answer[2] == true) { " from its cache" } else { "" },
                 which(before.op),

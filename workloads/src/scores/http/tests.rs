@@ -19,10 +19,10 @@ async fn tell(State(asked): State<Asked>, Path(of): Path<String>, Json(body): Js
     assert_eq!(body["request_id"], body["event"]);
     asked.push(body["request_id"].as_str().unwrap().to_owned());
     let score = json!({ "home": body["home"], "away": body["away"], "event": body["event"] });
-    match (of.as_str(), asked.len()) {
-        ("late-once" | "late-then-refused", 1) | ("late", _) => refused(StatusCode::GATEWAY_TIMEOUT, false),
-        ("late-then-refused" | "refused", _) => refused(StatusCode::SERVICE_UNAVAILABLE, true),
-        ("garbled", _) => ok(json!({ "sequence": 3 })),
+    match of.as_str() {
+        "late" => refused(StatusCode::GATEWAY_TIMEOUT, false),
+        "refused" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
+        "garbled" => ok(json!({ "sequence": 3 })),
         _ => ok(json!({ "sequence": 3, "score": score })),
     }
 }
@@ -70,15 +70,12 @@ fn goal(n: u64) -> ScoreOp {
 }
 
 #[tokio::test]
-async fn goals_are_retried_if_unknown_and_sometimes_after_success() {
-    let done = |n: u64| Outcome::Ok(json!([3, [2, 1, format!("g{n}")]]));
-    assert_eq!(ask("m1", goal(1)).await, (done(1), 1));
-    assert_eq!(ask("m1", goal(8)).await, (done(8), 2));
-    assert_eq!(ask("late-once", goal(1)).await, (done(1), 2));
-    for (of, times) in [("late", 2), ("late-then-refused", 2), ("garbled", 1)] {
+async fn a_goal_is_sent_once_whatever_its_outcome() {
+    assert_eq!(ask("m1", goal(8)).await, (Outcome::Ok(json!([3, [2, 1, "g8"]])), 1));
+    for of in ["late", "garbled"] {
         let (outcome, sent) = ask(of, goal(1)).await;
         assert!(matches!(outcome, Outcome::Info(_)), "{of}: {outcome:?}");
-        assert_eq!(sent, times, "{of}");
+        assert_eq!(sent, 1, "{of}");
     }
     let (outcome, sent) = ask("refused", goal(8)).await;
     assert!(matches!(outcome, Outcome::Fail(_)) && sent == 1, "{outcome:?}");

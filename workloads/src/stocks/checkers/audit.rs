@@ -6,11 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation};
 use serde_json::Value;
 
 use crate::batch::Batch;
-use crate::report::{Report, answered, node, with_input};
+use crate::report::{Report, answered, node, which};
+use crate::stocks::coordinators::Undeclared;
 use crate::stocks::op::two_numbers;
 
 const NAME: &str = "audit-feeds";
@@ -38,7 +40,7 @@ pub(in crate::stocks) fn audit_checker(price_nodes: usize) -> impl Checker {
     Batch::new(NAME, move |history, operations| check(history, operations, price_nodes))
 }
 
-fn check(_: &History, operations: &[Operation<'_>], price_nodes: usize) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>], price_nodes: usize) -> Finding {
     let mut symbols: BTreeMap<Option<&Key>, Symbol<'_>> = BTreeMap::new();
     for &op in operations {
         match op.f() {
@@ -49,11 +51,17 @@ fn check(_: &History, operations: &[Operation<'_>], price_nodes: usize) -> Findi
             _ => {}
         }
     }
+    let undeclared = Undeclared::in_events(&history.events);
+    let price_nodes = price_nodes.saturating_sub(undeclared.len());
     let mut total = Total::default();
     for (key, symbol) in &symbols {
         check_symbol(price_nodes, *key, symbol, &mut total);
     }
-    total.conclude()
+    if undeclared.is_empty() {
+        return total.conclude();
+    }
+    let left_out = format!("prices on {} (status 421, so taken for coordinators)", undeclared.join(", "));
+    total.conclude().with(LEFT_OUT, [left_out])
 }
 
 /// Parses a feed.
@@ -88,8 +96,10 @@ fn check_symbol(price_nodes: usize, key: Option<&Key>, symbol: &Symbol<'_>, tota
         total.acknowledged += 1;
         if !audited.contains(what) {
             let message = format!(
-                "{} was acknowledged, but in the end no node has it in its audit feed.",
-                with_input(update)
+                "{} was acknowledged, but in the end no audit feed has its price {} under token {}.",
+                which(update),
+                what.1,
+                what.0
             );
             total.report.note("lost-price", key, &[update], message);
         }
@@ -108,7 +118,7 @@ fn check_feed(
         let (token, price) = *entry;
         let name_it = |what: &str| {
             format!(
-                "{} with price {price} by token {token}, which {what}. It is entry {place}.",
+                "{} with price {price} by token {token}, which {what}. Its `position` is {place}.",
                 answered(feed)
             )
         };

@@ -1,18 +1,26 @@
 //! The checkers of `stocks`.
 
 mod audit;
+mod local_reads;
 mod takeover;
 mod tokens;
 
+use ordeal_checkers::models::RegisterNames;
 use ordeal_core::{Checker, Event, EventKind, Operation};
 use serde_json::Value;
 
 pub(super) use audit::audit_checker;
+pub(super) use local_reads::LocalReads;
 pub(super) use takeover::Takeover;
 pub(super) use tokens::FENCING_TOKENS;
 
 use crate::adapter::Adapter;
 use crate::responses::Constant;
+
+/// A price as a register with this read.
+pub(super) fn register_names(read: &'static str) -> RegisterNames {
+    RegisterNames { read: read.into(), write: "update".into(), cas: None }
+}
 
 /// Hides the tokens from a checker of registers, and leaves the prices.
 pub(super) fn prices<C: Checker>(checker: C) -> Adapter<C> {

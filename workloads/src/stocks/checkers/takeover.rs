@@ -1,31 +1,33 @@
 //! How long it takes until another node takes over the lease when the holder of a symbol is killed or paused.
 //!
-//! Promise: within the duration of a lease plus one renewal period. The time is measured for every verified kill and
-//! pause. It is a violation only if nothing else explains it: the fault affected a single node, no other fault was in
-//! force, and long after the promised time, lookups show that the lease is still the old one or stays free. A refused
-//! acquisition proves nothing, because a third node may have taken over.
+//! A takeover counts only if the holder had not released its lease, and another node held it while the holder was
+//! still down. Without one, the finding says that takeovers were not tested.
+//!
+//! Promise: within `lease-ms` plus one renewal period. A later one is a violation only if nothing else explains it: the
+//! fault affected a single node, no other fault was in force, no clock had been wrong, and long after the promised
+//! time, lookups show that the lease is still the old one or stays free. A refused acquisition proves nothing, because
+//! a third node may have taken over.
 
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::{LEFT_OUT, TimeBound};
 use ordeal_core::{
-    Anomaly, Checker, Effect, Finding, History, Injection, Key, Operation, Timeline, judge_operations,
+    Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline,
+    judge_operations,
 };
 
 use crate::report::{Report, anomaly, answered, ended_ns, node};
+use crate::stocks::coordinators::Undeclared;
 use crate::stocks::op::two_numbers;
+use crate::stocks::terms::{overdue_ms, takeover_ms};
 
 const NAME: &str = "takeover";
-/// Extra time for a busy machine, an election, and recovery.
-const ALLOWANCE_MS: u64 = 2_000;
-/// How many times the promised time must have passed before a missing takeover is reported.
-const TIMES_LATE_MIN: u64 = 3;
 
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) struct Takeover {
-    /// The duration of a lease.
-    pub(in super::super) lease_ms: u64,
+    /// The duration of a lease, if it is promised.
+    pub(in super::super) lease_ms: Option<u64>,
     pub(in super::super) price_nodes: usize,
 }
 
@@ -56,40 +58,81 @@ impl Checker for Takeover {
 
     fn check(&self, history: &History) -> Finding {
         judge_operations(NAME, history, |operations| {
-            self.check_operations(operations, &Timeline::of(&history.events).injections)
+            let price_nodes = self.price_nodes.saturating_sub(Undeclared::in_events(&history.events).len());
+            Takeover { price_nodes, ..*self }
+                .check_operations(operations, &Timeline::of(&history.events).injections)
         })
     }
 }
 
+/// What the history reveals about a symbol.
+#[derive(Default)]
+struct Symbol<'h> {
+    acts: Vec<Act<'h>>,
+    /// When each token was first sent in a release that may have had an effect.
+    released_ns: BTreeMap<Option<u64>, u64>,
+}
+
+/// What the faults of a run have tested.
+#[derive(Default)]
+struct Evidence {
+    took_ms: Vec<f64>,
+    /// The longest time for which a holder was down.
+    down_ms_max: Option<u64>,
+    /// Whether a holder was replaced during a pause, and so went on without knowing it.
+    has_resumed_holder: bool,
+    /// Whether a late takeover would have been reported.
+    has_tested_limit: bool,
+}
+
+/// Whether nothing but this fault on one node can have delayed a takeover.
+fn is_alone(window: &Injection, windows: &[Injection]) -> bool {
+    // A clock that was ahead leaves expiry times in the future.
+    let interferes = |other: &Injection| {
+        other.overlaps(window) || (other.effects.has(Effect::ClockWrong) && other.from_ns < window.from_ns)
+    };
+    window.effects.all_nodes().len() == 1
+        && !windows.iter().filter(|other| other.id != window.id).any(interferes)
+}
+
 impl Takeover {
     fn check_operations(&self, operations: Vec<Operation<'_>>, windows: &[Injection]) -> Finding {
-        let mut symbols: BTreeMap<Option<&Key>, Vec<Act<'_>>> = BTreeMap::new();
+        let end_ns = operations.iter().map(|op| op.invoke.time).max().unwrap_or(0);
+        let mut symbols: BTreeMap<Option<&Key>, Symbol<'_>> = BTreeMap::new();
         for op in operations {
-            if let Some(act) = act(op) {
-                symbols.entry(op.key()).or_default().push(act);
+            let symbol = symbols.entry(op.key()).or_default();
+            symbol.acts.extend(act(op));
+            if op.f() == "release" && op.kind() != EventKind::Fail {
+                let first_ns = symbol.released_ns.entry(op.input().as_u64()).or_insert(u64::MAX);
+                *first_ns = op.invoke.time.min(*first_ns);
             }
         }
-        let (mut took_ms, mut report) = (Vec::new(), Report::default());
-        for (at, window) in windows.iter().enumerate() {
-            if !window.proved
-                || !(window.effects.has(Effect::Stopped) || window.effects.has(Effect::Suspended))
-            {
+        let mut evidence = Evidence::default();
+        let mut report = Report::default();
+        for window in windows {
+            let is_down = window.effects.has_any(&[Effect::Stopped, Effect::Suspended]);
+            if !window.proved || !is_down || window.effects.has(Effect::Restarted) {
                 continue;
             }
-            let others = windows.iter().enumerate().filter(|(other, _)| *other != at);
-            let alone = window.effects.all_nodes().len() == 1
-                && !window.effects.has(Effect::Restarted)
-                && !others.map(|(_, other)| other).any(|other| other.overlaps(window));
-            for (key, acts) in &symbols {
-                if let Some(holding) = holding(acts, window) {
-                    took_ms.extend(next_holder(acts, holding, window.from_ns));
-                    if alone {
-                        report.add_all(self.late(*key, acts, holding, window));
-                    }
+            let down_ms = window.healing_ns.min(end_ns).saturating_sub(window.in_force_ns) / 1_000_000;
+            let is_due = |lease_ms: &u64| self.price_nodes > 1 && down_ms > overdue_ms(*lease_ms);
+            let lease_ms = self.lease_ms.filter(is_due).filter(|_| is_alone(window, windows));
+            for (key, Symbol { acts, released_ns }) in &symbols {
+                let is_kept =
+                    |act: &&Act<'_>| released_ns.get(&act.token).is_none_or(|ns| *ns > window.in_force_ns);
+                let Some(holding) = holding(acts, window).filter(is_kept) else { continue };
+                evidence.down_ms_max = evidence.down_ms_max.max(Some(down_ms));
+                if let Some(took_ms) = next_holder(acts, holding, window) {
+                    evidence.took_ms.push(took_ms);
+                    evidence.has_resumed_holder |= window.effects.has(Effect::Suspended);
+                }
+                if let Some(lease_ms) = lease_ms {
+                    evidence.has_tested_limit = true;
+                    report.add_all(self.late(lease_ms, *key, acts, holding, window));
                 }
             }
         }
-        conclude(took_ms, report)
+        self.conclude(evidence, report)
     }
 }
 
@@ -100,28 +143,27 @@ fn holding<'a, 'h>(acts: &'a [Act<'h>], window: &Injection) -> Option<&'a Act<'h
     (last.holds && window.effects.all_nodes().contains(node(&last.op))).then_some(last)
 }
 
-/// How long after this time, in milliseconds, a newer token was first used.
-fn next_holder(acts: &[Act<'_>], holding: &Act<'_>, from_ns: u64) -> Option<f64> {
-    let newer = acts.iter().filter(|act| act.token > holding.token);
-    let after = newer.map(|act| ended_ns(&act.op)).filter(|ended_ns| *ended_ns >= from_ns);
-    after.min().map(|ended_ns| (ended_ns - from_ns) as f64 / 1e6)
+/// How long after the start of the fault, in milliseconds, a newer token was first seen; `None` unless another node
+/// held the lease before the fault ended.
+fn next_holder(acts: &[Act<'_>], holding: &Act<'_>, window: &Injection) -> Option<f64> {
+    let newer = acts.iter().filter(|act| act.token > holding.token && ended_ns(&act.op) < window.healing_ns);
+    newer.clone().find(|act| act.holds && node(&act.op) != node(&holding.op))?;
+    let first_ns = newer.map(|act| ended_ns(&act.op)).min().filter(|ns| *ns > window.in_force_ns)?;
+    Some(first_ns.saturating_sub(window.from_ns) as f64 / 1e6)
 }
 
 impl Takeover {
     /// The anomaly if another node should have got the lease by then.
     fn late(
         &self,
+        lease_ms: u64,
         key: Option<&Key>,
         acts: &[Act<'_>],
         holding: &Act<'_>,
         window: &Injection,
     ) -> Option<Anomaly> {
-        let promised_ms = self.lease_ms + self.lease_ms / 3;
-        let clearly_ns = (TIMES_LATE_MIN * promised_ms + ALLOWANCE_MS) * 1_000_000;
-        let late_ns = window.in_force_ns.saturating_add(clearly_ns);
-        if late_ns >= window.healing_ns {
-            return None;
-        }
+        let promised_ms = takeover_ms(lease_ms);
+        let late_ns = window.in_force_ns + overdue_ms(lease_ms) * 1_000_000;
         let newer = acts.iter().filter(|act| act.token > holding.token);
         let taken_ns = newer.map(|act| act.op.invoke.time).min().unwrap_or(u64::MAX);
         let lookups = acts.iter().filter(|act| {
@@ -138,7 +180,7 @@ impl Takeover {
         let after_ms = (lookup.op.invoke.time - window.in_force_ns) / 1_000_000;
         let message = format!(
             "{} with {} lease {after_ms} ms after the {} of its holder {}, though another node had to get it \
-             within {promised_ms} ms.",
+             within {promised_ms} ms. That follows from the promise `lease-ms={lease_ms}`.",
             answered(&lookup.op),
             if lookup.token.is_some() { "the old" } else { "a free" },
             window.fault,
@@ -146,17 +188,52 @@ impl Takeover {
         );
         Some(anomaly("no-takeover", key, &[&holding.op, &lookup.op], message).time_bound())
     }
-}
 
-fn conclude(mut took_ms: Vec<f64>, report: Report) -> Finding {
-    took_ms.sort_by(f64::total_cmp);
-    let checked = match took_ms.len() {
-        0 => "no holder of a lease was killed or paused".to_owned(),
-        n => format!("another node took over {}", count(n, "time")),
-    };
-    let mut finding = report.finding(NAME, checked, false).with("takeovers", took_ms.len());
-    if let (Some(median), Some(most)) = (took_ms.get(took_ms.len() / 2), took_ms.last()) {
-        finding = finding.with("takeover_ms_p50", *median).with("takeover_ms_max", *most);
+    /// What the run has not tested, each with the reason.
+    fn left_out(&self, evidence: &Evidence) -> Vec<String> {
+        if evidence.took_ms.is_empty() {
+            let why = match (evidence.down_ms_max, self.lease_ms) {
+                _ if self.price_nodes < 2 => "one price node".to_owned(),
+                (None, _) => "no holder was down".to_owned(),
+                (Some(ms), Some(lease_ms)) => {
+                    format!("none in {ms} ms without the holder; lease-ms={lease_ms}")
+                }
+                (Some(ms), None) => format!("none in {ms} ms without the holder; no `--promise lease-ms=N`"),
+            };
+            return vec![format!("takeover of a lease, and fencing after it ({why})")];
+        }
+        let mut left_out = Vec::new();
+        if !evidence.has_resumed_holder {
+            left_out.push("fencing of a holder that resumes (no pause outlasted a lease)".to_owned());
+        }
+        if !evidence.has_tested_limit {
+            let why = match self.lease_ms {
+                Some(lease_ms) => {
+                    format!("no holder was down for {} ms without other faults", overdue_ms(lease_ms))
+                }
+                None => "no `--promise lease-ms=N`".to_owned(),
+            };
+            left_out.push(format!("the time limit of a takeover ({why})"));
+        }
+        left_out
     }
-    finding
+
+    fn conclude(&self, evidence: Evidence, report: Report) -> Finding {
+        let left_out = self.left_out(&evidence);
+        let mut took_ms = evidence.took_ms;
+        took_ms.sort_by(f64::total_cmp);
+        let checked = match took_ms.len() {
+            0 => "not tested: no lease was taken over from a holder that was down".to_owned(),
+            n => format!("{} taken over from a holder that was down", count(n, "lease")),
+        };
+        let mut finding = report.finding(NAME, checked, false).with("takeovers", took_ms.len());
+        if let (Some(median), Some(most)) = (took_ms.get(took_ms.len() / 2), took_ms.last()) {
+            finding = finding.with("takeover_ms_p50", *median).with("takeover_ms_max", *most);
+        }
+        if left_out.is_empty() || !finding.anomalies.is_empty() {
+            finding
+        } else {
+            finding.with(LEFT_OUT, left_out)
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Linearizable, Register, Staleness};
 use ordeal_core::Verdict;
+use ordeal_core::internal::LEFT_OUT;
 use serde_json::{Value, json};
 
 use super::*;
@@ -102,7 +103,7 @@ fn feeds_that_contradict_the_updates_are_found() {
     }
 }
 
-const TAKEOVER: Takeover = Takeover { lease_ms: 1_500, price_nodes: 3 };
+const TAKEOVER: Takeover = Takeover { lease_ms: Some(1_500), price_nodes: 3 };
 
 fn refused(node: &str, from: u64) -> Line {
     Line::new(from, "acquire", Value::Null, Value::Null).on("s1").at(node).ended("fail")
@@ -177,4 +178,33 @@ fn local_reads_of_old_prices_are_found() {
     // Whichever of the two overlapping updates came first, its price is read for too long.
     let overlaps = update("n5", 12, 9, 2, "ok");
     assert_eq!(check(&bounded, &[first, overlaps, read(1_100, 1), read(1_200, 2)]), found("not-in-time"));
+}
+
+#[test]
+fn a_takeover_needs_a_holder_that_is_down_and_has_not_released_its_lease() {
+    let release = |kind| Line::new(50, "release", json!(7), json!(7)).on("s1").at("n4").ended(kind);
+    for (later, takeovers) in [
+        (vec![release("fail"), acquire("n5", 1_900, 9)], 1),
+        (vec![release("ok"), acquire("n5", 1_900, 9)], 0),
+        (vec![release("info"), acquire("n5", 1_900, 9)], 0),
+        (vec![acquire("n5", 3_100, 9)], 0),
+        (vec![lookup(1_900, json!([8, "n4"]))], 0),
+    ] {
+        let lines = [vec![acquire("n4", 10, 7)], later].concat();
+        let finding = TAKEOVER.check(&history(&lines, fault("pause", &json!({"nodes": [3]}), 100, 3_000)));
+        assert_eq!(finding.measurements["takeovers"], takeovers);
+        assert_eq!(
+            finding.measurements[LEFT_OUT].to_string().contains("takeover of a lease"),
+            takeovers == 0
+        );
+    }
+}
+
+#[test]
+fn the_limit_of_a_takeover_follows_the_promised_lease() {
+    let lines = [acquire("n4", 10, 7), lookup(14_000, json!([7, "n4"]))];
+    let history = history(&lines, fault("kill", &json!({"nodes": [3]}), 100, 20_000));
+    let found = |lease_ms| Takeover { lease_ms, ..TAKEOVER }.check(&history).anomalies;
+    assert!(found(None).is_empty() && found(Some(15_000)).is_empty());
+    assert!(found(Some(5_000))[0].message.contains("`lease-ms=5000`"));
 }

@@ -12,7 +12,7 @@ use ordeal_core::{Finding, History, Key, Operation, names};
 
 use crate::batch::Batch;
 use crate::real_time::went_back;
-use crate::report::{Report, answered, node, with_input};
+use crate::report::{Report, answered, node, which};
 
 const NAME: &str = "fencing-tokens";
 
@@ -66,10 +66,10 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
 fn in_order(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) {
     for (newer, act) in went_back(acts, |act| &act.op, |act| act.token) {
         let message = format!(
-            "{} by the old token {}, after {} had used the newer token {}.",
+            "{} under the old token {}, after {} had used the newer token {}.",
             answered(&act.op),
             act.token,
-            with_input(&newer.op),
+            which(&newer.op),
             newer.token
         );
         report.note(anomaly_of(act.op.f()), key, &[&newer.op, &act.op], message);
@@ -83,22 +83,15 @@ fn holders(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) -> usize {
     for act in acts.iter().filter(|act| matches!(act.op.f(), "acquire" | "renew" | "update")) {
         let first = *holders.entry(act.token).or_insert(act);
         if node(&first.op) != node(&act.op) {
-            let message = format!(
-                "two nodes used token {}: {} and {}.",
-                act.token,
-                with_input(&first.op),
-                with_input(&act.op)
-            );
+            let message =
+                format!("two nodes used token {}: {} and {}.", act.token, which(&first.op), which(&act.op));
             report.note("token-of-two", key, &[&first.op, &act.op], message);
         }
     }
     for lookup in acts.iter().filter(|act| act.op.f() == "lookup") {
+        let named = lookup.op.output().and_then(|lease| lease[1].as_str());
         // A system may have its own names for nodes.
-        let named = lookup
-            .op
-            .output()
-            .and_then(|lease| lease[1].as_str())
-            .filter(|name| names::index(name).is_some());
+        let named = named.filter(|name| names::index(name).is_some());
         if let (Some(named), Some(first)) = (named, holders.get(&lookup.token))
             && named != node(&first.op)
         {
@@ -106,7 +99,7 @@ fn holders(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) -> usize {
                 "{} that {named} holds token {}, but {} used it.",
                 answered(&lookup.op),
                 lookup.token,
-                with_input(&first.op)
+                which(&first.op)
             );
             report.note("token-of-two", key, &[&first.op, &lookup.op], message);
         }

@@ -1,0 +1,82 @@
+//! Which of the nodes that serve clients are coordinators, and so answer nothing but `lookup`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ordeal_core::internal::HttpStatus;
+use ordeal_core::{Event, EventKind, Plan, Promise, Role, Topology, names};
+
+use super::op::{COORDINATORS, usual_coordinators};
+use super::terms::built_in_default;
+use crate::promises::stated;
+
+pub(super) const PROMISE: Promise = Promise {
+    name: COORDINATORS,
+    about: "of the nodes with clients, those that serve only `lookup`: `2` for the first two, or `n1,n4`",
+    default: "0",
+    check: |text| match parse(text) {
+        Some(_) => Ok(()),
+        None => Err(format!("expected a number, or nodes such as `n1,n4`, not `{text}`")),
+    },
+};
+
+fn parse(text: &str) -> Option<BTreeSet<usize>> {
+    match text.parse::<u8>() {
+        Ok(count) => Some((0..count.into()).collect()),
+        Err(_) => text.split(',').map(|name| names::index(name.trim())).collect(),
+    }
+}
+
+/// The positions of the coordinators that a plan states.
+pub(super) fn declared(plan: &Plan) -> BTreeSet<usize> {
+    plan.promise.get(COORDINATORS).and_then(|text| parse(text)).unwrap_or_else(|| {
+        let count = stated(plan, &PROMISE).or(built_in_default(plan, usual_coordinators(plan.nodes) as u64));
+        (0..plan.nodes).take(count.unwrap_or(0) as usize).collect()
+    })
+}
+
+/// The value of the promise, if the roles say something else than the plan.
+pub(super) fn of_roles(plan: &Plan, topology: &Topology) -> Option<String> {
+    // An option of this name may only be the size of a role without clients, such as `etcd`.
+    let is_counted =
+        |role: &&Role| !role.clients && plan.options.get(COORDINATORS) == Some(&role.nodes.len().to_string());
+    let counted =
+        topology.roles().iter().find(is_counted).filter(|_| !plan.promise.contains_key(COORDINATORS));
+    let role = topology.role("coordinator").or(topology.role(COORDINATORS)).or(counted)?;
+    let serving = topology.serving(plan.all_nodes());
+    let places: BTreeSet<usize> =
+        (0..serving.len()).filter(|&at| role.nodes.contains(&serving[at])).collect();
+    if places == declared(plan) {
+        return None;
+    }
+    let nodes: Vec<String> = places.into_iter().map(names::node).collect();
+    Some(if nodes.is_empty() { PROMISE.default.to_owned() } else { nodes.join(",") })
+}
+
+/// Finds the nodes that say themselves that they are no price nodes: they refuse local reads with status 421, and
+/// serve nothing but `lookup`.
+#[derive(Default)]
+pub(super) struct Undeclared {
+    is_coordinator: BTreeMap<String, bool>,
+}
+
+impl Undeclared {
+    pub(super) fn observe(&mut self, event: &Event) {
+        let Some(node) = event.node.as_deref() else { return };
+        let status = event.error.as_deref().and_then(HttpStatus::of_error);
+        if event.kind == EventKind::Ok && event.f != "lookup" {
+            self.is_coordinator.insert(node.to_owned(), false);
+        } else if event.f == "read-local" && status == Some(HttpStatus(421)) {
+            self.is_coordinator.entry(node.to_owned()).or_insert(true);
+        }
+    }
+
+    pub(super) fn nodes(&self) -> Vec<String> {
+        self.is_coordinator.iter().filter(|(_, is)| **is).map(|(node, _)| node.clone()).collect()
+    }
+
+    pub(super) fn in_events(events: &[Event]) -> Vec<String> {
+        let mut found = Undeclared::default();
+        events.iter().for_each(|event| found.observe(event));
+        found.nodes()
+    }
+}
