@@ -1,5 +1,5 @@
 """The business core of `scores`."""
-from flaws import FLAW, LOCK
+from flaws import FLAW
 from receipts import idempotent
 from web import Database, Fields, route
 
@@ -24,7 +24,7 @@ def goal(db: Database, body: Fields, match: str) -> Fields:
     score = {field: body[field] for field in ("home", "away", "event")}
     db.all("insert into matches values (%s) on conflict do nothing", match)
     # The lock makes the goals of a match commit in the order of their lines.
-    db.all("select from matches where id = %s" + LOCK, match)
+    db.all("select from matches where id = %s for update", match)
     db.all("insert into goals values (default, %s, %s)", match, score)
     db.all("update matches set score = %s where id = %s", score, match)
     if HAS_CACHE:

@@ -38,6 +38,6 @@ pub(super) fn default_faults(plan: &Plan) -> DefaultFaults {
     }
     table.run("pause(last-acknowledged)", outage_ms).wait(REST_MS);
     // Longer than common timeouts, after which a system may give up on a cache.
-    table.run("partition(last-acknowledged)", outage_ms.max(7_000));
+    table.run("partition(that-node) after 1 goal", outage_ms.max(7_000));
     table.wait(REST_MS).basic_faults().or_if_short(plan, DRAWN.to_owned())
 }

@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
 use super::op::{Score, ScoreOp, goal, match_name};
+use super::watchers::{Watchers, is_watcher};
 use crate::draw::{Keys, Readers, SIMULTANEOUS};
 use crate::promises::has_idempotency_keys;
 
@@ -36,6 +37,8 @@ pub(super) struct Load {
     rng: Rng,
     keys: Keys,
     readers: Readers,
+    nodes: usize,
+    watchers: Watchers,
     /// The number of goals so far; each is unique in a run.
     goals: u64,
     matches: HashMap<Key, Known>,
@@ -53,6 +56,8 @@ impl Load {
             rng: Rng::fork(plan.seed, "operations"),
             keys: Keys::new(plan, plan.keys),
             readers: Readers::new(plan, plan.nodes),
+            nodes: plan.nodes,
+            watchers: Watchers::default(),
             goals: 0,
             matches: HashMap::new(),
             scored: None,
@@ -81,6 +86,13 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
+        self.watchers.begin(ask);
+        if self.has_pattern && is_watcher(ask, self.nodes) {
+            return self
+                .watchers
+                .take_due(ask.node)
+                .map_or(Next::Pending, |of| Next::Op(ScoreOp::Read.on(of)));
+        }
         let of = match_name(self.keys.next(&mut self.rng));
         if self.readers.must_read(ask) {
             let scored = self.scored.as_ref().filter(|_| self.rng.chance(READ_BACK_PROBABILITY));
@@ -110,6 +122,7 @@ impl Generator for Load {
     }
 
     fn observe(&mut self, event: &Event) {
+        self.watchers.observe(event);
         let (EventKind::Ok, "goal", Some(key)) = (event.kind, &*event.f, &event.key) else { return };
         if let Key::Text(of) = key {
             self.scored = Some(of.clone());

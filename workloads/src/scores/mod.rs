@@ -14,6 +14,7 @@ mod http;
 mod load;
 mod op;
 mod use_case;
+mod watchers;
 
 pub use http::client;
 pub use op::{NAME, Score, ScoreOp};

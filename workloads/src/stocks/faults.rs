@@ -11,6 +11,7 @@ const COMMON_LEASE_MS: u64 = 5_000;
 const LONG_LEASE_MS: u64 = 15_000;
 /// The time in which clients can see what has become of a lease.
 const OBSERVE_MS: u64 = 2_000;
+const CUT_OFF_HOLDER: &str = "partition(that-node) after 1 update";
 
 pub(super) fn default_faults(plan: &Plan) -> DefaultFaults {
     let stated_ms = lease_ms(plan);
@@ -23,21 +24,15 @@ pub(super) fn default_faults(plan: &Plan) -> DefaultFaults {
     // Alone, so that nothing excuses a late takeover. Only holders acknowledge writes.
     table.wait(1_000).run("pause(last-acknowledged)", pause_ms).wait(REST_MS);
     // A holder is cut off. When the next one dies, a node that has missed prices may take over.
-    table
-        .run("partition(last-acknowledged)", outage_ms)
-        .run("kill(last-acknowledged)", outage_ms)
-        .wait(REST_MS);
+    table.run(CUT_OFF_HOLDER, outage_ms).run("kill(last-acknowledged)", outage_ms).wait(REST_MS);
     // Leases outlive their coordinators, even if a holder hears nothing of the restart.
     for _ in 0..3 {
-        table
-            .begin("partition(last-acknowledged)", 2_000)
-            .run("kill(coordinator, at-once)", 1_000)
-            .wait(REST_MS);
+        table.begin(CUT_OFF_HOLDER, 2_000).run("kill(coordinator, at-once)", 1_000).wait(REST_MS);
     }
     table.run("kill(one, primary)", 1_000).wait(REST_MS);
     // A wrong clock neither extends a lease for its holder nor shortens it for the others.
-    for step in ["clock-step(-1m, majority)", "clock-step(+1m, majority)"] {
-        table.begin("partition(last-acknowledged)", outage_ms).wait(200).run(step, outage_ms).wait(REST_MS);
+    for step in ["clock-step(-1m, that-node) after 1 update", "clock-step(+1m, majority)"] {
+        table.begin(CUT_OFF_HOLDER, outage_ms).run(step, outage_ms).wait(REST_MS);
     }
     // The drawn faults need time too.
     let short = if 2 * outage_ms <= plan.duration_ms {

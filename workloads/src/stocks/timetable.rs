@@ -46,7 +46,7 @@ impl Timetable {
     pub(crate) fn basic_faults(&mut self) -> &mut Self {
         self.begin("clock-step", 3_000).run("partition", 2_000).wait(REST_MS);
         self.begin("clock-drift", 3_000).wait(500).run("pause", 1_500).wait(REST_MS);
-        self.run("kill", 1_000).wait(REST_MS).run("kill(all, at-once)", 1_000).wait(REST_MS)
+        self.run("kill", 1_000).wait(REST_MS).run("kill(all, at-once, SIGKILL)", 1_000).wait(REST_MS)
     }
 
     /// These faults, or `otherwise` if the load is too short for a whole cycle.
