@@ -5,20 +5,21 @@ use serde_json::Value;
 use crate::keys::mentions;
 use crate::pairs::cut;
 
-/// How many elements of each list are shown, until the text fits.
-const ELEMENTS: [usize; 4] = [64, 8, 3, 1];
+/// How many elements of each list are shown, as long as the text fits.
+const MORE_ELEMENTS: [usize; 4] = [3, 8, 24, 64];
 /// An object with more fields than this is a map, and is cut like a list.
 const RECORD_FIELDS_MAX: usize = 12;
 
 /// A value in about this many characters. Of long lists, it keeps the elements that mention `focus`, or else the last
 /// ones.
 pub fn abridged(value: &Value, focus: Option<&str>, chars: usize) -> String {
-    let mut text = String::new();
-    for elements in ELEMENTS {
-        text = written(value, focus, elements);
-        if text.chars().count() <= chars {
-            return text;
-        }
+    let fits = |text: &String| text.chars().count() <= chars;
+    let text = written(value, focus, 1);
+    if fits(&text) {
+        let is_cut = text.contains('…');
+        let longer =
+            MORE_ELEMENTS.into_iter().filter(|_| is_cut).map(|elements| written(value, focus, elements));
+        return longer.take_while(fits).last().unwrap_or(text);
     }
     let quoted = focus.and_then(|focus| text.find(&format!("\"{focus}\"")).or_else(|| text.find(focus)));
     let before = quoted.map_or(0, |at| text[..at].chars().count());

@@ -153,7 +153,7 @@ fn facts(judged: &Judged<'_>) -> Markup {
 
 /// Links to the run's files, and the command to repeat it.
 fn files(judged: &Judged<'_>, dir: &Path) -> Markup {
-    let files = [("history.jsonl", "history"), ("plan.json", "plan"), ("verdict.json", "verdict")];
+    let files = [("history.jsonl", "raw history"), ("plan.json", "plan"), ("verdict.json", "verdict")];
     let files = files.into_iter().chain([("nodes/", "logs of the nodes"), ("ordeal.log", "log of ordeal")]);
     let files = files.filter(|(file, _)| dir.join(file).exists());
     let files = driver::output(judged).map(|file| (file, "output of your tests")).into_iter().chain(files);

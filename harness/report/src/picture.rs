@@ -15,6 +15,7 @@ use crate::during::Faults;
 use crate::format::seconds;
 use crate::pairs::{cited, cut, in_words, is_stamped, known, with_key};
 use crate::request::Wording;
+use crate::text::wrap;
 use crate::{Judged, format};
 
 const WIDTH: f64 = 960.0;
@@ -35,8 +36,9 @@ const TIME_WIDTH: f64 = 64.0;
 const LAST: f64 = 200.0;
 /// About the width of a letter.
 const LETTER: f64 = 6.5;
-/// The letters that a request and its response share.
-const REQUEST_CHARS: usize = 140;
+/// The height and the length of a line of a caption.
+const LINE: f64 = 14.0;
+const LINE_CHARS: usize = 110;
 
 /// Places times, which are sorted, at equal distances.
 struct Axis {
@@ -89,7 +91,7 @@ impl<'h> Scene<'h> {
 }
 
 /// The picture, if the anomaly cites operations.
-pub(crate) fn drawn<'h>(scene: &Scene<'h>, anomaly: &Anomaly) -> Markup {
+pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     let mut operations = cited(&scene.operations, anomaly);
     if operations.is_empty() {
         return html! {};
@@ -103,7 +105,7 @@ pub(crate) fn drawn<'h>(scene: &Scene<'h>, anomaly: &Anomaly) -> Markup {
         earlier -= usize::from(drop);
         !drop
     });
-    let (stamped, is_whole) = (scene.stamped, scene.is_whole);
+    let Scene { stamped, is_whole, .. } = *scene;
     let mut times: Vec<u64> = operations.iter().flat_map(|op| [op.call, op.ret]).collect();
     times.retain(|time| *time != Operation::OPEN);
     times.sort_unstable();
@@ -111,35 +113,40 @@ pub(crate) fn drawn<'h>(scene: &Scene<'h>, anomaly: &Anomaly) -> Markup {
     let axis = Axis { times };
     let faults = during(&scene.faults, &operations);
     let has_requests = operations.iter().any(|op| Wording::of(anomaly, op.invoke).is_some());
-    let row = |op: &Operation<'h>| Row::of(op, has_requests);
-    let mut rows: Vec<Row<'_>> = Vec::new();
-    for row in operations.iter().map(row) {
-        if !rows.contains(&row) {
-            rows.push(row);
-        }
-    }
-    let top = 6.0 + faults.len() as f64 * FAULT_ROW;
-    let bottom = top + rows.len() as f64 * ROW;
     let missed = missed(anomaly, &operations, has_requests);
     // All reads that lack a lost element are wrong.
     let is_lost =
         anomaly.details["elements"].is_array() && operations.iter().any(|op| without(op, &missed).is_some());
     let impossible = impossible.filter(|_| !is_lost);
+    let captions =
+        Vec::from_iter(operations.iter().map(|op| caption(op, anomaly, without(op, &missed).as_deref())));
+    // Requests have long captions, so each gets a row of its own.
+    let share_row =
+        |one: usize, other: usize| !has_requests && row(&operations[one]) == row(&operations[other]);
+    let mut bottom = 6.0 + faults.len() as f64 * FAULT_ROW;
+    let mut ys: Vec<f64> = Vec::new();
+    let mut rows = Vec::new();
+    for (nth, lines) in captions.iter().enumerate() {
+        let earlier = (0..nth).find(|other| share_row(nth, *other));
+        ys.push(earlier.map_or(bottom + (lines.len() - 1) as f64 * LINE, |other| ys[other]));
+        if earlier.is_none() {
+            rows.push((row(&operations[nth]), ys[nth]));
+            bottom = ys[nth] + ROW;
+        }
+    }
     // The text of an operation ends where the client's next one begins.
     let room = |nth: usize| {
-        let next = operations[nth + 1..].iter().find(|other| row(other) == row(&operations[nth]));
-        next.map_or(WIDTH, |next| axis.x(next.call))
+        let next = (nth + 1..operations.len()).find(|other| share_row(nth, *other));
+        next.map_or(WIDTH, |next| axis.x(operations[next].call))
     };
-    let y =
-        |op: &Operation<'h>| top + rows.iter().position(|known| *known == row(op)).unwrap_or(0) as f64 * ROW;
     html! {
         div.wide {
             svg viewBox=(format!("0 0 {WIDTH} {}", bottom + TIMES)) xmlns="http://www.w3.org/2000/svg" {
                 @for (nth, fault) in faults.iter().enumerate() {
                     (fault_bar(&axis, fault, &scene.names, nth as f64 * FAULT_ROW, bottom))
                 }
-                @for (nth, Row { client, node, .. }) in rows.iter().enumerate() {
-                    text x="4" y=(top + nth as f64 * ROW + 29.0) {
+                @for ((client, node), y) in rows {
+                    text x="4" y=(y + 29.0) {
                         "client " (client) @if !node.is_empty() { " on " (scene.names.get(node)) }
                     }
                 }
@@ -147,13 +154,12 @@ pub(crate) fn drawn<'h>(scene: &Scene<'h>, anomaly: &Anomaly) -> Markup {
                     @let lacks = without(op, &missed);
                     @let is_wrong = impossible.map_or(lacks.is_some(), |index| index == op.index());
                     @let class = if is_wrong { "impossible" } else { format::kind(op.kind()) };
-                    @let caption = caption(op, anomaly, lacks.as_deref());
                     @let last = op.complete.unwrap_or(op.invoke);
-                    @let from = if has_requests { axis.x(op.call).min(latest_start(&caption)) } else { axis.x(op.call) };
+                    @let from = if has_requests { axis.x(op.call).min(latest_start(&captions[nth])) } else { axis.x(op.call) };
                     g {
                         title { (format::event_line(last, true, &format::action(last, Wording::of(anomaly, last), None))) }
-                        (interval(&axis, op, y(op) + 19.0, class, is_whole))
-                        (label(from, room(nth), y(op), &caption))
+                        (interval(&axis, op, ys[nth] + 19.0, class, is_whole))
+                        (label(from, room(nth), ys[nth], &captions[nth]))
                     }
                 }
                 @if stamped { (times_below(&axis, bottom + 14.0)) }
@@ -169,49 +175,29 @@ pub(crate) fn drawn<'h>(scene: &Scene<'h>, anomaly: &Anomaly) -> Markup {
     }
 }
 
-#[derive(PartialEq)]
-struct Row<'h> {
-    client: u64,
-    node: &'h str,
-    /// Requests have long captions, so each gets a row of its own.
-    request: Option<u64>,
+fn row<'h>(op: &Operation<'h>) -> (u64, &'h str) {
+    (op.process(), op.node().unwrap_or_default())
 }
 
-impl<'h> Row<'h> {
-    fn of(op: &Operation<'h>, is_request: bool) -> Self {
-        Row {
-            client: op.process(),
-            node: op.node().unwrap_or_default(),
-            request: is_request.then(|| op.index()),
-        }
-    }
-}
-
-/// The words above an operation. `lacks`: the values that it should have read.
-fn caption(op: &Operation<'_>, anomaly: &Anomaly, lacks: Option<&str>) -> String {
-    let sent = Wording::of(anomaly, op.invoke);
+/// The lines above an operation. `lacks`: the values that it should have read.
+fn caption(op: &Operation<'_>, anomaly: &Anomaly, lacks: Option<&str>) -> Vec<String> {
+    let sent = Wording::of(anomaly, op.invoke).map(|sent| sent.text(EventKind::Invoke));
     if let Some(lacks) = lacks {
-        return format!("{} without {lacks}", sent.as_ref().map_or(op.f(), |sent| &sent.request));
+        return vec![format!("{} without {lacks}", sent.as_deref().unwrap_or(op.f()))];
     }
     let Some(sent) = sent else {
         // The key of the anomaly is in its title.
-        return if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) };
+        return vec![if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) }];
     };
-    let request = sent.text(EventKind::Invoke);
-    let received =
-        op.complete.filter(|end| end.kind == EventKind::Ok).and_then(|end| Wording::of(anomaly, end));
-    match received.filter(|received| !received.body.is_empty()) {
-        Some(Wording { body, .. }) => {
-            let room = REQUEST_CHARS.saturating_sub(body.chars().count()).max(REQUEST_CHARS / 2);
-            format!("{} → {body}", cut(&request, room))
-        }
-        None => request,
-    }
+    let success = op.complete.filter(|end| end.kind == EventKind::Ok);
+    let received = success.and_then(|end| Wording::of(anomaly, end)).filter(|it| !it.body.is_empty());
+    wrap(&(sent + &received.map_or_else(String::new, |it| format!(" → {}", it.body))), LINE_CHARS)
 }
 
 /// Where a caption must begin to fit into the picture.
-fn latest_start(caption: &str) -> f64 {
-    (WIDTH - (caption.chars().count() + 2) as f64 * LETTER).max(4.0)
+fn latest_start(lines: &[String]) -> f64 {
+    let chars = lines.iter().map(|line| line.chars().count()).max().unwrap_or(0);
+    (WIDTH - (chars + 2) as f64 * LETTER).max(LEFT)
 }
 
 /// Values that reads should have returned, each from some time on: the elements that the anomaly names, and the values
@@ -270,8 +256,12 @@ fn interval(axis: &Axis, op: &Operation<'_>, y: f64, class: &str, is_whole: bool
     }
 }
 
-fn label(from: f64, room: f64, y: f64, caption: &str) -> Markup {
-    html! { text x=(px(from)) y=(px(y + 14.0)) { (fitted(caption, room - from)) } }
+fn label(from: f64, room: f64, y: f64, lines: &[String]) -> Markup {
+    html! {
+        @for (below, line) in (0..lines.len()).rev().zip(lines) {
+            text x=(px(from)) y=(px(y + 14.0 - below as f64 * LINE)) { (fitted(line, room - from)) }
+        }
+    }
 }
 
 /// Shortens a text to this width.

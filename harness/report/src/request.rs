@@ -1,6 +1,6 @@
 //! Operations in the terms of an HTTP contract. The judge supplies them, because only a workload knows its contract.
 
-use ordeal_core::{Anomaly, Event, EventKind};
+use ordeal_core::{Anomaly, Event, EventKind, names};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -39,8 +39,23 @@ impl Request {
         key.parse::<i64>().is_err() && mentions(self.body_of(event), key)
     }
 
+    /// An event that this anomaly cites. Long lists are cut around the rarest of the ids in its message, such as `o407`.
+    pub fn wording_in(&self, anomaly: &Anomaly, event: &Event) -> Wording {
+        let body = self.body_of(event).to_string();
+        let words = anomaly.message.split(|c: char| !c.is_alphanumeric() && !"/-_".contains(c));
+        let ids =
+            words.filter(|word| word.contains(|c: char| c.is_ascii_digit()) && names::index(word).is_none());
+        let counted = ids.map(|id| (id, body.matches(&format!("\"{id}\"")).count()));
+        let key = anomaly.key.as_ref().map(ToString::to_string);
+        // A response may repeat the key of its request beside the list.
+        let is_inside = |id: &str| event.key.as_ref().is_none_or(|own| own.to_string() != id);
+        let rarest =
+            counted.filter(|(id, count)| *count > 0 && is_inside(id)).min_by_key(|(_, count)| *count);
+        self.wording(event, rarest.map(|(id, _)| id).or(key.as_deref()))
+    }
+
     /// An event of this operation, with long lists cut around `focus`.
-    pub fn wording(&self, event: &Event, focus: Option<&str>) -> Wording {
+    pub(crate) fn wording(&self, event: &Event, focus: Option<&str>) -> Wording {
         Wording {
             event: event.index,
             operation: self.operation.to_owned(),
@@ -83,5 +98,23 @@ impl Wording {
     pub(crate) fn text(&self, kind: EventKind) -> String {
         let arrow = if kind == EventKind::Ok && !self.body.is_empty() { " →" } else { "" };
         format!("{}: {}{arrow} {}", self.operation, self.request, self.body).trim_end().to_owned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::testing::{history, named};
+
+    #[test]
+    fn a_list_is_cut_around_the_element_that_the_message_names() {
+        let log = Value::from_iter((0..500).map(|n| json!({ "machine": "m1", "request": format!("r{n}") })));
+        let response = json!({ "node": "n1", "log": log });
+        let request = Request { operation: "log", line: "GET /log".to_owned(), body: Value::Null, response };
+        let anomaly = named("wrong", "key m1: n1 answered `log` at 3.0 s with a wrong request r250.");
+        let wording = request.wording_in(&anomaly, &history(&[(0, 0, "ok", "log")]).events[0]);
+        assert!(wording.body.contains("\"r250\""), "{wording:?}");
     }
 }

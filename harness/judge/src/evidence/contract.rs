@@ -23,14 +23,13 @@ pub(super) fn restate(judgement: &mut Judgement, history: &History, path: &Path,
         history.event(index).cloned().or_else(|| look_up(path, &[(index, index)])?.pop())
     };
     for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
-        let key = anomaly.key.as_ref().map(ToString::to_string);
         let operations = cited(anomaly, history);
         let mut quotations = Quotations::default();
         let mut wordings = Vec::new();
         for op in &operations {
             let Some(request) = terms(op.invoke, op.output()) else { continue };
             let events = [op.invoke].into_iter().chain(op.complete);
-            wordings.extend(events.map(|event| request.wording(event, key.as_deref())));
+            wordings.extend(events.map(|event| request.wording_in(anomaly, event)));
             quotations.add_recorded(op, &request);
         }
         for pointer in QUOTED.into_iter().chain([ORDER]) {

@@ -14,6 +14,8 @@ pub(super) struct Quotations {
     whole: Vec<Quotation>,
     /// Functions of the history, each with its `operationId`.
     names: Vec<(String, &'static str)>,
+    /// Outputs that are recorded as tuples, each with the fields of its response.
+    tuples: Vec<(String, String)>,
 }
 
 struct Quotation {
@@ -38,6 +40,12 @@ impl Quotations {
     /// Adds an operation as the history has it: its function, alone or with its input or output.
     pub(super) fn add_recorded(&mut self, op: &Operation<'_>, request: &Request) {
         self.names.push((op.f().to_owned(), request.operation));
+        if let Some(tuple) =
+            op.output().filter(|output| output.get(1).is_some() && !request.response.is_null())
+        {
+            let fields = abridged(&request.response, None, CHARS).replace('`', "'");
+            self.tuples.push((format!(" {tuple}"), format!(" {fields}")));
+        }
         for value in [op.input()].into_iter().chain(op.output()) {
             self.add(format!("{} {value}", op.f()), op, request.clone());
         }
@@ -50,6 +58,9 @@ impl Quotations {
             {
                 parts[at] = new;
             }
+        }
+        for prose in parts.iter_mut().step_by(2) {
+            self.tuples.iter().for_each(|(tuple, fields)| *prose = prose.replace(tuple, fields));
         }
         parts.join("`")
     }
