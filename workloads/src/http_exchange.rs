@@ -1,7 +1,7 @@
 //! A recorded operation of a use case as the HTTP request that its contract defines.
 
 use ordeal_core::{Event, Op};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::forward::Contract;
 use crate::mismatch::wrapped_result;
@@ -34,6 +34,6 @@ pub fn http_exchange(workload: &str, invoke: &Event, output: Option<&Value>) -> 
         method,
         url,
         body: if fields.is_empty() { Value::Null } else { fields.into() },
-        response: exchange.response.unwrap_or_default(),
+        response: exchange.response.filter(|fields| *fields != json!({})).unwrap_or_default(),
     })
 }

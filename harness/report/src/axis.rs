@@ -52,7 +52,7 @@ pub(crate) fn axis(
     // Histories of other tools may start at any time.
     let times = judged.history.events.iter().map(|event| event.time).filter(|_| stamped);
     let (first, last) = (times.clone().min(), times.max());
-    let origin_ns = first.unwrap_or(u64::MAX).min(packed.origin_ns);
+    let origin_ns = if judged.plan.is_some() { 0 } else { first.unwrap_or(u64::MAX).min(packed.origin_ns) };
     let last_ns = last.unwrap_or(0).max(packed.end_ns).saturating_sub(origin_ns);
     let time = |ns: u64| ns.saturating_sub(origin_ns).min(last_ns);
     let nodes = nodes(judged, &packed.nodes);
