@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::body::or_empty;
 
@@ -26,6 +27,13 @@ pub struct Opening {
     pub request_id: String,
     /// The initial balance, in cents.
     pub balance: i64,
+}
+
+impl Opening {
+    /// The body of the request for this account.
+    pub(super) fn body(&self, id: &str) -> Value {
+        json!({ "request_id": self.request_id, "id": id, "balance": self.balance })
+    }
 }
 
 /// An account at one moment.

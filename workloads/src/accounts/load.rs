@@ -1,12 +1,13 @@
 //! The load: first all accounts are opened, then there are transfers, retries of them (also at other nodes), and reads.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Next, Plan, Rng};
 
 use super::op::{AccountOp, OPENING, account_count, account_name, all_accounts};
 use super::{Opening, Transfer};
 use crate::draw::{Keys, Readers};
+use crate::promises::has_idempotency_keys;
 
 /// How often each operation is drawn, in percent: by clients that also write, and by those that only read. The rest are
 /// reads of one account.
@@ -31,8 +32,16 @@ pub(super) struct Load {
     rng: Rng,
     readers: Readers,
     all: Vec<String>,
-    /// Accounts that must still be opened, and the number of accounts that are not known to be open.
-    to_open: VecDeque<String>,
+    reads_map: bool,
+    has_read_map: bool,
+    may_resend: bool,
+    /// The next step for accounts that must still be opened.
+    to_open: VecDeque<AccountOp>,
+    /// The clients that are taking such a step.
+    opening: HashSet<u64>,
+    /// The openings that got a new request id.
+    reopened: u64,
+    /// The number of accounts that are not known to be open.
     closed: u64,
     keys: Keys,
     transfers: i64,
@@ -41,7 +50,7 @@ pub(super) struct Load {
     /// Successful transfers, the newest last.
     made: VecDeque<AccountOp>,
     /// The pending operation of each client.
-    open: HashMap<u64, Op>,
+    open: HashMap<u64, AccountOp>,
 }
 
 impl Load {
@@ -50,7 +59,12 @@ impl Load {
         Load {
             rng: Rng::fork(plan.seed, "operations"),
             readers: Readers::new(plan, plan.all_nodes()),
-            to_open: all.iter().cloned().collect(),
+            reads_map: true,
+            has_read_map: false,
+            may_resend: has_idempotency_keys(plan),
+            to_open: all.iter().map(|id| open(id, format!("open-{id}"))).collect(),
+            opening: HashSet::new(),
+            reopened: 0,
             all,
             closed: account_count(plan),
             keys: Keys::new(plan, account_count(plan)),
@@ -61,10 +75,43 @@ impl Load {
         }
     }
 
+    pub(super) fn of_business(plan: &Plan) -> Self {
+        Load { reads_map: false, ..Load::new(plan) }
+    }
+
+    /// Takes the outcome of a step that opens an account. If requests cannot be sent again, a read finds out whether
+    /// a new one is needed.
+    fn continue_opening(&mut self, op: AccountOp, event: &Event) {
+        let next = match (op, event.kind) {
+            (AccountOp::Read(id), EventKind::Ok) if event.value.is_null() => {
+                self.reopened += 1;
+                open(&id, format!("open-{id}-{}", self.reopened))
+            }
+            (_, EventKind::Ok) => {
+                self.closed = self.closed.saturating_sub(1);
+                return;
+            }
+            (AccountOp::Open(id, _), _) if !self.may_resend => AccountOp::Read(id),
+            (again, _) => again,
+        };
+        self.to_open.push_back(next);
+    }
+
+    /// Keeps a successful transfer, to send it again.
+    fn remember(&mut self, transfer: AccountOp) {
+        if self.rng.chance(RESEND_PROBABILITY) {
+            self.next_up.push_back(transfer.clone());
+        }
+        if self.made.len() == REMEMBERED {
+            self.made.pop_front();
+        }
+        self.made.push_back(transfer);
+    }
+
     fn draw(&mut self, reads: bool) -> AccountOp {
-        if let Some(id) = self.to_open.pop_front() {
-            let opening = Opening { request_id: format!("open-{id}"), balance: OPENING };
-            return AccountOp::Open(id, opening);
+        // The initial members are those of the first map.
+        if self.reads_map && !std::mem::replace(&mut self.has_read_map, true) {
+            return AccountOp::Partitions(self.all.clone());
         }
         let column = usize::from(reads);
         let mut draw = self.rng.below(100);
@@ -80,7 +127,7 @@ impl Load {
             AccountOp::Snapshot(self.all.clone())
         } else if within(PAIRS[column]) {
             AccountOp::Balances(self.some())
-        } else if within(MAPS[column]) {
+        } else if self.reads_map && within(MAPS[column]) {
             AccountOp::Partitions(self.some())
         } else {
             AccountOp::Read(account_name(self.keys.next(&mut self.rng)))
@@ -119,12 +166,22 @@ impl Load {
     }
 }
 
+fn open(id: &str, request_id: String) -> AccountOp {
+    AccountOp::Open(id.to_owned(), Opening { request_id, balance: OPENING })
+}
+
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let must_read = self.readers.must_read(ask);
-        let op: Op = self.draw(must_read).into();
+        let op = match self.to_open.pop_front() {
+            Some(step) => {
+                self.opening.insert(ask.process);
+                step
+            }
+            None => self.draw(must_read),
+        };
         self.open.insert(ask.process, op.clone());
-        Next::Op(op)
+        Next::Op(op.into())
     }
 
     fn observe(&mut self, event: &Event) {
@@ -132,23 +189,11 @@ impl Generator for Load {
             return;
         };
         let Some(op) = self.open.remove(&process) else { return };
-        match (&*op.f, event.kind, &op.key) {
-            ("open", EventKind::Ok, _) => self.closed = self.closed.saturating_sub(1),
-            ("open", _, Some(Key::Text(id))) => self.to_open.push_back(id.clone()),
-            ("transfer", kind, _) => {
-                let Ok(op) = AccountOp::try_from(&op) else { return };
-                let made = kind == EventKind::Ok && event.value["request_id"].is_string();
-                if made && self.rng.chance(RESEND_PROBABILITY) {
-                    self.next_up.push_back(op.clone());
-                }
-                if made {
-                    if self.made.len() == REMEMBERED {
-                        self.made.pop_front();
-                    }
-                    self.made.push_back(op);
-                }
-            }
-            _ => {}
+        let has_response = event.kind == EventKind::Ok && event.value.is_object();
+        if self.opening.remove(&process) {
+            self.continue_opening(op, event);
+        } else if self.may_resend && has_response && matches!(op, AccountOp::Transfer(_)) {
+            self.remember(op);
         }
     }
 }

@@ -8,6 +8,7 @@
 //! The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
 mod answers;
+mod business;
 mod checkers;
 mod http;
 mod load;
@@ -26,6 +27,7 @@ use crate::catching_up::{Progress, end_state};
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::final_reads::on_every_node;
 use crate::objects::bank;
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{ORDER, effects_checker, moves_checker};
@@ -40,7 +42,7 @@ pub const SETTLED_MS: u64 = 3_000;
 
 /// Turns a snapshot into a read as the checker of banks expects it: a map from accounts to balances. Nothing else is a
 /// read for that checker. A snapshot with missing accounts counts as failed, because they may not be open yet; if they
-/// were, the checker `effects` reports it.
+/// were, another checker reports it.
 fn as_bank_read(event: &Event) -> Event {
     let mut event = event.clone();
     match &*event.f {
@@ -66,6 +68,19 @@ fn balances_of(answer: &Value) -> Option<Map<String, Value>> {
     accounts.map(|(id, account)| Some((id.clone(), there(account)?))).collect()
 }
 
+/// Checks that every snapshot has the total with which the accounts were opened.
+fn total_checker(plan: &Plan) -> Box<dyn Checker> {
+    let opened = all_accounts(plan).into_iter().map(|id| (id, json!(OPENING)));
+    Box::new(Adapter { checker: bank::checker(Value::Object(opened.collect())), adapt: as_bank_read })
+}
+
+/// The partition map, a snapshot, and each account.
+fn final_reads(plan: &Plan) -> impl Iterator<Item = AccountOp> {
+    let all = all_accounts(plan);
+    let whole = [AccountOp::Partitions(all.clone()), AccountOp::Snapshot(all.clone())];
+    whole.into_iter().chain(all.into_iter().map(AccountOp::Read))
+}
+
 /// The requests that the load retries.
 const RETRIES: Retries = Retries::at_any_node(&["transfer"]);
 
@@ -75,7 +90,7 @@ pub struct Accounts;
 
 impl Workload for Accounts {
     named_by_constants!();
-    configured_by!(; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         AccountOp::try_from(op).is_ok()
@@ -85,12 +100,8 @@ impl Workload for Accounts {
         RETRIES.around(plan, load::Load::new(plan))
     }
 
-    /// Every node returns the partition map, a snapshot, and each account.
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let all = all_accounts(plan);
-        let whole = [AccountOp::Partitions(all.clone()), AccountOp::Snapshot(all.clone())];
-        let reads = all.into_iter().map(AccountOp::Read);
-        on_every_node(whole.into_iter().chain(reads))
+        on_every_node(final_reads(plan))
     }
 
     fn settle_ms(&self, _plan: &Plan) -> u64 {
@@ -107,12 +118,9 @@ impl Workload for Accounts {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let accounts = account_count(plan);
-        let opened = all_accounts(plan).into_iter().map(|id| (id, json!(OPENING)));
-        let bank = bank::checker(Value::Object(opened.collect()));
         let own: Vec<Box<dyn Checker>> = vec![
-            Box::new(Adapter { checker: bank, adapt: as_bank_read }),
-            Box::new(effects_checker(accounts)),
+            Box::new(effects_checker(account_count(plan))),
+            total_checker(plan),
             Box::new(ORDER),
             Box::new(moves_checker(plan.nodes)),
         ];

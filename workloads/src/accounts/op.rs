@@ -9,6 +9,10 @@ use crate::typed_op::{NotMine, input};
 /// The workload's name.
 pub const NAME: &str = "accounts";
 
+/// What a system without the pattern has to do.
+pub(super) const WITHOUT_PARTITIONS: &str =
+    "a bank without partitions or versions needs `--promise pattern=false`";
+
 /// The initial balance of each account, in cents. It is so large that accounts do not run out of money in a normal run.
 pub(super) const OPENING: i64 = 1_000_000_000;
 

@@ -8,9 +8,9 @@ info:
     answers `/health` with 200; it forwards every other request or, if it cannot, answers with 503 and
     `"definite": true`.
 
-    Each account belongs to one of a fixed number of partitions (8 by default). The partition follows from the account's
+    Each account belongs to one of a fixed number of partitions (the system chooses it). The partition follows from the account's
     name and never changes. Each partition has one owner per epoch. Epochs start at 1 and grow by one with every change
-    of the owner.
+    of the owner. The members are the nodes that can own partitions; Ordeal reads their names from `/partitions`.
 
     A node that joins receives its share of the partitions in the background: `partitions / members`, rounded down. No
     other partition moves, and each moves once. Partitions move as a whole.
@@ -34,7 +34,14 @@ info:
 
     Every change has a request id chosen by its client. A retry, at any node, is the same request, and any number of
     attempts have one effect. A later attempt may succeed although an earlier one was refused. A transfer's request id
-    is remembered in the partition of the account that pays, so use each request id for one transfer only.
+    is remembered in the partition of the account that pays, so use each request id for one transfer only. With
+    `--promise idempotency-keys=false`, no request is sent again, and request ids may be ignored. If an `open` is not
+    acknowledged and the account is still missing, a new one follows; it must not change an account that exists.
+
+    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about partitions,
+    owners and versions. With `--promise pattern=false`, none of it is sent, required or checked. What remains: each
+    balance is linearizable and never negative, a transfer changes both accounts or neither, and `/balances` of all
+    accounts always has the same total. The response to a transfer may omit any field; those that it has are checked.
 servers:
   - url: http://{node}:8080
     description: any node
@@ -164,6 +171,7 @@ paths:
   /partitions:
     get:
       operationId: partitions
+      x-pattern: true
       summary: The owners of all partitions, and the partitions of some accounts
       description: Linearizable. Epochs never decrease, whichever node is asked.
       parameters:
@@ -205,6 +213,7 @@ paths:
   /nodes:
     post:
       operationId: join
+      x-pattern: true
       summary: Add a node
       description: >-
         Sent by the `join` fault, not by the clients of the workload. The node must be one of the configured peers.
@@ -237,6 +246,7 @@ paths:
   /leaving:
     post:
       operationId: leave
+      x-pattern: true
       summary: Remove a node
       description: >-
         Sent before the node is stopped. Only nodes that joined later can leave. Repeat the request until it is answered
@@ -296,7 +306,7 @@ components:
       properties:
         id: {$ref: "#/components/schemas/Id"}
         balance: {type: integer, minimum: 0}
-        version: {type: integer, minimum: 1}
+        version: {type: integer, minimum: 1, x-pattern: true}
       example: {id: a1, balance: 999999983, version: 2}
     Receipt:
       type: object

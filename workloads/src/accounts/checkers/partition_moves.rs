@@ -12,31 +12,32 @@
 //! The verdict is vacuous if nodes joined but no partition moved.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, quoted};
+use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Anomaly, Checker, Effect, Effects, Event, FaultReport, Finding, HarnessEvent, History, Operation, names,
 };
 
 use super::super::answers::{Owned, Partitions};
+use super::super::op::WITHOUT_PARTITIONS;
 use super::{all_answered, not_asked_for};
 use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
-use crate::report::{Report, anomaly_of, answered, parsed, which};
+use crate::report::{Report, anomaly_of, answered, ended_ns, parsed, which};
 
 const NAME: &str = "partitions";
 
 type Answer<'a> = (Partitions, &'a Operation<'a>);
 
-/// The checker for a cluster that began with this many members.
-pub(in crate::accounts) fn moves_checker(initial_members: usize) -> impl Checker {
-    Batch::new(NAME, move |history, operations| check(history, operations, initial_members))
+/// The checker for a cluster that began with this many nodes that have clients.
+pub(in crate::accounts) fn moves_checker(nodes: usize) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, nodes))
 }
 
-fn check(history: &History, operations: &[Operation<'_>], initial_members: usize) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
     let mut answers: Vec<Answer<'_>> = Vec::new();
     let mut unread = Vec::new();
     let mut anomalies = Vec::new();
@@ -50,9 +51,13 @@ fn check(history: &History, operations: &[Operation<'_>], initial_members: usize
     let phases = Phases::of(history);
     // The first of the final reads may still see unfinished moves, so the last one counts.
     let last = answers.iter().rfind(|(_, op)| phases.is_final(op.invoke));
+    let founders =
+        founders(history, &phases, &answers).unwrap_or_else(|| (0..nodes).map(names::node).collect());
+    let initial_members = founders.len();
+    let left_ns = departures(history).map(|event| event.time).min().unwrap_or(u64::MAX);
     anomalies.extend(whole(&answers));
     anomalies.extend(unknown_owners(&answers));
-    anomalies.extend(members_lost(initial_members, history, &answers));
+    anomalies.extend(members_lost(&founders, left_ns, history, &answers));
     anomalies.extend(one_partition_each(&answers));
     anomalies.extend(one_owner_each(&answers));
     anomalies.extend(forwards(&answers));
@@ -62,9 +67,17 @@ fn check(history: &History, operations: &[Operation<'_>], initial_members: usize
     match last {
         Some((map, op)) => {
             joined = joined.max(map.nodes.len().saturating_sub(initial_members));
-            moved = map.partitions.iter().map(|owned| owned.epoch.saturating_sub(1)).sum();
-            anomalies.extend(needless(initial_members, map, moved, departures(history).count() as u64, op));
+            moved = moves(map);
+            // A departure excuses many moves, so the joins before it are checked on their own.
+            let grown = answers.iter().rfind(|(_, op)| ended_ns(op) < left_ns);
+            let early = grown.and_then(|(map, op)| needless(initial_members, map, 0, op));
+            anomalies.extend(
+                early.or_else(|| needless(initial_members, map, departures(history).count() as u64, op)),
+            );
             anomalies.extend(unbalanced(map, op));
+        }
+        None if answers.is_empty() => {
+            unread.push(format!("GET /partitions never succeeded; {WITHOUT_PARTITIONS}"))
         }
         None => unread.push("the final reads include no partition map".to_owned()),
     }
@@ -73,28 +86,50 @@ fn check(history: &History, operations: &[Operation<'_>], initial_members: usize
         report.undecided(why.as_str());
     }
     let partitions = last.map_or(0, |(map, _)| map.partitions.len());
-    let checked = format!("{partitions} partitions, {} joined, {moved} moves", count(joined, "node"));
-    report.finding(NAME, checked, joined > 0 && moved == 0).with("moves", moved).with("joined", joined)
+    let mut checked = format!("{partitions} partitions, {} joined, {moved} moves", count(joined, "node"));
+    let is_vacuous = joined > 0 && moved == 0;
+    if is_vacuous {
+        checked += "; give the system more partitions than nodes";
+    }
+    let finding = report.finding(NAME, checked, is_vacuous).with("moves", moved).with("joined", joined);
+    let left_out =
+        if joined == 0 { "moves of partitions (no node joined)" } else { "performance as the cluster grows" };
+    finding.with(LEFT_OUT, [left_out])
 }
 
-/// Responses that omit a member; each names the first that is missing.
-fn members_lost(initial_members: usize, history: &History, answers: &[Answer<'_>]) -> Vec<Anomaly> {
-    let left_ns = departures(history).map(|event| event.time).min().unwrap_or(u64::MAX);
-    let mut members: BTreeMap<usize, u64> = (0..initial_members).map(|initial| (initial, 0)).collect();
+/// The members in the first map, if it is from before any join or move. Only the system knows which of its nodes own
+/// partitions, and what it calls them.
+fn founders(history: &History, phases: &Phases, answers: &[Answer<'_>]) -> Option<Vec<String>> {
+    let (map, op) = answers.iter().min_by_key(|(_, op)| op.ret)?;
+    let is_before_joins = injections(history, Effect::Joins).all(|join| ended_ns(op) < join.time);
+    let is_initial = is_before_joins && !phases.is_final(op.invoke) && moves(map) == 0;
+    (is_initial && !map.nodes.is_empty()).then(|| map.nodes.clone())
+}
+
+/// How often partitions have changed their owners.
+fn moves(map: &Partitions) -> u64 {
+    map.partitions.iter().map(|owned| owned.epoch.saturating_sub(1)).sum()
+}
+
+/// Responses that omit a member; each names the first that is missing. `left_ns`: when the first node began to leave.
+fn members_lost(
+    founders: &[String],
+    left_ns: u64,
+    history: &History,
+    answers: &[Answer<'_>],
+) -> Vec<Anomaly> {
+    let mut joined_ns: BTreeMap<String, u64> = BTreeMap::new();
     for event in &history.events {
-        for node in taken_in(event) {
-            let since = members.entry(node).or_insert(event.time);
-            *since = event.time.min(*since);
+        if let Some(name) = taken_in(event).map(names::node).filter(|name| !founders.contains(name)) {
+            joined_ns.entry(name).or_insert(event.time);
         }
     }
     let lost = |(map, op): &Answer<'_>| {
-        let is_lost = |node: usize, since: u64| {
-            let before_leaving = op.complete.is_some_and(|end| end.time < left_ns);
-            let stays = node < initial_members || (since < op.invoke.time && before_leaving);
-            stays && !map.nodes.contains(&names::node(node))
-        };
-        let (&node, _) = members.iter().find(|(node, since)| is_lost(**node, **since))?;
-        let name = names::node(node);
+        let joined = joined_ns.iter().filter(|(_, since)| **since < op.invoke.time && ended_ns(op) < left_ns);
+        // The system may have its own names for those that joined.
+        let has_too_few = map.nodes.len() < founders.len() + joined.clone().count();
+        let mut members = founders.iter().chain(joined.filter(|_| has_too_few).map(|(name, _)| name));
+        let name = members.find(|name| !map.nodes.contains(name))?;
         let message = format!(
             "{} without {name} among the members, though that had become one and never left. The \
              members: {}.",
@@ -108,13 +143,8 @@ fn members_lost(initial_members: usize, history: &History, answers: &[Answer<'_>
 
 /// Each node that joins receives its share, rounded down, and nothing else moves. A node that leaves gives its
 /// share away, and may join again.
-fn needless(
-    initial_members: usize,
-    map: &Partitions,
-    moved: u64,
-    left: u64,
-    op: &Operation<'_>,
-) -> Option<Anomaly> {
+fn needless(initial_members: usize, map: &Partitions, left: u64, op: &Operation<'_>) -> Option<Anomaly> {
+    let moved = moves(map);
     let shares = (initial_members + 1..=map.nodes.len()).map(|nodes| (map.partitions.len() / nodes) as u64);
     let share_of_leaver = map.partitions.len().div_ceil(initial_members) as u64;
     let needed: u64 = shares.sum::<u64>() + 2 * left * share_of_leaver;
@@ -131,11 +161,14 @@ fn needless(
 
 /// The events of the harness that make nodes leave.
 fn departures(history: &History) -> impl Iterator<Item = &Event> {
-    let leaves = |event: &&Event| match HarnessEvent::of(event) {
-        Some(HarnessEvent::Inject { .. }) => Effects::of(event).has(Effect::Leaves),
-        _ => false,
-    };
-    history.events.iter().filter(leaves)
+    injections(history, Effect::Leaves)
+}
+
+/// The events with which faults with this effect begin.
+fn injections(history: &History, effect: Effect) -> impl Iterator<Item = &Event> {
+    history.events.iter().filter(move |event| {
+        matches!(HarnessEvent::of(event), Some(HarnessEvent::Inject { .. })) && Effects::of(event).has(effect)
+    })
 }
 
 /// Whether this event says that a node was added.
@@ -147,18 +180,17 @@ fn is_join(event: &Event, report: &FaultReport) -> bool {
     report.proved && Effects::of(event).has(Effect::Joins)
 }
 
-/// The nodes that had been added when the harness recorded this event.
-fn taken_in(event: &Event) -> Range<usize> {
+/// The node that had been added last when the harness recorded this event.
+fn taken_in(event: &Event) -> Option<usize> {
     match HarnessEvent::of(event) {
         Some(HarnessEvent::Injected(report)) if is_join(event, &report) => {
-            let node = report.installed["node"].as_str().and_then(names::index);
-            node.map_or(0..0, |node| node..node + 1)
+            report.installed["node"].as_str().and_then(names::index)
         }
-        // All nodes that exist by then, whether or not their own injection was verified.
+        // Whether or not its own injection was verified.
         Some(HarnessEvent::Healed(report)) if is_join(event, &report) => {
-            0..report.seen["nodes"].as_u64().map_or(0, |nodes| nodes as usize)
+            (report.seen["nodes"].as_u64()? as usize).checked_sub(1)
         }
-        _ => 0..0,
+        _ => None,
     }
 }
 
@@ -171,7 +203,7 @@ fn whole(answers: &[Answer<'_>]) -> Vec<Anomaly> {
         named.sort_unstable();
         if named.is_empty() || !named.iter().copied().eq(0..named.len() as u64) {
             let message = format!(
-                "{} with a list that does not have each partition once: {}.",
+                "{} with `partitions` that do not have each partition once: {}.",
                 answered(op),
                 quoted(format!("{named:?}"))
             );

@@ -265,6 +265,43 @@ fn nodes_that_left_again_are_counted_as_joined() {
     assert_eq!(finding.summary, "4 partitions, 2 nodes joined, 2 moves");
 }
 
+#[test]
+fn members_and_their_names_are_read_from_the_first_map() {
+    let renamed = |mut line: Line| {
+        for n in 1..=3 {
+            let text = line.output.to_string().replace(&format!("n{n}"), &format!("store-{n}"));
+            line.output = text.parse().unwrap();
+        }
+        line
+    };
+    let checked = |last: Line| {
+        let join = event(20, "info", "heal", &json!({"fault": "join", "seen": {"nodes": 7}, "proved": true}));
+        verdict_of(
+            &moves_checker(4),
+            &with_final_reads(&[map(5, FIRST, 2, 1), last].map(renamed), vec![join]),
+        )
+    };
+    assert_eq!(checked(map(910, JOINED, 3, 1)), VALID);
+    assert_eq!(checked(map(910, FIRST, 2, 1)), found("member-lost"));
+}
+
+#[test]
+fn a_departure_does_not_excuse_earlier_moves() {
+    let all = [(3, 2), (1, 2), (2, 2), (3, 2)];
+    let leave = event(30, "invoke", "inject", &json!({"fault": "leave"}));
+    let history =
+        with_final_reads(&[map(5, FIRST, 2, 1), map(20, all, 3, 1), map(910, all, 3, 1)], vec![leave]);
+    assert_eq!(verdict_of(&moves_checker(2), &history), found("moved-needlessly"));
+}
+
+#[test]
+fn the_finding_says_what_was_not_tested() {
+    let finding = |line| moves_checker(2).check(&with_final_reads(&[line], Vec::new()));
+    assert!(finding(map(910, FIRST, 2, 1).ended("fail")).summary.contains("pattern=false"));
+    let left_out = &finding(map(910, FIRST, 2, 1)).measurements[ordeal_core::internal::LEFT_OUT];
+    assert_eq!(*left_out, json!(["moves of partitions (no node joined)"]));
+}
+
 /// A correct bank: each operation takes effect at one moment between invocation and completion. Some transfers have an
 /// unknown outcome, and some are retried.
 fn simulated(seed: u64) -> Vec<Line> {
