@@ -3,24 +3,25 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::body::or_empty;
 
-/// The owner that served a customer.
+/// The owner that served a customer, and its version. The business core has neither.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct By {
     pub(super) node: String,
     pub(super) shard: u64,
     pub(super) epoch: u64,
+    /// The number of the customer's calls, including a new one.
+    pub(super) version: u64,
 }
 
 /// A recorded call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Done {
     #[serde(flatten)]
-    pub(super) by: By,
-    /// The number of the customer's calls, including this one.
-    pub(super) version: u64,
+    pub(super) by: Option<By>,
     pub(super) plan: String,
     pub(super) balance: i64,
 }
@@ -29,9 +30,7 @@ pub(super) struct Done {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Customer {
     #[serde(flatten)]
-    pub(super) by: By,
-    /// The number of calls according to the response.
-    pub(super) version: u64,
+    pub(super) by: Option<By>,
     pub(super) plan: Option<String>,
     pub(super) balance: i64,
     pub(super) calls: Vec<u64>,
@@ -89,7 +88,7 @@ pub(super) struct Held {
     pub(super) rate: f64,
 }
 
-/// How many visits each node served, and how many were not served.
+/// How many visits each node served, and how many failed. The others were not sent for lack of time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Visited {
     pub(super) served: BTreeMap<String, u64>,
@@ -109,6 +108,11 @@ pub(super) fn request_of(id: &str) -> Option<u64> {
 /// The plan that a request sets.
 pub(super) fn plan_of(request: u64) -> String {
     format!("p{request}")
+}
+
+/// The body of a request that records a call.
+pub(super) fn new_call(request: u64, cost: u64) -> Value {
+    json!({ "request_id": request_id(request), "plan": plan_of(request), "cost": cost })
 }
 
 /// The sort key of `region/id`: by region, then by id.

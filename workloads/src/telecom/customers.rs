@@ -25,8 +25,17 @@ pub(super) struct Customers(pub(super) Vec<(String, f64)>);
 
 impl Customers {
     pub(super) fn of(plan: &Plan) -> Self {
+        Customers::new(plan, plan.keys.max(1) * CUSTOMERS_PER_KEY)
+    }
+
+    /// There is nothing to split, and requests for fewer customers overlap more often.
+    pub(super) fn of_business(plan: &Plan) -> Self {
+        Customers::new(plan, plan.keys.max(1))
+    }
+
+    fn new(plan: &Plan, count: u64) -> Self {
         let mut rng = Rng::fork(plan.seed, "customers");
-        let mut names: Vec<String> = (0..plan.keys.max(1) * CUSTOMERS_PER_KEY).map(name).collect();
+        let mut names: Vec<String> = (0..count).map(name).collect();
         rng.shuffle(&mut names);
         let mut customers = Vec::new();
         for region in REGIONS {

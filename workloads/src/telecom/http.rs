@@ -2,21 +2,20 @@
 //!
 //! It caches the routing table, and follows a bounded number of redirects: it asks the owner that it knows, naming the
 //! epoch, and fetches the table again if the owner refuses. Some requests go to the client's own node regardless of the
-//! table, like those of a client without one. If the outcome of a request is unknown, it is sent once more with the
-//! same request id.
+//! table, like those of a client without one. The client of the business core has no table, and only follows redirects.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use ordeal_core::{CLIENT_ERROR, Client, Outcome};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde::Deserialize;
+use serde::de::Error;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use super::answers::{
-    Customer, Done, Load, Routing, Shard, Visited, in_order, plan_of, request_id, request_of,
-};
+use super::answers::{By, Customer, Done, Load, Routing, Shard, Visited, in_order, new_call, request_of};
+use super::limits::WITHOUT_SHARDS;
 use super::load::VISIT_EVERY_MS;
 use super::op::TelecomOp;
 use crate::body::{or_empty, parse};
@@ -35,12 +34,22 @@ const WITHOUT_TABLE_ONE_IN: u64 = 8;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    let client = TelecomClient { base, table: None, links: HashMap::new(), operations: 0 };
+    new_client(base, true)
+}
+
+/// The same for the business core.
+pub(super) fn business_client(base: SocketAddr) -> Box<dyn Client> {
+    new_client(base, false)
+}
+
+fn new_client(base: SocketAddr, has_shards: bool) -> Box<dyn Client> {
+    let client = TelecomClient { base, has_shards, table: None, links: HashMap::new(), operations: 0 };
     client_with(client, |client, op| perform(TelecomOp::try_from(op), |op| client.ask(op)))
 }
 
 struct TelecomClient {
     base: SocketAddr,
+    has_shards: bool,
     table: Option<Table>,
     /// A connection to each node used so far.
     links: HashMap<SocketAddr, HttpClient>,
@@ -70,29 +79,13 @@ impl Entry {
     }
 }
 
-#[derive(Serialize)]
-struct NewCall {
-    request_id: String,
-    plan: String,
-    cost: u64,
-}
-
 /// A customer in a response.
 #[derive(Deserialize)]
 struct CustomerBody {
-    #[serde(flatten)]
-    customer: CustomerFields,
-    #[serde(deserialize_with = "or_empty")]
-    calls: Vec<Call>,
-}
-
-#[derive(Deserialize)]
-struct CustomerFields {
-    #[serde(flatten)]
-    by: super::answers::By,
-    version: u64,
     plan: Option<String>,
     balance: i64,
+    #[serde(deserialize_with = "or_empty")]
+    calls: Vec<Call>,
 }
 
 #[derive(Deserialize)]
@@ -102,8 +95,8 @@ struct Call {
 }
 
 /// Parses a customer.
-fn customer(body: &[u8], fields: &mut Fields) -> Result<Customer, serde_json::Error> {
-    let CustomerBody { customer: CustomerFields { by, version, plan, balance }, calls } = parse(body)?;
+fn customer(body: &[u8], by: Option<By>, fields: &mut Fields) -> Result<Customer, serde_json::Error> {
+    let CustomerBody { plan, balance, calls } = parse(body)?;
     let mut requests = Vec::with_capacity(calls.len());
     for call in &calls {
         let request = request_of(&call.id);
@@ -112,7 +105,7 @@ fn customer(body: &[u8], fields: &mut Fields) -> Result<Customer, serde_json::Er
     }
     let due = calls.iter().fold(0_i64, |sum, call| sum.saturating_sub(call.cost));
     fields.require(balance == due, "balance", balance, format_args!("{due}, by the costs of the calls"));
-    Ok(Customer { by, version, plan, balance, calls: requests })
+    Ok(Customer { by, plan, balance, calls: requests })
 }
 
 /// Parses the routing table.
@@ -158,19 +151,23 @@ impl TelecomClient {
         self.links.entry(to).or_insert_with(|| HttpClient::new(to))
     }
 
+    /// Parses the fields of a response that belong to the pattern.
+    fn served_by(&self, body: &[u8]) -> Result<Option<By>, serde_json::Error> {
+        let by = self.has_shards.then(|| parse(body)).transpose();
+        by.map_err(|e| Error::custom(format!("{e}; {WITHOUT_SHARDS}")))
+    }
+
     async fn ask(&mut self, op: TelecomOp) -> Outcome {
         match op {
             TelecomOp::Put { customer, request, cost } | TelecomOp::Again { customer, request, cost } => {
-                let call = NewCall { request_id: request_id(request), plan: plan_of(request), cost };
-                let body = match serde_json::to_vec(&call) {
-                    Ok(body) => body,
-                    Err(e) => return Outcome::Fail(e.to_string()),
-                };
-                result(Effect::Mutation, self.at_owner(&customer, body).await, kept::<Done>)
-                    .map_or_else(|failed| failed, Outcome::Ok)
+                let reply = self.at_owner(&customer, new_call(request, cost).to_string().into_bytes()).await;
+                result(Effect::Mutation, reply, |body| {
+                    Ok(json!(Done { by: self.served_by(body)?, ..parse(body)? }))
+                })
+                .map_or_else(|failed| failed, Outcome::Ok)
             }
-            TelecomOp::Read(name) => self.output_of_read(&name).await,
-            TelecomOp::FinalRead(name) => self.read_with_retries(&name).await,
+            TelecomOp::FinalRead(name) if self.has_shards => self.read_with_retries(&name).await,
+            TelecomOp::Read(name) | TelecomOp::FinalRead(name) => self.output_of_read(&name).await,
             TelecomOp::Routing => outcome(Effect::Read, self.get("/routing").await, routing_table),
             TelecomOp::Load => outcome(Effect::Read, self.get("/load").await, kept::<Load>),
             TelecomOp::Visit(_, customers) => self.visit(&customers).await,
@@ -182,7 +179,9 @@ impl TelecomClient {
     }
 
     async fn read(&mut self, name: &str, fields: &mut Fields) -> Result<Customer, Outcome> {
-        result(Effect::Read, self.at_owner(name, Vec::new()).await, |body| customer(body, fields))
+        result(Effect::Read, self.at_owner(name, Vec::new()).await, |body| {
+            customer(body, self.served_by(body)?, fields)
+        })
     }
 
     async fn output_of_read(&mut self, name: &str) -> Outcome {
@@ -213,27 +212,30 @@ impl TelecomClient {
         let mut fields = Fields::default();
         let start = Instant::now();
         let every = Duration::from_millis(VISIT_EVERY_MS);
-        let end = start + every * 2 * customers.len() as u32;
-        let mut served = BTreeMap::new();
+        let planned = every * customers.len() as u32;
+        let mut visited = Visited::default();
         for (n, name) in (0..).zip(customers) {
-            sleep_until((start + every * n).min(end)).await;
-            match timeout_at(end, self.read(name, &mut fields)).await {
-                Ok(Ok(customer)) => *served.entry(customer.by.node).or_default() += 1,
+            // A slow system gets fewer reads, because the operation must not time out.
+            if start.elapsed() >= planned * 2 {
+                break;
+            }
+            sleep_until(start + every * n).await;
+            match timeout_at(start + planned * 3, self.read(name, &mut fields)).await {
+                Ok(Ok(Customer { by: Some(by), .. })) => *visited.served.entry(by.node).or_default() += 1,
                 Ok(Err(failed)) if is_client_error(&failed) => return failed,
-                _ => {}
+                _ => visited.unserved += 1,
             }
         }
-        let unserved = customers.len() as u64 - served.values().sum::<u64>();
-        Outcome::Ok(fields.output(Visited { served, unserved }))
+        Outcome::Ok(fields.output(visited))
     }
 
-    /// Sends a request to the customer's owner; with a body, it is a change.
+    /// Sends a request to the customer's owner; with a body, it is a change. It is only sent again after an attempt
+    /// that had no effect.
     async fn at_owner(&mut self, name: &str, body: Vec<u8>) -> Result<Reply, Failure> {
         self.operations += 1;
-        let without_table = self.operations.is_multiple_of(WITHOUT_TABLE_ONE_IN);
+        let without_table = !self.has_shards || self.operations.is_multiple_of(WITHOUT_TABLE_ONE_IN);
         let mut to = if without_table { (self.base, None) } else { self.owner(name).await };
         let mut last = Failure::NotDone("no attempt was made".to_owned());
-        let mut in_doubt = false;
         for _ in 0..ATTEMPTS_MAX {
             let reply = self.send(to, name, &body).await;
             if let Some(owner) = reply.as_ref().ok().and_then(location) {
@@ -246,20 +248,14 @@ impl TelecomClient {
                 Ok(reply) => return Ok(reply),
                 Err(failure) => failure,
             };
-            let unknown = matches!(last, Failure::Unknown(_));
-            if refused || (unknown && in_doubt) {
+            if refused || !self.has_shards || matches!(last, Failure::Unknown(_)) {
                 break;
             }
-            in_doubt |= unknown;
             sleep(PAUSE).await;
             self.learn().await;
             to = self.owner(name).await;
         }
-        match last {
-            // The failure of a retry says nothing about the attempt before.
-            Failure::NotDone(why) if in_doubt => Err(Failure::Unknown(why)),
-            last => Err(last),
-        }
+        Err(last)
     }
 
     async fn send(&mut self, to: To, name: &str, body: &[u8]) -> Result<Reply, HttpError> {

@@ -6,9 +6,11 @@ use std::collections::{HashMap, VecDeque};
 use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
 
 use super::customers::Customers;
+use super::limits::{MOVE_MS, balance_ms, limit};
 use super::op::TelecomOp;
 use crate::draw::only_reads;
 use crate::final_reads::ByThread;
+use crate::promises::has_idempotency_keys;
 
 /// How often each operation is drawn, in percent; the rest are reads.
 const PUTS: u64 = 66;
@@ -27,6 +29,8 @@ pub(super) struct Load {
     rng: Rng,
     customers: Customers,
     nodes: usize,
+    has_shards: bool,
+    may_resend: bool,
     /// The number of requests so far; each is unique in a run.
     requests: u64,
     /// The pending request of each client.
@@ -41,22 +45,26 @@ impl Load {
             rng: Rng::fork(plan.seed, "operations"),
             customers: Customers::of(plan),
             nodes: plan.all_nodes(),
+            has_shards: true,
+            may_resend: has_idempotency_keys(plan),
             requests: 0,
             open: HashMap::new(),
             again: VecDeque::new(),
         }
     }
 
+    pub(super) fn of_business(plan: &Plan) -> Self {
+        Load { customers: Customers::of_business(plan), has_shards: false, ..Load::new(plan) }
+    }
+
     fn draw(&mut self, writes: bool) -> TelecomOp {
         let draw = self.rng.below(100);
+        let queued_min = if self.has_shards { QUEUED_RESENDS_MIN } else { 0 };
         match draw {
-            _ if draw < ROUTING => TelecomOp::Routing,
-            _ if draw < ROUTING + LOADS => TelecomOp::Load,
+            _ if self.has_shards && draw < ROUTING => TelecomOp::Routing,
+            _ if self.has_shards && draw < ROUTING + LOADS => TelecomOp::Load,
             _ if writes && draw < ROUTING + LOADS + PUTS => self.put(),
-            _ if writes
-                && draw < ROUTING + LOADS + PUTS + RESENDS
-                && self.again.len() > QUEUED_RESENDS_MIN =>
-            {
+            _ if writes && draw < ROUTING + LOADS + PUTS + RESENDS && self.again.len() > queued_min => {
                 self.again.pop_front().unwrap_or(TelecomOp::Routing)
             }
             _ => TelecomOp::Read(self.customers.draw(&mut self.rng)),
@@ -73,7 +81,7 @@ impl Load {
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let op: Op = self.draw(!only_reads(ask, self.nodes)).into();
-        if op.f == "put" {
+        if self.may_resend && op.f == "put" {
             self.open.insert(ask.process, op.clone());
         }
         Next::Op(op)
@@ -93,18 +101,8 @@ impl Generator for Load {
     }
 }
 
-/// How long a steady load without faults may take to be balanced, in milliseconds. More than four data nodes take
-/// longer, because shards are moved one after another.
-pub fn balance_ms(plan: &Plan) -> u64 {
-    let data_nodes = plan.all_nodes().saturating_sub(METADATA_NODES) as u64;
-    MS_PER_DATA_NODE * data_nodes.max(4)
-}
-
-/// The contribution of each data node to [`balance_ms`].
-const MS_PER_DATA_NODE: u64 = 2_250;
-/// The number of metadata nodes, which are the first ones.
-const METADATA_NODES: usize = 3;
-
+/// How old the nodes' reports of their shards may be, and still cover enough of the final reads.
+const REPORT_MARGIN_MS: u64 = 2_000;
 /// The interval between two visits of one client.
 pub(super) const VISIT_EVERY_MS: u64 = 25;
 /// The longest duration of one part of the visits.
@@ -116,9 +114,10 @@ fn part_ms(plan: &Plan) -> u64 {
 }
 
 /// The number of parts of the visits. There are two rounds of final reads; the second half of the second round, which
-/// is checked, begins [`balance_ms`] after the last fault was healed.
-pub(super) fn parts(plan: &Plan) -> u64 {
-    (balance_ms(plan) * 2 / 3).div_ceil(part_ms(plan))
+/// is checked, begins [`balance_ms`] after the last fault was healed. The two rounds also last long enough for an
+/// interrupted move to end, and for a leftover to outlast any other move.
+fn parts(plan: &Plan) -> u64 {
+    (balance_ms(plan) * 2 / 3).max(limit(plan, &MOVE_MS) + REPORT_MARGIN_MS / 2).div_ceil(part_ms(plan))
 }
 
 /// The final reads: visits by one client per node, of which the first also reads the routing table and the load of the

@@ -10,26 +10,29 @@
 //! Every request is unique in a run. The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
 mod answers;
+mod business;
 mod checkers;
 mod customers;
 mod http;
+mod limits;
 mod load;
 mod op;
 mod use_case;
 
 pub use customers::REGIONS;
 pub use http::client;
-pub use load::balance_ms;
+pub use limits::balance_ms;
 pub use op::{NAME, TelecomOp};
 
-use ordeal_checkers::{AppendList, Linearizable};
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 
 use crate::draw::fresh_id;
 use crate::final_reads::EveryKey;
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{HANDOVERS, LEFTOVERS, OWNERS, RECORDS, ROUTINGS, as_list, balance_checker};
+use checkers::{HANDOVERS, OWNERS, RECORDS, ROUTINGS, balance_checker, leftovers_checker, list_checker};
+use limits::{BALANCE_MS, DATA_NODES, IMBALANCE_PERCENT, MOVE_MS, limit};
 
 /// A one-line description.
 pub const ABOUT: &str = "customers by region, in shards that are split and moved while in use";
@@ -37,12 +40,18 @@ pub const ABOUT: &str = "customers by region, in shards that are split and moved
 /// The requests that the load retries.
 const RETRIES: Retries = Retries::at_any_node(&["put"]);
 
+/// The checkers that know nothing of shards.
+fn checkers_of_calls() -> Vec<Box<dyn Checker>> {
+    vec![Box::new(RECORDS), Box::new(list_checker())]
+}
+
 /// The `telecom` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Telecom;
 
 impl Workload for Telecom {
     named_by_constants!();
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, DATA_NODES, BALANCE_MS, IMBALANCE_PERCENT, MOVE_MS;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         TelecomOp::try_from(op).is_ok()
@@ -70,16 +79,14 @@ impl Workload for Telecom {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let calls = Linearizable::new(AppendList).only(|f| matches!(f, "append" | "read"));
-        let own: Vec<Box<dyn Checker>> = vec![
-            Box::new(as_list(calls)),
-            Box::new(RECORDS),
+        let of_shards: [Box<dyn Checker>; 5] = [
             Box::new(OWNERS),
             Box::new(ROUTINGS),
-            Box::new(balance_checker(load::parts(plan))),
-            Box::new(LEFTOVERS),
+            Box::new(balance_checker(limit(plan, &IMBALANCE_PERCENT), balance_ms(plan))),
+            Box::new(leftovers_checker(limit(plan, &MOVE_MS))),
             Box::new(HANDOVERS),
         ];
+        let own = checkers_of_calls().into_iter().chain(of_shards).collect();
         with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }
 

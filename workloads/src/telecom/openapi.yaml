@@ -4,10 +4,10 @@ info:
   version: "1"
   summary: Customers by region, in shards that are split and moved while in use
   description: |
-    The first three nodes are metadata nodes: they decide which data node owns which customers. All other nodes are data
-    nodes and store the customers. Customers are sorted by region, then by id, in ASCII order; a *shard* is a range of
-    them. One data node owns a shard, starting at an *epoch*. Every change of an owner or a range creates a new epoch,
-    higher than all before.
+    Metadata nodes decide which data node owns which customers, and data nodes store them. Any node can be either or
+    both; `/routing` names the data nodes. Customers are sorted by region, then by id, in ASCII order; a *shard* is a
+    range of them. One data node owns a shard, starting at an *epoch*. Every change of an owner or a range creates a new
+    epoch, higher than all before.
 
     Every node serves this contract. A node that does not own a customer redirects the client to the owner (307). A
     client that caches the routing table asks the owner directly and names the epoch; if the owner rejects that epoch
@@ -20,11 +20,27 @@ info:
     - No two nodes serve a customer at the same epoch, and a customer that was served at an epoch is never served at an
       earlier one.
     - For one customer, a request id has one effect, even if the customer has moved since.
-    - Interrupted splits and moves are completed or rolled back, and leave nothing behind, within 5 s after all nodes
-      can reach each other.
-    - Shards are moved away from a data node that serves 90 % of its declared capacity. Under a steady load, while all
-      nodes can reach each other, no data node serves more than 1.25 times the mean after 9 s, plus 2.25 s for each data
-      node above four, unless a single customer receives more requests than that.
+    - Splits and moves, also interrupted ones, are completed or rolled back, and leave nothing behind, within `move-ms`
+      in which all nodes can reach each other.
+    - Under a steady load, while all nodes can reach each other, no data node serves more than `imbalance-percent` above
+      the mean after `balance-ms`, unless a single customer receives more requests than that. Ordeal's steady load is up
+      to 40 reads a second for each node that has clients.
+    - Shards are moved away from a data node that serves 90 % of its declared capacity. Ordeal does not test this.
+
+    A system states its limits under `[promise]` in its manifest, or with `--promise`:
+
+    | promise | default |
+    |---|---|
+    | `move-ms` | 5000 |
+    | `imbalance-percent` | 25 |
+    | `balance-ms` | 2250 for each data node, at least 9000 |
+    | `data-nodes` | the nodes of the role `data`, or else all; with those that join |
+    | `idempotency-keys` | true. If false, no request that may have had an effect is sent again |
+
+    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about shards,
+    owners and epochs. With `--promise pattern=false`, none of it is sent, required or checked. What remains: `put` and
+    `read` at any node, which may redirect them. Each customer is linearizable, every call is recorded once, and
+    `balance` and `plan` follow from the calls.
 
     What a response says about a request:
 
@@ -44,6 +60,7 @@ paths:
       - {name: region, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
       - {name: id, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
       - name: epoch
+        x-pattern: true
         in: query
         description: >-
           The epoch of the owner, from the client's routing table. Without it, the node answers if it owns the customer.
@@ -124,6 +141,7 @@ paths:
   /routing:
     get:
       operationId: routing
+      x-pattern: true
       summary: The routing table; its epoch is never lower than one that any client has already received
       responses:
         "200": {$ref: "#/components/responses/Routing"}
@@ -132,6 +150,7 @@ paths:
   /nodes:
     post:
       operationId: join
+      x-pattern: true
       summary: Add a data node
       description: >-
         Sent by the `join` fault for a running node that the cluster knows as a peer. Shards are moved to it in the
@@ -162,6 +181,7 @@ paths:
   /leaving:
     post:
       operationId: leave
+      x-pattern: true
       summary: Remove a data node
       description: >-
         Sent before the node is stopped. Its shards are moved to the other nodes first. Repeat the request until it is
@@ -193,6 +213,7 @@ paths:
   /load:
     get:
       operationId: load
+      x-pattern: true
       summary: The shards of each data node, and the requests it served in the last two seconds
       responses:
         "200":
@@ -255,10 +276,10 @@ components:
       type: object
       required: [node, shard, epoch, version]
       properties:
-        node: {type: string, description: The node that served the request.}
-        shard: {type: integer}
-        epoch: {type: integer, description: The epoch since which it owns the shard.}
-        version: {type: integer, minimum: 0, description: "The number of recorded calls; in the response to a put, including this one."}
+        node: {type: string, x-pattern: true, description: The node that served the request.}
+        shard: {type: integer, x-pattern: true}
+        epoch: {type: integer, x-pattern: true, description: The epoch since which it owns the shard.}
+        version: {type: integer, minimum: 0, x-pattern: true, description: "The number of recorded calls; in the response to a put, including this one."}
     DefiniteError:
       type: object
       required: [error, definite]

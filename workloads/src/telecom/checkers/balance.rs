@@ -1,54 +1,57 @@
 //! At the end the load is balanced, because customers were moved.
 //!
 //! This checks the visits in the final reads: a steady load without faults, by clients that count which nodes serve
-//! them. In the second half of the visits, no data node serves more than [`MAX_TO_MEAN`] times the mean
+//! them. In the second half of the visits, no data node serves more than the promised share above the mean
 //! (`uneven-load`). The verdict is unknown if a single customer exceeds that share, or if an owner still changed during
 //! the visits. It is vacuous if no customer was moved.
+//!
+//! A slow system gets only a sample of the visits. Its excess must then be more than chance explains.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::{LEFT_OUT, TimeBound};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Checker, Finding, History, Operation};
+use serde_json::Value;
 
 use super::super::answers::{Routing, Visited, in_order};
+use super::super::limits::WITHOUT_SHARDS;
 use super::Answers;
 use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, result};
 
 const NAME: &str = "balance";
-/// The highest permitted ratio of a data node's load to the mean.
-const MAX_TO_MEAN: f64 = 1.25;
+/// The fewest visits per data node in a sample.
+const SAMPLE_MIN: f64 = 20.0;
+/// By how many standard deviations a sample must exceed the limit.
+const DEVIATIONS: f64 = 3.0;
 /// The highest share of visits without a response for which the rest is still checked.
 const UNSERVED_MAX: f64 = 0.05;
 
-/// The checker for this many parts of each client's visits.
-pub(in crate::telecom) fn balance_checker(parts: u64) -> impl Checker {
-    Batch::new(NAME, move |history, operations| check(history, operations, parts))
+/// The checker for these promises.
+pub(in crate::telecom) fn balance_checker(imbalance_percent: u64, balance_ms: u64) -> impl Checker {
+    Batch::new(NAME, move |history, operations| {
+        let finding = check(history, operations, imbalance_percent, balance_ms);
+        finding.with(LEFT_OUT, ["the trigger at 90 % of capacity, DNS, a time limit for handovers"])
+    })
 }
 
-fn check(history: &History, operations: &[Operation<'_>], parts: u64) -> Finding {
-    let phases = Phases::of(history);
+fn check(
+    history: &History,
+    operations: &[Operation<'_>],
+    imbalance_percent: u64,
+    balance_ms: u64,
+) -> Finding {
     let answers = Answers::of(operations);
     let mut report = Report::of(Vec::new(), &answers.unread);
     let moved = moved(&answers);
     let nodes = answers.routings.iter().max_by_key(|(_, op)| op.ret).map(|(routing, _)| &routing.nodes);
     let mut served: BTreeMap<&str, u64> =
         nodes.into_iter().flatten().map(|node| (node.as_str(), 0)).collect();
-    let mut visits = Vec::new();
+    let visits = last_visits(history, operations, &mut report);
     let mut unserved = 0;
-    for op in operations.iter().filter(|op| op.f() == "visit" && phases.is_final(op.invoke)) {
-        if op.input()[0].as_u64().is_none_or(|part| part < parts / 2) {
-            continue;
-        }
-        match result::<Visited>(op) {
-            Ok(Some(visited)) => visits.push((visited, op)),
-            Ok(None) => {}
-            Err(why) => report.undecided(why),
-        }
-    }
     for (visited, _) in &visits {
         unserved += visited.unserved;
         for (node, count) in &visited.served {
@@ -61,30 +64,75 @@ fn check(history: &History, operations: &[Operation<'_>], parts: u64) -> Finding
     let (hot, most) = served.iter().max_by_key(|(_, count)| **count).map_or(("?", 0), |(n, c)| (*n, *c));
     let ratio = if total == 0 { 0.0 } else { most as f64 / mean };
     let listed: Vec<String> = served.iter().map(|(node, count)| format!("{node} {count}")).collect();
-    let checked = format!("{} moved; visits at the end: {}", count(moved, "customer"), listed.join(", "));
-    if total == 0 || unserved as f64 > UNSERVED_MAX * (total + unserved) as f64 {
-        report.undecided(format!("{unserved} of {} visits at the end were not served", total + unserved));
-    } else if ratio > MAX_TO_MEAN && wanted * served.len() as f64 > MAX_TO_MEAN {
-        report.undecided(format!("one customer alone is {wanted:.2} of the load, which cannot be balanced"));
-    } else if ratio > MAX_TO_MEAN && still_moving(&answers, &visits) {
-        report.undecided(format!("{hot} serves {ratio:.2} times the mean, but shards still moved"));
-    } else if ratio > MAX_TO_MEAN {
+    let mut checked = format!("{} moved; reads at the end: {}", count(moved, "customer"), listed.join(", "));
+    if moved == 0 {
+        checked = format!("{checked}; {WITHOUT_SHARDS}");
+    }
+    let ratio_max = 1.0 + imbalance_percent as f64 / 100.0;
+    let is_uneven = ratio > ratio_max;
+    let sent = total + unserved;
+    let planned = customers(&visits).count();
+    let is_sample = (sent as f64) < (1.0 - UNSERVED_MAX) * planned as f64;
+    let may_be_chance = is_uneven && most as f64 - ratio_max * mean < DEVIATIONS * (ratio_max * mean).sqrt();
+    if total == 0 || unserved as f64 > UNSERVED_MAX * sent as f64 {
+        report.undecided(format!(
+            "{unserved} of {sent} reads that measure the load at the end failed or timed out; if the system is \
+             only slow, raise the promise `balance-ms`"
+        ));
+    } else if is_sample && (mean < SAMPLE_MIN || may_be_chance) {
+        report.undecided(format!(
+            "responses were so slow that only {sent} of {planned} reads at the end were sent, too few to measure \
+             the load; raise the promise `balance-ms`, or use a less busy machine"
+        ));
+    } else if is_uneven && wanted * served.len() as f64 > ratio_max {
+        report.undecided(format!(
+            "one customer alone is {wanted:.2} of the load, which cannot be balanced; raise --keys"
+        ));
+    } else if is_uneven && still_moving(&answers, &visits) {
+        report.undecided(format!(
+            "{hot} serves {ratio:.2} times the mean, but shards still moved; raise the promise `balance-ms`"
+        ));
+    } else if is_uneven {
         let shown: Vec<&Operation<'_>> = visits.last().map(|(_, op)| *op).into_iter().collect();
         let message = format!(
-            "{hot} served {most} visits at the end, {ratio:.2} times the mean, though {MAX_TO_MEAN} \
-             times is the limit. All: {}.",
-            listed.join(", ")
+            "{hot} served {ratio:.2} times the mean of the reads at the end, though at most {ratio_max:.2} times is \
+             promised (imbalance-percent={imbalance_percent}, balance-ms={balance_ms}). In this run, {checked}."
         );
         report.add(anomaly_of("uneven-load", None, message, &shown).time_bound());
     }
     report.finding(NAME, checked, moved == 0).with("max_to_mean", ratio).with("customers_moved", moved)
 }
 
+/// The second half of the visits in the final reads.
+fn last_visits<'a>(
+    history: &History,
+    operations: &'a [Operation<'a>],
+    report: &mut Report,
+) -> Vec<(Visited, &'a Operation<'a>)> {
+    let phases = Phases::of(history);
+    let all = operations.iter().filter(|op| op.f() == "visit");
+    let numbered = all.filter_map(|op| Some((op.input()[0].as_u64()?, op)));
+    let half = numbered.clone().map(|(part, _)| part.div_ceil(2)).max().unwrap_or(0);
+    let mut visits = Vec::new();
+    for (_, op) in numbered.filter(|(part, op)| *part >= half && phases.is_final(op.invoke)) {
+        match result::<Visited>(op) {
+            Ok(visited) => visits.extend(visited.map(|visited| (visited, op))),
+            Err(why) => report.undecided(why),
+        }
+    }
+    visits
+}
+
+/// The customer of each visit that was planned.
+fn customers<'a>(visits: &'a [(Visited, &'a Operation<'a>)]) -> impl Iterator<Item = &'a str> {
+    visits.iter().filter_map(|(_, op)| op.input()[1].as_array()).flatten().filter_map(Value::as_str)
+}
+
 /// The largest share of the visits that goes to a single customer.
 fn most_wanted(visits: &[(Visited, &Operation<'_>)]) -> f64 {
     let mut asked: BTreeMap<&str, usize> = BTreeMap::new();
-    for customer in visits.iter().filter_map(|(_, op)| op.input()[1].as_array()).flatten() {
-        *asked.entry(customer.as_str().unwrap_or_default()).or_default() += 1;
+    for customer in customers(visits) {
+        *asked.entry(customer).or_default() += 1;
     }
     let all: usize = asked.values().sum();
     asked.values().max().map_or(0.0, |most| *most as f64 / all as f64)

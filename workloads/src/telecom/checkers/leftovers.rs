@@ -3,7 +3,8 @@
 //! - Every customer is served in at least one of the two rounds of final reads (`customer-unreachable`).
 //! - The shards on the nodes match the routing table: no shard is missing at its owner (`orphan-shard`), and no other
 //!   node keeps a copy (`leftover-copy`). A split or move in progress causes such differences for a moment, so they
-//!   only count if every response shows them for [`LASTING_NS`], starting [`GRACE_NS`] after healing.
+//!   only count if every response shows them for as long as a move may take, starting as long after healing. The age of
+//!   the nodes' reports does not count towards that time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,24 +12,22 @@ use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, seconds};
 use ordeal_core::internal::TimeBound;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation};
 
 use super::super::answers::{Load, Routing};
+use super::super::limits::WITHOUT_SHARDS;
 use super::{Answers, customer_of};
 use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, which};
 
 const NAME: &str = "leftovers";
-/// How long a difference must last, in nanoseconds.
-const LASTING_NS: u64 = 5_000_000_000;
-/// How long interrupted splits and moves may take to be completed, in nanoseconds.
-const GRACE_NS: u64 = 5_000_000_000;
-/// Older reports of nodes are ignored.
-const AGE_MS_MAX: u64 = 1_000;
 
-pub(in crate::telecom) const LEFTOVERS: Batch = Batch::new(NAME, check);
+/// The checker for a system whose moves may take this long.
+pub(in crate::telecom) fn leftovers_checker(move_ms: u64) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, move_ms))
+}
 
-fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>], move_ms: u64) -> Finding {
     let phases = Phases::of(history);
     let answers = Answers::of(operations);
     let mut report = Report::of(Vec::new(), &answers.unread);
@@ -36,19 +35,20 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         report.undecided(format!("the final reads did not include {customer}"));
     }
     report.add_all(unreachable(operations));
-    let healed_ns = phases.began("settle").map_or(u64::MAX, |(time, _)| time.saturating_add(GRACE_NS));
+    let healed_ns = phases
+        .began("settle")
+        .map_or(u64::MAX, |(time, _)| time.saturating_add(move_ms.saturating_mul(1_000_000)));
     let snapshots = snapshots(&answers, healed_ns);
-    let span_ns = match (snapshots.first(), snapshots.last()) {
-        (Some((_, first)), Some((_, last))) => last.invoke.time - first.invoke.time,
-        _ => 0,
-    };
-    if span_ns < LASTING_NS {
+    let span_ms = snapshots.iter().map(|later| later.ms_since(snapshots[0].op)).max().unwrap_or(0);
+    if answers.loads.is_empty() || answers.routings.is_empty() {
+        report.undecided(format!("GET /load or GET /routing never succeeded; {WITHOUT_SHARDS}"));
+    } else if span_ms < move_ms {
         report.undecided(format!(
-            "the nodes' shards were observed for only {} ms at the end",
-            span_ns / 1_000_000
+            "the reports of all data nodes in `load` cover only {span_ms} ms at the end, less than \
+             move-ms={move_ms}; if their `age_ms` is high, raise the promise `balance-ms` to watch for longer"
         ));
     } else {
-        report.add_all(lasting(&snapshots));
+        report.add_all(lasting(&snapshots, move_ms));
     }
     let checked =
         format!("{} of all nodes compared with the routing table", count(snapshots.len(), "answer"));
@@ -60,19 +60,35 @@ type Difference = (u64, &'static str, String);
 /// All differences at one moment, each with the actual and the expected state.
 type Differences = BTreeMap<Difference, (String, String)>;
 
+/// What one response shows about all data nodes.
+struct Snapshot<'a> {
+    differences: Differences,
+    /// The age of its oldest report.
+    age_ms: u64,
+    op: &'a Operation<'a>,
+}
+
+impl Snapshot<'_> {
+    /// How long after an earlier request all its reports were made.
+    fn ms_since(&self, earlier: &Operation<'_>) -> u64 {
+        ((self.op.invoke.time - earlier.invoke.time) / 1_000_000).saturating_sub(self.age_ms)
+    }
+}
+
 /// The differences that last too long in consecutive snapshots, once each.
-fn lasting(snapshots: &[(Differences, &Operation<'_>)]) -> Vec<Anomaly> {
+fn lasting(snapshots: &[Snapshot<'_>], move_ms: u64) -> Vec<Anomaly> {
     let mut since: BTreeMap<&Difference, &Operation<'_>> = BTreeMap::new();
     let mut found: BTreeMap<&Difference, Anomaly> = BTreeMap::new();
-    for (snapshot, op) in snapshots {
-        since.retain(|difference, _| snapshot.contains_key(*difference));
-        for (difference, (is, should)) in snapshot {
+    for snapshot in snapshots {
+        let op = snapshot.op;
+        since.retain(|difference, _| snapshot.differences.contains_key(*difference));
+        for (difference, (is, should)) in &snapshot.differences {
             let first = *since.entry(difference).or_insert(op);
-            let lasted_ns = op.invoke.time - first.invoke.time;
-            if lasted_ns >= LASTING_NS {
+            let lasted_ms = snapshot.ms_since(first);
+            if lasted_ms >= move_ms {
                 let message = format!(
-                    "{is} for {:.1} s up to {}, after everything was healed, though {should}.",
-                    lasted_ns as f64 / 1e9,
+                    "{is} for {:.1} s up to {}, after everything was healed, though {should} (move-ms={move_ms}).",
+                    lasted_ms as f64 / 1e3,
                     seconds(op.invoke.time)
                 );
                 let (_, name, _) = difference;
@@ -84,28 +100,27 @@ fn lasting(snapshots: &[(Differences, &Operation<'_>)]) -> Vec<Anomaly> {
 }
 
 /// The differences in each response after healing that covers all nodes, sorted by time.
-fn snapshots<'a>(answers: &Answers<'a>, healed_ns: u64) -> Vec<(Differences, &'a Operation<'a>)> {
+fn snapshots<'a>(answers: &Answers<'a>, healed_ns: u64) -> Vec<Snapshot<'a>> {
     let mut routings: Vec<_> = answers.routings.iter().filter(|(_, op)| op.invoke.time > healed_ns).collect();
     sort_by_number(&mut routings, |(_, op)| op.ret);
     let loads = answers.loads.iter().filter(|(_, op)| op.invoke.time > healed_ns);
     let mut snapshots: Vec<_> = loads
         .filter_map(|(load, op)| {
             let (routing, _) = routings.iter().rev().find(|(_, before)| before.ret < op.call)?;
-            Some((differences(routing, load)?, *op))
+            Some(Snapshot { age_ms: oldest_ms(routing, load)?, differences: differences(routing, load), op })
         })
         .collect();
-    sort_by_number(&mut snapshots, |(_, op)| op.invoke.time);
+    sort_by_number(&mut snapshots, |snapshot| snapshot.op.invoke.time);
     snapshots
 }
 
-/// The differences; `None` if some node has not reported recently.
-fn differences(routing: &Routing, load: &Load) -> Option<Differences> {
-    let heard = |name: &String| {
-        load.nodes.iter().any(|node| node.node == *name && node.age_ms.is_some_and(|age| age <= AGE_MS_MAX))
-    };
-    if !routing.nodes.iter().all(heard) {
-        return None;
-    }
+/// The age of the oldest report; `None` if some data node has not reported.
+fn oldest_ms(routing: &Routing, load: &Load) -> Option<u64> {
+    let age_ms = |name: &String| load.nodes.iter().find(|node| node.node == *name)?.age_ms;
+    routing.nodes.iter().try_fold(0, |oldest, name| Some(age_ms(name)?.max(oldest)))
+}
+
+fn differences(routing: &Routing, load: &Load) -> Differences {
     let mut differences = Differences::new();
     let mut owned = BTreeSet::new();
     let owners: BTreeMap<u64, &str> = routing.shards.iter().map(|s| (s.shard, s.node.as_str())).collect();
@@ -132,7 +147,7 @@ fn differences(routing: &Routing, load: &Load) -> Option<Differences> {
             differences.insert((shard, "orphan-shard", node.to_owned()), (is, should));
         }
     }
-    Some(differences)
+    differences
 }
 
 /// A customer without a final read; "any customer" if there are no final reads.

@@ -9,7 +9,8 @@ mod routings;
 
 pub(super) use balance::balance_checker;
 pub(super) use handovers::HANDOVERS;
-pub(super) use leftovers::LEFTOVERS;
+pub(super) use leftovers::leftovers_checker;
+use ordeal_checkers::{AppendList, Linearizable};
 use ordeal_core::{Checker, Event, EventKind, Key, Operation};
 pub(super) use owners::OWNERS;
 pub(super) use records::RECORDS;
@@ -17,18 +18,19 @@ pub(super) use routings::ROUTINGS;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::answers::{By, Customer, Done, Load, Routing};
+use super::answers::{By, Customer, Done, Load, Routing, request_id};
 use crate::adapter::Adapter;
 use crate::report::result;
 use crate::responses::{Constant, response_to};
 
-/// Shows the calls of each customer to a checker of append-only lists.
-pub(super) fn as_list<C: Checker>(checker: C) -> Adapter<C> {
-    Adapter { checker, adapt: listed }
+/// Checks the calls of each customer as an append-only list.
+pub(super) fn list_checker() -> impl Checker {
+    Adapter { checker: Linearizable::new(AppendList).only(|f| matches!(f, "append" | "read")), adapt: listed }
 }
 
 /// A recorded call becomes an append that returns its index, and a read of a customer a read of the list.
 fn listed(event: &Event) -> Event {
+    let id_of = |request: &Value| json!(request.as_u64().map(request_id));
     let mut event = event.clone();
     match (&*event.f, event.kind) {
         ("put", kind) => {
@@ -37,14 +39,16 @@ fn listed(event: &Event) -> Event {
                 EventKind::Ok => {
                     event.value["version"].as_u64().map_or(Value::Null, |v| json!(v.saturating_sub(1)))
                 }
-                _ => event.value[0].clone(),
+                _ => id_of(&event.value[0]),
             };
         }
         ("read" | "final-read", kind) => {
             event.f = "read".into();
             if kind == EventKind::Ok {
                 event.kind = if event.value.is_null() { EventKind::Fail } else { kind };
-                event.value = event.value["calls"].clone();
+                event.value = event.value["calls"]
+                    .as_array()
+                    .map_or(Value::Null, |calls| calls.iter().map(id_of).collect());
             }
         }
         _ => {}
@@ -101,9 +105,20 @@ impl<'a> Answers<'a> {
 
     /// The customer and the owner in every response, in no particular order.
     fn served(&self) -> impl Iterator<Item = (&'a str, &By, &'a Operation<'a>)> {
-        let puts = self.puts.iter().map(|(customer, done, op)| (*customer, &done.by, *op));
-        puts.chain(self.reads.iter().map(|(customer, read, op)| (*customer, &read.by, *op)))
+        let puts =
+            self.puts.iter().filter_map(|(customer, done, op)| Some((*customer, done.by.as_ref()?, *op)));
+        puts.chain(
+            self.reads.iter().filter_map(|(customer, read, op)| Some((*customer, read.by.as_ref()?, *op))),
+        )
     }
+}
+
+/// The call in the response to a request, which is the same for all attempts.
+pub(super) fn receipt(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
+    let Some((request, _)) = asked(op).filter(|_| !output.is_null()) else { return Vec::new() };
+    let field = |name: &'static str| Some((name, output.get(name)?.clone()));
+    let call: Value = ["version", "plan", "balance"].into_iter().filter_map(field).collect();
+    vec![response_to(&request_id(request).into(), &call)]
 }
 
 /// What never changes: the owners and ranges at an epoch, and the call in the response to a request.
@@ -114,17 +129,15 @@ pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
     let owner = |shard: &Value| of_shard("owner", shard, shard["node"].clone());
     match (op.f(), op.key()) {
         ("routing", _) => {
-            let range = |shard: &Value| of_shard("range", shard, json!([shard["from"], shard["to"]]));
+            let range =
+                |shard: &Value| of_shard("range", shard, json!({"from": shard["from"], "to": shard["to"]}));
             let shards = output["shards"].as_array().into_iter().flatten();
             shards.flat_map(|shard| [owner(shard), range(shard)]).collect()
         }
-        (f, Some(customer)) if !output.is_null() => {
+        (_, Some(customer)) if !output.is_null() => {
             let shard = format!("the shard of {customer} at epoch {}", output["epoch"]);
             let mut constants = vec![owner(output), (shard, output["shard"].clone())];
-            if matches!(f, "put" | "put-again") {
-                let call = json!([output["version"], output["plan"], output["balance"]]);
-                constants.push(response_to(&op.input()[0], &call));
-            }
+            constants.extend(receipt(op, output));
             constants
         }
         _ => Vec::new(),

@@ -12,7 +12,7 @@ use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 
-use super::super::answers::{Customer, Done, plan_of};
+use super::super::answers::{Customer, Done, plan_of, request_id};
 use super::{Answers, asked, customer_of};
 use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, answered, place_at, which};
@@ -74,8 +74,7 @@ fn acknowledged<'a>(answers: &Answers<'a>) -> Acknowledged<'a> {
 fn twice(customer: &str, read: &Customer, op: &Operation<'_>) -> Option<Anomaly> {
     let mut seen = BTreeSet::new();
     let again = read.calls.iter().find(|call| !seen.insert(**call))?;
-    let message =
-        format!("{} with the call of request {again} twice in this customer's record.", answered(op));
+    let message = format!("{} with call {} twice in `calls`.", answered(op), request_id(*again));
     Some(anomaly_of("call-recorded-twice", Some(customer), message, &[op]))
 }
 
@@ -87,7 +86,8 @@ fn unasked<'r, 'a: 'r>(
 ) -> Option<Anomaly> {
     let foreign = |call: &&u64| known(call).is_none_or(|request| request.call > op.ret);
     let call = read.calls.iter().find(foreign)?;
-    let message = format!("{} with a call of request {call}, which nobody had asked for.", answered(op));
+    let message =
+        format!("{} with call {} in `calls`, which nobody had asked for.", answered(op), request_id(*call));
     Some(anomaly_of("unasked-call", Some(customer), message, &[op]))
 }
 
@@ -101,14 +101,18 @@ fn wrong<'r, 'a: 'r>(
     // Unknown calls are reported as another anomaly.
     let balance = costs?.iter().fold(0_i64, |sum, cost| sum.saturating_sub_unsigned(*cost));
     let plan = read.calls.last().map(|call| plan_of(*call));
-    if balance == read.balance && plan == read.plan && read.version == read.calls.len() as u64 {
+    let version = read.by.as_ref().map(|by| by.version);
+    if balance == read.balance
+        && plan == read.plan
+        && version.is_none_or(|version| version == read.calls.len() as u64)
+    {
         return None;
     }
     let is = format!(
-        "a balance of {}, plan {} and version {}",
+        "a balance of {} and plan {}{}",
         read.balance,
         read.plan.as_deref().unwrap_or("none"),
-        read.version
+        version.map_or_else(String::new, |version| format!(" at version {version}"))
     );
     let calls = read.calls.len();
     let message = format!(
@@ -143,8 +147,8 @@ fn wrong_receipt(
     requests: &HashMap<u64, Request<'_>>,
 ) -> Option<Anomaly> {
     let (request, _) = asked(op)?;
-    let calls = read.and_then(|read| read.calls.get(..usize::try_from(done.version).ok()?));
-    let calls = calls.filter(|calls| calls.last() == Some(&request));
+    let calls = read.and_then(|read| read.calls.get(..=read.calls.iter().position(|call| *call == request)?));
+    let calls = calls.filter(|calls| done.by.as_ref().is_none_or(|by| by.version == calls.len() as u64));
     let costs = calls.and_then(|calls| calls.iter().map(|call| Some(requests.get(call)?.cost)).collect());
     let balance =
         costs.map(|costs: Vec<u64>| costs.iter().fold(0_i64, |sum, c| sum.saturating_sub_unsigned(*c)));
@@ -177,26 +181,27 @@ fn lost(
         others => format!(" {} are missing too.", count(others, "acknowledged call")),
     };
     let message = format!(
-        "{} without the call of request {request}, which {} had recorded before.{others}",
+        "{} without call {} in `calls`, which {} had recorded before.{others}",
         answered(op),
+        request_id(*request),
         which(put)
     );
     Some(anomaly_of("lost-call", Some(customer), message, &[*put, op]))
 }
 
 fn retries(answers: &Answers<'_>) -> Vec<Anomaly> {
-    let mut first: HashMap<u64, (&Done, &Operation<'_>)> = HashMap::new();
+    let mut first: HashMap<u64, (u64, &Operation<'_>)> = HashMap::new();
     let mut anomalies = Vec::new();
     for (customer, done, op) in &answers.puts {
         let Some((request, _)) = asked(op) else { continue };
-        let (known, earlier) = *first.entry(request).or_insert((done, op));
-        if known.version != done.version {
+        let Some(version) = done.by.as_ref().map(|by| by.version) else { continue };
+        let (known, earlier) = *first.entry(request).or_insert((version, op));
+        if known != version {
             let message = format!(
-                "request {request} was recorded twice: as call {} (answered by {}) and as call {} (answered \
-                 by {}).",
-                known.version,
+                "call {} was recorded twice: as version {known} (answered by {}) and as version {version} \
+                 (answered by {}).",
+                request_id(request),
                 place_at(earlier),
-                done.version,
                 place_at(op)
             );
             anomalies.push(anomaly_of("retry-done-again", Some(customer), message, &[earlier, op]));

@@ -5,6 +5,7 @@ use ordeal_checkers::format::count;
 use ordeal_core::{Anomaly, Finding, History, Operation};
 
 use super::super::answers::{Routing, in_order};
+use super::super::limits::WITHOUT_SHARDS;
 use super::Answers;
 use crate::batch::Batch;
 use crate::real_time::went_back;
@@ -31,7 +32,10 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     }
     let epochs = answers.routings.iter().map(|(routing, _)| routing.epoch);
     let last = epochs.max().unwrap_or(0);
-    let checked = format!("{}, the last of epoch {last}", count(answers.routings.len(), "routing table"));
+    let checked = match answers.routings.len() {
+        0 => format!("GET /routing never succeeded; {WITHOUT_SHARDS}"),
+        tables => format!("{}, the last of epoch {last}", count(tables, "routing table")),
+    };
     let report = Report::of(anomalies, &answers.unread);
     report.finding(NAME, checked, answers.routings.is_empty()).with("epoch", last)
 }

@@ -1,6 +1,5 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_checkers::{AppendList, Linearizable};
 use ordeal_core::{History, Verdict};
 
 use super::*;
@@ -90,13 +89,12 @@ fn every_call_is_recorded_once_and_adds_up() {
 
 #[test]
 fn the_calls_of_a_customer_are_checked_as_a_list() {
-    let list = || as_list(Linearizable::new(AppendList).only(|f| matches!(f, "append" | "read")));
     let mut lines = life();
-    assert_eq!(check(&list(), &lines), VALID);
+    assert_eq!(check(&list_checker(), &lines), VALID);
     lines.push(Line::new(70, "final-read", Value::Null, Value::Null).on(A));
-    assert_eq!(check(&list(), &lines), VALID, "a read without a response is ignored");
+    assert_eq!(check(&list_checker(), &lines), VALID, "a read without a response is ignored");
     lines.push(called("final-read", read(80, &[2, 1], by("n5", 2))));
-    assert_eq!(check(&list(), &lines).0, Verdict::Invalid);
+    assert_eq!(check(&list_checker(), &lines).0, Verdict::Invalid);
 }
 
 #[test]
@@ -149,7 +147,7 @@ const LATE: u64 = 1_000;
 
 #[test]
 fn the_load_is_balanced_at_the_end_after_a_move() {
-    let check_parts = |lines: &[Line]| check(&balance_checker(4), lines);
+    let check_parts = |lines: &[Line]| check(&balance_checker(25, 9_000), lines);
     let run = |visits: Vec<Line>| [life(), vec![routing(60, 4, &halves())], visits].concat();
     // Only the second half of the second round counts.
     let early = || vec![visit(12_000, 3, &json!({"n4": 100}), 0), visit(21_000, 1, &json!({"n4": 100}), 0)];
@@ -178,6 +176,39 @@ fn the_load_is_balanced_at_the_end_after_a_move() {
     }
 }
 
+#[test]
+fn the_balance_is_judged_by_the_promise_and_by_the_reads_that_were_sent() {
+    let finding = |imbalance_percent, served: [u64; 2]| {
+        let mut part = visit(22_000, LATE, &json!({"n4": served[0], "n5": served[1]}), 0);
+        part.input[1] = (0..1_000).map(|n| format!("r1/{n}")).collect();
+        let lines = [life(), vec![routing(60, 4, &halves()), part]].concat();
+        checked(&balance_checker(imbalance_percent, 9_000), &history(&lines))
+    };
+    assert_eq!(finding(50, [700, 300]).verdict, Verdict::Valid);
+    assert!(finding(30, [700, 300]).anomalies[0].message.contains("imbalance-percent=30"));
+    for (sample, verdict) in [
+        ([55, 45], Verdict::Valid),
+        ([70, 30], Verdict::Unknown),
+        ([95, 5], Verdict::Invalid),
+        ([5, 5], Verdict::Unknown),
+    ] {
+        assert_eq!(finding(25, sample).verdict, verdict, "{sample:?}");
+    }
+}
+
+#[test]
+fn a_service_without_shards_learns_the_remedy() {
+    let lines = [called("final-read", read(30_000, &[], by("n4", 1)))];
+    let checkers: [&dyn Checker; 3] = [&ROUTINGS, &balance_checker(25, 9_000), &leftovers_checker(5_000)];
+    for checker in checkers {
+        let finding = checked(checker, &history(&lines));
+        assert!(
+            finding.verdict != Verdict::Valid && finding.summary.contains("pattern=false"),
+            "{finding:?}"
+        );
+    }
+}
+
 fn held(n: u64, state: &str) -> Value {
     json!({"shard": n, "epoch": n, "state": state, "customers": 1, "rate": 0.5})
 }
@@ -192,7 +223,7 @@ fn load(from: u64, d1: Vec<Value>, d2: Vec<Value>, age_ms: Option<u64>) -> Line 
 fn interrupted_moves_leave_nothing_behind() {
     let told = || vec![routing(15_500, 4, &halves())];
     let read_at_end = || vec![called("final-read", read(30_000, &[], by("n4", 1)))];
-    let run = |looks: Vec<Line>| check(&LEFTOVERS, &[told(), looks, read_at_end()].concat());
+    let run = |looks: Vec<Line>| check(&leftovers_checker(5_000), &[told(), looks, read_at_end()].concat());
     let clean = |from| load(from, vec![held(1, "owned")], vec![held(2, "owned")], Some(1));
     let moving =
         |from| load(from, vec![held(1, "owned")], vec![held(2, "owned"), held(1, "incoming")], Some(1));
@@ -206,13 +237,21 @@ fn interrupted_moves_leave_nothing_behind() {
     assert_eq!(run(vec![orphan(16_000), orphan(18_500)]).0, Verdict::Unknown, "observed too briefly");
     let unheard = |from| load(from, vec![held(1, "owned")], vec![], Some(5_000));
     assert_eq!(run(vec![unheard(16_000), unheard(22_000)]).0, Verdict::Unknown);
+    assert_includes(run(vec![unheard(16_000), unheard(27_000)]), "orphan-shard");
+    let slow =
+        [vec![routing(20_500, 4, &halves()), moving(21_000), moving(28_000), clean(32_000)], read_at_end()];
+    assert_eq!(check(&leftovers_checker(10_000), &slow.concat()), VALID, "its moves may take that long");
     let unread = Line::new(21_000, "final-read", Value::Null, Value::Null).on(A);
     let lines = [told(), vec![clean(16_000), clean(22_000), unread]].concat();
-    assert_eq!(check(&LEFTOVERS, &lines), found("customer-unreachable"));
+    assert_eq!(check(&leftovers_checker(5_000), &lines), found("customer-unreachable"));
     let then = called("final-read", read(21_010, &[], by("n4", 1)));
-    assert_eq!(check(&LEFTOVERS, &[lines, vec![then]].concat()), VALID, "the second read was served");
+    assert_eq!(
+        check(&leftovers_checker(5_000), &[lines, vec![then]].concat()),
+        VALID,
+        "the second read was served"
+    );
     let nobody = [told(), vec![clean(16_000), clean(22_000)]].concat();
-    assert_eq!(check(&LEFTOVERS, &nobody).0, Verdict::Unknown, "there are no final reads");
+    assert_eq!(check(&leftovers_checker(5_000), &nobody).0, Verdict::Unknown, "there are no final reads");
     let other = read(30, &[], by("n5", 1)).on("r2/b");
     assert_eq!(run(vec![clean(16_000), clean(22_000), other]).0, Verdict::Unknown, "r2/b was not read");
 }

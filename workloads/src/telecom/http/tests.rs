@@ -1,5 +1,6 @@
 //! Tests of the client against scripted servers of the contract.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -8,7 +9,6 @@ use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{Json, Router};
 use ordeal_core::EventKind::{Fail, Info};
-use serde_json::json;
 use tokio::net::TcpListener;
 
 use super::*;
@@ -35,7 +35,6 @@ impl Script {
             "stale" if epoch != Some(7) => refused(StatusCode::MISDIRECTED_REQUEST, true),
             "moving" if times < 2 => refused(StatusCode::SERVICE_UNAVAILABLE, true),
             "gone" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
-            "failing-once" if times == 0 => refused(StatusCode::INTERNAL_SERVER_ERROR, false),
             "failing" => refused(StatusCode::INTERNAL_SERVER_ERROR, false),
             "reused" => refused(StatusCode::CONFLICT, true),
             _ => ok(done),
@@ -154,11 +153,11 @@ async fn responses_are_parsed_as_in_the_contract() {
 
 #[tokio::test]
 async fn temporary_errors_are_retried_and_unknown_outcomes_stay_unknown() {
-    for id in ["stale", "moving", "failing-once"] {
+    for id in ["stale", "moving"] {
         let (mut client, _, _) = cluster().await;
         assert_eq!(client.invoke(&new_call(id).into()).await, Outcome::Ok(done()), "{id}");
     }
-    for (id, expected, attempts) in [("gone", Fail, ATTEMPTS_MAX), ("reused", Fail, 1), ("failing", Info, 2)]
+    for (id, expected, attempts) in [("gone", Fail, ATTEMPTS_MAX), ("reused", Fail, 1), ("failing", Info, 1)]
     {
         let (mut client, _, owner) = cluster().await;
         assert_eq!(ending(&mut client, new_call(id)).await, expected, "{id}");
@@ -166,6 +165,17 @@ async fn temporary_errors_are_retried_and_unknown_outcomes_stay_unknown() {
     }
     let (mut client, _, _) = cluster().await;
     assert_eq!(ending(&mut client, TelecomOp::Read("r1/failing".to_owned())).await, Fail);
+}
+
+#[tokio::test]
+async fn the_business_core_follows_redirects_and_ignores_owners() {
+    let (_, _, owner) = cluster().await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut client = business_client(listener.local_addr().unwrap());
+    serve("n2", listener, Some(owner.owner), owner.owner).await;
+    assert_eq!(client.invoke(&new_call("a").into()).await, Outcome::Ok(json!({"plan": "p5", "balance": -9})));
+    assert_eq!(ending(&mut client, TelecomOp::FinalRead("r1/gone".to_owned())).await, Fail);
+    assert_eq!(owner.asked.load(Ordering::Relaxed), 2);
 }
 
 #[tokio::test]
