@@ -68,6 +68,12 @@ pub(crate) fn scope(omitted: &str) -> Box<dyn Checker> {
     Box::new(Fixed(finding.with(LEFT_OUT, [format!("{omitted} (pattern=false)")])))
 }
 
+/// The finding that names the claims of a pattern that no run tests.
+pub(crate) fn untested(claims: &str) -> Box<dyn Checker> {
+    let finding = Finding::new("scope", Verdict::Valid, format!("the contract was checked, not {claims}"));
+    Box::new(Fixed(finding.with(LEFT_OUT, [claims])))
+}
+
 /// Validates that the text is a whole number above 0.
 pub(crate) fn positive(text: &str) -> Result<(), String> {
     match text.parse::<u32>() {

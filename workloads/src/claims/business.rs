@@ -13,12 +13,13 @@ use std::net::SocketAddr;
 use ordeal_checkers::SetDurability;
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Plan, Workload};
 
+use super::faults::LEASE;
 use super::load::Load;
 use super::op::ClaimOp;
 use super::{ABOUT, Claims, MERGED, NAME, RETRIES, checkers, final_reads};
 use crate::draw::{MIX, SKEW};
 use crate::final_reads::{EveryKey, on_every_node};
-use crate::promises::{PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
 use crate::responses::with_shared_checkers;
 
 /// The workload.
@@ -26,7 +27,7 @@ pub(crate) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, LEASE; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         Claims.is_well_formed(op)

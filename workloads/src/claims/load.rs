@@ -8,6 +8,7 @@ use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
 use super::op::{Adjustment, ClaimOp, Confirmation, Document, NewClaim, claim_name, policy_name};
 use crate::draw::{Keys, Readers, SIMULTANEOUS};
+use crate::promises::has_idempotency_keys;
 
 /// The number of operations on a claim before its policy gets the next one.
 const CLAIM_OPS: u32 = 14;
@@ -88,12 +89,15 @@ pub(super) struct Load {
     version: u64,
     /// Existing documents: policy, document.
     documents: VecDeque<(String, String)>,
+    /// The next client reads a new document, while its copies may still be on their way.
+    read_back: Option<ClaimOp>,
     /// Acknowledged adjustments to send again.
     retries: VecDeque<Op>,
     /// The pending adjustment of each client.
     adjusting: HashMap<u64, Op>,
     /// Whether it leaves out what belongs to the pattern.
     is_business: bool,
+    may_resend: bool,
     confirmations: VecDeque<ClaimOp>,
 }
 
@@ -110,9 +114,11 @@ impl Load {
             open: BTreeSet::new(),
             version: 0,
             documents: VecDeque::new(),
+            read_back: None,
             retries: VecDeque::new(),
             adjusting: HashMap::new(),
             is_business: false,
+            may_resend: has_idempotency_keys(plan),
             confirmations: VecDeque::new(),
         }
     }
@@ -154,7 +160,9 @@ impl Load {
             Draw::Claim => self.on_claim(n, policy),
             Draw::Adjust => self.adjust(policy_name(n - n % ADJUSTED_ONE_IN)),
             Draw::AddDocument => {
-                let document = Document { document: self.request('d'), version: self.version };
+                // A data node that lags behind refuses the newest version, but must store other documents safely.
+                let version = if self.requests.is_multiple_of(2) { self.version } else { self.version / 2 };
+                let document = Document { document: self.request('d'), version };
                 ClaimOp::AddDocument(policy, document)
             }
             Draw::ReadCopy if !self.is_business => {
@@ -233,6 +241,9 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
+        if let Some(read) = self.read_back.take() {
+            return Next::Op(read.into());
+        }
         let draw = self.draw(ask);
         let op: Op = self.make(draw).into();
         if &*op.f == "adjust" {
@@ -249,6 +260,7 @@ impl Generator for Load {
         if let Some(adjust) = event.process.client().and_then(|process| self.adjusting.remove(&process))
             && event.kind == EventKind::Ok
             && (self.is_business || event.value["version"].is_u64())
+            && self.may_resend
             && self.rng.chance(RESEND_PROBABILITY)
         {
             self.retries.push_back(adjust);
@@ -266,6 +278,7 @@ impl Generator for Load {
                 if let Some(document) = event.value["document"].as_str() {
                     self.documents.push_front((name.clone(), document.to_owned()));
                     self.documents.truncate(DOCUMENTS);
+                    self.read_back = Some(ClaimOp::ReadDocument(name.clone(), document.to_owned()));
                 }
             }
             "submit" if self.is_business && self.rng.chance(ALL_CONFIRM_PROBABILITY) => {

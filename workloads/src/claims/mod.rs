@@ -9,6 +9,7 @@
 
 mod business;
 mod checkers;
+mod faults;
 mod http;
 mod load;
 mod op;
@@ -25,7 +26,7 @@ use serde_json::Value;
 use crate::catching_up::{Progress, end_state};
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::final_reads::on_every_node;
-use crate::promises::PATTERN;
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, untested};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use op::{claim_name, policy_name};
@@ -62,7 +63,7 @@ pub struct Claims;
 
 impl Workload for Claims {
     named_by_constants!();
-    configured_by!(PATTERN; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, faults::LEASE; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         ClaimOp::try_from(op).is_ok()
@@ -87,14 +88,16 @@ impl Workload for Claims {
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own: Vec<Box<dyn Checker>> = vec![
-            Box::new(Linearizable::new(Claim).only(|f| matches!(f, "submit" | "confirm" | "read"))),
             Box::new(checkers::DECISIONS),
+            Box::new(Linearizable::new(Claim).only(|f| matches!(f, "submit" | "confirm" | "read"))),
             Box::new(checkers::CORE_VERSIONS),
             Box::new(checkers::PREMIUMS),
             Box::new(checkers::DOCUMENTS),
             Box::new(SetDurability::new("add-document", "read-documents").in_field("documents")),
         ];
-        with_shared_checkers(own, MERGED, checkers::constants)
+        let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);
+        checkers.push(untested("the speed of the core, and whether a lease changed hands"));
+        checkers
     }
 
     fn functions(&self) -> Vec<&'static str> {

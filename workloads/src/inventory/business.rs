@@ -26,7 +26,7 @@ use crate::final_reads::on_every_node;
 use crate::http::{Effect, HttpClient, outcome};
 use crate::objects::convergence;
 use crate::objects::end_state::{Contents, replicas};
-use crate::promises::{PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
 use crate::responses::with_shared_checkers;
 use crate::typed_op::{client_with, perform};
 
@@ -45,7 +45,7 @@ pub(crate) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         Inventory.is_well_formed(op)
@@ -106,5 +106,8 @@ async fn ask(http: &mut HttpClient, op: InventoryOp) -> Outcome {
     }
     let is_update = matches!(op, InventoryOp::Move { .. } | InventoryOp::Count { .. });
     let effect = if is_update { Effect::Mutation } else { Effect::Read };
-    outcome(effect, send(http, &op).await, |body| Ok(parse::<Stock>(body)?.level.into()))
+    match send(http, &op).await {
+        Ok(reply) if reply.status == 404 && !is_update => Outcome::Ok(0.into()),
+        answer => outcome(effect, answer, |body| Ok(parse::<Stock>(body)?.level.into())),
+    }
 }

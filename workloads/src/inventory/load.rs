@@ -6,6 +6,7 @@ use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
 
 use super::op::{InventoryOp, business_sku, sku};
 use crate::draw::{Keys, Readers, SIMULTANEOUS};
+use crate::promises::has_idempotency_keys;
 
 /// How often each operation is drawn, in percent, by clients that also write.
 const MOVEMENTS: u64 = 72;
@@ -31,6 +32,7 @@ pub(super) struct Load {
     again: HashMap<usize, Op>,
     /// Whether it uses the SKUs of the business core.
     is_business: bool,
+    may_resend: bool,
 }
 
 impl Load {
@@ -43,6 +45,7 @@ impl Load {
             open: HashMap::new(),
             again: HashMap::new(),
             is_business: false,
+            may_resend: has_idempotency_keys(plan),
         }
     }
 
@@ -97,7 +100,7 @@ impl Generator for Load {
         let Some((node, op)) = self.open.remove(&process) else { return };
         let is_done =
             event.kind == EventKind::Ok && (self.is_business || event.value.get("vector").is_some());
-        if is_done && self.rng.chance(RESEND_PROBABILITY) {
+        if is_done && self.may_resend && self.rng.chance(RESEND_PROBABILITY) {
             self.again.insert(node, op);
         }
     }

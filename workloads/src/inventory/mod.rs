@@ -26,7 +26,7 @@ use serde_json::Value;
 use crate::catching_up::{Progress, end_state};
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::final_reads::on_every_node;
-use crate::promises::PATTERN;
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{AVAILABILITY, CONFLICTS, LEVELS, SESSIONS};
@@ -48,7 +48,7 @@ pub struct Inventory;
 
 impl Workload for Inventory {
     named_by_constants!();
-    configured_by!(PATTERN; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         InventoryOp::try_from(op).is_ok()
@@ -78,10 +78,10 @@ impl Workload for Inventory {
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own: Vec<Box<dyn Checker>> = vec![
-            Box::new(Convergence::new(["read"])),
             Box::new(LEVELS),
             Box::new(CONFLICTS),
             Box::new(SESSIONS),
+            Box::new(Convergence::new(["read"])),
             Box::new(AVAILABILITY),
         ];
         with_shared_checkers(own, &[], checkers::constants)

@@ -1,5 +1,6 @@
 //! The operations of `inventory`, and the names and rules of SKUs.
 
+use ordeal_checkers::format::Asked;
 use ordeal_core::{Key, Op, Operation, names};
 use serde_json::{Value, json};
 
@@ -28,11 +29,12 @@ pub(super) fn warehouse(op: &Operation<'_>) -> Option<String> {
     Some(op.key()?.to_string().split_once('-')?.1.to_owned())
 }
 
-/// How stock-takes of this SKU are resolved.
-pub(super) fn rule(sku: &str) -> Rule {
-    match sku.starts_with(PRIORITY_PREFIX) {
-        true => Rule::Priority { warehouse: PRIORITY_WAREHOUSE.to_owned() },
-        false => Rule::Merge,
+/// How stock-takes of this SKU are resolved. `first` is the name that [`PRIORITY_WAREHOUSE`] gives itself.
+pub(super) fn rule(sku: &str, first: &str) -> Rule {
+    if sku.starts_with(PRIORITY_PREFIX) {
+        Rule::Priority { warehouse: first.to_owned() }
+    } else {
+        Rule::Merge
     }
 }
 
@@ -106,4 +108,13 @@ pub(super) fn asked(value: &Value) -> Option<(i64, u64)> {
         Some([amount, request]) => Some((amount.as_i64()?, request.as_u64()?)),
         _ => None,
     }
+}
+
+/// An operation on a SKU for a message, with the quantity of an update under its name in the contract.
+pub(super) fn with_quantity(op: &Operation<'_>) -> String {
+    Asked::of(op).named_at(match (op.f(), asked(op.input())) {
+        ("move", Some((delta, _))) => format!("move delta={delta}"),
+        ("count", Some((level, _))) => format!("count level={level}"),
+        _ => "stock".to_owned(),
+    })
 }

@@ -17,7 +17,8 @@ info:
       results in the lowest level. `priority`: that of the named warehouse if it is a sibling, otherwise as for `merge`.
       Without any stock-take, the count is 0. A level can be negative, because partitioned warehouses may hand out more
       than there is.
-    - SKUs whose names begin with `p` use `priority` of the first warehouse, `n1`. All others use `merge`.
+    - SKUs whose names begin with `p` use `priority` of the first node's warehouse. All others use `merge`.
+    - A warehouse has any name that is unique and never changes, such as that of its node: `n1`, `n2`, ….
     - Warehouses exchange their updates. Within 3 s after the last fault, if there are no further updates, all
       warehouses return the same level, vector and siblings, and report the same conflicts: every conflicting pair,
       including stock-takes that are no longer siblings.
@@ -39,7 +40,10 @@ info:
     conflicts and working without the other nodes. With `--promise pattern=false`, none of it is requested, required or
     checked. What remains: a movement adds to the level and a stock-take replaces it; no acknowledged update is lost or
     applied twice; a SKU that is updated at only one node is linearizable there; and in the end all nodes return the same
-    levels. The load then makes stock-takes only of such SKUs.
+    levels. The load then makes stock-takes only of such SKUs. A SKU without updates may also be answered with 404.
+
+    **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice. `request_id` may
+    then be ignored, except that a sibling repeats it.
 servers:
   - url: http://{node}:8080
     variables:

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::PatientOp;
 use crate::body::{or_empty, parse, parse_nullable};
-use crate::http::{Effect, HttpClient, Method, outcome};
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, outcome};
 use crate::mismatch::Fields;
 use crate::typed_op::{client_with, perform};
 
@@ -55,9 +55,9 @@ struct Entry {
 
 #[derive(Deserialize)]
 #[serde(bound = "")]
-struct Entries<T: DeserializeOwned> {
+pub(super) struct Entries<T: DeserializeOwned> {
     #[serde(deserialize_with = "or_empty")]
-    entries: Vec<T>,
+    pub(super) entries: Vec<T>,
 }
 
 #[derive(Deserialize)]
@@ -114,7 +114,7 @@ impl Summaries {
     }
 }
 
-fn kind_of(entry: &str) -> &'static str {
+pub(super) fn kind_of(entry: &str) -> &'static str {
     KINDS[entry.len() % KINDS.len()]
 }
 
@@ -134,15 +134,31 @@ fn entry_ids(body: &[u8]) -> Result<Value, serde_json::Error> {
     Ok(fields.sorted("entries", ids.iter()).output(&ids))
 }
 
+pub(super) async fn post_entry(
+    http: &mut HttpClient,
+    patient: &str,
+    entry: &str,
+) -> Result<Reply, HttpError> {
+    let body = NewEntry { request_id: entry, kind: kind_of(entry), text: entry };
+    http.json(Method::POST, &format!("/patients/{patient}/entries"), &body).await
+}
+
+pub(super) async fn put_summary(
+    http: &mut HttpClient,
+    patient: &str,
+    text: &str,
+) -> Result<Reply, HttpError> {
+    let body = NewSummary { request_id: text, text };
+    http.json(Method::PUT, &format!("/patients/{patient}/summary"), &body).await
+}
+
 impl PatientsClient {
     /// Runs one operation. The unique value of a change is also its request id, which becomes the id of an entry.
     async fn ask(&mut self, op: PatientOp) -> Outcome {
         let http = &mut self.http;
         match &op {
             PatientOp::AppendEntry { patient, entry } => {
-                let body = NewEntry { request_id: entry, kind: kind_of(entry), text: entry };
-                let path = format!("/patients/{patient}/entries");
-                let answer = http.json(Method::POST, &path, &body).await;
+                let answer = post_entry(http, patient, entry).await;
                 outcome(Effect::Mutation, answer, |body| {
                     parse(body)
                         .map(|e: Entry| Fields::default().equal("entry", &e.entry, entry).output(entry))
@@ -155,9 +171,7 @@ impl PatientsClient {
                 outcome(Effect::Read, answer, entry_ids)
             }
             PatientOp::WriteSummary { patient, text } => {
-                let body = NewSummary { request_id: text, text };
-                let path = format!("/patients/{patient}/summary");
-                let answer = http.json(Method::PUT, &path, &body).await;
+                let answer = put_summary(http, patient, text).await;
                 outcome(Effect::Mutation, answer, |body| {
                     let Written { version } = parse(body)?;
                     Ok(self.summaries.entry(patient.clone()).or_default().output(text, version))

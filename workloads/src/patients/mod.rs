@@ -7,6 +7,7 @@
 //! The two parts are a [`set`] and a [`register`] with other names. Every entry and every summary is unique in a run.
 //! The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
+mod business;
 mod http;
 mod use_case;
 
@@ -20,6 +21,7 @@ use crate::NotMine;
 use crate::draw::{Drawn, Keys, MIX, Readers, SKEW, fresh_id};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::objects::{convergence, register, set};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, untested};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 
@@ -102,7 +104,7 @@ pub struct Patients;
 
 impl Workload for Patients {
     named_by_constants!();
-    configured_by!(; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         PatientOp::try_from(op).is_ok()
@@ -129,13 +131,9 @@ impl Workload for Patients {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let mut checkers = vec![
-            set::linearizable("append-entry", "read-entries"),
-            register::linearizable("read-summary", "write-summary"),
-            Box::new(SetDurability::new("append-entry", "read-entries")),
-        ];
-        checkers.extend(convergence(plan, Convergence::new(["read-entries", "read-summary"]).as_sets()));
-        with_shared_checkers(checkers, RETRIES.functions, |_, _| Vec::new())
+        let mut checkers = checkers(plan);
+        checkers.push(untested("the sizes and the speed of quorums"));
+        checkers
     }
 
     fn functions(&self) -> Vec<&'static str> {
@@ -145,6 +143,17 @@ impl Workload for Patients {
     fn mutates(&self, f: &str) -> bool {
         matches!(f, "append-entry" | "write-summary")
     }
+}
+
+/// The checkers that the business core has too.
+fn checkers(plan: &Plan) -> Vec<Box<dyn Checker>> {
+    let mut checkers = vec![
+        set::linearizable("append-entry", "read-entries"),
+        register::linearizable("read-summary", "write-summary"),
+        Box::new(SetDurability::new("append-entry", "read-entries")),
+    ];
+    checkers.extend(convergence(plan, Convergence::new(["read-entries", "read-summary"]).as_sets()));
+    with_shared_checkers(checkers, RETRIES.functions, |_, _| Vec::new())
 }
 
 fn load(plan: &Plan) -> impl Generator + use<> {

@@ -32,6 +32,15 @@ info:
       version, and the first write may still become visible with its older version. To rule that out, retry at the same
       clinic.
     - Retrying a write that has been overwritten since returns 200 with its old version and changes nothing.
+
+    **Business core.** What is marked `x-pattern` belongs to the pattern. With `--promise pattern=false`, none of it is
+    required or checked. What remains: entries and summaries are linearizable, every entry occurs once with its `kind`
+    and `text`, and retries are as above. Entries are then always read with `full=true` and recognized by their texts,
+    so they may have any ids and any order. The response to a change may have any body or none, and a read of something
+    that was never written may also be answered with 404.
+
+    **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice. The business core
+    may then ignore `request_id`.
 servers:
   - url: http://{node}:8080
     description: any clinic
@@ -62,6 +71,7 @@ paths:
                 required: [entry]
                 properties:
                   entry:
+                    x-pattern: true
                     $ref: "#/components/schemas/Id"
               example: {entry: r-123}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -130,6 +140,7 @@ paths:
                 required: [version]
                 properties:
                   version:
+                    x-pattern: true
                     $ref: "#/components/schemas/Version"
               example: {version: {counter: 5, node: n1}}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -154,6 +165,7 @@ paths:
                   text:
                     type: [string, "null"]
                   version:
+                    x-pattern: true
                     oneOf:
                       - $ref: "#/components/schemas/Version"
                       - type: "null"
@@ -210,7 +222,7 @@ components:
       type: object
       required: [entry, kind, text]
       properties:
-        entry: {$ref: "#/components/schemas/Id"}
+        entry: {$ref: "#/components/schemas/Id", x-pattern: true}
         kind: {$ref: "#/components/schemas/Kind"}
         text: {type: string}
     NewSummary:

@@ -9,6 +9,7 @@ mod recording;
 mod retries;
 mod settings;
 pub(crate) mod tape;
+mod use_cases;
 
 use ordeal_core::{Ask, Event, EventKind, Next, Op, Plan, Process, Workload};
 use serde_json::{Value, json};

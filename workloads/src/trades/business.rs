@@ -15,7 +15,7 @@ use self::finals::Finals;
 use super::checkers::{ANSWERS, DECISIONS, EXECUTIONS};
 use super::load::Load;
 use super::{ABOUT, CONVERGENCE_MS, NAME, RETRIES, Trades, http};
-use crate::promises::{PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
 use crate::responses::with_shared_checkers;
 
 /// The workload.
@@ -23,7 +23,7 @@ pub(crate) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN;);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         Trades.is_well_formed(op)

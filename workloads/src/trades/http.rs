@@ -95,6 +95,17 @@ fn check_details(status: Status, details: Option<&Details>, fields: &mut Fields)
     fields.require(holds, "details", "null", format_args!("set once {status}"));
 }
 
+/// Parses the response to a read.
+fn trade_status(body: &[u8]) -> Result<Value, serde_json::Error> {
+    let answer: Answer = parse(body)?;
+    let mut fields = Fields::default();
+    if let Some(details) = &answer.details {
+        fields.require(answer.status >= Status::Confirmed, "details", details, "null unless confirmed");
+    }
+    check_details(answer.status, answer.details.as_ref(), &mut fields);
+    Ok(fields.output(answer))
+}
+
 async fn ask(http: &mut HttpClient, op: TradeOp) -> Outcome {
     match op {
         TradeOp::Submit(correlation_id, details) => {
@@ -106,20 +117,9 @@ async fn ask(http: &mut HttpClient, op: TradeOp) -> Outcome {
             let answer = http.send(Method::POST, &format!("/trades/{trade}/settlement"), Vec::new()).await;
             changed(answer, Status::Settled)
         }
-        TradeOp::Read(trade) => outcome(Effect::Read, http.get(&format!("/trades/{trade}")).await, |body| {
-            let answer: Answer = parse(body)?;
-            let mut fields = Fields::default();
-            if let Some(details) = &answer.details {
-                fields.require(
-                    answer.status >= Status::Confirmed,
-                    "details",
-                    details,
-                    "null unless confirmed",
-                );
-            }
-            check_details(answer.status, answer.details.as_ref(), &mut fields);
-            Ok(fields.output(answer))
-        }),
+        TradeOp::Read(trade) => {
+            outcome(Effect::Read, http.get(&format!("/trades/{trade}")).await, trade_status)
+        }
         TradeOp::Copy(trade) => {
             let answer = http.get(&format!("/trades/{trade}?from=local")).await;
             outcome(Effect::Read, answer, |body| {
@@ -153,10 +153,18 @@ async fn ask(http: &mut HttpClient, op: TradeOp) -> Outcome {
 }
 
 async fn ask_business(http: &mut HttpClient, op: TradeOp) -> Outcome {
-    let TradeOp::Ledger = op else { return ask(http, op).await };
-    match ledger(http).await {
-        Ok((NoOwner {}, bookings)) => Outcome::Ok(json!(Bookings { bookings })),
-        Err(failed) => failed,
+    match op {
+        TradeOp::Read(correlation_id) => match http.get(&format!("/trades/{correlation_id}")).await {
+            Ok(reply) if reply.status == 404 => {
+                Outcome::Ok(json!(Answer { correlation_id, status: Status::None, details: None }))
+            }
+            answer => outcome(Effect::Read, answer, trade_status),
+        },
+        TradeOp::Ledger => match ledger(http).await {
+            Ok((NoOwner {}, bookings)) => Outcome::Ok(json!(Bookings { bookings })),
+            Err(failed) => failed,
+        },
+        _ => ask(http, op).await,
     }
 }
 

@@ -1,6 +1,6 @@
 //! The load: new trades, retries (also at other nodes), conflicting details for the same id, settlements and reads.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
@@ -8,6 +8,7 @@ use super::Details;
 use super::op::{TradeOp, trade_name};
 use crate::draw::SIMULTANEOUS;
 use crate::final_reads::ByThread;
+use crate::promises::has_idempotency_keys;
 
 /// How often each operation is drawn, in percent; the rest are reads.
 const NEW: u64 = 34;
@@ -52,6 +53,10 @@ pub(super) struct Load {
     open: HashMap<u64, Op>,
     /// Whether it leaves out copies and waiting lists.
     is_business: bool,
+    /// Whether a correlation id may be submitted or settled more than once.
+    may_resend: bool,
+    /// If not, the trades whose settlement was requested.
+    settling: HashSet<String>,
 }
 
 impl Load {
@@ -66,6 +71,8 @@ impl Load {
             looks: vec![VecDeque::new(); plan.nodes],
             open: HashMap::new(),
             is_business: false,
+            may_resend: has_idempotency_keys(plan),
+            settling: HashSet::new(),
         }
     }
 
@@ -90,7 +97,7 @@ impl Load {
     fn new_trade(&mut self) -> TradeOp {
         self.trades += 1;
         let trade = trade_name(self.trades);
-        if self.rng.chance(CONTESTED) {
+        if self.may_resend && self.rng.chance(CONTESTED) {
             for _ in 0..=self.rng.below(RIVALS_MAX) {
                 let rival = self.submission(trade.clone());
                 self.next_up.push_back(rival);
@@ -109,7 +116,12 @@ impl Load {
     fn settlement(&mut self) -> TradeOp {
         let confirmed =
             if self.rng.chance(SETTLE_ANY_PROBABILITY) { None } else { self.confirmed.pop_front() };
-        TradeOp::Settle(confirmed.unwrap_or_else(|| self.recent()))
+        let trade = confirmed.unwrap_or_else(|| self.recent());
+        if self.may_resend || self.settling.insert(trade.clone()) {
+            TradeOp::Settle(trade)
+        } else {
+            TradeOp::Read(trade)
+        }
     }
 
     /// Called when a response shows that a trade is confirmed or settled.
@@ -163,7 +175,8 @@ impl Generator for Load {
         {
             self.learned(trade, event.value["status"] == "settled");
         }
-        if self.rng.chance(chance)
+        if self.may_resend
+            && self.rng.chance(chance)
             && let Ok(op) = TradeOp::try_from(&op)
         {
             self.next_up.push_back(op);

@@ -29,7 +29,7 @@ use serde_json::Value;
 
 use crate::catching_up::{Progress, end_state};
 use crate::draw::fresh_id;
-use crate::promises::PATTERN;
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{ANSWERS, DECISIONS, WAITING_LISTS, copies_checker, ledgers_checker};
@@ -50,7 +50,7 @@ pub struct Trades;
 
 impl Workload for Trades {
     named_by_constants!();
-    configured_by!(PATTERN;);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         TradeOp::try_from(op).is_ok()

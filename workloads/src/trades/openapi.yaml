@@ -4,8 +4,9 @@ info:
   version: "1"
   summary: Trades confirmed by a majority, executed once, settled by all settlement nodes
   description: |
-    Every node serves this contract and can be asked about any trade. A node has one role, given by its position in the
-    cluster: trading, clearing or settlement. All nodes confirm trades; settlement nodes also confirm settlements.
+    Every node serves this contract and can be asked about any trade. A node has one role, which it reports and
+    keeps: trading, clearing or settlement. All nodes confirm trades; settlement nodes, of which there is at least one,
+    also confirm settlements.
 
     A trade is identified by the correlation id that its client chose. It is
 
@@ -39,6 +40,10 @@ info:
     remains: a trade is confirmed with the details of one submission or rejected, and only a confirmed trade is settled;
     none of this is revoked; every request that was answered with 202 is decided in the end; and every node then returns
     a ledger, its own or a shared one, that has each confirmed trade once. A system need never answer with 202.
+    A read of an unknown trade may also be answered with 404.
+
+    **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice: each correlation
+    id is submitted once, and settled at most once.
 servers:
   - url: http://{node}:8080
     description: any node
@@ -145,7 +150,7 @@ paths:
       summary: The requests that are waiting for other nodes, oldest first
       responses:
         "200":
-          description: No request in the list is older than `expiry_ms`.
+          description: No request in the list is older than `expiry_ms`, apart from time in which the node was paused.
           content:
             application/json:
               schema:

@@ -48,7 +48,8 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let decided = by_claim.values().filter(|facts| facts.seen.iter().any(|(s, _)| s != "submitted")).count();
     let anomalies = by_claim.iter().flat_map(|(claim, facts)| check_claim(claim, facts)).collect();
     let summary = format!("{decided} of {} were decided", count(by_claim.len(), "claim"));
-    Report::of(anomalies, &unread).finding(NAME, summary, decided == 0)
+    let advice = if decided == 0 { "; use a longer `--for` or fewer `--keys`" } else { "" };
+    Report::of(anomalies, &unread).finding(NAME, summary + advice, decided == 0)
 }
 
 fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), String> {

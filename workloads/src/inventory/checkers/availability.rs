@@ -10,11 +10,12 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::{LEFT_OUT, TimeBound};
 use ordeal_core::{CLIENT_ERROR, Effect, Finding, History, Injection, Operation, Timeline};
 
 use crate::batch::Batch;
-use crate::report::{Report, anomaly, ended_ns, node, with_input};
+use crate::inventory::op::with_quantity;
+use crate::report::{Report, anomaly, ended_ns, node};
 
 const NAME: &str = "availability";
 /// Shorter times without an accepted update are ignored.
@@ -72,7 +73,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
                 if gap.refused >= REFUSED_MIN || gap.waited_ns >= WAITED_NS_MIN || hangs_again {
                     let mut shown_by = vec![&gap.first, &gap.last];
                     shown_by.dedup_by_key(|op| op.index());
-                    let message = format!("{what}, starting with {}.", with_input(&gap.first));
+                    let message = format!("{what}, starting with {}.", with_quantity(&gap.first));
                     report.add(anomaly("stopped-accepting", None, &shown_by, message).time_bound());
                     break;
                 } else if hangs {
@@ -90,11 +91,15 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
             count(accepted, "update")
         ),
     };
-    report
+    let finding = report
         .finding(NAME, summary, false)
         .with("partitions", partitions.len())
         .with("warehouses_judged", checked)
-        .with("accepted_during_partitions", accepted)
+        .with("accepted_during_partitions", accepted);
+    if checked > 0 {
+        return finding;
+    }
+    finding.with(LEFT_OUT, ["updates during partitions (`--faults partition` tests them)"])
 }
 
 /// From when on the node must be available in this partition, if at all.

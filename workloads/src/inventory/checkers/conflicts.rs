@@ -7,13 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
+use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::{Finding, History, Key, Operation};
 use serde::Deserialize;
 
 use super::updates::{AllUpdates, Update};
 use crate::batch::Batch;
 use crate::inventory::answers::{Done, Dot, contains};
-use crate::report::{Report, answered, node, with_input};
+use crate::inventory::op::with_quantity;
+use crate::report::{Report, answered, node};
 
 const NAME: &str = "conflicts";
 
@@ -70,10 +72,14 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     }
     let checked =
         format!("reports of {} compared with {}", count(answers.len(), "node"), count(due, "real conflict"));
-    report
+    let finding = report
         .finding(NAME, checked, takes == 0 || answers.is_empty())
         .with("stock_takes", takes)
-        .with("conflicts", due)
+        .with("conflicts", due);
+    if due > 0 {
+        return finding;
+    }
+    finding.with(LEFT_OUT, ["conflicts (no stock-takes were concurrent; `--faults partition` causes that)"])
 }
 
 /// The conflicts among the acknowledged stock-takes.
@@ -131,7 +137,7 @@ impl<'h> Sku<'_, 'h> {
 
     /// Two acknowledged stock-takes, and a sentence about what each of them had seen.
     fn words(&self, pair: &Pair) -> (String, String) {
-        let takes = pair.each_ref().map(|dot| with_input(&self.counts[dot].0.op));
+        let takes = pair.each_ref().map(|dot| with_quantity(&self.counts[dot].0.op));
         let vectors = pair.each_ref().map(|dot| format!("{:?}", self.counts[dot].1.vector));
         (takes.join(" and "), format!("Their vectors: {}.", vectors.join(" and ")))
     }

@@ -20,8 +20,8 @@ use serde::Deserialize;
 use super::updates::{AllUpdates, Update, Updates};
 use crate::batch::Batch;
 use crate::inventory::answers::{Done, Dot, Rule, Sibling, Stock, Vector, contains, number_of, request_id};
-use crate::inventory::op::rule;
-use crate::report::{Report, answered, which, with_input};
+use crate::inventory::op::{PRIORITY_WAREHOUSE, rule, with_quantity};
+use crate::report::{Report, answered, which};
 
 const NAME: &str = "levels";
 
@@ -68,6 +68,7 @@ impl WarehouseUpdates {
 /// What is known about a SKU.
 struct Sku<'g, 'h> {
     key: &'h Key,
+    rule: Rule,
     updates: &'g Updates<'h>,
     counts: BTreeMap<Dot, (&'g Update<'h>, &'g Done)>,
     warehouses: BTreeMap<String, WarehouseUpdates>,
@@ -122,8 +123,8 @@ impl<'g, 'h> Sku<'g, 'h> {
                 let (warehouse, number) = done.dot();
                 let message = format!(
                     "{} and {} were both acknowledged as update {number} of {warehouse}.",
-                    with_input(&other.op),
-                    with_input(&update.op)
+                    with_quantity(&other.op),
+                    with_quantity(&update.op)
                 );
                 report.note("number-used-twice", Some(key), &[&other.op, &update.op], message);
             }
@@ -138,7 +139,8 @@ impl<'g, 'h> Sku<'g, 'h> {
             warehouses.entry(gathered.warehouse(update).to_owned()).or_default().unknown.push(update.delta);
         }
         warehouses.values_mut().for_each(|of_warehouse| of_warehouse.unknown.sort_unstable());
-        (!twice).then(|| Sku { key, updates, counts: updates.counts(), warehouses })
+        let rule = rule(&key.to_string(), gathered.name_of(PRIORITY_WAREHOUSE));
+        (!twice).then(|| Sku { key, rule, updates, counts: updates.counts(), warehouses })
     }
 
     /// Right after a stock-take, which has seen all others that its warehouse knows, the level must be the count.
@@ -147,7 +149,7 @@ impl<'g, 'h> Sku<'g, 'h> {
         {
             let message = format!(
                 "{} counted {} pieces, but left a level of {}.",
-                with_input(&update.op),
+                with_quantity(&update.op),
                 update.counted.unwrap_or_default(),
                 done.level
             );
@@ -177,7 +179,7 @@ impl<'g, 'h> Sku<'g, 'h> {
                 );
                 report.note("one-vector-two-states", Some(self.key), &[&first.0, op], message);
             }
-            if stock.rule != rule(&self.key.to_string()) {
+            if stock.rule != self.rule {
                 let rule = match &stock.rule {
                     Rule::Merge => "the lowest level wins".to_owned(),
                     Rule::Priority { warehouse } => format!("{warehouse} has priority"),
@@ -219,7 +221,7 @@ impl<'g, 'h> Sku<'g, 'h> {
             let stock = Stock {
                 level: done.level,
                 vector: done.vector.clone(),
-                rule: rule(&self.key.to_string()),
+                rule: self.rule.clone(),
                 siblings: self.siblings_at(&done.vector),
             };
             self.all_were_asked(&update.op, &stock, report);
@@ -287,7 +289,7 @@ impl<'g, 'h> Sku<'g, 'h> {
                 let message = format!(
                     "{} without the stock-take {}, which no other one had seen and replaced.",
                     answered(op),
-                    with_input(&update.op)
+                    with_quantity(&update.op)
                 );
                 report.note("sibling-missing", Some(self.key), &[op, &update.op], message);
             }
@@ -296,7 +298,7 @@ impl<'g, 'h> Sku<'g, 'h> {
                 let message = format!(
                     "{} with stock-take {number} of {warehouse}, though {} had seen and replaced it.",
                     answered(op),
-                    with_input(&update.op)
+                    with_quantity(&update.op)
                 );
                 report.note("sibling-outlived", Some(self.key), &[op, &update.op], message);
             }
@@ -338,7 +340,7 @@ impl<'g, 'h> Sku<'g, 'h> {
                 let message = format!(
                     "{}, in the end, without {}, which had been acknowledged. It was update {} of {}.",
                     answered(op),
-                    with_input(&update.op),
+                    with_quantity(&update.op),
                     done.number,
                     done.warehouse
                 );

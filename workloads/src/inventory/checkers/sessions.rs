@@ -12,9 +12,9 @@ use serde::Deserialize;
 
 use crate::batch::Batch;
 use crate::inventory::answers::{Vector, number_of};
-use crate::inventory::op::asked;
+use crate::inventory::op::{asked, with_quantity};
 use crate::real_time::{Step, in_real_time};
-use crate::report::{Report, answered, node, with_input};
+use crate::report::{Report, answered, node};
 
 const NAME: &str = "sessions";
 
@@ -116,7 +116,7 @@ fn in_order(key: Option<&Key>, all: &[Shown<'_>], report: &mut Report) {
             "{} from {} updates of {warehouse}, after {} had counted {number}.",
             answered(&shown.op),
             number_of(&shown.vector, warehouse),
-            with_input(&before.op)
+            with_quantity(&before.op)
         );
         report.note(name, key, &[&before.op, &shown.op], message);
     }

@@ -1,10 +1,11 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
 use ordeal_core::Verdict;
+use ordeal_core::internal::LEFT_OUT;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{Line, VALID, assert_includes, check, fault, found, history, verdict_of};
+use crate::by_hand::{Line, VALID, assert_includes, check, checked, fault, found, history, verdict_of};
 
 /// An update at this node, by its own client. Its number is the node's entry in the vector.
 #[allow(clippy::needless_pass_by_value, reason = "it is written as json! where it is called")]
@@ -262,4 +263,25 @@ fn a_warehouse_that_hangs_is_as_unavailable_as_one_that_refuses() {
     let twice = [(600, 2_600), (5_600, 7_600)];
     assert_eq!(verdict("info", &twice, &[(500, 2_000)]), Verdict::Unknown);
     assert_eq!(verdict("info", &twice, &[(500, 2_000), (5_500, 7_000)]), Verdict::Invalid);
+}
+
+#[test]
+fn the_first_warehouse_has_priority_under_its_own_name() {
+    let with_priority = |warehouse: &str| {
+        let moved = update("move", "north", 10, [5, 1], json!({"north": 1})).at("n1");
+        let mut read = read("n2", 950, 5, json!({"north": 1}), &[]);
+        read.output["rule"] = json!({"kind": "priority", "warehouse": warehouse});
+        check(&LEVELS, &[moved.on("p1"), read.on("p1")])
+    };
+    assert_eq!(with_priority("north"), VALID);
+    assert_eq!(with_priority("south"), found("wrong-rule"));
+}
+
+#[test]
+fn conflicts_and_availability_are_not_tested_unless_they_had_an_occasion() {
+    let lines = [update("count", "n1", 20, [7, 2], json!({"n1": 1}))];
+    for checker in [CONFLICTS, AVAILABILITY] {
+        let finding = checked(&checker, &history(&lines, Vec::new()));
+        assert!(finding.measurements.contains_key(LEFT_OUT), "{}", finding.checker);
+    }
 }

@@ -6,8 +6,8 @@ use ordeal_core::{EventKind, Key, Operation};
 use serde::Deserialize;
 
 use crate::inventory::answers::{Done, Dot};
-use crate::inventory::op::asked;
-use crate::report::{Report, node, place_at, with_input};
+use crate::inventory::op::{asked, with_quantity};
+use crate::report::{Report, node, place_at};
 
 /// An update with all its attempts.
 pub(super) struct Update<'h> {
@@ -73,7 +73,7 @@ impl<'h> AllUpdates<'h> {
             (Some(before), Some(again)) if before.dot() != again.dot() => {
                 let message = format!(
                     "{} was done twice when it was sent again to {}: as updates {} and {} of {}.",
-                    with_input(&update.op),
+                    with_quantity(&update.op),
                     place_at(&op),
                     before.number,
                     again.number,
@@ -88,7 +88,11 @@ impl<'h> AllUpdates<'h> {
 
     /// The warehouse that received the update.
     pub(super) fn warehouse(&self, update: &Update<'h>) -> &str {
-        let node = node(&update.op);
+        self.name_of(node(&update.op))
+    }
+
+    /// The name that a node has given itself in its responses to updates, or else Ordeal's.
+    pub(super) fn name_of(&self, node: &'h str) -> &str {
         self.warehouses.get(node).map_or(node, String::as_str)
     }
 }

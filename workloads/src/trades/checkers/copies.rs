@@ -90,7 +90,11 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
             format!("only {} of {} nodes returned their copies: {}", heard.len(), nodes, heard.join(", ")),
         )
     } else if !copies.values().any(|(of, _)| of.role == SETTLEMENT) {
-        (Verdict::Unknown, "no node is a settlement node".to_owned())
+        (
+            Verdict::Unknown,
+            "no node has the `role` settlement; a system without roles needs `--promise pattern=false`"
+                .to_owned(),
+        )
     } else if settled == 0 {
         (Verdict::Vacuous, "no trade was settled".to_owned())
     } else {
