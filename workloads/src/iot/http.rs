@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use ordeal_core::{Client, Outcome};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -71,16 +72,8 @@ impl Page {
 
 async fn ask(http: &mut HttpClient, op: IotOp) -> Outcome {
     match &op {
-        IotOp::Reading { machine, request, sensor, kind, value, again } => {
-            let path = format!("/machines/{machine}/readings");
-            let body = json!({ "request_id": request, "sensor": sensor, "kind": kind, "value": value });
-            change(http, machine, &path, &body, *again).await.map_or_else(|failed| failed, Outcome::Ok)
-        }
-        IotOp::Reset { machine, request, again } => {
-            let path = format!("/machines/{machine}/reset");
-            change(http, machine, &path, &json!({ "request_id": request }), *again)
-                .await
-                .map_or_else(|failed| failed, Outcome::Ok)
+        IotOp::Reading { machine, again, .. } | IotOp::Reset { machine, again, .. } => {
+            change(http, machine, &op, *again).await.map_or_else(|failed| failed, Outcome::Ok)
         }
         IotOp::Read { machine } => {
             let answer = http.get(&format!("/machines/{machine}")).await;
@@ -97,22 +90,29 @@ async fn ask(http: &mut HttpClient, op: IotOp) -> Outcome {
     }
 }
 
-/// Sends a change. If the outcome is unknown, it is sent once more; with `again`, also if it succeeded. The request
-/// id prevents a second effect.
-async fn change(
+/// Sends a change, and with `again` once more if it succeeded. Returns the responses.
+pub(super) async fn post<T: DeserializeOwned>(
     http: &mut HttpClient,
     machine: &str,
-    path: &str,
-    body: &Value,
+    op: &IotOp,
     again: bool,
-) -> Result<Value, Outcome> {
-    let classified = http.json_with_retry(Method::POST, path, body).await;
-    let done: Done = result(Effect::Mutation, classified, parse)?;
+) -> Result<(T, Option<T>), Outcome> {
+    let action = if matches!(op, IotOp::Reset { .. }) { "reset" } else { "readings" };
+    let path = format!("/machines/{machine}/{action}");
+    let body = op.body();
+    let first = result(Effect::Mutation, judge(http.json(Method::POST, &path, &body).await), parse)?;
+    if again && let Ok(reply) = judge(http.json(Method::POST, &path, &body).await) {
+        return Ok((first, Some(result(Effect::Mutation, Ok(reply), parse)?)));
+    }
+    Ok((first, None))
+}
+
+async fn change(http: &mut HttpClient, machine: &str, op: &IotOp, again: bool) -> Result<Value, Outcome> {
+    let (done, second) = post::<Done>(http, machine, op, again).await?;
     let mut answer = json!(done);
     let mut fields = Fields::default();
     fields.equal("machine", &*done.machine, machine);
-    if again && let Ok(reply) = judge(http.json(Method::POST, path, body).await) {
-        let again: Done = result(Effect::Mutation, Ok(reply), parse)?;
+    if let Some(again) = second {
         fields.equal("machine", &*again.machine, machine);
         answer["again"] = json!(again);
     }

@@ -76,6 +76,19 @@ pub enum IotOp {
     ReadEvents,
 }
 
+impl IotOp {
+    /// The fields in the body of its request.
+    pub(super) fn body(&self) -> Value {
+        match self {
+            IotOp::Reading { request, sensor, kind, value, .. } => {
+                json!({ "request_id": request, "sensor": sensor, "kind": kind, "value": value })
+            }
+            IotOp::Reset { request, .. } => json!({ "request_id": request }),
+            _ => json!({}),
+        }
+    }
+}
+
 impl From<IotOp> for Op {
     fn from(op: IotOp) -> Op {
         let about = |f, machine, value| Op::new(f, Key::Text(machine), value);

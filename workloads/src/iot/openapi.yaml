@@ -13,7 +13,7 @@ info:
     `x-thresholds` below.
 
     Every reading and every reset that takes effect is a *transition* in one log, which is the same on all nodes. Its
-    index increases, with gaps, because the log also contains other entries. Each node has applied the log up to some
+    index is above 0 and increases, with gaps if the log has other entries. Each node has applied the log up to some
     index. A transition that changes a state is also an *event*; events are numbered from 1 without gaps, in log order.
     What a node returns never shrinks, even across restarts. A node that lags behind returns less, but never something
     different.
@@ -31,7 +31,13 @@ info:
 
     Every change carries a globally unique `request_id` chosen by the client. A retry sends the same body, to any node.
     Any number of attempts have one effect, and all return the transition of the first. A request id is remembered for
-    at least 100,000 later transitions.
+    at least 100,000 later transitions. With `--promise idempotency-keys=false`, no request is sent twice.
+
+    None of this depends on the nodes' clocks.
+
+    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about the log and
+    the events. With `--promise pattern=false`, none of it is requested, required or checked. What remains: each machine
+    is linearizable and follows the rules above, and a retry has no further effect and returns the same `state`.
 servers:
   - url: http://{node}:8080
     description: any node
@@ -62,9 +68,10 @@ paths:
                 type: object
                 required: [machine, state, index]
                 properties:
-                  machine: {$ref: "#/components/schemas/Id"}
+                  machine: {$ref: "#/components/schemas/Id", x-pattern: true}
                   state: {$ref: "#/components/schemas/State"}
                   index:
+                    x-pattern: true
                     type: integer
                     description: The index of this machine's last transition; 0 if there is none.
               example: {machine: m1, state: alert, index: 17}
@@ -100,10 +107,10 @@ paths:
                 type: object
                 required: [machine, state, index, term]
                 properties:
-                  machine: {$ref: "#/components/schemas/Id"}
+                  machine: {$ref: "#/components/schemas/Id", x-pattern: true}
                   state: {$ref: "#/components/schemas/State"}
-                  index: {type: integer, description: The index of the transition in the log.}
-                  term: {type: integer, description: The term in which it was proposed.}
+                  index: {type: integer, x-pattern: true, description: The index of the transition in the log.}
+                  term: {type: integer, x-pattern: true, description: The term in which it was proposed; constant without elections.}
               example: {machine: m1, state: alert, index: 17, term: 2}
         "400": {$ref: "#/components/responses/Malformed"}
         "409": {$ref: "#/components/responses/Conflict"}
@@ -132,6 +139,7 @@ paths:
   /log:
     get:
       operationId: log
+      x-pattern: true
       summary: The log of transitions, in pages
       parameters: &page
         - name: from
@@ -151,14 +159,14 @@ paths:
         "200":
           description: |
             All transitions from index `from` up to, but not including, `next`. A page with fewer than `limit` entries reaches
-            up to `applied`.
+            up to `applied`, so its `next` is above that.
           content:
             application/json:
               schema:
                 type: object
                 required: [from, next, applied, entries]
                 properties:
-                  from: {type: integer}
+                  from: {type: integer, description: "As in the request, if that has it."}
                   next: {type: integer}
                   applied: {type: integer, description: The index of the last transition that this node had applied.}
                   entries:
@@ -171,6 +179,7 @@ paths:
   /events:
     get:
       operationId: events
+      x-pattern: true
       summary: The events, in pages
       parameters: *page
       responses:
@@ -182,7 +191,7 @@ paths:
                 type: object
                 required: [from, next, applied, events]
                 properties:
-                  from: {type: integer}
+                  from: {type: integer, description: "As in the request, if that has it."}
                   next: {type: integer}
                   applied: {type: integer, description: The index of the last transition that this node had applied.}
                   events:
@@ -195,6 +204,7 @@ paths:
   /events/stream:
     get:
       operationId: stream
+      x-pattern: true
       summary: The events as server-sent events
       description: |
         First the existing events from number `from` on, then new ones as they happen. Each message has the event's number as
@@ -242,6 +252,7 @@ paths:
   /operator/status:
     get:
       operationId: status
+      x-pattern: true
       summary: The status of a node, for its operator
       description: |
         Answered in every state. A starting node refuses clients (503, definite) until it has replayed its snapshot and log and

@@ -1,7 +1,11 @@
-use serde_json::json;
+use ordeal_checkers::Machine;
+use ordeal_checkers::models::machine::Threshold;
+use ordeal_core::{Ask, EventKind, Next};
+use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::event_of;
+use crate::by_hand::{Line, anomalies, event_of};
+use crate::use_case::UseCase;
 
 fn plan() -> Plan {
     Plan { nodes: 3, concurrency: 12, keys: 4, seed: 5, ..Plan::nothing(NAME, "memory") }
@@ -79,4 +83,44 @@ fn the_model_has_the_thresholds_of_the_contract() {
         let line = format!("{kind}: {{alert: {alert}, shutdown: {shutdown}}}");
         assert!(contract.contains(&line), "{line}");
     }
+}
+
+#[test]
+fn a_core_without_idempotency_keys_gets_neither_consumers_nor_duplicates() {
+    let promise = [PATTERN, IDEMPOTENCY_KEYS].map(|it| (it.name.to_owned(), "false".to_owned())).into();
+    let mut load = Iot.core().generator(&Plan { promise, ..plan() });
+    for _ in 0..500 {
+        let op = Op::from(draw(&mut *load, 0));
+        assert!(op.key.is_some() && op.value["again"] != true, "{op:?}");
+    }
+}
+
+#[test]
+fn the_core_needs_only_states_and_counts_a_retry_once() {
+    let check = |retried: &str, read: &str| {
+        let hot =
+            json!({"request": "r1", "sensor": "s1", "kind": "temperature", "value": 80, "again": false});
+        let lines = [
+            Line::new(10, "reading", hot.clone(), json!({"state": "alert"})),
+            Line::new(20, "reading", hot, json!({"state": retried})),
+            Line::new(910, "read", Value::Null, json!({"state": read})),
+        ];
+        anomalies(&*Iot.core(), &plan(), &lines.map(|line| line.on("m1")), Vec::new())
+    };
+    assert!(check("alert", "alert").is_empty());
+    assert_eq!(check("alert", "slowed"), ["nonlinearizable"]);
+    assert_eq!(check("slowed", "alert"), ["contradictory-responses"]);
+}
+
+#[test]
+fn every_operation_has_the_terms_of_the_contract() {
+    let mut load = Iot.generator(&plan());
+    for op in (0..200).map(|_| draw(&mut *load, 0)).chain([IotOp::ReadLog, IotOp::ReadEvents]) {
+        let operation = Iot.exchange(&op.into(), None).unwrap().operation;
+        assert!(include_str!("openapi.yaml").contains(&format!("operationId: {operation}\n")));
+    }
+    let poll = IotOp::PollLog { consumer: 1, from: 4 }.into();
+    let exchange = Iot.exchange(&poll, Some(&json!({"consumer": 1, "next": 4, "items": []}))).unwrap();
+    assert_eq!(exchange.request, json!({"from": 4}));
+    assert_eq!(exchange.response, Some(json!({"next": 4, "entries": []})));
 }

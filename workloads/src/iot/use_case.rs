@@ -3,17 +3,42 @@
 use std::sync::Arc;
 
 use ordeal_core::{Op, Workload};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::Iot;
+use super::business::Business;
+use super::{Iot, IotOp};
 use crate::use_case::{Exchange, UseCase};
 
 impl UseCase for Iot {
     fn core(&self) -> Arc<dyn Workload> {
-        Arc::new(Iot)
+        Arc::new(Business)
     }
 
-    fn exchange(&self, _op: &Op, _output: Option<&Value>) -> Option<Exchange> {
-        None
+    fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {
+        let op = IotOp::try_from(op).ok()?;
+        let (operation, parameter, value) = match &op {
+            IotOp::Reading { machine, .. } => ("reading", "id", json!(machine)),
+            IotOp::Reset { machine, .. } => ("reset", "id", json!(machine)),
+            IotOp::Read { machine } => ("machine", "id", json!(machine)),
+            IotOp::PollEvents { from, .. } => ("events", "from", json!(from)),
+            IotOp::FollowEvents { from, .. } => ("stream", "from", json!(from)),
+            IotOp::PollLog { from, .. } => ("log", "from", json!(from)),
+            IotOp::ReadLog => ("log", "consistency", json!("strong")),
+            IotOp::ReadEvents => ("events", "consistency", json!("strong")),
+        };
+        let mut request = op.body();
+        request[parameter] = value;
+        let in_contract = |(name, value): (&String, &Value)| {
+            let name = match (name.as_str(), operation) {
+                ("consumer" | "again", _) | ("from" | "next", "stream") => return None,
+                ("items", "log") => "entries",
+                ("items", _) => "events",
+                (name, _) => name,
+            };
+            Some((name.to_owned(), value.clone()))
+        };
+        let response =
+            output.and_then(Value::as_object).map(|fields| fields.iter().filter_map(in_contract).collect());
+        Some(Exchange { operation, request, response })
     }
 }

@@ -97,26 +97,26 @@ pub(super) struct Outcome {
     pub(super) reason: Option<Reason>,
 }
 
-/// `confirmed for 900 with promotion p1`, or `rejected as sold out`.
+/// `confirmed at price 900 with promotion p1`, or `rejected as sold-out`.
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self.status {
             Status::None => "unknown",
             Status::Late => "late",
-            Status::Buffered => "waiting",
+            Status::Buffered => "buffered",
             Status::Applied => "applied",
             Status::Confirmed => "confirmed",
             Status::Rejected => "rejected",
         })?;
         if let Some(price) = self.price {
-            write!(f, " for {price}")?;
+            write!(f, " at price {price}")?;
         }
         if let Some(promotion) = &self.promotion {
             write!(f, " with promotion {promotion}")?;
         }
         match self.reason {
-            Some(Reason::SoldOut) => f.write_str(" as sold out"),
-            Some(Reason::MissingDependency) => f.write_str(" for want of what it depends on"),
+            Some(Reason::SoldOut) => f.write_str(" as sold-out"),
+            Some(Reason::MissingDependency) => f.write_str(" for a missing-dependency"),
             None => Ok(()),
         }
     }

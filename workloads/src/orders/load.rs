@@ -1,4 +1,7 @@
 //! The load: events of sources with different clocks, some delayed, repeated or too late, and reads.
+//!
+//! All distances in event time are shares of the window that `/status` reports. The sources' clocks cover a long window
+//! faster than real time, so that every run spans many windows.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
@@ -8,9 +11,14 @@ use super::op::{OrderOp, sku_name, window_ms};
 use super::{Event, What};
 use crate::final_reads::ByThread;
 use crate::http::ended_with_status;
+use crate::promises::has_idempotency_keys;
 
 /// The start of event time; above zero, because some clocks are behind.
-const EPOCH_MS: u64 = 1_000_000;
+pub(super) const EPOCH_MS: u64 = 1_000_000;
+/// The most real time in which the sources' clocks advance by one window.
+const REAL_MS_PER_WINDOW: u64 = 1_000;
+/// The longest reported window that the load follows: a day.
+const WINDOW_MS_MAX: u64 = 86_400_000;
 /// How far the clocks of the sources are ahead, in percent of the window. The last one is so far ahead that event time
 /// must not depend on it alone.
 const AHEAD: [i64; 4] = [-30, -10, 10, 80];
@@ -61,7 +69,11 @@ pub(super) struct Load {
     skus: u64,
     window_ms: u64,
     /// The time of the last completion, in milliseconds since the start of the run.
+    real_ms: u64,
+    /// How far the sources' clocks have advanced by then.
     now_ms: u64,
+    has_asked_for_window: bool,
+    may_resend: bool,
     /// The number of events so far.
     events: u64,
     last_timestamp: u64,
@@ -84,7 +96,10 @@ impl Load {
             rng: Rng::fork(plan.seed, "operations"),
             skus: plan.keys.max(1),
             window_ms: window_ms(plan),
+            real_ms: 0,
             now_ms: 0,
+            has_asked_for_window: false,
+            may_resend: has_idempotency_keys(plan),
             events: 0,
             last_timestamp: 0,
             promotions: HashMap::new(),
@@ -98,9 +113,13 @@ impl Load {
     }
 
     fn draw(&mut self) -> OrderOp {
-        if self.now_ms % BURST_EVERY_MS > BURST_MS_MAX {
+        if !self.has_asked_for_window {
+            self.has_asked_for_window = true;
+            return OrderOp::Status;
+        }
+        if self.real_ms % BURST_EVERY_MS > BURST_MS_MAX {
             self.refusals = 0;
-        } else if self.now_ms > BURST_EVERY_MS && self.refusals < BURST_REFUSALS && self.rng.chance(0.7) {
+        } else if self.real_ms > BURST_EVERY_MS && self.refusals < BURST_REFUSALS && self.rng.chance(0.7) {
             let ahead = self.window_ms * BURST_AHEAD / 100;
             return OrderOp::Send(self.new_order(FASTEST, ahead));
         }
@@ -236,7 +255,7 @@ impl Load {
             (EventKind::Fail, _) => (REFUSED_RESEND_PROBABILITY, self.window_ms / 2),
             _ => return,
         };
-        if self.rng.chance(chance) {
+        if self.may_resend && self.rng.chance(chance) {
             let delay_ms = self.rng.below(delay_ms + 1);
             self.depart(event, delay_ms);
         }
@@ -256,8 +275,14 @@ impl Generator for Load {
         let Some(process) = event.process.client().filter(|_| event.kind != EventKind::Invoke) else {
             return;
         };
-        self.now_ms = self.now_ms.max(event.time / 1_000_000);
+        let passed_ms = (event.time / 1_000_000).saturating_sub(self.real_ms);
+        self.real_ms += passed_ms;
+        self.now_ms += passed_ms * self.window_ms.div_ceil(REAL_MS_PER_WINDOW).max(1);
         match &*event.f {
+            "status" => {
+                let reported = event.value["window_ms"].as_u64();
+                self.window_ms = reported.unwrap_or(self.window_ms).clamp(1, WINDOW_MS_MAX);
+            }
             "send" => {
                 if let Some(sent) = self.open.remove(&process) {
                     self.sent(sent, event);

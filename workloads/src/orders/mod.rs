@@ -10,11 +10,14 @@
 //! Every event is unique in a run, and its id is the request id. Sequences and the status are a node's own view; reads
 //! of orders and stock are linearizable. The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
+mod business;
 mod checkers;
 mod event;
 mod http;
 mod load;
 mod op;
+#[cfg(test)]
+mod tests;
 mod use_case;
 
 pub use event::{Event, What};
@@ -26,10 +29,11 @@ use serde_json::Value;
 
 use crate::catching_up::{Progress, end_state};
 use crate::draw::fresh_id;
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, has_idempotency_keys};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{OUTCOMES, PROMISES, delays_checker, sequences_checker};
-use op::window_ms;
+use checkers::{OUTCOMES, delays_checker, promises_checker, sequences_checker};
+use op::{WINDOW, window_ms};
 
 /// A one-line description.
 pub const ABOUT: &str =
@@ -44,6 +48,7 @@ pub struct Orders;
 
 impl Workload for Orders {
     named_by_constants!();
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, WINDOW;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         OrderOp::try_from(op).is_ok()
@@ -79,10 +84,10 @@ impl Workload for Orders {
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let nodes = plan.nodes;
         let own: Vec<Box<dyn Checker>> = vec![
-            Box::new(sequences_checker(nodes)),
-            Box::new(PROMISES),
+            Box::new(sequences_checker(nodes, window_ms(plan))),
+            Box::new(promises_checker(has_idempotency_keys(plan))),
             Box::new(OUTCOMES),
-            Box::new(delays_checker(nodes)),
+            Box::new(delays_checker(nodes, window_ms(plan))),
         ];
         with_shared_checkers(own, &[], checkers::constants)
     }
@@ -95,8 +100,9 @@ impl Workload for Orders {
         f == "send"
     }
 
+    /// Event time must follow neither a wrong clock, nor a node that takes a delay or a silent link for idle time.
     fn usual_faults(&self) -> Option<&'static str> {
-        Some("partition, kill, clock-step, clock-drift")
+        Some("partition, partition(primary, one-way=in), kill, pause, delay, clock-step, clock-drift")
     }
 }
 

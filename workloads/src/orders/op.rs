@@ -1,23 +1,31 @@
 //! The operations of `orders`, and the window in which events may arrive.
 
-use ordeal_core::{Key, Op, Plan};
+use ordeal_core::{Key, Op, Plan, Promise};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::event::Event;
+use crate::promises::{positive, stated};
 use crate::typed_op::{NotMine, input};
 
 /// The workload's name.
 pub const NAME: &str = "orders";
 
-/// The option of a target that sets how late events may arrive, in milliseconds.
+/// The promise, or the option of a target, that says how late events may arrive, in milliseconds.
 pub const WINDOW_MS: &str = "window-ms";
 /// The default of this option.
 pub const USUAL_WINDOW_MS: u64 = 1_000;
 
+pub(super) const WINDOW: Promise = Promise {
+    name: WINDOW_MS,
+    about: "how long events are held back, in ms; the run waits six windows for the last ones to be processed",
+    default: "1000",
+    check: positive,
+};
+
 /// The window of the plan, in milliseconds.
 pub(super) fn window_ms(plan: &Plan) -> u64 {
-    plan.options.get(WINDOW_MS).and_then(|text| text.parse().ok()).unwrap_or(USUAL_WINDOW_MS)
+    stated(plan, &WINDOW).unwrap_or(USUAL_WINDOW_MS)
 }
 
 /// An operation.

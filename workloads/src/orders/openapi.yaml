@@ -6,7 +6,12 @@ info:
   description: |
     Every node serves this contract and accepts any event. An event is a promotion, an order or a stock movement, with a
     timestamp from the clock of the source where it happened. Nodes hold events back for a *window*, so that earlier
-    events have time to arrive.
+    events have time to arrive. The clocks of sources are unrelated to those of nodes, and may run faster than real time.
+
+    **Settings.** The system chooses its window, capacity and idle time, and reports them in `/status`; load and checks
+    follow that. `--promise window-ms=N`, or an option of that name, makes a run wait six such windows at its end.
+    Without it, the draining of a long window may be reported as not tested. With `--promise idempotency-keys=false`,
+    no event is sent twice.
 
     **Event time.** The *mark* of a source is the latest timestamp of its accepted events. The *agreed time* is the
     second latest of all marks: the time that two sources have reached. It does not exist before there are two sources.
@@ -16,7 +21,7 @@ info:
     watermark is then at most the agreed time, plus the time since the last event was accepted, minus the window. It
     must advance, so that every accepted event is processed in the end: when all nodes have been able to reach each
     other, and no event has been sent, for six windows and at least 3 s, no event is waiting whose timestamp is less
-    than three windows ahead of the agreed time.
+    than three windows ahead of the agreed time. A wall clock that is set or drifts does not change real time.
 
     **Responses to events.** An event whose timestamp is at or before the watermark is *late*: the response says so and
     names the watermark, and the event is never processed. Any other event is *accepted* durably and will be processed
@@ -34,7 +39,8 @@ info:
     3. An event that is still held back one window after its timestamp is processed at that time as *rejected* with
        `missing-dependency`. It takes its place among the events of that time by source and id.
 
-    An event is processed once the watermark has reached the time at which this order processes it.
+    An event is processed once the watermark has reached the time at which this order processes it: a read of an
+    order that begins after that must show its outcome.
 
     **Effects.** Stock starts at 0.
 
@@ -43,9 +49,20 @@ info:
     - A stock movement changes the stock by `delta`, with the outcome *applied*. If the stock would become negative, it
       is *rejected* with `sold-out`.
     - An order takes `quantity` pieces and is *confirmed*. If there are fewer, it is *rejected* with `sold-out`. It
-      costs `price` per piece, minus the promotion in force at its timestamp, rounded down to a cent. Only promotions
-      processed before the order count; of several, the highest `percent` applies, and of equal ones the first
-      processed.
+      costs `floor(quantity * price * (100 - percent) / 100)` cents, with the promotion in force at its timestamp. So
+      the total is rounded, not each piece: 3 pieces at 105 with 10 % off cost 283. Only promotions processed before
+      the order count; of several, the highest `percent` applies, and of equal ones the first processed.
+
+    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about event time
+    and order. With `--promise pattern=false`, none of it is requested, required or checked, and every `delta` is
+    positive. A service may then process each event as it arrives, and always answer `accepted`. What remains:
+
+    - An accepted event is processed once, with the effects above; of equal promotions, any may apply. One that is
+      refused or `late` has no effect. Reads are linearizable, and the outcome of an order never changes.
+    - Of two events of a SKU, one is processed first if it was accepted before the other was sent, and also has the
+      earlier timestamp.
+    - Once nothing is sent and all faults are healed, every event is processed within six times `window-ms`, or 3 s if
+      that is more. Without that promise, a service that shows orders as `buffered` has no limit, and any other has 3 s.
 
     What a response says about a request:
 
@@ -79,9 +96,9 @@ paths:
                 type: object
                 required: [id, status, watermark]
                 properties:
-                  id: {$ref: "#/components/schemas/Id"}
+                  id: {$ref: "#/components/schemas/Id", x-pattern: true}
                   status: {enum: [accepted, late]}
-                  watermark: {$ref: "#/components/schemas/Moment", description: The watermark when this was decided.}
+                  watermark: {$ref: "#/components/schemas/Moment", x-pattern: true, description: The watermark when this was decided.}
                   reason: {type: string, description: "Why the event is late, for humans."}
               example: {id: o17, status: late, watermark: 1002400, reason: events up to 1002400 have been processed}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -116,12 +133,12 @@ paths:
                 type: object
                 required: [order, status, price, promotion, reason, position]
                 properties:
-                  order: {$ref: "#/components/schemas/Id"}
+                  order: {$ref: "#/components/schemas/Id", x-pattern: true}
                   status: {enum: [none, late, buffered, confirmed, rejected]}
                   price: {$ref: "#/components/schemas/Price"}
                   promotion: {$ref: "#/components/schemas/Promotion"}
-                  reason: {$ref: "#/components/schemas/Reason"}
-                  position: {type: [integer, "null"], minimum: 0, description: Its position in the sequence.}
+                  reason: {$ref: "#/components/schemas/Reason", x-pattern: true}
+                  position: {type: [integer, "null"], x-pattern: true, minimum: 0, description: Its position in the sequence.}
               example: {order: o17, status: confirmed, price: 2998, promotion: m9, reason: null, position: 112}
         "400": {$ref: "#/components/responses/Malformed"}
         "429": {$ref: "#/components/responses/Busy"}
@@ -144,9 +161,9 @@ paths:
                 type: object
                 required: [sku, level, processed]
                 properties:
-                  sku: {$ref: "#/components/schemas/Id"}
+                  sku: {$ref: "#/components/schemas/Id", x-pattern: true}
                   level: {type: integer, minimum: 0}
-                  processed: {type: integer, minimum: 0}
+                  processed: {type: integer, minimum: 0, x-pattern: true}
               example: {sku: p4, level: 12, processed: 113}
         "400": {$ref: "#/components/responses/Malformed"}
         "429": {$ref: "#/components/responses/Busy"}
@@ -154,6 +171,7 @@ paths:
   /processed:
     get:
       operationId: processed
+      x-pattern: true
       summary: The events that this node has processed, in order; it may lag behind other nodes
       parameters:
         - name: from
@@ -197,6 +215,7 @@ paths:
   /status:
     get:
       operationId: status
+      x-pattern: true
       summary: The buffer and the event time, as known to this node
       responses:
         "200":
@@ -246,6 +265,7 @@ components:
         source: {$ref: "#/components/schemas/Id"}
         timestamp: {$ref: "#/components/schemas/Moment"}
         depends_on:
+          x-pattern: true
           type: array
           maxItems: 16
           default: []

@@ -3,17 +3,26 @@
 use std::sync::Arc;
 
 use ordeal_core::{Op, Workload};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::Orders;
+use super::business::Business;
+use super::{OrderOp, Orders};
 use crate::use_case::{Exchange, UseCase};
 
 impl UseCase for Orders {
     fn core(&self) -> Arc<dyn Workload> {
-        Arc::new(Orders)
+        Arc::new(Business)
     }
 
-    fn exchange(&self, _op: &Op, _output: Option<&Value>) -> Option<Exchange> {
-        None
+    fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {
+        let (operation, request) = match OrderOp::try_from(op).ok()? {
+            OrderOp::Send(event) => ("send", json!(event)),
+            OrderOp::Order(_, id) => ("order", json!({ "id": id })),
+            OrderOp::Stock(sku) => ("stock", json!({ "sku": sku })),
+            OrderOp::Processed(from) => ("processed", json!({ "from": from })),
+            OrderOp::Sequence => ("processed", json!({ "from": 0 })),
+            OrderOp::Status => ("status", json!({})),
+        };
+        Some(Exchange { operation, request, response: output.cloned() })
     }
 }

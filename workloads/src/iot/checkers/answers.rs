@@ -75,9 +75,9 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     report.finding(NAME, checked, count == 0)
 }
 
-/// `` `alert` at transition 7 ``.
+/// `` `alert` at index 7 ``.
 fn state_at(state: &str, index: u64) -> String {
-    format!("`{state}` at transition {index}")
+    format!("`{state}` at index {index}")
 }
 
 fn conflicts(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
@@ -101,7 +101,7 @@ fn stale(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
     for (before, answer) in with_greatest_before(answers, |answer| answer.op, |answer| answer.index) {
         if answer.index < before.index || (answer.changed && answer.index == before.index) {
             let message = format!(
-                "{} with {}, after {} had shown transition {}.",
+                "{} with {}, after {} had shown index {}.",
                 answered(answer.op),
                 state_at(answer.state, answer.index),
                 which(before.op),

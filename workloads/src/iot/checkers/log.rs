@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Machine;
 use ordeal_checkers::models::machine::{MachineAction, MachineCall, MachineState};
+use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::{EventKind, Finding, History, Key, Model, Operation, Verdict};
 use serde_json::json;
 
@@ -50,14 +51,16 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     evidence.unequal_end(&mut report);
     let acknowledged = seen.requests.iter().filter(|request| request.answer.is_some()).count();
     if acknowledged > 0 && !seen.log.iter().any(|page| page.whole) {
-        report.undecided("no whole log was read");
+        report.undecided("no whole log was read: `GET /log?consistency=strong` must succeed; without a log, use `--promise pattern=false`");
     }
     let checked = format!(
         "{} transitions on {} pages, {acknowledged} requests acknowledged",
         agreed.entries.len(),
         seen.log.len()
     );
-    report.finding(NAME, checked, agreed.entries.is_empty())
+    report
+        .finding(NAME, checked, agreed.entries.is_empty())
+        .with(LEFT_OUT, ["alerts to operators after a failed replay"])
 }
 
 struct LogEvidence<'o> {
@@ -124,7 +127,7 @@ impl LogEvidence<'_> {
         for pages in nodes.into_values() {
             for ((before, more), (after, less)) in went_back(pages, |(op, _)| op, |(_, applied)| *applied) {
                 let message = format!(
-                    "{} with {less} transitions applied, after {} had shown {more}.",
+                    "{} with {less} in `applied`, after {} had shown {more}.",
                     answered(after),
                     which(before)
                 );
@@ -214,7 +217,7 @@ impl LogEvidence<'_> {
         }
         for (before, after) in went_back(whole, |page| &page.op, |page| page.applied) {
             let message = format!(
-                "{} with a whole log of {} transitions, after {} had shown {}.",
+                "{} with a whole log up to index {}, after {} had shown {}.",
                 answered(&after.op),
                 after.applied.unwrap_or(0),
                 which(&before.op),

@@ -17,10 +17,17 @@ pub(super) use answers::ANSWERS;
 pub(super) use events::EVENT_STREAM;
 pub(super) use log::TRANSITION_LOG;
 
-use ordeal_core::Operation;
+use ordeal_checkers::{Linearizable, Machine};
+use ordeal_core::{Checker, Operation};
 use serde_json::{Value, json};
 
+use super::op::{READ, READING, RESET};
 use crate::responses::{Constant, response_to};
+
+/// Each machine is linearizable.
+pub(super) fn linearizable() -> Box<dyn Checker> {
+    Box::new(Linearizable::new(Machine::default()).only(|f| matches!(f, READING | RESET | READ)))
+}
 
 /// What never changes: the response to a request.
 pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {

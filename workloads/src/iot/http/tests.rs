@@ -20,10 +20,10 @@ async fn reading(
 ) -> JsonResponse {
     let mut asked = asked.lock().unwrap();
     asked.push(body["request_id"].as_str().unwrap().to_owned());
-    match (id.as_str(), asked.len()) {
-        ("late-once" | "late-then-refused", 1) | ("late", _) => refused(StatusCode::GATEWAY_TIMEOUT, false),
-        ("late-then-refused" | "refused", _) => refused(StatusCode::SERVICE_UNAVAILABLE, true),
-        ("garbled", _) => ok(json!({ "machine": id })),
+    match id.as_str() {
+        "late" => refused(StatusCode::GATEWAY_TIMEOUT, false),
+        "refused" => refused(StatusCode::SERVICE_UNAVAILABLE, true),
+        "garbled" => ok(json!({ "machine": id })),
         _ => ok(json!({ "machine": id, "state": "alert", "index": asked.len(), "term": 1 })),
     }
 }
@@ -87,16 +87,10 @@ async fn a_deliberate_retry_records_both_responses() {
 }
 
 #[tokio::test]
-async fn unknown_outcomes_are_retried_and_a_refused_retry_leaves_them_unknown() {
-    let (outcome, times) = sent("late-once", false).await;
-    assert!(matches!(outcome, Outcome::Ok(_)) && times == 2, "{outcome:?}");
-    for machine in ["late", "late-then-refused"] {
-        let (outcome, times) = sent(machine, false).await;
-        assert!(matches!(outcome, Outcome::Info(_)) && times == 2, "{outcome:?}");
-    }
-    let (outcome, times) = sent("refused", false).await;
-    assert!(matches!(outcome, Outcome::Fail(_)) && times == 1, "{outcome:?}");
+async fn the_client_leaves_retries_to_the_load() {
+    assert!(matches!(sent("late", false).await, (Outcome::Info(_), 1)));
     assert!(matches!(sent("garbled", false).await, (Outcome::Info(_), 1)));
+    assert!(matches!(sent("refused", false).await, (Outcome::Fail(_), 1)));
 }
 
 #[tokio::test]

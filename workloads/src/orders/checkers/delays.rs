@@ -5,33 +5,35 @@
 //! timestamp, or two windows if it has dependencies. This only depends on event time, so it holds under any fault. The
 //! delay in real time, from acceptance until an event was first seen processed, is measured but not checked.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::{Checker, EventKind, Finding, History, Operation};
 use serde_json::json;
 
 use super::super::event::{Status, Taken};
 use super::drain::Drain;
 use super::marks::Marks;
-use super::observed::Observed;
+use super::observed::{NO_WINDOW, Observed, with_advice};
 use crate::batch::Batch;
 use crate::http::ended_with_status;
 use crate::report::{Report, anomaly_of, answered, ended_ns, node};
 
 const NAME: &str = "delays";
 
-/// The checker for this many nodes.
-pub(in crate::orders) fn delays_checker(nodes: usize) -> impl Checker {
-    Batch::new(NAME, move |history, operations| check(history, operations, nodes))
+/// The checker for this many nodes. `planned_ms`: the window by which the run has timed its final reads.
+pub(in crate::orders) fn delays_checker(nodes: usize, planned_ms: u64) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, nodes, planned_ms))
 }
 
-fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>], nodes: usize, planned_ms: u64) -> Finding {
     let observed = &Observed::of(history, operations);
     let mut report = Report::of(Vec::new(), &observed.unread);
     overdue(observed, &mut report);
     over_capacity(observed, &mut report);
-    let drained = drained(observed, &mut report);
+    let mut left_out = BTreeSet::new();
+    let drained = drained(observed, planned_ms, &mut left_out, &mut report);
     if drained < nodes {
         report.undecided(format!("{drained} of {nodes} nodes reported their final buffer"));
     }
@@ -40,6 +42,10 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
         let end = attempt.op.complete.filter(|end| end.kind == EventKind::Fail);
         end.is_some_and(|end| ended_with_status(end, 429))
     });
+    let full = full.count();
+    if full == 0 {
+        left_out.insert("a full buffer (raise `--rate`, or lower its capacity)".to_owned());
+    }
     let fullest = observed.statuses.iter().map(|(status, ..)| status.buffered).max().unwrap_or(0);
     let at = |percent: usize| delays_ms.get(delays_ms.len() * percent / 100).copied();
     let checked = match (at(50), at(99)) {
@@ -48,16 +54,18 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
         }
         _ => "no processed event was observed".to_owned(),
     };
+    let is_vacuous = delays_ms.is_empty() || fullest == 0;
     report
-        .finding(NAME, checked, delays_ms.is_empty() || fullest == 0)
+        .finding(NAME, with_advice(checked, is_vacuous), is_vacuous)
         .with("delay_ms", json!({ "p50": at(50), "p99": at(99), "max": delays_ms.last() }))
         .with("buffered_max", fullest)
-        .with("refused_as_full", full.count())
+        .with("refused_as_full", full)
+        .with(LEFT_OUT, Vec::from_iter(left_out))
 }
 
 fn overdue(observed: &Observed<'_>, report: &mut Report) {
     let Some(window_ms) = observed.window_ms() else {
-        report.undecided("no node reported its window");
+        report.undecided(NO_WINDOW);
         return;
     };
     let marks = Marks::of(observed);
@@ -71,10 +79,11 @@ fn overdue(observed: &Observed<'_>, report: &mut Report) {
         let reached = marks.at_least(op.invoke.time);
         if reached >= sent.event.timestamp.saturating_add(window_ms.saturating_mul(windows)) {
             let message = format!(
-                "{} that the order of event time {} is {}, though event time had come to {reached}.",
+                "{} that the order with timestamp {} is {}, though two sources had reached {reached}. The \
+                 nodes report a `window_ms` of {window_ms}.",
                 answered(op),
                 sent.event.timestamp,
-                if order.outcome.status == Status::Buffered { "still waiting" } else { "not processed" }
+                if order.outcome.status == Status::Buffered { "still buffered" } else { "not processed" }
             );
             report.add(anomaly_of("overdue", Some(&order.order), message, &[op]));
         }
@@ -84,7 +93,7 @@ fn overdue(observed: &Observed<'_>, report: &mut Report) {
 fn over_capacity(observed: &Observed<'_>, report: &mut Report) {
     for (status, op, _) in observed.statuses.iter().filter(|(status, ..)| status.buffered > status.capacity) {
         let message = format!(
-            "{} with {} waiting events, though its buffer is for {}.",
+            "{} with {} waiting events, though its `capacity` is {}.",
             answered(op),
             status.buffered,
             status.capacity
@@ -94,13 +103,22 @@ fn over_capacity(observed: &Observed<'_>, report: &mut Report) {
 }
 
 /// Checks the buffers in the final reads. Returns how many nodes reported theirs.
-fn drained(observed: &Observed<'_>, report: &mut Report) -> usize {
+fn drained(
+    observed: &Observed<'_>,
+    planned_ms: u64,
+    left_out: &mut BTreeSet<String>,
+    report: &mut Report,
+) -> usize {
     let mut last = BTreeMap::new();
     for (status, op, _) in observed.statuses.iter().filter(|(.., is_final)| *is_final) {
         last.insert(node(op), (status, op));
     }
     let drain = Drain::of(observed);
     for (status, op) in last.values().filter(|(status, _)| status.buffered > 0) {
+        if let Some(window_ms) = drain.as_ref().and_then(|drain| drain.unplanned_window_ms(op, planned_ms)) {
+            left_out.insert(format!("draining the buffer (`--promise window-ms={window_ms}` waits for it)"));
+            continue;
+        }
         let until = drain.as_ref().and_then(|drain| drain.until(op));
         let may_wait = until.map(|until| {
             let possible = observed.sent.values().filter(|sent| sent.possible_ns().is_some());

@@ -31,6 +31,11 @@ impl Drain {
         Some(Drain { marks: Marks::of(observed), window_ms, quiet_from_ns: observed.quiet_from_ns() })
     }
 
+    /// The nodes' window, if the operation came too early because the run had planned for a shorter one.
+    pub(super) fn unplanned_window_ms(&self, op: &Operation<'_>, planned_ms: u64) -> Option<u64> {
+        (self.window_ms > planned_ms && self.until(op).is_none()).then_some(self.window_ms)
+    }
+
     /// Every accepted event with a timestamp before this time has been processed when the operation begins. `None` if
     /// any event may still wait, because the period was too short or there may be no agreed time.
     pub(super) fn until(&self, op: &Operation<'_>) -> Option<u64> {

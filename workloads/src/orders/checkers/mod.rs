@@ -15,8 +15,10 @@ mod sequences;
 
 pub(super) use delays::delays_checker;
 pub(super) use drain::quiet_ms;
+pub(super) use observed::with_advice;
 pub(super) use outcomes::OUTCOMES;
-pub(super) use promises::PROMISES;
+pub(super) use promises::promises_checker;
+pub(super) use rules::total_price;
 pub(super) use sequences::sequences_checker;
 
 use ordeal_core::Operation;

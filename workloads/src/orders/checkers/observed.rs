@@ -10,6 +10,10 @@ use super::super::Event;
 use super::super::event::{Answer, NodeStatus, Order, Step, Steps, Stock, Taken};
 use crate::report::{ended_ns, node, result, which};
 
+/// Why nothing that depends on the window can be checked.
+pub(super) const NO_WINDOW: &str =
+    "no node reported its window in `GET /status`; without a buffer, use `--promise pattern=false`";
+
 /// One attempt to send an event.
 pub(super) struct Attempt<'a> {
     pub(super) answer: Option<Answer>,
@@ -153,4 +157,9 @@ impl<'a> Observed<'a> {
     pub(super) fn window_ms(&self) -> Option<u64> {
         self.statuses.first().map(|(status, ..)| status.window_ms)
     }
+}
+
+/// Adds what to change to the summary of a finding that is vacuous.
+pub(in crate::orders) fn with_advice(checked: String, is_vacuous: bool) -> String {
+    if is_vacuous { checked + "; too few cases occurred: raise `--for` or `--rate`" } else { checked }
 }

@@ -13,7 +13,7 @@ use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Finding, History, Operation};
 
 use super::super::event::{Outcome, Reason, Status, Step, Stock, Taken};
-use super::observed::{Final, Observed};
+use super::observed::{Final, Observed, with_advice};
 use super::rules::Shop;
 use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, answered, ended_ns, which};
@@ -31,7 +31,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     }
     unprocessed(observed, &mut report);
     let Some(reference) = observed.reference() else {
-        report.undecided("the final reads include no sequence");
+        report.undecided("the final reads include no response to `GET /processed`");
         return report.finding(NAME, "nothing could be checked".to_owned(), false);
     };
     for (place, of) in observed.finals.iter().enumerate() {
@@ -51,8 +51,9 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let checked = format!(
         "{confirmed} orders confirmed, {reduced} at a lower price; {sold_out} sold out; {read} reads"
     );
+    let is_vacuous = confirmed == 0 || reduced == 0 || sold_out == 0 || read == 0;
     report
-        .finding(NAME, checked, confirmed == 0 || reduced == 0 || sold_out == 0 || read == 0)
+        .finding(NAME, with_advice(checked, is_vacuous), is_vacuous)
         .with("confirmed", confirmed)
         .with("reduced", reduced)
         .with("sold_out", sold_out)

@@ -5,23 +5,26 @@
 //! - No watermark is higher than the accepted events, and the periods without any, permit (`watermark-too-high`).
 //! - No event at or before the watermark, or its lower bound, is accepted (`accepted-too-late`).
 
-use ordeal_core::{Anomaly, Finding, History, Operation, sorting};
+use ordeal_core::{Anomaly, Checker, Finding, History, Operation, sorting};
 
 use super::super::event::{Answer, Taken};
 use super::marks::Marks;
-use super::observed::{Observed, Sent};
+use super::observed::{NO_WINDOW, Observed, Sent, with_advice};
 use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, answered, ended_ns, which};
 
 const NAME: &str = "promises";
 
-pub(in crate::orders) const PROMISES: Batch = Batch::new(NAME, check);
+/// The checker for a load with or without retries.
+pub(in crate::orders) fn promises_checker(has_retries: bool) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, has_retries))
+}
 
-fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>], has_retries: bool) -> Finding {
     let observed = &Observed::of(history, operations);
     let Some(window_ms) = observed.window_ms() else {
         let mut report = Report::of(Vec::new(), &observed.unread);
-        report.undecided("no node reported its window");
+        report.undecided(NO_WINDOW);
         return report.finding(NAME, "nothing could be checked".to_owned(), false);
     };
     let marks = Marks::of(observed);
@@ -47,8 +50,10 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     // The earliest anomaly is reported first.
     sorting::sort_by_key(&mut found, |anomaly| anomaly.events.last().copied());
     let checked = format!("{taken} events accepted, {refused} late, {again} retries answered");
+    let is_vacuous = taken == 0 || refused == 0 || (has_retries && again == 0);
+    let checked = with_advice(checked, is_vacuous);
     Report::of(found, &observed.unread)
-        .finding(NAME, checked, taken == 0 || refused == 0 || again == 0)
+        .finding(NAME, checked, is_vacuous)
         .with("accepted", taken)
         .with("late", refused)
         .with("answered_again", again)
@@ -78,13 +83,13 @@ fn consistent(sent: &Sent<'_>, answer: &Answer, op: &Operation<'_>, found: &mut 
     let (id, timestamp, watermark) = (&sent.event.id, sent.event.timestamp, answer.watermark);
     let (name, taken, though) = match answer.status {
         Taken::Late if timestamp > watermark => {
-            ("late-without-reason", "late", "which is not beyond its time")
+            ("late-without-reason", "late", "which is not beyond its timestamp")
         }
         Taken::Accepted if timestamp <= watermark => ("accepted-too-late", "accepted", "which makes it late"),
         _ => return,
     };
     let message = format!(
-        "{} that this event of time {timestamp} is {taken} at watermark {watermark}, {though}.",
+        "{} that this event with timestamp {timestamp} is {taken} at watermark {watermark}, {though}.",
         answered(op)
     );
     found.push(anomaly_of(name, Some(id), message, &[op]));
@@ -95,7 +100,7 @@ fn watermark(watermark: u64, op: &Operation<'_>, marks: &Marks, window_ms: u64, 
     if watermark > most {
         let message = format!(
             "{} with watermark {watermark}, though by the events accepted until then it can be {most} at \
-             most.",
+             most. The nodes report a `window_ms` of {window_ms}.",
             answered(op)
         );
         found.push(anomaly_of("watermark-too-high", None, message, &[op]));
@@ -108,8 +113,8 @@ fn accepted(id: &str, sent: &Sent<'_>, marks: &Marks, window_ms: u64, found: &mu
     let least = marks.at_least(began_ns).saturating_sub(window_ms);
     if sent.event.timestamp <= least {
         let message = format!(
-            "{} that this event of time {} is accepted, though it was late: the watermark was {least} at \
-             least.",
+            "{} that this event with timestamp {} is accepted, though it was late: the watermark was {least} at \
+             least. The nodes report a `window_ms` of {window_ms}.",
             answered(attempt.op),
             sent.event.timestamp
         );

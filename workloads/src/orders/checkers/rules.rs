@@ -79,9 +79,9 @@ impl<'e> Shop<'e> {
             }
             What::Order { sku, quantity, price } => {
                 let promotion = self.promotion_at(sku, event.timestamp);
-                let percent = promotion.map_or(0, |(percent, _)| percent.min(100));
+                let percent = promotion.map_or(0, |(percent, _)| percent);
                 Outcome {
-                    price: Some(price.saturating_mul(*quantity).saturating_mul(100 - percent) / 100),
+                    price: Some(total_price(*quantity, *price, percent)),
                     promotion: promotion.map(|(_, id)| id.to_owned()),
                     ..plain(Status::Confirmed)
                 }
@@ -119,6 +119,11 @@ impl<'e> Shop<'e> {
             _ => {}
         }
     }
+}
+
+/// What an order costs. Only the total is rounded.
+pub(in crate::orders) fn total_price(quantity: u64, price: u64, percent: u64) -> u64 {
+    price.saturating_mul(quantity).saturating_mul(100 - percent.min(100)) / 100
 }
 
 /// An outcome with only a status.

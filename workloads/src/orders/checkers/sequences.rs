@@ -15,19 +15,19 @@ use ordeal_core::{Checker, Finding, History, Operation};
 use super::super::Event;
 use super::super::event::{Step, Taken};
 use super::drain::Drain;
-use super::observed::{Final, Observed};
+use super::observed::{Final, NO_WINDOW, Observed, with_advice};
 use super::rules::in_order;
 use crate::batch::Batch;
 use crate::report::{Report, acknowledged, anomaly_of, answered, node, which};
 
 const NAME: &str = "sequences";
 
-/// The checker for this many nodes.
-pub(in crate::orders) fn sequences_checker(nodes: usize) -> impl Checker {
-    Batch::new(NAME, move |history, operations| check(history, operations, nodes))
+/// The checker for this many nodes. `planned_ms`: the window by which the run has timed its final reads.
+pub(in crate::orders) fn sequences_checker(nodes: usize, planned_ms: u64) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, nodes, planned_ms))
 }
 
-fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>], nodes: usize, planned_ms: u64) -> Finding {
     let observed = &Observed::of(history, operations);
     let mut report = Report::of(Vec::new(), &observed.unread);
     if observed.finals.len() < nodes {
@@ -35,7 +35,7 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
         report.undecided(format!("{heard} of {nodes} nodes returned their final sequence"));
     }
     if observed.window_ms().is_none() {
-        report.undecided("no node reported its window");
+        report.undecided(NO_WINDOW);
     }
     let Some(reference) = observed.reference() else {
         return report.finding(NAME, "no sequence was read".to_owned(), true);
@@ -47,13 +47,16 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
             order(observed, of, &mut report);
             origin(observed, of, &mut report);
         }
-        completeness(observed, of, drain.as_ref(), &mut report);
+        completeness(observed, of, drain.as_ref(), planned_ms, &mut report);
     }
     let steps = reference.steps.len();
     let moved = moved(observed, &reference.steps);
     let checked =
         format!("{steps} events in the same order on {nodes} nodes; {moved} had arrived after later ones");
-    report.finding(NAME, checked, steps == 0 || moved == 0).with("processed", steps).with("moved", moved)
+    report
+        .finding(NAME, with_advice(checked, moved == 0), moved == 0)
+        .with("processed", steps)
+        .with("moved", moved)
 }
 
 fn agreement(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report) {
@@ -123,8 +126,8 @@ fn order(observed: &Observed<'_>, of: &Final<'_>, report: &mut Report) {
     if let Some((place, expected)) = wrong {
         let (is, must) = (events[place], events[*expected]);
         let message = format!(
-            "{} with event {} of time {} before event {} of time {}, which had to come first. By timestamp, \
-             source, id and what they depend on, that one belongs at position {place}; they are of {} and \
+            "{} with event {} of timestamp {} before event {} of timestamp {}, which had to come first. By \
+             timestamp, source, id and what they depend on, that one belongs at position {place}; they are of {} and \
              {}.",
             answered(of.op),
             is.id,
@@ -161,23 +164,34 @@ fn origin(observed: &Observed<'_>, of: &Final<'_>, report: &mut Report) {
 }
 
 /// Every accepted event must be in the sequence, unless it may still wait.
-fn completeness(observed: &Observed<'_>, of: &Final<'_>, drain: Option<&Drain>, report: &mut Report) {
+fn completeness(
+    observed: &Observed<'_>,
+    of: &Final<'_>,
+    drain: Option<&Drain>,
+    planned_ms: u64,
+    report: &mut Report,
+) {
     let until = drain.and_then(|drain| drain.until(of.op));
+    // The checker `delays` reports that the end was not awaited.
+    let is_early = drain.and_then(|drain| drain.unplanned_window_ms(of.op, planned_ms)).is_some();
+    // No event is held back for more than a window, so those before this time have had their turn.
+    let latest = of.steps.iter().map(|step| step.event.timestamp).max().unwrap_or(0);
+    let passed = observed.window_ms().map_or(0, |window_ms| latest.saturating_sub(window_ms));
     let processed: HashSet<&str> = of.steps.iter().map(|step| &*step.event.id).collect();
     for (id, sent) in &observed.sent {
         let Some(attempt) = sent.answered(Taken::Accepted) else { continue };
         if attempt.op.ret >= of.op.call || processed.contains(&**id) {
             continue;
         }
-        if until.is_none_or(|until| sent.event.timestamp >= until) {
-            report.undecided(format!("{id} may still have waited in {}", which(of.op)));
-        } else {
+        if sent.event.timestamp < passed.max(until.unwrap_or(0)) {
             let message = format!(
                 "{} for this event, but {} shows, in the end, that it was never processed.",
                 acknowledged(attempt.op),
                 which(of.op)
             );
             report.add(anomaly_of("accepted-not-processed", Some(id), message, &[attempt.op, of.op]));
+        } else if !is_early {
+            report.undecided(format!("{id} may still have waited on {} in the end", node(of.op)));
         }
     }
 }

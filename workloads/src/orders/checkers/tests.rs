@@ -23,11 +23,11 @@ fn check(checker: &impl Checker, lines: &[Line]) -> CheckResult {
 }
 
 fn sequences(lines: &[Line]) -> CheckResult {
-    check(&sequences_checker(2), lines)
+    check(&sequences_checker(2, u64::MAX), lines)
 }
 
 fn delays(lines: &[Line]) -> CheckResult {
-    check(&delays_checker(2), lines)
+    check(&delays_checker(2, u64::MAX), lines)
 }
 
 fn stock(id: &str, source: &str, timestamp: u64, delta: i64) -> Event {
@@ -149,12 +149,12 @@ fn correct_runs_are_valid_and_missing_reads_are_not() {
     ];
     let lines = whole(read);
     assert_eq!(sequences(&lines), VALID);
-    assert_eq!(check(&PROMISES, &lines), VALID);
+    assert_eq!(check(&promises_checker(true), &lines), VALID);
     assert_eq!(check(&OUTCOMES, &lines), VALID);
     assert_eq!(delays(&lines), VALID);
     assert_eq!(sequences(&with(&[])).0, Verdict::Invalid, "no accepted event was processed");
     assert_eq!(sequences(&ends(&[])).0, Verdict::Vacuous);
-    assert_eq!(check(&PROMISES, &ends(&[])).0, Verdict::Vacuous);
+    assert_eq!(check(&promises_checker(true), &ends(&[])).0, Verdict::Vacuous);
     assert_eq!(check(&OUTCOMES, &ends(&[])).0, Verdict::Vacuous);
     assert_eq!(delays(&ends(&[])).0, Verdict::Vacuous);
     let nobody = sent();
@@ -162,7 +162,7 @@ fn correct_runs_are_valid_and_missing_reads_are_not() {
     assert_eq!(check(&OUTCOMES, &nobody).0, Verdict::Unknown);
     assert_eq!(delays(&nobody).0, Verdict::Unknown);
     let not_late: Vec<Line> = lines.into_iter().filter(|line| line.output["status"] != "late").collect();
-    assert_eq!(check(&PROMISES, &not_late).0, Verdict::Vacuous, "no event was late");
+    assert_eq!(check(&promises_checker(true), &not_late).0, Verdict::Vacuous, "no event was late");
 }
 
 #[test]
@@ -220,11 +220,11 @@ fn broken_promises_are_found() {
         (vec![ahead(150), follows, send(300, &k8, "accepted", 0)], "accepted-too-late"),
     ];
     for (more, name) in cases {
-        assert_eq!(check(&PROMISES, &whole(more)), found(name), "{name}");
+        assert_eq!(check(&promises_checker(true), &whole(more)), found(name), "{name}");
     }
     let mut foreign = send(300, &k8, "accepted", 0);
     foreign.output["id"] = json!("k1");
-    assert_eq!(check(&PROMISES, &whole(vec![foreign])), found("answered-otherwise"));
+    assert_eq!(check(&promises_checker(true), &whole(vec![foreign])), found("answered-otherwise"));
 }
 
 #[test]
@@ -232,13 +232,13 @@ fn event_time_only_advances_with_real_time_while_no_event_is_accepted() {
     let after_quiet = |watermark| whole(vec![send(600, &stock("k8", "s1", 950, 1), "late", watermark)]);
     // The agreed time is 1010 at 145 ms. The last event was accepted at 140 ms or later, so at most 465 ms may have
     // passed.
-    assert_eq!(check(&PROMISES, &after_quiet(1_010 + 450 - 100)), VALID);
-    assert_eq!(check(&PROMISES, &after_quiet(1_010 + 480 - 100)), found("watermark-too-high"));
+    assert_eq!(check(&promises_checker(true), &after_quiet(1_010 + 450 - 100)), VALID);
+    assert_eq!(check(&promises_checker(true), &after_quiet(1_010 + 480 - 100)), found("watermark-too-high"));
     let mut busy = after_quiet(1_010 + 450 - 100);
     for n in 0..9 {
         busy.push(send(150 + 50 * n, &stock(&format!("a{n}"), "s1", 1_015, 1), "accepted", 0));
     }
-    assert_eq!(check(&PROMISES, &busy), found("watermark-too-high"));
+    assert_eq!(check(&promises_checker(true), &busy), found("watermark-too-high"));
 }
 
 #[test]
@@ -304,4 +304,25 @@ fn events_are_ordered_by_timestamp_and_wait_for_dependencies() {
     assert_eq!(ids(&chain), "c b a d");
     let orphan = [after("a", 10, "never"), stock("b", "s1", 109, 1), stock("c", "s1", 110, 1)];
     assert_eq!(ids(&orphan), "b a c");
+}
+
+#[test]
+fn a_window_that_outlasts_the_run_leaves_only_the_last_events_untested() {
+    let with_long_window = |mut lines: Vec<Line>| {
+        for line in lines.iter_mut().filter(|line| line.f == "status") {
+            line.output["window_ms"] = json!(10_000);
+            line.output["buffered"] = json!(1);
+        }
+        lines
+    };
+    let mut story = story()[..4].to_vec();
+    let waiting = with_long_window(with(&story));
+    assert_eq!(check(&sequences_checker(2, 1_000), &waiting), VALID);
+    let delays = delays_checker(2, 1_000).check(&history(&waiting));
+    assert!(delays.measurements[ordeal_core::internal::LEFT_OUT].to_string().contains("window-ms=10000"));
+
+    let later = stock("k7", "s1", 11_031, 1);
+    story.push((later.clone(), outcome("applied", None, None, None)));
+    let skipped = with_long_window([with(&story), vec![send(300, &later, "accepted", 0)]].concat());
+    assert_eq!(check(&sequences_checker(2, 1_000), &skipped), found("accepted-not-processed"));
 }

@@ -59,7 +59,7 @@ fn a_correct_node_causes_no_false_positives() {
     let mut checked = 0;
     for _ in 0..300 {
         let lines = correct_node(&mut rng);
-        let finding = PROMISES.check(&history(&lines));
+        let finding = promises_checker(true).check(&history(&lines));
         assert!(finding.anomalies.is_empty(), "{finding:?}");
         checked += usize::from(finding.verdict != Verdict::Unknown);
     }

@@ -40,7 +40,11 @@ fn waiting_events_are_only_reported_after_the_quiet_period() {
     }
     assert_eq!(delays(&longer), UNDECIDED, "the quiet period is six windows, which are longer");
     let settled = by_hand::history(&overdue, vec![phase(9_000, "final-reads"), phase(9_500, "settle")]);
-    assert_eq!(verdict_of(&delays_checker(2), &settled), UNDECIDED, "the faults were only healed at 9500 ms");
+    assert_eq!(
+        verdict_of(&delays_checker(2, u64::MAX), &settled),
+        UNDECIDED,
+        "the faults were only healed at 9500 ms"
+    );
 }
 
 #[test]
@@ -111,14 +115,14 @@ fn event_time_advances_after_the_idle_time_even_before_any_response() {
         for line in lines.iter_mut().filter(|line| line.f == "status") {
             line.output["idle_ms"] = json!(idle_ms);
         }
-        check(&PROMISES, &lines)
+        check(&promises_checker(true), &lines)
     };
     assert_eq!((at(50), at(500)), (VALID, found("watermark-too-high")));
     // No response confirmed that these were accepted.
     let unheard = ["s1", "s2"].map(|source| send(10, &stock(source, source, 2_000, 1), "", 0).ended("info"));
     let start = [unheard.to_vec(), vec![status("n1", 90, 2_000 + 80 - WINDOW_MS, 2)]].concat();
     let lines: Vec<Line> = [start, vec![send(100, &stock("k4", "s1", 3_000, 1), "accepted", 1_980)]].concat();
-    assert_eq!(check(&PROMISES, &lines).1, Vec::<String>::new());
+    assert_eq!(check(&promises_checker(true), &lines).1, Vec::<String>::new());
 }
 
 #[test]

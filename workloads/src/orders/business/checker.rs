@@ -1,0 +1,171 @@
+//! The checker of the core. Besides the [stock](super::stock), it checks each order:
+//!
+//! - Its status agrees with the response to its sender (`read-otherwise`), and never goes back (`went-back`).
+//! - It is processed in the end (`accepted-not-processed`).
+//! - It has the best promotion that preceded it, or a better one that may have, and that price (`wrong-price`).
+
+use ordeal_checkers::Phases;
+use ordeal_core::internal::TimeBound;
+use ordeal_core::{Checker, Finding, History, Operation};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::http::Order;
+use super::observed::{Sent, Sku, by_sku};
+use super::stock::Bounds;
+use crate::batch::Batch;
+use crate::orders::checkers::{quiet_ms, total_price, with_advice};
+use crate::orders::event::{Status, Taken, What};
+use crate::report::{Report, anomaly, answered, which};
+use crate::responses::{Constant, response_to};
+
+const NAME: &str = "sales";
+
+/// `window_ms`: the promise, if it is stated.
+pub(super) fn sales(window_ms: Option<u64>) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, window_ms))
+}
+
+/// What never changes: the response to an event, and the outcome of an order.
+pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {
+    match op.f() {
+        "send" => vec![response_to(&op.input()["id"], output)],
+        "order" if Order::deserialize(output).is_ok_and(|order| order.is_final()) => {
+            vec![(format!("the outcome of order {}", op.input()), output.clone())]
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn check(history: &History, operations: &[Operation<'_>], window_ms: Option<u64>) -> Finding {
+    let mut unread = Vec::new();
+    let skus = by_sku(operations, &mut unread);
+    let mut report = Report::of(Vec::new(), &unread);
+    let events = || skus.values().flat_map(|sku| sku.events.values());
+    let buffers = events().flat_map(|sent| &sent.reads).any(|(order, _)| order.status == Status::Buffered);
+    let limit_ms = window_ms.or((!buffers).then_some(0)).map(quiet_ms);
+    let phases = Phases::of(history);
+    let drained_ns = phases
+        .began("settle")
+        .zip(limit_ms)
+        .map(|((ns, _), ms)| ns.saturating_add(ms.saturating_mul(1_000_000)));
+    let is_drained = |read: &Operation<'_>| {
+        phases.is_final(read.invoke) && drained_ns.is_some_and(|ns| read.invoke.time >= ns)
+    };
+    events().for_each(|sent| statuses(sent, &mut report));
+    for sku in skus.values() {
+        prices(sku, &mut report);
+        let bounds = Bounds::of(sku);
+        bounds.check_levels(is_drained, &mut report);
+        bounds.check_orders(&mut report);
+    }
+    for sent in
+        events().filter(|sent| matches!(sent.event.what, What::Order { .. }) && sent.outcome().is_none())
+    {
+        let id = &sent.event.id;
+        match sent.reads.last().filter(|(order, _)| order.status == Status::Buffered) {
+            Some((_, read)) if is_drained(read) => {
+                let message = format!(
+                    "{} that order {id} is still buffered, though the promise `window-ms` allows {} ms after the load.",
+                    answered(read),
+                    limit_ms.unwrap_or(0)
+                );
+                report.add(anomaly("accepted-not-processed", read.key(), &[sent.op, read], message).time_bound());
+            }
+            Some(_) => report.undecided(format!("order {id} was buffered at its last read; say how long it may be with `--promise window-ms=N`")),
+            None if sent.taken == Some(Taken::Accepted) => report.undecided(format!("no read shows the outcome of order {id}; `GET /orders/{id}` must succeed")),
+            None => {}
+        }
+    }
+    let count =
+        |has: fn(&Order) -> bool| events().filter_map(Sent::outcome).filter(|(order, _)| has(order)).count();
+    let confirmed = count(|order| order.status == Status::Confirmed);
+    let reduced = count(|order| order.promotion.is_some());
+    let sold_out = count(|order| order.status == Status::Rejected);
+    let levels: usize = skus.values().map(|sku| sku.levels.len()).sum();
+    let checked = format!(
+        "{confirmed} orders confirmed, {reduced} at a lower price; {sold_out} sold out; {levels} reads of stock"
+    );
+    let is_vacuous = [reduced, sold_out, levels].contains(&0);
+    report.finding(NAME, with_advice(checked, is_vacuous), is_vacuous)
+}
+
+fn statuses(sent: &Sent<'_>, report: &mut Report) {
+    let known = sent.reads.iter().find(|(order, _)| order.status != Status::None);
+    for (order, read) in &sent.reads {
+        let further = match order.status {
+            Status::None => known,
+            Status::Buffered => sent.outcome(),
+            _ => None,
+        };
+        let (name, earlier, did) = match (order.status, further) {
+            (_, Some((shown, earlier))) if earlier.ret < read.call => {
+                ("went-back", *earlier, format!("had shown {}", json!(shown.status)))
+            }
+            (Status::None, _) if sent.taken.is_some() && sent.op.ret < read.call => {
+                ("went-back", sent.op, format!("was answered with {}", json!(sent.taken)))
+            }
+            (Status::Late, _) if sent.taken == Some(Taken::Accepted) => {
+                ("read-otherwise", sent.op, "was accepted".to_owned())
+            }
+            (Status::Applied, _) => ("read-otherwise", sent.op, "must be confirmed or rejected".to_owned()),
+            (Status::Buffered | Status::Confirmed | Status::Rejected, _) if !sent.is_possible() => {
+                ("read-otherwise", sent.op, "was refused or late".to_owned())
+            }
+            _ => continue,
+        };
+        let message = format!(
+            "{} with `status` {} for order {}, but {} {did}.",
+            answered(read),
+            json!(order.status),
+            sent.event.id,
+            which(earlier)
+        );
+        report.note(name, read.key(), &[earlier, read], message);
+    }
+}
+
+/// The `percent` of a promotion that may have been accepted, and is in force at this time.
+fn discount(sent: &Sent<'_>, timestamp: u64) -> Option<u64> {
+    let What::Promotion { percent, from, until, .. } = sent.event.what else { return None };
+    (sent.is_possible() && (from..until).contains(&timestamp)).then_some(percent)
+}
+
+fn prices(sku: &Sku<'_>, report: &mut Report) {
+    let mut events: Vec<_> = sku.events.values().collect();
+    events.sort_by_key(|sent| sent.event.timestamp);
+    let mut promotions = Vec::new();
+    for sent in events {
+        let timestamp = sent.event.timestamp;
+        promotions.push(sent);
+        promotions.retain(|it| matches!(it.event.what, What::Promotion { until, .. } if until > timestamp));
+        let What::Order { quantity, price, .. } = sent.event.what else { continue };
+        let Some((order, read)) = sent.outcome().filter(|(order, _)| order.status == Status::Confirmed)
+        else {
+            continue;
+        };
+        let named = order.promotion.as_ref().and_then(|id| sku.events.get(id));
+        let percent = named.and_then(|named| discount(named, timestamp));
+        let earlier = promotions.iter().filter(|it| it.precedes_from < sent.op.call);
+        let best = earlier.max_by_key(|it| discount(it, timestamp));
+        let expected = total_price(quantity, price, percent.unwrap_or(0));
+        let (promotion, but) = if order.promotion.is_some() && percent.is_none() {
+            (named, format!("that is not in force at its timestamp {timestamp}"))
+        } else if let Some(best) = best.filter(|best| discount(best, timestamp) > percent) {
+            (Some(*best), format!("{} is the best at its timestamp {timestamp}", best.event.id))
+        } else if order.price != Some(expected) {
+            (named, format!("{quantity} at {price} with {} % off cost {expected}", percent.unwrap_or(0)))
+        } else {
+            continue;
+        };
+        let message = format!(
+            "{} with `price` {} and `promotion` {} for order {}, but {but}.",
+            answered(read),
+            json!(order.price),
+            json!(order.promotion),
+            sent.event.id
+        );
+        let shown_by: Vec<_> = promotion.map(|it| it.op).into_iter().chain([sent.op, read]).collect();
+        report.note("wrong-price", read.key(), &shown_by, message);
+    }
+}
