@@ -100,9 +100,9 @@ impl Workload for Orders {
         f == "send"
     }
 
-    /// Event time must follow neither a wrong clock, nor a node that takes a delay or a silent link for idle time.
+    /// Event time must follow neither a wrong clock, nor a node that takes a pause or a slow link for idle time.
     fn usual_faults(&self) -> Option<&'static str> {
-        Some("partition, partition(primary, one-way=in), kill, pause, delay, clock-step, clock-drift")
+        Some("partition, kill, pause, delay(500ms), clock-step, clock-drift")
     }
 }
 

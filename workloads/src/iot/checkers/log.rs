@@ -51,7 +51,7 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     evidence.unequal_end(&mut report);
     let acknowledged = seen.requests.iter().filter(|request| request.answer.is_some()).count();
     if acknowledged > 0 && !seen.log.iter().any(|page| page.whole) {
-        report.undecided("no whole log was read: `GET /log?consistency=strong` must succeed; without a log, use `--promise pattern=false`");
+        report.undecided("no whole log was read; without `GET /log`, use `--promise pattern=false`");
     }
     let checked = format!(
         "{} transitions on {} pages, {acknowledged} requests acknowledged",

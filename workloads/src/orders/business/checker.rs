@@ -66,14 +66,21 @@ fn check(history: &History, operations: &[Operation<'_>], window_ms: Option<u64>
         match sent.reads.last().filter(|(order, _)| order.status == Status::Buffered) {
             Some((_, read)) if is_drained(read) => {
                 let message = format!(
-                    "{} that order {id} is still buffered, though the promise `window-ms` allows {} ms after the load.",
+                    "{} that order {id} is still buffered, though the promise `window-ms` allows {} ms \
+                     after the load.",
                     answered(read),
                     limit_ms.unwrap_or(0)
                 );
-                report.add(anomaly("accepted-not-processed", read.key(), &[sent.op, read], message).time_bound());
+                report.add(
+                    anomaly("accepted-not-processed", read.key(), &[sent.op, read], message).time_bound(),
+                );
             }
-            Some(_) => report.undecided(format!("order {id} was buffered at its last read; say how long it may be with `--promise window-ms=N`")),
-            None if sent.taken == Some(Taken::Accepted) => report.undecided(format!("no read shows the outcome of order {id}; `GET /orders/{id}` must succeed")),
+            Some(_) => report.undecided(format!(
+                "order {id} was still buffered; set a limit with `--promise window-ms=N`"
+            )),
+            None if sent.taken == Some(Taken::Accepted) => {
+                report.undecided(format!("no `GET /orders/{id}` shows the outcome of that order"))
+            }
             None => {}
         }
     }

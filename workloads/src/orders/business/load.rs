@@ -1,6 +1,6 @@
 //! The load: events in the order of their timestamps, with a little more demand than supply, and reads.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use ordeal_core::{Ask, Generator, Next, Plan, Rng};
 
@@ -28,6 +28,8 @@ pub(super) struct Load {
     now_ms: u64,
     events: u64,
     recent: VecDeque<Event>,
+    /// When promotions begin or end, with their SKU. The first order at such a time is for that SKU.
+    edges: BTreeMap<u64, String>,
     /// One late read of each order, which leaves few outcomes for the final reads to find.
     unread: VecDeque<OrderOp>,
 }
@@ -42,6 +44,7 @@ impl Load {
             now_ms: 0,
             events: 0,
             recent: VecDeque::new(),
+            edges: BTreeMap::new(),
             unread: VecDeque::new(),
         }
     }
@@ -76,10 +79,16 @@ impl Load {
             0..15 => {
                 let from = timestamp + rng.below(3) * TICK_MS;
                 let until = from + rng.between(1, 15) * TICK_MS;
+                self.edges.retain(|edge, _| *edge >= timestamp);
+                self.edges.entry(from).or_insert_with(|| sku.clone());
+                self.edges.insert(until, sku.clone());
                 ('m', What::Promotion { sku, percent: rng.between(1, 99), from, until })
             }
             15..40 => ('k', What::Stock { sku, delta: rng.between(2, 8) as i64 }),
-            _ => ('o', What::Order { sku, quantity: rng.between(1, 4), price: rng.between(100, 9_999) }),
+            _ => {
+                let sku = self.edges.remove(&timestamp).unwrap_or(sku);
+                ('o', What::Order { sku, quantity: rng.between(1, 4), price: rng.between(100, 9_999) })
+            }
         };
         self.events += 1;
         let id = format!("{prefix}{}", self.events);

@@ -9,5 +9,5 @@ fn a_service_that_ignores_ids_is_valid_only_if_it_says_so() {
     let system = System::of(&[]);
     let run = "run orders --target postgresql-app -o flaw=retry --keys 3 --faults none --for 4s";
     system.expect(&format!("{run} --out stated --promise idempotency-keys=false"), 0, &["pattern=false"]);
-    system.expect(&format!("{run} --out unstated"), 1, &["wrong-level"]);
+    system.expect(&format!("{run} --out unstated"), 1, &["Wrong level"]);
 }
