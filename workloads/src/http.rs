@@ -96,22 +96,6 @@ impl HttpClient {
         self.send(method, path, body).await
     }
 
-    /// Sends a change that has a request id, and once more if its outcome is unknown.
-    pub(crate) async fn json_with_retry(
-        &mut self,
-        method: Method,
-        path: &str,
-        body: &impl Serialize,
-    ) -> Result<Reply, Failure> {
-        match judge(self.json(method.clone(), path, body).await) {
-            // If the retry certainly had no effect, the outcome of the first attempt is still unknown.
-            Err(unknown @ Failure::Unknown(_)) => {
-                judge(self.json(method, path, body).await).map_err(|_| unknown)
-            }
-            known => known,
-        }
-    }
-
     /// Reads one page of a list. The error is the outcome of the whole read.
     pub(crate) async fn page<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, Outcome> {
         result(Effect::Read, judge(self.get(path).await), parse)

@@ -7,7 +7,7 @@ use ordeal_core::internal::TimeBound;
 use ordeal_core::{History, Key, Next, Plan};
 use serde_json::json;
 
-use super::{DRAWS, KEYS, ask, build, draw, ok, plan, run, written};
+use super::{DRAWS, KEYS, ask, build, draw, ok, plan, reference_target, run, written};
 use crate::{Entry, WORKLOADS, find};
 
 #[test]
@@ -148,7 +148,10 @@ fn exactly_the_anomalies_that_break_a_limit_of_time_are_time_bound() {
     let mut marked = BTreeSet::new();
     for folder in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/golden")).unwrap().flatten() {
         let name = folder.file_name().into_string().unwrap();
-        let checkers = build(&name).checkers(&Plan { nodes: 2, keys: 2, ..Plan::nothing(&name, "memory") });
+        // A takeover needs a second price node beside the coordinators.
+        let nodes = if name == "stocks" { 6 } else { 2 };
+        let checkers =
+            build(&name).checkers(&Plan { nodes, keys: 2, ..Plan::nothing(&name, reference_target(&name)) });
         for file in fs::read_dir(folder.path()).unwrap().flatten() {
             let history = History::parse(&fs::read_to_string(file.path()).unwrap()).unwrap();
             let anomalies = checkers.iter().flat_map(|checker| checker.check(&history).anomalies);

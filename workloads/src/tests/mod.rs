@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 
 use crate::by_hand::event_of;
 use crate::find;
+use crate::patterns::find_pattern;
 
 const KEYS: u64 = 5;
 const DRAWS: usize = 4000;
@@ -35,6 +36,11 @@ fn plan(workload: &str, seed: u64) -> Plan {
         seed,
         ..Plan::nothing(workload, "memory")
     }
+}
+
+/// The target whose settings apply to a workload's examples.
+fn reference_target(workload: &str) -> &'static str {
+    find_pattern(workload).map_or("memory", |pattern| pattern.name)
 }
 
 fn build(workload: &str) -> Box<dyn Workload> {
