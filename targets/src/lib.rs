@@ -23,6 +23,7 @@ mod primaries;
 mod probe;
 mod programs;
 pub mod shipped;
+mod starter;
 pub mod systems;
 
 use ordeal_core::memory::{self, MemoryTarget};
@@ -42,6 +43,7 @@ pub mod internal {
     pub use crate::manifest::promises::{disk_of, option_default};
     pub use crate::manifest::publish::{is_job, published};
     pub use crate::manifest::tables::Publish;
+    pub use crate::starter::write_use_case;
     pub use crate::systems::etcd::promised_by;
 }
 

@@ -218,8 +218,9 @@ pub(crate) enum NewCommand {
     Target {
         /// The folder, which must not exist; its last part becomes the system's name
         folder: PathBuf,
-        /// Start from a Compose file or its folder, `shop` (an application with its own operations), `sqlite` (an embedded store),
-        /// `wallet` (a Compose stack with tests), `connections`, or a system that ships with Ordeal (see `ordeal list targets`), instead of the small service. Further Compose
+        /// Start from a Compose file or its folder, a use case (see `ordeal list patterns`), `shop` (an application with
+        /// its own operations), `sqlite` (an embedded store), `wallet` (a Compose stack with tests), `connections`, or a
+        /// system that ships with Ordeal (see `ordeal list targets`), instead of the small service. Further Compose
         /// files are merged into the first
         #[arg(long, value_name = "SYSTEM|FILE")]
         from: Vec<String>,
@@ -333,6 +334,7 @@ pub(crate) enum Listed {
     Checkers,
     Bugs,
     Violations,
+    Patterns,
 }
 
 #[derive(Debug, Subcommand)]

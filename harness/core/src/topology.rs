@@ -15,6 +15,8 @@ pub struct Topology {
     roles: Vec<Role>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     client_routes: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    fixed_primary: bool,
 }
 
 /// Nodes that run the same programs and have the same job.
@@ -90,13 +92,26 @@ impl Role {
 impl Topology {
     /// A cluster with these roles. Each node must have one, or none may.
     pub fn new(roles: Vec<Role>) -> Self {
-        Topology { roles, client_routes: false }
+        Topology { roles, ..Topology::default() }
     }
 
     /// The same cluster, with clients that choose the node for each request themselves or not.
     #[must_use]
     pub fn with_client_routes(self, client_routes: bool) -> Self {
         Topology { client_routes, ..self }
+    }
+
+    /// The same cluster, in which only one node can ever be primary, or not.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_fixed_primary(self, fixed_primary: bool) -> Self {
+        Topology { fixed_primary, ..self }
+    }
+
+    /// Whether only one node can ever be primary, so that there is no failover to wait for.
+    #[doc(hidden)]
+    pub fn has_fixed_primary(&self) -> bool {
+        self.fixed_primary
     }
 
     /// The roles; none if all nodes are alike.

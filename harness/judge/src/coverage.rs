@@ -7,7 +7,7 @@ use ordeal_checkers::series::Instants;
 use ordeal_core::internal::{finding_names, outage_ms_min};
 use ordeal_core::{
     Checker, Condition, Event, EventKind, Finding, HarnessEvent, Intake, Judgement, Operation, Phase, Phases,
-    Plan, RunEvent, Timeline, Verdict, Workload,
+    Plan, RunEvent, Timeline, Topology, Verdict, Workload,
 };
 use ordeal_report::CAVEATS;
 use ordeal_report::internal::UNTRIED;
@@ -141,8 +141,11 @@ fn load(phases: &Phases) -> Option<(u64, u64)> {
     Some((from_ns, from_ns + lasted_ns.filter(|ns| *ns > 0)?))
 }
 
-/// How often a node became primary after the first; `None` if the history names none.
+/// How often a node became primary after the first; `None` if the history names none, or no other can be.
 fn changes_of_primary(events: &[Event]) -> Option<usize> {
+    if Topology::of(events).has_fixed_primary() {
+        return None;
+    }
     let primaries = events.iter().filter_map(|event| match RunEvent::of(event)? {
         RunEvent::Primaries { nodes } => Some(nodes),
         _ => None,

@@ -18,6 +18,7 @@ use crate::faults::{asked_faults, choose_faults, fault_context, joining, survive
 use crate::plan_file::check_ranges;
 use crate::stack::Stack;
 use crate::systems::{System, build_target, find_target, refuse_compose_flags};
+use crate::workloads::workload_name;
 use crate::{
     CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, check_promise, disk,
     first_launch, images, moved, named_faults, read_plan, settings, suite, use_cases, workload_of,
@@ -148,6 +149,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
             return invalid("name a system with --target, or a workload that has a reference target");
         }
     };
+    let workload = workload_name(&workload).to_owned();
     let asks = workload_of(&Plan::nothing(&workload, ""), system.as_ref().and_then(System::manifest))?;
     let system = match (system, ordeal_targets::default_target(&workload)) {
         (Some(system), _) => system,

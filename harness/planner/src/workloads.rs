@@ -8,15 +8,21 @@ use ordeal_runner::RunDir;
 use ordeal_targets::manifest::Manifest;
 use ordeal_workloads::Program;
 use ordeal_workloads::custom::{self, Custom};
+use ordeal_workloads::internal::{PATTERNS, find_pattern};
 
 use crate::error::{PlanError, invalid};
+
+/// A pattern's name stands for the workload of its use case.
+pub(crate) fn workload_name(name: &str) -> &str {
+    find_pattern(name).map_or(name, |pattern| pattern.workload)
+}
 
 /// The workload of this name.
 ///
 /// # Errors
 /// If there is none.
 pub fn find_workload(name: &str) -> Result<Arc<dyn Workload>, PlanError> {
-    match ordeal_workloads::find(name) {
+    match ordeal_workloads::find(workload_name(name)) {
         Some(entry) => Ok(Arc::from((entry.build)())),
         None if name == Plan::COMMAND || name == suite::WORKLOAD => {
             Ok(Arc::new(ordeal_workloads::command::Command))
@@ -30,7 +36,8 @@ pub fn find_workload(name: &str) -> Result<Arc<dyn Workload>, PlanError> {
         )),
         None => {
             let known: Vec<_> = ordeal_workloads::WORKLOADS.iter().map(|w| w.name).collect();
-            let meant = names::meant(name, known.iter().copied());
+            let patterns = PATTERNS.iter().map(|pattern| pattern.name);
+            let meant = names::meant(name, known.iter().copied().chain(patterns));
             invalid(format!("there is no workload `{name}`{meant}; there are: {}", known.join(", ")))
         }
     }

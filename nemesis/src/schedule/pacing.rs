@@ -29,7 +29,7 @@ pub(super) struct Failovers {
 impl Failovers {
     /// `None` if the requested faults cannot force one.
     pub(super) fn of(asked: &[Asked<'_>], setting: Setting, topology: &Topology) -> Option<Self> {
-        let Setting { has_primary, .. } = setting;
+        let has_primary = setting.has_primary && !topology.has_fixed_primary();
         let founders = setting.nodes - setting.joining;
         let is_open = |words: &Words| {
             let is_primary = has_primary && words.iter().any(|word| word == selection::PRIMARY);

@@ -42,7 +42,10 @@ impl Manifest {
         let found = names.into_iter().map(|name| {
             ordeal_workloads::find(name).or(own.filter(|own| own.name == name)).ok_or_else(|| {
                 let all = ordeal_workloads::WORKLOADS.iter().map(|entry| entry.name);
-                let meant = ordeal_core::names::meant(name, all.clone());
+                let meant = match ordeal_workloads::internal::find_pattern(name) {
+                    Some(pattern) => format!(", but the pattern of `{}`", pattern.workload),
+                    None => ordeal_core::names::meant(name, all.clone()),
+                };
                 self.refuse(&format!(
                     "`{name}` is not a workload{meant}; there are: {}. For others, declare [operations]",
                     listed(all)

@@ -135,7 +135,11 @@ impl Manifest {
                 roles.push(role);
             }
         }
-        Ok(Layout { topology: Topology::new(roles).with_client_routes(self.client_routes), manifests })
+        let candidates = roles.iter().zip(&manifests).filter(|(_, manifest)| manifest.primary.is_some());
+        let candidates: usize = candidates.map(|(role, _)| role.nodes.len()).sum();
+        let topology =
+            Topology::new(roles).with_client_routes(self.client_routes).with_fixed_primary(candidates == 1);
+        Ok(Layout { topology, manifests })
     }
 
     /// The manifest for the nodes of a role. Its `setup` is the role's own.

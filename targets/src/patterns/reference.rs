@@ -179,7 +179,10 @@ impl Target for ReferenceTarget {
     }
 
     fn topology(&self) -> Topology {
-        Topology::new((self.reference.roles)(&self.config))
+        let roles = (self.reference.roles)(&self.config);
+        // Only a quorum elects leaders.
+        let can_elect = roles.is_empty() || roles.iter().any(|role| role.quorum);
+        Topology::new(roles).with_fixed_primary(self.reference.leads.is_some() && !can_elect)
     }
 
     fn launch(&self, node: &NodeSpec, cluster: &ClusterSpec) -> Result<Option<Launch>, TargetError> {

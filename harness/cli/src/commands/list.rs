@@ -4,6 +4,7 @@ use clap::ValueEnum;
 use ordeal_checkers::About;
 use ordeal_executor::Exit;
 use ordeal_nemesis::Severity;
+use ordeal_workloads::internal::{PATTERNS, Pattern};
 use serde_json::{Map, Value, json};
 
 use crate::args::{ListArgs, Listed};
@@ -42,6 +43,7 @@ impl List {
             Listed::Checkers => list.checkers(),
             Listed::Bugs => list.bugs(),
             Listed::Violations => list.violations(),
+            Listed::Patterns => list.patterns(),
         }
         list
     }
@@ -82,6 +84,17 @@ impl List {
             let promises: Vec<_> =
                 promises.map(|p| self.choice("--promise", p.name, p.about, p.default)).collect();
             self.entry(workload.name, workload.about, json!({ "promises": promises }));
+        }
+    }
+
+    fn patterns(&mut self) {
+        for Pattern { name, subject, guarantee, workload, .. } in PATTERNS {
+            self.row(name, &format!("{subject}: {guarantee}"));
+            self.row(
+                &format!("    ordeal run {workload}"),
+                &format!("for yours: ordeal new target mine --from {workload}"),
+            );
+            self.entry(name, subject, json!({ "workload": workload, "guarantee": guarantee }));
         }
     }
 

@@ -3,48 +3,80 @@
 use std::path::Path;
 use std::{fs, io};
 
+use ordeal_core::names;
 use ordeal_executor::{Error, Exit};
 use ordeal_targets::compose::Imported;
-use ordeal_targets::internal::Selection;
+use ordeal_targets::internal::{Selection, write_use_case};
 use ordeal_targets::manifest::plain_name;
-use ordeal_targets::shipped::{EXAMPLES, SYSTEMS, TEMPLATE};
+use ordeal_targets::shipped::{EXAMPLES, SYSTEMS, Shipped, TEMPLATE};
+use ordeal_workloads::internal::{PATTERNS, find_pattern};
 
 use crate::exit::{print, usage};
 
 pub(crate) fn target(folder: &Path, from: &[String], without: &[String]) -> anyhow::Result<Exit> {
-    let system = match from.split_first() {
-        None => &TEMPLATE,
-        Some((name, more)) => match EXAMPLES.iter().chain(SYSTEMS).find(|system| system.name == name) {
-            Some(system) => system,
-            None => {
-                let target = Path::new(name);
-                let imported =
-                    Selection::find(target, more, without).and_then(|it| it.import(target, Some(folder)));
-                if let Some(imported) = imported.map_err(|e| Error::Usage(e.to_string()))? {
-                    return from_compose(folder, &imported);
-                }
-                let known: Vec<&str> = EXAMPLES.iter().chain(SYSTEMS).map(|system| system.name).collect();
-                return usage(format!(
-                    "there is no system `{name}` to start from; there are: {}, and Compose files ending in .yaml or .yml",
-                    known.join(", ")
-                ));
-            }
-        },
-    };
-    if from.len() > 1 || !without.is_empty() {
-        return usage("--without and a second --from are only for Compose files");
+    let name = from.first().map(String::as_str);
+    let system =
+        name.map_or(Some(&TEMPLATE), |name| EXAMPLES.iter().chain(SYSTEMS).find(|it| it.name == name));
+    let name = name.unwrap_or_default();
+    if system.is_none() {
+        // A Compose project may be named like a use case.
+        let target = Path::new(name);
+        let imported =
+            Selection::find(target, &from[1..], without).and_then(|it| it.import(target, Some(folder)));
+        if let Some(imported) = imported.map_err(|e| Error::Usage(e.to_string()))? {
+            return from_compose(folder, &imported);
+        }
     }
+    match (system, find_pattern(name)) {
+        (None, None) => usage(unknown_start(name)),
+        _ if from.len() > 1 || !without.is_empty() => {
+            usage("--without and a second --from are only for Compose files")
+        }
+        (Some(system), _) => from_system(folder, system),
+        (None, Some(pattern)) => from_use_case(folder, pattern.workload),
+    }
+}
+
+fn unknown_start(name: &str) -> String {
+    let systems: Vec<&str> = EXAMPLES.iter().chain(SYSTEMS).map(|system| system.name).collect();
+    let use_cases: Vec<&str> = PATTERNS.iter().map(|pattern| pattern.workload).collect();
+    let patterns = PATTERNS.iter().map(|pattern| pattern.name);
+    let meant = names::meant(name, systems.iter().chain(&use_cases).copied().chain(patterns));
+    format!(
+        "there is no system `{name}` to start from{meant}; there are: {}, the use cases {}, and Compose files ending in \
+         .yaml or .yml",
+        systems.join(", "),
+        use_cases.join(", ")
+    )
+}
+
+fn from_system(folder: &Path, system: &Shipped) -> anyhow::Result<Exit> {
     let at = create(folder, || system.write_to(folder))?;
-    if !folder.join("target.toml").exists() {
+    if folder.join("target.toml").exists() {
+        adapt(folder)?;
+        print(&next_steps(&at));
+    } else {
         print(&format!("{at}/compose.yaml describes the stack; its first lines say how to test it.\n"));
-        return Ok(Exit::Valid);
     }
+    Ok(Exit::Valid)
+}
+
+fn from_use_case(folder: &Path, workload: &str) -> anyhow::Result<Exit> {
+    let at = create(folder, || write_use_case(workload, folder))?;
     adapt(folder)?;
     print(&format!(
-        "{at}/target.toml describes the system; adapt it to yours.\n\n  ordeal target check {at}              start it, and try each \
-         operation\n  ordeal run --target {at}              test it with faults\n"
+        "{at}/openapi.yaml is the contract of `{workload}`.\n{at}/{workload}.py implements its business core; it needs \
+         PostgreSQL and Python's psycopg2.\n{}",
+        next_steps(&at)
     ));
     Ok(Exit::Valid)
+}
+
+fn next_steps(at: &str) -> String {
+    format!(
+        "{at}/target.toml describes the system; adapt it to yours.\n\n  ordeal target check {at}              start it, and try each \
+         operation\n  ordeal run --target {at}              test it with faults\n"
+    )
 }
 
 fn from_compose(folder: &Path, imported: &Imported) -> anyhow::Result<Exit> {

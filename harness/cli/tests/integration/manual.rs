@@ -60,6 +60,19 @@ fn the_catalogue_has_every_fault_workload_and_checker() {
     }
 }
 
+#[test]
+fn the_readme_has_every_pattern() {
+    let mut table = String::from("| pattern | use case | guarantee | command |\n|---|---|---|---|\n");
+    for entry in call("list patterns --json").json()["patterns"].as_array().unwrap() {
+        let [name, about, guarantee, workload] =
+            ["name", "about", "guarantee", "workload"].map(|field| entry[field].as_str().unwrap());
+        table += &format!(
+            "| [{name}](targets/patterns/{name}/README.md) | {about} | {guarantee} | `cargo run -- run {workload}` |\n"
+        );
+    }
+    assert_generated(&repository().join("README.md"), "patterns", &table);
+}
+
 /// The Markdown files in and below a folder, without those of runs, builds and packages.
 fn pages(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());

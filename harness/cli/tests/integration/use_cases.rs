@@ -6,6 +6,7 @@ mod inventory;
 mod iot;
 mod orders;
 mod patients;
+mod planning;
 mod scores;
 mod stocks;
 mod telecom;

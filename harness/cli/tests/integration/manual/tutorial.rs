@@ -96,3 +96,8 @@ fn every_crash_of_a_store() {
     need_program("sqlite3", "sqlite3");
     follow(&User::with(&[], &[]), "5-crashes.md");
 }
+
+#[test]
+fn an_existing_service_is_audited() {
+    follow(&User::with(&[], &[]), "../guides/auditing-a-use-case.md");
+}
