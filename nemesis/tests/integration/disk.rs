@@ -18,7 +18,8 @@ use serde_json::{Value, json};
 /// Waits for a file `go` in its directory, and checks all records in its log `wal`. If one is wrong, it reports that
 /// and exits or, if there is a file `repair`, deletes the rest of the log. Then it repeatedly appends a numbered record
 /// of 16 bytes, syncs it, and prints how many there are. It also writes to `junk`, which it never syncs.
-const WAL: &str = r#"exec python3 -uc '
+const WAL: &str = r#"exec python3 -c '
+import sys; sys.stdout.reconfigure(line_buffering=True, write_through=False)
 import os, sys, time, errno
 while not os.path.exists("go"): time.sleep(0.001)
 try:
@@ -47,7 +48,8 @@ except OSError as e:
 '"#;
 
 /// Syncs a file of 200 pages, then changes every page without syncing.
-const PAGES: &str = r#"exec python3 -uc '
+const PAGES: &str = r#"exec python3 -c '
+import sys; sys.stdout.reconfigure(line_buffering=True, write_through=False)
 import os, time
 fd = os.open("data/pages", os.O_RDWR | os.O_CREAT, 0o644)
 if os.fstat(fd).st_size == 0:
@@ -60,7 +62,8 @@ time.sleep(1000)
 '"#;
 
 /// Reads a file repeatedly, and prints whether it has the expected contents.
-const READER: &str = r#"exec python3 -uc '
+const READER: &str = r#"exec python3 -c '
+import sys; sys.stdout.reconfigure(line_buffering=True, write_through=False)
 import os, time
 if not os.path.exists("data/file"):
     with open("data/file", "wb") as f: f.write(b"A" * 40960)

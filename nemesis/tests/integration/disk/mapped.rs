@@ -3,7 +3,8 @@
 use super::*;
 
 /// Syncs its file, and then counts in it, with a new mapping each time. It only syncs again if there is a file `sync`.
-const COUNTER: &str = r#"exec python3 -uc '
+const COUNTER: &str = r#"exec python3 -c '
+import sys; sys.stdout.reconfigure(line_buffering=True, write_through=False)
 import errno, mmap, os, time
 fd = os.open("data/count", os.O_RDWR | os.O_CREAT, 0o644)
 os.ftruncate(fd, 8)
