@@ -1,7 +1,7 @@
 //! Holds the program to what its releases wrote and offered. Their files in `tests/released` are never edited, except for
 //! the plans whose change is in the upgrade notes.
 //!
-//! Each archive has `runs/` and the `flags.txt` of one release, and that of be676f1 also a `search/`. `plans.jsonl` and
+//! Each archive has `runs/` and the `flags.txt` of one release, and the campaigns that it could store. `plans.jsonl` and
 //! `control.jsonl` are what be676f1 answered to `run --dry-run` and on its control socket.
 
 use std::fs::{self, File};
@@ -13,9 +13,9 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::common::{need_sandbox, ordeal, output, stderr, stdout};
+use crate::common::{Printed, need_sandbox, ordeal, output, stderr, stdout, words};
 
-const RELEASES: [&str; 3] = ["6a282c0", "b504447", "be676f1"];
+const RELEASES: [&str; 4] = ["6a282c0", "b504447", "be676f1", "c5eac34"];
 
 fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name)
@@ -61,10 +61,12 @@ fn stored_runs_are_judged_as_they_were_and_their_plans_are_accepted() {
             let checked = ordeal(&["check"]).arg(&run).output().unwrap();
             assert_eq!(checked.status.code(), Some((stored.0 == "invalid").into()), "{run:?}: {checked:?}");
             assert_eq!(result(&run), stored, "{run:?}");
-            // A faster run and regions need more of the machine.
+            // Some plans need more of the machine.
+            let is_demanding =
+                ["regions", "strict-disk", "connections"].iter().any(|name| run.ends_with(name));
             let planned =
                 ordeal(&["run", "--dry-run", "--plan"]).arg(run.join("plan.json")).output().unwrap();
-            assert!(planned.status.success() || run.ends_with("regions"), "{run:?}: {}", stderr(&planned));
+            assert!(planned.status.success() || is_demanding, "{run:?}: {}", stderr(&planned));
         }
     }
 }
@@ -81,6 +83,17 @@ fn a_stored_search_is_merged_and_continued() {
         more.args(["--budget", "35s", "--out"]).arg(&search).args(["--", "--rate", "30"]).output().unwrap();
     assert!(continued.status.success(), "{continued:?}");
     assert!(fs::read_to_string(search.join("runs.jsonl")).unwrap().starts_with(&stored));
+}
+
+#[test]
+fn the_campaigns_of_c5eac34_keep_their_results() {
+    need_sandbox();
+    let folder = unpack("c5eac34");
+    for (command, code) in
+        [("merge search", 0), ("merge crash-test", 1), ("crash-test --again crash-test/failures/1", 1)]
+    {
+        Printed::of(ordeal(&words(command)).current_dir(&folder)).exits(code);
+    }
 }
 
 #[test]
