@@ -78,6 +78,7 @@ fn pages(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let found = paths.flat_map(|path| match path.file_name().unwrap().to_str().unwrap() {
         name if name.ends_with(".md") => vec![path],
+        ".github" => pages(&path),
         name if name.starts_with('.') || ["target", "node_modules", "tests"].contains(&name) => Vec::new(),
         _ if path.is_dir() && !path.is_symlink() && !folder.ends_with("results") => pages(&path),
         _ => Vec::new(),
