@@ -32,6 +32,7 @@ fn run_again(mut wrapper: Command) {
         .arg(std::env::current_exe().expect("the path of this program"))
         .args(["--exact", CURRENT.get(), "--include-ignored", "--test-threads=1", "--color=never"])
         .env(CHILD, "1")
+        .env_remove(crate::times::TIMES)
         .output()
         .expect("the test program starts");
     let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));

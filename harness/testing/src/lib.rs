@@ -8,10 +8,12 @@ mod child;
 mod generated;
 mod needs;
 mod skipped;
+mod times;
 
 use std::cell::Cell;
 use std::panic::{catch_unwind, resume_unwind};
 use std::process::ExitCode;
+use std::time::Instant;
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
@@ -82,7 +84,10 @@ fn trial(test: &'static Test) -> Trial {
 
 fn run(name: &'static str, body: fn()) -> Result<Completion, Failed> {
     CURRENT.set(name);
-    let Err(payload) = catch_unwind(body) else { return Ok(Completion::Completed) };
+    let begun = Instant::now();
+    let result = catch_unwind(body);
+    times::record(name, begun.elapsed())?;
+    let Err(payload) = result else { return Ok(Completion::Completed) };
     let reason = match *payload.downcast().unwrap_or_else(|panic| resume_unwind(panic)) {
         Skipped::Required(reason) if std::env::var_os(NO_SKIP).is_some() => {
             return Err(format!("{NO_SKIP} forbids skipping this test: {reason}").into());

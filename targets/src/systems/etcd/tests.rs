@@ -1,4 +1,4 @@
-//! Tests of the adapter: with a real etcd of one node if one is installed, and of its tables and checks without it.
+//! Tests of the adapter: with a real etcd of one node, and of its tables and checks without it.
 
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
@@ -63,11 +63,8 @@ async fn ask(client: &mut Box<dyn Client>, op: RegisterOp) -> Outcome {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd; CI runs it"]
 async fn registers_count_their_versions() {
-    if supported_etcd(None).is_err() {
-        println!("etcd is not installed: nothing tested here");
-        return;
-    }
     let etcd = Etcd::new(&config(&[("txn-guards", "3"), ("value-bytes", "65536")])).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let cluster = cluster(dir.path(), 0);
@@ -118,11 +115,8 @@ async fn delivered(client: &mut Box<dyn Client>, from: u64) -> Outcome {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd; CI runs it"]
 async fn watches_and_leases_work_across_maintenance() {
-    if supported_etcd(None).is_err() {
-        println!("etcd is not installed: nothing tested here");
-        return;
-    }
     let options =
         [("snapshot-count", "2"), ("compaction-batch", "10"), ("kept-files", "1"), ("value-bytes", "4096")];
     let etcd = Etcd::new(&config(&options)).unwrap();
