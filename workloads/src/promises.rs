@@ -29,6 +29,12 @@ pub(crate) fn has_idempotency_keys(plan: &Plan) -> bool {
     promised(plan, &IDEMPOTENCY_KEYS) != "false"
 }
 
+/// What a run does not test because its target has no idempotency keys.
+pub fn untested_retries(plan: &Plan) -> Option<String> {
+    (!has_idempotency_keys(plan))
+        .then(|| format!("requests that are sent again ({}=false)", IDEMPOTENCY_KEYS.name))
+}
+
 /// The number that a system states for a promise: as that promise, or else as its option of the same name.
 pub(crate) fn stated(plan: &Plan, promise: &Promise) -> Option<u64> {
     plan.promise.get(promise.name).or(plan.options.get(promise.name))?.parse().ok()

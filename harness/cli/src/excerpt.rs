@@ -10,7 +10,7 @@ use ordeal_judge::internal::request;
 use ordeal_report::internal::{Request, history_line, is_about, keys_of};
 use serde_json::Value;
 
-pub(crate) use self::names::RunNames;
+pub(crate) use self::names::{RunNames, UnknownName};
 
 /// Events shown before and after the one of `--around`.
 const AROUND: usize = 10;
@@ -98,7 +98,7 @@ pub(crate) struct Chosen<'a> {
 
 impl<'a> Chosen<'a> {
     /// Fails if the run has no such node.
-    pub(crate) fn new(excerpt: &'a Excerpt, run: &'a RunNames) -> anyhow::Result<Self> {
+    pub(crate) fn new(excerpt: &'a Excerpt, run: &'a RunNames) -> Result<Self, UnknownName> {
         let cited = excerpt.key.as_ref().and_then(|key| run.cited(key));
         Ok(Chosen {
             excerpt,
@@ -176,9 +176,9 @@ impl<'a> Chosen<'a> {
     }
 
     /// Fails in that case.
-    pub(crate) fn expect_key(&self) -> anyhow::Result<()> {
+    pub(crate) fn expect_key(&self) -> Result<(), UnknownName> {
         let missing = self.excerpt.key.as_ref().zip(self.other_keys.as_ref());
-        missing.map_or(Ok(()), |(key, others)| self.run.refuse_key(key, others))
+        missing.map_or(Ok(()), |(key, others)| Err(self.run.unknown_key(key, others)))
     }
 
     /// Whether operations were sought and none was found.

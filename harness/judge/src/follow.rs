@@ -15,6 +15,7 @@ use ordeal_runner::{Checked, RunConfig};
 use crate::history::{HistoryJudged, Streamed};
 use crate::maelstrom::Messages;
 use crate::run::{RunCheckers, RunJudged, conclude, of_files, usual_limits};
+use crate::stalls;
 
 /// The pause at the end of the file.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -114,6 +115,8 @@ impl Follower for Run<'_> {
     fn pause(&mut self, running: &[Operation<'_>], until_ns: u64, is_at_end: bool) {
         let found = self.streamed.catch_up(..self.checkers.of_answers, running);
         let found = found.filter(|_| !self.checkers.judges_service);
+        // Only a check of the whole history knows whether a stall excuses an anomaly.
+        let found = found.filter(|found| found.is_empty() || !stalls::has_any(&self.streamed.of_harness));
         let checked = found.map(|found| Checked::new(until_ns, [found, self.others()].concat()));
         self.config.progress.set_checked(checked);
         if is_at_end {

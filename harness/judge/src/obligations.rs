@@ -97,6 +97,7 @@ impl Intake for Evidence<'_> {
             };
             tally.unmet.extend(unmet.into_iter().map(|why| (obligation, why)));
         }
+        tally.left_out.extend(ordeal_workloads::internal::untested_retries(plan));
         finding(tally)
     }
 }

@@ -155,7 +155,13 @@ pub(crate) fn violations_in(
     reader: Reader,
 ) -> Result<Vec<Anomaly>, ReadError> {
     let checkers = RunCheckers::of(dir, plan, workload, &dir.topology(), &usual_limits());
-    let mut findings = findings(dir, plan, &checkers, &mut judge_with(reader, &checkers.all, false)?);
+    let mut file = judge_with(reader, &checkers.all, false)?;
+    let mut judgement = Judgement::of(findings(dir, plan, &checkers, &mut file));
+    if stalls::has_any(&file.history) {
+        add_cited(&dir.history(), &OPTIONS, &judgement, &mut file.history, false);
+        stalls::excuse(&mut judgement, &file.history);
+    }
+    let mut findings = judgement.findings;
     name_nodes(dir, plan, &mut findings);
     let violations = findings.into_iter().filter(|finding| finding.verdict == Verdict::Invalid);
     Ok(violations.flat_map(|finding| finding.anomalies).collect())

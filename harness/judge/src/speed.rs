@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn a_faster_run_only_suspects_reads_of_being_stale_for_too_long() {
-        let mut plan = Plan::nothing("stocks", "memory");
+        let mut plan = Plan::nothing("stocks", "lease-coordination");
         plan.set_speed(5);
         let checkers = (ordeal_workloads::find("stocks").unwrap().build)().checkers(&plan);
         for name in ["stale-too-long", "not-in-time"] {

@@ -14,6 +14,11 @@ struct Stall {
     to_ns: u64,
 }
 
+/// Whether the harness was stalled at any time.
+pub(crate) fn has_any(history: &History) -> bool {
+    history.events.iter().any(|event| matches!(RunEvent::of(event), Some(RunEvent::Stalled { .. })))
+}
+
 /// Removes the time-bound anomalies that overlap a stall, and adds a finding about the stalls. `history` has the events
 /// that the anomalies cite.
 pub(crate) fn excuse(judgement: &mut Judgement, history: &History) {

@@ -42,4 +42,5 @@ pub mod internal {
     pub use crate::resolved::{has_named_keys, stack};
     pub use crate::stack::Stack;
     pub use crate::systems::version_option_of;
+    pub use crate::use_cases::{record_options, record_roles};
 }

@@ -6,7 +6,7 @@ use ordeal_targets::manifest::Manifest;
 use ordeal_workloads::internal::{DefaultFaults, find_pattern};
 
 /// Records the defaults of the options that state a promise, because a run is checked without its manifest.
-pub(crate) fn record_options(plan: &mut Plan, workload: &dyn Workload, manifest: &Manifest) {
+pub fn record_options(plan: &mut Plan, workload: &dyn Workload, manifest: &Manifest) {
     if find_pattern(&plan.workload).is_none() {
         return;
     }
@@ -18,7 +18,7 @@ pub(crate) fn record_options(plan: &mut Plan, workload: &dyn Workload, manifest:
 }
 
 /// Records the promises that the target's roles state.
-pub(crate) fn record_roles(plan: &mut Plan, topology: &Topology) {
+pub fn record_roles(plan: &mut Plan, topology: &Topology) {
     let Some(pattern) = find_pattern(&plan.workload) else { return };
     for (name, value) in pattern.use_case.promises_of_roles(plan, topology) {
         plan.promise.insert(name.to_owned(), value);

@@ -252,7 +252,7 @@ VALID";
         for part in ["  outage  ", "8.1 s while a majority was healthy", "--max-outage", "\nVALID"] {
             assert!(text.contains(part), "{part}: {text}");
         }
-        assert!(!outage(0.0).contains("outage"));
+        assert!(!outage(300.0).contains("outage"));
     }
 
     #[test]

@@ -20,8 +20,8 @@ const COLUMNS: &[Column] = &[
     ("outage after healing", "recovery_ms", " ms"),
 ];
 
-/// The precision of the sentence.
-const OUTAGE_MS_MIN: f64 = 100.0;
+/// A shorter outage is an ordinary failover, which only the full verdict shows.
+const OUTAGE_MS_MIN: f64 = 1_000.0;
 
 /// The longest outage while a majority was healthy, if no limit judges it.
 pub(crate) fn unexcused(judged: &Judged<'_>) -> Option<String> {

@@ -8,7 +8,7 @@ use ordeal_runner::RunDir;
 
 use crate::args::ShowArgs;
 use crate::events::events;
-use crate::excerpt::{Chosen, Excerpt, RunNames};
+use crate::excerpt::{Chosen, Excerpt, RunNames, UnknownName};
 use crate::exit::{print, print_piece};
 use crate::summaries;
 use crate::terminal::eprint;
@@ -60,7 +60,13 @@ fn show_history(dir: &RunDir, excerpt: &Excerpt) -> anyhow::Result<()> {
         topology: dir.topology(),
         anomalies: findings.flat_map(|finding| finding.anomalies).collect(),
     };
-    let mut chosen = Chosen::new(excerpt, &run)?;
+    let mut chosen = match Chosen::new(excerpt, &run) {
+        Ok(chosen) => chosen,
+        Err(unknown) => {
+            explain(&unknown);
+            return Ok(());
+        }
+    };
     let mut text = String::new();
     let read = file::open(&path, &OPTIONS, &events())?.0.events(&mut |event| {
         chosen.add(event, &mut text);
@@ -69,8 +75,11 @@ fn show_history(dir: &RunDir, excerpt: &Excerpt) -> anyhow::Result<()> {
             print_piece(&mut text);
         }
     });
-    if read.is_ok() {
-        chosen.expect_key()?;
+    if read.is_ok()
+        && let Err(unknown) = chosen.expect_key()
+    {
+        explain(&unknown);
+        return Ok(());
     }
     print(&text);
     file::or_usage(&path, read)?;
@@ -84,4 +93,9 @@ fn show_history(dir: &RunDir, excerpt: &Excerpt) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+/// A filter that matches nothing is not an error: scripts look for a key in many runs.
+fn explain(UnknownName(message): &UnknownName) {
+    eprint(&format!("ordeal: {message}"));
 }

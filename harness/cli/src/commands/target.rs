@@ -7,6 +7,7 @@ use anyhow::Context;
 use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
 use ordeal_executor::tryout::{KEY_RANGE, KEYS, Tryout};
 use ordeal_executor::{Error, Exit, resolve, signals};
+use ordeal_planner::internal::{record_options, record_roles};
 use ordeal_planner::{Resolved, RunRequest, Scratch, workload_of};
 use ordeal_runner::sandbox::{self, Entered};
 use ordeal_runner::{LiveCluster, Progress, RunDir};
@@ -100,12 +101,16 @@ async fn try_all(cluster: &LiveCluster, manifest: &Manifest, only: Option<&str>)
     };
     let served = target.workloads().iter().filter(|name| only.is_none_or(|only| only == **name));
     for (name, nth) in served.zip(0..) {
-        let plan = topology.workload_plan(&Plan {
+        let unconfigured = workload_of(&Plan::nothing(name, ""), Some(manifest))?;
+        let mut plan = Plan {
             workload: (*name).to_owned(),
-            promise: manifest.promised_for(&*workload_of(&Plan::nothing(name, ""), Some(manifest))?),
+            promise: manifest.promised_for(&*unconfigured),
             keys: target.objects_max(name).unwrap_or(KEYS).min(KEYS),
             ..cluster.config().plan.clone()
-        });
+        };
+        record_options(&mut plan, &*unconfigured, manifest);
+        record_roles(&mut plan, topology);
+        let plan = topology.workload_plan(&plan);
         let workload = workload_of(&plan, Some(manifest))?;
         exit = exit.max(try_workload(&*workload, &plan, nth * KEY_RANGE, target, cluster.spec()).await?);
     }

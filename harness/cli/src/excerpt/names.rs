@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use ordeal_core::internal::NodeNames;
 use ordeal_core::{Anomaly, Plan, Topology, names};
 
-use crate::exit::usage;
-
 /// The most keys that an error suggests.
 const EXAMPLES: usize = 8;
+
+/// Says that a run has no such node or key, and which it has.
+#[derive(Debug)]
+pub(crate) struct UnknownName(pub(crate) String);
 
 /// What is known about a run besides its events. An unfinished run has less.
 #[derive(Default)]
@@ -20,7 +22,7 @@ pub(crate) struct RunNames {
 
 impl RunNames {
     /// The ids of the nodes with this id, name or role.
-    pub(super) fn nodes(&self, name: &str) -> anyhow::Result<Vec<String>> {
+    pub(super) fn nodes(&self, name: &str) -> Result<Vec<String>, UnknownName> {
         if let Some(role) = self.topology.role(name) {
             return Ok(role.nodes.iter().copied().map(names::node).collect());
         }
@@ -36,7 +38,7 @@ impl RunNames {
         let hint = names::meant(name, ids.iter().map(|id| called.get(id)));
         let both = |id: &String| called.0.get(id).map_or_else(|| id.clone(), |name| format!("{name} ({id})"));
         let nodes = Vec::from_iter(ids.iter().map(both)).join(", ");
-        usage(format!("--node: this run has no node `{name}`{hint}; its nodes are {nodes}"))
+        Err(UnknownName(format!("--node: this run has no node `{name}`{hint}; its nodes are {nodes}")))
     }
 
     /// The events that the violations of this key cite; `None` if it has no violation.
@@ -48,7 +50,7 @@ impl RunNames {
     }
 
     /// The error for a key that occurs nowhere. `seen`: keys of the history.
-    pub(super) fn refuse_key(&self, key: &str, seen: &BTreeSet<String>) -> anyhow::Result<()> {
+    pub(super) fn unknown_key(&self, key: &str, seen: &BTreeSet<String>) -> UnknownName {
         let violated =
             BTreeSet::from_iter(self.anomalies.iter().filter_map(|it| Some(it.key.as_ref()?.to_string())));
         let known = Vec::from_iter(violated.iter().chain(seen.difference(&violated)).map(String::as_str));
@@ -58,6 +60,6 @@ impl RunNames {
             [] => "this run's operations have no keys".to_owned(),
             some => format!("this run has keys such as {}", some.join(", ")),
         };
-        usage(format!("--key: no operation matches `{key}`{hint}; {examples}"))
+        UnknownName(format!("--key: no operation matches `{key}`{hint}; {examples}"))
     }
 }

@@ -80,7 +80,9 @@ fn every_example_shows_the_anomaly_it_is_named_after() {
     let mut wrong = Vec::new();
     for folder in files(&root().join("workloads/golden")) {
         let entry = ordeal_workloads::find(&name(&folder)).unwrap();
-        let plan = Plan { nodes: 2, keys: 2, ..Plan::nothing(entry.name, "memory") };
+        // A takeover needs a stated lease, and a second price node beside the coordinators.
+        let (nodes, target) = if entry.name == "stocks" { (6, "lease-coordination") } else { (2, "memory") };
+        let plan = Plan { nodes, keys: 2, ..Plan::nothing(entry.name, target) };
         let judges = (entry.build)().checkers(&plan);
         for file in files(&folder) {
             let found = found(&judges, &file);

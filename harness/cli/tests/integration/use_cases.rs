@@ -1,8 +1,6 @@
 //! Tests the use cases on services other than the reference nodes.
 
 mod accounts;
-mod claims;
-mod inventory;
 mod iot;
 mod orders;
 mod patients;
@@ -10,4 +8,3 @@ mod planning;
 mod scores;
 mod stocks;
 mod telecom;
-mod trades;

@@ -1,1 +1,0 @@
-//! Tests `claims` on services other than the reference nodes.

@@ -1,1 +1,0 @@
-//! Tests `inventory` on services other than the reference nodes.

@@ -1,1 +1,0 @@
-//! Tests `trades` on services other than the reference nodes.
