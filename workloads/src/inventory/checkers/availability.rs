@@ -60,7 +60,9 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
                 .iter()
                 .filter(|op| matches!(op.f(), "move" | "count") && during.contains(&op.invoke.time));
             let gaps = gaps(updates.clone(), during.end);
-            checked += usize::from(!gaps.is_empty());
+            // A shorter time could not have shown a violation.
+            let is_long_enough = during.end.saturating_sub(during.start) >= UNAVAILABLE_NS_MIN;
+            checked += usize::from(is_long_enough && !gaps.is_empty());
             accepted += updates.filter(|op| op.output().is_some() && ended_ns(op) < during.end).count();
             for gap in gaps.iter().filter(|gap| gap.to_ns - gap.from_ns >= UNAVAILABLE_NS_MIN) {
                 let hangs = gap.to_ns == during.end && gap.waited_ns >= UNAVAILABLE_NS_MIN;
