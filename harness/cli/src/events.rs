@@ -1,4 +1,4 @@
-//! Puts the events of the executor into words, on standard error.
+//! Puts the events of the engine into words, on standard error.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -7,8 +7,8 @@ use std::sync::Mutex;
 
 use ordeal_campaign::Decided;
 use ordeal_core::{Plan, Verdict};
-use ordeal_executor::quote::argument;
-use ordeal_executor::{Event, Events, Executor, RunOutcome};
+use ordeal_engine::quote::argument;
+use ordeal_engine::{Engine, Event, Events, RunOutcome};
 use ordeal_os::mutex::lock;
 use ordeal_planner::this_program;
 use ordeal_report::{count, thousands};
@@ -25,8 +25,8 @@ pub(crate) fn events() -> Events {
     Events::new(show)
 }
 
-pub(crate) fn executor(jobs: Option<u16>) -> anyhow::Result<Executor> {
-    Ok(Executor { program: this_program()?, jobs, events: events() })
+pub(crate) fn engine(jobs: Option<u16>) -> anyhow::Result<Engine> {
+    Ok(Engine { program: this_program()?, jobs, events: events() })
 }
 
 pub(crate) fn show(event: Event<'_>) {

@@ -1,6 +1,6 @@
 //! Errors with their exit codes, and standard output.
 
-use ordeal_executor::{Error, Exit};
+use ordeal_engine::{Error, Exit};
 use ordeal_planner::PlanError;
 
 use crate::terminal::warn;

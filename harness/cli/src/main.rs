@@ -1,6 +1,6 @@
 //! `ordeal`: tests distributed systems.
 //!
-//! It parses the arguments, passes a request to [`ordeal_executor`] or another library, and prints the events and the
+//! It parses the arguments, passes a request to [`ordeal_engine`] or another library, and prints the events and the
 //! result. No other crate prints.
 
 mod args;
@@ -16,7 +16,7 @@ mod terminal;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use ordeal_executor::Exit;
+use ordeal_engine::Exit;
 
 use crate::args::{Args, BenchCommand, ClientCommand, Command, FaultCommand, NewCommand, TargetCommand};
 
@@ -33,7 +33,7 @@ fn main() -> ExitCode {
     }
     // Building the parser would take a tenth of the time of a short trial.
     if let [_, first, _, out] = &argv[..]
-        && first == ordeal_executor::crash_test::TRIAL_COMMAND
+        && first == ordeal_engine::crash_test::TRIAL_COMMAND
     {
         return commands::crash_test::trial(out.as_ref()).unwrap_or_else(|error| exit::report(&error)).into();
     }

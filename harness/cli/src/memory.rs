@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, bail};
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
 use nix::sys::signal::Signal;
-use ordeal_executor::Exit;
+use ordeal_engine::Exit;
 use ordeal_planner::this_program;
 
 /// The environment variable that marks the child process.

@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use ordeal_executor::Reading;
+use ordeal_engine::Reading;
 use ordeal_os::mutex::lock;
 use ordeal_report::{count, thousands};
 use ordeal_runner::internal::take_warnings;

@@ -4,7 +4,7 @@ use std::fs::OpenOptions;
 use std::io::Write;
 
 use ordeal_core::Verdict;
-use ordeal_executor::quote::code_block;
+use ordeal_engine::quote::code_block;
 use ordeal_report::{Case, Judged, junit_suite, plain_json};
 use serde_json::{Value, json};
 

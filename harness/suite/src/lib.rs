@@ -1,7 +1,7 @@
 //! `ordeal test`: repeats an ordinary test suite, and places faults at the requests that it sends.
 //!
 //! [`decide`] says what to run and what a failure means, without I/O. The [`proxy`] serves the published ports, and the
-//! [`Observer`] behind it places the faults and acts as a patient client. The executor connects these with a live cluster.
+//! [`Observer`] behind it places the faults and acts as a patient client. The engine connects these with a live cluster.
 //! Only Ordeal's own crates use this one. It may change in any release.
 
 #![doc(hidden)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ordeal_campaign::Shard;
 use ordeal_core::internal::DiskModel;
-use ordeal_executor::shard;
+use ordeal_engine::shard;
 
 use super::run::Summaries;
 use super::stack::StackArgs;

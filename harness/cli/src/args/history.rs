@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use ordeal_checkers::Level;
 use ordeal_core::Limits;
-use ordeal_executor::check::{CheckRequest, Isolation};
+use ordeal_engine::check::{CheckRequest, Isolation};
 use ordeal_formats::Format;
 
 use super::values::{duration, format, json, size};

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ordeal_campaign::Shard;
-use ordeal_executor::shard;
+use ordeal_engine::shard;
 
 use super::Summaries;
 use super::stack::StackArgs;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use ordeal_core::internal::DiskModel;
-use ordeal_executor::RunFiles;
-use ordeal_executor::run::{EarlyStop, RunOptions};
+use ordeal_engine::RunFiles;
+use ordeal_engine::run::{EarlyStop, RunOptions};
 use ordeal_planner::{Concurrency, KEYS_MAX, NODES_MAX, RunRequest, Upgrade};
 
 use super::stack::StackArgs;

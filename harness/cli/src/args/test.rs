@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ordeal_executor::RunFiles;
-use ordeal_executor::run::RunOptions;
+use ordeal_engine::RunFiles;
+use ordeal_engine::run::RunOptions;
 use ordeal_planner::RunRequest;
 use ordeal_report::shell_word;
 

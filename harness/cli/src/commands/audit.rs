@@ -4,13 +4,13 @@ mod place;
 
 use ordeal_campaign::audit::{self, Row};
 use ordeal_core::Verdict;
-use ordeal_executor::Exit;
-use ordeal_executor::audit::{AuditRequest, Audited, audit};
+use ordeal_engine::Exit;
+use ordeal_engine::audit::{AuditRequest, Audited, audit};
 use ordeal_report::internal::junit_with_left_out;
 use ordeal_report::{Case, plain};
 
 use crate::args::AuditArgs;
-use crate::events::executor;
+use crate::events::engine;
 use crate::exit::print;
 use crate::summaries;
 
@@ -34,7 +34,7 @@ fn carry_out(args: &AuditArgs) -> anyhow::Result<Exit> {
         shard: args.shard,
     };
     let Audited { rows, table, conclusion, interrupted } =
-        audit(&executor(args.jobs)?, &request, args.out.as_deref())?;
+        audit(&engine(args.jobs)?, &request, args.out.as_deref())?;
     let text = plain(&conclusion.text);
     print(&text);
     if let Some(file) = &args.table {

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use ordeal_bench::{Judges, Tally, fits};
 use ordeal_checkers::{Budget, Options};
-use ordeal_executor::{Error, Exit};
+use ordeal_engine::{Error, Exit};
 use ordeal_planner::this_program;
 use ordeal_simulator::suite::{Row, rows};
 

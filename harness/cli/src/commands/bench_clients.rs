@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use anyhow::{Context, bail};
 use ordeal_core::{Client, Key, Op, Outcome};
-use ordeal_executor::{Exit, signals};
+use ordeal_engine::{Exit, signals};
 use ordeal_planner::this_program;
 use ordeal_targets::manifest::client::{CommandClient, Program};
 use serde_json::Value;

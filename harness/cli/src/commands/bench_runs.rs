@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::{Context, bail};
 use ordeal_core::Totals;
-use ordeal_executor::{Exit, saved};
+use ordeal_engine::{Exit, saved};
 use ordeal_planner::this_program;
 use ordeal_runner::RunDir;
 use serde_json::Value;

@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Parser;
 use ordeal_core::Verdict;
-use ordeal_executor::bench_search::{self, BenchSearchRequest};
-use ordeal_executor::compare::{self, BothRun};
-use ordeal_executor::quote::code_block;
-use ordeal_executor::repeat::{self, RepeatRequest};
-use ordeal_executor::search::{self, SearchRequest};
-use ordeal_executor::shrink::{self, ShrinkRequest};
-use ordeal_executor::{Conclusion, Exit, RunCommand};
+use ordeal_engine::bench_search::{self, BenchSearchRequest};
+use ordeal_engine::compare::{self, BothRun};
+use ordeal_engine::quote::code_block;
+use ordeal_engine::repeat::{self, RepeatRequest};
+use ordeal_engine::search::{self, SearchRequest};
+use ordeal_engine::shrink::{self, ShrinkRequest};
+use ordeal_engine::{Conclusion, Exit, RunCommand};
 use ordeal_planner::RunRequest;
 use ordeal_report::internal::junit_with_left_out;
 use ordeal_report::{Case, plain};
@@ -21,7 +21,7 @@ use crate::args::{
     Args, BenchSearchArgs, Command, CompareArgs, MergeArgs, RepeatArgs, RunArgs, SearchArgs, ShrinkArgs,
     Summaries,
 };
-use crate::events::{events, executor};
+use crate::events::{engine, events};
 use crate::exit::{print, usage};
 use crate::summaries;
 use crate::terminal::eprint;
@@ -36,7 +36,7 @@ pub(crate) fn repeat(args: &RepeatArgs) -> anyhow::Result<Exit> {
         anomaly: args.anomaly.clone(),
         out: args.out.clone(),
     };
-    let counts = repeat::repeat(&executor(args.jobs)?, &request)?;
+    let counts = repeat::repeat(&engine(args.jobs)?, &request)?;
     print(&plain(&counts.text()));
     Ok(counts.exit())
 }
@@ -50,7 +50,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<Exit> {
         budget: args.budget,
         out: args.out.clone(),
     };
-    let smallest = shrink::shrink(&executor(args.jobs)?, &request)?;
+    let smallest = shrink::shrink(&engine(args.jobs)?, &request)?;
     print(&plain(&smallest.text));
     Ok(if smallest.is_confirmed && !smallest.interrupted { Exit::Valid } else { Exit::Undecided })
 }
@@ -78,11 +78,11 @@ fn searched(args: &SearchArgs) -> anyhow::Result<Conclusion> {
     let known = args.known.iter().cloned().collect();
     let request =
         SearchRequest { run, budget, seed, shard, shrinks: !no_shrink, known, out: args.out.clone() };
-    Ok(search::search(&executor(args.jobs)?, &request)?.conclusion)
+    Ok(search::search(&engine(args.jobs)?, &request)?.conclusion)
 }
 
 pub(crate) fn merge(args: &MergeArgs) -> anyhow::Result<Exit> {
-    let merged = ordeal_executor::merge::merge(&args.dirs, &events());
+    let merged = ordeal_engine::merge::merge(&args.dirs, &events());
     summarise("merge", merged.map_err(Into::into), &args.summaries)
 }
 
@@ -126,7 +126,7 @@ pub(crate) fn compare(args: &CompareArgs) -> anyhow::Result<Exit> {
             );
         }
         let run = command(run.request(), &args.run, run.cluster.stack.build)?;
-        match compare::run_both(&executor(None)?, names, &run, args.runs)? {
+        match compare::run_both(&engine(None)?, names, &run, args.runs)? {
             BothRun { folders: Some(made), .. } => folders = made,
             BothRun { dir, .. } => {
                 eprint(&format!("ordeal: interrupted; the runs so far are in {}", dir.display()));
@@ -140,7 +140,7 @@ pub(crate) fn compare(args: &CompareArgs) -> anyhow::Result<Exit> {
 pub(crate) fn bench_search(args: &BenchSearchArgs) -> anyhow::Result<Exit> {
     let &BenchSearchArgs { blind, only_search, runs, seed, jobs, .. } = args;
     let request = BenchSearchRequest { bugs: args.bugs.clone(), blind, only_search, runs, seed };
-    Ok(conclude(&bench_search::bench_search(&executor(jobs)?, &request)?))
+    Ok(conclude(&bench_search::bench_search(&engine(jobs)?, &request)?))
 }
 
 fn conclude(conclusion: &Conclusion) -> Exit {

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use ordeal_executor::crash_test::{self, Commands, CrashKind, CrashTestRequest, Subject};
-use ordeal_executor::{Conclusion, Exit};
+use ordeal_engine::crash_test::{self, Commands, CrashKind, CrashTestRequest, Subject};
+use ordeal_engine::{Conclusion, Exit};
 
 use super::campaigns::{command, run_arguments, sets_plan_or_seed, summarise, target_words};
 use crate::args::{Crash, CrashTestArgs};
-use crate::events::{events, executor};
+use crate::events::{engine, events};
 use crate::exit::usage;
 
 pub(crate) fn main(args: &CrashTestArgs) -> anyhow::Result<Exit> {
@@ -20,9 +20,9 @@ pub(crate) fn trial(out: &Path) -> anyhow::Result<Exit> {
 }
 
 fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
-    let executor = executor(args.jobs)?;
+    let engine = engine(args.jobs)?;
     if let Some(saved) = &args.again {
-        return Ok(crash_test::again(&executor, saved, args.check.clone())?);
+        return Ok(crash_test::again(&engine, saved, args.check.clone())?);
     }
     let crash = match args.crash {
         Crash::Kill if !args.disk.is_empty() => {
@@ -42,7 +42,7 @@ fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
         shard: args.shard,
         out: args.out.clone(),
     };
-    Ok(crash_test::crash_test(&executor, &request)?.conclusion)
+    Ok(crash_test::crash_test(&engine, &request)?.conclusion)
 }
 
 fn subject(args: &CrashTestArgs) -> anyhow::Result<Subject> {

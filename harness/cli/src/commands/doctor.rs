@@ -6,7 +6,7 @@ mod trials;
 use std::fmt::Write;
 
 use anyhow::Context;
-use ordeal_executor::Exit;
+use ordeal_engine::Exit;
 use ordeal_images::Cache;
 use ordeal_images::internal::check_engines;
 use ordeal_planner::{first_launch, this_program};

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use ordeal_core::{Event, EventKind, Process};
-use ordeal_executor::{Exit, file, saved, store};
+use ordeal_engine::{Exit, file, saved, store};
 use ordeal_formats::{Format, ReadOptions};
 use ordeal_report::plain_json;
 use ordeal_runner::RunDir;

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use anyhow::Context;
-use ordeal_executor::{Error, Exit, signals, speed};
+use ordeal_engine::{Error, Exit, signals, speed};
 use ordeal_nemesis::Severity;
 use ordeal_planner::this_program;
 use ordeal_runner::RunDir;

@@ -8,7 +8,7 @@ use anyhow::Context;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use ordeal_core::EventKind;
-use ordeal_executor::{Error, Exit};
+use ordeal_engine::{Error, Exit};
 use ordeal_simulator::suite::Row;
 use ordeal_simulator::{
     Events, History, Object, Parameters, Planted, Spread, Violation, simulate, write_edn, write_interval,

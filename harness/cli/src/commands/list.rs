@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use ordeal_checkers::About;
-use ordeal_executor::Exit;
+use ordeal_engine::Exit;
 use ordeal_nemesis::Severity;
 use ordeal_workloads::internal::{PATTERNS, Pattern};
 use serde_json::{Map, Value, json};

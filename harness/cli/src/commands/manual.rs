@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::Context;
 use clap::CommandFactory;
 use clap_complete::Shell;
-use ordeal_executor::Exit;
+use ordeal_engine::Exit;
 
 use crate::args::Args;
 use crate::exit::print;

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use ordeal_core::names;
-use ordeal_executor::{Error, Exit};
+use ordeal_engine::{Error, Exit};
 use ordeal_targets::compose::Imported;
 use ordeal_targets::internal::{Selection, write_use_case};
 use ordeal_targets::manifest::plain_name;

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use ordeal_executor::Exit;
+use ordeal_engine::Exit;
 use ordeal_targets::maelstrom::relay;
 
 use crate::args::{NodeArgs, TrivialArgs};

@@ -1,9 +1,9 @@
 //! `ordeal run` and `ordeal up`. Both return the exit code, which may be that of the user's command.
 
-use ordeal_executor::resolve::resolve;
-use ordeal_executor::run::{RunOptions, run};
-use ordeal_executor::session::{self, SessionOptions};
-use ordeal_executor::{Event, Events, Exit};
+use ordeal_engine::resolve::resolve;
+use ordeal_engine::run::{RunOptions, run};
+use ordeal_engine::session::{self, SessionOptions};
+use ordeal_engine::{Event, Events, Exit};
 use ordeal_planner::internal::manifest_of;
 use ordeal_planner::{PlanError, RunRequest};
 use ordeal_targets::internal::{build_images, nearest_stack};

@@ -1,7 +1,7 @@
 //! `ordeal schema`: prints the JSON Schema of a run's files.
 
 use ordeal_core::schema;
-use ordeal_executor::Exit;
+use ordeal_engine::Exit;
 
 use crate::args::Described;
 use crate::exit::print;

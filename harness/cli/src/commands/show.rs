@@ -1,7 +1,7 @@
 //! `ordeal show`: prints a recorded run as text.
 
 use ordeal_core::{Event, History, RunEvent, Totals, VerdictFile};
-use ordeal_executor::{Exit, file, resolve, saved};
+use ordeal_engine::{Exit, file, resolve, saved};
 use ordeal_judge::OPTIONS;
 use ordeal_report::Judged;
 use ordeal_runner::RunDir;

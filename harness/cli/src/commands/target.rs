@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
-use ordeal_executor::tryout::{KEY_RANGE, KEYS, Tryout};
-use ordeal_executor::{Error, Exit, resolve, signals};
+use ordeal_engine::tryout::{KEY_RANGE, KEYS, Tryout};
+use ordeal_engine::{Error, Exit, resolve, signals};
 use ordeal_planner::internal::{record_options, record_roles};
 use ordeal_planner::{Resolved, RunRequest, Scratch, workload_of};
 use ordeal_runner::sandbox::{self, Entered};

@@ -80,7 +80,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("harness/planner", "campaign core nemesis os runner suite targets workloads"),
     ("harness/control", "core judge os planner report runner workloads"),
     (
-        "harness/executor",
+        "harness/engine",
         "campaign checkers control core formats judge nemesis os planner report runner suite targets workloads",
     ),
 ];
@@ -102,7 +102,7 @@ fn crates_depend_only_on_lower_layers() {
             );
         }
     }
-    assert!(!dependencies("harness/executor").contains("clap"), "only the CLI parses arguments");
+    assert!(!dependencies("harness/engine").contains("clap"), "only the CLI parses arguments");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context;
-use ordeal_executor::Error;
+use ordeal_engine::Error;
 
 use crate::exit::usage;
 

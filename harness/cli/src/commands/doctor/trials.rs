@@ -11,7 +11,7 @@ use anyhow::Context;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, umask};
-use ordeal_executor::{Exit, signals, speed};
+use ordeal_engine::{Exit, signals, speed};
 use ordeal_planner::this_program;
 use ordeal_runner::RunDir;
 use ordeal_runner::sandbox::{self, Entered, THIS_PROGRAM};

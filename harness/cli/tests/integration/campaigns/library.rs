@@ -4,9 +4,9 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use ordeal_core::Limits;
-use ordeal_executor::search::{SearchRequest, search};
-use ordeal_executor::shrink::{ShrinkRequest, shrink};
-use ordeal_executor::{Event, Events, Executor, RunCommand, file};
+use ordeal_engine::search::{SearchRequest, search};
+use ordeal_engine::shrink::{ShrinkRequest, shrink};
+use ordeal_engine::{Engine, Event, Events, RunCommand, file};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ fn a_search_finds_a_violation_that_shrinks() {
             sender.send(anomaly.to_owned()).unwrap();
         }
     });
-    let executor = Executor { program: env!("CARGO_BIN_EXE_ordeal").into(), jobs: Some(2), events };
+    let engine = Engine { program: env!("CARGO_BIN_EXE_ordeal").into(), jobs: Some(2), events };
     let mut run = RunCommand::default();
     run.request.workload = Some("register".to_owned());
     run.request.target = Some("memory".to_owned());
@@ -34,7 +34,7 @@ fn a_search_finds_a_violation_that_shrinks() {
         known: [].into(),
         out,
     };
-    let searched = search(&executor, &request).unwrap();
+    let searched = search(&engine, &request).unwrap();
     assert!(found.try_iter().any(|anomaly| anomaly == "nonlinearizable"));
     let failing = &searched.found.violations.found[0].smallest;
     let request = ShrinkRequest {
@@ -45,7 +45,7 @@ fn a_search_finds_a_violation_that_shrinks() {
         budget: Duration::from_secs(300),
         out: Some(dir.path().join("small")),
     };
-    let smallest = shrink(&executor, &request).unwrap();
+    let smallest = shrink(&engine, &request).unwrap();
     assert!(smallest.is_confirmed && smallest.plan.duration_ms < failing.load_ms, "{}", smallest.text);
 }
 

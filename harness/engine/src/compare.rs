@@ -15,7 +15,7 @@ use crate::error::{Context, Error, Result, unusable, usage};
 use crate::event::{Event, Events};
 use crate::exit::Conclusion;
 use crate::outcome::log;
-use crate::runs::{Campaign, Ended, Executor, Job, RunCommand};
+use crate::runs::{Campaign, Ended, Engine, Job, RunCommand};
 use crate::{index, resolve};
 
 /// Compares the runs in two folders, whose builds have these names.
@@ -64,8 +64,8 @@ pub struct BothRun {
 }
 
 /// Runs both versions alternately, with the seeds from 1 to `seeds`.
-pub fn run_both(executor: &Executor, versions: [&str; 2], run: &RunCommand, seeds: u32) -> Result<BothRun> {
-    let events = &executor.events;
+pub fn run_both(engine: &Engine, versions: [&str; 2], run: &RunCommand, seeds: u32) -> Result<BothRun> {
+    let events = &engine.events;
     let option = version_option(&run.request)?;
     let mut options = Vec::new();
     for version in versions {
@@ -89,7 +89,7 @@ pub fn run_both(executor: &Executor, versions: [&str; 2], run: &RunCommand, seed
             turns.push_back(Job::new(name, words, folders[turn].join(format!("seed-{seed}"))));
         }
     }
-    if (Executor { jobs: Some(1), ..executor.clone() }).carry_out(&mut InTurn { turns, events })? {
+    if (Engine { jobs: Some(1), ..engine.clone() }).carry_out(&mut InTurn { turns, events })? {
         return Ok(BothRun { dir, folders: None });
     }
     index::update_above(&dir, events);

@@ -16,7 +16,7 @@ use crate::error::{Error, Result, usage};
 use crate::event::Event;
 use crate::outcome::beside;
 use crate::quote::argument;
-use crate::runs::{Executor, RunCommand};
+use crate::runs::{Engine, RunCommand};
 use crate::saved;
 use crate::shrink::{ShrinkRequest, Smallest, shrink_symptom};
 use crate::tested::Watch;
@@ -42,7 +42,7 @@ pub(super) fn reserved(found: &Found, budget: &Budget) -> Duration {
 }
 
 pub(super) struct FollowUp<'a> {
-    pub(super) executor: &'a Executor,
+    pub(super) engine: &'a Engine,
     pub(super) dir: &'a Path,
     pub(super) plans: &'a Plans,
     pub(super) budget: &'a Budget,
@@ -77,7 +77,7 @@ impl FollowUp<'_> {
                 changes,
             };
             let line = variant.symptom.fatal_line.clone();
-            let shrunk = self.plan(run).and_then(|_| shrink_symptom(self.executor, &request, line));
+            let shrunk = self.plan(run).and_then(|_| shrink_symptom(self.engine, &request, line));
             *self.has_run |= shrunk.is_ok();
             match shrunk {
                 Ok(Smallest { interrupted: true, .. }) => return Ok(true),
@@ -89,7 +89,7 @@ impl FollowUp<'_> {
                     self.save()?;
                 }
                 Err(error @ Error::Changed(_)) => return Err(error),
-                Err(error) => self.executor.events.send(Event::NotShrunk(&variant.symptom.anomaly, error)),
+                Err(error) => self.engine.events.send(Event::NotShrunk(&variant.symptom.anomaly, error)),
             }
         }
         Ok(false)
@@ -107,11 +107,11 @@ impl FollowUp<'_> {
             let Variant { symptom, smallest, .. } = &variant;
             let Some(plan) = self.plan(&smallest.run).ok().filter(|plan| plan.speed() > 1) else { continue };
             let after_s = self.budget.used_s();
-            self.executor.events.send(Event::Confirming { after_s, anomaly: Some(&symptom.anomaly) });
+            self.engine.events.send(Event::Confirming { after_s, anomaly: Some(&symptom.anomaly) });
             let number = self.found.explored.at_normal_speed.len();
             let prefix = beside(&self.dir.join(&smallest.run), &format!("-{number}"));
             *self.has_run = true;
-            let confirmed = confirm(self.executor, plan, symptom, &prefix)?;
+            let confirmed = confirm(self.engine, plan, symptom, &prefix)?;
             if confirmed.interrupted {
                 return Ok(true);
             }

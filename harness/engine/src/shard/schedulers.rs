@@ -1,20 +1,20 @@
-//! `--shard auto`: finds the part in the variables of the engine that has started this process.
+//! `--shard auto`: finds the part in the variables of the scheduler that has started this process.
 
 use ordeal_campaign::Shard;
 
 use crate::error::{Error, Result, usage};
 
-/// Describes the whole where the engine does not: by the number of parts, or by their indices.
+/// Describes the whole where the scheduler does not: by the number of parts, or by their indices.
 const PARTS: &str = "ORDEAL_PARTS";
 
-struct Engine {
+struct Scheduler {
     name: &'static str,
     /// The variable with the index of this part.
     index: &'static str,
     whole: Whole,
 }
 
-/// How an engine tells the indices of all parts.
+/// How a scheduler tells the indices of all parts.
 #[derive(Clone, Copy)]
 enum Whole {
     SlurmArray,
@@ -23,12 +23,12 @@ enum Whole {
 }
 
 /// The first whose index is set counts. A job inherits the variables of the CI that has submitted it.
-const ENGINES: [Engine; 5] = [
-    Engine { name: "Slurm", index: "SLURM_ARRAY_TASK_ID", whole: Whole::SlurmArray },
-    Engine { name: "Kubernetes", index: "JOB_COMPLETION_INDEX", whole: Whole::Counted(0, PARTS) },
-    Engine { name: "GitLab", index: "CI_NODE_INDEX", whole: Whole::Counted(1, "CI_NODE_TOTAL") },
-    Engine { name: "CircleCI", index: "CIRCLE_NODE_INDEX", whole: Whole::Counted(0, "CIRCLE_NODE_TOTAL") },
-    Engine {
+const SCHEDULERS: [Scheduler; 5] = [
+    Scheduler { name: "Slurm", index: "SLURM_ARRAY_TASK_ID", whole: Whole::SlurmArray },
+    Scheduler { name: "Kubernetes", index: "JOB_COMPLETION_INDEX", whole: Whole::Counted(0, PARTS) },
+    Scheduler { name: "GitLab", index: "CI_NODE_INDEX", whole: Whole::Counted(1, "CI_NODE_TOTAL") },
+    Scheduler { name: "CircleCI", index: "CIRCLE_NODE_INDEX", whole: Whole::Counted(0, "CIRCLE_NODE_TOTAL") },
+    Scheduler {
         name: "Buildkite",
         index: "BUILDKITE_PARALLEL_JOB",
         whole: Whole::Counted(0, "BUILDKITE_PARALLEL_JOB_COUNT"),
@@ -64,8 +64,9 @@ impl Indices {
 /// `variable` reads the environment.
 pub(super) fn detect(variable: impl Fn(&str) -> Option<String>) -> Result<Shard> {
     let variable = |name: &str| variable(name).filter(|value| !value.is_empty());
-    let Some(engine) = ENGINES.iter().find(|engine| variable(engine.index).is_some()) else {
-        let known = ENGINES.map(|engine| format!("{} ({})", engine.index, engine.name)).join(", ");
+    let Some(scheduler) = SCHEDULERS.iter().find(|scheduler| variable(scheduler.index).is_some()) else {
+        let known =
+            SCHEDULERS.map(|scheduler| format!("{} ({})", scheduler.index, scheduler.name)).join(", ");
         return usage(format!(
             "no variable says which part this is; looked for {known}. Start it as a job array or a parallel job, or \
              name the part, like 3/20"
@@ -77,10 +78,10 @@ pub(super) fn detect(variable: impl Fn(&str) -> Option<String>) -> Result<Shard>
         }
         None => usage(format!(
             "{} is set, but not {name}, so the number of parts is unknown: set it",
-            engine.index
+            scheduler.index
         )),
     };
-    let indices = match (engine.whole, variable(PARTS)) {
+    let indices = match (scheduler.whole, variable(PARTS)) {
         (Whole::Counted(first, count), _) => Indices { first, step: 1, count: number(count)? },
         (Whole::SlurmArray, Some(text)) => Indices::parse(&text).ok_or_else(|| {
             Error::Usage(format!(
@@ -99,14 +100,14 @@ pub(super) fn detect(variable: impl Fn(&str) -> Option<String>) -> Result<Shard>
             })?
         }
     };
-    let index = number(engine.index)?;
+    let index = number(scheduler.index)?;
     indices.shard(index).ok_or_else(|| {
         let Indices { first, step, count } = indices;
-        let source = if let Whole::Counted(_, name) = engine.whole { name } else { PARTS };
+        let source = if let Whole::Counted(_, name) = scheduler.whole { name } else { PARTS };
         Error::Usage(format!(
             "{} is {index}, but {source} says that there are {count} parts, from {first} in steps of {step}: let it \
              describe all parts",
-            engine.index
+            scheduler.index
         ))
     })
 }

@@ -48,7 +48,7 @@ use crate::exit::{Conclusion, Exit};
 use crate::journal::{self, Journal};
 use crate::outcome::beside;
 use crate::quote::argument;
-use crate::runs::{Executor, NO_NEW_RUNS, RunCommand};
+use crate::runs::{Engine, NO_NEW_RUNS, RunCommand};
 use crate::tested::{self, Compare, Scripts, Watch};
 use crate::{folder, index, saved, shard};
 
@@ -86,15 +86,15 @@ pub struct CrashTested {
     pub conclusion: Conclusion,
 }
 
-pub fn crash_test(executor: &Executor, request: &CrashTestRequest) -> Result<CrashTested> {
-    let (mut results, earlier) = open(executor, request)?;
-    shard::announce(request.shard, &executor.events);
+pub fn crash_test(engine: &Engine, request: &CrashTestRequest) -> Result<CrashTested> {
+    let (mut results, earlier) = open(engine, request)?;
+    shard::announce(request.shard, &engine.events);
     let is_old =
         results.found.is_exhausted() || (results.found.is_finished && results.budget.left().is_zero());
     let mut ended = Ok(false);
     if !is_old {
         results.found.is_finished = false;
-        ended = results.save().and_then(|()| carry_out(executor, request, &mut results, earlier));
+        ended = results.save().and_then(|()| carry_out(engine, request, &mut results, earlier));
         results.found.is_finished = matches!(ended, Ok(false));
         let saved = results.save();
         ended = ended.and_then(|interrupted| saved.map(|()| interrupted));
@@ -132,9 +132,9 @@ pub fn crash_test(executor: &Executor, request: &CrashTestRequest) -> Result<Cra
 }
 
 /// Begins a crash test in a new directory, or continues the same one. Also returns the lines of its journal.
-fn open(executor: &Executor, request: &CrashTestRequest) -> Result<(Results, Vec<Entry>)> {
+fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Results, Vec<Entry>)> {
     let plan = match &request.subject {
-        Subject::Target(run) => Some(target::plan(run, request.seed, &executor.events)?),
+        Subject::Target(run) => Some(target::plan(run, request.seed, &engine.events)?),
         Subject::Commands(_) => None,
     };
     if let Some(why) = ordeal_nemesis::machine().no_fuse {
@@ -161,7 +161,7 @@ fn open(executor: &Executor, request: &CrashTestRequest) -> Result<(Results, Vec
     }
     earlier.iter().try_for_each(|found| shard::expect_same(found.shard, new.shard, &dir))?;
     let is_new = earlier.is_none();
-    let watch = watch(executor, request, &dir, !is_new)?;
+    let watch = watch(engine, request, &dir, !is_new)?;
     let found = earlier.unwrap_or(new);
     let budget = Budget::start(request.budget, Duration::from_secs(found.seconds));
     let mut results = Results { dir, found, budget, watch, journal, unsaved: Vec::new() };
@@ -221,7 +221,7 @@ fn unstarted(request: &CrashTestRequest, plan: Option<&Plan>) -> Found {
     }
 }
 
-fn watch(executor: &Executor, request: &CrashTestRequest, dir: &Path, has_runs: bool) -> Result<Watch> {
+fn watch(engine: &Engine, request: &CrashTestRequest, dir: &Path, has_runs: bool) -> Result<Watch> {
     match &request.subject {
         Subject::Commands(all) => {
             Watch::begin(Scripts(all.scripts().map(|(_, script)| script.clone()).collect()), dir, has_runs)
@@ -232,7 +232,7 @@ fn watch(executor: &Executor, request: &CrashTestRequest, dir: &Path, has_runs: 
             let subject = tested::Subject {
                 requests: vec![run],
                 settings: BTreeMap::new(),
-                program: executor.program.clone(),
+                program: engine.program.clone(),
                 compare: Compare::All,
             };
             Watch::begin(subject, dir, has_runs)
@@ -242,7 +242,7 @@ fn watch(executor: &Executor, request: &CrashTestRequest, dir: &Path, has_runs: 
 
 /// Returns whether it was interrupted.
 fn carry_out(
-    executor: &Executor,
+    engine: &Engine,
     request: &CrashTestRequest,
     results: &mut Results,
     earlier: Vec<Entry>,
@@ -250,11 +250,11 @@ fn carry_out(
     let commands = if let Subject::Commands(commands) = &request.subject { Some(commands) } else { None };
     results.remove(layout::TRIALS);
     if results.found.states() == 0 {
-        executor.events.send(Event::CrashRecordingBegan(&results.dir));
+        engine.events.send(Event::CrashRecordingBegan(&results.dir));
         // The run of a target has its own limits.
         let limit = commands.map_or(Duration::MAX, |_| request.budget.max(RECORDING_TIME_MIN));
         let job = process::job((), results.dir.join(layout::TRIALS).join("0"), Order::Record, Vec::new());
-        match process::alone(executor, job, limit)? {
+        match process::alone(engine, job, limit)? {
             Alone::Ended(Reply { result: TrialResult::Failed { symptom, detail }, .. }) => {
                 results.add_recorded(symptom, detail);
                 return Ok(false);
@@ -285,15 +285,15 @@ fn carry_out(
     if found.obstacle.is_some() {
         return Ok(false);
     }
-    executor.events.send(Event::CrashTrialsBegan { calls: found.calls, left: results.budget.left() });
+    engine.events.send(Event::CrashTrialsBegan { calls: found.calls, left: results.budget.left() });
     let slots = Slots::default();
     let recoveries = Recoveries::new(if request.crashes_recovery { &slots } else { &[] });
     let scope = Scope { crash: request.crash, disks: found.disks.clone(), shard: request.shard, first_write };
     let explorer = Explorer::new(&recording, &acknowledged, scope);
     let mut trials =
-        Trials::new(results, &executor.events, commands, explorer, recoveries, first_write, request.deadline);
+        Trials::new(results, &engine.events, commands, explorer, recoveries, first_write, request.deadline);
     earlier.into_iter().try_for_each(|entry| trials.recall(entry))?;
-    let interrupted = executor.carry_out(&mut trials);
+    let interrupted = engine.carry_out(&mut trials);
     trials.finish();
     interrupted
 }

@@ -41,7 +41,7 @@ const ERRORS_MAX: u32 = 5;
 /// How long after the end of the budget failures are still traced.
 const OVERTIME: Duration = Duration::from_secs(60);
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
-/// How long the explorer may look for a state before the executor gets its turn.
+/// How long the explorer may look for a state before the engine gets its turn.
 const SLICE: Duration = Duration::from_millis(20);
 
 pub(super) struct Trials<'a, 'r> {

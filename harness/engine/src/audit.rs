@@ -25,7 +25,7 @@ use crate::exit::{Conclusion, Exit};
 use crate::journal::{self, Journal};
 use crate::outcome::{discard, left_out_text};
 use crate::quote::argument;
-use crate::runs::{Campaign, Ended, Executor, Job, NO_NEW_RUNS};
+use crate::runs::{Campaign, Ended, Engine, Job, NO_NEW_RUNS};
 use crate::search::found;
 use crate::tested::{Compare, Subject, Watch};
 use crate::{index, saved};
@@ -40,13 +40,13 @@ pub struct Audited {
 }
 
 /// Continues the audit in `out`, if there is one.
-pub fn audit(executor: &Executor, request: &AuditRequest, out: Option<&Path>) -> Result<Audited> {
-    let events = &executor.events;
+pub fn audit(engine: &Engine, request: &AuditRequest, out: Option<&Path>) -> Result<Audited> {
+    let events = &engine.events;
     let candidates = candidates(request)?;
     let dir = index::campaign_dir(out, "audit");
     expect_no_other_campaign(&dir)?;
     let (journal, _) = Journal::open::<IgnoredAny>(&dir)?;
-    let watch = Watch::begin(subject(executor, &candidates), &dir, is_continued(request, &dir)?)?;
+    let watch = Watch::begin(subject(engine, &candidates), &dir, is_continued(request, &dir)?)?;
     Stored::save(request, false, &dir)?;
     events.send(Event::AuditBegan { dir: &dir, subjects: candidates.len() });
     let subjects = candidates.iter().map(|candidate| candidate.subject.clone()).collect();
@@ -63,7 +63,7 @@ pub fn audit(executor: &Executor, request: &AuditRequest, out: Option<&Path>) ->
         left_out,
         has_run: false,
     };
-    let interrupted = executor.carry_out(&mut campaign)?;
+    let interrupted = engine.carry_out(&mut campaign)?;
     Stored::save(request, !interrupted, &dir)?;
     let rows = campaign.audit.into_rows();
     let table = table(request, &rows);
@@ -136,7 +136,7 @@ fn is_continued(request: &AuditRequest, dir: &Path) -> Result<bool> {
 }
 
 /// The targets of these candidates, as far as they are installed.
-fn subject(executor: &Executor, candidates: &[Candidate]) -> Subject {
+fn subject(engine: &Engine, candidates: &[Candidate]) -> Subject {
     let targets: BTreeSet<&str> = candidates.iter().map(|candidate| candidate.target.name).collect();
     let request = |target: &str| {
         let mut request = RunRequest::default();
@@ -145,12 +145,7 @@ fn subject(executor: &Executor, candidates: &[Candidate]) -> Subject {
         ordeal_planner::resolve(&request).is_ok().then_some(request)
     };
     let requests = targets.into_iter().filter_map(request).collect();
-    Subject {
-        requests,
-        settings: BTreeMap::new(),
-        program: executor.program.clone(),
-        compare: Compare::Common,
-    }
+    Subject { requests, settings: BTreeMap::new(), program: engine.program.clone(), compare: Compare::Common }
 }
 
 struct AuditCampaign<'a> {

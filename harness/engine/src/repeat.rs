@@ -15,7 +15,7 @@ use crate::event::{Event, Events};
 use crate::exit::Exit;
 use crate::index;
 use crate::outcome::{RunOutcome, left_out_text, log, why_not_run};
-use crate::runs::{Campaign, Ended, Executor, Job, RunCommand};
+use crate::runs::{Campaign, Ended, Engine, Job, RunCommand};
 use crate::source::Source;
 
 #[derive(Clone, Debug)]
@@ -31,8 +31,8 @@ pub struct RepeatRequest {
     pub out: Option<PathBuf>,
 }
 
-pub fn repeat(executor: &Executor, request: &RepeatRequest) -> Result<Counts> {
-    let events = &executor.events;
+pub fn repeat(engine: &Engine, request: &RepeatRequest) -> Result<Counts> {
+    let events = &engine.events;
     let source = Source::read(&request.source, events)?;
     let recorded = || source.outcome.iter().flat_map(|outcome| outcome.anomalies.clone()).collect();
     let expected = request.anomaly.clone().map_or_else(recorded, |named| vec![named]);
@@ -49,7 +49,7 @@ pub fn repeat(executor: &Executor, request: &RepeatRequest) -> Result<Counts> {
         source.outcome.iter().flat_map(|run| expected.iter().map(|name| run.symptom(name))).collect();
     let counts = Counts { expected, symptoms, ..Counts::default() };
     let mut repeat = Repeat { request, events, plan: &source.file, speed, dir: &dir, begun: 0, counts };
-    executor.carry_out(&mut repeat)?;
+    engine.carry_out(&mut repeat)?;
     index::update_after(request.out.as_deref(), &dir, events);
     Ok(repeat.counts)
 }

@@ -14,10 +14,10 @@ use crate::error::{Context, Result, unusable, usage};
 use crate::exit::{Conclusion, Exit};
 use crate::folder;
 use crate::quote::argument;
-use crate::runs::Executor;
+use crate::runs::Engine;
 
 /// `check` replaces the stored one.
-pub fn again(executor: &Executor, saved: &Path, check: Option<String>) -> Result<Conclusion> {
+pub fn again(engine: &Engine, saved: &Path, check: Option<String>) -> Result<Conclusion> {
     let trial = saved.canonicalize().map_err(unusable(saved))?;
     let test = trial.ancestors().nth(2).unwrap_or(&trial);
     let disks = layout::read_state(&trial)?;
@@ -38,7 +38,7 @@ pub fn again(executor: &Executor, saved: &Path, check: Option<String>) -> Result
     let _ = lock.lock();
     let has_other_check = check.is_some();
     let job = process::job((), out.clone(), Order::Try(TrialOrder { check, ..order }), disks);
-    let Alone::Ended(reply) = process::alone(executor, job, Duration::MAX)? else {
+    let Alone::Ended(reply) = process::alone(engine, job, Duration::MAX)? else {
         return Ok(Conclusion::new("Interrupted.\n".to_owned(), Exit::Undecided));
     };
     let (headline, exit) = match reply.result {

@@ -1,6 +1,6 @@
 //! Carries out runs, checks and campaigns: takes typed requests, and reports typed events. It prints nothing.
 //!
-//! [`ordeal_campaign`] decides what a campaign runs next. The [`Executor`] starts each of its runs as a process, which
+//! [`ordeal_campaign`] decides what a campaign runs next. The [`Engine`] starts each of its runs as a process, which
 //! calls [`run::run`]. Only Ordeal's own crates use this one. It may change in any release.
 
 #![doc(hidden)]
@@ -48,4 +48,4 @@ pub use event::{Event, Events, Reading};
 pub use exit::{Conclusion, Exit};
 pub use outcome::RunOutcome;
 pub use recording::RunFiles;
-pub use runs::{Executor, RunCommand};
+pub use runs::{Engine, RunCommand};

@@ -28,7 +28,7 @@ use crate::index;
 use crate::limits::cores;
 use crate::outcome::{discard, log, why_not_run};
 use crate::quote::argument;
-use crate::runs::{Campaign, Ended, Executor, Job, RunCommand};
+use crate::runs::{Campaign, Ended, Engine, Job, RunCommand};
 use crate::source::Source;
 use crate::tested::{Compare, Subject};
 
@@ -50,17 +50,17 @@ pub struct ShrinkRequest {
     pub out: Option<PathBuf>,
 }
 
-pub fn shrink(executor: &Executor, request: &ShrinkRequest) -> Result<Smallest> {
-    shrink_symptom(executor, request, None)
+pub fn shrink(engine: &Engine, request: &ShrinkRequest) -> Result<Smallest> {
+    shrink_symptom(engine, request, None)
 }
 
 /// `fatal_line`: the one that must remain, if the anomaly has several; `None`: its first.
 pub(crate) fn shrink_symptom(
-    executor: &Executor,
+    engine: &Engine,
     request: &ShrinkRequest,
     fatal_line: Option<String>,
 ) -> Result<Smallest> {
-    let events = &executor.events;
+    let events = &engine.events;
     let source = Source::read(&request.run, events)?;
     let mut begun = begin(&source, request, events)?;
     begun.symptom.fatal_line = fatal_line.or(begun.symptom.fatal_line);
@@ -68,14 +68,14 @@ pub(crate) fn shrink_symptom(
     let subject = Subject {
         requests: vec![source.request(&request.changes.request)],
         settings: BTreeMap::from([("--speed".to_owned(), begun.plan.speed().to_string())]),
-        program: executor.program.clone(),
+        program: engine.program.clone(),
         compare: Compare::All,
     };
     let outcomes = Outcomes::open(&dir, &begun, subject)?;
     events.send(Event::ShrinkBegan { run: &request.run, dir: &dir });
     let speed = begun.plan.speed();
     let settings = Settings { bound: request.failure_rate, measured: MEASURING_RUNS };
-    let jobs = executor.jobs.map_or_else(cores, usize::from);
+    let jobs = engine.jobs.map_or_else(cores, usize::from);
     let mut search = Search {
         shrinker: Shrinker::new(begun.plan, begun.seen, settings),
         outcomes,
@@ -97,11 +97,11 @@ pub(crate) fn shrink_symptom(
         argument(&request.run),
         argument(&dir)
     );
-    let interrupted = match executor.carry_out(&mut search) {
+    let interrupted = match engine.carry_out(&mut search) {
         Err(error @ Error::Changed(_)) => return Err(error),
         ended => ended.context(format!("the search stopped, and {again}"))?,
     };
-    let confirmed = (speed > 1 && !interrupted).then(|| search.confirm(executor)).transpose()?;
+    let confirmed = (speed > 1 && !interrupted).then(|| search.confirm(engine)).transpose()?;
     let interrupted = interrupted || confirmed.as_ref().is_some_and(|confirmed| confirmed.interrupted);
     let Search { shrinker, symptom: Symptom { anomaly, .. }, failing, .. } = &search;
     let confirmed = confirmed.as_ref();
@@ -172,10 +172,10 @@ struct Search<'a> {
 
 impl Search<'_> {
     /// Repeats the smallest plan at normal speed.
-    fn confirm(&self, executor: &Executor) -> Result<Confirmed> {
+    fn confirm(&self, engine: &Engine) -> Result<Confirmed> {
         self.events.send(Event::Confirming { after_s: self.budget.used_s(), anomaly: None });
         let plan = self.shrinker.best().candidate.plan.clone();
-        confirm(executor, plan, &self.symptom, &self.outcomes.place(self.runs + 1))
+        confirm(engine, plan, &self.symptom, &self.outcomes.place(self.runs + 1))
     }
 
     /// Whether the remaining time is needed to measure the result.

@@ -1,6 +1,6 @@
 //! The part of a campaign as text, in requests and in files (`#[serde(with = "shard")]`).
 
-mod engines;
+mod schedulers;
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use crate::limits;
 /// Reads the value of `--shard`: `3/20` or `auto`.
 pub fn argument(text: &str) -> Result<Shard> {
     match text {
-        "auto" => engines::detect(|name| std::env::var(name).ok()),
+        "auto" => schedulers::detect(|name| std::env::var(name).ok()),
         _ => parse(text).or_else(|_| {
             usage(format!("expected `auto`, or a part and the number of parts, like 3/20, not `{text}`"))
         }),

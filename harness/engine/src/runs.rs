@@ -172,7 +172,7 @@ enum Order {
 
 /// Carries out campaigns.
 #[derive(Clone)]
-pub struct Executor {
+pub struct Engine {
     /// The program `ordeal`, which each run is a process of.
     pub program: PathBuf,
     /// The number of parallel runs; `None`: as many as the machine has room for.
@@ -180,7 +180,7 @@ pub struct Executor {
     pub events: Events,
 }
 
-impl Executor {
+impl Engine {
     /// Returns whether the campaign was interrupted; its runs are then interrupted too.
     ///
     /// # Errors
@@ -208,7 +208,7 @@ impl Executor {
         processes: &mut JoinSet<Result<PathBuf>>,
         running: &mut Vec<ActiveRun<C::Id>>,
     ) -> Result<bool> {
-        let Executor { program, jobs, events } = self;
+        let Engine { program, jobs, events } = self;
         let of_signals = events.clone();
         let interrupt = signals::interrupted(move |again| {
             if !again {
@@ -397,8 +397,8 @@ for _ in $(seq 600); do [ "${3##*/}" = 1 ] && [ -d "${3%/*}/2" ] && exit; sleep 
         let path = |name| dir.path().join(name);
         fs::write(path("ordeal"), PROGRAM).unwrap();
         fs::set_permissions(path("ordeal"), PermissionsExt::from_mode(0o755)).unwrap();
-        let executor = Executor { program: path("ordeal"), jobs: Some(2), events: Events::new(|_| {}) };
-        let ended = executor.carry_out(&mut Failing(vec![path("1"), path("2")]));
+        let engine = Engine { program: path("ordeal"), jobs: Some(2), events: Events::new(|_| {}) };
+        let ended = engine.carry_out(&mut Failing(vec![path("1"), path("2")]));
         assert!(matches!(ended, Err(Error::Changed(_))));
         assert!(path("2.stopped").exists() && !path("2").exists() && !path("2.log").exists());
     }

@@ -15,7 +15,7 @@ use super::target::Target;
 use crate::error::{Context, Error, Result, usage};
 use crate::event::Events;
 use crate::outcome::{discard, why_not_run};
-use crate::runs::{Campaign, Ended, Executor, Job};
+use crate::runs::{Campaign, Ended, Engine, Job};
 
 /// The hidden command that calls [`serve`].
 pub const TRIAL_COMMAND: &str = "__crash-trial";
@@ -160,9 +160,9 @@ pub(super) enum Alone {
 }
 
 /// Carries out one job.
-pub(super) fn alone(executor: &Executor, job: Job<()>, limit: Duration) -> Result<Alone> {
+pub(super) fn alone(engine: &Engine, job: Job<()>, limit: Duration) -> Result<Alone> {
     let mut single = Single { job: Some(job), began: Instant::now(), limit, reply: None };
-    Ok(match executor.carry_out(&mut single)? {
+    Ok(match engine.carry_out(&mut single)? {
         true => Alone::Interrupted,
         false => single.reply.transpose()?.map_or(Alone::TimedOut, Alone::Ended),
     })

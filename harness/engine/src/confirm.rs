@@ -9,7 +9,7 @@ use ordeal_judge::SkipFinalReads;
 
 use crate::error::Result;
 use crate::outcome::{beside, discard, log};
-use crate::runs::{Campaign, Ended, Executor, Job};
+use crate::runs::{Campaign, Ended, Engine, Job};
 
 /// The number of runs. They mostly wait, so they run at the same time.
 const RUNS: u32 = 4;
@@ -37,7 +37,7 @@ impl Confirmed {
 
 /// Runs the plan at normal speed, in directories whose paths begin with `prefix`.
 pub(crate) fn confirm(
-    executor: &Executor,
+    engine: &Engine,
     mut plan: Plan,
     symptom: &Symptom,
     prefix: &Path,
@@ -45,7 +45,7 @@ pub(crate) fn confirm(
     plan.set_speed(1);
     let confirmed = Confirmed { share: Share { hits: 0, runs: 0 }, run: None, interrupted: false };
     let mut campaign = Confirmation { plan, symptom, prefix, begun: 0, confirmed };
-    let interrupted = executor.carry_out(&mut campaign)?;
+    let interrupted = engine.carry_out(&mut campaign)?;
     Ok(Confirmed { interrupted, ..campaign.confirmed })
 }
 

@@ -48,7 +48,7 @@ use crate::journal::Journal;
 use crate::limits::cores;
 use crate::outcome::{RunOutcome, beside, discard, log, why_not_run};
 use crate::quote::argument;
-use crate::runs::{Campaign, Ended, Executor, Job, NO_NEW_RUNS, RunCommand};
+use crate::runs::{Campaign, Ended, Engine, Job, NO_NEW_RUNS, RunCommand};
 use crate::tested::Watch;
 use crate::{index, shard};
 
@@ -66,9 +66,9 @@ pub struct Searched {
     pub conclusion: Conclusion,
 }
 
-pub fn search(executor: &Executor, request: &SearchRequest) -> Result<Searched> {
-    let mut search = Search::open(executor, request)?;
-    shard::announce(request.shard, &executor.events);
+pub fn search(engine: &Engine, request: &SearchRequest) -> Result<Searched> {
+    let mut search = Search::open(engine, request)?;
+    shard::announce(request.shard, &engine.events);
     let ended = search.carry_out();
     search.found.is_finished = matches!(ended, Ok(false));
     let Explored { used_up_ms, left_out, .. } = &mut search.found.explored;
@@ -78,7 +78,7 @@ pub fn search(executor: &Executor, request: &SearchRequest) -> Result<Searched> 
     left_out.extend(search.has_cut_off.get().then(|| CUT_OFF.to_owned()));
     search.save()?;
     let Search { found, dir, watch, has_run, .. } = search;
-    index::update_after(request.out.as_deref(), &dir, &executor.events);
+    index::update_after(request.out.as_deref(), &dir, &engine.events);
     let at = argument(&dir);
     let note = match ended {
         Ok(false) if has_run => String::new(),
@@ -98,7 +98,7 @@ pub fn search(executor: &Executor, request: &SearchRequest) -> Result<Searched> 
 }
 
 struct Search<'a> {
-    executor: &'a Executor,
+    engine: &'a Engine,
     request: &'a SearchRequest,
     dir: PathBuf,
     plans: Plans,
@@ -129,13 +129,13 @@ struct Search<'a> {
 
 impl<'a> Search<'a> {
     /// Begins a search in a new directory, or continues the same search in an existing one.
-    fn open(executor: &'a Executor, request: &'a SearchRequest) -> Result<Self> {
+    fn open(engine: &'a Engine, request: &'a SearchRequest) -> Result<Self> {
         let dir = index::campaign_dir(request.out.as_deref(), "search");
-        let mut plans = Plans::new(request.run.request.clone(), request.shard, &executor.events)?;
+        let mut plans = Plans::new(request.run.request.clone(), request.shard, &engine.events)?;
         let Opened { journal, watch, found, next_seed } =
-            directory::open(&dir, request, &mut plans, &executor.program)?;
+            directory::open(&dir, request, &mut plans, &engine.program)?;
         Ok(Search {
-            executor,
+            engine,
             request,
             dir,
             plans,
@@ -159,29 +159,29 @@ impl<'a> Search<'a> {
 
     /// Returns whether it was interrupted.
     fn carry_out(&mut self) -> Result<bool> {
-        let executor = self.executor;
-        executor.events.send(Event::SearchBegan {
+        let engine = self.engine;
+        engine.events.send(Event::SearchBegan {
             sample: &self.plans.sample,
             left: self.budget.left(),
             dir: &self.dir,
         });
         let left_out = &mut self.found.explored.left_out;
         left_out.extend(skipped_faults(&self.plans.sample));
-        left_out.iter().for_each(|what| executor.events.send(Event::LeftOut(what)));
+        left_out.iter().for_each(|what| engine.events.send(Event::LeftOut(what)));
         self.save()?;
-        if self.test_crashes()? || executor.carry_out(self)? {
+        if self.test_crashes()? || engine.carry_out(self)? {
             // What discarded runs have written must not look like another build later.
             return self.watch.check().map(|()| true);
         }
         let Search { dir, plans, budget, watch, found, has_run, .. } = self;
-        let mut follow_up = FollowUp { executor, dir, plans, budget, watch, found, has_run };
+        let mut follow_up = FollowUp { engine, dir, plans, budget, watch, found, has_run };
         Ok((self.request.shrinks && follow_up.shrink()?) || follow_up.confirm()?)
     }
 
     /// If a crash test is due, searches until its turn, and then carries it out. Returns whether it was interrupted.
     /// It needs the machine to itself, so it comes last: the search then waits only once for its slowest runs.
     fn test_crashes(&mut self) -> Result<bool> {
-        let &mut Search { executor, request, .. } = self;
+        let &mut Search { engine, request, .. } = self;
         let budget = crashes::budget(request.budget, self.found.explored.crashes.as_ref());
         let Some((budget, claim)) = budget.zip(self.plans.crashes.clone()).filter(|_| !self.is_used_up())
         else {
@@ -192,7 +192,7 @@ impl<'a> Search<'a> {
             return Ok(false);
         }
         self.for_crashes = budget;
-        let interrupted = executor.carry_out(self)?;
+        let interrupted = engine.carry_out(self)?;
         self.for_crashes = Duration::ZERO;
         // The runs may have taken longer than planned, and tracing a failure needs time too.
         let left = self.budget.left_with(OVERTIME).saturating_sub(self.reserved());
@@ -206,7 +206,7 @@ impl<'a> Search<'a> {
         self.save()?;
         let run = RunCommand { request: self.plans.of_actions(), words: request.run.words.clone() };
         let tested = crash_test(
-            executor,
+            engine,
             &CrashTestRequest {
                 subject: Subject::Target(run),
                 disks: claim.disks,
@@ -232,11 +232,11 @@ impl<'a> Search<'a> {
 
     /// The results, brought up to date.
     fn recorder(&mut self) -> Recorder<'_> {
-        let Search { found, dir, plans, budget, executor, .. } = self;
+        let Search { found, dir, plans, budget, engine, .. } = self;
         found.seconds = budget.used_s();
         found.explored.events = plans.explorer.events();
         found.explored.scenarios = plans.explorer.covered();
-        Recorder { found, dir, events: &executor.events, named: &plans.named }
+        Recorder { found, dir, events: &engine.events, named: &plans.named }
     }
 
     /// Whether it has finished before with this budget. It may have left a little of it, too little for a run.
@@ -291,7 +291,7 @@ impl<'a> Search<'a> {
         let is_kept = self.suspects_kept < KEPT_RUNS && std::fs::rename(out, &faster).is_ok();
         self.suspects_kept += usize::from(is_kept);
         let kept = is_kept.then_some(&*faster);
-        self.executor.events.send(Event::SearchSuspects {
+        self.engine.events.send(Event::SearchSuspects {
             after_s: self.budget.used_s(),
             seed: plan.seed,
             kept,
@@ -396,7 +396,7 @@ impl Campaign for Search<'_> {
         let reserve = Reserve { for_crashes: self.for_crashes, for_shrinking: self.reserved() };
         let is_used_up = self.budget.left_with(OVERTIME).is_zero();
         if is_used_up && !self.has_result && !self.is_overtime.replace(true) {
-            self.executor.events.send(Event::SearchOvertime { after_s: self.budget.used_s() });
+            self.engine.events.send(Event::SearchOvertime { after_s: self.budget.used_s() });
         }
         // It decides whether a violation is reported.
         let is_repetition = self.is_repeating && plan.speed() == 1;

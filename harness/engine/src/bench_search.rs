@@ -18,7 +18,7 @@ use crate::error::{Context, Error, Result, usage};
 use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
 use crate::outcome::{discard, why_not_run};
-use crate::runs::{Campaign, Ended, Executor, Job, RunCommand};
+use crate::runs::{Campaign, Ended, Engine, Job, RunCommand};
 use crate::search::observed::Observed;
 use crate::search::plans::Plans;
 
@@ -46,11 +46,11 @@ pub struct BenchSearchRequest {
     pub seed: u64,
 }
 
-pub fn bench_search(executor: &Executor, request: &BenchSearchRequest) -> Result<Conclusion> {
-    let events = &executor.events;
+pub fn bench_search(engine: &Engine, request: &BenchSearchRequest) -> Result<Conclusion> {
+    let events = &engine.events;
     let dir = tempfile::tempdir().context("cannot create a directory for the runs")?;
     let mut comparison = Comparison { request, events, dir: dir.path(), sides: sides(request, events)? };
-    let exit = if executor.carry_out(&mut comparison)? { Exit::Undecided } else { Exit::Valid };
+    let exit = if engine.carry_out(&mut comparison)? { Exit::Undecided } else { Exit::Valid };
     Ok(Conclusion::new(comparison.table(), exit))
 }
 
