@@ -1,6 +1,7 @@
 //! Strict parsing of arguments in plans, and arguments that several faults share.
 
 use nix::sys::signal::Signal;
+use ordeal_core::internal::FaultError;
 use ordeal_core::{Effect, Words, names};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -24,6 +25,12 @@ pub enum ArgsError {
 impl From<String> for ArgsError {
     fn from(why: String) -> Self {
         ArgsError::Refused(why)
+    }
+}
+
+impl From<ArgsError> for FaultError {
+    fn from(error: ArgsError) -> Self {
+        FaultError::Args(error.to_string())
     }
 }
 

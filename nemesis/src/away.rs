@@ -7,22 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use ordeal_core::internal::MinorityLimit as Limit;
 use ordeal_core::{Cluster, Topology, names};
 use ordeal_os::mutex::lock;
-use serde::{Deserialize, Serialize};
 
 /// How long a node is reserved for a fault that was aimed at it. The fault may never be injected.
 const RESERVATION: Duration = Duration::from_secs(5);
 /// A node that does not show within this time that it is ready is still away.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// How many nodes of a group may be away at a time.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Limit {
-    pub(crate) nodes: Vec<usize>,
-    pub(crate) most: usize,
-}
 
 /// The limits of a fault on less than one in `parts` of these nodes: their own, and that of each role among them. Only
 /// the first `founders` nodes are members all the time, so the others do not raise a limit.

@@ -10,12 +10,11 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ordeal_core::internal::{Expectation, ScenarioMark, StepFacts, scheduler_with};
-use ordeal_core::{Condition, Decision, FaultStep, Observation, Order, Plan, Scheduler};
+use ordeal_core::internal::{self, Expectation, ScenarioMark, TypedPlan, scheduler_with};
+use ordeal_core::{Condition, Decision, FaultStep, Observation, Order, Scheduler};
 
 use crate::kinds::Feature;
 use crate::registry::Registry;
-use crate::typed::Need;
 
 /// The longest wait for ready nodes or a number of writes, and for anything else if a step names none.
 const WAIT_MS: u64 = 45_000;
@@ -25,17 +24,11 @@ const BRIEF_WAIT_MS: u64 = 2_500;
 const DELAY_MS_MIN: u64 = 20;
 
 /// The scheduler that follows this plan, with what the registry knows about its faults.
-pub fn scheduler_for(plan: &Plan) -> Box<dyn Scheduler> {
+pub fn scheduler_for(plan: &TypedPlan) -> Box<dyn Scheduler> {
     if plan.has_scenarios() {
         return Box::new(Chain::new(plan, Registry::BUILT_IN));
     }
-    scheduler_with(plan, |step| StepFacts {
-        is_lasting: Registry::BUILT_IN.effects(step).is_lasting(),
-        action: match Registry::BUILT_IN.need(step) {
-            Some(Need::Action(action)) => Some(action),
-            _ => None,
-        },
-    })
+    scheduler_with(plan, |step| Registry::BUILT_IN.facts(step))
 }
 
 /// One thing to do for a step.
@@ -68,6 +61,8 @@ struct Step {
     /// Once it is ordered, with the nodes that its names stood for.
     planned: FaultStep,
     mark: ScenarioMark,
+    after: Option<Condition>,
+    until: Option<Condition>,
     progress: Progress,
 }
 
@@ -93,8 +88,8 @@ struct Chain {
 /// All tasks of these steps, in order. At one time, ends come first.
 fn tasks(steps: &[Step]) -> VecDeque<(u64, usize, Task)> {
     let mut groups = Vec::new();
-    for (position, Step { planned, mark, .. }) in steps.iter().enumerate() {
-        let mut beginning = Vec::from_iter(planned.after().map(Task::Gate));
+    for (position, Step { planned, mark, after, until, .. }) in steps.iter().enumerate() {
+        let mut beginning = Vec::from_iter(after.map(Task::Gate));
         beginning.extend(mark.writes_before.map(Task::WritesBefore));
         beginning.push(Task::Order);
         if planned.trigger.is_some() {
@@ -110,7 +105,7 @@ fn tasks(steps: &[Step]) -> VecDeque<(u64, usize, Task)> {
             ));
         } else {
             beginning.push(Task::AwaitBeginning);
-            let mut end = Vec::from_iter(planned.until().map(Task::Until));
+            let mut end = Vec::from_iter(until.map(Task::Until));
             end.extend(mark.writes.map(Task::Writes));
             end.extend([Task::Release, Task::AwaitEnd]);
             groups.push((planned.end_ms(), 0, position, end));
@@ -125,13 +120,15 @@ fn tasks(steps: &[Step]) -> VecDeque<(u64, usize, Task)> {
 }
 
 impl Chain {
-    fn new(plan: &Plan, registry: Registry) -> Self {
-        let step = |planned: &FaultStep| Step {
-            mark: ScenarioMark::of(&planned.args).unwrap_or_default(),
-            planned: FaultStep { for_ms: planned.for_ms.max(1), ..planned.clone() },
+    fn new(plan: &TypedPlan, registry: Registry) -> Self {
+        let step = |planned: &internal::Step| Step {
+            mark: planned.marks.scenario.clone().unwrap_or_default(),
+            after: planned.marks.after,
+            until: planned.marks.until,
+            planned: FaultStep { for_ms: planned.for_ms.max(1), ..planned.stored() },
             progress: Progress::NotBegun,
         };
-        let steps: Vec<Step> = plan.faults.iter().map(step).collect();
+        let steps: Vec<Step> = plan.steps().iter().map(step).collect();
         Chain {
             registry,
             nodes: plan.nodes,
@@ -228,7 +225,7 @@ impl Chain {
     }
 
     fn begun(&mut self, position: usize, hit: &[usize]) {
-        let Step { planned, mark, progress } = &mut self.steps[position];
+        let Step { planned, mark, progress, .. } = &mut self.steps[position];
         // Faults on links lock no nodes.
         let nodes =
             if hit.is_empty() { self.registry.listed(planned).unwrap_or_default() } else { hit.to_vec() };

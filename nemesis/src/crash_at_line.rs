@@ -7,8 +7,6 @@
 
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use ordeal_core::arguments::time_us;
@@ -21,8 +19,9 @@ use crate::kinds::{Group, Severity, Spec};
 use crate::lifecycle::KilledNodes;
 use crate::lifecycle::trigger::{Trigger, triggers};
 use crate::nodes::some_running;
+use crate::point::PointWait;
 use crate::selection::Selection;
-use crate::typed::{Draw, Installed, Request, Site, TypedFault};
+use crate::typed::{Draw, FaultError, Installed, Request, Site, TypedFault};
 
 const NAME: &str = "crash-at-line";
 /// Poll interval for new lines.
@@ -72,37 +71,32 @@ struct Found {
 }
 
 /// A node's trigger, and its logs by stream.
-type Watched = (Trigger, Vec<(&'static str, PathBuf)>);
+type Watched = (Trigger, Vec<(&'static str, Tail)>);
 
 /// Reads what is added to all logs until one has a line with the text, and kills that node.
-fn read_logs(
-    watched: &[Watched],
-    text: &str,
-    limit: Duration,
-    stop: &AtomicBool,
-) -> Result<Option<Found>, String> {
+fn read_logs(mut watched: Vec<Watched>, text: &str, wait: &PointWait) -> Result<Option<Found>, FaultError> {
     let start = Instant::now();
     // The logs have no secrets.
     let text = &ordeal_os::secrets::mask(text);
-    let mut tails = Vec::new();
-    for (trigger, files) in watched {
-        for (stream, path) in files {
-            tails.push((trigger, *stream, Tail::at_end(path.clone())));
-        }
-    }
-    while start.elapsed() < limit && !stop.load(Ordering::Relaxed) {
-        for (trigger, stream, tail) in &mut tails {
-            let lines = tail.fresh().map_err(|e| format!("cannot read {}: {e}", tail.path.display()))?;
-            let read_at = Instant::now();
-            if let Some(line) = lines.into_iter().find(|line| line.contains(text)) {
-                trigger.pull();
-                let (after, to_kill) = (read_at - start, read_at.elapsed());
-                return Ok(Some(Found { node: trigger.node(), stream, line, after, to_kill }));
+    loop {
+        let is_over = wait.is_over();
+        for (trigger, tails) in &mut watched {
+            for (stream, tail) in tails {
+                let lines = tail.fresh().map_err(|e| format!("cannot read {}: {e}", tail.path.display()))?;
+                let read_at = Instant::now();
+                if let Some(line) = lines.into_iter().find(|line| line.contains(text)) {
+                    trigger.pull();
+                    let after = read_at - start;
+                    let to_kill = read_at.elapsed();
+                    return Ok(Some(Found { node: trigger.node(), stream, line, after, to_kill }));
+                }
             }
+        }
+        if is_over {
+            return Ok(None);
         }
         std::thread::sleep(POLL);
     }
-    Ok(None)
 }
 
 /// A log that is read as it grows.
@@ -187,13 +181,13 @@ impl TypedFault for CrashAtLine {
     ) -> Installed {
         let cluster = site.cluster;
         let half = request.half();
-        let Request { args, nodes, .. } = request;
+        let Request { args, nodes, arming, .. } = request;
         let text = args.line.unwrap_or_default();
         let (alive, down) = some_running(cluster, &nodes, Duration::ZERO).await?;
         let streams = args.stream.names();
         let limit = args.within_ms.map_or(half, |ms| half.min(Duration::from_millis(ms)));
         let (triggers, watch) = triggers(alive);
-        let file = |node: usize, stream: &'static str| (stream, cluster.log_file(node, stream));
+        let file = |node: usize, stream: &'static str| (stream, Tail::at_end(cluster.log_file(node, stream)));
         let watched: Vec<Watched> = triggers
             .into_iter()
             .map(|trigger| {
@@ -201,17 +195,19 @@ impl TypedFault for CrashAtLine {
                 (trigger, files)
             })
             .collect();
-        let stop = Arc::new(AtomicBool::new(false));
-        let stopped = Arc::clone(&stop);
-        let wanted = text.clone();
-        let reading = tokio::task::spawn_blocking(move || read_logs(&watched, &wanted, limit, &stopped));
-        let disarm = |_: Option<usize>| stop.store(true, Ordering::Relaxed);
-        watch.first(cluster, killed_nodes, limit, disarm).await?;
+        let wait = PointWait::begin(limit, arming.as_ref());
+        let reading = tokio::task::spawn_blocking({
+            let text = text.clone();
+            let wait = wait.clone();
+            move || read_logs(watched, &text, &wait)
+        });
+        // The reader drops all triggers by itself.
+        watch.first(cluster, killed_nodes, &wait, drop).await?;
         let found = reading.await.map_err(|e| e.to_string())??;
         let found = found.ok_or_else(|| {
             format!(
                 "within {} ms, no line with `{text}` was logged by {}",
-                limit.as_millis(),
+                wait.allowed().as_millis(),
                 names::list(&nodes)
             )
         })?;

@@ -15,11 +15,11 @@
 extern crate ordeal_testing;
 
 mod action;
-mod adapter;
 mod args;
 mod away;
 mod chain;
 mod clock;
+mod compat;
 mod connections;
 mod context;
 mod crash_at_line;
@@ -27,8 +27,10 @@ mod crash_loop;
 mod disk;
 mod disk_faults;
 mod ends;
+mod erased;
 mod fd_limit;
 mod in_force;
+mod instance;
 mod join;
 mod kill;
 mod kinds;
@@ -48,6 +50,7 @@ mod nodes;
 mod operator_tests;
 mod partition;
 mod pause;
+mod point;
 mod port;
 mod processes;
 mod registry;
@@ -86,9 +89,9 @@ pub use upgrade::NAME as UPGRADE;
 /// What only Ordeal's own crates use. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::adapter::adapt;
     pub use crate::args::ArgsError;
     pub use crate::chain::scheduler_for;
+    pub use crate::compat::public_fault;
     pub use crate::disk::internal as disk;
     pub use crate::kinds::{Feature, Spec, Targets};
     pub use crate::machine::{misses_other_users, no_other_users};

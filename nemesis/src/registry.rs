@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, LazyLock};
 
+use ordeal_core::internal::{Marks, Step, StepFacts};
 use ordeal_core::{Effect, Effects, Fault, FaultStep, Rng};
 use serde_json::{Value, json};
 
-use crate::adapter::{AnyFault, adapt, own};
-use crate::args::parts;
+use crate::args::{ArgsError, parts};
 use crate::away::fit;
+use crate::compat::public_fault;
+use crate::erased::AnyFault;
 // Globs, so that a new fault needs no import.
 use crate::disk_faults::*;
 use crate::kinds::{Spec, Targets};
-use crate::marks::Marks;
 use crate::selection::Selection;
 use crate::typed::{Change, Need};
 use crate::*;
@@ -21,7 +22,7 @@ use crate::*;
 /// [`Kind::build`] is a function pointer, so each fault needs a closure of its own.
 macro_rules! entry {
     ($fault:path) => {
-        Entry { fault: &$fault, build: |context| adapt(&$fault, context) }
+        Entry { fault: &$fault, build: |context| public_fault(&$fault, context) }
     };
 }
 
@@ -75,7 +76,7 @@ static ENTRIES: &[Entry] = &[
 pub struct Entry {
     /// The fault.
     pub fault: &'static dyn AnyFault,
-    /// Calls [`adapt`] with it.
+    /// Calls [`public_fault`] with it.
     pub build: fn(&Arc<FaultContext>) -> Box<dyn Fault>,
 }
 
@@ -113,15 +114,34 @@ impl Registry {
         self.fault(name).map_or(Spec::new("", "", Group::Process, &[]), AnyFault::spec)
     }
 
+    /// Checks the arguments and marks of a step, which users may have edited, for a cluster of this size.
+    ///
+    /// # Errors
+    /// Why its injection would always fail.
+    pub fn check(self, step: &Step, context: &FaultContext, nodes: usize) -> Result<(), ArgsError> {
+        self.fault(&step.fault).map_or(Ok(()), |fault| fault.check_step(step, context, nodes))
+    }
+
+    /// What pacing must know about a step.
+    pub(crate) fn facts(self, step: &Step) -> StepFacts {
+        let fault = self.fault(&step.fault);
+        let effects = fault.map(|fault| fault.effects(&step.args)).unwrap_or_default();
+        let action = match fault.and_then(|fault| fault.need(&step.args)) {
+            Some(Need::Action(action)) => Some(action),
+            _ => None,
+        };
+        StepFacts { is_lasting: Effects::new(&effects, &Value::Null).is_lasting(), action }
+    }
+
     /// The effects that a step will have, without their places.
     pub fn effects(self, step: &FaultStep) -> Effects {
-        let effects = self.fault(&step.fault).map(|fault| fault.effects(&step.args));
+        let effects = self.fault(&step.fault).map(|fault| fault.effects(&Step::of(step).args));
         Effects::new(&effects.unwrap_or_default(), &Value::Null)
     }
 
     /// What a step needs from the target.
     pub fn need(self, step: &FaultStep) -> Option<Need> {
-        self.fault(&step.fault)?.need(&step.args)
+        self.fault(&step.fault)?.need(&Step::of(step).args)
     }
 
     /// The nodes that a step selects; `None` if it has other targets.
@@ -131,38 +151,38 @@ impl Registry {
 
     /// The nodes that a step is for, however its arguments name them.
     pub(crate) fn subject(self, step: &FaultStep) -> Option<Selection> {
-        self.selection(step).or_else(|| self.fault(&step.fault)?.subject(&step.args))
+        self.selection(step).or_else(|| self.fault(&step.fault)?.subject(&Step::of(step).args).ok()?)
     }
 
     /// The nodes that a step lists, in whatever field.
     pub(crate) fn listed(self, step: &FaultStep) -> Option<Vec<usize>> {
-        self.fault(&step.fault)?.listed(&step.args)
+        self.fault(&step.fault)?.listed(&Step::of(step).args)
     }
 
     /// Replaces the [listed](Registry::listed) nodes of a step.
     pub(crate) fn relist(self, step: &mut FaultStep, nodes: &[usize]) {
-        self.fault(&step.fault).inspect(|fault| fault.relist(&mut step.args, nodes));
+        self.fault(&step.fault).inspect(|fault| *step = edited(step, |args| fault.relist(args, nodes)));
     }
 
     /// Replaces the [selection](Registry::selection) of a step, if it has one. A step on a minority only accepts another
     /// minority.
     pub fn select(self, step: &mut FaultStep, nodes: &Selection) {
-        let minority = Marks::of(&step.args).minority;
+        let marks = Marks::of(&step.args);
         let is_accepted = match nodes {
-            Selection::These(nodes) => fit(&minority, nodes, &BTreeSet::new(), usize::MAX) == *nodes,
-            _ => minority.is_empty(),
+            Selection::These(nodes) => fit(&marks.minority, nodes, &BTreeSet::new(), usize::MAX) == *nodes,
+            _ => marks.minority.is_empty(),
         };
         if is_accepted && self.spec(&step.fault).targets == Targets::Nodes {
             nodes.write(&mut step.args);
-            Marks { minority, ..Marks::default() }.write(&mut step.args);
+            Marks { pick: None, among: None, ..marks }.store(&mut step.args);
         }
     }
 
     /// If a step is for the primaries, narrows it down to one of them. The generator does not advance.
     pub(crate) fn pick_a_primary(self, step: &mut FaultStep, rng: &Rng) {
         let pick =
-            (self.subject(step) == Some(Selection::Primary)).then(|| Marks::draw_pick(&mut rng.clone()));
-        Marks { pick, ..Marks::of(&step.args) }.write(&mut step.args);
+            (self.subject(step) == Some(Selection::Primary)).then(|| marks::draw_pick(&mut rng.clone()));
+        Marks::edit(&mut step.args, |marks| marks.pick = pick);
     }
 
     /// Aims a step at one node or all its links. `None`: at one of the primaries.
@@ -185,7 +205,7 @@ impl Registry {
             return;
         }
         if self.subject(step) == Some(Selection::Primary) {
-            Marks { among: Some(others), ..Marks::of(&step.args) }.write(&mut step.args);
+            Marks::edit(&mut step.args, |marks| marks.among = Some(others));
         } else if let Some(listed) = self.listed(step) {
             let (mut taken, spare): (Vec<usize>, Vec<usize>) =
                 others.iter().partition(|node| listed.contains(node));
@@ -197,15 +217,14 @@ impl Registry {
 
     /// Changes the arguments of a step, as far as that applies to its fault.
     pub fn change(self, step: &mut FaultStep, change: Change<'_>) {
-        if let Some(args) = self.fault(&step.fault).and_then(|fault| fault.changed(&step.args, change)) {
-            step.args = args;
-        }
+        self.fault(&step.fault).inspect(|fault| *step = edited(step, |args| fault.change(args, change)));
     }
 
     /// The arguments of a step with fewer nodes or links, in a cluster of this size.
     pub fn narrowed(self, step: &FaultStep, nodes: usize) -> Vec<Value> {
         let Some(selection) = self.selection(step) else {
-            return self.fault(&step.fault).map_or_else(Vec::new, |fault| fault.narrowed(&step.args));
+            let narrowed = self.fault(&step.fault).map(|fault| fault.narrowed(&Step::of(step).args));
+            return narrowed.into_iter().flatten().map(|own| edited(step, |args| *args = own).args).collect();
         };
         let with_nodes = |nodes| {
             let mut args = step.args.clone();
@@ -217,13 +236,21 @@ impl Registry {
 
     /// The variant that arguments of this fault describe, regardless of which nodes they name.
     pub(crate) fn variant(self, name: &str, args: &Value) -> String {
+        let args = &Step::untimed(name, args).args;
         let declared = self.fault(name).and_then(|fault| fault.variant(args));
         declared.unwrap_or_else(|| match Selection::of(args) {
             Ok(Selection::These(nodes)) => nodes.len().to_string(),
             Ok(word) => json!(word).to_string(),
-            Err(_) => own(args).to_string(),
+            Err(_) => args.to_string(),
         })
     }
+}
+
+/// The step with a change to the fault's own arguments, and the same marks.
+fn edited(stored: &FaultStep, change: impl FnOnce(&mut Value)) -> FaultStep {
+    let mut step = Step::of(stored);
+    change(&mut step.args);
+    step.stored()
 }
 
 /// All kinds of fault.

@@ -9,10 +9,11 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_core::internal::Marks;
 use ordeal_core::{Rng, Topology, Words, names};
 
 use crate::away::limits;
-use crate::marks::Marks;
+use crate::marks::draw_pick;
 use crate::{Group, Kind, selection};
 
 /// The words for a minority, each with the number of which it is less than one part.
@@ -50,7 +51,7 @@ pub(crate) fn expand(
     let mut others = Words::parse(&others.join(","));
     let (mut selected, mut marks) = (Vec::from_iter(selected), Marks::default());
     if names_primary(&others) {
-        marks.pick = (others.flag("one") || others.flag("1")).then(|| Marks::draw_pick(rng));
+        marks.pick = (others.flag("one") || others.flag("1")).then(|| draw_pick(rng));
         marks.among = Some(selected).filter(|nodes| !nodes.is_empty());
         return Ok((others, marks));
     }

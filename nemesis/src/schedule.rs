@@ -30,6 +30,7 @@ pub use self::request::{Asked, Setting, arguments};
 pub use self::text::{Clause, parse, parse_with};
 pub use self::times::When;
 pub use self::triggers::{RunFacts, TRIGGERS, check_triggers};
+use crate::marks::store_nodes;
 use crate::registry::Registry;
 
 /// How often nodes are drawn again for faults with fixed times that got the same ones.
@@ -89,7 +90,7 @@ fn plan(
             let course = asked.fault.course(words, rng, setting.duration_ms, setting.nodes);
             match course.map_err(named)? {
                 Some(mut course) => {
-                    course.iter_mut().for_each(|step| marks.write(&mut step.args));
+                    course.iter_mut().for_each(|step| store_nodes(&marks, &mut step.args));
                     steps.extend(course);
                 }
                 None => drawn.push(*asked),

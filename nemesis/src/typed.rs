@@ -6,13 +6,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_core::internal::Arming;
+pub use ordeal_core::internal::FaultError;
 use ordeal_core::{Cluster, Effect, Probe, Rng, Words};
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::args::ArgsError;
 use crate::kinds::Spec;
-use crate::nodes::check_examinable;
 use crate::selection::{self, Selection};
 use crate::{FaultContext, InForce};
 
@@ -35,35 +36,13 @@ pub trait TypedFault: RefUnwindSafe + Sync + 'static {
     /// Parses the arguments in a plan, which users may have edited.
     fn parse(&self, json: &Value) -> Result<Self::Args, ArgsError>;
 
-    /// Does the work of [`TypedFault::inject`]. Records each step in `injection` as it goes, so that a failure can be healed too.
+    /// Injects the fault. Records each step in `injection` as it goes, so that a failure can be healed too.
     fn apply(
         &self,
         site: &Site<'_>,
         request: Request<Self::Args>,
         injection: &mut Self::Injection,
     ) -> impl Future<Output = Installed> + Send;
-
-    /// Injects the fault. Returns the value that probes and heals it, also after a failure. Unless the healing of the
-    /// `previous` injection was proved, the new one takes it over, so that nothing is left behind. Must not be cancelled.
-    fn inject(
-        &self,
-        site: &Site<'_>,
-        request: Request<Self::Args>,
-        previous: Injected<Self::Injection>,
-    ) -> impl Future<Output = (Injected<Self::Injection>, Installed)> + Send {
-        async move {
-            let Injected { injection, is_healed } = previous;
-            let mut injection = if is_healed { injection.successor() } else { injection };
-            let nodes = request.nodes.clone();
-            let mut installed = self.apply(site, request, &mut injection).await;
-            if self.spec().examines_processes()
-                && let Err(why) = check_examinable(site.cluster, &nodes).await
-            {
-                installed = Err(why.into());
-            }
-            (Injected { injection, is_healed: false }, installed)
-        }
-    }
 
     /// Why a run with this number of nodes cannot have it, apart from what its group needs from the machine.
     fn unavailable(&self, _context: &FaultContext, _nodes: usize) -> Option<&'static str> {
@@ -144,42 +123,8 @@ pub trait Injection: Default + Send + 'static {
     }
 }
 
-/// An injection, and whether its healing was proved.
-#[derive(Default)]
-pub struct Injected<I> {
-    pub(crate) injection: I,
-    pub(crate) is_healed: bool,
-}
-
 /// What an injection has done, for the history, or why it failed.
 pub type Installed = Result<Value, FaultError>;
-
-/// Why a fault was not injected or healed.
-#[derive(Debug, thiserror::Error)]
-pub enum FaultError {
-    /// Its arguments are wrong.
-    #[error(transparent)]
-    Args(#[from] ArgsError),
-    /// There is nothing to hit now, such as a primary.
-    #[error("{0}")]
-    NoTarget(String),
-    /// The machine or the system did not do what was asked.
-    #[error("{0}")]
-    Failed(String),
-}
-
-impl From<String> for FaultError {
-    fn from(why: String) -> Self {
-        FaultError::Failed(why)
-    }
-}
-
-/// For the methods of [`ordeal_core::Fault`].
-impl From<FaultError> for String {
-    fn from(error: FaultError) -> Self {
-        error.to_string()
-    }
-}
 
 /// Where a fault acts.
 pub struct Site<'a> {
@@ -201,6 +146,8 @@ pub struct Request<A> {
     pub for_ms: u64,
     /// Whether the fault may adapt its arguments to the calls that the nodes make.
     pub is_adaptive: bool,
+    /// Set if the fault is armed: it then waits for its point until it is disarmed.
+    pub arming: Option<Arc<Arming>>,
 }
 
 impl<A> Request<A> {
@@ -231,9 +178,10 @@ pub struct Draw<'a> {
 impl Draw<'_> {
     /// Draws nodes. Faults that damage data all get theirs from the same minority.
     pub fn selection(&mut self) -> Selection {
-        match self.is_damaging {
-            true => selection::draw_from_minority(self.rng, self.nodes),
-            false => selection::draw(self.rng, self.nodes, self.has_primary),
+        if self.is_damaging {
+            selection::draw_from_minority(self.rng, self.nodes)
+        } else {
+            selection::draw(self.rng, self.nodes, self.has_primary)
         }
     }
 

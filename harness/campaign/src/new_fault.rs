@@ -64,7 +64,7 @@ impl Injection for Shredded {
     }
 }
 
-const ENTRY: Entry = Entry { fault: &Shred, build: |context| adapt(&Shred, context) };
+const ENTRY: Entry = Entry { fault: &Shred, build: |context| public_fault(&Shred, context) };
 const REGISTRY: Registry = Registry { extra: &[ENTRY] };
 const NODES: usize = 7;
 

@@ -1,4 +1,9 @@
-//! Names of earlier releases.
+//! Converts between the public types and the internal ones, and keeps the names of earlier releases.
+
+mod foreign;
+mod plan;
+
+pub use foreign::nemesis_of;
 
 /// Parses the arguments of faults.
 #[deprecated(note = "use `arguments`")]

@@ -1,9 +1,9 @@
-//! One injection of a fault: its id, its target, and what it locks while it is active.
+//! One injection of a fault: its id, its target, what it locks while it is active, and what its probes see.
 
 use std::fmt;
 
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::Event;
 
@@ -39,7 +39,7 @@ impl InjectionId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lock {
     resource: &'static str,
-    node: Option<usize>,
+    pub(crate) node: Option<usize>,
 }
 
 impl Lock {
@@ -86,5 +86,21 @@ impl Aim {
     /// The nodes that it is aimed at, as far as they are known: those of its locks, or the primaries.
     pub fn targets(&self) -> Vec<usize> {
         serde_json::from_value(self.args[Aim::PRIMARIES].clone()).unwrap_or_else(|_| self.nodes())
+    }
+}
+
+/// The result of a probe.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Probe {
+    /// Whether the probe observed that the fault is active (after injection) or completely gone (after healing).
+    pub proved: bool,
+    /// What was observed, for the history.
+    pub seen: Value,
+}
+
+impl Probe {
+    /// A probe that failed, and therefore proves nothing.
+    pub fn failed(why: &str) -> Self {
+        Probe { proved: false, seen: json!({ "error": why }) }
     }
 }

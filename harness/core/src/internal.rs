@@ -1,25 +1,36 @@
 //! What only Ordeal's own crates share. It may change in any release.
 
 mod anomalies;
+mod arming;
 mod disk;
 pub mod finding_names;
 mod http_status;
+mod marks;
+mod nemesis;
 mod node_names;
 mod reach;
 mod scenario;
+mod step;
 mod stores;
 pub mod suite;
 mod test_event;
+mod typed_plan;
 
 pub use anomalies::TimeBound;
+pub use arming::{Arming, Latch};
 pub use disk::{DiskModel, Fate, LAYER_CHANGES, LAYER_WORK, UnknownDisk};
 pub use http_status::HttpStatus;
+pub use marks::{MarkError, Marks, MinorityLimit};
+pub use nemesis::{Aimed, FaultError, FaultFuture, FaultProfile, Nemesis, SetupStage};
 pub use node_names::NodeNames;
 pub use reach::Reach;
 pub use scenario::ScenarioMark;
+pub use step::Step;
 pub use stores::only_stores;
 pub use test_event::{TestEvent, TestOutcome};
+pub use typed_plan::TypedPlan;
 
+pub use crate::compat::nemesis_of;
 pub use crate::container::{ComposeService, ContainerDetails, folder_in_image};
 pub use crate::fault_words::{Hit, fault_in_words_with, name_and_hit};
 pub use crate::link::switch::{ConnectionRule, HitSocket, Hits, Mishap, PROBE_PORTS, RuleId, SwitchControl};

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 
 pub use self::paced::{PacedPlan, StepFacts, scheduler_for, scheduler_with};
 pub use self::service::{Outage, outage_ms_min};
+use crate::internal::Step;
 use crate::{Condition, Event, FaultStep};
 
 /// Decides on the faults of a load. Times are in milliseconds after its start.
@@ -166,7 +167,7 @@ pub struct FixedPlan {
 /// one before it.
 #[derive(Debug, Default)]
 struct Lane {
-    steps: VecDeque<FaultStep>,
+    steps: VecDeque<Step>,
     is_busy: bool,
     any_injected: bool,
 }
@@ -174,9 +175,13 @@ struct Lane {
 impl FixedPlan {
     /// Follows these steps, which are sorted by time.
     pub fn new(steps: &[FaultStep]) -> Self {
+        FixedPlan::of(&Vec::from_iter(steps.iter().map(Step::of)))
+    }
+
+    fn of(steps: &[Step]) -> Self {
         let mut lanes: Vec<Lane> = Vec::new();
         for step in steps {
-            let precedes = |last: &FaultStep| {
+            let precedes = |last: &Step| {
                 (&last.fault, &last.trigger) == (&step.fault, &step.trigger) && last.end_ms() <= step.at_ms
             };
             match lanes.iter_mut().find(|lane| lane.steps.back().is_some_and(precedes)) {
@@ -188,7 +193,7 @@ impl FixedPlan {
     }
 
     /// The next step of each lane.
-    fn upcoming(&self) -> impl Iterator<Item = &FaultStep> {
+    fn upcoming(&self) -> impl Iterator<Item = &Step> {
         self.lanes.iter().filter_map(|lane| lane.steps.front())
     }
 }
@@ -204,13 +209,14 @@ impl Scheduler for FixedPlan {
         };
         lane.is_busy = true;
         let is_last_chance = !lane.any_injected && lane.steps.is_empty();
-        Decision::Inject(Order { is_last_chance, ..Order::new(tag, step) })
+        Decision::Inject(Order { is_last_chance, ..Order::new(tag, step.stored()) })
     }
 
     fn observe(&mut self, observation: Observation<'_>) {
         if let Observation::Finished { tag, injected, .. } = observation {
             let lane = &mut self.lanes[tag];
-            (lane.is_busy, lane.any_injected) = (false, lane.any_injected || injected);
+            lane.is_busy = false;
+            lane.any_injected |= injected;
         }
     }
 }

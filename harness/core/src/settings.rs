@@ -3,10 +3,9 @@
 //! Only this file knows those texts. To add a setting, add a row to the table.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use crate::internal::DiskModel;
-use crate::{Check, CheckTime, Plan, arguments, speed};
+use crate::{Plan, arguments, speed};
 
 /// The longest duration in a plan, in milliseconds: a week.
 pub const TIME_MS_MAX: u64 = 7 * 24 * 3_600_000;
@@ -129,13 +128,6 @@ impl Settings {
     pub fn of(plan: &Plan) -> Settings {
         let mut settings = Settings::default();
         plan.promise.iter().for_each(|(name, text)| _ = settings.set(name, text));
-        settings
-    }
-
-    /// Like [`Settings::of`], but reads only the setting of this name.
-    fn only(plan: &Plan, name: &str) -> Settings {
-        let mut settings = Settings::default();
-        plan.promise.get(name).inspect(|text| _ = settings.set(name, text));
         settings
     }
 
@@ -324,36 +316,6 @@ impl Plan {
     /// The name of the setting that says for which faults of a load command the cluster is prepared.
     pub const PREPARE: &'static str = "prepare";
 
-    /// How much faster than real time the run is. All its times are those that the system sees.
-    pub fn speed(&self) -> u32 {
-        Settings::only(self, Plan::SPEED).speed.unwrap_or(1)
-    }
-
-    /// Changes [`Plan::speed`].
-    pub fn set_speed(&mut self, factor: u32) {
-        Settings::edit(self, |settings| settings.speed = Some(factor).filter(|factor| *factor > 1));
-    }
-
-    /// The timeout for all nodes to become ready, which is at least the promised time for recovery. It does not become
-    /// shorter in a faster run.
-    pub fn ready_timeout(&self) -> Duration {
-        let recovery_ms = Settings::only(self, Settings::RECOVERY).recovery_ms.unwrap_or(0);
-        Duration::from_millis(self.ready_timeout_ms.max(recovery_ms)).saturating_mul(self.speed())
-    }
-
-    /// The longest duration of the load with faults.
-    pub fn load_limit_ms(&self) -> u64 {
-        let extra_ms = Settings::only(self, Plan::EXTRA_MS).extra_ms.filter(|_| self.is_paced());
-        self.duration_ms.saturating_add(extra_ms.unwrap_or(0))
-    }
-
-    /// How long after the healing this check may still fail, if it only has to hold eventually.
-    pub fn within_ms(&self, check: &Check) -> Option<u64> {
-        let times =
-            Settings::only(self, Plan::WITHIN_MS).within_ms.filter(|_| check.when == CheckTime::Healed)?;
-        times.into_iter().rfind(|(name, _)| *name == check.name).map(|(_, ms)| ms)
-    }
-
     /// Reads the value of [`Plan::WITHIN_MS`].
     ///
     /// # Errors
@@ -364,13 +326,6 @@ impl Plan {
             .map(|time| time.split_once('=').and_then(|(name, ms)| Some((name, ms.parse().ok()?))));
         let times: Option<Vec<_>> = times.collect();
         times.ok_or_else(|| format!("expected CHECK=MILLISECONDS, with commas between them, not `{text}`"))
-    }
-
-    /// Lets the check of this name fail for this long after the healing.
-    pub fn set_within_ms(&mut self, check: &str, ms: u64) {
-        Settings::edit(self, |settings| {
-            settings.within_ms.get_or_insert_default().push((check.to_owned(), ms));
-        });
     }
 }
 

@@ -11,6 +11,7 @@ use ordeal_judge::{Following, SkipFinalReads};
 use ordeal_nemesis::internal::scheduler_for;
 use ordeal_planner::Resolved;
 use ordeal_report::Judged;
+use ordeal_runner::internal::typed_plan;
 use ordeal_runner::{LiveCluster, Progress, RunConfig, RunError, sandbox};
 use ordeal_suite::proxy::Proxy;
 
@@ -151,7 +152,7 @@ async fn follow_plan(
     let _server =
         endpoint.map(|endpoint| Server::start(endpoint, Arc::clone(&cluster), faults, false)).transpose()?;
     let RunConfig { plan, dir, interrupt, .. } = cluster.config();
-    match ordeal_runner::run_on(&cluster, &mut *scheduler_for(plan)).await {
+    match ordeal_runner::run_on(&cluster, &mut *scheduler_for(typed_plan(&cluster))).await {
         // The verdict names the cause and its remedy.
         Err(RunError::NoContact(_)) if ordeal_judge::has_misaddressed_messages(dir, plan) => {
             return Ok(following);

@@ -10,7 +10,7 @@ use ordeal_checkers::internal::{at_time, keyless_anomaly};
 use ordeal_core::internal::{self, Settings, TimeBound};
 use ordeal_core::{
     CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase, Phases,
-    Plan, Promise, Timeline, Verdict,
+    Promise, Timeline, Verdict,
 };
 
 /// The promise, which every workload accepts.
@@ -37,8 +37,8 @@ pub(crate) struct Availability(f64);
 
 impl Availability {
     /// `None` if the plan promises none.
-    pub(crate) fn of(plan: &Plan) -> Option<Self> {
-        Some(Availability(Settings::of(plan).availability?.share()))
+    pub(crate) fn of(settings: &Settings) -> Option<Self> {
+        Some(Availability(settings.availability?.share()))
     }
 }
 

@@ -91,9 +91,9 @@ impl Run<'_> {
         let Some((next, found)) = &mut self.others else { return Vec::new() };
         let began = Instant::now();
         if began >= *next {
-            let RunConfig { dir, plan, .. } = self.config;
             let history = &self.streamed.of_harness;
-            let findings = of_files(dir, plan, history).chain([Crashes.check(history)]);
+            let findings =
+                of_files(&self.config.dir, &self.checkers.plan, history).chain([Crashes.check(history)]);
             let anomalies = findings.filter(|it| it.verdict == Verdict::Invalid).flat_map(|it| it.anomalies);
             // The event that excuses a panic may come a moment after it.
             *found = anomalies.map(|anomaly| EarlyAnomaly::provisional(anomaly.name)).collect();

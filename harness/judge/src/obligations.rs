@@ -10,9 +10,9 @@ mod read_back;
 mod tally;
 
 use ordeal_checkers::format::listed;
-use ordeal_core::internal::{LEFT_OUT, Obligation, finding_names};
+use ordeal_core::internal::{LEFT_OUT, Obligation, TypedPlan, finding_names};
 use ordeal_core::{
-    Checker, Event, Finding, HarnessEvent, History, Intake, Operation, Phase, Plan, Verdict, Workload,
+    Checker, Event, Finding, HarnessEvent, History, Intake, Operation, Phase, Verdict, Workload,
 };
 use ordeal_runner::RunDir;
 use ordeal_workloads::internal::ReadBack;
@@ -31,14 +31,14 @@ const REASONS_MAX: usize = 3;
 /// Checks the obligations of a run.
 pub(crate) struct Obligations {
     dir: RunDir,
-    plan: Plan,
+    plan: TypedPlan,
     read_back: ReadBack,
     /// Whether each node must answer the final reads, because no checker compares the nodes.
     on_each_node: bool,
 }
 
 impl Obligations {
-    pub(crate) fn new(dir: &RunDir, plan: &Plan, workload: &dyn Workload) -> Self {
+    pub(crate) fn new(dir: &RunDir, plan: &TypedPlan, workload: &dyn Workload) -> Self {
         let read_back = ordeal_workloads::internal::read_back(workload, plan);
         let on_each_node = workload.name() == ordeal_workloads::custom::NAME && !plan.only_primary_answers();
         Obligations { dir: dir.clone(), plan: plan.clone(), read_back, on_each_node }

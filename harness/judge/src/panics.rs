@@ -3,8 +3,8 @@
 use std::cell::LazyCell;
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::{Damage, Settings, finding_names};
-use ordeal_core::{Effect, Finding, HarnessEvent, History, Phase, Plan, Promise, Timeline, Verdict};
+use ordeal_core::internal::{Damage, Settings, TypedPlan, finding_names};
+use ordeal_core::{Effect, Finding, HarnessEvent, History, Phase, Promise, Timeline, Verdict};
 use ordeal_runner::{LogTimes, RunDir};
 
 use crate::exceptions::{self, FATAL_LINE};
@@ -24,7 +24,7 @@ pub const DAMAGE: Promise = Promise {
 pub const DAMAGE_HANDLED: &str = Damage::Handled.name();
 
 /// Searches the nodes' logs for panics, except those with which a fault may end a node.
-pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
+pub(crate) fn in_logs(dir: &RunDir, plan: &TypedPlan, history: &History) -> Finding {
     let mut finding =
         Finding::new(finding_names::LOGS, Verdict::Valid, "no panic of Rust, Go or C in the nodes' logs");
     // Only needed if there is a panic.
@@ -74,10 +74,10 @@ fn time_so_far(history: &History) -> Option<u64> {
 }
 
 /// Whether the node's files were damaged before this time, and the system promises to handle that.
-fn must_handle(plan: &Plan, history: &History, node: &str, at_ns: u64) -> bool {
+fn must_handle(plan: &TypedPlan, history: &History, node: &str, at_ns: u64) -> bool {
     let mut earlier =
         Timeline::of(&history.events).injections.into_iter().filter(|fault| fault.from_ns <= at_ns);
-    Settings::of(plan).damage == Some(Damage::Handled)
+    plan.settings().damage == Some(Damage::Handled)
         && earlier.any(|fault| fault.effects.may_affect(Effect::DataDamaged, node))
 }
 
@@ -108,7 +108,7 @@ pub(crate) fn note_causes(dir: &RunDir, history: &History, findings: &mut [Findi
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::FaultReport;
+    use ordeal_core::{FaultReport, Plan};
     use serde_json::json;
 
     use super::*;
@@ -128,7 +128,7 @@ mod tests {
                 HarnessEvent::Inject { fault, args: json!({}) }.at(1),
                 HarnessEvent::Injected(report).at(2),
             ];
-            in_logs(&dir, &plan, &History { events, truncated: None }).anomalies.len()
+            in_logs(&dir, &TypedPlan::of(&plan), &History { events, truncated: None }).anomalies.len()
         });
         assert_eq!(panics, [0, 1]);
     }

@@ -11,10 +11,10 @@ mod tests;
 use ordeal_checkers::Recovery;
 use ordeal_checkers::format::{cut, listed};
 use ordeal_checkers::internal::keyless_anomaly;
-use ordeal_core::internal::{Damage, Settings, TimeBound, finding_names};
+use ordeal_core::internal::{Damage, TimeBound, TypedPlan, finding_names};
 use ordeal_core::{
-    Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Intake, Operation, Phase, Plan, RunEvent,
-    Timeline, Topology, Verdict, Workload, names,
+    Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Intake, Operation, Phase, RunEvent, Timeline,
+    Topology, Verdict, Workload, names,
 };
 use ordeal_runner::{LogTimes, RunDir};
 use serde_json::Value;
@@ -31,7 +31,7 @@ const SHOWN: usize = 200;
 /// [`Recovery`], with what the plan and the nodes' logs add to the history.
 pub(crate) struct Recovered<'a> {
     dir: RunDir,
-    plan: Plan,
+    plan: TypedPlan,
     topology: Topology,
     workload: &'a dyn Workload,
     /// Whether a node may refuse clients because another one serves them.
@@ -39,7 +39,12 @@ pub(crate) struct Recovered<'a> {
 }
 
 impl<'a> Recovered<'a> {
-    pub(crate) fn new(dir: &RunDir, plan: &Plan, topology: &Topology, workload: &'a dyn Workload) -> Self {
+    pub(crate) fn new(
+        dir: &RunDir,
+        plan: &TypedPlan,
+        topology: &Topology,
+        workload: &'a dyn Workload,
+    ) -> Self {
         let is_one_service = topology.workload_plan(plan).only_primary_answers();
         Recovered {
             dir: dir.clone(),
@@ -123,15 +128,13 @@ struct Healed<'a> {
     run: &'a Recovered<'a>,
     events: &'a [Event],
     healed_ns: u64,
-    settings: Settings,
     timeline: Timeline,
     times: LogTimes,
 }
 
 impl<'a> Healed<'a> {
     fn of(run: &'a Recovered<'a>, events: &'a [Event], healed_ns: u64) -> Self {
-        let (settings, timeline) = (Settings::of(&run.plan), Timeline::of(events));
-        Healed { run, events, healed_ns, settings, timeline, times: LogTimes::read(&run.dir) }
+        Healed { run, events, healed_ns, timeline: Timeline::of(events), times: LogTimes::read(&run.dir) }
     }
 
     /// The violation that a symptom is, or why it is none and what to do.
@@ -172,7 +175,7 @@ impl<'a> Healed<'a> {
             anomaly.details[FATAL_LINE] = line.as_str().into();
             return Ok(if self.was_mostly_stalled(symptom) { anomaly.time_bound() } else { anomaly });
         }
-        let Some(promised_ms) = self.settings.recovery_ms.filter(|_| symptom.is_late) else {
+        let Some(promised_ms) = self.run.plan.settings().recovery_ms.filter(|_| symptom.is_late) else {
             return Err("if it needs more time, raise `--ready-timeout`; to make this a violation, state the time for \
                         recovery, as in `--promise recovery=60s`"
                 .to_owned());
@@ -205,8 +208,8 @@ impl<'a> Healed<'a> {
                 return Err(format!("that may be because `{}` could not be healed", report.fault));
             }
         }
-        let unclaimed = self.settings.unclaimed.as_deref().unwrap_or_default();
-        let is_handled = self.settings.damage == Some(Damage::Handled);
+        let unclaimed = self.run.plan.settings().unclaimed.as_deref().unwrap_or_default();
+        let is_handled = self.run.plan.settings().damage == Some(Damage::Handled);
         for fault in &self.timeline.injections {
             if unclaimed.contains(&fault.fault) || fault.effects.has(Effect::DataDamaged) && !is_handled {
                 return Err(format!(

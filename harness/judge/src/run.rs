@@ -5,7 +5,7 @@ use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, UnknownOperations};
 use ordeal_core::internal::finding_names;
 use ordeal_core::internal::suite::{self, is_suite};
-use ordeal_core::internal::{NodeNames, Obligation, Settings};
+use ordeal_core::internal::{NodeNames, Obligation, TypedPlan};
 use ordeal_core::{
     Anomaly, Checker, Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, Topology, Verdict,
     Workload,
@@ -81,7 +81,7 @@ pub(crate) fn conclude(
     checkers: &RunCheckers<'_>,
     mut file: HistoryJudged,
 ) -> RunJudged {
-    let mut findings = findings(dir, &plan, checkers, &mut file);
+    let mut findings = findings(dir, checkers, &mut file);
     let end = judge_end(&file.history, &mut findings);
     let is_final = |event| HarnessEvent::of(event) == Some(HarnessEvent::Phase(Phase::FinalReads));
     if end.is_some() && !file.history.events.iter().any(is_final) {
@@ -103,7 +103,7 @@ pub(crate) fn conclude(
     let mut judgement = Judgement::of(findings);
     add_cited(&dir.history(), &OPTIONS, &judgement, &mut file.history, true);
     add_evidence(&dir.history(), &OPTIONS, Some(&plan.workload), &mut judgement, &mut file, true);
-    speed::note(&mut judgement, &plan);
+    speed::note(&mut judgement, &checkers.plan);
     stalls::excuse(&mut judgement, &file.history);
     ordeal_report::note_faults(&mut judgement, &file.history);
     let mut kinds = plan.all_fault_kinds();
@@ -156,7 +156,7 @@ pub(crate) fn violations_in(
 ) -> Result<Vec<Anomaly>, ReadError> {
     let checkers = RunCheckers::of(dir, plan, workload, &dir.topology(), &usual_limits());
     let mut file = judge_with(reader, &checkers.all, false)?;
-    let mut judgement = Judgement::of(findings(dir, plan, &checkers, &mut file));
+    let mut judgement = Judgement::of(findings(dir, &checkers, &mut file));
     if stalls::has_any(&file.history) {
         add_cited(&dir.history(), &OPTIONS, &judgement, &mut file.history, false);
         stalls::excuse(&mut judgement, &file.history);
@@ -169,6 +169,7 @@ pub(crate) fn violations_in(
 
 /// The workload's checkers and the general ones (faults, outages, crashes, recovery, obligations).
 pub(crate) struct RunCheckers<'a> {
+    pub(crate) plan: TypedPlan,
     pub(crate) all: Vec<Box<dyn Checker + 'a>>,
     /// How many at the beginning are the workload's, and how many need operations.
     pub(crate) of_answers: usize,
@@ -185,9 +186,11 @@ impl<'a> RunCheckers<'a> {
         topology: &Topology,
         limits: &Limits,
     ) -> Self {
+        let typed = TypedPlan::of(plan);
+        let plan = &typed;
         let mut checkers: Vec<Box<dyn Checker + 'a>> = workload.checkers(&topology.workload_plan(plan));
         let of_answers = checkers.len();
-        checkers.extend(Availability::of(plan).map(|checker| Box::new(checker) as _));
+        checkers.extend(Availability::of(plan.settings()).map(|checker| Box::new(checker) as _));
         checkers.extend(Messages::of(dir, plan, workload).map(|checker| Box::new(checker) as _));
         let judges_service = checkers.len() > of_answers || plan.max_outage_ms.is_some();
         let mut kinds = plan.all_fault_kinds();
@@ -199,7 +202,7 @@ impl<'a> RunCheckers<'a> {
         if plan.load_command().is_none() && (!kinds.is_empty() || plan.max_outage_ms.is_some()) {
             let outage = Outage::new(plan.max_outage_ms)
                 .with_op_timeout_ms(plan.op_timeout_ms)
-                .ignoring_latency(Settings::of(plan).slow_is_outage == Some(false));
+                .ignoring_latency(plan.settings().slow_is_outage == Some(false));
             checkers.push(Box::new(outage.with_reads_where(|op| !workload.is_write(op.f(), op.input()))));
         }
         let of_operations = checkers.len();
@@ -216,12 +219,13 @@ impl<'a> RunCheckers<'a> {
         if !functions.is_empty() {
             checkers.push(Box::new(UnknownOperations::new(functions)));
         }
-        RunCheckers { all: checkers, of_answers, of_operations, judges_service }
+        RunCheckers { plan: typed, all: checkers, of_answers, of_operations, judges_service }
     }
 }
 
 /// Takes the findings of these checkers from a history, and adds those about the run's other files.
-fn findings(dir: &RunDir, plan: &Plan, checkers: &RunCheckers<'_>, file: &mut HistoryJudged) -> Vec<Finding> {
+fn findings(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged) -> Vec<Finding> {
+    let plan = &checkers.plan;
     let &RunCheckers { of_answers, of_operations, .. } = checkers;
     let mut findings = std::mem::take(&mut file.findings);
     let has_operations = file.totals.ok + file.totals.fail + file.totals.info > 0;
@@ -248,7 +252,7 @@ fn findings(dir: &RunDir, plan: &Plan, checkers: &RunCheckers<'_>, file: &mut Hi
 }
 
 /// The findings about assertions, the nodes' logs and the user's own checks. They need only the harness's events.
-pub(crate) fn of_files(dir: &RunDir, plan: &Plan, history: &History) -> impl Iterator<Item = Finding> {
+pub(crate) fn of_files(dir: &RunDir, plan: &TypedPlan, history: &History) -> impl Iterator<Item = Finding> {
     let own = assertions::finding(history).into_iter().chain([panics::in_logs(dir, plan, history)]);
     let mut checks = ordeal_runner::checks::saved(plan, dir);
     if let Some(load) = checks.iter_mut().find(|finding| is_suite(plan) && finding.checker == Plan::LOAD) {

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
+use ordeal_core::internal::TypedPlan;
+use ordeal_core::{Anomaly, Finding, Judgement, Verdict};
 
 use crate::timing::{is_about_time, set_aside};
 
@@ -13,7 +14,7 @@ const SPEED: &str = "speed";
 const SUSPECTED: &str = "suspected";
 
 /// Removes the anomalies about time, and adds the finding about the speed.
-pub(crate) fn note(judgement: &mut Judgement, plan: &Plan) {
+pub(crate) fn note(judgement: &mut Judgement, plan: &TypedPlan) {
     let factor = plan.speed();
     if factor == 1 {
         return;
@@ -45,7 +46,7 @@ pub fn suspected(judgement: &Judgement) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use ordeal_core::internal::TimeBound;
-    use ordeal_core::{Check, CheckTime, History};
+    use ordeal_core::{Check, CheckTime, History, Plan};
 
     use super::*;
 
@@ -68,7 +69,7 @@ mod tests {
             }
             let mut judgement = Judgement::of(vec![finding]);
             plan.set_speed(speed);
-            note(&mut judgement, &plan);
+            note(&mut judgement, &TypedPlan::of(&plan));
             assert_eq!(judgement.verdict, verdict, "{anomalies:?}");
             assert_eq!(suspected(&judgement), expected);
         }
@@ -83,7 +84,7 @@ mod tests {
             let file = format!("{}/../../workloads/golden/stocks/{name}.jsonl", env!("CARGO_MANIFEST_DIR"));
             let history = History::parse(&std::fs::read_to_string(file).unwrap()).unwrap();
             let mut judgement = Judgement::of(crate::check_all(&checkers, &history));
-            note(&mut judgement, &plan);
+            note(&mut judgement, &TypedPlan::of(&plan));
             assert_eq!(judgement.verdict, Verdict::Unknown, "{judgement:#?}");
             assert_eq!(suspected(&judgement), [name]);
             assert!(crate::is_time_bound(name), "also in an old verdict");

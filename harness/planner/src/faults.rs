@@ -9,7 +9,7 @@ use ordeal_nemesis::internal::{Registry, no_other_users};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
 
 use crate::error::{PlanError, invalid};
-use crate::steps::{check_steps, has_other_user, refused, setting, usable};
+use crate::steps::{check_steps, check_stored, has_other_user, refused, setting, usable};
 use crate::systems::{System, action_names, cluster_spec};
 use crate::{Resolved, RunRequest, use_cases};
 
@@ -102,6 +102,7 @@ pub(crate) fn joining(
 /// The state that the faults of this run share.
 pub(crate) fn fault_context(
     resolved: &Resolved,
+    settings: &Settings,
     request: &RunRequest,
 ) -> Result<Arc<FaultContext>, PlanError> {
     let Resolved { plan, target, .. } = resolved;
@@ -115,7 +116,7 @@ pub(crate) fn fault_context(
         actions: action_names(&**target),
         ..FaultContext::default()
     });
-    if plan.speed() > 1
+    if settings.is_faster()
         && let Some(why) = context
             .machine
             .no_skew
@@ -140,6 +141,7 @@ pub(crate) fn fault_context(
 /// nor the manifest has named them, so those that the target cannot have are left out.
 pub(crate) fn choose_faults(
     resolved: &mut Resolved,
+    settings: &mut Settings,
     request: &RunRequest,
     asked: Option<Vec<Clause>>,
     are_optional: bool,
@@ -198,12 +200,13 @@ pub(crate) fn choose_faults(
         false => ordeal_nemesis::schedule_with_roles,
     };
     plan.faults = schedule(&asked, setting, &topology).map_err(in_faults(request))?;
-    if plan.is_paced() && request.duration.is_none() {
+    let is_paced = plan.is_paced();
+    if is_paced && request.duration.is_none() {
         let extra_ms = (2 * plan.duration_ms + EXTRA_MS).min(TIME_MS_MAX);
-        Settings::edit(plan, |settings| _ = settings.extra_ms.get_or_insert(extra_ms));
+        settings.extra_ms.get_or_insert(extra_ms);
     }
-    if plan.is_paced() && request.faults.is_none() {
-        Settings::edit(plan, |settings| _ = settings.in_service.get_or_insert(IN_SERVICE));
+    if is_paced && request.faults.is_none() {
+        settings.in_service.get_or_insert(IN_SERVICE);
     }
     let kinds: BTreeSet<&str> = asked.iter().map(|one| one.clause.kind.name).collect();
     resolved.faults.retain(|fault| kinds.contains(fault.name()));
@@ -236,9 +239,7 @@ fn keep_faults(
         let kind = ordeal_nemesis::find(&name).ok_or_else(unknown)?;
         let fault = usable(kind, context, plan, &*resolved.target).map_err(refused(kind))?;
         for step in plan.faults.iter().filter(|step| step.fault == name) {
-            let checked = step.check_conditions(resolved.target.primary().is_some());
-            let args = step.clone().without_conditions().args;
-            checked.and_then(|()| fault.check(&args, plan.all_nodes())).map_err(|why| {
+            check_stored(step, plan, &*resolved.target, context).map_err(|why| {
                 let anew = if request.nodes.is_some() { "; use `--faults` to plan new ones" } else { "" };
                 PlanError::Invalid(format!("the plan: {name} at {} ms: {why}{anew}", step.at_ms))
             })?;

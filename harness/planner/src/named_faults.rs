@@ -14,7 +14,7 @@ fn can_miss(kind: &str) -> bool {
 }
 
 /// Sets the settings of a plan whose faults were just scheduled from these clauses.
-pub(crate) fn record(plan: &mut Plan, clauses: &[Clause], request: &RunRequest) {
+pub(crate) fn record(plan: &Plan, settings: &mut Settings, clauses: &[Clause], request: &RunRequest) {
     let is_given = request.faults.is_some() && request.faults_origin.is_none();
     // The only clause of a kind takes effect if its kind does, but nothing else says that it must find something to act on.
     let is_demanded = |clause: &&Clause| {
@@ -37,7 +37,7 @@ pub(crate) fn record(plan: &mut Plan, clauses: &[Clause], request: &RunRequest) 
         named.push((kind.name.to_owned(), times.collect()));
     }
     named.retain(|(_, times)| !times.is_empty());
-    Settings::edit(plan, |settings| settings.named_steps = Some(named).filter(|named| !named.is_empty()));
+    settings.named_steps = Some(named).filter(|named| !named.is_empty());
 }
 
 /// Sets those of a session's plan, all of whose faults were asked for by name. The steps of a kind are one clause.

@@ -78,13 +78,14 @@ impl FaultParser {
         plan: &Plan,
         target: &Arc<dyn Target>,
         workload: &Arc<dyn Workload>,
+        settings: &Settings,
         faults: &mut Vec<Arc<dyn Fault>>,
         request: &RunRequest,
         context: &Arc<FaultContext>,
     ) -> Result<FaultParser, PlanError> {
-        let asked = request.prepare.clone().or(Settings::of(plan).prepare);
+        let asked = request.prepare.as_ref().or(settings.prepare.as_ref());
         let mut prepared = match asked {
-            Some(groups) => asked_groups(&groups, context, plan, &**target)?,
+            Some(groups) => asked_groups(groups, context, plan, &**target)?,
             None if request.is_session => vec![PREPARED_IN_SESSIONS],
             None => Vec::new(),
         };

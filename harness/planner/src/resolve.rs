@@ -39,8 +39,9 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
         Some(file) => reread(file, request, &mut notes)?,
         None => draft(request).map(|(plan, system, asked)| (plan, system, Some(asked)))?,
     };
+    let mut settings = Settings::parse(&plan.promise)?;
     notes.extend(system.manifest().into_iter().flat_map(Manifest::notes).cloned());
-    notes.extend(images::record_compose(&mut plan, system.manifest().and_then(Manifest::imported)));
+    notes.extend(images::record_compose(&mut settings, system.manifest().and_then(Manifest::imported)));
     if let Some(image) = plan.options.get_mut(IMAGE).filter(|_| system.version_option() == Some(IMAGE)) {
         *image = stored_version(IMAGE, image).map_err(PlanError::io("the current directory"))?;
     }
@@ -61,7 +62,7 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     let workload = workload_of(&plan, system.manifest())?;
     check_promise(&*workload, &plan.promise)?;
     let manifest = system.manifest().cloned();
-    let named_disk = Settings::of(&plan).disk.or(manifest.as_ref().and_then(disk_of));
+    let named_disk = settings.disk.or(manifest.as_ref().and_then(disk_of));
     let has_named_keys = request.keys.is_some() || manifest.is_some() && system.defaults().keys.is_some();
     let has_optional_faults = request.faults.is_none() && system.defaults().faults.is_none();
     let (target, files) = build_target(system, &plan)?;
@@ -108,23 +109,26 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
         named_disk,
         _files: files,
     };
-    let context = fault_context(&resolved, request)?;
+    let context = fault_context(&resolved, &settings, request)?;
     let is_new = asked.is_some();
-    match is_suite(&resolved.plan) {
-        true => suite::choose_faults(&mut resolved, request, &context)?,
-        false => choose_faults(&mut resolved, request, asked.clone(), has_optional_faults, &context)?,
+    if is_suite(&resolved.plan) {
+        suite::choose_faults(&mut resolved, &settings, request, &context)?;
+    } else {
+        choose_faults(&mut resolved, &mut settings, request, asked.clone(), has_optional_faults, &context)?;
     }
-    asked.as_ref().inspect(|clauses| named_faults::record(&mut resolved.plan, clauses, request));
+    asked.as_ref().inspect(|clauses| named_faults::record(&resolved.plan, &mut settings, clauses, request));
     if is_new && survives_its_damage(&resolved) {
-        Settings::edit(&mut resolved.plan, |settings| _ = settings.damage.get_or_insert(Damage::Handled));
+        settings.damage.get_or_insert(Damage::Handled);
     }
     if processes && (request.is_session || is_command) {
         let Resolved { plan, target, workload, faults, .. } = &mut resolved;
-        resolved.on_request = Some(FaultParser::prepare(plan, target, workload, faults, request, &context)?);
+        resolved.on_request =
+            Some(FaultParser::prepare(plan, target, workload, &settings, faults, request, &context)?);
     }
-    disk::choose(&mut resolved, request, is_new, &context);
-    resolved.notes.extend(images::record(&mut resolved.plan, &*resolved.target));
-    settings::record_unclaimed(&mut resolved, asked.as_deref());
+    disk::choose(&mut resolved, &mut settings, request, is_new, &context);
+    resolved.notes.extend(images::record(&mut settings, &*resolved.target));
+    settings::record_unclaimed(&resolved, &mut settings, asked.as_deref());
+    settings.store(&mut resolved.plan);
     with_secrets(&mut resolved.plan).for_each(|text| *text = secrets::conceal(text));
     Ok(resolved)
 }

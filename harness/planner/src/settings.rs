@@ -140,7 +140,7 @@ pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>
 
 /// Records the kinds of fault of a run that its system's `survives` leaves out, or has only for other nodes.
 /// `asked`: the clauses of a new plan.
-pub(crate) fn record_unclaimed(resolved: &mut Resolved, asked: Option<&[Clause]>) {
+pub(crate) fn record_unclaimed(resolved: &Resolved, settings: &mut Settings, asked: Option<&[Clause]>) {
     let Resolved { plan, target, faults, on_request, .. } = resolved;
     let (actions, topology) = (action_names(&**target), target.topology());
     let claims = target.survives().and_then(|faults| ordeal_nemesis::parse_with(faults, &actions).ok());
@@ -149,7 +149,7 @@ pub(crate) fn record_unclaimed(resolved: &mut Resolved, asked: Option<&[Clause]>
         _ => None,
     });
     let used: Vec<String> = if on_request.is_some() { actions.clone() } else { used.collect() };
-    let stored = Settings::of(plan).unclaimed.unwrap_or_default();
+    let stored = settings.unclaimed.take().unwrap_or_default();
     let is_claimed = |kind: &str, claims: &[Clause]| {
         let claims = Vec::from_iter(claims.iter().filter(|claim| claim.kind.name == kind));
         let has_action = |claim: &Clause, action: &str| {
@@ -171,7 +171,7 @@ pub(crate) fn record_unclaimed(resolved: &mut Resolved, asked: Option<&[Clause]>
     let kinds = faults.iter().map(|fault| fault.name());
     let unclaimed = kinds.filter(|kind| claims.as_ref().is_some_and(|claims| !is_claimed(kind, claims)));
     let unclaimed = Vec::from_iter(unclaimed.map(str::to_owned));
-    Settings::edit(plan, |settings| settings.unclaimed = Some(unclaimed).filter(|kinds| !kinds.is_empty()));
+    settings.unclaimed = Some(unclaimed).filter(|kinds| !kinds.is_empty());
 }
 
 /// Whether a clause restricts its nodes in the words of one of the claims.

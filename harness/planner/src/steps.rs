@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use ordeal_core::internal::suite::is_suite;
+use ordeal_core::internal::{MarkError, Marks, Step};
 use ordeal_core::{Fault, FaultStep, Plan, Target, Workload};
-use ordeal_nemesis::internal::{Need, Registry, misses_other_users};
+use ordeal_nemesis::internal::{ArgsError, Need, Registry, misses_other_users};
 use ordeal_nemesis::{FaultContext, Kind, RunFacts, Setting};
 
 use crate::error::{PlanError, invalid};
@@ -36,6 +38,37 @@ pub(crate) fn usable(
 pub(crate) fn has_other_user(plan: &Plan, target: &dyn Target) -> bool {
     let spec = cluster_spec(plan.nodes, plan.joining);
     spec.nodes.iter().filter_map(|node| target.home(node, &spec).ok()?.user).any(|user| user != "root")
+}
+
+/// Why a step of a stored plan is refused.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StepError {
+    #[error(transparent)]
+    Mark(#[from] MarkError),
+    #[error(transparent)]
+    Args(#[from] ArgsError),
+    #[error("only the faults of `ordeal test` have a `placement`")]
+    PlacementWithoutSuite,
+    #[error("leave out `after` and `until`: faults are placed at the suite's requests")]
+    ConditionInSuite,
+}
+
+/// Checks the marks and arguments of a step, which users may have edited.
+pub(crate) fn check_stored(
+    step: &FaultStep,
+    plan: &Plan,
+    target: &dyn Target,
+    context: &FaultContext,
+) -> Result<(), StepError> {
+    let marks = Marks::parse(&step.args)?;
+    if is_suite(plan) && marks.has_conditions() {
+        return Err(StepError::ConditionInSuite);
+    }
+    if !is_suite(plan) && marks.placement.is_some() {
+        return Err(StepError::PlacementWithoutSuite);
+    }
+    marks.check_conditions(target.primary().is_some())?;
+    Ok(Registry::BUILT_IN.check(&Step::of(step), context, plan.all_nodes())?)
 }
 
 /// Refuses a trigger that cannot occur, an upgrade to an unknown version, and programs that are missing,

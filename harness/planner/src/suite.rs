@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::suite::Placement;
+use ordeal_core::internal::Settings;
 use ordeal_core::{FaultStep, Plan, Rng};
 use ordeal_nemesis::{Asked, FaultContext, Group, When};
 
 use crate::error::{PlanError, invalid};
-use crate::steps::{refused, setting, usable};
+use crate::steps::{check_stored, refused, setting, usable};
 use crate::{Resolved, RunRequest};
 
 /// They need nothing special of the machine, and every deployment has them.
@@ -26,6 +26,7 @@ pub(crate) fn draft(plan: &mut Plan) {
 /// Sets the faults: those requested, else those of a stored plan, else the default.
 pub(crate) fn choose_faults(
     resolved: &mut Resolved,
+    settings: &Settings,
     request: &RunRequest,
     context: &Arc<FaultContext>,
 ) -> Result<(), PlanError> {
@@ -36,7 +37,7 @@ pub(crate) fn choose_faults(
             resolved.target.name()
         ));
     }
-    if resolved.plan.speed() > 1 {
+    if settings.is_faster() {
         return invalid("--speed: a test suite runs at normal speed");
     }
     resolved.plan.concurrency = 1;
@@ -49,9 +50,8 @@ pub(crate) fn choose_faults(
         let wrong = |why: String| PlanError::Invalid(format!("the plan: {name}: {why}"));
         let kind = ordeal_nemesis::find(&name).ok_or_else(|| wrong("there is no such fault".to_owned()))?;
         let fault = usable(kind, context, plan, &*resolved.target).map_err(refused(kind))?;
-        for mut step in plan.faults.iter().filter(|step| step.fault == name).cloned() {
-            Placement::take(&mut step).map_err(|e| wrong(format!("its placement: {e}")))?;
-            fault.check(&step.args, plan.all_nodes()).map_err(wrong)?;
+        for step in plan.faults.iter().filter(|step| step.fault == name) {
+            check_stored(step, plan, &*resolved.target, context).map_err(|e| wrong(e.to_string()))?;
         }
         resolved.faults.push(fault);
     }

@@ -1,4 +1,4 @@
-//! Carries out the orders of a scheduler: each fault waits for its trigger, finds its target, and takes its locks.
+//! Executes the orders of a scheduler: each fault waits for its trigger, finds its target, and takes its locks.
 
 mod conditions;
 mod injections;
@@ -10,11 +10,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ordeal_core::internal::{Expectation, Outage, Reach, Settings, outage_ms_min};
+use ordeal_core::internal::{Aimed, Expectation, Nemesis, Outage, Reach, Step, TypedPlan, outage_ms_min};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    Aim, Cluster, Condition, Decision, Fault, FaultStep, HarnessEvent, Lock, Observation, Order, RunEvent,
-    Scheduler, Trigger, names,
+    Cluster, Condition, Decision, HarnessEvent, Observation, Order, RunEvent, Scheduler, Trigger, names,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -50,7 +49,8 @@ pub(crate) struct Driver {
     pub(crate) injections: Arc<Injections>,
     progress: Arc<Progress>,
     locks: Arc<LockTable>,
-    class: fn(&str) -> Option<&'static str>,
+    /// The kinds of fault that can be injected.
+    pub(crate) faults: Arc<[Arc<dyn Nemesis>]>,
     /// How many primaries the system has while it is healthy: the most that were seen before the first fault.
     usual_primaries: Arc<AtomicUsize>,
     /// The shortest outage, if the schedule depends on outages.
@@ -58,7 +58,13 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
-    pub(crate) fn new(config: &RunConfig, journal: Journal, cluster: Handle) -> Self {
+    pub(crate) fn new(
+        config: &RunConfig,
+        plan: &TypedPlan,
+        faults: Arc<[Arc<dyn Nemesis>]>,
+        journal: Journal,
+        cluster: Handle,
+    ) -> Self {
         let injections = Injections::new(journal.clone(), cluster.clone(), Arc::clone(&config.progress));
         Driver {
             cluster,
@@ -66,10 +72,16 @@ impl Driver {
             injections: Arc::new(injections),
             progress: Arc::clone(&config.progress),
             locks: Arc::default(),
-            class: config.class,
+            faults,
             usual_primaries: Arc::default(),
-            outage_ms_min: Settings::of(&config.plan).in_service.map(|_| outage_ms_min(&config.plan)),
+            outage_ms_min: plan.settings().in_service.map(|_| outage_ms_min(plan)),
         }
+    }
+
+    /// The kind of fault with this name.
+    pub(crate) fn fault(&self, name: &str) -> Result<Arc<dyn Nemesis>, CallError> {
+        let kind = self.faults.iter().find(|kind| kind.profile().name == name);
+        kind.cloned().ok_or_else(|| CallError::NotPrepared(name.to_owned()))
     }
 
     /// Injects and heals the faults that the scheduler orders, until `stop` is set and the last of them is healed. Sets
@@ -77,7 +89,6 @@ impl Driver {
     pub(crate) async fn follow(
         &self,
         scheduler: &mut dyn Scheduler,
-        kinds: &[Arc<dyn Fault>],
         start: Instant,
         end_load: &watch::Sender<bool>,
         mut stop: watch::Receiver<bool>,
@@ -87,10 +98,7 @@ impl Driver {
         let outage_after =
             |last| outages::next(self.cluster.0.operations(), last, self.outage_ms_min.unwrap_or(0), start);
         let mut next_outage = std::pin::pin!(outage_after(Outage { from_ms: 0, to_ms: Some(0) }));
-        let kind_of = |order: &Order| {
-            let kind = kinds.iter().find(|kind| kind.name() == order.step.fault).cloned();
-            kind.ok_or_else(|| CallError::NotPrepared(order.step.fault.clone()))
-        };
+        let kind_of = |order: &Order| self.fault(&order.step.fault);
         let (begun, mut beginnings) = mpsc::unbounded_channel();
         let mut releases: BTreeMap<usize, watch::Sender<bool>> = BTreeMap::new();
         loop {
@@ -101,13 +109,13 @@ impl Driver {
             }
             let wake_ms = match scheduler.next(ended_ms.unwrap_or_else(|| since(start))) {
                 Decision::Inject(order) => {
-                    tasks.spawn(self.clone().carry_out(kind_of(&order)?, order, start, stop.clone(), None));
+                    tasks.spawn(self.clone().execute(kind_of(&order)?, order, start, stop.clone(), None));
                     continue;
                 }
                 Decision::Hold(order) => {
                     let released = releases.entry(order.tag).or_default().subscribe();
                     let held = Held { begun: begun.clone(), load_ended: stop.clone() };
-                    tasks.spawn(self.clone().carry_out(kind_of(&order)?, order, start, released, Some(held)));
+                    tasks.spawn(self.clone().execute(kind_of(&order)?, order, start, released, Some(held)));
                     continue;
                 }
                 Decision::Release(tag) => {
@@ -194,21 +202,23 @@ impl Driver {
     }
 
     /// Injects and heals one fault, and returns what its scheduler learns.
-    async fn carry_out(
+    async fn execute(
         self,
-        fault: Arc<dyn Fault>,
+        fault: Arc<dyn Nemesis>,
         Order { tag, step, is_last_chance, until, stays, .. }: Order,
         start: Instant,
         mut stop: watch::Receiver<bool>,
         held: Option<Held>,
     ) -> Result<Vec<Observation<'static>>, RecorderError> {
-        if step.until() == Some(Condition::NewPrimary) && !self.injections.have_begun() {
+        let step = Step::of(&step);
+        if step.marks.until == Some(Condition::NewPrimary) && !self.injections.have_begun() {
             self.count_primaries().await;
         }
         let step = step.without_conditions();
         let finished =
             |injected, proved| Observation::Finished { tag, injected, proved, now_ms: since(start) };
-        let (due, planned) = (start + Duration::from_millis(step.at_ms), Duration::from_millis(step.for_ms));
+        let due = start + Duration::from_millis(step.at_ms);
+        let planned = Duration::from_millis(step.for_ms);
         let aim_timeout = if is_last_chance { Duration::MAX } else { planned / 2 };
         let turn = match &step.trigger {
             None => self.in_turn(&*fault, &step, due, aim_timeout, &mut stop).await,
@@ -224,13 +234,14 @@ impl Driver {
             Err(why) => return self.injections.skip(&step, why).await.map(|()| vec![finished(false, false)]),
         };
         // A fault that others have delayed is shortened, so that the schedule catches up.
-        let (end, hit) = (Instant::now() + planned.saturating_sub(delay), permit.aim.targets());
+        let end = Instant::now() + planned.saturating_sub(delay);
+        let hit = permit.aim.targets();
         held.as_ref().map(|held| held.begun.send((tag, hit.clone())));
-        let Some(attempt) = self.injections.inject(&fault, &step, permit).await? else {
+        let Some(attempt) = self.injections.inject(&fault, &step, permit, None).await? else {
             return Ok(vec![finished(false, false)]);
         };
         let mut observations = Vec::new();
-        if fault.lasts() && (attempt.report.proved || held.is_none()) {
+        if fault.profile().lasts && (attempt.report.proved || held.is_none()) {
             let least = attempt.in_force_since.map_or(end, |since| since + planned / 2);
             wait_until(end.max(least), &mut stop).await;
             if stays {
@@ -249,8 +260,8 @@ impl Driver {
     /// Finds the step's target and takes its locks, without waiting for other faults.
     pub(crate) async fn permit_now(
         &self,
-        fault: &dyn Fault,
-        step: &FaultStep,
+        fault: &dyn Nemesis,
+        step: &Step,
         aim_timeout: Duration,
         mut stop: watch::Receiver<bool>,
     ) -> Result<Permit, CallError> {
@@ -259,17 +270,17 @@ impl Driver {
             .await
             .map_err(CallError::NoTarget)?;
         let ticket = self.locks.ticket();
-        match ticket.try_lock(&aim.locks) {
-            true => Ok(Permit { aim, ticket, cluster: self.cluster.clone() }),
-            false => Err(CallError::Conflict { active: self.progress.fault_words() }),
+        if !ticket.try_lock(&aim.locks) {
+            return Err(CallError::Conflict { active: self.progress.fault_words() });
         }
+        Ok(Permit { aim, ticket, cluster: self.cluster.clone() })
     }
 
     /// Waits until the step has a target whose locks are free. Also returns by how much other faults have delayed it.
     async fn in_turn(
         &self,
-        fault: &dyn Fault,
-        step: &FaultStep,
+        fault: &dyn Nemesis,
+        step: &Step,
         due: Instant,
         aim_timeout: Duration,
         stop: &mut watch::Receiver<bool>,
@@ -294,8 +305,8 @@ impl Driver {
     /// Waits for the trigger. If a conflicting fault is active when it occurs, waits for the next occurrence.
     async fn on_trigger(
         &self,
-        fault: &dyn Fault,
-        step: &FaultStep,
+        fault: &dyn Nemesis,
+        step: &Step,
         trigger: &Trigger,
         aim_timeout: Duration,
         stop: &mut watch::Receiver<bool>,
@@ -328,27 +339,23 @@ impl Driver {
     /// Searches for the step's target until there is one, the timeout expires, or the load ends.
     async fn aim(
         &self,
-        fault: &dyn Fault,
-        step: &FaultStep,
+        fault: &dyn Nemesis,
+        step: &Step,
         cluster: &Handle,
         timeout: Duration,
         stop: &mut watch::Receiver<bool>,
-    ) -> Result<Aim, String> {
+    ) -> Result<Aimed, String> {
         let begun = Instant::now();
         let mut why = "the load ended before its target was found; run longer".to_owned();
         loop {
             let aimed = tokio::select! {
                 biased;
-                aimed = fault.aim(cluster, &step.args) => aimed,
+                aimed = fault.aim(cluster, step) => aimed,
                 Ok(_) = stop.wait_for(|stopped| *stopped) => return Err(why),
             };
             match aimed {
-                Ok(Some(aim)) => return Ok(aim),
-                Ok(None) => {
-                    let group = (self.class)(fault.name()).unwrap_or(fault.name());
-                    return Ok(Aim::new(step.args.clone(), vec![Lock::cluster(group)]));
-                }
-                Err(error) => why = error,
+                Ok(aimed) => return Ok(aimed),
+                Err(error) => why = error.to_string(),
             }
             if begun.elapsed() >= timeout || wait_until(Instant::now() + AIM_INTERVAL, stop).await {
                 return Err(why);
@@ -357,7 +364,7 @@ impl Driver {
     }
 }
 
-fn why_withdrawn(step: &FaultStep) -> String {
+fn why_withdrawn(step: &Step) -> String {
     match &step.trigger {
         Some(trigger) => format!("its scenario went on before {trigger}"),
         None => "its scenario went on before its nodes were found and free".to_owned(),

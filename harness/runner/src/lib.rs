@@ -58,8 +58,10 @@ pub use rundir::RunDir;
 /// What only Ordeal's own crates share. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::live::armed::{Armed, arm};
     pub use crate::live::recovery::{Recovery, Refusal, Stage, Start, open, start_timing_setup};
     pub use crate::live::stack::{connections, enter, has_finished, renew, revive};
+    pub use crate::live::typed_plan;
     pub use crate::logs::load_lengths;
     pub use crate::progress::take_warnings;
     pub use crate::sandbox::remedy::APPARMOR_COMMAND;

@@ -3,6 +3,7 @@
 //!
 //! create → start → begin faults → (inject, heal, invoke, start and stop the load, exec)* → finish → stop
 
+pub(crate) mod armed;
 mod end_state;
 mod exec;
 mod faults;
@@ -18,7 +19,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use ordeal_core::internal::{NodeNames, Obligation};
+use ordeal_core::internal::{NodeNames, Obligation, SetupStage, TypedPlan};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, Phase, Plan, RunEvent, Topology,
@@ -43,6 +44,7 @@ const RECORDER_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A cluster with its clients and faults. If the target has processes, it must live inside the sandbox.
 pub struct LiveCluster {
     pub(crate) config: RunConfig,
+    pub(crate) plan: TypedPlan,
     topology: Topology,
     /// The plan as the workload sees it.
     pub(crate) workload_plan: Plan,
@@ -61,6 +63,8 @@ pub struct LiveCluster {
     faults_begun: OnceLock<Instant>,
     /// Whether calls are accepted. Each holds the lock while it runs.
     is_open: RwLock<bool>,
+    /// Set to disarm all armed faults. The task of each holds a receiver.
+    is_ending: watch::Sender<bool>,
     /// Further environment variables of the load command.
     command_env: OnceLock<Vec<(String, String)>>,
 }
@@ -121,7 +125,8 @@ impl LiveCluster {
             }
             let spec = cluster_spec(config.plan.nodes, config.plan.joining, &config.dir);
             let shared = SharedState::of(&spec);
-            let driver = lifecycle::build(&config, &spec, &journal, &shared)?;
+            let plan = TypedPlan::of(&config.plan);
+            let driver = lifecycle::build(&config, &plan, &spec, &journal, &shared)?;
             let clients = Arc::new(Clients::new(&config, spec.clone(), journal.clone(), shared));
             clients.recall(&past);
             for event in past {
@@ -144,6 +149,7 @@ impl LiveCluster {
                 clients,
                 source: Arc::new(Source::new(generator, config.plan.rate, config.plan.seed)),
                 config,
+                plan,
                 topology,
                 workload_plan,
                 journal,
@@ -155,6 +161,7 @@ impl LiveCluster {
                 injections: Mutex::default(),
                 faults_begun: OnceLock::new(),
                 is_open: RwLock::new(true),
+                is_ending: watch::Sender::new(false),
                 command_env: OnceLock::new(),
             })
         })
@@ -203,8 +210,12 @@ impl LiveCluster {
         Box::pin(async move {
             let Some(driver) = &self.driver else { return Ok(()) };
             let mut interrupt = self.config.interrupt.clone();
+            let start = async {
+                lifecycle::set_up_faults(driver, SetupStage::BeforeStart).await?;
+                lifecycle::start(&self.config, driver, self.plan.ready_timeout(), setup).await
+            };
             let started = tokio::select! {
-                started = lifecycle::start(&self.config, &driver.cluster, setup) => started,
+                started = start => started,
                 Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => {
                     Err(RunError::Start("it was interrupted".to_owned()))
                 }
@@ -247,6 +258,7 @@ impl LiveCluster {
     }
 
     async fn shut_down(&self, outcome: Result<(), RunError>) -> Result<(Summary, Vec<String>), RunError> {
+        self.disarm_all().await;
         // If these cannot be recorded, the recorder's own error follows.
         if let Err(error) = &outcome {
             // Tells checkers that this history is incomplete.
@@ -255,7 +267,7 @@ impl LiveCluster {
         self.assertions.lock().await.finish().await;
         let _ = self.enter(Phase::Stop).await;
         let left = match &self.driver {
-            Some(driver) => lifecycle::stop(&self.config, &driver.cluster).await,
+            Some(driver) => lifecycle::stop(driver).await,
             None => Vec::new(),
         };
         let recording = self.recording.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -276,7 +288,7 @@ impl LiveCluster {
     /// Runs the user's checks for this stage, concurrently, until they exit or `stop` becomes true. Those that only have
     /// to hold eventually are not among them, because their time runs from the healing.
     pub async fn run_checks(&self, when: CheckTime, stop: &watch::Receiver<bool>) {
-        let plan = &self.config.plan;
+        let plan = &self.plan;
         let is_due = |check: &Check| {
             check.when == when && Some(check) != plan.load_command() && plan.within_ms(check).is_none()
         };
@@ -316,6 +328,12 @@ impl LiveCluster {
         Ok(self.journal.note(&HarnessEvent::Phase(phase)).await?)
     }
 
+    /// Ends the waits of all armed faults, and returns when each is either proved or healed.
+    async fn disarm_all(&self) {
+        self.is_ending.send_replace(true);
+        self.is_ending.closed().await;
+    }
+
     /// Admits a call. The cluster does not finish while the guard lives.
     async fn admit(&self) -> Result<RwLockReadGuard<'_, bool>, CallError> {
         Some(self.is_open.read().await).filter(|is_open| **is_open).ok_or(CallError::Ending)
@@ -324,4 +342,9 @@ impl LiveCluster {
     fn driver(&self) -> Result<&Driver, CallError> {
         self.driver.as_ref().ok_or(CallError::NoProcesses)
     }
+}
+
+/// The plan of a cluster.
+pub fn typed_plan(cluster: &LiveCluster) -> &TypedPlan {
+    &cluster.plan
 }

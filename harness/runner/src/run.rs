@@ -51,7 +51,8 @@ pub fn run_on<'a>(
 /// The load, first without faults, then with them. Clients continue across the boundary and keep what they hold, such
 /// as locks.
 async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) -> Result<(), RunError> {
-    let RunConfig { plan, workload, .. } = &cluster.config;
+    let plan = &cluster.plan;
+    let workload = &cluster.config.workload;
     if plan.warmup_ms > 0 || cluster.driver.is_some() || !workload.opening(&cluster.workload_plan).is_empty()
     {
         cluster.enter(Phase::WarmUp).await?;
@@ -89,13 +90,13 @@ async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) 
         let scheduled = async {
             let Some(driver) = &cluster.driver else { return Ok(()) };
             let watch = async {
-                if !cluster.config.faults.is_empty() {
+                if !driver.faults.is_empty() {
                     driver.watch_primary().await;
                 }
                 std::future::pending().await
             };
             tokio::select! {
-                followed = driver.follow(scheduler, &cluster.config.faults, start, &end_load, stop.clone()) => followed,
+                followed = driver.follow(scheduler, start, &end_load, stop.clone()) => followed,
                 never = watch => never,
             }
         };

@@ -1,18 +1,18 @@
-use ordeal_core::Trigger;
+use ordeal_core::{Plan, Trigger};
 use serde_json::{Value, json};
 
 use super::*;
 
 fn step(fault: &str, (at_ms, for_ms): (u64, u64), mut args: Value, mut mark: Value) -> FaultStep {
     mark["number"] = json!(1);
-    args[ScenarioMark::FIELD] = mark;
+    args["scenario"] = mark;
     FaultStep { at_ms, for_ms, fault: fault.to_owned(), args, trigger: None }
 }
 
 fn chain(faults: Vec<FaultStep>) -> Chain {
     let duration_ms = faults.iter().map(FaultStep::end_ms).max().unwrap() + 1_000;
     Chain::new(
-        &Plan { faults, duration_ms, nodes: 3, ..Plan::nothing("register", "memory") },
+        &TypedPlan::of(&Plan { faults, duration_ms, nodes: 3, ..Plan::nothing("register", "memory") }),
         Registry::BUILT_IN,
     )
 }

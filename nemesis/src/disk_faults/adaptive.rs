@@ -6,41 +6,20 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use serde_json::{Value, json};
+use ordeal_core::internal::Marks;
+use serde_json::json;
 
 use super::disks_of;
 use crate::disk::Disk;
 use crate::processes::blocking;
 use crate::typed::Site;
 
-const FIELD: &str = "adaptive";
-const OPTIONAL: &str = "optional";
 /// A node is idle if its last write is this much older than the last one in the cluster.
 const IDLE: Duration = Duration::from_secs(5);
 /// The longest wait for the next write. It covers an election after the previous fault.
 const NEXT_WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of directory entries that are examined per node.
 const ENTRIES_MAX: usize = 5_000;
-
-/// Marks arguments that were all drawn.
-pub(crate) fn mark(args: &mut Value, by_name: bool) {
-    args[FIELD] = true.into();
-    args[OPTIONAL] = (!by_name).into();
-}
-
-pub(crate) fn is_set(args: &Value) -> bool {
-    args[FIELD] == true
-}
-
-/// The arguments without the marks.
-pub(crate) fn unmarked(args: &Value) -> Value {
-    let mut args = args.clone();
-    if let Some(fields) = args.as_object_mut() {
-        fields.remove(FIELD);
-        fields.remove(OPTIONAL);
-    }
-    args
-}
 
 /// Decides whether a fault waits for the next write. It only does until it has taken effect once, because waiting
 /// delays the faults that follow.
@@ -56,11 +35,11 @@ impl Fallback {
     }
 }
 
-/// The nodes that write files, for a fault with marked arguments.
+/// The nodes that write files, for an adaptive fault.
 pub(crate) async fn aim(
     kind: &str,
     site: &Site<'_>,
-    args: &mut Value,
+    marks: &mut Marks,
     selected: Vec<usize>,
 ) -> Result<Vec<usize>, String> {
     let disks = disks_of(&site.context.disks, &Vec::from_iter(0..site.cluster.joined()))?;
@@ -69,13 +48,14 @@ pub(crate) async fn aim(
         (disk.layer().is_none() || disk.is_written()).then(|| last_write(disk.files())).flatten()
     };
     let last_writes = blocking(move || Vec::from_iter(disks.iter().map(|(_, disk)| of_data(disk)))).await?;
-    if args[OPTIONAL] == true && last_writes.iter().all(Option::is_none) {
+    if marks.optional == Some(true) && last_writes.iter().all(Option::is_none) {
         site.cluster.note(
             "not-applicable",
             json!({ "fault": kind, "why": "no node has files in its data directory" }),
         );
         // It is still injected, but does not delay other faults.
-        *args = unmarked(args);
+        marks.adaptive = None;
+        marks.optional = None;
     }
     Ok(choose(selected, &last_writes))
 }

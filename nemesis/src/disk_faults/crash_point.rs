@@ -5,7 +5,7 @@
 //! [`crate::lifecycle::trigger`] kills the node. Of several nodes, only the first to reach the point dies, or several
 //! if they reach it simultaneously.
 //! Proof: see [`crate::lifecycle`]. If no node reaches the point within half the fault's duration, that is an error
-//! (but see [`super::adaptive`]).
+//! (but see [`super::adaptive`] and [`crate::point`]).
 //! Source: Alagappan et al., Correlated Crash Vulnerabilities, OSDI 2016.
 
 use std::sync::Arc;
@@ -25,6 +25,7 @@ use crate::disk::{Armed, Call, Disk, Trap, TrapHit};
 use crate::kinds::{Feature, Group, Spec};
 use crate::lifecycle::trigger::{Trigger, triggers};
 use crate::nodes::{Incarnation, some_running};
+use crate::point::PointWait;
 use crate::processes::blocking;
 use crate::selection::Selection;
 use crate::silence::no_silence;
@@ -67,26 +68,35 @@ struct ArmedTrap {
     armed: Armed,
 }
 
+/// What became of a set of traps.
+struct TrapOutcome {
+    killed: Vec<usize>,
+    /// The trap of the first killed node.
+    traps: Vec<ArmedTrap>,
+    allowed: Duration,
+}
+
 impl Trapped {
-    /// Sets the traps, and waits until one has killed its node. Returns the killed nodes, and the trap of the first.
+    /// Sets the traps, and waits until one has killed its node.
     async fn kill_at_call(
         &mut self,
         cluster: &dyn Cluster,
-        args: &Args,
+        request: &Request<Args>,
         alive: Vec<Incarnation>,
         disks: &[(usize, Arc<Disk>)],
         limit: Duration,
-    ) -> Result<(Vec<usize>, Vec<ArmedTrap>), String> {
+    ) -> Result<TrapOutcome, FaultError> {
         let (triggers, watch) = triggers(alive);
         let mut traps: Vec<ArmedTrap> = Vec::new();
         for trigger in triggers {
             let Some((node, disk)) = disks.iter().find(|(node, _)| *node == trigger.node()) else { continue };
-            let armed = disk.arm(trap(args, trigger));
+            let armed = disk.arm(trap(&request.args, trigger));
             traps.push(ArmedTrap { node: *node, armed });
         }
         let disarm = |first: Option<usize>| traps.retain(|trap| Some(trap.node) == first);
-        let killed = watch.first(cluster, &mut self.cut.killed_nodes, limit, disarm).await?;
-        Ok((killed, traps))
+        let wait = PointWait::begin(limit, request.arming.as_ref());
+        let killed = watch.first(cluster, &mut self.cut.killed_nodes, &wait, disarm).await?;
+        Ok(TrapOutcome { killed, traps, allowed: wait.allowed() })
     }
 }
 
@@ -149,22 +159,23 @@ impl TypedFault for CrashPoint {
         }
     }
 
-    async fn apply(&self, site: &Site<'_>, request: Request<Args>, trapped: &mut Trapped) -> Installed {
+    async fn apply(&self, site: &Site<'_>, mut request: Request<Args>, trapped: &mut Trapped) -> Installed {
         let cluster = site.cluster;
-        let mut limit = request.half();
-        let Request { mut args, nodes, is_adaptive, .. } = request;
-        let (alive, down) = some_running(cluster, &nodes, Duration::ZERO).await?;
-        trapped.power = args.power;
-        trapped.cut.killed_nodes.is_silent = args.power;
-        let disks = disks_of(&site.context.disks, &nodes)?;
-        let (mut killed, mut traps) =
-            trapped.kill_at_call(cluster, &args, alive.clone(), &disks, limit).await?;
-        if let Some(timeout) = trapped.fallback.timeout(is_adaptive).filter(|_| killed.is_empty()) {
-            args.call = Call::Write;
-            args.nth = 1;
-            limit = timeout;
-            (killed, traps) = trapped.kill_at_call(cluster, &args, alive, &disks, limit).await?;
+        let (alive, down) = some_running(cluster, &request.nodes, Duration::ZERO).await?;
+        trapped.power = request.args.power;
+        trapped.cut.killed_nodes.is_silent = request.args.power;
+        let disks = disks_of(&site.context.disks, &request.nodes)?;
+        let mut outcome =
+            trapped.kill_at_call(cluster, &request, alive.clone(), &disks, request.half()).await?;
+        if let Some(timeout) = trapped.fallback.timeout(request.is_adaptive)
+            && outcome.killed.is_empty()
+        {
+            request.args.call = Call::Write;
+            request.args.nth = 1;
+            outcome = trapped.kill_at_call(cluster, &request, alive, &disks, timeout).await?;
         }
+        let Request { args, nodes, .. } = request;
+        let TrapOutcome { killed, traps, allowed } = outcome;
         trapped.fallback.took_effect |= !killed.is_empty();
         if killed.is_empty() {
             let path = args.path.as_deref().unwrap_or("*");
@@ -173,7 +184,7 @@ impl TypedFault for CrashPoint {
                 "none of {} reached {call} number {} on {path} within {} ms",
                 names::list(&nodes),
                 args.nth,
-                limit.as_millis()
+                allowed.as_millis()
             );
             return Err(FaultError::NoTarget(why));
         }

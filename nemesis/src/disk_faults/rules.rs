@@ -29,6 +29,7 @@ use crate::disk::{Action, Call, Disk, Rule};
 use crate::kinds::Spec;
 use crate::lifecycle::KilledNodes;
 use crate::nodes::{Incarnation, running};
+use crate::point::PointWait;
 use crate::processes::blocking;
 use crate::typed::{FaultError, Injection, Installed, Request, Site};
 
@@ -74,19 +75,26 @@ impl Active {
         self.lives.values().filter(ended).map(|life| life.node).collect()
     }
 
-    /// Sets the rule, and waits until it has affected a call or a node has exited. Returns whether that was in time.
-    async fn set(&self, cluster: &dyn Cluster, rule: &Rule, seed: u64, limit: Duration) -> bool {
+    fn set(&self, rule: &Rule, seed: u64) {
         for (node, disk) in &self.disks {
             disk.set_rules(self.spec.name, vec![rule.clone()], seed.wrapping_add(*node as u64));
         }
-        let start = Instant::now();
-        while !any(&self.affected()) && self.ended(cluster).is_empty() {
-            if start.elapsed() >= limit {
-                return false;
+    }
+
+    /// Waits until the rule has affected a call or a node has exited. Returns whether that was in time.
+    async fn takes_effect(&self, cluster: &dyn Cluster, wait: PointWait) -> bool {
+        loop {
+            let is_over = wait.is_over();
+            let has_exit = !self.ended(cluster).is_empty();
+            if any(&self.affected()) {
+                wait.fire();
+                return true;
+            }
+            if has_exit || is_over {
+                return has_exit;
             }
             tokio::time::sleep(POLL).await;
         }
-        true
     }
 }
 
@@ -123,12 +131,15 @@ impl SetRules {
             installed[Effects::LATENCY_US] = json!(us);
         }
         let start = Instant::now();
-        let affected = active.set(cluster, &rule, seed, request.half()).await;
+        active.set(&rule, seed);
+        let wait = PointWait::begin(request.half(), request.arming.as_ref());
+        let affected = active.takes_effect(cluster, wait).await;
         if let Some(limit) =
             self.fallback.timeout(request.is_adaptive).filter(|_| !affected && rule.action != Action::Full)
         {
             let rule = Rule { calls: vec![Call::Write, Call::Fsync], chance: 1.0, ..rule };
-            active.set(cluster, &rule, seed, limit).await;
+            active.set(&rule, seed);
+            active.takes_effect(cluster, PointWait::begin(limit, None)).await;
         }
         installed["waited_ms"] = json!(start.elapsed().as_millis() as u64);
         Ok(installed)

@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{KilledNodes, pids};
 use crate::nodes::Incarnation;
+use crate::point::PointWait;
 use ordeal_os::mutex::lock;
 
 /// The longest wait for the runtime's answer, which is immediate unless the machine is overloaded.
@@ -75,22 +76,28 @@ impl Trigger {
 impl Watch {
     /// Waits until a trigger is pulled, and until no process of its node is left. `disarm` must drop the triggers of
     /// all other nodes; one that is pulled at that moment still kills its node. Returns the killed nodes in this order;
-    /// none if the time limit was reached.
+    /// none if the wait was over first.
     pub(crate) async fn first(
         mut self,
         cluster: &dyn Cluster,
         killed_nodes: &mut KilledNodes,
-        limit: Duration,
+        wait: &PointWait,
         disarm: impl FnOnce(Option<usize>),
     ) -> Result<Vec<usize>, String> {
-        let first = timeout_at(Instant::now() + limit, self.asking.recv()).await;
+        let first = tokio::select! {
+            biased;
+            first = self.asking.recv() => first,
+            () = wait.over() => None,
+        };
         let mut killed = Vec::new();
-        if let Ok(Some(first)) = first {
+        if let Some(first) = first {
+            wait.fire();
             killed.push(allow(cluster, killed_nodes, first).await?);
         }
         disarm(killed.first().copied());
         let late = Instant::now() + LATE_TIMEOUT;
         while let Ok(Some(asking)) = timeout_at(late, self.asking.recv()).await {
+            wait.fire();
             killed.push(allow(cluster, killed_nodes, asking).await?);
         }
         killed_nodes.after_kill(cluster, &killed).await?;

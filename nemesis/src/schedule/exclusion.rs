@@ -1,9 +1,9 @@
 //! Which steps of a schedule exclude each other, so that they can't be active at the same time.
 
+use ordeal_core::internal::Marks;
 use ordeal_core::{FaultStep, Lock};
 
 use crate::Excludes;
-use crate::marks::Marks;
 use crate::registry::Registry;
 use crate::selection::Selection;
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_core::internal::Marks;
 use ordeal_core::{Effect, FaultStep};
 
 use crate::away::fit;
-use crate::marks::Marks;
 use crate::registry::Registry;
 
 /// Changes the nodes of those steps on a minority that would take too many away. The steps are sorted by time.

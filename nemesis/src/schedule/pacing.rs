@@ -3,11 +3,11 @@
 //! Drawn times fit a system that reacts within a second. For slower ones, most periods wait until writes succeed, and
 //! some faults take out one node, a primary if they are known, until the system has failed over.
 
+use ordeal_core::internal::Marks;
 use ordeal_core::{Condition, Effect, FaultStep, Rng, Topology, Words, names};
 
 use super::{Asked, Setting};
 use crate::kinds::Feature;
-use crate::marks::Marks;
 use crate::registry::Registry;
 use crate::selection;
 use crate::typed::Change;

@@ -1,12 +1,12 @@
 //! What a schedule is drawn for, and the arguments of one requested fault.
 
+use ordeal_core::internal::Marks;
 use ordeal_core::{Fault, FaultStep, Rng, Topology, Words};
 use serde_json::Value;
 
 use super::text::Clause;
-use crate::disk_faults::adaptive;
 use crate::kinds::Feature;
-use crate::marks::Marks;
+use crate::marks::store_nodes;
 use crate::registry::Registry;
 use crate::roles;
 
@@ -50,13 +50,14 @@ pub fn arguments(
     if clause.words.is_empty() {
         args = fault.draw(rng, nodes, has_primary);
         if clause.kind.spec().is(Feature::Adaptive) {
-            adaptive::mark(&mut args, clause.by_name);
+            Marks { adaptive: Some(true), optional: Some(!clause.by_name), ..Marks::of(&args) }
+                .store(&mut args);
         }
     } else {
         let explain = |why| format!("{}: {why}{}", fault.name(), roles::hint(&clause.words, topology));
         let (words, marks) = expand(clause, rng, setting, topology).map_err(explain)?;
         args = fault.read(words, rng, nodes, has_primary).map_err(explain)?;
-        marks.write(&mut args);
+        store_nodes(&marks, &mut args);
     }
     let mut step = FaultStep { at_ms: 0, for_ms: 0, fault: fault.name().to_owned(), args, trigger: None };
     // All primaries are only hit on request: a system with several can rarely replace them at once.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use ordeal_core::internal::Marks;
 use ordeal_core::{Condition, Role};
 
 use super::drawing::deal;
 use super::*;
-use crate::marks::Marks;
 use crate::selection::Selection;
 use crate::{Excludes, FaultContext, Kind};
 
@@ -294,7 +294,7 @@ fn a_search_cannot_widen_a_fault_on_a_minority() {
 fn all_primaries_are_only_hit_on_request() {
     let primaries = |step: &FaultStep| {
         let is_for_them = Registry::BUILT_IN.subject(step) == Some(Selection::Primary);
-        is_for_them.then(|| Marks::of(&step.args).choose(vec![0, 2, 4]))
+        is_for_them.then(|| crate::marks::choose(&Marks::of(&step.args), vec![0, 2, 4]))
     };
     let hit = |text: &str| -> BTreeSet<_> {
         (0..20).flat_map(|seed| with_roles(text, 0, seed)).filter_map(|step| primaries(&step)).collect()

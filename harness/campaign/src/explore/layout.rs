@@ -1,7 +1,7 @@
 //! Turns scenarios into the steps of an ordinary plan. Steps that were drawn as usual supply the arguments.
 
 use ordeal_core::arguments::log_between;
-use ordeal_core::internal::ScenarioMark;
+use ordeal_core::internal::{Marks, ScenarioMark};
 use ordeal_core::{Condition, Effect, FaultStep, Rng, Trigger};
 use ordeal_nemesis::internal::{Change, Feature, Need, Registry, Selection};
 use ordeal_nemesis::once_at_a_time;
@@ -117,7 +117,7 @@ impl<'a> Layout<'a> {
                 first.mark.latest_ms = Some(self.pace.latest_ms).filter(|_| number > 1);
             }
             all.extend(placed.into_iter().map(|Placed { mut step, mark, .. }| {
-                mark.write(&mut step.args);
+                Marks::edit(&mut step.args, |marks| marks.scenario = Some(mark));
                 step
             }));
         }
@@ -297,12 +297,11 @@ impl<'a> Layout<'a> {
         };
         for position in 0..placed.len() {
             let step = &placed[position].step;
-            let after = step.after().filter(|_| !is_hopeless(placed, step.at_ms.saturating_sub(1)));
-            let until = step.until().filter(|_| !is_hopeless(placed, step.end_ms() - 1));
+            let marks = Marks::of(&step.args);
+            let after = marks.after.filter(|_| !is_hopeless(placed, step.at_ms.saturating_sub(1)));
+            let until = marks.until.filter(|_| !is_hopeless(placed, step.end_ms() - 1));
             let Placed { step, mark, .. } = &mut placed[position];
-            *step = step.clone().without_conditions();
-            after.into_iter().for_each(|after| step.set_after(after));
-            until.into_iter().for_each(|until| step.set_until(until));
+            Marks { after, until, ..marks }.store(&mut step.args);
             mark.writes_before = mark.writes_before.filter(|_| after.is_some());
             mark.writes = mark.writes.filter(|_| until.is_some());
         }

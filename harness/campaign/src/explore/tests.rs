@@ -1,4 +1,4 @@
-use ordeal_core::internal::{ScenarioMark, Settings};
+use ordeal_core::internal::{Marks, Settings};
 use ordeal_core::{FaultStep, Plan, Trigger};
 use serde_json::json;
 
@@ -74,7 +74,7 @@ fn label(step: &FaultStep) -> &str {
 fn shown(plan: &Plan, fatal: &str) -> Shown {
     let mut shown = Shown::default();
     for step in &plan.faults {
-        let mark = ScenarioMark::of(&step.args);
+        let mark = Marks::of(&step.args).scenario;
         let cause = (step.fault.clone(), step.args["action"].as_str().map(str::to_owned));
         let events = match label(step) {
             "compact" => {
@@ -140,7 +140,7 @@ fn every_plan_is_possible_and_damages_only_one_node() {
             let damage = Vec::from_iter(plan.faults.iter().filter(|step| step.fault == "bit-rot"));
             assert!(damage.iter().all(|step| step.args["nodes"] == damage[0].args["nodes"]), "{plan:?}");
             // A name would let the run choose other nodes.
-            let mut marks = damage.iter().filter_map(|step| ScenarioMark::of(&step.args));
+            let mut marks = damage.iter().filter_map(|step| Marks::of(&step.args).scenario);
             assert!(marks.all(|mark| mark.name.is_none() && mark.besides.is_empty()), "{plan:?}");
         }
     }
@@ -249,7 +249,7 @@ fn an_absence_outlasts_the_promised_failover_and_other_steps_the_observed_one() 
         );
     }
     let is_beyond = |(run, step): &(&Run, &FaultStep)| {
-        let mark = ScenarioMark::of(&step.args);
+        let mark = Marks::of(&step.args).scenario;
         let planned = mark.map(|it| &run.proposal.scenarios[it.number as usize - 1][it.step as usize - 1]);
         planned.is_some_and(|step| step.until == Until::BeyondFailover)
     };
@@ -298,7 +298,7 @@ fn a_search_steers_away_from_a_known_failure() {
 #[test]
 fn faults_with_arguments_of_the_user_keep_their_nodes() {
     for step in steps(&search(&mut explorer_of(false, 3), 100)) {
-        let mark = ScenarioMark::of(&step.args).unwrap_or_default();
+        let mark = Marks::of(&step.args).scenario.unwrap_or_default();
         assert!(step.trigger.is_none() && step.args["shape"] != "one" && mark.name.is_none(), "{step:?}");
         assert!(mark.besides.is_empty() && !step.args["nodes"].is_string(), "{step:?}");
     }

@@ -6,7 +6,7 @@ mod faults;
 mod scenarios;
 
 use ordeal_core::internal::suite::Placement;
-use ordeal_core::internal::{DiskModel, Settings};
+use ordeal_core::internal::{DiskModel, Marks, Settings};
 use ordeal_core::{FaultStep, Plan, Trigger, names};
 use ordeal_nemesis::internal::{Registry, Selection};
 
@@ -339,15 +339,16 @@ fn smaller(number: u64, least: u64) -> Vec<u64> {
 
 /// Ends the faults of a test suite after fewer of its requests.
 fn fewer_requests_hit(best: &Best) -> Vec<Proposal> {
-    let during = |fault: &FaultStep| match Placement::take(&mut fault.clone()) {
-        Ok(Some(Placement::During { call, requests })) => Some((call, requests)),
+    let during = |fault: &FaultStep| match Marks::of(&fault.args).placement {
+        Some(Placement::During { call, requests }) => Some((call, requests)),
         _ => None,
     };
     let most = best.candidate.plan.faults.iter().filter_map(during).map(|(_, requests)| requests).max();
     let limit = |plan: &mut Plan, most: u64| {
         for fault in &mut plan.faults {
             if let Some((call, requests)) = during(fault) {
-                Placement::During { call, requests: requests.min(most as u32) }.put(fault);
+                let placement = Placement::During { call, requests: requests.min(most as u32) };
+                Marks::edit(&mut fault.args, |marks| marks.placement = Some(placement));
             }
         }
     };

@@ -1,7 +1,6 @@
-//! What makes the steps of a plan a series of scenarios. Like conditions, it is among the arguments of a step.
+//! What makes the steps of a plan a series of scenarios.
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 /// How a step relates to the others of its scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,32 +28,4 @@ pub struct ScenarioMark {
     /// The time of the load after which it does not begin any more; the load then ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub latest_ms: Option<u64>,
-}
-
-impl ScenarioMark {
-    /// Its field in the arguments of a step.
-    pub const FIELD: &str = "scenario";
-
-    /// The mark in these arguments, which users may have edited.
-    ///
-    /// # Errors
-    /// What is wrong with it.
-    pub fn parse(args: &Value) -> Result<Option<Self>, serde_json::Error> {
-        Option::deserialize(&args[Self::FIELD])
-    }
-
-    /// The same for a step that was accepted.
-    pub fn of(args: &Value) -> Option<Self> {
-        Self::parse(args).ok().flatten()
-    }
-
-    /// Adds it to the arguments of a step.
-    pub fn write(&self, args: &mut Value) {
-        args[Self::FIELD] = json!(self);
-    }
-
-    /// Removes it from the arguments of a step.
-    pub fn remove(args: &mut Value) {
-        args.as_object_mut().map(|fields| fields.remove(Self::FIELD));
-    }
 }

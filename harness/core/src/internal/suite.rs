@@ -6,10 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 pub use crate::plan::SUITE as WORKLOAD;
-use crate::{Event, EventKind, FaultStep, Plan, Process};
-
-/// The argument of a step that holds its [`Placement`]. As with conditions, a new field would break programs.
-const PLACEMENT: &str = "placement";
+use crate::{Event, EventKind, Plan, Process};
 
 /// Whether this plan repeats a test suite.
 pub fn is_suite(plan: &Plan) -> bool {
@@ -65,20 +62,6 @@ pub enum Placement {
 }
 
 impl Placement {
-    /// Removes the placement from a step, and leaves the fault's own arguments.
-    ///
-    /// # Errors
-    /// If it cannot be read.
-    pub fn take(step: &mut FaultStep) -> Result<Option<Placement>, serde_json::Error> {
-        let placement = step.args.as_object_mut().and_then(|args| args.remove(PLACEMENT));
-        placement.map(serde_json::from_value).transpose()
-    }
-
-    /// Stores it in a step.
-    pub fn put(&self, step: &mut FaultStep) {
-        step.args[PLACEMENT] = json!(self);
-    }
-
     /// The request at which the fault begins.
     pub fn call(&self) -> Option<&Call> {
         match self {

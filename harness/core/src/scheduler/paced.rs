@@ -18,7 +18,8 @@ use serde_json::json;
 
 use super::service::{Outage, Service};
 use super::{Decision, FixedPlan, Observation, Order, Scheduler, Wait};
-use crate::{Condition, Effects, FaultStep, Plan};
+use crate::internal::{Step, TypedPlan};
+use crate::{Condition, Effects, Plan};
 
 /// The longest wait for a condition. Few systems take longer to fail over with their default settings.
 const WAIT_MS: u64 = 45_000;
@@ -45,21 +46,22 @@ pub struct StepFacts {
 }
 
 /// The facts for callers without a registry of faults.
-fn by_name(step: &FaultStep) -> StepFacts {
+fn by_name(step: &Step) -> StepFacts {
     let action = step.args["action"].as_str().map(str::to_owned);
-    StepFacts { is_lasting: Effects::of_step(step).is_lasting(), action }
+    StepFacts { is_lasting: Effects::of_step(&step.stored()).is_lasting(), action }
 }
 
 /// The scheduler that follows this plan.
 pub fn scheduler_for(plan: &Plan) -> Box<dyn Scheduler> {
-    scheduler_with(plan, by_name)
+    scheduler_with(&TypedPlan::of(plan), by_name)
 }
 
 /// The same, with another source of facts about faults.
-pub fn scheduler_with(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Box<dyn Scheduler> {
-    match plan.is_paced() {
-        true => Box::new(PacedPlan::with(plan, facts)),
-        false => Box::new(FixedPlan::new(&plan.faults)),
+pub fn scheduler_with(plan: &TypedPlan, facts: fn(&Step) -> StepFacts) -> Box<dyn Scheduler> {
+    if plan.is_paced() {
+        Box::new(PacedPlan::with(plan, facts))
+    } else {
+        Box::new(FixedPlan::of(plan.steps()))
     }
 }
 
@@ -67,12 +69,12 @@ pub fn scheduler_with(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Box<dy
 #[derive(Debug)]
 pub struct PacedPlan {
     steps: FixedPlan,
-    facts: fn(&FaultStep) -> StepFacts,
+    facts: fn(&Step) -> StepFacts,
     /// The times at which the clock waits for the faults before them and a condition. The last is the end of the load.
     gates: VecDeque<(u64, Option<Condition>)>,
     state: Gate,
     /// The planned steps of the orders that are not finished, by tag.
-    active: BTreeMap<usize, FaultStep>,
+    active: BTreeMap<usize, Step>,
     /// The kinds that have not taken effect yet.
     unproved: BTreeMap<String, Unproved>,
     unmet: BTreeSet<Condition>,
@@ -95,28 +97,28 @@ enum Gate {
     /// Waits for its condition.
     Waiting,
     /// Waits for the nodes, to inject this step again.
-    BeforeRetry(FaultStep),
+    BeforeRetry(Step),
     /// Orders that step.
-    RetryDue(FaultStep),
+    RetryDue(Step),
 }
 
 #[derive(Debug, Default)]
 struct Unproved {
     /// The steps that can be tried again.
-    steps: Vec<FaultStep>,
+    steps: Vec<Step>,
     retries: usize,
 }
 
 impl Unproved {
     /// Its first step from this time on.
-    fn next_turn(&self, at_ms: u64) -> Option<&FaultStep> {
+    fn next_turn(&self, at_ms: u64) -> Option<&Step> {
         self.steps.get(self.steps.partition_point(|step| step.at_ms < at_ms))
     }
 }
 
 /// Each action of an operator counts as a kind of its own, and so does a failover.
-fn kind(step: &FaultStep, facts: fn(&FaultStep) -> StepFacts) -> String {
-    match step.until() {
+fn kind(step: &Step, facts: fn(&Step) -> StepFacts) -> String {
+    match step.marks.until {
         Some(reaction) => reaction.to_string(),
         None => format!("{} {}", step.fault, json!(facts(step).action)),
     }
@@ -125,19 +127,19 @@ fn kind(step: &FaultStep, facts: fn(&FaultStep) -> StepFacts) -> String {
 impl PacedPlan {
     /// Follows the faults of this plan, which are sorted by time.
     pub fn new(plan: &Plan) -> Self {
-        PacedPlan::with(plan, by_name)
+        PacedPlan::with(&TypedPlan::of(plan), by_name)
     }
 
-    fn with(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Self {
+    fn with(plan: &TypedPlan, facts: fn(&Step) -> StepFacts) -> Self {
         let (lasting, repeatable): (Vec<_>, Vec<_>) =
-            plan.faults.iter().partition(|step| facts(step).is_lasting);
-        let gates = plan.faults.iter().filter_map(|step| Some((step.at_ms, Some(step.after()?))));
+            plan.steps().iter().partition(|step| facts(step).is_lasting);
+        let gates = plan.steps().iter().filter_map(|step| Some((step.at_ms, Some(step.marks.after?))));
         let mut unproved = BTreeMap::<String, Unproved>::new();
         for step in repeatable.into_iter().filter(|step| step.trigger.is_none()) {
             unproved.entry(kind(step, facts)).or_default().steps.push(step.clone());
         }
         PacedPlan {
-            steps: FixedPlan::new(&plan.faults),
+            steps: FixedPlan::of(plan.steps()),
             facts,
             gates: gates.chain([(plan.duration_ms, None)]).collect(),
             state: Gate::Closed,
@@ -149,15 +151,14 @@ impl PacedPlan {
             delay_ms: 0,
             duration_ms: plan.duration_ms,
             limit_ms: plan.load_limit_ms(),
-            lasting_ms: lasting.into_iter().map(FaultStep::end_ms).max().unwrap_or(0),
+            lasting_ms: lasting.into_iter().map(Step::end_ms).max().unwrap_or(0),
             has_ended: false,
         }
     }
 
     /// The latest time of the load at which the clock must go on from `at_ms`.
     fn latest_ms(&self, at_ms: u64) -> u64 {
-        let first_turns =
-            self.unproved.values().filter_map(|kind| kind.next_turn(at_ms)).map(FaultStep::end_ms);
+        let first_turns = self.unproved.values().filter_map(|kind| kind.next_turn(at_ms)).map(Step::end_ms);
         self.limit_ms.saturating_sub(first_turns.fold(at_ms.max(self.lasting_ms), u64::max) - at_ms)
     }
 
@@ -182,7 +183,7 @@ impl PacedPlan {
     }
 
     /// Takes a step of a kind that has had all its turns without effect, if there is time for it at this gate.
-    fn retry(&mut self, at_ms: u64, now_ms: u64) -> Option<FaultStep> {
+    fn retry(&mut self, at_ms: u64, now_ms: u64) -> Option<Step> {
         let room_ms = self.latest_ms(at_ms).saturating_sub(now_ms);
         let pending: BTreeSet<String> =
             self.steps.upcoming().chain(self.active.values()).map(|step| kind(step, self.facts)).collect();
@@ -194,7 +195,7 @@ impl PacedPlan {
             let for_ms = step.for_ms.max(RETRY_MS << *retries);
             (*retries < RETRIES && for_ms < room_ms).then(|| {
                 *retries += 1;
-                FaultStep { for_ms, ..step.clone() }
+                Step { for_ms, ..step.clone() }
             })
         })
     }
@@ -205,10 +206,10 @@ impl PacedPlan {
         match std::mem::replace(&mut self.state, Gate::Closed) {
             Gate::Closed => {}
             Gate::RetryDue(step) => {
-                let step = FaultStep { at_ms: now_ms, ..step };
-                self.active.insert(RETRY, FaultStep { at_ms, for_ms: 0, ..step.clone() });
-                let until = step.until().and_then(|until| self.wait(until, at_ms, now_ms + step.for_ms));
-                return Some(Decision::Inject(Order { until, ..Order::new(RETRY, step) }));
+                let step = Step { at_ms: now_ms, ..step };
+                self.active.insert(RETRY, Step { at_ms, for_ms: 0, ..step.clone() });
+                let until = step.marks.until.and_then(|until| self.wait(until, at_ms, now_ms + step.for_ms));
+                return Some(Decision::Inject(Order { until, ..Order::new(RETRY, step.stored()) }));
             }
             waiting => {
                 self.state = waiting;
@@ -216,8 +217,7 @@ impl PacedPlan {
             }
         }
         // A fault with a trigger may wait for ever.
-        let is_before =
-            |step: &FaultStep| step.trigger.is_none() && step.end_ms() <= at_ms && !self.stays(step);
+        let is_before = |step: &Step| step.trigger.is_none() && step.end_ms() <= at_ms && !self.stays(step);
         let is_busy = self.active.contains_key(&RETRY)
             || self.steps.upcoming().chain(self.active.values()).any(is_before);
         if is_busy && now_ms < self.latest_ms(at_ms) {
@@ -254,17 +254,14 @@ impl PacedPlan {
     }
 
     /// Whether it lasts to the end of the load, however late that is.
-    fn stays(&self, step: &FaultStep) -> bool {
-        step.end_ms() >= self.duration_ms && step.until().is_none()
+    fn stays(&self, step: &Step) -> bool {
+        step.end_ms() >= self.duration_ms && step.marks.until.is_none()
     }
 
     /// The time at which the clock stands still next.
     fn barrier_ms(&self) -> u64 {
-        let held = self.active.values().filter(|step| step.trigger.is_none() && step.until().is_some());
-        held.map(FaultStep::end_ms)
-            .chain(self.gates.front().map(|(at_ms, _)| *at_ms))
-            .min()
-            .unwrap_or(u64::MAX)
+        let held = self.active.values().filter(|step| step.trigger.is_none() && step.marks.until.is_some());
+        held.map(Step::end_ms).chain(self.gates.front().map(|(at_ms, _)| *at_ms)).min().unwrap_or(u64::MAX)
     }
 }
 
@@ -277,10 +274,10 @@ impl Scheduler for PacedPlan {
         let clock_ms = now_ms.saturating_sub(self.delay_ms);
         match self.steps.next(clock_ms.min(last_ms)) {
             Decision::Inject(mut order) => {
-                self.active.insert(order.tag, order.step.clone());
-                order.until =
-                    order.step.until().and_then(|until| self.wait(until, order.step.end_ms(), now_ms));
-                order.stays = self.stays(&order.step);
+                let step = Step::of(&order.step);
+                order.until = step.marks.until.and_then(|until| self.wait(until, step.end_ms(), now_ms));
+                order.stays = self.stays(&step);
+                self.active.insert(order.tag, step);
                 order.step.at_ms += self.delay_ms;
                 // To search until the load ends would hold up the next gate, and a retry follows anyway.
                 order.is_last_chance = false;
@@ -304,7 +301,7 @@ impl Scheduler for PacedPlan {
                 if proved {
                     self.unproved.remove(&kind(&step, self.facts));
                 }
-                if tag == RETRY || step.trigger.is_none() && step.until().is_some() {
+                if tag == RETRY || step.trigger.is_none() && step.marks.until.is_some() {
                     self.resume(step.end_ms(), now_ms, 0);
                 }
             }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ordeal_campaign::explore::{Cause, Event, log_template};
 use ordeal_campaign::internal::{Impact, Shown, StepShown};
-use ordeal_core::internal::{Reach, ScenarioMark};
+use ordeal_core::internal::{Marks, Reach};
 use ordeal_core::{HarnessEvent, Injection, InjectionId, Phase, RunEvent, Timeline};
 use ordeal_os::beneath;
 use ordeal_runner::{RunDir, log_lines};
@@ -105,7 +105,7 @@ impl Observed {
 
     /// Adds what became of the steps of scenarios.
     fn add_steps(&mut self, history: &[ordeal_core::Event], injections: &[Injection]) {
-        let place = |args: &serde_json::Value| ScenarioMark::of(args).map(|mark| (mark.number, mark.step));
+        let place = |args: &serde_json::Value| Marks::of(args).scenario.map(|mark| (mark.number, mark.step));
         let mut places = BTreeMap::new();
         let mut latest = None;
         for event in history {

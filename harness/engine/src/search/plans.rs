@@ -242,7 +242,7 @@ fn without(mut choices: Choices, given: &BTreeMap<String, String>) -> Choices {
 mod tests {
     use ordeal_campaign::explore::{Event, Tactic};
     use ordeal_campaign::internal::{Shown, StepShown};
-    use ordeal_core::internal::ScenarioMark;
+    use ordeal_core::internal::Marks;
 
     use super::*;
 
@@ -286,7 +286,7 @@ mod tests {
                     let with_effect = StepShown { has_effect: true, ..StepShown::default() };
                     shown
                         .steps
-                        .extend(ScenarioMark::of(&step.args).map(|it| ((it.number, it.step), with_effect)));
+                        .extend(Marks::of(&step.args).scenario.map(|it| ((it.number, it.step), with_effect)));
                     let events = [
                         Event::Log(format!("after {}", step.fault)),
                         Event::File("rename".into(), "*".into()),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::internal::suite::SuiteEvent;
-use ordeal_core::internal::{Hit, ScenarioMark, name_and_hit};
+use ordeal_core::internal::{Hit, Marks, name_and_hit};
 use ordeal_core::{Effect, Event, FaultStep, FaultWindow, Plan};
 use ordeal_nemesis::internal::Registry;
 
@@ -85,7 +85,8 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
         }
     };
     let when = step.trigger.as_ref().map_or_else(String::new, |trigger| format!(" right after {trigger}"));
-    let until = match (step.until(), ScenarioMark::of(&step.args).and_then(|mark| mark.writes)) {
+    let marks = Marks::of(&step.args);
+    let until = match (marks.until, marks.scenario.and_then(|mark| mark.writes)) {
         (Some(_), Some(writes)) => format!(" and {writes} writes"),
         (Some(condition), None) => format!(" and until {condition}"),
         (None, _) => String::new(),

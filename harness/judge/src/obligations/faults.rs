@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::{Reach, Settings};
+use ordeal_core::internal::{Reach, TypedPlan};
 use ordeal_core::{Event, FaultReport, Plan, RunEvent};
 use ordeal_nemesis::internal::{Feature, Registry};
 
@@ -20,7 +20,7 @@ pub fn skipped_faults(plan: &Plan) -> Vec<String> {
 }
 
 /// Why it is not met. Unless the run has recorded the obligation, nothing tells which faults it had by name.
-pub(super) fn unmet(plan: &Plan, events: &[Event], is_recorded: bool, tally: &mut Tally) -> Vec<String> {
+pub(super) fn unmet(plan: &TypedPlan, events: &[Event], is_recorded: bool, tally: &mut Tally) -> Vec<String> {
     let in_order = clauses::attempts(events);
     let attempts: Vec<&FaultReport> = in_order.iter().map(|attempt| &attempt.report).collect();
     let proved: BTreeSet<&str> = attempts.iter().filter(|it| it.proved).map(|it| &*it.fault).collect();
@@ -38,9 +38,10 @@ pub(super) fn unmet(plan: &Plan, events: &[Event], is_recorded: bool, tally: &mu
         attempts.iter().filter(|it| it.was_skipped() && proved.contains(&*it.fault) && !plan.is_paced());
     let skipped: BTreeSet<&str> = skipped.map(|it| &*it.fault).collect();
     tally.left_out.extend(skipped.iter().map(|kind| format!("some injections of {kind} (see `faults`)")));
-    let (named, planned) = (Settings::of(plan).named_steps.unwrap_or_default(), plan.all_fault_kinds());
+    let named = plan.settings().named_steps.as_deref().unwrap_or_default();
+    let planned = plan.all_fault_kinds();
     // A paced schedule has one clause of each kind.
-    let mut clauses = clauses::clauses(plan, &named, &in_order);
+    let mut clauses = clauses::clauses(plan, named, &in_order);
     clauses.retain(|clause| is_recorded && !plan.is_paced() && proved.contains(&*clause.first.fault));
     let unused = without_data(events);
     let is_named =

@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::quoted;
-use ordeal_core::internal::Settings;
-use ordeal_core::{
-    CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, HarnessEvent, Key, Operation, Plan, RunEvent,
-};
+use ordeal_core::internal::TypedPlan;
+use ordeal_core::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, HarnessEvent, Key, Operation, RunEvent};
 
 use crate::node_logs::Life;
 
@@ -96,12 +94,12 @@ impl Service {
     }
 
     /// The symptoms, at most one for each node and one for the system. `events`: those of the harness.
-    pub(super) fn symptoms(&self, plan: &Plan, events: &[Event]) -> Vec<Symptom> {
+    pub(super) fn symptoms(&self, plan: &TypedPlan, events: &[Event]) -> Vec<Symptom> {
         let Some(healed_ns) = self.healed_ns else { return Vec::new() };
         let waits = Waits {
             healed_ns,
             timeout_ms: plan.ready_timeout().as_millis() as u64,
-            promised_ms: Settings::of(plan).recovery_ms,
+            promised_ms: plan.settings().recovery_ms,
         };
         let refused = events.iter().filter(|_| self.has_written);
         let refused = refused.filter_map(|event| waits.no_write(event, plan.op_timeout_ms));

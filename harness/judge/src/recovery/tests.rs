@@ -1,5 +1,5 @@
 use ordeal_core::{
-    Effects, EventKind, FaultReport, History, InjectionId, Judgement, NodeExit, Restart, Role,
+    Effects, EventKind, FaultReport, History, InjectionId, Judgement, NodeExit, Plan, Restart, Role,
 };
 use serde_json::json;
 
@@ -106,9 +106,10 @@ impl Run {
         (0..).zip(&mut self.events).for_each(|(index, event)| event.index = index);
         let history = History { events: self.events, truncated: None };
         let workload = (ordeal_workloads::find("register").unwrap().build)();
-        let finding = Recovered::new(&dir, &self.plan, &self.topology, &*workload).check(&history);
+        let plan = TypedPlan::of(&self.plan);
+        let finding = Recovered::new(&dir, &plan, &self.topology, &*workload).check(&history);
         let mut judgement = Judgement::of(vec![finding]);
-        crate::speed::note(&mut judgement, &self.plan);
+        crate::speed::note(&mut judgement, &plan);
         crate::stalls::excuse(&mut judgement, &history);
         judgement.findings.into_iter().find(|finding| finding.checker == RECOVERY).unwrap()
     }

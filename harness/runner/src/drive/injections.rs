@@ -1,14 +1,15 @@
 //! Injects faults, heals them by id, and records both in the history. It has no schedule of its own.
 //!
-//! An object of a fault serves one injection at a time. Objects are reused, and more are made when injections of one
+//! An instance of a fault serves one injection at a time. Instances are reused, and more are made when injections of one
 //! kind overlap.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use ordeal_core::internal::{Aimed, Arming, Nemesis, Step};
 use ordeal_core::{
-    Aim, Effect, Effects, Fault, FaultReport, FaultStep, HarnessEvent, InjectionId, Probe, fault_in_words,
+    Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, Probe, fault_in_words,
 };
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -19,7 +20,7 @@ use crate::{Journal, Progress, RecorderError};
 
 /// Permission for one injection: its target, with the locks granted.
 pub(crate) struct Permit {
-    pub(super) aim: Aim,
+    pub(super) aim: Aimed,
     pub(super) ticket: Ticket,
     /// The cluster as the fault sees it.
     pub(super) cluster: Handle,
@@ -46,13 +47,13 @@ pub(crate) struct Injections {
 
 #[derive(Default)]
 struct State {
-    /// Each object of a fault, with its last injection.
-    objects: Vec<(Arc<dyn Fault>, InjectionId)>,
+    /// Each instance of a fault, with its last injection.
+    instances: Vec<(Arc<dyn Nemesis>, InjectionId)>,
     injections: BTreeMap<InjectionId, Entry>,
 }
 
 struct Entry {
-    fault: Arc<dyn Fault>,
+    fault: Arc<dyn Nemesis>,
     effects: Effects,
     /// Its locks, while it is active.
     ticket: Option<Ticket>,
@@ -60,18 +61,20 @@ struct Entry {
 }
 
 impl State {
-    /// Assigns an idle object of this kind to the injection.
-    fn assign(&mut self, kind: &Arc<dyn Fault>, id: InjectionId) -> Option<Arc<dyn Fault>> {
+    /// Assigns an idle instance of this kind to the injection.
+    fn assign(&mut self, kind: &Arc<dyn Nemesis>, id: InjectionId) -> Option<Arc<dyn Nemesis>> {
         let mut in_use = false;
-        for (fault, last) in self.objects.iter_mut().filter(|(fault, _)| fault.name() == kind.name()) {
+        for (fault, last) in
+            self.instances.iter_mut().filter(|(fault, _)| fault.profile().name == kind.profile().name)
+        {
             if self.injections[last].ticket.is_none() {
                 *last = id;
                 return Some(Arc::clone(fault));
             }
             in_use = true;
         }
-        let fault = if in_use { kind.another()?.into() } else { Arc::clone(kind) };
-        self.objects.push((Arc::clone(&fault), id));
+        let fault = if in_use { kind.another()? } else { Arc::clone(kind) };
+        self.instances.push((Arc::clone(&fault), id));
         Some(fault)
     }
 
@@ -84,7 +87,7 @@ impl State {
             })
         };
         let mut later = self.injections.range(id..).skip(1).map(|(_, later)| later);
-        later.find(interrupts).map(|later| later.fault.name())
+        later.find(interrupts).map(|later| later.fault.profile().name)
     }
 }
 
@@ -107,39 +110,41 @@ impl Injections {
     /// Must not be cancelled: healing must find a complete fault or none.
     pub(crate) async fn inject(
         &self,
-        kind: &Arc<dyn Fault>,
-        step: &FaultStep,
+        kind: &Arc<dyn Nemesis>,
+        step: &Step,
         Permit { aim, ticket, cluster }: Permit,
+        arming: Option<Arc<Arming>>,
     ) -> Result<Option<Attempt>, RecorderError> {
-        let effects = kind.effects(&step.args);
-        let intended = Effects::new(&effects, &json!({ "nodes": aim.nodes() }));
-        if effects.contains(&Effect::Starved) {
+        let name = kind.profile().name;
+        let intended = Effects::new(&aim.effects, &json!({ "nodes": aim.nodes() }));
+        if aim.effects.contains(&Effect::Starved) {
             aim.nodes().into_iter().for_each(|node| self.cluster.0.note_starved(node));
         }
         let Some((id, fault)) = self.begin(kind, intended, ticket) else {
             return self.skip(step, "another one of its kind was active".to_owned()).await.map(|()| None);
         };
-        self.record(id, &HarnessEvent::Inject { fault: step.fault.clone(), args: step.args.clone() }).await?;
-        let aimed = FaultStep { args: aim.args, ..step.clone() };
+        self.record(id, &HarnessEvent::Inject { fault: step.fault.clone(), args: step.stored().args })
+            .await?;
         let mut report = FaultReport { fault: step.fault.clone(), ..FaultReport::default() };
         let begun = Instant::now();
-        let injected = fault.inject(&cluster, &aimed).await;
-        let (inject_time, in_force_since) = (begun.elapsed(), injected.is_ok().then(Instant::now));
+        let injected = fault.inject(&cluster, &aim.step, arming).await;
+        let inject_time = begun.elapsed();
+        let in_force_since = injected.is_ok().then(Instant::now);
         match injected {
             Ok(installed) => {
-                self.update(id, |entry| entry.effects = Effects::new(&effects, &installed));
-                self.progress.fault(fault.name(), id, Some(fault_in_words(fault.name(), &installed)));
+                self.update(id, |entry| entry.effects = Effects::new(&aim.effects, &installed));
+                self.progress.fault(name, id, Some(fault_in_words(name, &installed)));
                 let Probe { proved, seen } = fault.probe(&self.cluster).await;
                 report = FaultReport { installed, proved, seen, ..report };
             }
-            Err(error) => report.error = Some(error),
+            Err(error) => report.error = Some(error.to_string()),
         }
         let probe_time = in_force_since.map_or(Duration::ZERO, |since| since.elapsed());
         // To interrupt an action is the purpose of such a schedule.
         if let Some(other) = self.state().interrupter(id).filter(|_| !report.proved) {
             let error = report.error.take().map_or_else(|| report.seen["error"].clone(), Value::from);
             let seen = json!({ "interrupted_by": other, "error": error });
-            report = FaultReport { installed: aimed.args, proved: true, seen, ..report };
+            report = FaultReport { installed: aim.step.stored().args, proved: true, seen, ..report };
         }
         tracing::info!(?id, ?report, "inject");
         self.record(id, &HarnessEvent::Injected(report.clone())).await?;
@@ -149,10 +154,10 @@ impl Injections {
 
     fn begin(
         &self,
-        kind: &Arc<dyn Fault>,
+        kind: &Arc<dyn Nemesis>,
         effects: Effects,
         ticket: Ticket,
-    ) -> Option<(InjectionId, Arc<dyn Fault>)> {
+    ) -> Option<(InjectionId, Arc<dyn Nemesis>)> {
         let mut state = self.state();
         let id = InjectionId::new(state.injections.len() as u64 + 1);
         let fault = state.assign(kind, id)?;
@@ -162,8 +167,8 @@ impl Injections {
     }
 
     /// Records why a step was not injected.
-    pub(super) async fn skip(&self, step: &FaultStep, why: String) -> Result<(), RecorderError> {
-        let (fault, args) = (step.fault.clone(), step.args.clone());
+    pub(super) async fn skip(&self, step: &Step, why: String) -> Result<(), RecorderError> {
+        let FaultStep { fault, args, .. } = step.stored();
         let report = FaultReport { fault, args, error: Some(why), ..FaultReport::default() };
         self.journal.note(&HarnessEvent::Injected(report)).await
     }
@@ -172,27 +177,29 @@ impl Injections {
     /// cancelled.
     pub(crate) async fn heal(&self, id: InjectionId) -> Result<(FaultReport, Duration), RecorderError> {
         let fault = Arc::clone(&self.state().injections[&id].fault);
-        let name = fault.name().to_owned();
+        let name = fault.profile().name.to_owned();
         self.record(id, &HarnessEvent::Heal { fault: name.clone() }).await?;
         let begun = Instant::now();
         let report = match fault.heal(&self.cluster).await {
             Ok(Probe { proved, seen }) => FaultReport { fault: name, proved, seen, ..FaultReport::default() },
-            Err(error) => FaultReport { fault: name, error: Some(error), ..FaultReport::default() },
+            Err(error) => {
+                FaultReport { fault: name, error: Some(error.to_string()), ..FaultReport::default() }
+            }
         };
         let took = begun.elapsed();
-        self.progress.fault(fault.name(), id, None);
+        self.progress.fault(fault.profile().name, id, None);
         tracing::info!(?id, ?report, "heal");
         self.record(id, &HarnessEvent::Healed(report.clone())).await?;
         self.update(id, |entry| (entry.ticket, entry.healing_proved) = (None, report.proved));
         Ok((report, took))
     }
 
-    /// Heals the last injection of each object again, and all whose healing was not proved: other faults may have
+    /// Heals the last injection of each instance again, and all whose healing was not proved: other faults may have
     /// prevented it, or hidden a part of the result. Call it when no injection is active.
     pub(crate) async fn heal_again(&self) -> Result<(), RecorderError> {
         let ids: Vec<InjectionId> = {
             let state = self.state();
-            let is_last = |id| state.objects.iter().any(|(_, last)| *last == id);
+            let is_last = |id| state.instances.iter().any(|(_, last)| *last == id);
             let due = state.injections.iter().filter(|(id, entry)| !entry.healing_proved || is_last(**id));
             due.map(|(id, _)| *id).collect()
         };

@@ -30,6 +30,7 @@ impl LiveCluster {
     pub fn finish(&self) -> BoxFuture<'_, Result<(), RunError>> {
         Box::pin(async move {
             let RunConfig { interrupt, progress, .. } = &self.config;
+            self.disarm_all().await;
             *self.is_open.write().await = false;
             self.disconnect().await?;
             let violation = progress.violation().borrow().clone();
@@ -42,11 +43,12 @@ impl LiveCluster {
                 self.enter(Phase::Settle).await?;
                 let mut unready = Vec::new();
                 if let Some(driver) = &self.driver {
-                    unready = lifecycle::settle(&driver.cluster.0, &self.config, &self.journal).await?;
+                    unready =
+                        lifecycle::settle(&driver.cluster.0, &self.config, &self.plan, &self.journal).await?;
                     // The history gets the last change of primary.
                     driver.cluster.primaries().await;
                 }
-                let eventual = self.run_those(|check| self.config.plan.within_ms(check).is_some(), interrupt);
+                let eventual = self.run_those(|check| self.plan.within_ms(check).is_some(), interrupt);
                 tokio::join!(observe(self, &unready), eventual).0?;
             }
             if *interrupt.borrow() {
@@ -78,7 +80,7 @@ async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunErro
         return Ok(());
     }
     let if_needed = Duration::from_millis(if_needed_ms);
-    let deadline = Instant::now() + plan.ready_timeout() + if_needed;
+    let deadline = Instant::now() + cluster.plan.ready_timeout() + if_needed;
     let patience = if has_processes { CATCH_UP_TIMEOUT + if_needed } else { Duration::ZERO };
     let unready =
         if have_most_exited(cluster) { Vec::from_iter(0..config.plan.all_nodes()) } else { unready.to_vec() };
@@ -142,8 +144,11 @@ pub(super) async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), Run
 pub(super) async fn write(cluster: &LiveCluster) -> Result<Result<u64, String>, RunError> {
     let (config, plan, clients) = (&cluster.config, &cluster.workload_plan, &cluster.clients);
     let (begun, mut backoff) = (Instant::now(), Backoff::default());
-    let limit =
-        if have_most_exited(cluster) { LAST_ROUND.min(plan.ready_timeout()) } else { plan.ready_timeout() };
+    let limit = if have_most_exited(cluster) {
+        LAST_ROUND.min(cluster.plan.ready_timeout())
+    } else {
+        cluster.plan.ready_timeout()
+    };
     for (attempt, place) in (0..).zip((0..clients.serving.len()).cycle()) {
         let Some(op) = config.workload.final_write(plan, attempt).filter(|_| cluster.is_opened()) else {
             break;

@@ -1,8 +1,9 @@
 //! Faults on request: each is injected at once, and stays until it is healed by its id.
 
-use std::sync::{MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use ordeal_core::internal::{Arming, Step};
 use ordeal_core::{BoxFuture, FaultReport, FaultStep, InjectionId};
 
 use super::LiveCluster;
@@ -20,36 +21,41 @@ impl LiveCluster {
     /// # Errors
     /// Why it cannot be injected now, or did not take effect. Nothing of it remains then.
     pub fn inject(&self, step: FaultStep) -> BoxFuture<'_, Result<Injected, CallError>> {
-        Box::pin(async move {
-            let (_open, driver) = (self.admit().await?, self.driver()?);
-            let kind = self.config.faults.iter().find(|fault| fault.name() == step.fault);
-            let kind = kind.ok_or_else(|| CallError::NotPrepared(step.fault.clone()))?;
-            let permit =
-                driver.permit_now(&**kind, &step, AIM_TIMEOUT, self.config.interrupt.clone()).await?;
-            let at_ms = self.load_ms();
-            let done = driver.injections.inject(kind, &step, permit).await.map_err(RunError::from)?;
-            let done =
-                done.ok_or_else(|| CallError::Conflict { active: self.config.progress.fault_words() })?;
-            if !done.report.proved {
-                driver.injections.heal(done.id).await.map_err(RunError::from)?;
-                return Err(CallError::NotProved { why: reason(&done.report), fault: step.fault });
-            }
-            let injected = Injected {
-                id: done.id,
-                fault: step.fault.clone(),
-                installed: ordeal_core::names::named(&done.report.installed),
-                effects: done.effects,
-                inject_time: done.inject_time,
-                probe_time: done.probe_time,
-            };
-            let requested =
-                Requested { injected: injected.clone(), step: FaultStep { at_ms, ..step }, is_active: true };
-            self.requested().insert(injected.id, requested);
-            if !kind.lasts() {
-                self.heal_one(driver, injected.id).await?;
-            }
-            Ok(injected)
-        })
+        Box::pin(self.inject_with(step, None))
+    }
+
+    pub(super) async fn inject_with(
+        &self,
+        step: FaultStep,
+        arming: Option<Arc<Arming>>,
+    ) -> Result<Injected, CallError> {
+        let _open = self.admit().await?;
+        let driver = self.driver()?;
+        let kind = driver.fault(&step.fault)?;
+        let parsed = Step::of(&step);
+        let permit = driver.permit_now(&*kind, &parsed, AIM_TIMEOUT, self.config.interrupt.clone()).await?;
+        let at_ms = self.load_ms();
+        let done = driver.injections.inject(&kind, &parsed, permit, arming).await.map_err(RunError::from)?;
+        let done = done.ok_or_else(|| CallError::Conflict { active: self.config.progress.fault_words() })?;
+        if !done.report.proved {
+            driver.injections.heal(done.id).await.map_err(RunError::from)?;
+            return Err(CallError::NotProved { why: reason(&done.report), fault: step.fault });
+        }
+        let injected = Injected {
+            id: done.id,
+            fault: step.fault.clone(),
+            installed: ordeal_core::names::named(&done.report.installed),
+            effects: done.effects,
+            inject_time: done.inject_time,
+            probe_time: done.probe_time,
+        };
+        let requested =
+            Requested { injected: injected.clone(), step: FaultStep { at_ms, ..step }, is_active: true };
+        self.requested().insert(injected.id, requested);
+        if !kind.profile().lasts {
+            self.heal_one(driver, injected.id).await?;
+        }
+        Ok(injected)
     }
 
     /// Heals a fault from [`LiveCluster::inject`], or all of them, the latest first. Returns when their probes have

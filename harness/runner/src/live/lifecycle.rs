@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::Settings;
+use ordeal_core::internal::{Nemesis, SetupStage, TypedPlan, nemesis_of};
 use ordeal_core::{Cluster, ClusterSpec, Fabric, HarnessEvent, LinkRule, Regions, Rng, Role, names};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -29,6 +29,7 @@ pub(super) type AtSetup<'a> = &'a (dyn Fn() -> Setup + Sync);
 /// Builds the network of a cluster whose nodes are all down. `None` for a target without processes.
 pub(super) fn build(
     config: &RunConfig,
+    plan: &TypedPlan,
     spec: &ClusterSpec,
     journal: &Journal,
     shared: &Arc<SharedState>,
@@ -45,7 +46,8 @@ pub(super) fn build(
             ))),
         };
     }
-    let network = Network::build(spec.nodes.len(), &wiring(config))?;
+    let faults: Arc<[_]> = config.faults.iter().map(|fault| nemesis_of(fault, config.class)).collect();
+    let network = Network::build(spec.nodes.len(), &wiring(config, &faults))?;
     if let Some(regions) = &config.plan.regions {
         let regions = Regions::parse(regions, spec.nodes.len()).map_err(RunError::Plan)?;
         for ((from, to), delay_us) in regions.delays() {
@@ -54,30 +56,42 @@ pub(super) fn build(
         }
     }
     let cluster = LocalCluster::new(config, spec.clone(), network, journal.clone(), Arc::clone(shared));
-    Ok(Some(Driver::new(config, journal.clone(), Handle::new(cluster))))
+    Ok(Some(Driver::new(config, plan, faults, journal.clone(), Handle::new(cluster))))
 }
 
-/// Prepares the faults, starts the nodes role by role, and sets the system up.
-pub(super) async fn start(config: &RunConfig, handle: &Handle, setup: AtSetup<'_>) -> Result<(), RunError> {
-    let (cluster, topology) = (&handle.0, config.target.topology());
-    let spec = cluster.spec();
-    for fault in &config.faults {
-        let unprepared = |why| RunError::Prepare { fault: fault.name(), why };
-        fault.prepare(handle).await.map_err(unprepared)?;
+/// Takes all kinds of fault through this stage.
+pub(super) async fn set_up_faults(driver: &Driver, stage: SetupStage) -> Result<(), RunError> {
+    for fault in driver.faults.iter() {
+        let done = fault.set_up(&driver.cluster, stage).await;
+        done.map_err(|error| RunError::Prepare { fault: fault.profile().name, why: error.to_string() })?;
     }
+    Ok(())
+}
+
+/// Starts the nodes role by role, and sets the system up. `timeout`: for the nodes of a role to become ready.
+pub(super) async fn start(
+    config: &RunConfig,
+    driver: &Driver,
+    timeout: Duration,
+    setup: AtSetup<'_>,
+) -> Result<(), RunError> {
+    let handle = &driver.cluster;
+    let cluster = &handle.0;
+    let topology = config.target.topology();
+    let spec = cluster.spec();
     let stuck =
         |roles: Vec<&str>| RunError::Plan(format!("the roles {} wait for one another", roles.join(", ")));
     let mut stages = topology.stages().map_err(stuck)?;
     if stages.is_empty() {
-        start_nodes(config, cluster, (0..spec.founders).collect()).await?;
+        start_nodes(config, cluster, timeout, (0..spec.founders).collect()).await?;
     }
     let is_service = |node| handle.container(node).is_some_and(|it| it.details.service.is_some());
     if (0..spec.founders).all(is_service) {
-        start_services(config, cluster, std::mem::take(&mut stages).concat(), setup).await?;
+        start_services(config, cluster, timeout, std::mem::take(&mut stages).concat(), setup).await?;
     }
     for stage in stages {
         let nodes = stage.iter().flat_map(|role| &role.nodes).copied();
-        start_nodes(config, cluster, nodes.filter(|&node| node < spec.founders).collect()).await?;
+        start_nodes(config, cluster, timeout, nodes.filter(|&node| node < spec.founders).collect()).await?;
         for role in stage {
             match setup() {
                 Setup::Run => config.target.set_up_role(role, spec).await.map_err(RunError::Start)?,
@@ -90,9 +104,7 @@ pub(super) async fn start(config: &RunConfig, handle: &Handle, setup: AtSetup<'_
         return Ok(());
     }
     config.target.set_up(spec).await.map_err(RunError::Start)?;
-    for fault in &config.faults {
-        fault.started(handle).await.map_err(|why| RunError::Prepare { fault: fault.name(), why })?;
-    }
+    set_up_faults(driver, SetupStage::AfterStart).await?;
     // A target learns from this query how long its probe takes on a healthy cluster.
     let primaries = handle.primaries().await;
     tracing::info!(nodes = spec.nodes.len(), ?primaries, "the cluster is ready");
@@ -103,6 +115,7 @@ pub(super) async fn start(config: &RunConfig, handle: &Handle, setup: AtSetup<'_
 async fn start_services(
     config: &RunConfig,
     cluster: &Arc<LocalCluster>,
+    timeout: Duration,
     mut waiting: Vec<&Role>,
     setup: AtSetup<'_>,
 ) -> Result<(), RunError> {
@@ -117,7 +130,8 @@ async fn start_services(
             // One after another, because they may fill the same volume.
             cluster.start_nodes(&nodes).await.map_err(RunError::Start)?;
             let (config, cluster) = (config.clone(), Arc::clone(cluster));
-            starting.spawn(async move { until_ready(&config, &cluster, nodes).await.map(|()| role) });
+            starting
+                .spawn(async move { until_ready(&config, &cluster, timeout, nodes).await.map(|()| role) });
         }
         let Some(started) = starting.join_next().await else { return Ok(()) };
         let role = started.map_err(|e| RunError::Harness(e.to_string()))??;
@@ -134,48 +148,48 @@ async fn start_services(
 async fn start_nodes(
     config: &RunConfig,
     cluster: &Arc<LocalCluster>,
+    timeout: Duration,
     nodes: Vec<usize>,
 ) -> Result<(), RunError> {
     cluster.start_nodes(&nodes).await.map_err(RunError::Start)?;
-    until_ready(config, cluster, nodes).await
+    until_ready(config, cluster, timeout, nodes).await
 }
 
 async fn until_ready(
     config: &RunConfig,
     cluster: &Arc<LocalCluster>,
+    timeout: Duration,
     nodes: Vec<usize>,
 ) -> Result<(), RunError> {
-    let timeout = config.plan.ready_timeout();
     let unready =
         cluster.wait_ready(nodes, timeout, OnExit::GiveUp, &config.interrupt, &config.progress).await;
     cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(RunError::Start(why)))
 }
 
 /// Chooses the kernel's bridge, unless something needs the user-space switch, which is slower.
-fn wiring(config: &RunConfig) -> Wiring {
+fn wiring(config: &RunConfig, faults: &[Arc<dyn Nemesis>]) -> Wiring {
     let needed = config.capture.is_some()
         || config.plan.regions.is_some()
-        || config.faults.iter().any(|fault| fault.needs_switch());
-    match needed {
-        true => {
-            let seed = Rng::fork(config.plan.seed, "switch").next_u64();
-            Wiring::Switch { seed, capture: config.capture.clone() }
-        }
-        false => Wiring::Bridge,
+        || faults.iter().any(|fault| fault.profile().needs_switch);
+    if !needed {
+        return Wiring::Bridge;
     }
+    let seed = Rng::fork(config.plan.seed, "switch").next_u64();
+    Wiring::Switch { seed, capture: config.capture.clone() }
 }
 
 /// Restarts nodes that exited, and waits until all nodes are ready again. Returns those that are not.
 pub(super) async fn settle(
     cluster: &Arc<LocalCluster>,
     config: &RunConfig,
+    plan: &TypedPlan,
     journal: &Journal,
 ) -> Result<Vec<usize>, RunError> {
     let restarted = cluster.start_nodes(&cluster.started()).await;
     restarted.map_err(|why| RunError::Start(format!("when it was restarted after the faults: {why}")))?;
-    let timeout = config.plan.ready_timeout();
+    let timeout = plan.ready_timeout();
     // A node that misses the promised time may still become ready for the final reads.
-    let promised = Settings::of(&config.plan).recovery_ms.map(Duration::from_millis);
+    let promised = plan.settings().recovery_ms.map(Duration::from_millis);
     let (begun, mut unready) = (Instant::now(), cluster.members());
     for limit in promised.filter(|promised| *promised < timeout).into_iter().chain([timeout]) {
         let left = limit.saturating_sub(begun.elapsed());
@@ -192,15 +206,15 @@ pub(super) async fn settle(
 }
 
 /// Stops all nodes and reverts the preparations for faults. Returns the errors.
-pub(super) async fn stop(config: &RunConfig, cluster: &Handle) -> Vec<String> {
+pub(super) async fn stop(Driver { cluster, faults, .. }: &Driver) -> Vec<String> {
     cluster.0.stop().await;
     cluster.0.keep_logs();
     cluster.0.withdraw_names();
     let mut left = Vec::new();
-    for fault in &config.faults {
-        if let Err(why) = fault.dismantle(cluster).await {
-            tracing::error!(fault = fault.name(), why, "not dismantled");
-            left.push(format!("{}: {why}", fault.name()));
+    for fault in faults.iter() {
+        if let Err(why) = fault.set_up(cluster, SetupStage::AfterStop).await {
+            tracing::error!(fault = fault.profile().name, %why, "not dismantled");
+            left.push(format!("{}: {why}", fault.profile().name));
         }
     }
     left

@@ -140,6 +140,6 @@ impl LiveCluster {
     }
 
     fn contact_deadline(&self) -> Instant {
-        Instant::now() + self.config.plan.ready_timeout()
+        Instant::now() + self.plan.ready_timeout()
     }
 }

@@ -108,7 +108,7 @@ impl Recovery {
                 Stage::Starting => start_timing_setup(cluster).await,
                 _ => cluster.start_with(&|| setup).await.map(|()| cluster.journal.now()),
             };
-            let is_late = began.elapsed() >= cluster.config.plan.ready_timeout();
+            let is_late = began.elapsed() >= cluster.plan.ready_timeout();
             match started {
                 Err(RunError::Start(why)) if is_late => {
                     self.note_unready(began).await.map(|()| Start::Late(why))
@@ -158,7 +158,7 @@ impl Recovery {
                 Err(RunError::NoContact(why)) => return Ok(Err(Refusal::Read(why))),
                 opened => opened?,
             }
-            let round = self.round(cluster.config.plan.ready_timeout());
+            let round = self.round(cluster.plan.ready_timeout());
             let refusal = async {
                 while round.refused.get().is_none() {
                     tokio::time::sleep(POLL).await;
@@ -191,8 +191,8 @@ impl Recovery {
     /// Runs the user's checks of the healed system, first those that may take time to hold.
     pub fn check(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let RunConfig { plan, interrupt, .. } = &self.cluster.config;
-            self.cluster.run_those(|check| plan.within_ms(check).is_some(), interrupt).await;
+            let RunConfig { interrupt, .. } = &self.cluster.config;
+            self.cluster.run_those(|check| self.cluster.plan.within_ms(check).is_some(), interrupt).await;
             self.cluster.run_checks(CheckTime::Healed, interrupt).await;
         })
     }

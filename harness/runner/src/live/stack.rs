@@ -10,7 +10,7 @@ use super::LiveCluster;
 use super::lifecycle::{self, Setup};
 use crate::cluster::OnExit;
 use crate::listening::{listening, peers};
-use crate::{Phase, RunConfig, RunError};
+use crate::{Phase, RunError};
 
 /// Records a phase.
 ///
@@ -51,12 +51,7 @@ pub fn renew(cluster: &LiveCluster) -> BoxFuture<'_, Result<(), RunError>> {
             let failed = |e| RunError::Harness(format!("cannot delete {}: {e}", folder.display()));
             tokio::fs::remove_dir_all(&folder).await.map_err(failed)?;
         }
-        // The faults are prepared already.
-        lifecycle::start(&RunConfig { faults: Vec::new(), ..config.clone() }, nodes, &|| Setup::Run).await?;
-        for fault in &config.faults {
-            fault.started(nodes).await.map_err(|why| RunError::Prepare { fault: fault.name(), why })?;
-        }
-        Ok(())
+        lifecycle::start(config, cluster.driver()?, cluster.plan.ready_timeout(), &|| Setup::Run).await
     })
 }
 

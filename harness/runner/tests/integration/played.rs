@@ -3,6 +3,7 @@
 //! It runs itself again for every run (only a process with one thread can enter a sandbox), as a node's init process,
 //! and as a node.
 
+mod armed;
 mod faults;
 mod system;
 
@@ -18,6 +19,7 @@ use ordeal_testing::need_namespaces;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
+pub(crate) use self::armed::ARMED;
 pub(crate) use self::faults::{JOINING, REACTIVE, RESTART, TRIGGERED};
 use self::faults::{Reactive, join_at, test_faults, triggered_steps};
 use self::system::{Idle, Trivial, say_disks, serve};
@@ -122,6 +124,9 @@ fn inside(path: &Path, kind: &str) -> ExitCode {
     };
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     let ran = runtime.block_on(async {
+        if kind == ARMED {
+            return armed::play(config).await;
+        }
         if kind != REACTIVE {
             return run(config).await;
         }

@@ -1,8 +1,8 @@
-//! Faults that wait for a trigger, or for the decision of a scheduler.
+//! Faults that wait for a trigger, a point, or the decision of a scheduler.
 
-use ordeal_core::{Event, EventKind, Timeline};
+use ordeal_core::{Event, EventKind, HarnessEvent, Timeline};
 
-use crate::played::{REACTIVE, RESTART, Run, TRIGGERED};
+use crate::played::{ARMED, REACTIVE, RESTART, Run, TRIGGERED};
 
 #[test]
 fn faults_are_injected_when_their_triggers_occur() {
@@ -42,4 +42,23 @@ fn a_scheduler_decides_by_what_it_observes() {
     let injection = events.iter().position(|event| event.f == "inject").unwrap();
     assert!(events[..injection].iter().filter(|event| event.kind == EventKind::Ok).count() >= 20);
     assert!(events.iter().any(|event| event.f == "stopped-at-violation" && event.value == "healed"));
+}
+
+#[test]
+fn an_armed_fault_waits_for_its_point_until_it_is_disarmed() {
+    if let Some(why) = ordeal_nemesis::machine().no_fuse {
+        ordeal_testing::skip(why);
+    }
+    let history = Run::completed(ARMED).history();
+    let mut proved = Vec::new();
+    for event in history.events.iter().filter_map(HarnessEvent::of) {
+        match event {
+            HarnessEvent::Injected(report) => proved.push(report.proved),
+            HarnessEvent::Healed(report) => assert!(report.proved, "{report:?}"),
+            HarnessEvent::NodeExited(exit) => panic!("an unexpected exit: {exit:?}"),
+            _ => {}
+        }
+    }
+    let miss_and_hits = [false, true, true];
+    assert_eq!(proved, [vec![true], miss_and_hits.repeat(3), vec![false]].concat());
 }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use ordeal_core::internal::{Marks, Step};
 use ordeal_core::{FaultStep, Plan};
 
 use super::doubt::{doubt, unanswered};
@@ -126,10 +127,10 @@ pub async fn conduct<S: Stack>(stack: &mut S, plan: &Plan) -> Result<Vec<FaultSt
 /// The placed steps of a plan by repetition, and the other steps.
 fn planned(plan: &Plan) -> (VecDeque<Script>, Vec<FaultStep>) {
     let (mut placed, mut open) = (Vec::new(), Vec::new());
-    for mut step in plan.faults.iter().cloned() {
-        match Placement::take(&mut step) {
-            Ok(Some(placement)) => placed.push(Strike { step, placement }),
-            _ => open.push(step),
+    for mut step in plan.faults.iter().map(Step::of) {
+        match step.marks.placement.take() {
+            Some(placement) => placed.push(Strike { step: step.stored(), placement }),
+            None => open.push(step.stored()),
         }
     }
     let repetitions = placed.chunk_by(|a, b| a.step.at_ms == b.step.at_ms);
@@ -139,7 +140,7 @@ fn planned(plan: &Plan) -> (VecDeque<Script>, Vec<FaultStep>) {
 fn steps(strikes: &[Strike], at_ms: u64) -> Vec<FaultStep> {
     let step = |Strike { step, placement }: &Strike| {
         let mut step = FaultStep { at_ms, ..step.clone() };
-        placement.put(&mut step);
+        Marks::edit(&mut step.args, |marks| marks.placement = Some(placement.clone()));
         step
     };
     strikes.iter().map(step).collect()

@@ -1,12 +1,12 @@
 //! Changes to the scenarios of a plan.
 
-use ordeal_core::internal::ScenarioMark;
+use ordeal_core::internal::Marks;
 use ordeal_core::{FaultStep, Plan};
 
 use super::faults;
 
 fn number(step: &FaultStep) -> Option<u32> {
-    ScenarioMark::of(&step.args).map(|mark| mark.number)
+    Marks::of(&step.args).scenario.map(|mark| mark.number)
 }
 
 /// Their numbers, the most likely cause of a violation at this time first.

@@ -1,6 +1,7 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::FaultStep;
 use crate::settings::Settings;
 
 /// A system that needs this long to meet any condition, and on which these kinds of fault fail so many times.

@@ -1,6 +1,6 @@
 //! The system of played runs: its nodes, its target and its workload.
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -14,7 +14,7 @@ use ordeal_runner::sandbox::INIT_COMMAND;
 
 use super::faults::TRIGGERED;
 
-const PORT: u16 = 7000;
+pub(super) const PORT: u16 = 7000;
 
 /// A workload of endless pings.
 pub(super) struct Idle;
@@ -120,7 +120,8 @@ pub(super) fn say_disks() {
     println!("files {}", files.0);
 }
 
-/// A node: prints its environment, then accepts connections until its lifetime is over.
+/// A node: prints its environment, then accepts connections until its lifetime is over. It stores the file
+/// that a connection names.
 pub(super) fn serve(ip: &str, lifetime_ms: u64) -> ExitCode {
     if lifetime_ms == 0 {
         eprintln!("cannot live like this");
@@ -133,10 +134,18 @@ pub(super) fn serve(ip: &str, lifetime_ms: u64) -> ExitCode {
     let listener = TcpListener::bind(SocketAddr::from((ip, PORT))).unwrap();
     std::thread::spawn(move || {
         for connection in listener.incoming().flatten() {
-            drop(BufReader::new(connection).lines().next());
+            if let Some(Ok(path)) = BufReader::new(&connection).lines().next() {
+                println!("stored {path}: {:?}", store(&path));
+            }
         }
     });
     std::thread::sleep(Duration::from_millis(lifetime_ms));
     eprintln!("{} has had enough", std::env::var("NODE").unwrap_or_default());
     ExitCode::from(7)
+}
+
+fn store(path: &str) -> std::io::Result<()> {
+    let mut file = std::fs::File::create(path)?;
+    file.write_all(b"data")?;
+    file.sync_all()
 }

@@ -1,0 +1,148 @@
+//! What schedules and searches add to a step. Marks work alike for every fault, and no built-in fault sees them.
+//!
+//! Files store each mark among the step's arguments, under the name of its field. To add one, add a row to the table.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::scenario::ScenarioMark;
+use super::suite::Placement;
+use crate::Condition;
+
+const AFTER: &str = r#""writes" or "ready""#;
+const UNTIL: &str = r#""writes" or "new-primary""#;
+const NODES: &str = r#"a list like ["n1", "n2"]"#;
+const FLAG: &str = "true or false";
+
+/// Why a mark is refused.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages show what the fields are")]
+pub enum MarkError {
+    /// It has another type or value than expected.
+    #[error("`{name}` must be {expected}, not {found}")]
+    Unexpected { name: &'static str, expected: &'static str, found: Value },
+    /// Something inside its list or object is wrong.
+    #[error("`{name}`: {why}; expected {expected}")]
+    Malformed { name: &'static str, expected: &'static str, why: serde_json::Error },
+    /// It waits for a primary, which the target cannot name.
+    #[error(r#"the target cannot say which node is primary; write "until": "writes""#)]
+    NoPrimary,
+}
+
+/// Defines [`Marks`] from rows `field: type = what is expected;`. The default of a type means that the mark is not set.
+macro_rules! marks {
+    ($($(#[doc = $about:literal])+ $field:ident: $type:ty = $expected:expr;)*) => {
+        /// The marks of one step.
+        #[derive(Clone, Debug, Default, PartialEq, Eq)]
+        pub struct Marks {
+            $($(#[doc = $about])+ pub $field: $type,)*
+        }
+
+        impl Marks {
+            pub(super) const NAMES: &[&str] = &[$(stringify!($field)),*];
+
+            /// Reads the marks among stored arguments, which users may have edited.
+            ///
+            /// # Errors
+            /// The first that cannot be read.
+            pub fn parse(args: &Value) -> Result<Marks, MarkError> {
+                Ok(Marks { $($field: read(args, stringify!($field), $expected)?,)* })
+            }
+
+            /// The same for a step that was accepted. A mark that cannot be read counts as not set.
+            pub fn of(args: &Value) -> Marks {
+                Marks { $($field: read(args, stringify!($field), $expected).unwrap_or_default(),)* }
+            }
+
+            /// Replaces the marks among stored arguments. One that is the same keeps its spelling.
+            pub fn store(&self, args: &mut Value) {
+                let stored = Marks::of(args);
+                $(if self.$field != stored.$field {
+                    let is_set = self.$field != <$type>::default();
+                    write(args, stringify!($field), is_set.then(|| json!(self.$field)));
+                })*
+            }
+        }
+    };
+}
+
+marks! {
+    /// What the step waits for, once the faults before it are healed.
+    after: Option<Condition> = AFTER;
+    /// What must have happened before it is healed.
+    until: Option<Condition> = UNTIL;
+    /// How it relates to the other steps of its scenario.
+    scenario: Option<ScenarioMark> = r#"an object like {"number": 1, "step": 2}"#;
+    /// When it is injected in a repetition of a test suite.
+    placement: Option<Placement> = r#"an object like {"when": "before-suite"}"#;
+    /// `primary` stands for only one of the primaries: the one at this position, modulo their number.
+    pick: Option<usize> = "a number";
+    /// `primary` stands only for the primaries among these nodes.
+    among: Option<Vec<usize>> = NODES;
+    /// The nodes that `primary` stood for when a fault on links was aimed. Plans never have it.
+    primaries: Option<Vec<usize>> = NODES;
+    /// The limits of a fault on a minority; the first has the nodes from which it is drawn.
+    minority: Vec<MinorityLimit> = r#"a list like [{"nodes": ["n1", "n2", "n3"], "most": 1}]"#;
+    /// Whether the fault may adapt its arguments to the calls that the nodes make on their disks.
+    adaptive: Option<bool> = FLAG;
+    /// Whether an adaptive fault may report that it does not apply to a system without files.
+    optional: Option<bool> = FLAG;
+}
+
+/// How many nodes of a group may be away at a time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct MinorityLimit {
+    /// The group.
+    pub nodes: Vec<usize>,
+    /// The limit.
+    pub most: usize,
+}
+
+impl Marks {
+    /// Changes the marks among stored arguments.
+    pub fn edit(args: &mut Value, change: impl FnOnce(&mut Marks)) {
+        let mut marks = Marks::of(args);
+        change(&mut marks);
+        marks.store(args);
+    }
+
+    /// Whether the step waits for the system, before it begins or ends.
+    pub fn has_conditions(&self) -> bool {
+        self.after.is_some() || self.until.is_some()
+    }
+
+    /// Checks that the conditions can be waited for.
+    ///
+    /// # Errors
+    /// The one that cannot.
+    pub fn check_conditions(&self, has_primary: bool) -> Result<(), MarkError> {
+        let unexpected = |name, expected, found| Err(MarkError::Unexpected { name, expected, found });
+        match (self.after, self.until) {
+            (Some(Condition::NewPrimary), _) => unexpected("after", AFTER, json!(self.after)),
+            (_, Some(Condition::Ready)) => unexpected("until", UNTIL, json!(self.until)),
+            (_, Some(Condition::NewPrimary)) if !has_primary => Err(MarkError::NoPrimary),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn read<'a, T: Deserialize<'a> + Default>(
+    args: &'a Value,
+    name: &'static str,
+    expected: &'static str,
+) -> Result<T, MarkError> {
+    let Some(found) = args.get(name) else { return Ok(T::default()) };
+    T::deserialize(found).map_err(|why| match found {
+        Value::Array(_) | Value::Object(_) => MarkError::Malformed { name, expected, why },
+        _ => MarkError::Unexpected { name, expected, found: found.clone() },
+    })
+}
+
+fn write(args: &mut Value, name: &str, mark: Option<Value>) {
+    match (args, mark) {
+        (args @ (Value::Null | Value::Object(_)), Some(mark)) => args[name] = mark,
+        (Value::Object(fields), None) => _ = fields.remove(name),
+        _ => {}
+    }
+}
