@@ -68,11 +68,11 @@ pub(super) fn compare<M: Model<Call = ContainerCall>>(model: &M, peeks: bool) {
 
 /// The same for many more histories, some of which have up to twelve calls.
 pub(super) fn compare_at_length<M: Model<Call = ContainerCall>>(model: &M, peeks: bool) {
-    let tally = differential(model, 10_000_000, |rng| {
+    let tally = differential(model, ordeal_testing::cases(10_000_000), |rng| {
         let longest = if rng.chance(0.02) { 12 } else { 9 };
         draw(model, rng, longest, peeks)
     });
-    assert!(tally.outside < 100_000, "{tally:?}");
+    assert!(tally.outside < ordeal_testing::cases(100_000), "{tally:?}");
 }
 
 /// Two to `longest` calls on the object specified by `model`.

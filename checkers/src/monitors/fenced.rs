@@ -139,7 +139,7 @@ mod tests {
     #[test]
     #[ignore = "long"]
     fn agrees_with_brute_force_on_ten_million_histories() {
-        differential(&FencedLock, 10_000_000, |rng| draw(rng, 12));
+        differential(&FencedLock, ordeal_testing::cases(10_000_000), |rng| draw(rng, 12));
     }
 
     fn checked(calls: &[(Action, u64, u64)]) -> Option<Answer> {

@@ -149,7 +149,7 @@ mod tests {
     #[test]
     #[ignore = "long"]
     fn agrees_with_brute_force_on_ten_million_histories() {
-        differential(&GrowSet::default(), 10_000_000, |rng| draw(rng, 12));
+        differential(&GrowSet::default(), ordeal_testing::cases(10_000_000), |rng| draw(rng, 12));
     }
 
     fn checked(calls: &[(GrowSetCall, u64, u64)]) -> Option<Answer> {

@@ -217,7 +217,7 @@ mod tests {
     #[test]
     #[ignore = "long"]
     fn agrees_with_brute_force_on_ten_million_histories() {
-        differential(&AppendList, 10_000_000, |rng| draw(rng, 9));
+        differential(&AppendList, ordeal_testing::cases(10_000_000), |rng| draw(rng, 9));
     }
 
     fn checked(calls: &[(ListCall, u64, u64)]) -> Option<Answer> {

@@ -411,8 +411,8 @@ mod tests {
     #[test]
     #[ignore = "long"]
     fn agrees_with_brute_force_on_ten_million_histories() {
-        differential(&Set, 8_000_000, |rng| draw(rng, 12));
-        differential(&Lock, 2_000_000, |rng| draw_lock(rng, 12));
+        differential(&Set, ordeal_testing::cases(8_000_000), |rng| draw(rng, 12));
+        differential(&Lock, ordeal_testing::cases(2_000_000), |rng| draw_lock(rng, 12));
     }
 
     /// Random calls, most of them concurrent: histories that a well-behaved object would never produce.

@@ -288,7 +288,7 @@ mod tests {
     #[test]
     #[ignore = "long"]
     fn agrees_with_brute_force_on_millions_of_histories() {
-        agrees(5_000_000);
+        agrees(ordeal_testing::cases(5_000_000));
     }
 
     fn call(action: RegisterAction, version: u64, start: u64, end: u64) -> Timed<RegisterCall> {

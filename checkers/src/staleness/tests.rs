@@ -168,7 +168,7 @@ fn bounds_hold_in_every_order_of_small_histories() {
 #[test]
 #[ignore = "long"]
 fn bounds_hold_in_every_order_of_very_many_small_histories() {
-    check_all(10_000_000, 9);
+    check_all(ordeal_testing::cases(10_000_000), 9);
 }
 
 #[test]

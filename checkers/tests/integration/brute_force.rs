@@ -307,8 +307,8 @@ fn a_model_without_hints() {
 #[test]
 #[ignore = "long"]
 fn all_models_on_ten_million_histories() {
-    agree::<_, Plain>(&Register::default(), "register", 2_500_000);
-    agree::<_, Counted<1>>(&VersionedRegister::default(), "versioned", 2_500_000);
-    agree::<_, Counted<2>>(&VersionedRegister::default(), "half-versioned", 2_500_000);
-    agree::<_, Set>(&GrowSet::default(), "set", 2_500_000);
+    agree::<_, Plain>(&Register::default(), "register", ordeal_testing::cases(2_500_000));
+    agree::<_, Counted<1>>(&VersionedRegister::default(), "versioned", ordeal_testing::cases(2_500_000));
+    agree::<_, Counted<2>>(&VersionedRegister::default(), "half-versioned", ordeal_testing::cases(2_500_000));
+    agree::<_, Set>(&GrowSet::default(), "set", ordeal_testing::cases(2_500_000));
 }

@@ -38,5 +38,5 @@ fn checkers_agree_with_brute_force_on_random_bytes() {
 #[test]
 #[ignore = "long"]
 fn checkers_agree_with_brute_force_on_many_random_bytes() {
-    histories(2_000_000);
+    histories(ordeal_testing::cases(2_000_000));
 }

@@ -12,7 +12,12 @@ const CHILD: &str = "ORDEAL_TEST_CHILD";
 pub fn in_own_process(body: impl FnOnce()) {
     match std::env::var_os(CHILD) {
         Some(_) => body(),
-        None => run_again(Command::new("env")),
+        None => {
+            let mut env = Command::new("env");
+            // A script's background jobs ignore it.
+            env.arg("--default-signal=INT");
+            run_again(env);
+        }
     }
 }
 

@@ -4,6 +4,8 @@
 //! A test program sets `harness = false`, replaces `#[test]` with `#[macro_use] extern crate ordeal_testing;`, and
 //! returns [`main`] from its own.
 
+mod admission;
+mod cases;
 mod child;
 mod generated;
 mod needs;
@@ -17,6 +19,7 @@ use std::time::Instant;
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
+pub use cases::cases;
 pub use child::{in_namespaces, in_own_process};
 #[doc(hidden)]
 pub use generated::assert_generated;
@@ -72,8 +75,10 @@ pub fn main() -> ExitCode {
     let mut trials: Vec<Trial> = inventory::iter::<Test>.into_iter().map(trial).collect();
     trials.sort_by(|a, b| a.name().cmp(b.name()));
     let mut arguments = Arguments::from_args();
-    arguments.test_threads =
-        arguments.test_threads.or_else(|| std::env::var("RUST_TEST_THREADS").ok()?.parse().ok());
+    arguments.test_threads = arguments
+        .test_threads
+        .or_else(|| std::env::var("RUST_TEST_THREADS").ok()?.parse().ok())
+        .or(Some(admission::threads()));
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 
@@ -84,6 +89,7 @@ fn trial(test: &'static Test) -> Trial {
 
 fn run(name: &'static str, body: fn()) -> Result<Completion, Failed> {
     CURRENT.set(name);
+    let _admission = admission::Admission::wait();
     let begun = Instant::now();
     let result = catch_unwind(body);
     times::record(name, begun.elapsed())?;

@@ -157,7 +157,7 @@ fn every_monitor_agrees_with_brute_force() {
 #[test]
 #[ignore = "long"]
 fn every_monitor_agrees_with_brute_force_on_millions_of_histories() {
-    all_agree(1_500_000);
+    all_agree(ordeal_testing::cases(1_500_000));
 }
 
 /// The verifier's shortcuts cause no false positives either: no part of a legal history contradicts itself.
@@ -253,7 +253,7 @@ fn longer_histories_agree_with_a_plain_search() {
 #[test]
 #[ignore = "long"]
 fn many_longer_histories_agree_with_a_plain_search() {
-    longer_agree(50_000);
+    longer_agree(ordeal_testing::cases(50_000));
 }
 
 fn timed(call: RegisterAction, start: u64, end: u64) -> Timed<RegisterAction> {

@@ -34,7 +34,7 @@ fn agrees_with_brute_force() {
 #[test]
 #[ignore = "long"]
 fn agrees_with_brute_force_on_ten_million_histories() {
-    differential(&Counter::default(), 10_000_000, |rng| draw(rng, 12));
+    differential(&Counter::default(), ordeal_testing::cases(10_000_000), |rng| draw(rng, 12));
 }
 
 /// Most calls are concurrent, and many are open: this offers the most alternatives.

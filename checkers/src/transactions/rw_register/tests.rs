@@ -32,7 +32,8 @@ fn agrees_with_the_definition_of_every_level() {
 #[ignore = "long"]
 fn agrees_with_brute_force_on_ten_million_small_histories() {
     for shape in [(7, 3, 4), (8, 2, 2)] {
-        let (.., unknown) = differential(1_000_000..6_000_000, false, checker, shape);
+        let (.., unknown) =
+            differential(1_000_000..1_000_000 + ordeal_testing::cases(5_000_000), false, checker, shape);
         assert_eq!(unknown, 0);
     }
 }

@@ -178,7 +178,7 @@ fn agrees_with_the_definitions_on_small_histories() {
 #[test]
 #[ignore = "long"]
 fn agrees_with_the_definitions_on_many_small_histories() {
-    compare(1_000_000..3_000_000);
+    compare(1_000_000..1_000_000 + ordeal_testing::cases(2_000_000));
 }
 
 fn checked(lines: &[(u64, &str, Value)]) -> Finding {
