@@ -137,6 +137,8 @@ impl Calls {
                 format!("{} {}", request.method, Vec::from_iter(request.path.split('/').map(word)).join("/"))
             }
         };
+        // Plans store routes.
+        let route = ordeal_os::secrets::conceal(&route);
         let count = self.counts.entry(route.clone()).or_default();
         *count += 1;
         let call = Call { route, nth: *count };
@@ -151,6 +153,14 @@ impl Calls {
 mod tests {
     use super::*;
     use crate::decide::testing::requests;
+
+    #[test]
+    fn a_secret_in_a_path_becomes_a_placeholder() {
+        let token = ordeal_os::secrets::NamedValue { value: "dummy0123".to_owned(), is_secret: true };
+        ordeal_os::secrets::add([("TOKEN".to_owned(), token)].into());
+        let sent = requests("PUT /notes/dummy0123 200");
+        assert_eq!(Calls::of(&sent, &sent).next(&sent[0]).0.route, "PUT /notes/${secret:TOKEN}");
+    }
 
     #[test]
     fn names_depend_neither_on_ids_nor_on_the_number_of_polls() {
