@@ -49,7 +49,7 @@ impl fmt::Display for KnownCauseError {
                 )?;
             }
         }
-        out.write_str(". The result of a search has the text for each violation")
+        out.write_str(". The result of a campaign has the text for each violation")
     }
 }
 
@@ -63,7 +63,7 @@ impl KnownCause {
 
     /// The runs with this symptom that had this impact, if one is given.
     pub fn after(Symptom { anomaly, fatal_line }: Symptom, impact: Option<Impact>) -> Self {
-        KnownCause { anomaly, impact, line: fatal_line }
+        KnownCause { anomaly, impact, line: fatal_line.filter(|line| line.contains(char::is_alphabetic)) }
     }
 
     /// Whether it covers runs with this symptom, all of which had these impacts.

@@ -6,9 +6,10 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use ordeal_campaign::Decided;
-use ordeal_core::{Plan, Verdict};
+use ordeal_core::Plan;
+use ordeal_engine::backend::Outcome;
 use ordeal_engine::quote::argument;
-use ordeal_engine::{Engine, Event, Events, RunOutcome};
+use ordeal_engine::{Engine, Event, Events};
 use ordeal_os::mutex::lock;
 use ordeal_planner::this_program;
 use ordeal_report::{count, thousands};
@@ -88,16 +89,18 @@ pub(crate) fn show(event: Event<'_>) {
         Event::CampaignSlowed { from, to } => {
             note(format!("the machine does not keep up with --speed {from}; further runs have --speed {to}"));
         }
-        Event::RepeatBegan { runs, plan, dir } => {
-            note(format!("{runs} runs of {}, in {}", plan.display(), dir.display()));
-            *lock(&BAR) = Some(Counted::start(runs as usize));
+        Event::CasesBegan { total, unit, dir } => {
+            let cases = total.map_or_else(|| format!("{unit}s"), |total| count(total, unit));
+            note(format!("trying {cases}, in {}", dir.display()));
+            *lock(&BAR) = total.map(|total| Counted::start(total as usize));
+        }
+        Event::CaseEnded { unit, number, outcome } => {
+            lock(&BAR)
+                .iter()
+                .for_each(|bar| bar.advance(&format!("{unit} {number}: {}", in_words(outcome)), None));
         }
         Event::RepeatTooFast(anomaly) => {
             note(format!("`{anomaly}` is about time, so faster runs that show it are undecided"));
-        }
-        Event::Repeated { number, outcome } => {
-            let outcome = outcome.map_or_else(|why| format!("not carried out: {why}"), in_words);
-            lock(&BAR).iter().for_each(|bar| bar.advance(&format!("run {number}: {outcome}"), None));
         }
         Event::SearchBegan { sample: Plan { workload, target, .. }, left, dir } => {
             note(format!("searching {workload} on {target} for {} s, in {}", left.as_secs(), dir.display()));
@@ -109,7 +112,10 @@ pub(crate) fn show(event: Event<'_>) {
             timed(after_s, format!("undecided, in {}: {why}", run.display()));
         }
         Event::SearchOvertime { after_s } => {
-            timed(after_s, "the budget is used up; waiting for the first run to end, which can take minutes");
+            timed(
+                after_s,
+                "the budget is used up; waiting for the last runs to be judged, which can take minutes",
+            );
         }
         Event::SearchSuspects { after_s, seed, kept } => {
             let kept = kept.map_or_else(String::new, |run| format!(" (see {})", run.display()));
@@ -154,7 +160,6 @@ pub(crate) fn show(event: Event<'_>) {
         Event::ShrinkOutOfTime { after_s } => {
             timed(after_s, "time is running out; measuring the smallest plan so far");
         }
-        Event::ShrinkInterrupted(again) => note(format!("interrupted; {again}")),
         Event::AuditBegan { dir, subjects } => {
             note(format!("audit in {}", dir.display()));
             *lock(&BAR) = Some(Counted::start(subjects));
@@ -163,10 +168,6 @@ pub(crate) fn show(event: Event<'_>) {
             let line = format!("{subject}, seed {seed}: {}", run.words());
             lock(&BAR).iter().for_each(|bar| bar.advance(&line, Some(subjects_done)));
         }
-        Event::AuditRanNothing(dir) => warn(&format!(
-            "ordeal: nothing was run: {} had all these runs; for new ones, use another --out",
-            dir.display()
-        )),
         Event::ComparedRunBegan { name, dir } => note(format!("{name}, in {}", dir.display())),
         Event::BenchRunEnded { target, bug, found: Err(why), .. } => {
             eprint(&format!("{target} with {bug}: a run could not be carried out: {why}"));
@@ -208,11 +209,14 @@ fn announce(plan: &Plan, target: &str, dir: &Path) {
     }
 }
 
-fn in_words(RunOutcome { judgement, anomalies, cut_short }: &RunOutcome) -> String {
-    match (judgement.verdict, cut_short) {
-        (Verdict::Unknown | Verdict::Vacuous, Some(why)) => why.clone(),
-        (Verdict::Invalid, _) if !anomalies.is_empty() => anomalies.join(", "),
-        (verdict, _) => verdict.as_str().to_owned(),
+fn in_words(outcome: &Outcome) -> String {
+    match outcome {
+        Outcome::Passed => "valid".to_owned(),
+        Outcome::Failed(failures) => {
+            Vec::from_iter(failures.iter().map(|it| &*it.symptom.anomaly)).join(", ")
+        }
+        Outcome::Undecided(why) => format!("undecided: {why}"),
+        Outcome::NotRun(why) => format!("not carried out: {why}"),
     }
 }
 

@@ -18,9 +18,11 @@ use crate::error::{Context, Error, Result, usage};
 use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
 use crate::outcome::{discard, why_not_run};
-use crate::runs::{Campaign, Ended, Engine, Job, RunCommand};
+use crate::pool::Engine;
+use crate::run_backend::{Run, RunCommand};
 use crate::search::observed::Observed;
 use crate::search::plans::Plans;
+use crate::stage::{Ended, Job, Stage};
 
 /// The bugs that audits missed most often.
 const RAREST: [&str; 10] = [
@@ -50,7 +52,7 @@ pub fn bench_search(engine: &Engine, request: &BenchSearchRequest) -> Result<Con
     let events = &engine.events;
     let dir = tempfile::tempdir().context("cannot create a directory for the runs")?;
     let mut comparison = Comparison { request, events, dir: dir.path(), sides: sides(request, events)? };
-    let exit = if engine.carry_out(&mut comparison)? { Exit::Undecided } else { Exit::Valid };
+    let exit = if engine.execute(&mut comparison)? { Exit::Undecided } else { Exit::Valid };
     Ok(Conclusion::new(comparison.table(), exit))
 }
 
@@ -155,7 +157,7 @@ impl Comparison<'_> {
     }
 }
 
-impl Campaign for Comparison<'_> {
+impl Stage for Comparison<'_> {
     /// The side, and the proposal if it searches.
     type Id = (usize, Option<Proposal>);
 
@@ -175,19 +177,23 @@ impl Campaign for Comparison<'_> {
         let Some((id, side)) = next else { return Ok(None) };
         let seed = self.request.seed + u64::from(side.runs);
         let out = self.dir.join(format!("{id}-{seed}"));
-        let job = match &mut side.plans {
-            None => Job::new((id, None), side.words.iter().cloned().chain([format!("--seed={seed}")]), out),
+        let (proposal, run) = match &mut side.plans {
+            None => (None, Run::of_arguments(side.words.iter().cloned().chain([format!("--seed={seed}")]))),
             Some(plans) => {
                 let (proposal, plan) = plans.next(seed, Room::UNLIMITED)?;
-                Job::of_plan((id, Some(proposal)), &plan, out)?
+                (Some(proposal), Run::of_plan(&plan))
             }
         };
         side.is_running = true;
-        Ok(Some(job.stop_at(side.bug.anomalies, SkipFinalReads::AfterViolation)))
+        Ok(Some(Job::new(
+            (id, proposal),
+            run.stop_at(side.bug.anomalies, SkipFinalReads::AfterViolation),
+            out,
+        )))
     }
 
     fn ended(&mut self, (id, proposal): Self::Id, run: Ended<'_>) -> Result<()> {
-        let Ended { out, outcome, took, interrupted } = run;
+        let Ended { out, outcome, took, interrupted, .. } = run;
         let side = &mut self.sides[id];
         side.is_running = false;
         if interrupted {

@@ -7,11 +7,13 @@ pub(crate) struct Budget {
     /// What was used before the campaign was interrupted.
     earlier: Duration,
     began: Instant,
+    /// When it ends, as a time of the campaign.
+    end: Duration,
 }
 
 impl Budget {
     pub(crate) fn start(total: Duration, earlier: Duration) -> Self {
-        Budget { total, earlier, began: Instant::now() }
+        Budget { total, earlier, began: Instant::now(), end: total }
     }
 
     pub(crate) fn used_s(&self) -> u64 {
@@ -19,12 +21,17 @@ impl Budget {
     }
 
     pub(crate) fn left(&self) -> Duration {
-        self.total.saturating_sub(self.used())
+        self.end.saturating_sub(self.used())
     }
 
-    /// What is left if it may be exceeded by this share.
-    pub(crate) fn left_with(&self, share: f64) -> Duration {
-        self.total.saturating_add(self.total.mul_f64(share)).saturating_sub(self.used())
+    /// What is left if it may be exceeded by this much.
+    pub(crate) fn left_with(&self, overtime: Duration) -> Duration {
+        self.end.saturating_add(overtime).saturating_sub(self.used())
+    }
+
+    /// Moves the end so that this much is left. A stage that has waited for evidence must not cancel the later ones.
+    pub(crate) fn grant(&mut self, left: Duration) {
+        self.end = self.end.max(self.used().saturating_add(left));
     }
 
     pub(crate) fn used(&self) -> Duration {

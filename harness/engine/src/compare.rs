@@ -15,7 +15,9 @@ use crate::error::{Context, Error, Result, unusable, usage};
 use crate::event::{Event, Events};
 use crate::exit::Conclusion;
 use crate::outcome::log;
-use crate::runs::{Campaign, Ended, Engine, Job, RunCommand};
+use crate::pool::Engine;
+use crate::run_backend::{Run, RunCommand};
+use crate::stage::{Ended, Job, Stage};
 use crate::{index, resolve};
 
 /// Compares the runs in two folders, whose builds have these names.
@@ -86,10 +88,14 @@ pub fn run_both(engine: &Engine, versions: [&str; 2], run: &RunCommand, seeds: u
             std::fs::create_dir_all(&folders[turn]).at(&folders[turn])?;
             let words = run.words.iter().cloned().chain([options[turn].clone(), format!("--seed={seed}")]);
             let name = format!("{}, seed {seed} of {seeds}", versions[turn]);
-            turns.push_back(Job::new(name, words, folders[turn].join(format!("seed-{seed}"))));
+            turns.push_back(Job::new(
+                name,
+                Run::of_arguments(words),
+                folders[turn].join(format!("seed-{seed}")),
+            ));
         }
     }
-    if (Engine { jobs: Some(1), ..engine.clone() }).carry_out(&mut InTurn { turns, events })? {
+    if (Engine { jobs: Some(1), ..engine.clone() }).execute(&mut InTurn { turns, events })? {
         return Ok(BothRun { dir, folders: None });
     }
     index::update_above(&dir, events);
@@ -102,7 +108,7 @@ struct InTurn<'a> {
     events: &'a Events,
 }
 
-impl Campaign for InTurn<'_> {
+impl Stage for InTurn<'_> {
     type Id = String;
 
     fn next(&mut self) -> Result<Option<Job<String>>> {

@@ -7,12 +7,15 @@ use ordeal_campaign::internal::Symptom;
 use ordeal_core::Plan;
 use ordeal_judge::SkipFinalReads;
 
+use crate::campaign::threshold::Threshold;
 use crate::error::Result;
 use crate::outcome::{beside, discard, log};
-use crate::runs::{Campaign, Ended, Engine, Job};
+use crate::pool::Engine;
+use crate::run_backend::Run;
+use crate::stage::{Ended, Job, Stage};
 
-/// The number of runs. They mostly wait, so they run at the same time.
-const RUNS: u32 = 4;
+/// The runs mostly wait, so all run at the same time.
+const THRESHOLD: Threshold = Threshold { failures: 1, attempts: 4 };
 
 /// How a plan did at normal speed.
 pub(crate) struct Confirmed {
@@ -27,7 +30,7 @@ impl Confirmed {
     pub(crate) fn words(&self) -> String {
         match self.share {
             Share { runs: 0, .. } => "not confirmed at normal speed: no run came to a verdict".to_owned(),
-            Share { hits: 0, runs } => format!(
+            share @ Share { runs, .. } if THRESHOLD.decide(share) != Some(true) => format!(
                 "not reproduced in {runs} runs at normal speed; the violation is real, but may need a slower machine"
             ),
             share => format!("at normal speed, {share} runs fail"),
@@ -44,9 +47,9 @@ pub(crate) fn confirm(
 ) -> Result<Confirmed> {
     plan.set_speed(1);
     let confirmed = Confirmed { share: Share { hits: 0, runs: 0 }, run: None, interrupted: false };
-    let mut campaign = Confirmation { plan, symptom, prefix, begun: 0, confirmed };
-    let interrupted = engine.carry_out(&mut campaign)?;
-    Ok(Confirmed { interrupted, ..campaign.confirmed })
+    let mut stage = Confirmation { plan, symptom, prefix, begun: 0, confirmed };
+    let interrupted = engine.execute(&mut stage)?;
+    Ok(Confirmed { interrupted, ..stage.confirmed })
 }
 
 struct Confirmation<'a> {
@@ -57,20 +60,21 @@ struct Confirmation<'a> {
     confirmed: Confirmed,
 }
 
-impl Campaign for Confirmation<'_> {
+impl Stage for Confirmation<'_> {
     type Id = ();
 
     fn next(&mut self) -> Result<Option<Job<()>>> {
-        if self.begun == RUNS {
+        if self.begun == THRESHOLD.attempts {
             return Ok(None);
         }
         self.begun += 1;
         let out = beside(self.prefix, &format!("-normal-{}", self.begun));
-        Ok(Some(Job::of_plan((), &self.plan, out)?.stop_at(&[&*self.symptom.anomaly], SkipFinalReads::Never)))
+        let run = Run::of_plan(&self.plan).stop_at(&[&*self.symptom.anomaly], SkipFinalReads::Never);
+        Ok(Some(Job::new((), run, out)))
     }
 
     fn parallel_min(&self) -> usize {
-        RUNS as usize
+        THRESHOLD.attempts as usize
     }
 
     fn ended(&mut self, (): (), Ended { out, outcome, interrupted, .. }: Ended<'_>) -> Result<()> {

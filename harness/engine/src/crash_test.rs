@@ -20,11 +20,9 @@ mod target;
 mod text;
 mod trials;
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::Shard;
 pub use ordeal_campaign::internal::crashes::CrashKind;
 use ordeal_campaign::internal::crashes::{Explorer, Scope};
 use ordeal_core::Plan;
@@ -34,23 +32,22 @@ use ordeal_report::shell_word;
 pub use self::again::again;
 pub use self::commands::Commands;
 pub use self::found::Found;
-use self::found::{FORMAT, Standing};
+use self::found::{Entry, FORMAT, Standing};
 use self::process::{Alone, Order, Reply};
 pub use self::process::{TRIAL_COMMAND, serve};
 use self::recoveries::{Recoveries, Slots};
-use self::results::{Entry, Results};
 use self::system::{Recorded, TrialResult};
 use self::trials::Trials;
-use crate::budget::Budget;
+use crate::campaign::report::PAGE;
+use crate::campaign::results::{Format, Results};
+use crate::campaign::{Campaign, Options};
 use crate::error::{Error, Result, usage};
 use crate::event::Event;
-use crate::exit::{Conclusion, Exit};
-use crate::journal::{self, Journal};
-use crate::outcome::beside;
-use crate::quote::argument;
-use crate::runs::{Engine, NO_NEW_RUNS, RunCommand};
-use crate::tested::{self, Compare, Scripts, Watch};
-use crate::{folder, index, saved, shard};
+use crate::exit::Conclusion;
+use crate::pool::Engine;
+use crate::run_backend::RunCommand;
+use crate::tested::{self, Scripts, Survey};
+use crate::{folder, saved};
 
 /// Commands have this long for their recording, even with a smaller budget.
 const RECORDING_TIME_MIN: Duration = Duration::from_secs(60);
@@ -70,14 +67,11 @@ pub struct CrashTestRequest {
     pub crash: CrashKind,
     /// Whether recoveries are crashed too.
     pub crashes_recovery: bool,
-    /// The total time, with that before an interruption.
-    pub budget: Duration,
     /// When trials are cut off, even if a failure is still being traced.
     pub deadline: Option<Instant>,
     /// That of a target's run.
     pub seed: u64,
-    pub shard: Option<Shard>,
-    pub out: Option<PathBuf>,
+    pub options: Options,
 }
 
 pub struct CrashTested {
@@ -87,52 +81,22 @@ pub struct CrashTested {
 }
 
 pub fn crash_test(engine: &Engine, request: &CrashTestRequest) -> Result<CrashTested> {
-    let (mut results, earlier) = open(engine, request)?;
-    shard::announce(request.shard, &engine.events);
-    let is_old =
-        results.found.is_exhausted() || (results.found.is_finished && results.budget.left().is_zero());
+    let (mut campaign, earlier) = open(engine, request)?;
+    let found = &campaign.results;
+    campaign.has_run = !(found.is_exhausted() || (found.is_finished && campaign.budget.left().is_zero()));
     let mut ended = Ok(false);
-    if !is_old {
-        results.found.is_finished = false;
-        ended = results.save().and_then(|()| carry_out(engine, request, &mut results, earlier));
-        results.found.is_finished = matches!(ended, Ok(false));
-        let saved = results.save();
-        ended = ended.and_then(|interrupted| saved.map(|()| interrupted));
-        results.remove(layout::TRIALS);
+    if campaign.has_run {
+        ended = campaign.checkpoint().and_then(|()| execute(engine, request, &mut campaign, earlier));
+        campaign.remove(layout::TRIALS);
         // It stays unless it is empty.
-        let _ = std::fs::remove_dir(results.dir.join(layout::UNEXPLAINED));
+        let _ = std::fs::remove_dir(campaign.dir.join(layout::UNEXPLAINED));
     }
-    let Results { dir, watch, found, .. } = results;
-    // What came after a change of the target was not saved, and does not count.
-    let found =
-        if matches!(ended, Err(Error::Changed(_))) { Found::read(&dir)?.unwrap_or_default() } else { found };
-    let at = argument(&dir);
-    let note = match ended {
-        Ok(false) if is_old => format!(
-            "Nothing was run: the crash test in {at} had ended, so this result is not new. For a new recording, use \
-             another --out.\n"
-        ),
-        Ok(false) => String::new(),
-        Ok(true) => {
-            format!("The crash test was interrupted; the same command with --out {at} continues it.\n")
-        }
-        Err(error) if matches!(error, Error::Changed(_)) || found.exit() == Exit::Violation => {
-            format!("The crash test has stopped: {}.\n", error.with_causes())
-        }
-        Err(error) => return Err(error),
-    };
-    let page = dir.join(layout::REPORT);
-    let report = match saved::replace(&page, found.report(&dir).page().as_bytes()) {
-        Ok(()) => format!("Report: {}\n", page.display()),
-        Err(error) => format!("There is no report: {}.\n", error.with_causes()),
-    };
-    let mut conclusion = found.conclusion(&dir).noting(&(watch.tested.doubts() + &note + &report));
-    conclusion.left_out.extend(is_old.then(|| NO_NEW_RUNS.to_owned()));
-    Ok(CrashTested { found, dir, conclusion })
+    let conclusion = campaign.finish(ended, Found::report)?;
+    Ok(CrashTested { found: campaign.results, dir: campaign.dir, conclusion })
 }
 
 /// Begins a crash test in a new directory, or continues the same one. Also returns the lines of its journal.
-fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Results, Vec<Entry>)> {
+fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Campaign<Found>, Vec<Entry>)> {
     let plan = match &request.subject {
         Subject::Target(run) => Some(target::plan(run, request.seed, &engine.events)?),
         Subject::Commands(_) => None,
@@ -140,55 +104,26 @@ fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Results, Vec<Ent
     if let Some(why) = ordeal_nemesis::machine().no_fuse {
         return Err(Error::Aborted(format!("cannot record file calls: {why}")));
     }
-    let new = unstarted(request, plan.as_ref());
-    let dir = request.out.clone().unwrap_or_else(new_dir);
-    let foreign = || {
-        usage(format!(
-            "{} exists already, and does not hold this crash test: only one with the same commands and settings \
-             continues there. Use another --out",
-            dir.display()
-        ))
-    };
-    if !dir.join(layout::FOUND).exists() && !folder::has_only(&dir, &[journal::FILE, tested::FILE]) {
-        return foreign();
-    }
-    let (journal, entries) = Journal::open(&dir)?;
+    let empty = unstarted(request, plan.as_ref());
+    let subject = subject(engine, request);
+    let (mut campaign, entries) =
+        Campaign::open("crash-test", &request.options, empty, subject, &engine.events)?;
     // One that has tried nothing begins again, perhaps with corrected commands.
-    let earlier = Found::read(&dir)?
-        .filter(|found| found.states() > 0 || !entries.is_empty() || found.has(Standing::Recorded));
-    if earlier.as_ref().is_some_and(|found| found.what != new.what) {
-        return foreign();
-    }
-    earlier.iter().try_for_each(|found| shard::expect_same(found.shard, new.shard, &dir))?;
-    let is_new = earlier.is_none();
-    let watch = watch(engine, request, &dir, !is_new)?;
-    let found = earlier.unwrap_or(new);
-    let budget = Budget::start(request.budget, Duration::from_secs(found.seconds));
-    let mut results = Results { dir, found, budget, watch, journal, unsaved: Vec::new() };
-    if is_new {
-        results.save()?;
-        for name in [layout::COMMANDS, layout::CALLS, layout::RECORDING, layout::UNEXPLAINED, layout::REPORT]
-        {
-            results.remove(name);
-        }
+    if !campaign.results.has_cases() {
+        campaign.save()?;
+        campaign.remove(layout::UNEXPLAINED);
+        campaign.remove(PAGE);
     }
     // The folder may be somebody else's, and must not decide what is run.
     match (&request.subject, plan) {
-        (Subject::Commands(commands), _) => layout::write(&results.dir, layout::COMMANDS, commands)?,
+        (Subject::Commands(commands), _) => layout::write(&campaign.dir, layout::COMMANDS, commands)?,
         (_, plan) => {
-            results.remove(layout::COMMANDS);
+            campaign.remove(layout::COMMANDS);
             let json = plan.as_ref().map(Plan::to_json).unwrap_or_default();
-            saved::replace(&results.dir.join(layout::PLAN), json.as_bytes())?;
+            saved::replace(&campaign.dir.join(layout::PLAN), json.as_bytes())?;
         }
     }
-    Ok((results, entries))
-}
-
-/// Several crash tests can begin within one second.
-fn new_dir() -> PathBuf {
-    let first = index::campaign_dir(None, "crash-test");
-    let others = (2..).map(|number| beside(&first, &format!("-{number}")));
-    [first.clone()].into_iter().chain(others).find(|dir| !dir.exists()).unwrap_or(first)
+    Ok((campaign, entries))
 }
 
 fn unstarted(request: &CrashTestRequest, plan: Option<&Plan>) -> Found {
@@ -211,53 +146,40 @@ fn unstarted(request: &CrashTestRequest, plan: Option<&Plan>) -> Found {
         }
     });
     words.extend((!request.crashes_recovery).then(|| "--single-crash".to_owned()));
-    Found {
-        format: FORMAT,
-        what: words.join(" "),
-        shard: request.shard,
-        crash: request.crash,
-        disks,
-        ..Found::default()
-    }
+    Found { format: FORMAT, what: words.join(" "), crash: request.crash, disks, ..Found::default() }
 }
 
-fn watch(engine: &Engine, request: &CrashTestRequest, dir: &Path, has_runs: bool) -> Result<Watch> {
+fn subject(engine: &Engine, request: &CrashTestRequest) -> Box<dyn Survey> {
     match &request.subject {
         Subject::Commands(all) => {
-            Watch::begin(Scripts(all.scripts().map(|(_, script)| script.clone()).collect()), dir, has_runs)
+            Box::new(Scripts(all.scripts().map(|(_, script)| script.clone()).collect()))
         }
         Subject::Target(run) => {
             let mut run = run.request.clone();
             run.seed = Some(request.seed);
-            let subject = tested::Subject {
-                requests: vec![run],
-                settings: BTreeMap::new(),
-                program: engine.program.clone(),
-                compare: Compare::All,
-            };
-            Watch::begin(subject, dir, has_runs)
+            Box::new(tested::Subject::of(run, &engine.program))
         }
     }
 }
 
 /// Returns whether it was interrupted.
-fn carry_out(
+fn execute(
     engine: &Engine,
     request: &CrashTestRequest,
-    results: &mut Results,
+    campaign: &mut Campaign<Found>,
     earlier: Vec<Entry>,
 ) -> Result<bool> {
     let commands = if let Subject::Commands(commands) = &request.subject { Some(commands) } else { None };
-    results.remove(layout::TRIALS);
-    if results.found.states() == 0 {
-        engine.events.send(Event::CrashRecordingBegan(&results.dir));
+    campaign.remove(layout::TRIALS);
+    if !campaign.results.has_cases() {
+        engine.events.send(Event::CrashRecordingBegan(&campaign.dir));
         // The run of a target has its own limits.
-        let limit = commands.map_or(Duration::MAX, |_| request.budget.max(RECORDING_TIME_MIN));
-        let job = process::job((), results.dir.join(layout::TRIALS).join("0"), Order::Record, Vec::new());
+        let limit = commands.map_or(Duration::MAX, |_| campaign.budget.total.max(RECORDING_TIME_MIN));
+        let job = process::job((), campaign.dir.join(layout::TRIALS).join("0"), Order::Record, Vec::new());
         match process::alone(engine, job, limit)? {
             Alone::Ended(Reply { result: TrialResult::Failed { symptom, detail }, .. }) => {
-                results.add_recorded(symptom, detail);
-                return Ok(false);
+                campaign.add_recorded(symptom, detail);
+                campaign.checkpoint()?;
             }
             Alone::Ended(_) => {}
             Alone::Interrupted => return Ok(true),
@@ -269,11 +191,15 @@ fn carry_out(
             }
         }
     }
-    let Recorded { recording, acknowledged, first_write, notes } = layout::read(&results.dir, layout::CALLS)?;
-    if acknowledged.len() != recording.calls.len() + 1 {
-        return Err(folder::damaged(&results.dir.join(layout::CALLS)));
+    if campaign.results.has(Standing::Recorded) && !campaign.dir.join(layout::CALLS).exists() {
+        return Ok(false);
     }
-    let found = &mut results.found;
+    let Recorded { recording, acknowledged, first_write, notes } =
+        layout::read(&campaign.dir, layout::CALLS)?;
+    if acknowledged.len() != recording.calls.len() + 1 {
+        return Err(folder::damaged(&campaign.dir.join(layout::CALLS)));
+    }
+    let found = &mut campaign.results;
     found.calls = recording.calls.len() as u64;
     found.nodes = recording.bases.len();
     found.is_vacuous |= found.states() == 0 && acknowledged.last() != Some(&0);
@@ -285,15 +211,15 @@ fn carry_out(
     if found.obstacle.is_some() {
         return Ok(false);
     }
-    engine.events.send(Event::CrashTrialsBegan { calls: found.calls, left: results.budget.left() });
+    engine.events.send(Event::CrashTrialsBegan { calls: found.calls, left: campaign.budget.left() });
     let slots = Slots::default();
     let recoveries = Recoveries::new(if request.crashes_recovery { &slots } else { &[] });
-    let scope = Scope { crash: request.crash, disks: found.disks.clone(), shard: request.shard, first_write };
+    let scope =
+        Scope { crash: request.crash, disks: found.disks.clone(), shard: request.options.shard, first_write };
     let explorer = Explorer::new(&recording, &acknowledged, scope);
-    let mut trials =
-        Trials::new(results, &engine.events, commands, explorer, recoveries, first_write, request.deadline);
+    let mut trials = Trials::new(campaign, commands, explorer, recoveries, first_write, request.deadline);
     earlier.into_iter().try_for_each(|entry| trials.recall(entry))?;
-    let interrupted = engine.carry_out(&mut trials);
+    let interrupted = engine.execute(&mut trials);
     trials.finish();
     interrupted
 }

@@ -10,8 +10,8 @@ use ordeal_campaign::{Decided, Shard};
 use ordeal_core::Plan;
 use ordeal_runner::{Progress, RunError};
 
+use crate::backend::Outcome;
 use crate::error::{Error, Result};
-use crate::outcome::RunOutcome;
 
 /// Receives the events, on any thread.
 #[derive(Clone)]
@@ -37,7 +37,7 @@ pub enum Event<'a> {
     /// The page that lists all runs.
     IndexNotWritten(&'a Path, Error),
     VerdictNotSaved(Error),
-    /// This, `Judging`, `RepeatBegan` and `AuditBegan` last until `ProgressEnded`.
+    /// This, `Judging`, `CasesBegan` and `AuditBegan` last until `ProgressEnded`.
     ClusterStarting(Arc<Progress>),
     Judging(Reading),
     ProgressEnded,
@@ -75,11 +75,11 @@ pub enum Event<'a> {
     LeftOut(&'a str),
     /// Further runs have a lower `--speed`.
     CampaignSlowed { from: u32, to: u32 },
-    RepeatBegan { runs: u32, plan: &'a Path, dir: &'a Path },
+    /// `unit`: what a case is called.
+    CasesBegan { total: Option<u64>, unit: &'a str, dir: &'a Path },
+    CaseEnded { unit: &'a str, number: u64, outcome: &'a Outcome },
     /// Faster runs cannot show this time-bound anomaly.
     RepeatTooFast(&'a str),
-    /// With the outcome, or why there is none.
-    Repeated { number: u32, outcome: Result<&'a RunOutcome, &'a str> },
     /// `sample`: a plan with all faults of the search.
     SearchBegan { sample: &'a Plan, left: Duration, dir: &'a Path },
     /// The first run with an anomaly, or with another cause of it. It is never deleted.
@@ -108,13 +108,9 @@ pub enum Event<'a> {
     /// A smaller plan is taken or rejected, or the result is measured.
     ShrinkDecided { after_s: u64, decided: &'a Decided, is_measurement: bool },
     ShrinkOutOfTime { after_s: u64 },
-    /// With the command that continues it.
-    ShrinkInterrupted(&'a str),
     AuditBegan { dir: &'a Path, subjects: usize },
     /// A run has ended, or was found in the directory of the audit.
     Audited { subject: &'a Subject, seed: u64, run: &'a Ran, subjects_done: usize },
-    /// Its directory had all its runs.
-    AuditRanNothing(&'a Path),
     ComparedRunBegan { name: &'a str, dir: &'a Path },
     /// With whether the run found the bug, or why it has no verdict.
     BenchRunEnded { target: &'a str, bug: &'a str, is_search: bool, runs: u32, found: Result<bool, &'a str> },

@@ -3,6 +3,8 @@
 use std::process::ExitCode;
 
 use ordeal_core::Verdict;
+use ordeal_report::Case;
+use ordeal_report::internal::junit_with_left_out;
 
 /// How `ordeal` ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +31,14 @@ impl Exit {
         }
     }
 
+    pub(crate) fn verdict(self) -> Verdict {
+        match self {
+            Exit::Valid => Verdict::Valid,
+            Exit::Violation => Verdict::Invalid,
+            _ => Verdict::Unknown,
+        }
+    }
+
     /// The exit code of the same number.
     pub fn from_code(code: i32) -> Exit {
         [Exit::Valid, Exit::Violation, Exit::Usage, Exit::Undecided]
@@ -42,22 +52,30 @@ impl Exit {
 #[derive(Clone, Debug)]
 pub struct Conclusion {
     pub text: String,
+    /// The result in a sentence.
+    pub(crate) headline: String,
     pub exit: Exit,
-    /// What the runs have left out on purpose. The text has it too.
-    pub left_out: Vec<String>,
+    /// What was left out on purpose. The text has it too.
+    pub(crate) left_out: Vec<String>,
+    /// Without any, the whole is one test.
+    pub(crate) tests: Vec<Case>,
 }
 
 impl Conclusion {
     pub(crate) fn new(text: String, exit: Exit) -> Conclusion {
-        Conclusion { text, exit, left_out: Vec::new() }
+        let headline = text.lines().next().unwrap_or_default().to_owned();
+        Conclusion { text, headline, exit, left_out: Vec::new(), tests: Vec::new() }
     }
 
-    /// Adds lines that qualify the result.
-    pub(crate) fn noting(mut self, lines: &str) -> Conclusion {
-        if !lines.is_empty() {
-            self.text = format!("{}\n{lines}", self.text);
+    /// As a JUnit suite of this name, which agrees with the exit code.
+    pub fn junit(&self, name: &str) -> String {
+        let verdict = self.exit.verdict();
+        let mut tests = self.tests.clone();
+        if tests.iter().all(|test| test.verdict != verdict) {
+            let summary = self.headline.clone();
+            tests.push(Case { name: name.to_owned(), verdict, summary, details: self.text.clone() });
         }
-        self
+        junit_with_left_out(name, None, &tests, &self.left_out)
     }
 }
 

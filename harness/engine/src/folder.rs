@@ -4,11 +4,12 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use ordeal_os::beneath;
+use serde::de::DeserializeOwned;
 
 use crate::error::{Error, Result, unusable, usage};
 
 /// The size of the largest file with the state of a campaign.
-const STATE_BYTES_MAX: u64 = 256 << 20;
+pub(crate) const STATE_BYTES_MAX: u64 = 256 << 20;
 /// What an empty file system may have.
 pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 
@@ -48,6 +49,20 @@ pub(crate) fn read(dir: &Path, name: &str) -> Result<Option<String>> {
         Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
         read => read.map(Some).map_err(unusable(&file)),
     }
+}
+
+/// Reads a file of the folder whose field `format` has its version; `None` if there is none.
+pub(crate) fn read_versioned<T: DeserializeOwned>(dir: &Path, name: &str, newest: u64) -> Result<Option<T>> {
+    let Some(text) = read(dir, name)? else { return Ok(None) };
+    let file = dir.join(name);
+    let value: serde_json::Value = serde_json::from_str(&text).map_err(|_| damaged(&file))?;
+    if let Some(format) = value["format"].as_u64().filter(|format| *format > newest) {
+        return usage(format!(
+            "{} has format {format}, which needs a newer version of ordeal",
+            file.display()
+        ));
+    }
+    serde_json::from_value(value).map(Some).map_err(|_| damaged(&file))
 }
 
 /// The numbers with which the names of its entries begin.

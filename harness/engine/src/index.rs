@@ -14,6 +14,7 @@ use ordeal_runner::RunDir;
 use self::cache::Cache;
 use crate::error::Result;
 use crate::event::{Event, Events};
+use crate::outcome::beside;
 use crate::{saved, stamp};
 
 /// The file name of the page.
@@ -33,7 +34,13 @@ pub(crate) fn results() -> &'static Path {
 
 /// The directory of a campaign: the one requested, else a new one in `results/KIND`.
 pub(crate) fn campaign_dir(out: Option<&Path>, kind: &str) -> PathBuf {
-    out.map_or_else(|| results().join(kind).join(stamp::now()), Path::to_owned)
+    if let Some(out) = out {
+        return out.to_owned();
+    }
+    // Several campaigns can begin within one second.
+    let first = results().join(kind).join(stamp::now());
+    let others = (2..).map(|number| beside(&first, &format!("-{number}")));
+    [first.clone()].into_iter().chain(others).find(|dir| !dir.exists()).unwrap_or(first)
 }
 
 /// Updates the page after a campaign in the directory that [`campaign_dir`] has returned.

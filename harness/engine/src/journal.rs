@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::error::{Context, Result, unusable, usage};
-use crate::folder::expect_plain;
+use crate::folder::{STATE_BYTES_MAX, expect_plain};
 
 pub(crate) const FILE: &str = "runs.jsonl";
 
@@ -20,7 +20,7 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Opens the journal in this folder, which is created if necessary, and returns its entries. A line that a crash has cut off is ignored.
+    /// Opens the journal in this folder, which is created if necessary, and returns its entries.
     pub(crate) fn open<T: DeserializeOwned>(folder: &Path) -> Result<(Journal, Vec<T>)> {
         std::fs::create_dir_all(folder).map_err(unusable(folder))?;
         expect_plain(folder)?;
@@ -29,7 +29,7 @@ impl Journal {
         // Other errors mean that the file system has no locks.
         if let Err(TryLockError::WouldBlock) = file.try_lock() {
             return usage(format!(
-                "another search, crash test or audit is running in {}: wait for it, or use another --out",
+                "another campaign is running in {}: wait for it, or use another --out",
                 folder.display()
             ));
         }
@@ -38,13 +38,23 @@ impl Journal {
         if bytes.last().is_some_and(|last| *last != b'\n') {
             file.write_all(b"\n").at(&path)?;
         }
-        let entries = bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok());
-        Ok((Journal { path, file }, entries.collect()))
+        Ok((Journal { path, file }, entries(&bytes)))
     }
 
     pub(crate) fn append(&mut self, entry: &impl Serialize) -> Result<()> {
         self.file.write_all((serde_json::to_string(entry)? + "\n").as_bytes()).at(&self.path)
     }
+}
+
+/// The entries of the journal in this folder, which may be in use.
+pub(crate) fn read<T: DeserializeOwned>(folder: &Path) -> Result<Vec<T>> {
+    let path = folder.join(FILE);
+    Ok(entries(&beneath::read(folder, &path, STATE_BYTES_MAX).map_err(unusable(&path))?))
+}
+
+/// The lines of a journal. One that a crash has cut off is ignored.
+fn entries<T: DeserializeOwned>(bytes: &[u8]) -> Vec<T> {
+    bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
 }
 
 #[cfg(test)]

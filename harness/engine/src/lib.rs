@@ -1,4 +1,4 @@
-//! Carries out runs, checks and campaigns: takes typed requests, and reports typed events. It prints nothing.
+//! Executes runs, checks and campaigns: takes typed requests, and reports typed events. It prints nothing.
 //!
 //! [`ordeal_campaign`] decides what a campaign runs next. The [`Engine`] starts each of its runs as a process, which
 //! calls [`run::run`]. Only Ordeal's own crates use this one. It may change in any release.
@@ -6,12 +6,15 @@
 #![doc(hidden)]
 
 pub mod audit;
+pub mod backend;
 pub mod bench_search;
 mod budget;
+mod campaign;
 pub mod check;
 pub mod compare;
 mod confirm;
 pub mod crash_test;
+mod deadline;
 mod error;
 mod event;
 mod exit;
@@ -23,12 +26,13 @@ mod judge;
 mod limits;
 pub mod merge;
 mod outcome;
+mod pool;
 pub mod quote;
 mod recording;
 pub mod repeat;
 pub mod resolve;
 pub mod run;
-mod runs;
+mod run_backend;
 pub mod saved;
 pub mod search;
 pub mod session;
@@ -37,15 +41,18 @@ pub mod shrink;
 pub mod signals;
 mod source;
 pub mod speed;
+mod stage;
 mod stamp;
 pub mod store;
+pub mod strategy;
 mod suite;
 mod tested;
 pub mod tryout;
 
+pub use campaign::Options;
 pub use error::Error;
 pub use event::{Event, Events, Reading};
 pub use exit::{Conclusion, Exit};
-pub use outcome::RunOutcome;
+pub use pool::Engine;
 pub use recording::RunFiles;
-pub use runs::{Engine, RunCommand};
+pub use run_backend::{Run, RunCommand};

@@ -1,4 +1,4 @@
-//! Combines the parts of a search, a crash test or an audit that ran on several machines.
+//! Combines the parts of a campaign that ran on several machines.
 //!
 //! Parts are independent: missing and unfinished ones do not change the results of the others, but the whole cannot pass
 //! without them.
@@ -9,80 +9,105 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Shard;
 
-use crate::audit::request::Stored;
-use crate::audit::{self, AuditRequest};
+use crate::audit::results::Audited;
+use crate::campaign::kind::{self, Kind};
+use crate::campaign::results::{Header, Results, portable};
 use crate::error::{Result, usage};
 use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
 use crate::quote::argument;
-use crate::search::found::{Found, portable};
-use crate::tested::{self, Compare, Tested};
-use crate::{crash_test, folder, journal};
+use crate::strategy::cases::Cases;
+use crate::tested::{Compare, Tested};
+use crate::{crash_test, folder, search};
 
 /// A campaign without `--shard`.
 const WHOLE: Shard = Shard { part: 1, parts: 1 };
 /// The most missing parts that are named.
 const NAMED_MAX: usize = 20;
 
-/// The contents of a part's file.
-enum Contents {
-    Search(Box<Found>),
-    CrashTest(Box<crash_test::Found>),
-    Audit(AuditRequest),
-}
-
-struct Part {
+struct Part<R> {
     dir: PathBuf,
     shard: Shard,
-    /// Its arguments, without the shard.
-    what: String,
+    header: Header,
     tested: Option<Tested>,
-    is_finished: bool,
-    contents: Contents,
+    results: R,
 }
 
 pub fn merge(dirs: &[PathBuf], events: &Events) -> Result<Conclusion> {
     let has_any = !dirs.iter().all(|dir| is_unused(dir));
-    let used = dirs.iter().filter(|dir| !(has_any && is_unused(dir)));
-    let read: Vec<Part> = used.map(|dir| read(dir)).collect::<Result<_>>()?;
+    let used = Vec::from_iter(dirs.iter().filter(|dir| !(has_any && is_unused(dir))));
+    let Some(first) = used.first() else { return usage("name the directories of the parts") };
+    match Kind::of(first) {
+        Some(Kind::Search) => merge_as::<search::Found>(&used, events),
+        Some(Kind::CrashTest) => merge_as::<crash_test::Found>(&used, events),
+        Some(Kind::Audit) => merge_as::<Audited>(&used, events),
+        Some(Kind::Cases) => merge_as::<Cases>(&used, events),
+        Some(Kind::Shrink) | None => usage(format!(
+            "{} has no campaign that can be merged: name the --out of `search`, `crash-test`, `repeat` or `audit`",
+            first.display()
+        )),
+    }
+}
+
+fn merge_as<R: Results>(dirs: &[&PathBuf], events: &Events) -> Result<Conclusion> {
+    let read: Vec<Part<R>> = dirs.iter().map(|dir| read(dir)).collect::<Result<_>>()?;
     for (at, part) in read.iter().enumerate() {
         read[..at].iter().try_for_each(|earlier| expect_same(earlier, part))?;
     }
     let (parts, missing) = once(read, events);
     let mut tested = Tested::default();
     parts.iter().for_each(|part| tested.extend(part.tested.clone().unwrap_or_else(Tested::unknown)));
-    let unfinished = parts.iter().filter(|part| !part.is_finished);
-    let mut gaps: String = unfinished
-        .map(|Part { shard, dir, .. }| {
-            let dir = argument(dir);
-            format!("Part {shard} is unfinished, so the whole cannot pass; its command with --out {dir} continues it.\n")
-        })
-        .collect();
-    if missing > 0 {
-        gaps +=
-            &format!("{missing} of {} parts are missing, so the whole cannot pass.\n", missing + parts.len());
+    let gaps = gaps(&parts, missing);
+    let header = Header {
+        seconds: parts.iter().map(|part| part.header.seconds).max().unwrap_or(0),
+        is_finished: parts.iter().all(|part| part.header.is_finished),
+        known: parts.iter().flat_map(|part| part.header.known.clone()).collect(),
+        // A part alone is shown as that part.
+        shard: parts.first().filter(|_| parts.len() == 1).and_then(|part| part.header.shard),
+        ..Header::default()
+    };
+    let mut results = parts.into_iter().map(|part| (part.dir, part.results));
+    let Some(first) = results.next() else { return usage("name the directories of the parts") };
+    let mut whole = R::merged(first, results.collect())?;
+    whole.set_header(header.clone());
+    let mut report = whole.report(Path::new(""));
+    let is_whole = gaps.is_empty();
+    report.remarks.extend(gaps.into_iter().chain(tested.doubts()));
+    Ok(report.conclude(&header.known, is_whole).0)
+}
+
+/// Why the whole cannot pass.
+fn gaps<R>(parts: &[Part<R>], missing: usize) -> Vec<String> {
+    let mut gaps = Vec::new();
+    for Part { shard, dir, .. } in parts.iter().filter(|part| !part.header.is_finished) {
+        let dir = argument(dir);
+        gaps.push(format!(
+            "Part {shard} is unfinished, so the whole cannot pass; its command with --out {dir} continues it."
+        ));
     }
-    let whole = combine(parts)?;
-    let exit = if whole.exit == Exit::Valid && !gaps.is_empty() { Exit::Undecided } else { whole.exit };
-    Ok(Conclusion { exit, ..whole }.noting(&(gaps + &tested.doubts())))
+    if missing > 0 {
+        gaps.push(format!(
+            "{missing} of {} parts are missing, so the whole cannot pass.",
+            missing + parts.len()
+        ));
+    }
+    gaps
 }
 
 /// Whether no part has saved anything in this folder. One that was evicted so early counts as missing.
 fn is_unused(dir: &Path) -> bool {
-    dir.is_dir()
-        && (dir.ends_with(folder::LOST_AND_FOUND) || folder::has_only(dir, &[journal::FILE, tested::FILE]))
+    dir.is_dir() && (dir.ends_with(folder::LOST_AND_FOUND) || kind::is_unused(dir))
 }
 
 /// Refuses two parts that do not belong together.
-fn expect_same(a: &Part, b: &Part) -> Result<()> {
+fn expect_same<R: Results>(a: &Part<R>, b: &Part<R>) -> Result<()> {
     let both = format!("{} and {}", a.dir.display(), b.dir.display());
-    let have_one_target = [a, b].iter().all(|part| !matches!(part.contents, Contents::Audit(_)));
+    let have_one_target = R::KIND != Kind::Audit;
     let records = a.tested.as_ref().zip(b.tested.as_ref());
-    let is_moved = have_one_target && records.is_some() && portable(&a.what) == portable(&b.what);
-    if a.what != b.what && !is_moved {
-        return usage(format!(
-            "{both} are not parts of the same search, crash test or audit: their arguments differ"
-        ));
+    let is_moved =
+        have_one_target && records.is_some() && portable(&a.header.what) == portable(&b.header.what);
+    if a.header.what != b.header.what && !is_moved {
+        return usage(format!("{both} are not parts of the same {}: their arguments differ", R::KIND.noun()));
     }
     let compare = if have_one_target { Compare::All } else { Compare::Common };
     if let Some(what) = records.and_then(|(a, b)| a.difference(b, compare)) {
@@ -100,66 +125,33 @@ fn expect_same(a: &Part, b: &Part) -> Result<()> {
     Ok(())
 }
 
-/// The result of these parts.
-fn combine(parts: Vec<Part>) -> Result<Conclusion> {
-    let Some(first) = parts.first() else { return usage("name the directories of the parts") };
-    if let Contents::Audit(request) = &first.contents {
-        return audit::merge(request, &Vec::from_iter(parts.iter().map(|part| part.dir.clone())));
-    }
-    let crash_tests = parts.iter().filter_map(|part| match &part.contents {
-        Contents::CrashTest(found) => Some(found.clone().located(&part.dir)),
-        _ => None,
-    });
-    if let Some(all) = crash_tests.reduce(crash_test::Found::merged) {
-        return Ok(all.conclusion(Path::new("")));
-    }
-    let mut all: Option<Box<Found>> = None;
-    for Part { dir, contents, .. } in parts {
-        let Contents::Search(mut found) = contents else { continue };
-        found.locate(&dir);
-        match &mut all {
-            Some(all) => all.merge(*found),
-            None => all = Some(found),
-        }
-    }
-    let Some(all) = all else { return usage("these searches cannot be read") };
-    Ok(all.conclusion(Path::new("")))
-}
-
-fn read(dir: &Path) -> Result<Part> {
-    let (shard, what, is_finished, contents) = if let Some(found) = Found::read(dir)? {
-        (found.shard, found.what.clone(), found.is_finished, Contents::Search(Box::new(found)))
-    } else if let Some(found) = crash_test::Found::read(dir)? {
-        (
-            found.shard,
-            format!("crash-test {}", found.what),
-            found.is_finished,
-            Contents::CrashTest(Box::new(found)),
-        )
-    } else if let Some(Stored { request, finished }) = Stored::read(dir)? {
-        folder::expect_plain(dir)?;
-        let what = serde_json::to_string(&AuditRequest { shard: None, ..request.clone() })?;
-        (request.shard, what, finished.unwrap_or(true), Contents::Audit(request))
-    } else {
-        return usage(format!("{} has neither a search nor an audit, and no crash test", dir.display()));
+fn read<R: Results>(dir: &Path) -> Result<Part<R>> {
+    let Some(results) = R::read(dir)? else {
+        return usage(format!(
+            "{} is not a part of the same {}: leave it out",
+            dir.display(),
+            R::KIND.noun()
+        ));
     };
-    let tested = Tested::read(dir)?;
-    Ok(Part { dir: dir.to_owned(), shard: shard.unwrap_or(WHOLE), what, tested, is_finished, contents })
+    let header = results.header();
+    Ok(Part {
+        dir: dir.to_owned(),
+        shard: header.shard.unwrap_or(WHOLE),
+        header,
+        tested: Tested::read(dir)?,
+        results,
+    })
 }
 
 /// Removes duplicate parts, and reports them and the missing ones. Also returns how many are missing.
-fn once(mut read: Vec<Part>, events: &Events) -> (Vec<Part>, usize) {
+fn once<R: Results>(mut read: Vec<Part<R>>, events: &Events) -> (Vec<Part<R>>, usize) {
     let of = read.first().map_or(0, |part| part.shard.parts);
     // Of duplicates, one with a violation counts, or else a finished one.
-    read.sort_by_key(|part| {
-        let has_violation = match &part.contents {
-            Contents::Search(found) => found.exit() == Exit::Violation,
-            Contents::CrashTest(found) => found.exit() == Exit::Violation,
-            Contents::Audit(_) => false,
-        };
-        Reverse((has_violation, part.is_finished))
+    read.sort_by_cached_key(|Part { dir, header, results, .. }| {
+        let has_violation = results.report(dir).exit(&header.known, false) == Exit::Violation;
+        Reverse((has_violation, header.is_finished))
     });
-    let mut parts: BTreeMap<u32, Part> = BTreeMap::new();
+    let mut parts: BTreeMap<u32, Part<R>> = BTreeMap::new();
     for part in read {
         match parts.get(&part.shard.part) {
             Some(known) => {

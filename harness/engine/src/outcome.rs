@@ -17,13 +17,13 @@ const OUTPUT_BYTES: u64 = 64 << 10;
 
 /// A run with a verdict.
 #[derive(Clone, Debug)]
-pub struct RunOutcome {
-    pub judgement: Judgement,
+pub(crate) struct RunOutcome {
+    pub(crate) judgement: Judgement,
     /// The names of the anomalies, without duplicates, in the order of the findings. If the run is invalid, they
     /// include the one that ended its load: the whole history may show its cause as another anomaly.
-    pub anomalies: Vec<String>,
+    pub(crate) anomalies: Vec<String>,
     /// Why the run did not reach its end; `None` if it did.
-    pub cut_short: Option<String>,
+    pub(crate) cut_short: Option<String>,
 }
 
 impl RunOutcome {
@@ -61,12 +61,22 @@ impl RunOutcome {
         Symptom { anomaly: anomaly.to_owned(), fatal_line: self.fatal_lines(anomaly).next() }
     }
 
-    /// Whether it has the anomaly, and no fatal line points to another cause.
-    pub(crate) fn shows(&self, Symptom { anomaly, fatal_line }: &Symptom) -> bool {
-        let lines: Vec<String> = self.fatal_lines(anomaly).filter(|line| names_a_failure(line)).collect();
-        let fatal_line = fatal_line.as_ref().filter(|line| names_a_failure(line));
-        self.anomalies.contains(anomaly)
-            && fatal_line.is_none_or(|line| lines.is_empty() || lines.contains(line))
+    /// Each anomaly, once for each of its fatal lines.
+    pub(crate) fn symptoms(&self) -> Vec<Symptom> {
+        let mut symptoms = Vec::new();
+        for anomaly in &self.anomalies {
+            let mut lines = BTreeSet::from_iter(self.fatal_lines(anomaly).map(Some));
+            if lines.is_empty() {
+                lines.insert(None);
+            }
+            symptoms
+                .extend(lines.into_iter().map(|fatal_line| Symptom { anomaly: anomaly.clone(), fatal_line }));
+        }
+        symptoms
+    }
+
+    pub(crate) fn shows(&self, wanted: &Symptom) -> bool {
+        shows(&self.symptoms(), wanted)
     }
 
     fn fatal_lines(&self, name: &str) -> impl Iterator<Item = String> {
@@ -90,6 +100,14 @@ impl RunOutcome {
         }
         seen.into_iter().map(|(name, complete_ns)| (name, starts.until(complete_ns))).collect()
     }
+}
+
+/// Whether the symptoms of a case have the wanted anomaly, and no fatal line points to another cause.
+pub(crate) fn shows<'a>(symptoms: impl IntoIterator<Item = &'a Symptom>, wanted: &Symptom) -> bool {
+    let line = |symptom: &Symptom| symptom.fatal_line.clone().filter(|line| names_a_failure(line));
+    let named = Vec::from_iter(symptoms.into_iter().filter(|symptom| symptom.anomaly == wanted.anomaly));
+    let lines = Vec::from_iter(named.iter().copied().filter_map(line));
+    !named.is_empty() && line(wanted).is_none_or(|line| lines.is_empty() || lines.contains(&line))
 }
 
 /// The anomaly that ended the load early. The verdict only names it if the final reads were skipped.
@@ -119,11 +137,6 @@ fn names_a_failure(line: &str) -> bool {
 /// The general form of the log line that tells why a node has failed.
 pub(crate) fn fatal_line(anomaly: &Anomaly) -> Option<String> {
     anomaly.details["fatal_line"].as_str().map(general_line).filter(|line| line.contains(char::is_alphabetic))
-}
-
-/// What runs have left out on purpose, as lines for the result of their campaign.
-pub(crate) fn left_out_text(left_out: &BTreeSet<String>) -> String {
-    left_out.iter().map(|what| format!("Left out in some or all runs: {what}.\n")).collect()
 }
 
 /// When a violation was complete.
@@ -206,6 +219,11 @@ pub(crate) fn why_not_run(out: &Path) -> String {
 /// The file with the output of a run.
 pub(crate) fn log(out: &Path) -> PathBuf {
     beside(out, ".log")
+}
+
+/// The file from which a run in progress has read its plan.
+pub(crate) fn plan_file(out: &Path) -> PathBuf {
+    beside(out, ".json")
 }
 
 /// The path with a longer name.

@@ -19,7 +19,7 @@ use crate::error::{Context, Result};
 use crate::event::{Event, Events};
 use crate::exit::Exit;
 use crate::recording::{Recording, RunFiles};
-use crate::{speed, suite};
+use crate::{deadline, speed, suite};
 
 /// When the load ends early.
 #[derive(Clone, Debug)]
@@ -94,6 +94,9 @@ fn inside(
     // A suite ends at its first violation anyway.
     if let Some(stop) = options.stop.clone().filter(|_| !is_suite(&config.plan)) {
         runtime.block_on(async { stop_early(&mut config, stop, events.clone()) });
+    }
+    if !is_suite(&config.plan) {
+        runtime.spawn(deadline::obey(recording.dir.path().to_owned(), Arc::clone(&progress)));
     }
     events.send(Event::ClusterStarting(progress));
     let ran = match is_suite(&config.plan) {

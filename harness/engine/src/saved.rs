@@ -45,7 +45,7 @@ pub(crate) fn expect_single(dir: &RunDir) -> Result<()> {
     usage(if dir.path().join(journal::FILE).exists() {
         format!(
             "{at} holds many runs, not one. Name the directory of a run in it; `ordeal merge {at}` prints the result \
-             of a search, an audit or a crash test"
+             of their campaign"
         )
     } else if RunDir::open(&latest).plan().exists() {
         format!("{at} has several runs: name one of them, such as {}", argument(&latest))

@@ -5,7 +5,6 @@
 //! continue after a crash of the machine.
 
 mod crashes;
-mod directory;
 mod entry;
 mod failing;
 mod follow_up;
@@ -28,35 +27,31 @@ use ordeal_core::{Plan, Verdict};
 use ordeal_judge::SkipFinalReads;
 use ordeal_judge::internal::skipped_faults;
 
-use self::directory::Opened;
 use self::entry::Entry;
-use self::follow_up::FollowUp;
+use self::follow_up::{FollowUp, SHRINK_TIME_MIN};
 pub use self::found::Found;
-use self::found::{Explored, Undecided};
+use self::found::{Attempts, Explored, Undecided};
 use self::observed::Observed;
 use self::plans::Plans;
 use self::record::Recorder;
 pub use self::request::SearchRequest;
-use self::reserve::{OVERTIME, Reserve};
+use self::reserve::{Reserve, overtime};
 use self::saturation::Saturation;
-use crate::budget::Budget;
+use crate::campaign::results::Results;
+use crate::campaign::{Campaign, Options};
 use crate::crash_test::{CrashTestRequest, Subject, crash_test};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::event::Event;
-use crate::exit::{Conclusion, Exit};
-use crate::journal::Journal;
+use crate::exit::Conclusion;
+use crate::folder;
 use crate::limits::cores;
 use crate::outcome::{RunOutcome, beside, discard, log, why_not_run};
-use crate::quote::argument;
-use crate::runs::{Campaign, Ended, Engine, Job, NO_NEW_RUNS, RunCommand};
-use crate::tested::Watch;
-use crate::{index, shard};
+use crate::pool::Engine;
+use crate::run_backend::{Run, RunCommand};
+use crate::stage::{Directive, Ended, Job, Stage};
 
-/// The search ends after this many consecutive runs that cannot be carried out.
-const FAILURES_MAX: u32 = 5;
-/// The reason for no verdict of those runs.
+/// The reason for no verdict of the runs that cannot be carried out.
 const NOT_RUN: &str = "not carried out";
-const CUT_OFF: &str = "the runs that were still going on at the end of the budget";
 /// Near the end of the budget, no run is started whose load would have less time.
 const ROOM_MIN: Duration = Duration::from_secs(5);
 
@@ -68,55 +63,41 @@ pub struct Searched {
 
 pub fn search(engine: &Engine, request: &SearchRequest) -> Result<Searched> {
     let mut search = Search::open(engine, request)?;
-    shard::announce(request.shard, &engine.events);
-    let ended = search.carry_out();
-    search.found.is_finished = matches!(ended, Ok(false));
-    let Explored { used_up_ms, left_out, .. } = &mut search.found.explored;
-    if search.found.is_finished {
-        *used_up_ms = (request.budget.as_millis() as u64).max(*used_up_ms);
+    let ended = search.execute();
+    let mut campaign = search.campaign;
+    if matches!(ended, Ok(false)) {
+        let used_up_ms = &mut campaign.results.explored.used_up_ms;
+        *used_up_ms = (campaign.budget.total.as_millis() as u64).max(*used_up_ms);
     }
-    left_out.extend(search.has_cut_off.get().then(|| CUT_OFF.to_owned()));
-    search.save()?;
-    let Search { found, dir, watch, has_run, .. } = search;
-    index::update_after(request.out.as_deref(), &dir, &engine.events);
-    let at = argument(&dir);
-    let note = match ended {
-        Ok(false) if has_run => String::new(),
-        Ok(false) => format!(
-            "Nothing was run: the search in {at} had used up its budget, so this result is not new. To search again, use \
-             another --out, or raise --budget.\n"
-        ),
-        Ok(true) => format!("The search was interrupted; the same command with --out {at} continues it.\n"),
-        Err(error) if matches!(error, Error::Changed(_)) || found.exit() == Exit::Violation => {
-            format!("The search has stopped: {}.\n", error.with_causes())
-        }
-        Err(error) => return Err(error),
-    };
-    let mut conclusion = found.conclusion(&dir);
-    conclusion.left_out.extend((found.is_finished && !has_run).then(|| NO_NEW_RUNS.to_owned()));
-    Ok(Searched { conclusion: conclusion.noting(&(watch.tested.doubts() + &note)), found, dir })
+    let conclusion = campaign.finish(ended, Found::report)?;
+    Ok(Searched { conclusion, found: campaign.results, dir: campaign.dir })
+}
+
+/// The results before the first run.
+fn unstarted(request: &SearchRequest, plans: &Plans) -> Found {
+    let kinds = plans.sample.fault_kinds.iter().map(|kind| (kind.clone(), 0)).collect();
+    let mut explored = Explored { schedule: plans.faults().to_owned(), kinds, ..Explored::default() };
+    for kind in plans.sample.fault_kinds.iter().filter(|kind| plans.named.contains(*kind)) {
+        explored.add_attempts(kind.clone(), Attempts { is_named: true, ..Attempts::default() });
+    }
+    Found {
+        what: format!("{} from seed {}", request.run.words.join(" "), request.seed),
+        explored,
+        ..Found::default()
+    }
 }
 
 struct Search<'a> {
     engine: &'a Engine,
     request: &'a SearchRequest,
-    dir: PathBuf,
+    campaign: Campaign<Found>,
     plans: Plans,
     next_seed: u64,
-    budget: Budget,
     saturation: Saturation,
-    journal: Journal,
-    watch: Watch,
-    found: Found,
-    /// Whether this process has started a run.
-    has_run: bool,
     /// Whether one of its runs has ended. Until then, it waits for that, however long it takes.
     has_result: bool,
-    /// Whether the user knows that the first run outlasts the budget.
+    /// Whether the user knows that runs outlast the budget.
     is_overtime: Cell<bool>,
-    has_cut_off: Cell<bool>,
-    /// Consecutive runs that could not be carried out.
-    failures: u32,
     /// A run to repeat at normal speed, because a faster one has suspected a violation about time.
     suspect: Option<(Proposal, Plan)>,
     /// Whether such a run is waiting or in progress.
@@ -130,26 +111,23 @@ struct Search<'a> {
 impl<'a> Search<'a> {
     /// Begins a search in a new directory, or continues the same search in an existing one.
     fn open(engine: &'a Engine, request: &'a SearchRequest) -> Result<Self> {
-        let dir = index::campaign_dir(request.out.as_deref(), "search");
-        let mut plans = Plans::new(request.run.request.clone(), request.shard, &engine.events)?;
-        let Opened { journal, watch, found, next_seed } =
-            directory::open(&dir, request, &mut plans, &engine.program)?;
+        let mut plans = Plans::new(request.run.request.clone(), request.options.shard, &engine.events)?;
+        let subject = Box::new(plans.subject(&engine.program));
+        let (campaign, runs) =
+            Campaign::open("search", &request.options, unstarted(request, &plans), subject, &engine.events)?;
+        runs.iter().for_each(|run| plans.explorer.recall(&run.lesson));
+        // No directory is used twice, whatever the journal knows of it.
+        let used = runs.iter().map(|run| run.seed).chain(folder::numbers(&campaign.dir));
+        let made = used.filter_map(|seed| u32::try_from(seed.checked_sub(request.seed)?).ok()).max();
         Ok(Search {
             engine,
             request,
-            dir,
             plans,
-            next_seed,
-            budget: Budget::start(request.budget, Duration::from_secs(found.seconds)),
-            saturation: Saturation::new(cores(), Duration::from_secs(found.seconds)),
-            journal,
-            watch,
-            found,
-            has_run: false,
+            next_seed: request.seed + made.map_or(0, |made| u64::from(made) + 1),
+            saturation: Saturation::new(cores(), campaign.budget.used()),
+            campaign,
             has_result: false,
             is_overtime: Cell::new(false),
-            has_cut_off: Cell::new(false),
-            failures: 0,
             suspect: None,
             is_repeating: false,
             suspects_kept: 0,
@@ -158,23 +136,22 @@ impl<'a> Search<'a> {
     }
 
     /// Returns whether it was interrupted.
-    fn carry_out(&mut self) -> Result<bool> {
+    fn execute(&mut self) -> Result<bool> {
         let engine = self.engine;
         engine.events.send(Event::SearchBegan {
             sample: &self.plans.sample,
-            left: self.budget.left(),
-            dir: &self.dir,
+            left: self.campaign.budget.left(),
+            dir: &self.campaign.dir,
         });
-        let left_out = &mut self.found.explored.left_out;
+        let left_out = &mut self.campaign.results.explored.left_out;
         left_out.extend(skipped_faults(&self.plans.sample));
         left_out.iter().for_each(|what| engine.events.send(Event::LeftOut(what)));
         self.save()?;
-        if self.test_crashes()? || engine.carry_out(self)? {
-            // What discarded runs have written must not look like another build later.
-            return self.watch.check().map(|()| true);
+        if self.test_crashes()? || engine.execute(self)? {
+            return Ok(true);
         }
-        let Search { dir, plans, budget, watch, found, has_run, .. } = self;
-        let mut follow_up = FollowUp { engine, dir, plans, budget, watch, found, has_run };
+        self.grant(self.reserved().min(SHRINK_TIME_MIN));
+        let mut follow_up = FollowUp { engine, plans: &self.plans, campaign: &mut self.campaign };
         Ok((self.request.shrinks && follow_up.shrink()?) || follow_up.confirm()?)
     }
 
@@ -182,27 +159,34 @@ impl<'a> Search<'a> {
     /// It needs the machine to itself, so it comes last: the search then waits only once for its slowest runs.
     fn test_crashes(&mut self) -> Result<bool> {
         let &mut Search { engine, request, .. } = self;
-        let budget = crashes::budget(request.budget, self.found.explored.crashes.as_ref());
+        let budget =
+            crashes::budget(self.campaign.budget.total, self.campaign.results.explored.crashes.as_ref());
         let Some((budget, claim)) = budget.zip(self.plans.crashes.clone()).filter(|_| !self.is_used_up())
         else {
             return Ok(false);
         };
         if ordeal_os::secrets::any() {
-            self.found.explored.left_out.insert(crashes::WITH_SECRETS.to_owned());
+            self.campaign.results.explored.left_out.insert(crashes::WITH_SECRETS.to_owned());
             return Ok(false);
         }
         self.for_crashes = budget;
-        let interrupted = engine.carry_out(self)?;
+        let interrupted = engine.execute(self)?;
         self.for_crashes = Duration::ZERO;
+        self.grant((budget + self.reserved()).saturating_sub(overtime(&self.campaign.budget)));
         // The runs may have taken longer than planned, and tracing a failure needs time too.
-        let left = self.budget.left_with(OVERTIME).saturating_sub(self.reserved());
+        let left =
+            self.campaign.budget.left_with(overtime(&self.campaign.budget)).saturating_sub(self.reserved());
         let budget = budget.min(left / 4 * 3);
         if interrupted || budget < ROOM_MIN {
-            self.found.explored.left_out.extend((!interrupted).then(|| crashes::WITHOUT_TIME.to_owned()));
+            self.campaign
+                .results
+                .explored
+                .left_out
+                .extend((!interrupted).then(|| crashes::WITHOUT_TIME.to_owned()));
             return Ok(interrupted);
         }
-        self.has_run = true;
-        self.found.explored.crashes_from_s.get_or_insert(self.budget.used_s());
+        self.campaign.has_run = true;
+        self.campaign.results.explored.crashes_from_s.get_or_insert(self.campaign.budget.used_s());
         self.save()?;
         let run = RunCommand { request: self.plans.of_actions(), words: request.run.words.clone() };
         let tested = crash_test(
@@ -212,58 +196,70 @@ impl<'a> Search<'a> {
                 disks: claim.disks,
                 crash: claim.crash,
                 crashes_recovery: true,
-                budget,
                 deadline: Instant::now().checked_add(left),
                 seed: request.seed,
-                shard: request.shard,
-                out: Some(self.dir.join(crashes::FOLDER)),
+                options: Options {
+                    budget: Some(budget),
+                    out: Some(self.campaign.dir.join(crashes::FOLDER)),
+                    ..request.options.clone()
+                },
             },
         );
-        self.watch.check()?;
-        let Explored { crashes, left_out, .. } = &mut self.found.explored;
+        self.campaign.watch.check()?;
+        let Explored { crashes, left_out, .. } = &mut self.campaign.results.explored;
         let interrupted = crashes::take(tested, crashes, left_out);
         self.save().map(|()| interrupted)
     }
 
+    /// Leaves this much time to the later stages, however long the runs have taken.
+    fn grant(&mut self, left: Duration) {
+        if self.campaign.has_run {
+            self.campaign.budget.grant(left);
+        }
+    }
+
     fn save(&mut self) -> Result<()> {
-        let Recorder { found, dir, .. } = self.recorder();
-        found.save(dir)
+        self.recorder().campaign.save()
     }
 
     /// The results, brought up to date.
     fn recorder(&mut self) -> Recorder<'_> {
-        let Search { found, dir, plans, budget, engine, .. } = self;
-        found.seconds = budget.used_s();
-        found.explored.events = plans.explorer.events();
-        found.explored.scenarios = plans.explorer.covered();
-        Recorder { found, dir, events: &engine.events, named: &plans.named }
+        let Search { campaign, plans, .. } = self;
+        campaign.results.explored.events = plans.explorer.events();
+        campaign.results.explored.scenarios = plans.explorer.covered();
+        Recorder { campaign, named: &plans.named }
     }
 
     /// Whether it has finished before with this budget. It may have left a little of it, too little for a run.
     fn is_used_up(&self) -> bool {
-        self.request.budget.as_millis() as u64 <= self.found.explored.used_up_ms
+        self.campaign.budget.total.as_millis() as u64 <= self.campaign.results.explored.used_up_ms
     }
 
     /// What is left for another run; `None` if none is to be started.
     fn room(&self) -> Option<Room> {
-        let left = self.budget.left().saturating_sub(self.reserved() + self.for_crashes);
+        let left = self.campaign.budget.left().saturating_sub(self.reserved() + self.for_crashes);
         let room = self.plans.room(left);
         // A short search would otherwise end much too early, or run nothing.
-        let is_due = !left.is_zero() && (!self.has_run || left > self.budget.total.mul_f64(OVERTIME));
+        let is_due = !left.is_zero() && (!self.campaign.has_run || left > overtime(&self.campaign.budget));
         (!self.is_used_up() && (room >= ROOM_MIN || is_due)).then_some(Room {
             load_ms: u64::try_from(room.max(ROOM_MIN).as_millis()).unwrap_or(u64::MAX),
-            may_saturate: self.saturation.is_affordable(self.budget.used()),
+            may_saturate: self.saturation.is_affordable(self.campaign.budget.used()),
         })
     }
 
     /// The time that is kept for shrinking the violations so far.
     fn reserved(&self) -> Duration {
-        if self.request.shrinks { follow_up::reserved(&self.found, &self.budget) } else { Duration::ZERO }
+        if self.request.shrinks {
+            follow_up::reserved(&self.campaign.results, &self.campaign.budget)
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// Whether a faster run has suspected a violation about time that is not known yet, and not being repeated.
     fn has_new_suspect(&self, outcome: &RunOutcome) -> bool {
-        let is_known = |name: &String| self.found.violations.found.iter().any(|known| known.anomaly == *name);
+        let is_known =
+            |name: &String| self.campaign.results.violations.found.iter().any(|known| known.anomaly == *name);
         outcome.anomalies.is_empty()
             && !self.is_repeating
             && !ordeal_judge::suspected(&outcome.judgement).iter().all(is_known)
@@ -276,13 +272,7 @@ impl<'a> Search<'a> {
         let headline = format!("run {seed} could not be carried out: {why}");
         let undecided = Undecided { runs: 1, run, headline, findings: Vec::new(), kept: Vec::new() };
         self.recorder().add_undecided(NOT_RUN.to_owned(), undecided, out)?;
-        self.failures += 1;
-        match self.failures < FAILURES_MAX {
-            true => Ok(()),
-            false => {
-                Err(Error::Aborted(format!("{FAILURES_MAX} runs in a row could not be carried out: {why}")))
-            }
-        }
+        self.campaign.count_error(Some(&why))
     }
 
     /// Arranges that the plan of a faster run is repeated at normal speed, in the same directory.
@@ -292,7 +282,7 @@ impl<'a> Search<'a> {
         self.suspects_kept += usize::from(is_kept);
         let kept = is_kept.then_some(&*faster);
         self.engine.events.send(Event::SearchSuspects {
-            after_s: self.budget.used_s(),
+            after_s: self.campaign.budget.used_s(),
             seed: plan.seed,
             kept,
         });
@@ -302,7 +292,7 @@ impl<'a> Search<'a> {
     }
 }
 
-impl Campaign for Search<'_> {
+impl Stage for Search<'_> {
     type Id = (Proposal, Plan);
 
     fn next(&mut self) -> Result<Option<Job<Self::Id>>> {
@@ -310,30 +300,35 @@ impl Campaign for Search<'_> {
             (Some(suspect), _) => suspect,
             (None, None) => return Ok(None),
             (None, Some(room)) => {
-                while self.request.shard.is_some_and(|shard| !shard.has(self.next_seed - self.request.seed)) {
+                while self
+                    .request
+                    .options
+                    .shard
+                    .is_some_and(|shard| !shard.has(self.next_seed - self.request.seed))
+                {
                     self.next_seed += 1;
                 }
                 self.next_seed += 1;
                 // A target that cannot be planned any more has probably changed.
                 self.plans
                     .next(self.next_seed - 1, room)
-                    .or_else(|error| self.watch.check().and(Err(error)))?
+                    .or_else(|error| self.campaign.watch.check().and(Err(error)))?
             }
         };
-        self.has_run = true;
         if proposal.is_saturated {
             self.saturation.spend(Duration::from_millis(plan.duration_ms) / plan.speed());
         }
-        let job = Job::of_plan((proposal, plan.clone()), &plan, self.dir.join(plan.seed.to_string()))?;
+        let out = self.campaign.place(plan.seed.to_string());
         // What follows a violation says little, also if that is known: the explorer steers away from it instead.
-        Ok(Some(job.stop_at(&[] as &[&str], SkipFinalReads::AfterViolation)))
+        let run = Run::of_plan(&plan).stop_at(&[] as &[&str], SkipFinalReads::AfterViolation);
+        Ok(Some(Job::new((proposal, plan), run, out)))
     }
 
     fn ended(&mut self, (proposal, plan): Self::Id, run: Ended<'_>) -> Result<()> {
-        let Ended { out, outcome, interrupted, took } = run;
+        let Ended { out, outcome, interrupted, took, is_shortened } = run;
         self.has_result = true;
         // The run may have tested either of two systems. Its directory stays, but does not count.
-        self.watch.check()?;
+        self.campaign.watch.check()?;
         self.is_repeating &= plan.speed() > 1;
         let outcome = match outcome {
             Some(outcome) if !interrupted || !outcome.anomalies.is_empty() => outcome,
@@ -347,19 +342,30 @@ impl Campaign for Search<'_> {
                 return Ok(());
             }
         };
-        self.failures = 0;
+        self.campaign.count_error(None)?;
         if !interrupted && self.has_new_suspect(&outcome) {
             self.repeat_slowly(proposal, plan, out);
             return Ok(());
         }
         let _ = std::fs::remove_file(log(out));
         let judgement = &outcome.judgement;
-        let after_s = self.budget.used_s();
+        let is_decided = judgement.verdict == Verdict::Valid || !outcome.anomalies.is_empty();
+        if is_shortened && !is_decided {
+            self.plans.explorer.learn(proposal, &Shown::default());
+            let what = format!(
+                "run {} (the budget ended its load; it was judged, is undecided, and is kept)",
+                plan.seed
+            );
+            self.campaign.results.explored.left_out.insert(what);
+            return self.save();
+        }
+        let after_s = self.campaign.budget.used_s();
         let mut observed = Observed::read(out);
         let detections = outcome.detections(out);
-        match outcome.anomalies.is_empty() {
-            true => observed.add_duration(took * plan.speed()),
-            false => observed.add_failure(detections.values().map(|seen| seen.time_ns).min()),
+        if outcome.anomalies.is_empty() {
+            observed.add_duration(took * plan.speed());
+        } else {
+            observed.add_failure(detections.values().map(|seen| seen.time_ns).min());
         }
         let variants = failing::variants(&outcome, &detections, &plan, &observed, after_s);
         let is_independent = proposal.tactic == Tactic::Random;
@@ -375,33 +381,35 @@ impl Campaign for Search<'_> {
             settings: proposal.options.clone().into_iter().chain(proposal.promise.clone()).collect(),
             lesson: self.plans.explorer.learn(proposal, &observed.shown),
         };
-        let is_decided = entry.verdict == Verdict::Valid || !outcome.anomalies.is_empty();
         let dropped = self.plans.explorer.dropped();
         let mut recorder = self.recorder();
         recorder.add_tested(&plan, judgement, &entry, is_decided);
         recorder.add_dropped(dropped);
         if is_decided {
-            recorder.found.explored.independent_runs += u32::from(is_independent);
+            recorder.campaign.results.explored.independent_runs += u32::from(is_independent);
             recorder.add_decided(variants, &entry, out)?;
         } else {
             let (reason, undecided) = failing::undecided(judgement, plan.seed.to_string());
             recorder.add_undecided(reason, undecided, out)?;
         }
-        // After the results, so that they lack nothing that the journal has.
-        self.journal.append(&entry)
+        self.campaign.log(entry);
+        self.campaign.save()
     }
 
     /// The last runs must neither use up the time for the crash test and for shrinking, nor exceed the budget by much.
-    fn is_wanted(&self, (_, plan): &Self::Id) -> bool {
+    fn directive(&self, (_, plan): &Self::Id) -> Directive {
         let reserve = Reserve { for_crashes: self.for_crashes, for_shrinking: self.reserved() };
-        let is_used_up = self.budget.left_with(OVERTIME).is_zero();
-        if is_used_up && !self.has_result && !self.is_overtime.replace(true) {
-            self.engine.events.send(Event::SearchOvertime { after_s: self.budget.used_s() });
+        let is_used_up = self.campaign.budget.left_with(overtime(&self.campaign.budget)).is_zero();
+        if is_used_up && !self.is_overtime.replace(true) {
+            self.engine.events.send(Event::SearchOvertime { after_s: self.campaign.budget.used_s() });
         }
         // It decides whether a violation is reported.
         let is_repetition = self.is_repeating && plan.speed() == 1;
-        let is_late = reserve.are_runs_overdue(&self.budget) && self.has_result && !is_repetition;
-        self.has_cut_off.set(self.has_cut_off.get() || is_late);
-        !is_late && !reserve.is_shrinking_due(&self.budget)
+        let is_late = reserve.are_runs_overdue(&self.campaign.budget) && self.has_result && !is_repetition;
+        if is_late || reserve.is_shrinking_due(&self.campaign.budget) {
+            Directive::EndLoad
+        } else {
+            Directive::Continue
+        }
     }
 }

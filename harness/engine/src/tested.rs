@@ -13,8 +13,7 @@ use std::path::{Path, PathBuf};
 use self::digests::Digests;
 use self::record::listed;
 pub(crate) use self::record::{Compare, FILE, Tested};
-use self::subject::Survey;
-pub(crate) use self::subject::{Scripts, Subject};
+pub(crate) use self::subject::{Scripts, Subject, Survey};
 use crate::error::{Error, Result, usage};
 use crate::saved;
 
@@ -28,7 +27,7 @@ pub(crate) struct Watch {
 
 impl Watch {
     /// Records the subject in the locked folder of a campaign. If that has runs, it refuses another subject than theirs.
-    pub(crate) fn begin(subject: impl Survey + 'static, dir: &Path, has_runs: bool) -> Result<Watch> {
+    pub(crate) fn begin(subject: Box<dyn Survey>, dir: &Path, has_runs: bool) -> Result<Watch> {
         let mut digests = Digests::default();
         let now = subject.survey(&mut digests)?;
         let mut tested = Tested::default();
@@ -45,7 +44,7 @@ impl Watch {
             tested = before.unwrap_or_else(Tested::unknown);
         }
         tested.extend(now);
-        let watch = Watch { subject: Box::new(subject), digests, file: dir.join(FILE), tested };
+        let watch = Watch { subject, digests, file: dir.join(FILE), tested };
         watch.save()?;
         Ok(watch)
     }

@@ -5,9 +5,9 @@ mod anomalies;
 mod axis;
 mod blamed;
 mod brief;
+mod campaign;
 mod clocks;
 mod compat;
-mod crashes;
 mod cycle;
 mod differences;
 mod driver;
@@ -64,8 +64,8 @@ pub mod internal {
     pub use crate::sentence::{UNTRIED, left_out};
     pub use crate::text::history_line;
 
-    /// The report of a crash test.
-    pub mod crashes {
-        pub use crate::crashes::{CrashReport, Line, Section};
+    /// The report of a campaign.
+    pub mod campaign {
+        pub use crate::campaign::{CampaignPage, Line, Section};
     }
 }

@@ -39,15 +39,18 @@ pub(crate) fn last_lines(log: &Path) -> Vec<String> {
 }
 
 /// Whether the file system of this path is full. If its state is unknown, it counts as not full.
-pub(crate) fn disk_full(path: &Path) -> bool {
-    nix::sys::statvfs::statvfs(path).is_ok_and(|disk| {
-        let free = u128::from(disk.blocks_available()) * u128::from(disk.fragment_size());
-        free < u128::from(ROOM_BYTES)
-    })
+pub fn disk_full(path: &Path) -> bool {
+    free_bytes(path).is_some_and(|free| free < u128::from(ROOM_BYTES))
+}
+
+/// The free space in the file system of this path.
+pub fn free_bytes(path: &Path) -> Option<u128> {
+    let disk = nix::sys::statvfs::statvfs(path).ok()?;
+    Some(u128::from(disk.blocks_available()) * u128::from(disk.fragment_size()))
 }
 
 /// Whether these lines of a log report a full disk. A large allocation can fail and leave much space free.
-pub(crate) fn names_full_disk(lines: &[String]) -> bool {
+pub fn names_full_disk(lines: &[String]) -> bool {
     let signs = ["no space left on device", "enospc", "disk quota exceeded", "disk is full"];
     lines.iter().map(|line| line.to_lowercase()).any(|line| signs.iter().any(|sign| line.contains(sign)))
 }

@@ -23,6 +23,7 @@ pub struct Progress {
     waiting: Mutex<Option<String>>,
     /// The anomaly at which the load ends early.
     violation: watch::Sender<Option<String>>,
+    pub(crate) is_load_cut: watch::Sender<bool>,
     checked: Mutex<Option<Checked>>,
     warnings: Mutex<Vec<String>>,
     pub(crate) names: OnceLock<NodeNames>,
@@ -63,6 +64,11 @@ pub struct Totals {
     pub fail: u64,
     /// Unknown.
     pub info: u64,
+}
+
+/// Ends the load early, without a violation. The other phases follow as usual.
+pub fn cut_load(progress: &Progress) {
+    progress.is_load_cut.send_replace(true);
 }
 
 /// The warnings since the last call.

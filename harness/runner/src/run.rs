@@ -107,7 +107,7 @@ async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) 
 }
 
 /// A flag that becomes true at `deadline`, or earlier after an interrupt, the end of the load command or the schedule,
-/// a failure of the load, or a violation.
+/// a failure of the load, a violation, or the end of a campaign.
 fn stop_flag(
     cluster: &LiveCluster,
     deadline: Instant,
@@ -116,6 +116,7 @@ fn stop_flag(
     let (mut interrupt, mut load_ended) = (cluster.config.interrupt.clone(), cluster.load_ended.subscribe());
     let progress = Arc::clone(&cluster.config.progress);
     let mut violation = progress.violation();
+    let mut is_cut = progress.is_load_cut.subscribe();
     let (stop, stopped) = watch::channel(false);
     tokio::spawn(async move {
         tokio::select! {
@@ -123,6 +124,7 @@ fn stop_flag(
             Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => {}
             Ok(_) = has_ended.wait_for(|ended| *ended) => {}
             Ok(_) = load_ended.wait_for(|is_ok| *is_ok == Some(false)) => {}
+            Ok(_) = is_cut.wait_for(|is_cut| *is_cut) => {}
             Ok(_) = violation.wait_for(Option::is_some) => {}
         }
         progress.close_load();

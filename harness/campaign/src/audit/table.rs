@@ -58,19 +58,23 @@ pub fn verdict(rows: &[Row]) -> Verdict {
     }
 }
 
-/// All rows as Markdown.
+/// All rows as Markdown. A duration of zero stands for the default of each workload.
 pub fn markdown(duration: Duration, settings: Settings, rows: &[Row]) -> String {
     let mut out = String::new();
     let sum = Sum::of(rows);
     let _ = writeln!(
         out,
-        "{} unmodified targets valid, {} false positives; {} bugs caught, {} missed; {} undecided. Runs of {} s; {}.\n",
+        "{} unmodified targets valid, {} false positives; {} bugs caught, {} missed; {} undecided. Runs of {}; {}.\n",
         sum.unmodified_valid,
         sum.false_positives,
         sum.caught,
         sum.missed,
         sum.undecided,
-        duration.as_secs_f64(),
+        if duration.is_zero() {
+            "the default length".to_owned()
+        } else {
+            format!("{} s", duration.as_secs_f64())
+        },
         match (settings.all_runs, settings.runs) {
             (true, runs) => format!("{runs} runs each; times are medians"),
             (false, runs) =>

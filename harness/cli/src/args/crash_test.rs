@@ -7,6 +7,7 @@ use ordeal_campaign::Shard;
 use ordeal_core::internal::DiskModel;
 use ordeal_engine::shard;
 
+use super::many::Known;
 use super::run::Summaries;
 use super::stack::StackArgs;
 use super::values::duration;
@@ -61,13 +62,15 @@ pub(crate) struct CrashTestArgs {
     /// Number of states to try in parallel [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
+    #[command(flatten)]
+    pub(crate) known: Known,
     /// The directory for the recording and the failing states; an earlier crash test of the same build there continues
     /// [default: results/crash-test/TIME]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
     /// Only start on this saved state again, with the stored commands or another --check
     #[arg(long, value_name = "DIR", conflicts_with_all = OF_TARGETS)]
-    #[arg(conflicts_with_all = ["workload", "setup", "load", "crash", "disk", "single_crash", "budget", "shard", "out"])]
+    #[arg(conflicts_with_all = ["workload", "setup", "load", "crash", "disk", "single_crash", "budget", "shard", "known", "out"])]
     pub(crate) again: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) stack: StackArgs,

@@ -1,14 +1,30 @@
 //! Arguments of the commands that start many runs.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use ordeal_campaign::Shard;
+use ordeal_campaign::internal::KnownCause;
 use ordeal_engine::shard;
 
 use super::Summaries;
 use super::stack::StackArgs;
 use super::values::{duration, failure_rate};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Known {
+    /// A violation that does not make the command fail: ANOMALY, 'ANOMALY after EFFECT' or 'ANOMALY: FATAL LINE', as a
+    /// result prints it. May be repeated
+    #[arg(long, value_name = "CAUSE")]
+    known: Vec<KnownCause>,
+}
+
+impl Known {
+    pub(crate) fn causes(&self) -> BTreeSet<KnownCause> {
+        self.known.iter().cloned().collect()
+    }
+}
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct CompareArgs {
@@ -65,6 +81,8 @@ pub(crate) struct AuditArgs {
     /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]
     pub(crate) jobs: Option<u16>,
+    #[command(flatten)]
+    pub(crate) known: Known,
     /// The directory for the runs; an audit that was interrupted there continues [default: results/audit/TIME]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
@@ -92,9 +110,16 @@ pub(crate) struct RepeatArgs {
     /// Number of parallel runs [default: as many as processors and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
-    /// The directory for the runs, which must not exist [default: results/repeat/TIME]
+    /// Make one part of the runs, e.g. 3/20 or `auto`, as for `ordeal search`
+    #[arg(long, value_name = "PART/PARTS", value_parser = shard::argument)]
+    pub(crate) shard: Option<Shard>,
+    #[command(flatten)]
+    pub(crate) known: Known,
+    /// The directory for the runs; earlier ones of the same plan and build there count too [default: results/repeat/TIME]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) summaries: Summaries,
     /// Arguments of `ordeal run` that change the plan, e.g. `--rate 50`
     #[arg(last = true, value_name = "RUN ARGUMENTS")]
     pub(crate) run: Vec<String>,
@@ -123,6 +148,8 @@ pub(crate) struct ShrinkArgs {
     /// The directory for the result; an earlier search there continues [default: results/shrink/TIME]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) summaries: Summaries,
     /// Arguments of `ordeal run` that change the plan, such as `--target ./mine`
     #[arg(last = true, value_name = "RUN ARGUMENTS")]
     pub(crate) run: Vec<String>,
@@ -147,7 +174,7 @@ pub(crate) struct SearchArgs {
     /// else `all` and the system's actions]
     #[arg(long, value_name = "SCHEDULE")]
     pub(crate) faults: Option<String>,
-    /// Duration of the search. It may take a tenth more, or as long as its first run does
+    /// Duration of the search. It may take a tenth more, or as long as its last runs need to be judged
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration)]
     pub(crate) budget: Duration,
     /// The seed of the first run; further runs use the next ones
@@ -167,10 +194,8 @@ pub(crate) struct SearchArgs {
     /// Use all of the budget for searching, and none for confirming and shrinking violations
     #[arg(long)]
     pub(crate) no_shrink: bool,
-    /// A violation that does not make the search fail: ANOMALY, 'ANOMALY after EFFECT' or 'ANOMALY: FATAL LINE', as a
-    /// result prints it. May be repeated
-    #[arg(long, value_name = "CAUSE")]
-    pub(crate) known: Vec<ordeal_campaign::internal::KnownCause>,
+    #[command(flatten)]
+    pub(crate) known: Known,
     /// The directory for the runs with violations; an earlier search of the same build there continues [default:
     /// results/search/TIME]
     #[arg(long, value_name = "DIR")]

@@ -2,12 +2,9 @@
 
 mod place;
 
-use ordeal_campaign::audit::{self, Row};
-use ordeal_core::Verdict;
-use ordeal_engine::Exit;
-use ordeal_engine::audit::{AuditRequest, Audited, audit};
-use ordeal_report::internal::junit_with_left_out;
-use ordeal_report::{Case, plain};
+use ordeal_engine::audit::{AuditRequest, audit};
+use ordeal_engine::{Exit, Options};
+use ordeal_report::plain;
 
 use crate::args::AuditArgs;
 use crate::events::engine;
@@ -15,10 +12,10 @@ use crate::exit::print;
 use crate::summaries;
 
 pub(crate) fn main(args: &AuditArgs) -> anyhow::Result<Exit> {
-    carry_out(args).inspect_err(|error| summaries::write_error(&args.summaries, error))
+    execute(args).inspect_err(|error| summaries::write_error(&args.summaries, error))
 }
 
-fn carry_out(args: &AuditArgs) -> anyhow::Result<Exit> {
+fn execute(args: &AuditArgs) -> anyhow::Result<Exit> {
     args.table.as_deref().map(place::is_in).transpose()?;
     let request = AuditRequest {
         targets: args.targets.clone(),
@@ -31,36 +28,19 @@ fn carry_out(args: &AuditArgs) -> anyhow::Result<Exit> {
         seed: args.seed,
         all_runs: args.all_runs,
         speed: args.speed,
-        shard: args.shard,
     };
-    let Audited { rows, table, conclusion, interrupted } =
-        audit(&engine(args.jobs)?, &request, args.out.as_deref())?;
+    let options =
+        Options { out: args.out.clone(), budget: None, shard: args.shard, known: args.known.causes() };
+    let (conclusion, table) = audit(&engine(args.jobs)?, &request, &options)?;
     let text = plain(&conclusion.text);
     print(&text);
     if let Some(file) = &args.table {
         place::put(file, &table)?;
     }
-    let unfinished = interrupted.then(|| Case {
-        name: "the audit is finished".to_owned(),
-        verdict: Verdict::Unknown,
-        summary: "it was interrupted".to_owned(),
-        details: String::new(),
-    });
-    let cases: Vec<Case> = rows.iter().map(case).chain(unfinished).collect();
     summaries::write_files(
         &args.summaries,
-        || junit_with_left_out("ordeal audit", None, &cases, &conclusion.left_out),
+        || conclusion.junit("ordeal audit"),
         || format!("## Audit\n\n{text}"),
     );
     Ok(conclusion.exit)
-}
-
-/// A subject as a test case of JUnit.
-fn case((subject, runs): &Row) -> Case {
-    Case {
-        name: subject.to_string(),
-        verdict: audit::success(subject, runs),
-        summary: audit::outcomes(runs),
-        details: runs.iter().map(|ran| ran.words() + "\n").collect(),
-    }
 }

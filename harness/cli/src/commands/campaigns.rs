@@ -3,17 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
-use ordeal_core::Verdict;
 use ordeal_engine::bench_search::{self, BenchSearchRequest};
 use ordeal_engine::compare::{self, BothRun};
 use ordeal_engine::quote::code_block;
 use ordeal_engine::repeat::{self, RepeatRequest};
 use ordeal_engine::search::{self, SearchRequest};
 use ordeal_engine::shrink::{self, ShrinkRequest};
-use ordeal_engine::{Conclusion, Exit, RunCommand};
+use ordeal_engine::{Conclusion, Exit, Options, RunCommand};
 use ordeal_planner::RunRequest;
-use ordeal_report::internal::junit_with_left_out;
-use ordeal_report::{Case, plain};
+use ordeal_report::plain;
 use ordeal_runner::RunDir;
 
 use super::run::prepared;
@@ -27,6 +25,10 @@ use crate::summaries;
 use crate::terminal::eprint;
 
 pub(crate) fn repeat(args: &RepeatArgs) -> anyhow::Result<Exit> {
+    summarise("repeat", repeated(args), &args.summaries)
+}
+
+fn repeated(args: &RepeatArgs) -> anyhow::Result<Conclusion> {
     let (run, changes) = changes(&args.source, &args.run, args.speed)?;
     let request = RepeatRequest {
         source: args.source.clone(),
@@ -34,25 +36,30 @@ pub(crate) fn repeat(args: &RepeatArgs) -> anyhow::Result<Exit> {
         has_stop: run.stop_at_violation.is_some(),
         runs: args.runs,
         anomaly: args.anomaly.clone(),
-        out: args.out.clone(),
+        options: Options {
+            out: args.out.clone(),
+            budget: None,
+            shard: args.shard,
+            known: args.known.causes(),
+        },
     };
-    let counts = repeat::repeat(&engine(args.jobs)?, &request)?;
-    print(&plain(&counts.text()));
-    Ok(counts.exit())
+    Ok(repeat::repeat(&engine(args.jobs)?, &request)?)
 }
 
 pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<Exit> {
+    summarise("shrink", shrunk(args), &args.summaries)
+}
+
+fn shrunk(args: &ShrinkArgs) -> anyhow::Result<Conclusion> {
     let request = ShrinkRequest {
         run: args.dir.clone(),
         changes: changes(&args.dir, &args.run, args.speed)?.1,
         anomaly: args.anomaly.clone(),
         failure_rate: args.failure_rate,
-        budget: args.budget,
-        out: args.out.clone(),
+        options: Options { out: args.out.clone(), budget: Some(args.budget), ..Options::default() },
     };
-    let smallest = shrink::shrink(&engine(args.jobs)?, &request)?;
-    print(&plain(&smallest.text));
-    Ok(if smallest.is_confirmed && !smallest.interrupted { Exit::Valid } else { Exit::Undecided })
+    let (_, conclusion) = shrink::shrink(&engine(args.jobs)?, &request)?;
+    Ok(conclusion)
 }
 
 pub(crate) fn search(args: &SearchArgs) -> anyhow::Result<Exit> {
@@ -74,10 +81,13 @@ fn searched(args: &SearchArgs) -> anyhow::Result<Conclusion> {
     }
     let mut run = command(run.request(), &words, args.stack.build || run.cluster.stack.build)?;
     run.request.speed = run.request.speed.or(args.speed);
-    let &SearchArgs { budget, seed, shard, no_shrink, .. } = args;
-    let known = args.known.iter().cloned().collect();
-    let request =
-        SearchRequest { run, budget, seed, shard, shrinks: !no_shrink, known, out: args.out.clone() };
+    let options = Options {
+        out: args.out.clone(),
+        budget: Some(args.budget),
+        shard: args.shard,
+        known: args.known.causes(),
+    };
+    let request = SearchRequest { run, seed: args.seed, shrinks: !args.no_shrink, options };
     Ok(search::search(&engine(args.jobs)?, &request)?.conclusion)
 }
 
@@ -93,24 +103,12 @@ pub(super) fn summarise(
     files: &Summaries,
 ) -> anyhow::Result<Exit> {
     let conclusion = result.inspect_err(|error| summaries::write_error(files, error))?;
-    let text = &conclusion.text;
-    let verdict = match conclusion.exit {
-        Exit::Valid => Verdict::Valid,
-        Exit::Violation => Verdict::Invalid,
-        _ => Verdict::Unknown,
-    };
     let name = format!("ordeal {command}");
-    let case = Case {
-        name: name.clone(),
-        verdict,
-        summary: text.lines().next().unwrap_or_default().to_owned(),
-        details: text.clone(),
-    };
     let exit = conclude(&conclusion);
     summaries::write_files(
         files,
-        || junit_with_left_out(&name, None, &[case], &conclusion.left_out),
-        || format!("## {name}\n\n{}", code_block(text)),
+        || conclusion.junit(&name),
+        || format!("## {name}\n\n{}", code_block(&conclusion.text)),
     );
     Ok(exit)
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use ordeal_engine::crash_test::{self, Commands, CrashKind, CrashTestRequest, Subject};
-use ordeal_engine::{Conclusion, Exit};
+use ordeal_engine::{Conclusion, Exit, Options};
 
 use super::campaigns::{command, run_arguments, sets_plan_or_seed, summarise, target_words};
 use crate::args::{Crash, CrashTestArgs};
@@ -36,11 +36,14 @@ fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
         disks: args.disk.clone(),
         crash,
         crashes_recovery: !args.single_crash,
-        budget: args.budget,
         deadline: None,
         seed: args.seed,
-        shard: args.shard,
-        out: args.out.clone(),
+        options: Options {
+            out: args.out.clone(),
+            budget: Some(args.budget),
+            shard: args.shard,
+            known: args.known.causes(),
+        },
     };
     Ok(crash_test::crash_test(&engine, &request)?.conclusion)
 }

@@ -5,6 +5,8 @@ mod crash_commands;
 mod evidence;
 mod jobs;
 mod library;
+mod new_strategy;
+mod rules;
 mod tested;
 
 use std::io::{BufRead, BufReader};
@@ -51,10 +53,10 @@ fn options_override_a_plan() {
 fn repeat_reports_how_often_a_plan_fails() {
     let dir = with_failing_run();
     let again = dir.call("repeat failing --runs 4 --jobs 2 --out again");
-    again.exits(1).begins("4 of 4 runs fail with `nonlinearizable`; above 47 %");
+    again.exits(1).concludes("4 of 4 runs fail with `nonlinearizable`; above 47 %");
     assert!((1..=4).all(|n| dir.path(&format!("again/{n}/verdict.json")).exists()));
     let fixed = dir.call("repeat failing --runs 2 --out fixed -- --bug none");
-    fixed.exits(0).begins("0 of 2 runs fail with `nonlinearizable`");
+    fixed.exits(0).concludes("0 of 2 runs fail with `nonlinearizable`");
 }
 
 #[test]
@@ -63,7 +65,7 @@ fn a_failing_run_shrinks_to_a_smaller_plan_that_fails() {
     let out = dir.path("small plan").display().to_string();
     let shrink = || dir.call(&format!("shrink failing --budget 5m --jobs 2 --out '{out}'")).exits(0);
     shrink()
-        .begins("Without any fault: ")
+        .concludes("Without any fault: ")
         .prints("runs fail with `nonlinearizable`")
         .prints(&format!("--plan '{out}/plan.json'"));
     let assert_smaller = || {
@@ -94,10 +96,9 @@ fn an_interrupted_search_keeps_the_smallest_plan_so_far() {
         "a smaller plan is found"
     );
     assert!(Command::new("kill").args(["-INT", &search.id().to_string()]).status().unwrap().success());
-    assert!(
-        printed.any(|line| line.contains("interrupted; `ordeal shrink") && line.ends_with("` continues"))
-    );
-    Printed::from(search.wait_with_output().unwrap()).exits(3).prints("runs fail with `nonlinearizable`");
+    assert!(printed.any(|line| line.contains("interrupted")));
+    let result = Printed::from(search.wait_with_output().unwrap()).exits(3);
+    result.prints("runs fail with `nonlinearizable`").prints("--out small continues it");
     dir.call("show small").begins("INVALID");
     assert_ne!(dir.json("small/plan.json"), dir.json("failing/plan.json"));
 }
@@ -114,12 +115,12 @@ fn unusable_input_is_refused_with_the_reason() {
         ("shrink valid", "has no violation to reproduce"),
         ("shrink .", "has no plan.json; name the directory of a run"),
         ("shrink failing --anomaly lost", "has no `lost`; it has: nonlinearizable"),
-        ("shrink failing --out valid", "exists, and holds no search"),
+        ("shrink failing --out valid", "does not hold this shrinking"),
         ("shrink moved", "/nonexistent/target.toml"),
         ("repeat /nonexistent", "/nonexistent"),
         ("repeat failing -- --out x", "leave out --out"),
         ("search register --target memory -- --seed 1", "leave out"),
-        ("merge valid", "neither a search nor an audit"),
+        ("merge valid", "no campaign that can be merged"),
     ] {
         dir.call(line).exits(2).logs(why);
     }

@@ -93,6 +93,14 @@ impl Printed {
         self
     }
 
+    /// Asserts that a campaign says how much it has tried, and then begins its result with this text.
+    #[track_caller]
+    pub(crate) fn concludes(self, text: &str) -> Printed {
+        let result = self.stdout.split_once('\n').unwrap_or_default().1;
+        assert!(result.starts_with(text), "the result does not begin with `{text}`: {self}");
+        self.begins("Tried ")
+    }
+
     /// Asserts that standard error has this text.
     #[track_caller]
     pub(crate) fn logs(self, text: &str) -> Printed {

@@ -1,7 +1,5 @@
 //! Selects what an audit runs.
 
-use std::path::PathBuf;
-
 use ordeal_campaign::audit::Subject;
 use ordeal_core::Bug;
 use ordeal_judge::SkipFinalReads;
@@ -9,7 +7,7 @@ use ordeal_targets::{Entry, TARGETS};
 
 use super::request::AuditRequest;
 use crate::error::{Result, usage};
-use crate::runs::Job;
+use crate::run_backend::Run;
 
 /// A subject, with what its runs need.
 #[derive(Clone)]
@@ -22,19 +20,18 @@ pub(super) struct Candidate {
 
 impl Candidate {
     /// One of its runs.
-    pub(super) fn job<Id>(&self, id: Id, request: &AuditRequest, seed: u64, out: PathBuf) -> Job<Id> {
+    pub(super) fn run(&self, request: &AuditRequest, seed: u64) -> Run {
         let Subject { target, bug, faults } = &self.subject;
         let workload = self.target.workload_for(bug.map(|bug| bug.name));
         let mut words = vec![workload.to_owned(), format!("--target={target}"), format!("--seed={seed}")];
         words.extend(bug.map(|bug| format!("--bug={}", bug.name)));
         words.extend(faults.iter().map(|faults| format!("--faults={faults}")));
         words.extend(request.load_ms().map(|ms| format!("--for={ms}ms")));
-        let mut job = Job::new(id, words, out);
         let anomalies = bug.map_or(&[][..], |bug| bug.anomalies);
         let is_time_bound = anomalies.iter().any(|anomaly| ordeal_judge::is_time_bound(anomaly));
-        job.speed = Some(request.speed.filter(|_| !is_time_bound).unwrap_or(1));
+        let run = Run::of_arguments(words).at_speed(request.speed.filter(|_| !is_time_bound).unwrap_or(1));
         // Nodes with a bug may not answer the final reads for a long time, and a violation needs none.
-        if bug.is_some() { job.stop_at(anomalies, SkipFinalReads::AfterViolation) } else { job }
+        if bug.is_some() { run.stop_at(anomalies, SkipFinalReads::AfterViolation) } else { run }
     }
 }
 

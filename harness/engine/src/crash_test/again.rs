@@ -10,11 +10,12 @@ use super::found::Found;
 use super::layout;
 use super::process::{self, Alone, Order, TrialOrder};
 use super::system::TrialResult;
+use crate::campaign::results::Format;
 use crate::error::{Context, Result, unusable, usage};
 use crate::exit::{Conclusion, Exit};
 use crate::folder;
+use crate::pool::Engine;
 use crate::quote::argument;
-use crate::runs::Engine;
 
 /// `check` replaces the stored one.
 pub fn again(engine: &Engine, saved: &Path, check: Option<String>) -> Result<Conclusion> {
@@ -25,7 +26,7 @@ pub fn again(engine: &Engine, saved: &Path, check: Option<String>) -> Result<Con
         (Some(_), Ok(Order::Try(order))) if !disks.is_empty() => order,
         _ => {
             return usage(format!(
-                "{} is no saved state: name a folder like `{}/1` within that of its crash test",
+                "{} is not a saved state: name a folder like `{}/1` within that of its crash test",
                 saved.display(),
                 layout::FAILURES
             ));

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ordeal_campaign::Share;
 use ordeal_campaign::internal::crashes::{Cause, State, StateId};
 
 use super::patience::Patience;
@@ -31,7 +32,8 @@ pub(super) struct Confirmation {
     pub(super) cause: Box<Cause>,
     /// The state that was reduced to it.
     pub(super) explains: StateId,
-    pub(super) repetition: u32,
+    /// How its repetitions so far have ended.
+    pub(super) repetitions: Share,
 }
 
 impl Attempt {

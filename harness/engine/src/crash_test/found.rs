@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Shard;
-use ordeal_campaign::internal::crashes::{Cause, CrashKind, Tried};
+use ordeal_campaign::internal::KnownCause;
+use ordeal_campaign::internal::crashes::{Cause, Crash, CrashKind, StateId, Tried};
 use ordeal_core::internal::DiskModel;
 use serde::{Deserialize, Serialize};
 
-use super::layout;
-use crate::error::{Result, usage};
-use crate::exit::Exit;
-use crate::{folder, saved, shard};
+use crate::campaign::kind::Kind;
+use crate::campaign::results::{Format, Header};
+use crate::error::Result;
+use crate::{folder, shard};
 
 /// The version of the whole folder.
 pub(super) const FORMAT: u64 = 1;
@@ -51,6 +52,20 @@ pub struct Found {
     /// The files that were written through a mapping.
     pub mapped: BTreeSet<String>,
     pub notes: BTreeSet<String>,
+    /// Whether there were more symptoms or causes than are kept.
+    #[serde(default)]
+    pub has_overflowed: bool,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub known: BTreeSet<KnownCause>,
+}
+
+/// A line of the journal.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Entry {
+    Tried(StateId, Tried),
+    Explained(StateId),
+    Recovery { class: u64, after: Crash },
 }
 
 /// Which states were tried.
@@ -76,7 +91,7 @@ pub struct Failure {
     pub saved: PathBuf,
 }
 
-/// The first state with a symptom that no cause has, or the recorded run.
+/// The first state with a symptom that the state of no cause has, or the recorded run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Unexplained {
     pub standing: Standing,
@@ -99,25 +114,33 @@ pub enum Standing {
     Undecided,
 }
 
+impl Format for Found {
+    const KIND: Kind = Kind::CrashTest;
+    type Entry = Entry;
+
+    fn read(dir: &Path) -> Result<Option<Found>> {
+        folder::read_versioned(dir, Self::KIND.file(), FORMAT)
+    }
+
+    fn header(&self) -> Header {
+        let &Found { shard, seconds, is_finished, .. } = self;
+        Header { what: self.what.clone(), shard, seconds, is_finished, known: self.known.clone() }
+    }
+
+    fn set_header(&mut self, header: Header) {
+        self.what = header.what;
+        self.shard = header.shard;
+        self.seconds = header.seconds;
+        self.is_finished = header.is_finished;
+        self.known = header.known;
+    }
+
+    fn has_cases(&self) -> bool {
+        self.states() > 0 || self.has(Standing::Recorded)
+    }
+}
+
 impl Found {
-    /// `None` if the folder has no crash test.
-    pub(crate) fn read(dir: &Path) -> Result<Option<Found>> {
-        let Some(text) = folder::read(dir, layout::FOUND)? else { return Ok(None) };
-        let file = dir.join(layout::FOUND);
-        let value: serde_json::Value = serde_json::from_str(&text).map_err(|_| folder::damaged(&file))?;
-        if let Some(format) = value["format"].as_u64().filter(|format| *format > FORMAT) {
-            return usage(format!(
-                "{} has format {format}, which needs a newer version of ordeal",
-                file.display()
-            ));
-        }
-        serde_json::from_value(value).map_err(|_| folder::damaged(&file))
-    }
-
-    pub(super) fn save(&self, dir: &Path) -> Result<()> {
-        saved::replace(&dir.join(layout::FOUND), (serde_json::to_string_pretty(self)? + "\n").as_bytes())
-    }
-
     pub fn states(&self) -> u64 {
         self.passed.saturating_add(self.failed).saturating_add(self.undecided)
     }
@@ -138,22 +161,32 @@ impl Found {
 
     /// Whether it has ended, and more time would change nothing.
     pub(crate) fn is_exhausted(&self) -> bool {
-        self.is_finished && (self.coverage == Coverage::AllStates || self.has(Standing::Recorded))
+        self.is_finished
+            && (self.coverage == Coverage::AllStates || (self.has(Standing::Recorded) && self.calls == 0))
     }
 
-    pub fn exit(&self) -> Exit {
-        if !self.failures.is_empty() || self.has(Standing::Failed) || self.has(Standing::Recorded) {
-            return Exit::Violation;
-        }
-        let is_valid = self.is_finished
+    /// Whether a state with this symptom is kept.
+    pub(super) fn has_example(&self, symptom: &str) -> bool {
+        self.failures.iter().any(|it| it.symptom == symptom)
+            || self.unexplained.iter().any(|it| it.symptom == symptom)
+    }
+
+    pub(super) fn has_failing_state(&self) -> bool {
+        !self.failures.is_empty() || self.has(Standing::Failed)
+    }
+
+    /// Whether the absence of other violations than those that it lists means something.
+    pub(super) fn is_conclusive(&self) -> bool {
+        self.is_finished
             && self.obstacle.is_none()
-            && self.failed == 0
+            && (self.failed == 0 || self.has_failing_state())
+            && !self.has_overflowed
             && self.suspected_hangs == 0
+            && !self.has(Standing::Flaky)
             && !self.has(Standing::Mapped)
             && self.undecided <= self.states() / STATES_PER_UNDECIDED_MIN
             // A part may have no class.
-            && ((self.passed > 0 && !self.is_vacuous) || (self.shard.is_some() && self.coverage == Coverage::AllStates));
-        if is_valid { Exit::Valid } else { Exit::Undecided }
+            && ((self.passed > 0 && !self.is_vacuous) || (self.shard.is_some() && self.coverage == Coverage::AllStates))
     }
 
     /// Makes its paths start at this directory.
@@ -166,10 +199,11 @@ impl Found {
     }
 
     /// Adds another part. Both must be [located](Found::located).
-    pub(crate) fn merged(mut self, other: Found) -> Found {
+    pub(crate) fn joined(mut self, other: Found) -> Found {
         self.shard = None;
         self.seconds = self.seconds.max(other.seconds);
         self.is_finished &= other.is_finished;
+        self.has_overflowed |= other.has_overflowed;
         self.is_vacuous &= other.is_vacuous;
         self.coverage = self.coverage.min(other.coverage);
         self.calls = self.calls.max(other.calls);
@@ -198,7 +232,17 @@ impl Found {
         }
         known.states = known.states.saturating_add(new.states);
         known.after_s = known.after_s.min(new.after_s);
-        known.cause.symptoms.extend(new.cause.symptoms);
+        let Failure { cause, after_s, symptom, detail, saved, .. } = new;
+        known.cause.symptoms.extend(cause.symptoms);
+        if !self.has_example(&symptom) {
+            self.unexplained.push(Unexplained {
+                standing: Standing::Failed,
+                after_s,
+                symptom,
+                detail,
+                saved,
+            });
+        }
     }
 }
 
@@ -211,11 +255,11 @@ mod tests {
         for coverage in [Coverage::SomeClasses, Coverage::AllStates] {
             let mut found = Found { is_finished: true, is_vacuous: true, coverage, ..Found::default() };
             (0..20).for_each(|_| found.count(&Tried::Passed, false));
-            assert_eq!(found.exit(), Exit::Undecided);
+            assert!(!found.is_conclusive());
             found.count(&Tried::Undecided, true);
-            assert_eq!(found.exit(), Exit::Undecided);
+            assert!(!found.is_conclusive());
             found.count(&Tried::Passed, true);
-            assert_eq!(found.exit(), Exit::Valid);
+            assert!(found.is_conclusive());
         }
     }
 }

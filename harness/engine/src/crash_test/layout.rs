@@ -12,9 +12,6 @@ use super::system::CLUSTER_BYTES_MAX;
 use crate::error::{Context, Result, unusable};
 use crate::{folder, saved};
 
-/// The results, and the version of the whole folder.
-pub(super) const FOUND: &str = "crash-test.json";
-pub(super) const REPORT: &str = "report.html";
 /// One of these two says what is tested.
 pub(super) const COMMANDS: &str = "commands.json";
 pub(super) const PLAN: &str = "target-plan.json";

@@ -1,9 +1,11 @@
 //! The recording and each trial are processes of their own, because a process can enter only one sandbox. Each finds an
 //! order in its folder, and leaves a reply.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use ordeal_campaign::internal::Symptom;
 use ordeal_campaign::internal::crashes::recovery_class;
 use ordeal_nemesis::internal::disk::Files;
 use serde::{Deserialize, Serialize};
@@ -12,10 +14,12 @@ use super::commands::Commands;
 use super::layout;
 use super::system::{CatchUp, FirstRun, Outcome, System, Trial, TrialResult, Violation};
 use super::target::Target;
+use crate::backend::{self, Backend, Failure};
 use crate::error::{Context, Error, Result, usage};
 use crate::event::Events;
 use crate::outcome::{discard, why_not_run};
-use crate::runs::{Campaign, Ended, Engine, Job};
+use crate::pool::Engine;
+use crate::stage::{Directive, Ended, Job, Stage};
 
 /// The hidden command that calls [`serve`].
 pub const TRIAL_COMMAND: &str = "__crash-trial";
@@ -102,7 +106,8 @@ fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
             Some(FirstRun::Recorded(recorded)) => {
                 layout::write(test, layout::CALLS, &recorded).map(|()| TrialResult::Passed)?
             }
-            Some(FirstRun::Violated(Violation { symptom, detail })) => {
+            Some(FirstRun::Violated(Violation { symptom, detail }, recorded)) => {
+                recorded.map(|recorded| layout::write(test, layout::CALLS, &recorded)).transpose()?;
                 TrialResult::Failed { symptom, detail }
             }
         };
@@ -145,12 +150,49 @@ fn system(test: &Path, check: Option<String>) -> Result<Box<dyn System>> {
 }
 
 pub(super) fn job<Id>(id: Id, out: PathBuf, order: Order, disks: Vec<Files>) -> Job<Id> {
-    Job::of_helper(id, TRIAL_COMMAND, out, move |out| {
-        discard(out);
+    Job::new(id, Start { order, disks }, out)
+}
+
+/// The backend whose case is a start on a state, or the recording.
+struct Start {
+    order: Order,
+    disks: Vec<Files>,
+}
+
+impl Backend for Start {
+    fn prepare(&self, out: &Path) -> Result<Vec<OsString>> {
+        if let (Order::Record, Some(test)) = (&self.order, out.ancestors().nth(2)) {
+            discard(&test.join(layout::RECORDING));
+            discard(&test.join(layout::CALLS));
+        }
         std::fs::create_dir_all(out).at(out)?;
-        layout::write_state(out, &disks)?;
-        layout::write_unsynced(out, layout::ORDER, &order)
-    })
+        layout::write_state(out, &self.disks)?;
+        layout::write_unsynced(out, layout::ORDER, &self.order)?;
+        Ok(vec![TRIAL_COMMAND.into()])
+    }
+
+    fn outcome(&self, out: &Path) -> backend::Outcome {
+        match Reply::read(out).map(|reply| reply.result) {
+            Ok(TrialResult::Passed) => backend::Outcome::Passed,
+            Ok(TrialResult::Failed { symptom, detail }) => {
+                let symptom = Symptom::from_stored(&symptom);
+                backend::Outcome::Failed(vec![Failure {
+                    symptom,
+                    impacts: [].into(),
+                    message: detail,
+                    after_s: None,
+                }])
+            }
+            Ok(TrialResult::Hung { detail: why } | TrialResult::Undecided { why }) => {
+                backend::Outcome::Undecided(why)
+            }
+            Err(error) => backend::Outcome::NotRun(error.with_causes()),
+        }
+    }
+
+    fn stops_gracefully(&self) -> bool {
+        false
+    }
 }
 
 pub(super) enum Alone {
@@ -162,10 +204,10 @@ pub(super) enum Alone {
 /// Carries out one job.
 pub(super) fn alone(engine: &Engine, job: Job<()>, limit: Duration) -> Result<Alone> {
     let mut single = Single { job: Some(job), began: Instant::now(), limit, reply: None };
-    Ok(match engine.carry_out(&mut single)? {
-        true => Alone::Interrupted,
-        false => single.reply.transpose()?.map_or(Alone::TimedOut, Alone::Ended),
-    })
+    if engine.execute(&mut single)? {
+        return Ok(Alone::Interrupted);
+    }
+    Ok(single.reply.transpose()?.map_or(Alone::TimedOut, Alone::Ended))
 }
 
 struct Single {
@@ -175,7 +217,7 @@ struct Single {
     reply: Option<Result<Reply>>,
 }
 
-impl Campaign for Single {
+impl Stage for Single {
     type Id = ();
 
     fn next(&mut self) -> Result<Option<Job<()>>> {
@@ -187,7 +229,7 @@ impl Campaign for Single {
         Ok(())
     }
 
-    fn is_wanted(&self, (): &()) -> bool {
-        self.began.elapsed() < self.limit
+    fn directive(&self, (): &()) -> Directive {
+        if self.began.elapsed() < self.limit { Directive::Continue } else { Directive::Cancel }
     }
 }

@@ -3,32 +3,21 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_campaign::internal::crashes::{Cause, Crash, State, StateId, Tried};
+use ordeal_campaign::internal::crashes::{Cause, State};
 use ordeal_os::beneath;
-use serde::{Deserialize, Serialize};
 
 use super::found::{Failure, Found, Standing, Unexplained};
 use super::layout;
 use super::process::{Order, TrialOrder};
-use crate::budget::Budget;
+use crate::campaign::Campaign;
 use crate::error::{Context, Result};
-use crate::event::{Event, Events};
+use crate::event::Event;
 use crate::folder;
-use crate::journal::Journal;
-use crate::tested::Watch;
 
-/// The most causes that are kept, and the most unexplained states of each standing.
+/// The most causes that are kept, the most further symptoms, and the most other states of each standing.
 const FAILURES_MAX: usize = 20;
-const UNEXPLAINED_MAX: usize = 3;
-
-/// A line of the journal.
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Entry {
-    Tried(StateId, Tried),
-    Explained(StateId),
-    Recovery { class: u64, after: Crash },
-}
+const SYMPTOMS_MAX: usize = 20;
+const UNDECIDED_MAX: usize = 3;
 
 /// A trial that has not passed.
 pub(super) struct Evidence<'a> {
@@ -40,35 +29,28 @@ pub(super) struct Evidence<'a> {
     pub(super) patience: Duration,
 }
 
-pub(super) struct Results {
-    pub(super) dir: PathBuf,
-    pub(super) found: Found,
-    pub(super) budget: Budget,
-    pub(super) watch: Watch,
-    pub(super) journal: Journal,
-    /// What the journal gets once the results are saved, so that they lack nothing that it has.
-    pub(super) unsaved: Vec<Entry>,
-}
-
-impl Results {
-    /// Fails if what is tested has changed. Then nothing since the last call counts.
-    pub(super) fn save(&mut self) -> Result<()> {
+impl Campaign<Found> {
+    /// Saves the results. Fails if what is tested has changed: then nothing since the last call counts.
+    pub(super) fn checkpoint(&mut self) -> Result<()> {
         self.watch.check()?;
-        self.found.seconds = self.budget.used_s();
-        let Found { failures, unexplained, .. } = &mut self.found;
-        let is_obsolete =
-            |it: &mut Unexplained| it.standing == Standing::Failed && explain(failures, &it.symptom);
+        let Found { failures, unexplained, .. } = &mut self.results;
+        let is_obsolete = |it: &mut Unexplained| {
+            it.standing == Standing::Failed && failures.iter().any(|failure| failure.symptom == it.symptom)
+        };
         let obsolete: Vec<Unexplained> = unexplained.extract_if(.., is_obsolete).collect();
-        self.found.save(&self.dir)?;
-        obsolete.iter().for_each(|it| self.remove(&it.saved));
-        self.unsaved.drain(..).try_for_each(|entry| self.journal.append(&entry))
+        self.save()?;
+        obsolete
+            .iter()
+            .filter(|it| it.saved.starts_with(layout::UNEXPLAINED))
+            .for_each(|it| self.remove(&it.saved));
+        Ok(())
     }
 
     /// Notes that the recorded run has a violation.
     pub(super) fn add_recorded(&mut self, symptom: String, detail: String) {
         let after_s = self.budget.used_s();
         let saved = layout::RECORDING.into();
-        self.found.unexplained.push(Unexplained {
+        self.results.unexplained.push(Unexplained {
             standing: Standing::Recorded,
             after_s,
             symptom,
@@ -78,40 +60,35 @@ impl Results {
     }
 
     /// Keeps a trial if it is the first with its symptom.
-    pub(super) fn add_unexplained(
-        &mut self,
-        standing: Standing,
-        evidence: Evidence<'_>,
-        events: &Events,
-    ) -> Result<()> {
-        let Found { failures, unexplained, .. } = &self.found;
-        if explain(failures, &evidence.symptom)
-            || unexplained.iter().any(|it| it.symptom == evidence.symptom)
-            || unexplained.iter().filter(|it| it.standing == standing).count() >= UNEXPLAINED_MAX
-        {
+    pub(super) fn add_unexplained(&mut self, standing: Standing, evidence: Evidence<'_>) -> Result<()> {
+        if self.results.has_example(&evidence.symptom) {
+            return Ok(());
+        }
+        let has_failed = standing == Standing::Failed;
+        let kept = self.results.unexplained.iter().filter(|it| it.standing == standing).count();
+        if kept >= if has_failed { SYMPTOMS_MAX } else { UNDECIDED_MAX } {
+            self.results.has_overflowed |= has_failed;
             return Ok(());
         }
         let saved = self.keep(layout::UNEXPLAINED, &evidence)?;
         let Evidence { symptom, detail, .. } = evidence;
         let after_s = self.budget.used_s();
-        if standing == Standing::Failed {
-            events.send(Event::CrashFailed { after_s, symptom: &symptom });
+        if has_failed {
+            self.events.send(Event::CrashFailed { after_s, symptom: &symptom });
         }
-        self.found.unexplained.push(Unexplained { standing, after_s, symptom, detail, saved });
-        self.save()
+        self.results.unexplained.push(Unexplained { standing, after_s, symptom, detail, saved });
+        self.checkpoint()
     }
 
     /// Counts a state with this cause. Returns the cause if it is worth keeping instead.
     pub(super) fn attribute(&mut self, cause: Box<Cause>) -> Option<Box<Cause>> {
-        let has_room = self.found.failures.len() < FAILURES_MAX;
-        match self.found.failures.iter_mut().find(|known| known.cause.is_like(&cause)) {
+        let has_room = self.results.failures.len() < FAILURES_MAX;
+        match self.results.failures.iter_mut().find(|known| known.cause.is_like(&cause)) {
             Some(known) if !cause.is_simpler_than(&known.cause) => {
                 known.states += 1;
                 known.cause.symptoms.extend(cause.symptoms);
             }
-            None if !has_room => {
-                self.found.notes.insert(format!("There are more causes than these {FAILURES_MAX}."));
-            }
+            None if !has_room => self.results.has_overflowed = true,
             _ => return Some(cause),
         }
         None
@@ -121,21 +98,16 @@ impl Results {
     pub(super) fn add_failure(&mut self, cause: Cause, evidence: Evidence<'_>) -> Result<PathBuf> {
         let saved = self.keep(layout::FAILURES, &evidence)?;
         let Evidence { symptom, detail, .. } = evidence;
-        let first = self.found.unexplained.iter().find(|it| cause.symptoms.contains(&it.symptom));
+        let first = self.results.unexplained.iter().find(|it| cause.symptoms.contains(&it.symptom));
         let after_s = first.map_or(self.budget.used_s(), |it| it.after_s);
-        self.found.add(Failure { cause, states: 1, after_s, symptom, detail, saved: saved.clone() });
-        self.save().map(|()| self.dir.join(saved))
+        self.results.add(Failure { cause, states: 1, after_s, symptom, detail, saved: saved.clone() });
+        self.checkpoint().map(|()| self.dir.join(saved))
     }
 
     /// Notes that the state of this cause has passed too.
     pub(super) fn add_flaky(&mut self, cause: &Cause) {
-        let doubted = self.found.unexplained.iter_mut().filter(|it| cause.symptoms.contains(&it.symptom));
+        let doubted = self.results.unexplained.iter_mut().filter(|it| cause.symptoms.contains(&it.symptom));
         doubted.for_each(|it| it.standing = Standing::Flaky);
-    }
-
-    /// Deletes something in the folder. A failure only costs disk space.
-    pub(super) fn remove(&self, name: impl AsRef<Path>) {
-        let _ = beneath::remove(&self.dir, &self.dir.join(name));
     }
 
     /// Moves a trial into a folder, with its state as it was before the start.
@@ -155,8 +127,4 @@ impl Results {
         beneath::rename(&self.dir, out, &parent.join(&number)).at(&parent)?;
         Ok(Path::new(folder).join(number))
     }
-}
-
-fn explain(failures: &[Failure], symptom: &str) -> bool {
-    failures.iter().any(|failure| failure.cause.symptoms.contains(symptom))
 }

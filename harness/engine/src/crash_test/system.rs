@@ -27,8 +27,8 @@ pub(super) trait System {
 /// What has come of the recorded run.
 pub(super) enum FirstRun {
     Recorded(Recorded),
-    /// Every later state would fail for the same reason, so none is tried.
-    Violated(Violation),
+    /// With the recording, if its crashes can still be tried.
+    Violated(Violation, Option<Recorded>),
 }
 
 pub(super) struct Violation {

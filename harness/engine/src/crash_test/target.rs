@@ -58,14 +58,17 @@ impl System for Target {
         runtime.shutdown_background();
         run.drop_data();
         let ended = ended.context(run.ended_early())?;
-        // It wins over whatever makes the recording useless.
-        if let Some(violation) = verdict::of_recording(&run, resolved.workload.clone())? {
-            return Ok(Some(FirstRun::Violated(violation)));
-        }
-        let (recorded, surroundings) =
-            ended.recorded().context(format!("cannot try the crashes of the run in {}", dir.display()))?;
-        layout::write(dir.parent().unwrap_or(dir), SURROUNDINGS, &surroundings)?;
-        Ok(Some(FirstRun::Recorded(recorded)))
+        let violation = verdict::of_recording(&run, resolved.workload.clone())?;
+        let recorded =
+            ended.recorded().context(format!("cannot try the crashes of the run in {}", dir.display()));
+        let recorded = recorded.and_then(|(recorded, surroundings)| {
+            layout::write(dir.parent().unwrap_or(dir), SURROUNDINGS, &surroundings).map(|()| recorded)
+        });
+        Ok(Some(match violation {
+            // It wins over whatever makes the recording useless.
+            Some(violation) => FirstRun::Violated(violation, recorded.ok()),
+            None => FirstRun::Recorded(recorded?),
+        }))
     }
 
     fn try_state(&self, trial: &Trial<'_>, events: &Events) -> Result<Option<Outcome>> {

@@ -1,64 +1,60 @@
 //! The result of a crash test, for the terminal and for the report.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ordeal_campaign::internal::crashes::{CrashKind, Row};
-use ordeal_core::{Verdict, names};
-use ordeal_report::internal::crashes::{CrashReport, Line, Section};
+use ordeal_campaign::internal::{Impact, Symptom};
+use ordeal_core::{Effect, names};
+use ordeal_report::internal::campaign::{Line, Section};
 use ordeal_report::{count, thousands};
 
 use super::found::{Coverage, Failure, Found, Standing, Unexplained};
 use super::sentence::{listed, needs, sentence};
 use super::{layout, printed};
-use crate::exit::{Conclusion, Exit};
+use crate::campaign::report::{Finding, Report, Signature, link};
+use crate::campaign::results::Results;
+use crate::error::Result;
+use crate::exit::Exit;
 use crate::quote::argument;
 
 /// The most characters of a line of the load in a drawing.
 const PRINTED_CHARS: usize = 100;
-/// The most lines about one failure in the terminal. The report has all.
-const DETAIL_LINES: usize = 7;
+
+impl Results for Found {
+    fn report(&self, dir: &Path) -> Report {
+        let states = count(self.states(), "crash state");
+        // States are listed as they are needed, so their number is only known in the end.
+        let tried = match self.coverage {
+            Coverage::AllStates => format!("{} of {states}", thousands(self.states())),
+            _ => format!("{states}, but not all"),
+        };
+        let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
+        let mut report = Report::new(tried, self.headline(), exit);
+        report.findings.extend(self.failures.iter().map(|failure| self.failure(failure, dir)));
+        report.findings.extend(self.unexplained.iter().map(|state| self.example(state, dir)));
+        report.left_out.extend(self.left_out());
+        if self.states() > 0 {
+            report.remarks = self.remarks();
+        }
+        report
+    }
+
+    fn merged((dir, first): (PathBuf, Self), others: Vec<(PathBuf, Self)>) -> Result<Self> {
+        Ok(others.into_iter().fold(first.located(&dir), |all, (dir, part)| all.joined(part.located(&dir))))
+    }
+}
 
 impl Found {
-    /// `dir`: where its paths start.
-    pub(crate) fn conclusion(&self, dir: &Path) -> Conclusion {
-        let report = self.report(dir);
-        let mut text = format!("{}\n", report.headline);
-        for (number, Section { title, facts, detail, command, .. }) in (1..).zip(&report.sections) {
-            text += &format!("\n{number}. {title}\n");
-            let lines = facts.lines().chain(shortened(detail)).chain([command.as_str()]);
-            text.extend(lines.map(|line| format!("   {line}\n")));
-        }
-        let remarks: String = report.remarks.iter().map(|remark| format!("{remark}\n")).collect();
-        Conclusion { left_out: self.left_out(), ..Conclusion::new(text, self.exit()).noting(&remarks) }
-    }
-
-    pub(super) fn report(&self, dir: &Path) -> CrashReport {
-        let failures = self.failures.iter().map(|failure| self.failure(failure, dir));
-        CrashReport {
-            verdict: match self.exit() {
-                Exit::Valid => Verdict::Valid,
-                Exit::Violation => Verdict::Invalid,
-                _ => Verdict::Unknown,
-            },
-            command: format!("ordeal crash-test {}", self.what),
-            headline: self.headline(),
-            sections: failures.chain(self.unexplained.iter().map(|it| unexplained(it, dir))).collect(),
-            remarks: if self.states() == 0 { Vec::new() } else { self.remarks() },
-        }
-    }
-
     fn headline(&self) -> String {
         let states = count(self.states(), "crash state");
         let failed = thousands(self.failed);
         let causes = count(self.failures.len() as u64, "cause");
-        match (self.exit(), &self.obstacle) {
-            (Exit::Violation, _) if self.failed == 0 && self.has(Standing::Recorded) => {
-                "The recorded run has a violation, so its crashes were not tried.".to_owned()
-            }
-            (Exit::Violation, _) if self.failures.is_empty() => format!("{failed} of {states} failed."),
-            (Exit::Violation, _) => format!("{failed} of {states} failed, with {causes}."),
-            (Exit::Valid, _) => format!("No violation in {states}."),
-            (_, Some(obstacle)) => format!("Undecided: {obstacle}"),
+        match &self.obstacle {
+            _ if !self.failures.is_empty() => format!("{failed} of {states} failed, with {causes}."),
+            _ if self.has_failing_state() => format!("{failed} of {states} failed."),
+            _ if self.has(Standing::Recorded) => "The recorded run has a violation.".to_owned(),
+            _ if self.is_conclusive() => format!("No violation in {states}."),
+            Some(obstacle) => format!("Undecided: {obstacle}"),
             _ if !self.is_finished => format!("Undecided: the crash test is unfinished, after {states}."),
             _ if self.suspected_hangs > 0 => "Undecided: some starts may hang; raise --budget.".to_owned(),
             _ if self.states() == 0 => {
@@ -101,7 +97,6 @@ impl Found {
                 self.seconds
             ),
         ];
-        remarks.extend(self.left_out().iter().map(|what| format!("Left out: {what}.")));
         remarks.extend(self.notes.iter().cloned());
         remarks
     }
@@ -111,6 +106,12 @@ impl Found {
         if self.coverage < Coverage::AllStates && self.is_finished && self.states() > 0 {
             left_out
                 .push("the states beyond --budget; a larger one with the same --out continues".to_owned());
+        }
+        if self.has_overflowed {
+            left_out.push("further causes or symptoms; fix these first".to_owned());
+        }
+        for recorded in self.unexplained.iter().filter(|it| it.standing == Standing::Recorded) {
+            left_out.push(format!("whether crashes cause `{}` too", recorded.symptom));
         }
         if self.suspected_hangs > 0 {
             left_out.push(format!("repeating {} alone", count(self.suspected_hangs, "slow start")));
@@ -129,7 +130,7 @@ impl Found {
         &self,
         Failure { cause, states, symptom, detail, saved, .. }: &Failure,
         dir: &Path,
-    ) -> Section {
+    ) -> Finding {
         let mut facts = format!("{} Traced from {}.", needs(cause), count(*states, "state"));
         let others = listed(cause.symptoms.iter().filter(|it| *it != symptom).map(|it| format!("\"{it}\"")));
         if !others.is_empty() {
@@ -137,7 +138,46 @@ impl Found {
         }
         let drawings = [&cause.earlier_rows, &cause.rows].into_iter().filter(|rows| !rows.is_empty());
         let drawings = drawings.map(|rows| rows.iter().map(|row| self.line(row, dir)).collect()).collect();
-        Section { facts, drawings, ..section(&sentence(cause), detail, saved, dir) }
+        let symptoms = cause.symptoms.iter().filter(|other| !self.has_example(other)).chain([symptom]);
+        Finding {
+            section: Section {
+                facts: vec![facts],
+                drawings,
+                ..section(&sentence(cause), detail, saved, dir)
+            },
+            signatures: symptoms.map(|symptom| signature(symptom, cause.disk.is_some())).collect(),
+        }
+    }
+
+    fn example(
+        &self,
+        Unexplained { standing, symptom, detail, saved, .. }: &Unexplained,
+        dir: &Path,
+    ) -> Finding {
+        let related = self.failures.iter().find(|failure| failure.cause.symptoms.contains(symptom));
+        let title = match standing {
+            Standing::Recorded => "the system has failed without any crash",
+            Standing::Failed if related.is_some() => {
+                "a state has failed in another way, which may have a cause of its own"
+            }
+            Standing::Failed => "a state has failed, but was not traced to a cause",
+            Standing::Flaky => {
+                "undecided: one state both passes and fails, so something other than its files has decided"
+            }
+            Standing::Mapped => {
+                "undecided: a state has failed, but may lack stores through `mmap` that a kill would keep"
+            }
+            Standing::Undecided => "a state is undecided",
+        };
+        let mut finding = Finding { section: section(title, detail, saved, dir), signatures: Vec::new() };
+        if *standing == Standing::Recorded {
+            finding.section.commands = vec![format!("ordeal check {}", argument(dir.join(saved)))];
+            finding.signatures.push(Signature { symptom: Symptom::from_stored(symptom), impacts: [].into() });
+        } else if *standing == Standing::Failed {
+            let needs_loss = related.map_or(self.crash != CrashKind::Kill, |it| it.cause.disk.is_some());
+            finding.signatures.push(signature(symptom, needs_loss));
+        }
+        finding
     }
 
     fn line(&self, row: &Row, dir: &Path) -> Line {
@@ -161,29 +201,10 @@ impl Found {
     }
 }
 
-/// The first line says what has happened. A log and advice follow, of which the end matters most.
-fn shortened(detail: &str) -> impl Iterator<Item = &str> {
-    let omitted = detail.lines().count().saturating_sub(DETAIL_LINES);
-    detail.lines().take(1).chain(detail.lines().skip(1 + omitted))
-}
-
-fn unexplained(Unexplained { standing, detail, saved, .. }: &Unexplained, dir: &Path) -> Section {
-    let title = match standing {
-        Standing::Recorded => {
-            let section = section("the system has failed without any crash", detail, saved, dir);
-            let command = format!("ordeal check {}", argument(dir.join(saved)));
-            return Section { command, is_state: false, ..section };
-        }
-        Standing::Failed => "a state has failed, but was not traced to a cause",
-        Standing::Flaky => {
-            "undecided: one state both passes and fails, so something other than its files has decided"
-        }
-        Standing::Mapped => {
-            "undecided: a state has failed, but may lack stores through `mmap` that a kill would keep"
-        }
-        Standing::Undecided => "a state is undecided",
-    };
-    section(title, detail, saved, dir)
+/// `needs_loss`: whether it takes a power loss, and not only a kill.
+fn signature(symptom: &str, needs_loss: bool) -> Signature {
+    let impact = if needs_loss { Impact::UnsyncedLost } else { Impact::Other(Effect::Stopped) };
+    Signature { symptom: Symptom::from_stored(symptom), impacts: [impact].into() }
 }
 
 fn section(sentence: &str, detail: &str, saved: &Path, dir: &Path) -> Section {
@@ -191,11 +212,9 @@ fn section(sentence: &str, detail: &str, saved: &Path, dir: &Path) -> Section {
     title.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
     Section {
         title,
-        facts: String::new(),
         detail: detail.to_owned(),
-        command: format!("ordeal crash-test --again {}", argument(dir.join(saved))),
-        saved: saved.to_string_lossy().into_owned(),
-        is_state: true,
-        drawings: Vec::new(),
+        commands: vec![format!("ordeal crash-test --again {}", argument(dir.join(saved)))],
+        link: link(dir, saved),
+        ..Section::default()
     }
 }

@@ -7,37 +7,40 @@ use std::collections::VecDeque;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use ordeal_campaign::Share;
 use ordeal_campaign::internal::crashes::{
     Crash, CrashKind, Explained, Explorer, Moment, Next, State, StateId, Tried,
 };
 use ordeal_campaign::internal::general_line;
+use ordeal_runner::internal::names_full_disk;
 
 use super::attempt::{Attempt, Confirmation, Purpose};
 use super::commands::{Commands, misplaced_file};
-use super::found::{Coverage, Found, Standing};
+use super::found::{Coverage, Entry, Found, Standing};
 use super::hangs::Suspects;
 use super::layout;
 use super::patience::Patience;
 use super::process::{self, Order, Reply, TrialOrder};
 use super::recoveries::Recoveries;
-use super::results::{Entry, Evidence, Results};
+use super::results::Evidence;
 use super::sentence::{obstacle, sentence};
 use super::system::{CatchUp, TrialResult};
-use crate::error::{Context, Result};
-use crate::event::{Event, Events};
+use crate::campaign::Campaign;
+use crate::campaign::threshold::Threshold;
+use crate::error::{Context, Error, Result};
+use crate::event::Event;
 use crate::limits::cores;
 use crate::outcome::discard;
-use crate::runs::{Campaign, Ended, Job};
+use crate::stage::{Directive, Ended, Job, Stage};
 use crate::{folder, journal};
 
 const HANG: &str = "hang";
 const CUT_SHORT: &str = "The counts include states that had only a short wait for their missing data. \
                          The saved ones had the whole wait.";
 const CUT_OFF: &str = "The last trials were cut off when the time of the search was up.";
-/// A check must fail in all of so many repetitions. A target, whose start is not deterministic, must in one.
-const REPETITIONS: u32 = 3;
-/// The crash test ends after so many consecutive trials that cannot be carried out.
-const ERRORS_MAX: u32 = 5;
+/// A check must fail in all repetitions. The start of a target is not deterministic, and a hang takes long.
+const OF_CHECKS: Threshold = Threshold { failures: 3, attempts: 3 };
+const OF_TARGETS: Threshold = Threshold { failures: 1, attempts: 3 };
 /// How long after the end of the budget failures are still traced.
 const OVERTIME: Duration = Duration::from_secs(60);
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -45,8 +48,7 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 const SLICE: Duration = Duration::from_millis(20);
 
 pub(super) struct Trials<'a, 'r> {
-    results: &'r mut Results,
-    events: &'r Events,
+    campaign: &'r mut Campaign<Found>,
     /// `None` for a target.
     commands: Option<&'r Commands>,
     explorer: Explorer<'a>,
@@ -64,25 +66,22 @@ pub(super) struct Trials<'a, 'r> {
     is_confirming: bool,
     is_busy: bool,
     patience: Patience,
-    errors: u32,
     saved_at: Instant,
 }
 
 impl<'a, 'r> Trials<'a, 'r> {
     pub(super) fn new(
-        results: &'r mut Results,
-        events: &'r Events,
+        campaign: &'r mut Campaign<Found>,
         commands: Option<&'r Commands>,
         mut explorer: Explorer<'a>,
         recoveries: Recoveries<'a>,
         first_write: u64,
         deadline: Option<Instant>,
     ) -> Self {
-        let controls = [Moment::last_with(results.found.calls as usize), Moment::first_with(0)]
+        let controls = [Moment::last_with(campaign.results.calls as usize), Moment::first_with(0)]
             .map(|moment| Attempt::new(explorer.state(Crash::kill(moment)), Purpose::Control, true));
         Trials {
-            results,
-            events,
+            campaign,
             commands,
             explorer,
             recoveries,
@@ -97,14 +96,13 @@ impl<'a, 'r> Trials<'a, 'r> {
             is_confirming: false,
             is_busy: false,
             patience: Patience::default(),
-            errors: 0,
             saved_at: Instant::now(),
         }
     }
 
     /// Takes a line of the journal from before an interruption.
     pub(super) fn recall(&mut self, entry: Entry) -> Result<()> {
-        let Results { dir, found, .. } = &*self.results;
+        let Campaign { dir, results: found, .. } = &*self.campaign;
         match entry {
             Entry::Tried(state, tried) => self.explorer.observe(state, tried),
             Entry::Explained(state) => self.explorer.recall_explained(state),
@@ -120,28 +118,27 @@ impl<'a, 'r> Trials<'a, 'r> {
 
     /// Notes in the results how far it has come.
     pub(super) fn finish(self) {
-        let found = &mut self.results.found;
+        let found = &mut self.campaign.results;
         found.suspected_hangs = self.suspects.waiting.len() as u64;
         found.notes.extend((self.running > 0 && self.deadline.is_some()).then(|| CUT_OFF.to_owned()));
         found.mapped = self.explorer.mapped_files();
-        found.coverage = match self.explorer.has_listed_classes() && self.running == 0 {
-            true if self.explorer.is_complete() && !self.is_confirming => Coverage::AllStates,
-            true => Coverage::AllClasses,
-            false => found.coverage,
-        };
+        if self.explorer.has_listed_classes() && self.running == 0 {
+            let is_complete = self.explorer.is_complete() && !self.is_confirming;
+            found.coverage = if is_complete { Coverage::AllStates } else { Coverage::AllClasses };
+        }
     }
 
     fn choose(&mut self) -> Option<Attempt> {
         let began = Instant::now();
         self.is_busy = false;
-        if self.runs_alone || self.is_cut_off() || self.results.found.obstacle.is_some() {
+        if self.runs_alone || self.is_cut_off() || self.campaign.results.obstacle.is_some() {
             return None;
         }
         while began.elapsed() < SLICE {
             if let Some(first) = self.waiting.front() {
                 return if first.is_alone && self.running > 0 { None } else { self.waiting.pop_front() };
             }
-            let is_over = self.results.budget.left().is_zero();
+            let is_over = self.campaign.budget.left().is_zero();
             if !is_over && self.suspects.is_due(self.patience.of_start(true)) {
                 self.waiting.extend(self.suspects.take());
                 continue;
@@ -176,11 +173,11 @@ impl<'a, 'r> Trials<'a, 'r> {
     }
 
     fn has_overtime(&self) -> bool {
-        self.results.budget.used_s() < self.results.budget.total.saturating_add(OVERTIME).as_secs()
+        !self.campaign.budget.left_with(OVERTIME).is_zero()
     }
 
     fn explain(&mut self, only_new: bool) -> Next {
-        let known = Vec::from_iter(self.results.found.failures.iter().map(|failure| &failure.cause));
+        let known = Vec::from_iter(self.campaign.results.failures.iter().map(|failure| &failure.cause));
         if self.is_confirming || !self.has_overtime() {
             Next::Idle
         } else {
@@ -190,14 +187,14 @@ impl<'a, 'r> Trials<'a, 'r> {
 
     fn explained(&mut self, explains: StateId, explained: Explained) {
         match explained {
-            Explained::Known(index) => self.results.found.failures[index].states += 1,
+            Explained::Known(index) => self.campaign.results.failures[index].states += 1,
             Explained::Reduced(cause) => {
-                if let Some(cause) = self.results.attribute(cause) {
-                    return self.confirm(Confirmation { cause, explains, repetition: 1 });
+                if let Some(cause) = self.campaign.attribute(cause) {
+                    return self.confirm(Confirmation { cause, explains, repetitions: Share::default() });
                 }
             }
         }
-        self.results.unsaved.push(Entry::Explained(explains));
+        self.campaign.log(Entry::Explained(explains));
     }
 
     fn confirm(&mut self, confirmation: Confirmation) {
@@ -209,13 +206,9 @@ impl<'a, 'r> Trials<'a, 'r> {
 
     fn reply(&mut self, out: &Path) -> Result<Reply> {
         let reply = Reply::read(out);
-        self.errors = if reply.is_ok() { 0 } else { self.errors + 1 };
-        match reply {
-            Err(error) if self.controls_left == 0 && self.errors < ERRORS_MAX => {
-                Ok(Reply::of(TrialResult::Undecided { why: error.with_causes() }))
-            }
-            reply => reply,
-        }
+        let error = reply.as_ref().err().filter(|_| self.controls_left == 0).map(Error::with_causes);
+        self.campaign.count_error(error.as_deref())?;
+        error.map_or(reply, |why| Ok(Reply::of(TrialResult::Undecided { why })))
     }
 
     fn judge(&mut self, attempt: Attempt, out: &Path) -> Result<()> {
@@ -235,6 +228,10 @@ impl<'a, 'r> Trials<'a, 'r> {
                 return Ok(());
             }
             TrialResult::Passed => None,
+            // A quota of this machine can cause that, although the disk has room.
+            TrialResult::Failed { symptom, detail } if names_full_disk(std::slice::from_ref(&symptom)) => {
+                Some((Standing::Undecided, symptom, detail))
+            }
             TrialResult::Failed { symptom, detail } => Some((Standing::Failed, symptom, detail)),
             TrialResult::Hung { detail } => Some((Standing::Failed, HANG.to_owned(), detail)),
             TrialResult::Undecided { why } => Some((Standing::Undecided, general_line(&why), why)),
@@ -244,7 +241,7 @@ impl<'a, 'r> Trials<'a, 'r> {
             return Ok(());
         }
         if catch_up == CatchUp::CutShort && complaint.is_some() {
-            self.results.found.notes.insert(CUT_SHORT.to_owned());
+            self.campaign.results.notes.insert(CUT_SHORT.to_owned());
         }
         if attempt.is_alone && complaint.is_none() {
             self.patience.passed_alone(started_in);
@@ -271,13 +268,13 @@ impl<'a, 'r> Trials<'a, 'r> {
         self.controls_left -= 1;
         let Some(mut evidence) = failure else { return Ok(()) };
         let obstacle = obstacle(self.commands.is_some(), evidence.state.crash.moment.calls());
-        self.results.found.obstacle = Some(obstacle.to_owned());
+        self.campaign.results.obstacle = Some(obstacle.to_owned());
         evidence.detail.extend(self.commands.map(|commands| misplaced_file(&commands.check)));
-        self.results.add_unexplained(Standing::Undecided, evidence, self.events)
+        self.campaign.add_unexplained(Standing::Undecided, evidence)
     }
 
     fn explored(&mut self, state: &State, complaint: Option<(Standing, Evidence<'_>)>) -> Result<()> {
-        let only_kills = self.results.found.crash == CrashKind::Kill;
+        let only_kills = self.campaign.results.crash == CrashKind::Kill;
         let complaint = complaint.map(|(standing, evidence)| match standing {
             Standing::Failed if only_kills && self.explorer.needed_disk(&state.crash).is_some() => {
                 (Standing::Mapped, evidence)
@@ -290,48 +287,49 @@ impl<'a, 'r> Trials<'a, 'r> {
             Some(_) => Tried::Undecided,
         };
         self.explorer.observe(state.id, tried.clone());
-        self.results.found.count(&tried, state.acknowledged >= self.first_write);
-        self.results.unsaved.push(Entry::Tried(state.id, tried));
-        complaint.map_or(Ok(()), |(standing, evidence)| {
-            self.results.add_unexplained(standing, evidence, self.events)
-        })
+        self.campaign.results.count(&tried, state.acknowledged >= self.first_write);
+        self.campaign.log(Entry::Tried(state.id, tried));
+        complaint.map_or(Ok(()), |(standing, evidence)| self.campaign.add_unexplained(standing, evidence))
     }
 
     fn add_recovery(&mut self, class: u64, after: &Crash, out: &Path) -> Result<()> {
-        let Results { dir, found, unsaved, .. } = &mut *self.results;
+        let Campaign { dir, results: found, .. } = &mut *self.campaign;
         if self.recoveries.has_room() && !self.recoveries.classes.contains(&class) {
             std::fs::rename(out.join(layout::RECOVERY), dir.join(self.recoveries.next_file())).at(out)?;
             self.recoveries.load(dir, class, after.clone(), &mut self.explorer)?;
             found.recoveries = self.recoveries.classes.len() as u64;
-            unsaved.push(Entry::Recovery { class, after: after.clone() });
+            self.campaign.log(Entry::Recovery { class, after: after.clone() });
         }
         Ok(())
     }
 
     fn repeated(&mut self, confirmation: Confirmation, failure: Option<Evidence<'_>>) -> Result<()> {
-        let is_settled = match &failure {
-            Some(evidence) => self.commands.is_none() || evidence.symptom == HANG,
-            None => self.commands.is_some(),
+        let threshold = match &failure {
+            _ if self.commands.is_none() => OF_TARGETS,
+            Some(evidence) if evidence.symptom == HANG => Threshold::ONCE,
+            _ => OF_CHECKS,
         };
-        if !is_settled && confirmation.repetition < REPETITIONS {
-            self.confirm(Confirmation { repetition: confirmation.repetition + 1, ..confirmation });
+        let Share { hits, runs } = confirmation.repetitions;
+        let repetitions = Share { hits: hits + u32::from(failure.is_some()), runs: runs + 1 };
+        if threshold.decide(repetitions).is_none() {
+            self.confirm(Confirmation { repetitions, ..confirmation });
             return Ok(());
         }
         let Confirmation { cause, explains, .. } = confirmation;
         self.is_confirming = false;
-        self.results.unsaved.push(Entry::Explained(explains));
+        self.campaign.log(Entry::Explained(explains));
         match failure {
             Some(evidence) => {
                 let sentence = &sentence(&cause);
-                let saved = &self.results.add_failure(*cause, evidence)?;
-                self.events.send(Event::CrashFound {
-                    after_s: self.results.budget.used_s(),
+                let saved = &self.campaign.add_failure(*cause, evidence)?;
+                self.campaign.events.send(Event::CrashFound {
+                    after_s: self.campaign.budget.used_s(),
                     sentence,
                     saved,
                 });
             }
             None if self.commands.is_some() || cause.symptoms.iter().eq([HANG]) => {
-                self.results.add_flaky(&cause);
+                self.campaign.add_flaky(&cause);
             }
             // The history of the first failure is evidence by itself.
             None => {}
@@ -340,21 +338,25 @@ impl<'a, 'r> Trials<'a, 'r> {
     }
 }
 
-impl Campaign for Trials<'_, '_> {
+impl Stage for Trials<'_, '_> {
     type Id = Attempt;
 
     fn next(&mut self) -> Result<Option<Job<Attempt>>> {
         if self.saved_at.elapsed() >= SAVE_INTERVAL {
-            self.results.save()?;
+            self.campaign.checkpoint()?;
             self.saved_at = Instant::now();
-            let found @ &Found { failed, seconds, .. } = &self.results.found;
-            self.events.send(Event::CrashesTried { after_s: seconds, states: found.states(), failed });
+            let found @ &Found { failed, seconds, .. } = &self.campaign.results;
+            self.campaign.events.send(Event::CrashesTried {
+                after_s: seconds,
+                states: found.states(),
+                failed,
+            });
         }
         let Some(attempt) = self.choose() else { return Ok(None) };
         self.started += 1;
         self.running += 1;
         self.runs_alone = attempt.is_alone;
-        let short_wait = self.patience.short_wait(self.results.found.nodes);
+        let short_wait = self.patience.short_wait(self.campaign.results.nodes);
         let order = TrialOrder {
             acknowledged: attempt.state.acknowledged,
             patience: attempt.patience(&self.patience, attempt.is_alone),
@@ -364,7 +366,7 @@ impl Campaign for Trials<'_, '_> {
             known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes.clone()),
             check: None,
         };
-        let out = self.results.dir.join(layout::TRIALS).join(self.started.to_string());
+        let out = self.campaign.dir.join(layout::TRIALS).join(self.started.to_string());
         let disks = attempt.state.files.clone();
         Ok(Some(process::job(attempt, out, Order::Try(order), disks)))
     }
@@ -377,13 +379,14 @@ impl Campaign for Trials<'_, '_> {
         judged
     }
 
-    fn is_wanted(&self, _: &Attempt) -> bool {
-        !self.is_cut_off()
+    /// A trial has no load to end. Its state stays in the recording, and is tried when the search continues.
+    fn directive(&self, _: &Attempt) -> Directive {
+        if self.is_cut_off() { Directive::Cancel } else { Directive::Continue }
     }
 
     /// A cluster that starts slowly mostly waits for an election.
     fn parallel_min(&self) -> usize {
-        if self.results.found.nodes > 1 && self.patience.starts_slowly() { 2 * cores() } else { 1 }
+        if self.campaign.results.nodes > 1 && self.patience.starts_slowly() { 2 * cores() } else { 1 }
     }
 
     fn is_busy(&self) -> bool {

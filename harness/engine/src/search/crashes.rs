@@ -4,15 +4,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::internal::{Impact, KnownCause, Symptom};
-use ordeal_core::Effect;
 use ordeal_core::internal::{DiskModel, Settings};
 use ordeal_nemesis::{Clause, When};
 use ordeal_planner::Resolved;
 use ordeal_planner::internal::named_disk;
-use ordeal_report::shell_word;
 
-use crate::crash_test::found::Standing;
 use crate::crash_test::{CrashKind, CrashTested, Found};
 use crate::error::Result;
 use crate::exit::Exit;
@@ -58,9 +54,10 @@ fn worst_crash(clauses: &[Clause], is_usable: impl Fn(&str) -> bool) -> Option<C
             |clause: &Clause| clause.when == When::Drawn && clause.words.are_all(|word| word == "all");
         is_usable(kind) && clauses.iter().any(|clause| clause.kind.name == kind && is_free(clause))
     };
-    match has("power-loss") && has("torn-write") {
-        true => Some(CrashKind::Power),
-        false => has("kill").then_some(CrashKind::Kill),
+    if has("power-loss") && has("torn-write") {
+        Some(CrashKind::Power)
+    } else {
+        has("kill").then_some(CrashKind::Kill)
     }
 }
 
@@ -73,44 +70,6 @@ pub(super) fn budget(of_search: Duration, so_far: Option<&Found>) -> Option<Dura
     (share >= TIME_MIN && !so_far.is_some_and(is_over)).then_some(share)
 }
 
-/// Its part of the result of the search in this directory.
-pub(super) fn text(found: &Found, known: &BTreeSet<KnownCause>, dir: &Path) -> String {
-    let text = found.conclusion(dir).text;
-    let flag = |(symptom, impact)| known_flag(&KnownCause::after(symptom, impact));
-    let flags = Vec::from_iter(BTreeSet::from_iter(violations(found).map(flag))).join(" ");
-    match found.exit() {
-        Exit::Violation if !has_new_failure(found, known) => format!("\nCrash test (known): {text}"),
-        Exit::Violation => {
-            format!("\nCrash test: {text}To let the search pass with these: {flags}\n")
-        }
-        _ => format!("\nCrash test: {}\n", text.lines().next().unwrap_or_default()),
-    }
-}
-
-/// The argument that names a cause as known.
-pub(super) fn known_flag(cause: &KnownCause) -> String {
-    format!("--known {}", shell_word(&cause.to_string()))
-}
-
-/// How each of its violations shows, and what it takes; nothing, if the recorded run has it.
-fn violations(found: &Found) -> impl Iterator<Item = (Symptom, Option<Impact>)> {
-    let impact =
-        |has_lost| Some(if has_lost { Impact::UnsyncedLost } else { Impact::Other(Effect::Stopped) });
-    let traced = found.failures.iter().map(move |it| (&it.symptom, impact(it.cause.disk.is_some())));
-    let untraced = found.unexplained.iter().filter_map(move |it| match it.standing {
-        Standing::Failed => Some((&it.symptom, impact(found.crash != CrashKind::Kill))),
-        Standing::Recorded => Some((&it.symptom, None)),
-        _ => None,
-    });
-    traced.chain(untraced).map(|(symptom, impact)| (Symptom::from_stored(symptom), impact))
-}
-
-/// Whether it has a violation that none of these covers.
-pub(super) fn has_new_failure(found: &Found, known: &BTreeSet<KnownCause>) -> bool {
-    violations(found)
-        .any(|(symptom, impact)| !known.iter().any(|it| it.covers(&symptom, &impact.into_iter().collect())))
-}
-
 /// Stores its result. Without a verdict, it is left out, and the search goes on. Returns whether it was interrupted.
 pub(super) fn take(
     tested: Result<CrashTested>,
@@ -119,14 +78,14 @@ pub(super) fn take(
 ) -> bool {
     const NAME: &str = "the crash test";
     left_out.retain(|what| !what.starts_with(NAME));
-    let CrashTested { found, dir, .. } = match tested {
+    let CrashTested { found, dir, conclusion } = match tested {
         Ok(tested) => tested,
         Err(error) => {
             left_out.insert(format!("{NAME} ({})", error.with_causes()));
             return false;
         }
     };
-    if found.is_finished && found.exit() == Exit::Undecided {
+    if found.is_finished && conclusion.exit == Exit::Undecided {
         left_out.insert(format!("{NAME} (it is undecided; see {})", argument(dir)));
     }
     !stored.insert(found.located(Path::new(FOLDER))).is_finished
@@ -150,21 +109,6 @@ mod tests {
             let clauses = ordeal_nemesis::parse(faults).unwrap();
             assert_eq!(worst_crash(&clauses, |_| true), expected, "{faults}");
             assert_eq!(worst_crash(&clauses, |_| false), None, "{faults}");
-        }
-    }
-
-    #[test]
-    fn the_printed_flag_makes_a_failure_known() {
-        for (symptom, flag, other) in [
-            ("crash: fatal error: fault", "crash: fatal error: fault", "crash: out of range"),
-            ("lost-element", "lost-element after stopped", "lost-element after link-cut"),
-        ] {
-            let state = serde_json::json!([{"standing": "failed", "after_s": 1, "symptom": symptom, "detail": "", "saved": "1"}]);
-            let unexplained = serde_json::from_value(state).unwrap();
-            let found = Found { unexplained, crash: CrashKind::Kill, failed: 1, ..Found::default() };
-            assert!(text(&found, &BTreeSet::new(), Path::new("s")).ends_with(&format!("--known '{flag}'\n")));
-            let is_new = |known: &str| has_new_failure(&found, &[known.parse().unwrap()].into());
-            assert_eq!([is_new(flag), is_new(other)], [false, true], "{symptom}");
         }
     }
 

@@ -11,7 +11,7 @@ const ANOMALIES_MAX: usize = 3;
 
 /// A run that has ended.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Entry {
+pub(crate) struct Entry {
     pub(super) seed: u64,
     /// The time of the search at its end.
     pub(super) after_s: u64,

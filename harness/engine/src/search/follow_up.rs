@@ -1,6 +1,5 @@
 //! What a search does with its violations in the end: shrinks them, and repeats those of faster runs at normal speed.
 
-use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::internal::Variant;
@@ -11,15 +10,16 @@ use ordeal_runner::RunDir;
 use super::found::{Found, Repeated, Shrunk, of_cause};
 use super::plans::Plans;
 use crate::budget::Budget;
+use crate::campaign::{Campaign, Options};
 use crate::confirm::confirm;
 use crate::error::{Error, Result, usage};
 use crate::event::Event;
 use crate::outcome::beside;
+use crate::pool::Engine;
 use crate::quote::argument;
-use crate::runs::{Engine, RunCommand};
+use crate::run_backend::RunCommand;
 use crate::saved;
 use crate::shrink::{ShrinkRequest, Smallest, shrink_symptom};
-use crate::tested::Watch;
 
 /// If there are violations, this part of the budget is for shrinking them.
 const FOR_SHRINKING: f64 = 0.25;
@@ -43,50 +43,47 @@ pub(super) fn reserved(found: &Found, budget: &Budget) -> Duration {
 
 pub(super) struct FollowUp<'a> {
     pub(super) engine: &'a Engine,
-    pub(super) dir: &'a Path,
     pub(super) plans: &'a Plans,
-    pub(super) budget: &'a Budget,
-    pub(super) watch: &'a mut Watch,
-    pub(super) found: &'a mut Found,
-    /// Set when a run is started.
-    pub(super) has_run: &'a mut bool,
+    pub(super) campaign: &'a mut Campaign<Found>,
 }
 
 impl FollowUp<'_> {
     /// Confirms and shrinks violations in the time that is left. Returns whether it was interrupted.
     pub(super) fn shrink(&mut self) -> Result<bool> {
-        let variants = to_shrink(self.found);
+        let variants = to_shrink(&self.campaign.results);
         for (done, variant) in variants.iter().enumerate() {
-            let left = self.budget.left();
+            let left = self.campaign.budget.left();
             if left < SHRINK_TIME_MIN / 2 {
                 break;
             }
-            self.watch.check()?;
+            self.campaign.watch.check()?;
             let run = &variant.smallest.run;
-            let out = format!("{run}-shrunk-{}", self.found.explored.shrunk.len());
+            let out = format!("{run}-shrunk-{}", self.campaign.results.explored.shrunk.len());
             let mut changes = RunCommand::default();
             changes.request.speed = Some(self.plans.sample.speed());
+            let share = (left / (variants.len() - done) as u32).clamp(SHRINK_TIME_MIN, SHRINK_TIME_MAX);
             let request = ShrinkRequest {
-                run: self.dir.join(run),
+                run: self.campaign.dir.join(run),
                 anomaly: Some(variant.symptom.anomaly.clone()),
                 failure_rate: SHRUNK_RATE,
-                budget: (left / (variants.len() - done) as u32)
-                    .clamp(SHRINK_TIME_MIN, SHRINK_TIME_MAX)
-                    .min(left),
-                out: Some(self.dir.join(&out)),
+                options: Options {
+                    budget: Some(share.min(left)),
+                    out: Some(self.campaign.dir.join(&out)),
+                    ..Options::default()
+                },
                 changes,
             };
             let line = variant.symptom.fatal_line.clone();
             let shrunk = self.plan(run).and_then(|_| shrink_symptom(self.engine, &request, line));
-            *self.has_run |= shrunk.is_ok();
+            self.campaign.has_run |= shrunk.is_ok();
             match shrunk {
-                Ok(Smallest { interrupted: true, .. }) => return Ok(true),
-                Ok(Smallest { plan, summary, is_confirmed, .. }) => {
+                Ok((Smallest { interrupted: true, .. }, _)) => return Ok(true),
+                Ok((Smallest { plan, summary, is_confirmed, .. }, _)) => {
                     let faults = plan.all_fault_kinds().into_iter().collect();
                     let shrunk =
                         Shrunk { run: out, summary, faults, disk: Settings::of(&plan).disk, is_confirmed };
-                    self.found.explored.shrunk.insert(variant.name(), shrunk);
-                    self.save()?;
+                    self.campaign.results.explored.shrunk.insert(variant.name(), shrunk);
+                    self.campaign.save()?;
                 }
                 Err(error @ Error::Changed(_)) => return Err(error),
                 Err(error) => self.engine.events.send(Event::NotShrunk(&variant.symptom.anomaly, error)),
@@ -97,41 +94,36 @@ impl FollowUp<'_> {
 
     /// Repeats at normal speed the violations that only faster runs have shown. Returns whether it was interrupted.
     pub(super) fn confirm(&mut self) -> Result<bool> {
-        let explored = &self.found.explored;
-        let left = self.found.causes().into_iter().filter(|cause| {
+        let explored = &self.campaign.results.explored;
+        let left = self.campaign.results.causes().into_iter().filter(|cause| {
             of_cause(&explored.shrunk, cause).is_none()
                 && of_cause(&explored.at_normal_speed, cause).is_none()
-                && !self.found.is_known(cause)
+                && !self.campaign.results.is_known(cause)
         });
         for variant in Vec::from_iter(left.map(|cause| cause.variants[0].clone())) {
             let Variant { symptom, smallest, .. } = &variant;
             let Some(plan) = self.plan(&smallest.run).ok().filter(|plan| plan.speed() > 1) else { continue };
-            let after_s = self.budget.used_s();
+            let after_s = self.campaign.budget.used_s();
             self.engine.events.send(Event::Confirming { after_s, anomaly: Some(&symptom.anomaly) });
-            let number = self.found.explored.at_normal_speed.len();
-            let prefix = beside(&self.dir.join(&smallest.run), &format!("-{number}"));
-            *self.has_run = true;
+            let number = self.campaign.results.explored.at_normal_speed.len();
+            let prefix = beside(&self.campaign.dir.join(&smallest.run), &format!("-{number}"));
+            self.campaign.has_run = true;
             let confirmed = confirm(self.engine, plan, symptom, &prefix)?;
             if confirmed.interrupted {
                 return Ok(true);
             }
-            self.watch.check()?;
+            self.campaign.watch.check()?;
             let run = confirmed.run.as_ref().and_then(|run| Some(run.file_name()?.to_str()?.to_owned()));
             let repeated = Repeated { summary: confirmed.words(), run };
-            self.found.explored.at_normal_speed.insert(variant.name(), repeated);
-            self.save()?;
+            self.campaign.results.explored.at_normal_speed.insert(variant.name(), repeated);
+            self.campaign.save()?;
         }
         Ok(false)
     }
 
-    fn save(&mut self) -> Result<()> {
-        self.found.seconds = self.budget.used_s();
-        self.found.save(self.dir)
-    }
-
     /// The plan of a kept run. The folder may be somebody else's, and a plan can start any program.
     fn plan(&self, run: &str) -> Result<Plan> {
-        let run = RunDir::open(&self.dir.join(run));
+        let run = RunDir::open(&self.campaign.dir.join(run));
         saved::expect_regular(&run)?;
         let plan = ordeal_planner::read_plan(&run.plan())?;
         if !self.plans.has_programs_of(&plan) {

@@ -6,16 +6,15 @@ use std::path::Path;
 use ordeal_campaign::internal::{Cause, Covered, KEPT_RUNS, KnownCause, Variants};
 use ordeal_campaign::{Failures, Shard, Violations};
 use ordeal_core::internal::DiskModel;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Value, json};
 
-use super::crashes;
+use super::entry::Entry;
+use crate::campaign::kind::Kind;
+use crate::campaign::results::{Format, Header, is_same, portable};
 use crate::error::{Result, usage};
-use crate::exit::Exit;
-use crate::{crash_test, folder, saved, shard};
+use crate::{crash_test, folder, shard, tested};
 
-/// The file in the directory of a search.
-pub(crate) const FILE: &str = "search.json";
 /// So many undecided runs with a kind of fault show that it is no accident: if none is decided, and if fewer are.
 const UNDECIDED_OF_ALL: u32 = 3;
 const UNDECIDED_OF_MOST: u32 = 5;
@@ -125,36 +124,24 @@ pub(super) fn of_cause<'a, T>(map: &'a BTreeMap<String, T>, cause: &Cause<'_>) -
     cause.variants.iter().find_map(|variant| map.get(&variant.name()))
 }
 
-/// The arguments of a search without what differs between machines: the target, and the folders of paths. The digests
-/// stand for those.
-pub(crate) fn portable(what: &str) -> String {
-    let mut portable = String::new();
-    let mut pieces = what.split_inclusive([' ', '=', ':', ',', '\'', '"']);
-    while let Some(piece) = pieces.next() {
-        let is_path =
-            ["/", "./", "../"].iter().any(|start| piece.starts_with(start)) && !piece.starts_with("//");
-        portable += if is_path { piece.rsplit('/').next().unwrap_or_default() } else { piece };
-        if ["--target ", "--target="].contains(&piece) {
-            pieces.find(|piece| piece.ends_with(' '));
-        }
-    }
-    portable
-}
-
-impl Found {
-    pub(super) fn save(&self, dir: &Path) -> Result<()> {
+impl Serialize for Found {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Found { what, shard, seconds, is_finished, violations, explored } = self;
         let all = json!({
             "what": what, "shard": shard.map(|shard| shard.to_string()), "seconds": seconds, "finished": is_finished,
             "found": violations.to_json(), "explored": explored,
         });
-        saved::replace(&dir.join(FILE), format!("{all:#}\n").as_bytes())
+        all.serialize(serializer)
     }
+}
 
-    /// Reads what [`Found::save`] wrote; `None` if the directory has no search.
-    pub(crate) fn read(dir: &Path) -> Result<Option<Found>> {
-        let Some(text) = folder::read(dir, FILE)? else { return Ok(None) };
-        let file = dir.join(FILE);
+impl Format for Found {
+    const KIND: Kind = Kind::Search;
+    type Entry = Entry;
+
+    fn read(dir: &Path) -> Result<Option<Found>> {
+        let Some(text) = folder::read(dir, Self::KIND.file())? else { return Ok(None) };
+        let file = dir.join(Self::KIND.file());
         let mut found = Found::parse(&text).ok_or_else(|| folder::damaged(&file))?;
         if let Some(run) = found.runs_mut().find(|run| !folder::is_plain_name(run)) {
             return usage(format!("{} is damaged: the run `{run}` is not in its folder", file.display()));
@@ -163,6 +150,34 @@ impl Found {
         Ok(Some(found))
     }
 
+    fn header(&self) -> Header {
+        let &Found { shard, seconds, is_finished, .. } = self;
+        Header { what: self.what.clone(), shard, seconds, is_finished, known: self.explored.known.clone() }
+    }
+
+    fn set_header(&mut self, header: Header) {
+        self.what = header.what;
+        self.shard = header.shard;
+        self.seconds = header.seconds;
+        self.is_finished = header.is_finished;
+        self.explored.known = header.known;
+    }
+
+    fn has_cases(&self) -> bool {
+        self.violations.runs > 0 || self.explored.crashes.as_ref().is_some_and(Format::has_cases)
+    }
+
+    /// The target may have moved, if its digests are known.
+    fn continuing(self, earlier: Self, dir: &Path) -> Result<Self> {
+        let is_moved = portable(&earlier.what) == portable(&self.what) && dir.join(tested::FILE).exists();
+        if !(is_same(&earlier.what, &self.what) || is_moved) || earlier.explored.schedule.is_empty() {
+            return Self::KIND.refuse(dir);
+        }
+        shard::expect_same(earlier.shard, self.shard, dir).map(|()| earlier)
+    }
+}
+
+impl Found {
     fn parse(text: &str) -> Option<Found> {
         let value: Value = serde_json::from_str(text).ok()?;
         let violations = Violations::from_json(&value["found"])?;
@@ -208,20 +223,18 @@ impl Found {
         let known = ours.events.0.max(theirs.events.0);
         ours.events = (known, ours.events.1.saturating_add(theirs.events.1).min(known));
         ours.scenarios.merge(theirs.scenarios);
-        ours.known.extend(theirs.known);
         ours.failures.merge(theirs.failures);
         ours.variants.merge(theirs.variants);
         ours.shrunk.extend(theirs.shrunk);
         ours.at_normal_speed.extend(theirs.at_normal_speed);
         ours.add_assertions(theirs.assertions);
         ours.crashes =
-            ours.crashes.take().into_iter().chain(theirs.crashes).reduce(crash_test::Found::merged);
+            ours.crashes.take().into_iter().chain(theirs.crashes).reduce(crash_test::Found::joined);
         ours.left_out.extend(theirs.left_out);
         for (findings, undecided) in theirs.undecided {
             _ = ours.add_undecided(findings, undecided);
         }
         self.violations.merge(other.violations);
-        self.is_finished &= other.is_finished;
     }
 
     pub(super) fn causes(&self) -> Vec<Cause<'_>> {
@@ -250,25 +263,9 @@ impl Found {
         self.violations.share().is_representative(self.violations.undecided)
     }
 
-    pub(super) fn has_failing_crash(&self) -> bool {
-        self.explored
-            .crashes
-            .as_ref()
-            .is_some_and(|found| crashes::has_new_failure(found, &self.explored.known))
-    }
-
-    pub(crate) fn exit(&self) -> Exit {
-        if self.causes().iter().any(|cause| !self.is_known(cause)) || self.has_failing_crash() {
-            Exit::Violation
-        } else if self.is_finished
-            && self.is_mostly_decided()
-            && self.untested().next().is_none()
-            && !self.lacks_faults()
-        {
-            Exit::Valid
-        } else {
-            Exit::Undecided
-        }
+    /// Whether the absence of new violations means something.
+    pub(super) fn is_conclusive(&self) -> bool {
+        self.is_mostly_decided() && self.untested().next().is_none() && !self.lacks_faults()
     }
 }
 

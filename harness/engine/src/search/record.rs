@@ -9,15 +9,13 @@ use ordeal_judge::internal::left_out;
 
 use super::entry::Entry;
 use super::found::{Attempts, Found, Undecided};
+use crate::campaign::Campaign;
 use crate::error::Result;
-use crate::event::{Event, Events};
+use crate::event::Event;
 use crate::outcome::discard;
 
 pub(super) struct Recorder<'a> {
-    pub(super) found: &'a mut Found,
-    /// The directory of the search.
-    pub(super) dir: &'a Path,
-    pub(super) events: &'a Events,
+    pub(super) campaign: &'a mut Campaign<Found>,
     /// The kinds of fault, and the actions, that the user has asked for by name.
     pub(super) named: &'a BTreeSet<String>,
 }
@@ -26,7 +24,7 @@ impl Recorder<'_> {
     /// Counts what a run has tested. A kind of fault without effect was not tested, even if its run has a verdict.
     pub(super) fn add_tested(&mut self, plan: &Plan, judgement: &Judgement, entry: &Entry, is_decided: bool) {
         left_out(judgement).into_iter().for_each(|what| self.leave_out(&what));
-        let explored = &mut self.found.explored;
+        let explored = &mut self.campaign.results.explored;
         explored.add_assertions(ordeal_judge::assertion_coverage(judgement));
         entry.faults.iter().for_each(|kind| *explored.kinds.entry(kind.clone()).or_default() += 1);
         for kind in plan.all_fault_kinds() {
@@ -44,20 +42,23 @@ impl Recorder<'_> {
         for kind in dropped {
             self.leave_out(&format!("{kind} (it had no effect in {MISSES_MAX} tries)"));
             if self.named.contains(&kind) {
-                self.found.explored.add_attempts(kind, Attempts { is_named: true, ..Attempts::default() });
+                self.campaign
+                    .results
+                    .explored
+                    .add_attempts(kind, Attempts { is_named: true, ..Attempts::default() });
             }
         }
     }
 
     fn leave_out(&mut self, what: &str) {
-        if self.found.explored.left_out.insert(what.to_owned()) {
-            self.events.send(Event::LeftOut(what));
+        if self.campaign.results.explored.left_out.insert(what.to_owned()) {
+            self.campaign.events.send(Event::LeftOut(what));
         }
     }
 
     /// Adds a decided run, and deletes it unless it is among the first or the smallest with its cause.
     pub(super) fn add_decided(&mut self, variants: Vec<Variant>, entry: &Entry, out: &Path) -> Result<()> {
-        let Found { violations, explored, .. } = self.found;
+        let Found { violations, explored, .. } = &mut self.campaign.results;
         let mut seen =
             Vec::from_iter(variants.iter().map(|it| (it.symptom.anomaly.clone(), it.smallest.clone())));
         seen.sort_by(|(a, _), (b, _)| a.cmp(b));
@@ -76,28 +77,28 @@ impl Recorder<'_> {
         if !explored.variants.keeps(&entry.seed.to_string()) {
             discard(out);
         }
-        self.found.save(self.dir)?;
+        self.campaign.save()?;
         for anomaly in &new {
-            self.events.send(Event::SearchFound { after_s: entry.after_s, anomaly, run: out });
+            self.campaign.events.send(Event::SearchFound { after_s: entry.after_s, anomaly, run: out });
         }
         Ok(())
     }
 
     /// Adds a run without a verdict, and deletes it unless it is among the first with this reason.
     pub(super) fn add_undecided(&mut self, reason: String, undecided: Undecided, out: &Path) -> Result<()> {
-        let (run, why) = (self.dir.join(&undecided.run), undecided.headline.clone());
-        self.found.violations.undecided += 1;
-        let is_kept = self.found.explored.add_undecided(reason, undecided);
-        self.found.save(self.dir)?;
-        match is_kept {
-            true => {
-                self.events.send(Event::SearchUndecided {
-                    after_s: self.found.seconds,
-                    why: &why,
-                    run: &run,
-                });
-            }
-            false => discard(out),
+        let run = self.campaign.dir.join(&undecided.run);
+        let why = undecided.headline.clone();
+        self.campaign.results.violations.undecided += 1;
+        let is_kept = self.campaign.results.explored.add_undecided(reason, undecided);
+        self.campaign.save()?;
+        if is_kept {
+            self.campaign.events.send(Event::SearchUndecided {
+                after_s: self.campaign.results.seconds,
+                why: &why,
+                run: &run,
+            });
+        } else {
+            discard(out);
         }
         Ok(())
     }

@@ -5,8 +5,10 @@ use std::time::Duration;
 use super::follow_up::SHRINK_TIME_MIN;
 use crate::budget::Budget;
 
-/// Runs that are still going on are cut off when the budget is exceeded by this share.
-pub(super) const OVERTIME: f64 = 0.08;
+/// By how much the last runs and the crash test may exceed the budget.
+pub(super) fn overtime(budget: &Budget) -> Duration {
+    budget.total.mul_f64(0.08)
+}
 
 /// The parts of the budget in which no run is started.
 pub(super) struct Reserve {
@@ -19,7 +21,7 @@ impl Reserve {
     pub(super) fn are_runs_overdue(&self, budget: &Budget) -> bool {
         let kept =
             if self.for_crashes.is_zero() { Duration::ZERO } else { self.for_crashes + self.for_shrinking };
-        budget.left_with(OVERTIME) <= kept
+        budget.left() <= kept
     }
 
     pub(super) fn is_shrinking_due(&self, budget: &Budget) -> bool {
@@ -37,8 +39,8 @@ mod tests {
 
     #[test]
     fn runs_go_on_until_their_time_is_needed() {
-        // Minutes of 100: for the crash test, for shrinking, and at which runs are cut off.
-        for (crashes, shrinking, cut_off) in [(0, 0, 108), (0, 20, 98), (15, 0, 93), (15, 20, 73)] {
+        // Minutes of 100: for the crash test, for shrinking, and at which loads end.
+        for (crashes, shrinking, cut_off) in [(0, 0, 100), (0, 20, 98), (15, 0, 85), (15, 20, 65)] {
             let reserve = Reserve { for_crashes: minutes(crashes), for_shrinking: minutes(shrinking) };
             let first = (0..200).find(|&used| {
                 let budget = Budget::start(minutes(100), minutes(used));

@@ -1,38 +1,61 @@
-//! The results of a search as text.
+//! The report of a search.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Share;
-use ordeal_campaign::internal::{Cause, Covered, KnownCause, Variant};
+use ordeal_campaign::internal::{Cause, Covered, Variant};
 use ordeal_core::internal::DiskModel;
+use ordeal_report::internal::campaign::Section;
 use ordeal_report::{count, shell_word};
 
-use super::crashes;
 use super::found::{Attempts, Explored, Found, Repeated, Shrunk, Undecided, of_cause};
-use crate::exit::Conclusion;
-use crate::outcome::left_out_text;
+use crate::campaign::report::{Finding, Report, Signature, link};
+use crate::campaign::results::Results;
+use crate::error::Result;
+use crate::exit::Exit;
 use crate::quote::argument;
 
 /// The most kept runs of one cause that are named.
 const NAMED_MAX: usize = 12;
 
-impl Found {
-    /// `dir`: the directory with its runs.
-    pub(crate) fn conclusion(&self, dir: &Path) -> Conclusion {
-        Conclusion {
-            text: self.text(dir),
-            exit: self.exit(),
-            left_out: self.explored.left_out.iter().cloned().collect(),
+impl Results for Found {
+    fn report(&self, dir: &Path) -> Report {
+        let Found { violations, explored, .. } = self;
+        let causes = self.causes();
+        let runs = count(u64::from(violations.runs) + u64::from(violations.undecided), "run");
+        let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
+        let mut report = Report::new(runs, self.summary(&causes), exit);
+        report.left_out.clone_from(&explored.left_out);
+        report.findings.extend(causes.iter().map(|cause| explored.finding(cause, dir)));
+        if let Some(mut crashes) = explored.crashes.as_ref().map(|found| found.report(dir)) {
+            crashes.findings.retain(|finding| !finding.signatures.is_empty());
+            if !crashes.findings.is_empty() {
+                report.summary.insert_str(0, "The crash test has found a violation. ");
+            }
+            report.tried += &format!(" and {}", crashes.tried);
+            report.findings.extend(crashes.findings);
+            report.remarks.push(format!("Crash test: {}", crashes.summary));
         }
+        report.findings.extend(explored.undecided.values().map(|runs| undecided(runs, dir)));
+        report.remarks.extend(explored.coverage().into_iter().chain(explored.unreached_assertions()));
+        report
     }
 
-    /// All violations with their runs, and what was tried.
-    fn text(&self, dir: &Path) -> String {
-        let causes = self.causes();
-        let mut text = self.first_line(&causes) + "\n";
+    fn merged((dir, mut all): (PathBuf, Self), others: Vec<(PathBuf, Self)>) -> Result<Self> {
+        all.locate(&dir);
+        for (dir, mut part) in others {
+            part.locate(&dir);
+            all.merge(part);
+        }
+        Ok(all)
+    }
+}
+
+impl Found {
+    fn summary(&self, causes: &[Cause<'_>]) -> String {
+        let mut text = self.first_line(causes) + "\n";
         if self.lacks_faults() {
-            text +=
-                "No fault was tested: a violation ended each run before its first one. Mend that first.\n";
+            text += "No fault was tested: a violation ended each run before its first one. Fix that first.\n";
         }
         for (kind, Attempts { decided, undecided, .. }) in self.untested() {
             let all = u64::from(*decided) + u64::from(*undecided);
@@ -48,26 +71,11 @@ impl Found {
                 self.explored.without(std::slice::from_ref(kind))
             );
         }
-        text += &left_out_text(&self.explored.left_out);
-        text.extend(causes.iter().map(|cause| self.explored.cause_text(cause, self.is_known(cause), dir)));
-        text.extend(
-            self.explored.crashes.iter().map(|found| crashes::text(found, &self.explored.known, dir)),
-        );
-        for Undecided { runs, run, headline, findings, kept } in self.explored.undecided.values() {
-            let lines = [headline].into_iter().chain(findings).cloned().chain(also_kept(kept.iter(), dir));
-            let runs = count((*runs).into(), "run");
-            text +=
-                &format!("\nUndecided in {runs}, such as {}\n{}", argument(dir.join(run)), indented(lines));
-        }
-        text + &self.explored.faults_text() + &self.explored.assertions_text()
+        text
     }
 
     fn first_line(&self, causes: &[Cause<'_>]) -> String {
         let distinct = causes.len() as u64;
-        let known = match causes.iter().filter(|cause| self.is_known(cause)).count() {
-            0 => String::new(),
-            known => format!(" ({known} known, {} new)", causes.len() - known),
-        };
         let share = self.violations.share();
         let independent = Share { hits: 0, runs: self.explored.independent_runs };
         let undecided = match self.violations.undecided {
@@ -86,19 +94,15 @@ impl Found {
                 independent.in_words()
             ),
             (_, runs) => {
-                format!(
-                    "{}{known} in {runs} runs; {share} fail.{undecided}",
-                    count(distinct, "distinct violation")
-                )
+                format!("{} in {runs} runs; {share} fail.{undecided}", count(distinct, "distinct violation"))
             }
         };
-        let crash = if self.has_failing_crash() { "The crash test has found a violation. " } else { "" };
-        crash.to_owned() + &line + if self.is_finished { "" } else { " The search is unfinished." }
+        line + if self.is_finished { "" } else { " The search is unfinished." }
     }
 }
 
 impl Explored {
-    fn cause_text(&self, cause: &Cause<'_>, is_known: bool, dir: &Path) -> String {
+    fn finding(&self, cause: &Cause<'_>, dir: &Path) -> Finding {
         let Variant { symptom, smallest, .. } = cause.variants[0];
         let mut lines = vec![smallest.headline.clone()];
         lines.extend(symptom.fatal_line.iter().map(|line| format!("fatal line: {line}")));
@@ -139,16 +143,20 @@ impl Explored {
         }));
         let kept = cause.variants.iter().flat_map(|variant| &variant.kept);
         lines.extend(also_kept(kept.filter(|run| shrunk.is_some() || **run != smallest.run), dir));
-        let flag = crashes::known_flag(&KnownCause::of(cause));
-        lines.extend((!is_known).then(|| format!("to let the search pass with it: {flag}")));
-        let runs = count(cause.runs(), "run");
-        let known = if is_known { " (known)" } else { "" };
-        format!(
-            "\n`{}`{known} in {runs}, first after {} s\n{}",
-            symptom.anomaly,
-            cause.first_s(),
-            indented(lines)
-        )
+        let section = Section {
+            title: format!(
+                "`{}` in {}, first after {} s",
+                symptom.anomaly,
+                count(cause.runs(), "run"),
+                cause.first_s()
+            ),
+            facts: lines,
+            link: link(dir, shrunk.map_or(&smallest.run, |shrunk| &shrunk.run)),
+            ..Section::default()
+        };
+        let signature =
+            |it: &&Variant| Signature { symptom: it.symptom.clone(), impacts: it.certain_impacts() };
+        Finding { section, signatures: cause.variants.iter().map(signature).collect() }
     }
 
     /// The faults of the search without these kinds, as an argument.
@@ -156,43 +164,49 @@ impl Explored {
         shell_word(&format!("{}; -{}", self.schedule, kinds.join(", -")))
     }
 
-    fn assertions_text(&self) -> String {
+    fn unreached_assertions(&self) -> Option<String> {
         let uncovered = self.assertions.iter().filter(|(_, is_covered)| !**is_covered);
-        match indented(uncovered.map(|(name, _)| name.clone())) {
-            lines if lines.is_empty() => lines,
-            lines => format!("\nAssertions that no run has reached, or made true:\n{lines}"),
-        }
+        let lines: String = uncovered.map(|(name, _)| format!("\n   {name}")).collect();
+        (!lines.is_empty()).then(|| format!("Assertions that no run has reached, or made true:{lines}"))
     }
 
-    fn faults_text(&self) -> String {
+    fn coverage(&self) -> Vec<String> {
         if self.kinds.is_empty() {
-            return String::new();
+            return Vec::new();
         }
         let (tried, untried): (Vec<_>, Vec<_>) = self.kinds.iter().partition(|(_, runs)| **runs > 0);
         let tried: Vec<String> = tried.iter().map(|(kind, runs)| format!("{kind} {runs}")).collect();
         let untried: Vec<&str> = untried.iter().map(|(kind, _)| kind.as_str()).collect();
         let (known, struck) = self.events;
-        let mut text = format!(
-            "\nRuns by kind of fault: {}.\n",
-            if tried.is_empty() { "none".into() } else { tried.join(", ") }
-        );
+        let tried = if tried.is_empty() { "none".into() } else { tried.join(", ") };
+        let mut lines = vec![format!("Runs by kind of fault: {tried}.")];
         if !untried.is_empty() {
-            text += &format!("Not yet tried: {}.\n", untried.join(", "));
+            lines.push(format!("Not yet tried: {}.", untried.join(", ")));
         }
-        text += &scenarios_text(&self.scenarios);
-        text + &format!(
-            "Faults were aimed at {struck} of {known} events seen (log lines, calls on files, elections).\n"
-        )
+        if !self.scenarios.steps.is_empty() {
+            lines.push(scenarios_text(&self.scenarios));
+        }
+        lines.push(format!(
+            "Faults were aimed at {struck} of {known} events seen (log lines, calls on files, elections)."
+        ));
+        lines
     }
 }
 
+fn undecided(Undecided { runs, run, headline, findings, kept }: &Undecided, dir: &Path) -> Finding {
+    let section = Section {
+        title: format!("Undecided in {}, such as {}", count((*runs).into(), "run"), argument(dir.join(run))),
+        facts: [headline].into_iter().chain(findings).cloned().chain(also_kept(kept.iter(), dir)).collect(),
+        link: link(dir, run),
+        ..Section::default()
+    };
+    Finding { section, signatures: Vec::new() }
+}
+
 fn scenarios_text(Covered { kinds, steps, pairs, chains, novel }: &Covered) -> String {
-    if steps.is_empty() {
-        return String::new();
-    }
     let pairs: usize = pairs.values().map(|next| next.len()).sum();
     format!(
-        "Scenarios: {} of {kinds} single steps, {pairs} of {} ordered pairs, {}; {novel} led to new events.\n",
+        "Scenarios: {} of {kinds} single steps, {pairs} of {} ordered pairs, {}; {novel} led to new events.",
         steps.len(),
         kinds.saturating_mul(*kinds),
         count(*chains, "longer chain")
@@ -204,14 +218,14 @@ fn also_kept<'a>(runs: impl Iterator<Item = &'a String>, dir: &Path) -> Option<S
     (!runs.is_empty()).then(|| format!("also kept: {}", runs.join(" ")))
 }
 
-fn indented(lines: impl IntoIterator<Item = String>) -> String {
-    lines.into_iter().map(|line| format!("   {line}\n")).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Exit;
+    use crate::Conclusion;
+
+    fn conclusion(found: &Found) -> Conclusion {
+        found.report(Path::new("s")).conclude(&found.explored.known, found.is_finished).0
+    }
 
     #[test]
     fn each_reason_for_no_verdict_is_shown_with_its_first_runs() {
@@ -224,7 +238,7 @@ mod tests {
             found.explored.add_undecided(finding.to_owned(), undecided)
         });
         assert_eq!(are_kept, [true, true, true, true, false]);
-        let text = found.text(Path::new("s"));
+        let text = conclusion(&found).text;
         let expected =
             "Undecided in 4 runs, such as s/3\n   recovery: why\n   stats: little\n   also kept: s/7 s/8\n";
         assert!(text.contains(expected), "{text}");
@@ -240,8 +254,8 @@ mod tests {
             found.explored.variants.complete(&found.violations, &found.explored.failures);
             found.explored.known.insert("stale".parse().unwrap());
             found.explored.kinds.insert("kill".to_owned(), runs_with_kill);
-            assert_eq!(found.exit(), exit);
-            assert_eq!(found.text(Path::new("")).contains("No fault was tested"), exit == Exit::Undecided);
+            assert_eq!(conclusion(&found).exit, exit);
+            assert_eq!(conclusion(&found).text.contains("No fault was tested"), exit == Exit::Undecided);
         }
     }
 
@@ -258,8 +272,8 @@ mod tests {
             let mut found = Found { is_finished: true, ..Found::default() };
             (found.violations.runs, found.violations.undecided) = (100, undecided);
             found.explored.add_attempts("kill".to_owned(), Attempts { is_named, decided, undecided });
-            assert_eq!(found.exit(), exit, "{decided} {undecided}");
-            assert_eq!(found.text(Path::new("")).contains("Not tested: kill"), exit == Exit::Undecided);
+            assert_eq!(conclusion(&found).exit, exit, "{decided} {undecided}");
+            assert_eq!(conclusion(&found).text.contains("Not tested: kill"), exit == Exit::Undecided);
         }
     }
 }

@@ -11,11 +11,13 @@ use ordeal_planner::workload_of_run;
 use ordeal_report::count;
 use ordeal_runner::RunDir;
 
-use super::outcomes::FOLDER;
 use super::sentence;
+use crate::campaign::kind::SHRINK_FOLDER;
+use crate::campaign::threshold::Threshold;
 use crate::confirm::Confirmed;
 use crate::error::{Context, Result};
 use crate::event::Events;
+use crate::outcome::discard;
 use crate::quote::{argument, code_block};
 use crate::{judge, saved};
 
@@ -63,7 +65,10 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
     if failing.is_some() || fs::read_to_string(dir.plan()).is_ok_and(|before| before != json) {
         set_aside(&dir)?;
     }
-    failing.map(|run| move_contents(run, search.dir)).transpose()?;
+    if let Some(run) = failing {
+        move_contents(run, search.dir)?;
+        discard(run);
+    }
     saved::replace(&dir.plan(), json.as_bytes())?;
     let share = if best.measured.share().runs > 0 { best.measured.share() } else { best.tally.share() };
     let mut faults = sentence::faults(&plan, &[]);
@@ -79,7 +84,6 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
         faults = NodeNames::of(&dir.topology()).in_message(&faults);
         report = ordeal_report::markdown(&judged.judged(&dir));
     }
-    let at = search.dir.display();
     let speeds = match confirmed {
         _ if speed == 1 => String::new(),
         Some(confirmed) => format!(" at --speed {speed}; {}", confirmed.words()),
@@ -103,22 +107,25 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
     ));
     let page = format!("{summary}\n{BEFORE_SHARING}\n\n{report}");
     saved::replace(&search.dir.join("README.md"), page.as_bytes())?;
-    let text = format!(
-        "{text}Run again: ordeal run --plan {}\nReport: {at}/report.html\n{BEFORE_SHARING}\n",
-        argument(dir.plan())
-    );
+    let text = format!("{text}Run again: ordeal run --plan {}\n{BEFORE_SHARING}\n", argument(dir.plan()));
     Ok(Smallest { plan, summary: first, text, is_confirmed: shortfall.is_none(), interrupted })
 }
 
 /// Why the measuring runs do not show that the result fails often enough; `None` if they do, however the missing ones
 /// would end.
 fn shortfall(measured: Share, bound: f64) -> Option<String> {
-    let suffice = |hits| Share { hits, runs: MEASURING_RUNS }.rate() >= bound;
     let missing = MEASURING_RUNS.saturating_sub(measured.runs);
-    (!suffice(measured.hits)).then(|| match suffice(measured.hits + missing) {
-        true => format!("Not confirmed: {missing} of the {MEASURING_RUNS} runs that measure the result are missing. Allow more time with --budget.\n"),
-        false => format!("That is below the required {:.0} %: allow more time with --budget, or lower --failure-rate.\n", bound * 100.0),
-    })
+    match Threshold::of_rate(bound, MEASURING_RUNS).decide(measured) {
+        Some(true) => None,
+        Some(false) => Some(format!(
+            "That is below the required {:.0} %: allow more time with --budget, or lower --failure-rate.\n",
+            bound * 100.0
+        )),
+        None => Some(format!(
+            "Not confirmed: {missing} of the {MEASURING_RUNS} runs that measure the result are missing. Allow more time \
+             with --budget.\n"
+        )),
+    }
 }
 
 /// Describes the load of a plan.
@@ -138,7 +145,7 @@ fn size(plan: &Plan) -> String {
 
 /// Moves the result of an earlier search out of the way. It was announced, so it is kept.
 fn set_aside(dir: &RunDir) -> Result<()> {
-    let mut places = (1_u32..).map(|number| dir.path().join(FOLDER).join(format!("earlier-{number}")));
+    let mut places = (1_u32..).map(|number| dir.path().join(SHRINK_FOLDER).join(format!("earlier-{number}")));
     let Some(place) = places.find(|place| !place.exists()).filter(|_| dir.plan().exists()) else {
         return Ok(());
     };
@@ -150,7 +157,7 @@ fn set_aside(dir: &RunDir) -> Result<()> {
 fn move_contents(from: &Path, to: &Path) -> Result<()> {
     let moved = || -> std::io::Result<()> {
         for entry in fs::read_dir(from)?.collect::<Result<Vec<_>, _>>()? {
-            if entry.file_name() != FOLDER && entry.file_name() != crate::folder::LOST_AND_FOUND {
+            if entry.file_name() != SHRINK_FOLDER && entry.file_name() != crate::folder::LOST_AND_FOUND {
                 fs::rename(entry.path(), to.join(entry.file_name()))?;
             }
         }

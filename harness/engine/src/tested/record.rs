@@ -81,12 +81,12 @@ impl Tested {
     }
 
     /// What the record cannot vouch for, as lines for the result.
-    pub(crate) fn doubts(&self) -> String {
-        let older = "Some runs are of an earlier version of ordeal, which did not record what it tested.\n";
+    pub(crate) fn doubts(&self) -> Vec<String> {
+        let older = "Some runs are of an earlier version of ordeal, which did not record what it tested.";
         let ignored = listed(self.ignored.iter().cloned().collect()).map(|names| {
-            format!("Not watched for changes, because runs write it or it is too large: {names}.\n")
+            format!("Not watched for changes, because runs write it or it is too large: {names}.")
         });
-        ignored.unwrap_or_default() + if self.has_older_runs { older } else { "" }
+        ignored.into_iter().chain(self.has_older_runs.then(|| older.to_owned())).collect()
     }
 }
 

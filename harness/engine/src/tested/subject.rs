@@ -61,6 +61,16 @@ impl Survey for Subject {
 }
 
 impl Subject {
+    /// The target of one run.
+    pub(crate) fn of(request: RunRequest, program: &Path) -> Self {
+        Subject {
+            requests: vec![request],
+            settings: BTreeMap::new(),
+            program: program.to_owned(),
+            compare: Compare::All,
+        }
+    }
+
     fn survey_one(&self, Resolved { plan, target, .. }: &Resolved, digests: &mut Digests) -> Result<Tested> {
         let mut own = BTreeMap::new();
         let shipped = ordeal_targets::shipped::find(&plan.target).map(|system| {

@@ -73,7 +73,7 @@ impl Copy {
             program: PathBuf::new(),
             compare: Compare::All,
         };
-        Watch::begin(subject, &self.0.path().join("mine/out"), has_runs)
+        Watch::begin(Box::new(subject), &self.0.path().join("mine/out"), has_runs)
     }
 }
 
@@ -122,7 +122,7 @@ fn during_a_campaign_programs_must_stay_and_data_may_be_written() {
         copy.append("mine/state", "x");
         watch.check().unwrap();
     }
-    assert!(copy.watch(true).unwrap().tested.doubts().contains(": state."));
+    assert!(copy.watch(true).unwrap().tested.doubts().concat().contains(": state."));
     copy.append("mine/second.py", "x");
     assert!(matches!(watch.check(), Err(Error::Changed(what)) if what == "second.py"));
     fs::remove_file(copy.0.path().join("mine/target.toml")).unwrap();

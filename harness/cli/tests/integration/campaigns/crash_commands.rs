@@ -45,7 +45,7 @@ fn a_failure_is_explained_drawn_saved_and_repeatable() {
         .exits(0)
         .prints("CURRENT");
     dir.call("crash-test --again moved/failures/1").exits(1);
-    dir.call("crash-test --again moved").exits(2).logs("no saved state");
+    dir.call("crash-test --again moved").exits(2).logs("not a saved state");
     dir.replace("moved/crash-test.json", "\"format\": 1", "\"format\": 2");
     dir.call("crash-test --again moved/failures/1").exits(2).logs("newer version");
 }
@@ -58,6 +58,20 @@ fn the_advice_mends_it_and_a_kill_loses_nothing() {
     crash_test(&format!("{UNSYNCED} --crash kill")).exits(0).prints("all distinct states");
     let in_place = "--setup 'echo old > f' --load 'echo new > f' --check 'test -s f' --crash kill";
     crash_test(in_place).exits(1).prints("A kill is enough").prints("make these steps atomic");
+}
+
+#[test]
+fn each_symptom_keeps_a_state_and_must_be_known_by_itself() {
+    let dir = folder();
+    let line = "crash-test --crash kill --out out --setup 'echo 1 > a; echo 1 > b' --load 'exec 3> a; echo 2 > b; echo 2 >&3' \
+                --check 'test -s b || { echo no users; exit 1; }; test -s a || { echo no settings; exit 2; }'";
+    let printed = dir.call(line).exits(1);
+    let repeated = printed.stdout.lines().filter_map(|line| line.strip_prefix("   ordeal "));
+    let outputs: String = repeated.map(|again| dir.call(again).exits(1).stdout).collect();
+    assert!(outputs.contains("no users") && outputs.contains("no settings"), "{printed}");
+    let line = format!("{line} --known 'exit code 2: no settings'");
+    dir.call(&line).exits(1);
+    dir.call(&format!("{line} --known 'exit code 1: no users'")).exits(0);
 }
 
 #[test]
@@ -165,7 +179,7 @@ fn an_interrupted_test_continues_with_the_other_states_of_the_same_programs() {
     dir.call(&line).exits(2).logs("what differs");
     dir.write("check.sh", &script);
     std::fs::create_dir(dir.path("go")).unwrap();
-    dir.call(&line).exits(0).begins("No violation in 6 crash states");
+    dir.call(&line).exits(0).concludes("No violation in 6 crash states");
     assert_eq!(dir.json_lines("out/runs.jsonl").len(), 6);
 }
 

@@ -26,19 +26,20 @@ fn crashes_are_told_apart_by_their_fatal_lines_and_announced_runs_stay() {
     (1..=3).for_each(|runs| wait_for("a run", || has_runs(runs)));
     assert!(std::process::Command::new("kill").arg(running.id().to_string()).status().unwrap().success());
     // A violation wins over the interruption.
-    let printed = Printed::from(running.wait_with_output().unwrap()).exits(1).begins("2 distinct violations");
+    let printed =
+        Printed::from(running.wait_with_output().unwrap()).exits(1).concludes("2 distinct violations");
     printed.prints("fatal line: struct.error").logs("found `crash`, in s/1").logs("found `crash`, in s/3");
 
     // Without the journal, only the folder tells which seeds are used.
     let before = ["1", "2", "3"].map(|run| dir.read(&format!("s/{run}/history.jsonl")));
     dir.write("s/runs.jsonl", "");
     let budget = format!("{}s", dir.json("s/search.json")["seconds"].as_u64().unwrap() + 1);
-    dir.call(&line(&budget)).exits(1).begins("2 distinct violations");
+    dir.call(&line(&budget)).exits(1).concludes("2 distinct violations");
     assert!(before == ["1", "2", "3"].map(|run| dir.read(&format!("s/{run}/history.jsonl"))));
 
     dir.write("lines", [SHORT, EMPTY].concat());
     let repeated = dir.call("repeat s/3 --runs 2 --jobs 1 --out again").exits(1);
-    repeated.begins("1 of 2 runs fail with `crash`").prints("for another cause: IndexError");
+    repeated.concludes("1 of 2 runs fail with `crash`").prints("fatal line: IndexError");
 }
 
 #[test]
@@ -66,12 +67,23 @@ fn shrinking_continues_only_with_the_same_system() {
 }
 
 #[test]
-fn a_run_that_outlasts_the_budget_is_cut_off_once_another_has_ended() {
-    let dir = with_node("exec sleep 1000");
-    // Whichever load comes first ends at once.
-    let load = format!("mkdir {} || sleep 1000", dir.path("first").display());
-    let printed = dir.call(&search("--budget 12s --out s", &load).replace("--jobs 1", "--jobs 2"));
-    printed.exits(0).begins("0 of 1 runs fail").prints("still going on at the end of the budget");
+fn a_run_that_outlasts_the_budget_is_judged_once_another_has_ended() {
+    for (check, exit) in [("true", 0), ("test ! -e late", 1)] {
+        let dir = with_node("exec sleep 1000");
+        let manifest = dir.read("mine/target.toml");
+        dir.write(
+            "mine/target.toml",
+            format!(
+                "{manifest}[[check]]\nname = 'own'\nwhen = 'healed'\ncommand = ['sh', '-c', '{check}']\n"
+            ),
+        );
+        // Whichever load comes first ends at once.
+        let load =
+            format!("mkdir {} || {{ touch $ORDEAL_RUN/late; sleep 1000; }}", dir.path("first").display());
+        let printed =
+            dir.call(&search("--budget 4s --out s", &load).replace("--jobs 1", "--jobs 2")).exits(exit);
+        printed.prints(if exit == 0 { "the budget ended its load" } else { "1 distinct violation" });
+    }
 }
 
 #[test]
@@ -79,7 +91,7 @@ fn a_run_that_cannot_be_carried_out_is_kept_and_listed() {
     let dir = with_node("");
     dir.write("mine/node.sh", "echo no licence; sleep 1; exit 1");
     let line = search("--budget 1s --out s", "true");
-    dir.call(&line).exits(3).begins("No run came to a verdict").prints("Undecided in 1 run, such as s/1");
+    dir.call(&line).exits(3).concludes("No run came to a verdict").prints("Undecided in 1 run, such as s/1");
     // Nothing was tested, so the folder serves the corrected target too.
     dir.write("mine/node.sh", "echo up; exec sleep 1000");
     dir.call(&line).exits(0);

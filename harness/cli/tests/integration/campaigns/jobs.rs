@@ -111,7 +111,7 @@ fn a_crash_test_continues_after_an_eviction_in_each_phase() {
             wait_for(phase, || dir.path(phase).exists());
             evict(family(&job).into_iter().rev(), job, signal);
         }
-        dir.call(&line).exits(0).begins("No violation in 6 crash states");
+        dir.call(&line).exits(0).concludes("No violation in 6 crash states");
         assert_eq!(dir.json("out/crash-test.json")["passed"], 6);
     }
 }

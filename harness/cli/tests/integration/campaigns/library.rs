@@ -6,7 +6,7 @@ use std::time::Duration;
 use ordeal_core::Limits;
 use ordeal_engine::search::{SearchRequest, search};
 use ordeal_engine::shrink::{ShrinkRequest, shrink};
-use ordeal_engine::{Engine, Event, Events, RunCommand, file};
+use ordeal_engine::{Engine, Event, Events, Options, RunCommand, file};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 
@@ -24,16 +24,12 @@ fn a_search_finds_a_violation_that_shrinks() {
     run.request.workload = Some("register".to_owned());
     run.request.target = Some("memory".to_owned());
     run.request.bug = Some("stale-read".to_owned());
-    let out = Some(dir.path().join("search"));
-    let request = SearchRequest {
-        run,
-        budget: Duration::from_secs(1),
-        seed: 1,
-        shard: None,
-        shrinks: false,
-        known: [].into(),
-        out,
+    let options = |out: &str, budget_s| Options {
+        out: Some(dir.path().join(out)),
+        budget: Some(Duration::from_secs(budget_s)),
+        ..Options::default()
     };
+    let request = SearchRequest { run, seed: 1, shrinks: false, options: options("search", 1) };
     let searched = search(&engine, &request).unwrap();
     assert!(found.try_iter().any(|anomaly| anomaly == "nonlinearizable"));
     let failing = &searched.found.violations.found[0].smallest;
@@ -42,10 +38,9 @@ fn a_search_finds_a_violation_that_shrinks() {
         changes: RunCommand::default(),
         anomaly: None,
         failure_rate: 0.5,
-        budget: Duration::from_secs(300),
-        out: Some(dir.path().join("small")),
+        options: options("small", 300),
     };
-    let smallest = shrink(&engine, &request).unwrap();
+    let (smallest, _) = shrink(&engine, &request).unwrap();
     assert!(smallest.is_confirmed && smallest.plan.duration_ms < failing.load_ms, "{}", smallest.text);
 }
 

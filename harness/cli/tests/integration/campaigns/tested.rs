@@ -80,10 +80,10 @@ fn an_unfinished_search_is_no_pass() {
         let line = search(&format!("--budget 1h --out {out}"), "true");
         let running = start(&dir, &line);
         wait_for_a_run(&dir, &out);
-        dir.call(&line).exits(2).logs("another search, crash test or audit is running");
+        dir.call(&line).exits(2).logs("another campaign is running");
         let ended = end(running, signal);
         if signal == "-TERM" {
-            ended.exits(3).begins("0 of ").prints("interrupted");
+            ended.exits(3).concludes("0 of ").prints("interrupted");
         }
         dir.call(&format!("merge {out} --junit junit.xml")).exits(3).prints("Part 1/1 is unfinished");
         assert!(dir.read("junit.xml").contains(r#"errors="1""#));
@@ -108,7 +108,7 @@ fn an_audit_locks_its_folder_and_is_no_pass_until_it_is_finished() {
     let line = "audit memory --sound --for 1s --runs 1000 --jobs 1 --out a";
     let running = start(&dir, line);
     wait_for_a_run(&dir, "a");
-    dir.call(line).exits(2).logs("another search, crash test or audit is running");
+    dir.call(line).exits(2).logs("another campaign is running");
     end(running, "-KILL");
     dir.call("merge a").exits(3).prints("Part 1/1 is unfinished");
 }

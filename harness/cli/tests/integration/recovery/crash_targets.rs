@@ -161,7 +161,7 @@ fn a_search_ends_with_a_crash_test() {
     let dir = store("");
     let said = until_found(&dir, &nearly_searched(&dir, 3_600, "-o flaw=exit"), "s/crash-test/failures/1");
     let again = "--again s/crash-test/failures/1";
-    assert!(said.starts_with("The crash test has found a violation.") && said.contains(again), "{said}");
+    assert!(said.contains("\nThe crash test has found a violation.") && said.contains(again), "{said}");
     dir.call("merge s").exits(1).prints(again);
 }
 
@@ -175,16 +175,18 @@ fn the_end_of_a_search_cuts_off_a_trial() {
 #[test]
 fn a_violation_in_the_recorded_run_is_one() {
     let dir = store("");
-    let line = "crash-test --target ./store --out c --junit junit.xml -- --for 500ms -o flaw=invention";
-    dir.call(line).exits(1).begins(RECORDED).prints("987654").prints("ordeal check c/recording");
+    let line = "crash-test --target ./store --out c --crash kill --single-crash --junit junit.xml -- --for 500ms --rate 10 -o flaw=invention";
+    dir.call(line).exits(1).concludes(RECORDED).prints("987654").prints("ordeal check c/recording");
     assert!(dir.read("junit.xml").contains("<failure") && dir.path("c/recording/report.html").exists());
     dir.call("check c/recording").exits(1);
+    // Its crashes are tried all the same, and are not blamed for it.
+    let found = dir.json("c/crash-test.json");
+    assert!(found["passed"] != 0 && found["failed"] == 0, "{found}");
     dir.call(line).exits(1).prints("Nothing was run");
-    dir.call("merge c").exits(1).begins(RECORDED);
+    dir.call("merge c").exits(1).concludes(RECORDED);
 
-    let said =
-        until_found(&dir, &nearly_searched(&dir, 3_600, "-o flaw=invention"), "s/crash-test/report.html");
-    assert!(said.starts_with("The crash test has found a violation.") && said.contains(RECORDED), "{said}");
+    let said = until_found(&dir, &nearly_searched(&dir, 3_600, "-o flaw=invention"), "s/crash-test/trials/1");
+    assert!(said.contains("\nThe crash test has found a violation.") && said.contains(RECORDED), "{said}");
     assert!(said.contains("ordeal check s/crash-test/recording"), "{said}");
 }
 

@@ -12,7 +12,7 @@ use ordeal_planner::{Resolved, RunRequest};
 use crate::error::{Error, Result, usage};
 use crate::event::{Event, Events};
 use crate::resolve::resolve;
-use crate::runs::RunCommand;
+use crate::run_backend::RunCommand;
 
 /// Long enough for what a system does every second.
 const LOAD: Duration = Duration::from_secs(3);

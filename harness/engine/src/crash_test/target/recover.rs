@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use ordeal_campaign::internal::Symptom;
 use ordeal_core::internal::only_stores;
 use ordeal_core::{ActionPart, EventKind, Key};
 use ordeal_runner::internal::{Recovery, Stage, Start};
@@ -25,6 +26,8 @@ pub(super) struct Course {
     /// It replaces either, if it is shorter.
     pub(super) short_wait: Option<Duration>,
     pub(super) earlier_starts: u64,
+    /// How the recorded run has failed. Each state inherits that history.
+    pub(super) inherited: Vec<Symptom>,
 }
 
 /// Where a recovery has ended.
@@ -94,7 +97,7 @@ async fn serve(
     // Before the load, nothing was written that could arrive late.
     let late_ms = if is_complete && course.stage < Stage::Opening { 0 } else { target.settle_ms() };
     let settled = began + times.until_served + Duration::from_millis(late_ms);
-    if (!is_complete || Instant::now() < settled) && is_violated(cluster).await? {
+    if (!is_complete || Instant::now() < settled) && is_violated(cluster, &course.inherited).await? {
         return Ok(End::Violated);
     }
     if !is_complete {
@@ -134,10 +137,11 @@ async fn serve(
     Ok(if is_unsettled { End::Unsettled } else { End::Complete })
 }
 
-async fn is_violated(cluster: &LiveCluster) -> Result<bool, RunError> {
+async fn is_violated(cluster: &LiveCluster, inherited: &[Symptom]) -> Result<bool, RunError> {
     cluster.journal().flush().await?;
     // The verdict reports an error.
-    Ok(ordeal_judge::violations_so_far(cluster.config()).is_ok_and(|found| !found.is_empty()))
+    let found = ordeal_judge::violations_so_far(cluster.config()).unwrap_or_default();
+    Ok(found.iter().any(|anomaly| inherited.iter().all(|symptom| symptom.anomaly != anomaly.name)))
 }
 
 /// Whether the event acknowledges a write.

@@ -18,6 +18,7 @@ use super::recover::{Course, Times, is_acknowledgement, recover};
 use super::verdict;
 use crate::crash_test::system::{Outcome, Trial, TrialResult};
 use crate::error::{Context, Result, usage};
+use crate::outcome::RunOutcome;
 use crate::recording::Recording;
 
 /// The recorded run, a recorded recovery and any other start each have their own process ids.
@@ -31,6 +32,8 @@ pub(super) fn carry_out(
     Surroundings { past, folders }: Surroundings,
     catch_up: Duration,
 ) -> Result<Outcome> {
+    // Only a recorded run with a violation has a verdict. The state is about to be mounted over it.
+    let inherited = RunOutcome::read(trial.recording).map(|run| run.symptoms()).unwrap_or_default();
     let dir = lay_out(trial, resolved.plan.nodes, folders, &past.path)?;
     let (runtime, interrupt) = run.begin()?;
     let mut config = resolved.config(dir, Default::default(), interrupt)?;
@@ -54,6 +57,7 @@ pub(super) fn carry_out(
         catch_up_alone: trial.catch_up_alone,
         short_wait: trial.short_wait,
         earlier_starts,
+        inherited,
     };
     let mut times = Times::default();
     let end = runtime.block_on(async {
@@ -63,7 +67,8 @@ pub(super) fn carry_out(
         recovery.cluster().stop(Ok(())).await.and(end)
     })?;
 
-    let result = verdict::of_recovery(run, resolved.workload.clone(), &end, stage, has_data)?;
+    let result =
+        verdict::of_recovery(run, resolved.workload.clone(), &end, stage, has_data, &course.inherited)?;
     run.drop_data();
     runtime.shutdown_background();
     let recovery = match disks.filter(|_| result == TrialResult::Passed) {

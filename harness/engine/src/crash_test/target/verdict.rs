@@ -22,21 +22,33 @@ pub(super) fn of_recording(run: &Recording<'_>, workload: Arc<dyn Workload>) -> 
     Ok(violation.inspect(|_| _ = judge::save(&run.dir, &judged, run.events)))
 }
 
-/// `has_data`: whether a write was acknowledged before the crash.
+/// `has_data`: whether a write was acknowledged before the crash. `recorded`: how the recorded run has failed.
 pub(super) fn of_recovery(
     run: &Recording<'_>,
     workload: Arc<dyn Workload>,
     end: &End,
     stage: Stage,
     has_data: bool,
+    recorded: &[Symptom],
 ) -> Result<TrialResult> {
     let judged = judged(run, workload)?;
-    let result = result_of(end, stage, has_data, &judged.judgement);
+    let result = result_of(end, stage, has_data, &without(&judged.judgement, recorded));
     if result != TrialResult::Passed {
         // Only now is a report worth its time.
         judge::save(&run.dir, &judged, run.events);
     }
     Ok(result)
+}
+
+/// Each state inherits the history of the recorded run, so the symptoms of that say nothing about the crash.
+fn without(judgement: &Judgement, recorded: &[Symptom]) -> Judgement {
+    let mut findings = judgement.findings.clone();
+    findings.retain_mut(|finding| {
+        let had_none = finding.anomalies.is_empty();
+        finding.anomalies.retain(|anomaly| recorded.iter().all(|it| it.to_stored() != symptom(anomaly)));
+        had_none || !finding.anomalies.is_empty()
+    });
+    Judgement::of(findings)
 }
 
 fn judged(run: &Recording<'_>, workload: Arc<dyn Workload>) -> Result<RunJudged> {

@@ -1,4 +1,4 @@
-//! The report of a crash test: for each cause, the calls with what was kept and lost.
+//! The report of a campaign: what it has tried and found. For a crash, it draws the calls that were kept and lost.
 
 use maud::{Markup, html};
 use ordeal_core::Verdict;
@@ -9,7 +9,7 @@ use crate::index::address;
 use crate::page::document;
 
 const STYLE: &str = "\
-pre{white-space:pre-wrap;overflow-wrap:anywhere}h2{overflow-wrap:anywhere}caption{text-align:left;font-weight:600}\
+pre{white-space:pre-wrap;overflow-wrap:anywhere}h2,p{overflow-wrap:anywhere}caption{text-align:left;font-weight:600}\
 .calls{margin:1rem 0;width:100%;max-width:56rem}.calls td{padding:.1rem .4rem;vertical-align:middle}\
 .calls td:first-child{text-align:right;opacity:.7;white-space:nowrap;width:2rem}.calls td:nth-child(2){width:min(7rem,14vw)}\
 .calls td:nth-child(4){overflow-wrap:normal}.bar{display:flex;height:.9rem}.bar i{flex:1;min-width:3px;border:1px solid #888}\
@@ -18,34 +18,35 @@ i.durable{background:#888}.bar i.kept{background:var(--good);border-color:var(--
 .bar i.sync{align-self:center}tr.lost,tr.crash{color:var(--bad);font-weight:600}tr.kept{color:var(--good)}\
 tr.later,tr.omitted{opacity:.6}tr.acknowledged{color:var(--open)}tr.crash{border-block:2px solid;background:var(--block)}";
 
-/// What a crash test has found.
-pub struct CrashReport {
+/// What a campaign has found.
+pub struct CampaignPage {
     /// Its verdict.
     pub verdict: Verdict,
-    /// Its command line.
-    pub command: String,
+    /// How much it has tried, in a sentence.
+    pub tried: String,
     /// The result in a sentence.
     pub headline: String,
-    /// The saved states.
+    /// Lines that belong to the result.
+    pub details: String,
+    /// The cases that have not passed.
     pub sections: Vec<Section>,
     /// What was tried, and what was not.
     pub remarks: Vec<String>,
 }
 
-/// A saved state, or the recorded run.
+/// A group of cases.
+#[derive(Default)]
 pub struct Section {
     /// What has happened, and what to change.
     pub title: String,
     /// What it takes, and how often it was seen.
-    pub facts: String,
+    pub facts: Vec<String>,
     /// How it fails.
     pub detail: String,
-    /// The command that tries or checks it again.
-    pub command: String,
-    /// Its folder, relative to the page.
-    pub saved: String,
-    /// `false` for the recorded run.
-    pub is_state: bool,
+    /// What the user can type next.
+    pub commands: Vec<String>,
+    /// The path of a kept case, relative to the page.
+    pub link: Option<String>,
     /// The calls around each of its crashes.
     pub drawings: Vec<Vec<Line>>,
 }
@@ -69,38 +70,32 @@ pub enum Line {
     Crash,
 }
 
-impl CrashReport {
+impl CampaignPage {
     /// As one self-contained HTML file.
-    pub fn page(&self) -> String {
+    pub fn html(&self, command: &str, arguments: &str) -> String {
         let verdict = self.verdict.as_str();
         let body = html! {
-            h1 { span class=(verdict) { (verdict.to_uppercase()) } " crash test" }
-            p.lead { (with_code(&self.headline)) }
-            pre { (self.command) }
+            h1 { span class=(verdict) { (verdict.to_uppercase()) } " " (command) }
+            p.lead { (self.tried) " " (with_code(&self.headline)) }
+            @if !self.details.is_empty() { pre { (self.details) } }
+            p { "Settings: " code { (arguments) } }
             @for (number, section) in (1..).zip(&self.sections) {
                 h2 { (number) ". " (with_code(&section.title)) }
-                p { (with_code(&section.facts)) }
+                @for fact in &section.facts { p { (with_code(fact)) } }
                 @for (lines, caption) in section.drawings.iter().zip(["The run", "The recovery"]) {
                     table.calls {
                         @if section.drawings.len() > 1 { caption { (caption) } }
                         @for line in lines { (row(line)) }
                     }
                 }
-                pre { (section.detail) }
-                p {
-                    @let folder = address(&section.saved);
-                    @if section.is_state {
-                        "To start on " a href={ "./" (folder) "/" } { "the saved state" } " again: "
-                    } @else {
-                        "To check " a href={ "./" (folder) "/report.html" } { "the recorded run" } " again: "
-                    }
-                    code { (section.command) }
-                }
+                @if !section.detail.is_empty() { pre { (section.detail) } }
+                @if let Some(link) = &section.link { p { a href={ "./" (address(link)) } { "Open the saved example" } } }
+                @for command in &section.commands { p { code { (command) } } }
             }
             @if !self.remarks.is_empty() { h2 { "What was tried" } }
             @for remark in &self.remarks { p { (with_code(remark)) } }
         };
-        document(&html! { (verdict) ": crash test" }, &html! {}, STYLE, &body)
+        document(&html! { (verdict) ": " (command) }, &html! {}, STYLE, &body)
     }
 }
 

@@ -1,0 +1,213 @@
+//! What every campaign has: a locked directory, a budget, a journal, stored results, and one way to end.
+//!
+//! The results are saved before the journal, so they lack nothing that it has. A campaign can be killed at any time,
+//! and the same command continues it.
+
+pub(crate) mod groups;
+pub(crate) mod kind;
+pub(crate) mod report;
+pub(crate) mod results;
+pub(crate) mod threshold;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use ordeal_campaign::Shard;
+use ordeal_campaign::internal::KnownCause;
+use ordeal_os::{beneath, secrets};
+use ordeal_runner::RunDir;
+
+use self::report::{PAGE, Report};
+use self::results::{Format, Header};
+use crate::budget::Budget;
+use crate::error::{Error, Result};
+use crate::event::Events;
+use crate::exit::{Conclusion, Exit};
+use crate::journal::Journal;
+use crate::quote::argument;
+use crate::tested::{Survey, Watch};
+use crate::{index, saved, shard};
+
+/// A campaign stops after this many consecutive cases that cannot be run.
+const ERRORS_MAX: u32 = 5;
+
+/// What the user can ask of any campaign.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// `None`: a new directory in `results`.
+    pub out: Option<PathBuf>,
+    /// `None`: until all cases are tried.
+    pub budget: Option<Duration>,
+    pub shard: Option<Shard>,
+    /// The violations that do not make it fail.
+    pub known: BTreeSet<KnownCause>,
+}
+
+pub(crate) struct Campaign<R: Format> {
+    pub(crate) dir: PathBuf,
+    pub(crate) results: R,
+    pub(crate) budget: Budget,
+    pub(crate) watch: Watch,
+    pub(crate) events: Events,
+    /// Whether this process has started a case.
+    pub(crate) has_run: bool,
+    command: &'static str,
+    options: Options,
+    journal: Journal,
+    unsaved: Vec<R::Entry>,
+    errors: u32,
+}
+
+impl<R: Format> Campaign<R> {
+    /// Begins with the results `empty`, or continues the same campaign. Also returns the lines of its journal.
+    pub(crate) fn open(
+        command: &'static str,
+        options: &Options,
+        mut empty: R,
+        subject: Box<dyn Survey>,
+        events: &Events,
+    ) -> Result<(Self, Vec<R::Entry>)> {
+        let dir = index::campaign_dir(options.out.as_deref(), command);
+        R::KIND.expect_usable(&dir)?;
+        let folder = R::KIND.folder(&dir);
+        let (journal, entries) = Journal::open(&folder)?;
+        let what = secrets::conceal(&empty.header().what);
+        empty.set_header(Header { what, shard: options.shard, ..Header::default() });
+        let earlier = R::read(&folder)?.filter(|earlier| earlier.has_cases() || !entries.is_empty());
+        let is_continued = earlier.is_some();
+        let mut results = match earlier {
+            Some(earlier) => empty.continuing(earlier, &dir)?,
+            None => empty,
+        };
+        results.set_header(Header { known: options.known.clone(), ..results.header() });
+        let used = Duration::from_secs(results.header().seconds);
+        let campaign = Campaign {
+            watch: Watch::begin(subject, &folder, is_continued)?,
+            budget: Budget::start(options.budget.unwrap_or(Duration::MAX), used),
+            dir,
+            results,
+            events: events.clone(),
+            has_run: false,
+            command,
+            options: options.clone(),
+            journal,
+            unsaved: Vec::new(),
+            errors: 0,
+        };
+        shard::announce(options.shard, events);
+        Ok((campaign, entries))
+    }
+
+    /// The directory for a case that is started now.
+    pub(crate) fn place(&mut self, name: impl AsRef<Path>) -> PathBuf {
+        self.has_run = true;
+        R::KIND.folder(&self.dir).join(name)
+    }
+
+    /// Adds a line to the journal, with the next [`Campaign::save`].
+    pub(crate) fn log(&mut self, entry: R::Entry) {
+        self.unsaved.push(entry);
+    }
+
+    /// Saves the results as those of an unfinished campaign.
+    pub(crate) fn save(&mut self) -> Result<()> {
+        self.store(false)
+    }
+
+    fn store(&mut self, is_finished: bool) -> Result<()> {
+        self.results.set_header(Header {
+            seconds: self.budget.used_s(),
+            is_finished,
+            ..self.results.header()
+        });
+        let file = R::KIND.folder(&self.dir).join(R::KIND.file());
+        saved::replace(&file, (serde_json::to_string_pretty(&self.results)? + "\n").as_bytes())?;
+        self.unsaved.drain(..).try_for_each(|entry| self.journal.append(&entry))
+    }
+
+    /// Takes the reason why a case could not be run, or `None` if it could. Fails after too many in a row.
+    pub(crate) fn count_error(&mut self, reason: Option<&str>) -> Result<()> {
+        self.errors = if reason.is_some() { self.errors + 1 } else { 0 };
+        match reason.filter(|_| self.errors >= ERRORS_MAX) {
+            Some(why) => {
+                Err(Error::Aborted(format!("{ERRORS_MAX} runs in a row could not be carried out: {why}")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Deletes something in the directory. A failure only costs disk space.
+    pub(crate) fn remove(&self, name: impl AsRef<Path>) {
+        let _ = beneath::remove(&self.dir, &self.dir.join(name));
+    }
+
+    /// Saves the results and the page. `ended`: whether the stages were interrupted, or their error.
+    ///
+    /// # Errors
+    /// That error, unless there is a violation to report.
+    pub(crate) fn finish(
+        &mut self,
+        ended: Result<bool>,
+        report: impl FnOnce(&R, &Path) -> Report,
+    ) -> Result<Conclusion> {
+        let ended = self.store_at_end(ended);
+        index::update_after(self.options.out.as_deref(), &self.dir, &self.events);
+        let mut report = report(&self.results, &self.dir);
+        report.remarks.extend(self.watch.tested.doubts());
+        let is_finished = matches!(ended, Ok(false));
+        let has_violation = report.exit(&self.options.known, is_finished) == Exit::Violation;
+        let noun = R::KIND.noun();
+        let at = argument(&self.dir);
+        match ended {
+            Ok(false) if self.has_run => {}
+            Ok(false) => {
+                let or_more_time =
+                    if self.options.budget.is_some() { ", or raise --budget if it was used up" } else { "" };
+                report.left_out.insert("new runs".to_owned());
+                report.remarks.push(format!(
+                    "Nothing was run: the {noun} in {at} had ended, so this result is not new. Use another \
+                     --out{or_more_time}."
+                ));
+            }
+            Ok(true) => {
+                report.remarks.push(format!(
+                    "The {noun} was interrupted; the same command with --out {at} continues it."
+                ));
+            }
+            Err(error) if has_violation || matches!(error, Error::Changed(_)) => {
+                report.remarks.push(format!("The {noun} has stopped: {}.", error.with_causes()));
+            }
+            Err(error) => return Err(error),
+        }
+        let (mut conclusion, page) = report.conclude(&self.options.known, is_finished);
+        conclusion.text +=
+            &self.write_page(&page.html(self.command, &secrets::mask(&self.results.header().what)));
+        Ok(conclusion)
+    }
+
+    fn store_at_end(&mut self, ended: Result<bool>) -> Result<bool> {
+        // What discarded runs have written must not look like another build later.
+        let ended = self.watch.check().and(ended);
+        if matches!(ended, Err(Error::Changed(_))) {
+            // What was not saved may have tested either of two systems.
+            if let Some(saved) = R::read(&R::KIND.folder(&self.dir))? {
+                self.results = saved;
+            }
+            return ended;
+        }
+        let stored = self.store(matches!(ended, Ok(false)));
+        ended.and_then(|interrupted| stored.map(|()| interrupted))
+    }
+
+    /// Returns the line that names it. A directory that has become a run keeps the page of that.
+    fn write_page(&self, html: &str) -> String {
+        let file = self.dir.join(PAGE);
+        if !RunDir::open(&self.dir).history().exists()
+            && let Err(error) = saved::replace(&file, html.as_bytes())
+        {
+            return format!("There is no report: {}.\n", error.with_causes());
+        }
+        format!("Report: {}\n", file.display())
+    }
+}

@@ -1,0 +1,50 @@
+//! Trouble of this machine, for which the system under test is not to blame.
+
+use std::path::Path;
+
+use nix::sys::signal::Signal;
+use ordeal_campaign::internal::Impact;
+use ordeal_runner::internal::{disk_full, free_bytes, names_full_disk};
+
+use crate::backend::{Backend, Failure, Outcome};
+
+/// With more free space, a complaint about a full disk has another reason, which a retry would not remove.
+const PLENTY_BYTES: u128 = 1 << 30;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Trouble {
+    #[error("the disk of this machine is nearly full")]
+    DiskFull,
+    #[error("a process of Ordeal was killed, perhaps for lack of memory")]
+    Killed,
+}
+
+impl Trouble {
+    /// What may have kept the job in this directory from passing.
+    pub(super) fn of(backend: &dyn Backend, out: &Path, exit_code: i32) -> Option<Trouble> {
+        if exit_code == 128 + Signal::SIGKILL as i32 && matches!(backend.outcome(out), Outcome::NotRun(_)) {
+            return Some(Trouble::Killed);
+        }
+        let folder = out.parent()?;
+        if free_bytes(folder)? >= PLENTY_BYTES {
+            return None;
+        }
+        let is_spoiled = match backend.outcome(out) {
+            Outcome::Passed => false,
+            outcome => disk_full(folder) || outcome.failures().iter().any(lacked_space),
+        };
+        is_spoiled.then_some(Trouble::DiskFull)
+    }
+
+    pub(super) fn remedy(&self) -> &'static str {
+        match self {
+            Trouble::DiskFull => "Free some space",
+            Trouble::Killed => "Lower --jobs, or free some memory",
+        }
+    }
+}
+
+/// Whether it complains of a full disk that no fault has injected.
+fn lacked_space(failure: &Failure) -> bool {
+    !failure.impacts.contains(&Impact::DiskRefuses) && names_full_disk(std::slice::from_ref(&failure.message))
+}

@@ -1,0 +1,72 @@
+//! What the pool asks of each stage of a campaign.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::backend::Backend;
+use crate::error::Result;
+use crate::outcome::RunOutcome;
+
+/// Connects a strategy with its backend and its results.
+pub(crate) trait Stage {
+    /// What it needs to know of a job when that ends.
+    type Id;
+
+    /// What to run next, if anything. The stage is over when there is nothing and all jobs have ended.
+    fn next(&mut self) -> Result<Option<Job<Self::Id>>>;
+
+    fn ended(&mut self, id: Self::Id, job: Ended<'_>) -> Result<()>;
+
+    /// What a job in progress is to do now.
+    fn directive(&self, _id: &Self::Id) -> Directive {
+        Directive::Continue
+    }
+
+    /// The fewest parallel jobs, unless the user has chosen a number, or memory is short.
+    fn parallel_min(&self) -> usize {
+        1
+    }
+
+    /// Whether `next` has only returned nothing so as not to block, and should be called again at once.
+    fn is_busy(&self) -> bool {
+        false
+    }
+}
+
+/// A case to run.
+pub(crate) struct Job<Id> {
+    pub(crate) id: Id,
+    /// Its directory. Whatever a killed campaign has left there is deleted first.
+    pub(crate) out: PathBuf,
+    pub(crate) backend: Arc<dyn Backend>,
+}
+
+impl<Id> Job<Id> {
+    pub(crate) fn new(id: Id, backend: impl Backend + 'static, out: PathBuf) -> Self {
+        Job { id, out, backend: Arc::new(backend) }
+    }
+}
+
+pub(crate) struct Ended<'a> {
+    pub(crate) out: &'a Path,
+    /// `None` unless the job is a run with a verdict.
+    pub(crate) outcome: Option<RunOutcome>,
+    pub(crate) took: Duration,
+    /// Whether a signal may have cut it short.
+    pub(crate) interrupted: bool,
+    /// Whether [`Directive::EndLoad`] has shortened its load.
+    pub(crate) is_shortened: bool,
+}
+
+/// A directive only gives way to a later one of this list.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Directive {
+    Continue,
+    /// The time is up: end the load, make the final reads, and judge the run.
+    EndLoad,
+    /// Heal, stop, and check the history so far.
+    Interrupt,
+    /// The outcome no longer matters: end at once, and leave nothing.
+    Cancel,
+}
