@@ -10,6 +10,8 @@ const LAST_LINES: usize = 20;
 const LAST_BYTES: u64 = 64 * 1024;
 /// A disk with less free space than this counts as full.
 const ROOM_BYTES: u64 = 1024 * 1024;
+/// Why a failed check or load is undecided.
+pub const FAILED_ON_FULL_DISK: &str = "it failed while the disk of this machine was full; free some space";
 
 /// The end of a node's standard output and of its standard error, each after its name if there are both. The one
 /// that was written last comes last. `home` contains the logs.

@@ -141,7 +141,7 @@ fn parts_of_a_search_are_merged() {
     let mut whole = dir.json("1/search.json");
     whole["shard"] = Value::Null;
     dir.write("whole/search.json", whole.to_string());
-    dir.call("merge whole whole").prints(&format!("in {first} runs;"));
+    dir.call("merge whole whole").prints(&format!("in {first} run"));
     dir.call("merge whole 2").exits(2).logs("may share runs");
 }
 

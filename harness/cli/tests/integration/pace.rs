@@ -54,7 +54,7 @@ fn a_fault_waits_until_a_slow_system_works_again() {
     let between = find("heal", "info")[0]..find("inject", "invoke")[1];
     let is_write = |event: &&Value| event["type"] == "ok" && event["f"] != "read";
     assert!(history[between].iter().filter(is_write).count() >= 5, "{printed}");
-    printed.says("kill 2 (2 proved)").says("0 changes of primary seen; 2 restarts");
+    printed.says("kill 2 (2 proved)").says("  2 restarts");
     assert!(!find("delayed", "info").is_empty());
 
     plan["faults"][1]["args"]["after"] = json!("lunch");

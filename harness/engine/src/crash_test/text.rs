@@ -26,6 +26,7 @@ impl Results for Found {
         // States are listed as they are needed, so their number is only known in the end.
         let tried = match self.coverage {
             Coverage::AllStates => format!("{} of {states}", thousands(self.states())),
+            _ if self.states() == 0 => states,
             _ => format!("{states}, but not all"),
         };
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
@@ -52,6 +53,9 @@ impl Found {
         match &self.obstacle {
             _ if !self.failures.is_empty() => format!("{failed} of {states} failed, with {causes}."),
             _ if self.has_failing_state() => format!("{failed} of {states} failed."),
+            Some(obstacle) if self.has(Standing::Recorded) => {
+                format!("The recorded run has a violation. No crash was tried: {obstacle}")
+            }
             _ if self.has(Standing::Recorded) => "The recorded run has a violation.".to_owned(),
             _ if self.is_conclusive() => format!("No violation in {states}."),
             Some(obstacle) => format!("Undecided: {obstacle}"),

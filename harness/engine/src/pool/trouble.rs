@@ -4,7 +4,7 @@ use std::path::Path;
 
 use nix::sys::signal::Signal;
 use ordeal_campaign::internal::Impact;
-use ordeal_runner::internal::{disk_full, free_bytes, names_full_disk};
+use ordeal_runner::internal::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
 
 use crate::backend::{Backend, Failure, Outcome};
 
@@ -31,7 +31,10 @@ impl Trouble {
         }
         let is_spoiled = match backend.outcome(out) {
             Outcome::Passed => false,
-            outcome => disk_full(folder) || outcome.failures().iter().any(lacked_space),
+            _ if disk_full(folder) => true,
+            Outcome::Failed(failures) => failures.iter().any(lacked_space),
+            Outcome::Undecided(why) => why.contains(FAILED_ON_FULL_DISK),
+            Outcome::NotRun(why) => names_full_disk(&[why]),
         };
         is_spoiled.then_some(Trouble::DiskFull)
     }

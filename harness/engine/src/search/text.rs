@@ -80,6 +80,7 @@ impl Found {
         let independent = Share { hits: 0, runs: self.explored.independent_runs };
         let undecided = match self.violations.undecided {
             0 => String::new(),
+            1 => " 1 more run was undecided.".to_owned(),
             runs => format!(" {runs} more runs were undecided."),
         };
         let line = match (distinct, share.runs) {
@@ -94,7 +95,11 @@ impl Found {
                 independent.in_words()
             ),
             (_, runs) => {
-                format!("{} in {runs} runs; {share} fail.{undecided}", count(distinct, "distinct violation"))
+                format!(
+                    "{} in {}; {share} fail.{undecided}",
+                    count(distinct, "distinct violation"),
+                    count(runs.into(), "run")
+                )
             }
         };
         line + if self.is_finished { "" } else { " The search is unfinished." }

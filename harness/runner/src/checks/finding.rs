@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::not_run::{unstartable_script, why_not_run};
 use super::output::Output;
 use super::{Role, python};
+use crate::log_tail::FAILED_ON_FULL_DISK;
 
 /// How a line begins that names a failed test.
 const FAILED_TEST: &[&str] = &["FAIL: ", "--- FAIL: ", "FAILED "];
@@ -23,6 +24,7 @@ pub(super) fn of(check: &Check, role: Role, status: ExitStatus, stopped: bool, o
             let found = format!("{} found", output.anomaly_count);
             (Verdict::Invalid, if role == Role::Load { found } else { headline(&output, &found) })
         }
+        _ if output.lacked_space && !status.success() => (Verdict::Unknown, FAILED_ON_FULL_DISK.to_owned()),
         (_, Some(why)) => (Verdict::Unknown, why),
         (Role::Load, None) => of_load(status, stopped, &output),
         (Role::Check, None) => of_check(status, stopped, &output),

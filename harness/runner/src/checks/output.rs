@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fs::File;
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -34,6 +34,8 @@ pub(super) struct Output {
     pub(super) stderr: VecDeque<String>,
     /// Whether any line, kept or not, reported tests that passed.
     pub(super) has_passed_tests: bool,
+    /// Whether the disk of this machine had no room for its log.
+    pub(super) lacked_space: bool,
 }
 
 /// What is kept of one stream.
@@ -71,11 +73,12 @@ impl Output {
             each_line(stdout, |_| {}, |line| out.take(line, anomaly(line, role))).await;
             exit.await
         };
-        // The finding does not depend on the log, so errors in writing it are ignored.
+        let mut lacked_space = false;
         let copy = |piece: &[u8]| {
             stderr_bytes += piece.len();
             if stderr_bytes <= LOG_BYTES_MAX {
-                let _ = log.write_all(piece);
+                let error = log.write_all(piece).err().map(|error| error.kind());
+                lacked_space |= matches!(error, Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded));
             }
         };
         let errors = each_line(stderr, copy, |line| {
@@ -102,6 +105,7 @@ impl Output {
             stdout: out.last,
             stderr: err.last,
             has_passed_tests: out.has_passed_tests || err.has_passed_tests,
+            lacked_space,
         };
         Ok((status?, output))
     }

@@ -33,10 +33,9 @@ def rewrite(in_place):
 def perform(op):
     if op["f"] == "read" and flaw == "late" and time.monotonic() < began + 1.5:
         return {"type": "ok", "value": []}
-    if op["f"] == "read" and flaw == "invention":
-        return {"type": "ok", "value": [987654]}
     if op["f"] == "read":
-        return {"type": "ok", "value": [value for key, value in records if key == op["key"]]}
+        invented = [987654] if flaw == "invention" else []
+        return {"type": "ok", "value": invented + [value for key, value in records if key == op["key"]]}
     if op["f"] == "compact":
         rewrite(in_place=flaw == "compaction")
     else:
