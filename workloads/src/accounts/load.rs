@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Next, Plan, Rng};
 
+use super::funds::Funds;
 use super::op::{AccountOp, OPENING, account_count, account_name, all_accounts};
 use super::{Opening, Transfer};
 use crate::draw::{Keys, Readers};
@@ -21,6 +22,8 @@ const ACCOUNTS_PER_READ: u64 = 3;
 const OVERDRAFT_PROBABILITY: f64 = 0.04;
 /// Added to the amount of such a transfer.
 const OVERDRAFT_CENTS: i64 = 100_000_000_000_000;
+/// In the business core, how often a new transfer gets a rival for the same funds.
+const RIVAL_PROBABILITY: f64 = 0.25;
 /// How often a transfer is sent again after it succeeded.
 const RESEND_PROBABILITY: f64 = 0.12;
 /// How often an earlier successful transfer is sent again, and how many are remembered.
@@ -45,6 +48,10 @@ pub(super) struct Load {
     closed: u64,
     keys: Keys,
     transfers: i64,
+    /// Set if transfers compete for funds.
+    funds: Option<Funds>,
+    /// The second of two such transfers. The next client that writes sends it.
+    rival: Option<AccountOp>,
     /// Transfers to retry. The next clients that write send them, to any node.
     next_up: VecDeque<AccountOp>,
     /// Successful transfers, the newest last.
@@ -69,6 +76,8 @@ impl Load {
             closed: account_count(plan),
             keys: Keys::new(plan, account_count(plan)),
             transfers: 0,
+            funds: None,
+            rival: None,
             next_up: VecDeque::new(),
             made: VecDeque::new(),
             open: HashMap::new(),
@@ -76,7 +85,7 @@ impl Load {
     }
 
     pub(super) fn of_business(plan: &Plan) -> Self {
-        Load { reads_map: false, ..Load::new(plan) }
+        Load { reads_map: false, funds: Some(Funds::new(account_count(plan))), ..Load::new(plan) }
     }
 
     /// Takes the outcome of a step that opens an account. If requests cannot be sent again, a read finds out whether
@@ -113,6 +122,9 @@ impl Load {
         if self.reads_map && !std::mem::replace(&mut self.has_read_map, true) {
             return AccountOp::Partitions(self.all.clone());
         }
+        if let Some(rival) = self.rival.take_if(|_| !reads) {
+            return rival;
+        }
         let column = usize::from(reads);
         let mut draw = self.rng.below(100);
         let mut within = |share: u64| {
@@ -141,11 +153,28 @@ impl Load {
         if !self.made.is_empty() && self.rng.chance(LATE_RESEND_PROBABILITY) {
             return self.made[self.rng.below(self.made.len() as u64) as usize].clone();
         }
-        self.transfers += 1;
+        if let Some(funds) = &mut self.funds
+            && self.rng.chance(RIVAL_PROBABILITY)
+            && let Some((from, least)) = funds.contested()
+        {
+            let [first, second] =
+                [self.payee(from), self.payee(from)].map(|to| self.new_transfer(from, to, least));
+            self.rival = Some(second);
+            return first;
+        }
         let from = self.keys.next(&mut self.rng);
-        let others = self.all.len() as u64 - 1;
-        let to = (from + 1 + self.rng.below(others)) % self.all.len() as u64;
+        let to = self.payee(from);
         let least = if self.rng.chance(OVERDRAFT_PROBABILITY) { OVERDRAFT_CENTS } else { 0 };
+        self.new_transfer(from, to, least)
+    }
+
+    fn payee(&mut self, from: u64) -> u64 {
+        let count = self.all.len() as u64;
+        (from + 1 + self.rng.below(count - 1)) % count
+    }
+
+    fn new_transfer(&mut self, from: u64, to: u64, least: i64) -> AccountOp {
+        self.transfers += 1;
         AccountOp::Transfer(Transfer {
             request_id: format!("t{}", self.transfers),
             from: account_name(from),
@@ -194,6 +223,8 @@ impl Generator for Load {
             self.continue_opening(op, event);
         } else if self.may_resend && has_response && matches!(op, AccountOp::Transfer(_)) {
             self.remember(op);
+        } else if let (Some(funds), AccountOp::Snapshot(_)) = (&mut self.funds, op) {
+            funds.observe(&event.value);
         }
     }
 }

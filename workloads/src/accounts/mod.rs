@@ -10,9 +10,11 @@
 mod answers;
 mod business;
 mod checkers;
+mod funds;
 mod http;
 mod load;
 mod op;
+mod overdrafts;
 mod use_case;
 
 pub use answers::{Opening, Transfer};
@@ -27,11 +29,12 @@ use crate::catching_up::{Progress, end_state};
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::final_reads::on_every_node;
 use crate::objects::bank;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, untested};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{ORDER, effects_checker, moves_checker};
 use op::{OPENING, account_count, all_accounts};
+use overdrafts::WithOverdrafts;
 
 /// A one-line description.
 pub const ABOUT: &str =
@@ -71,7 +74,8 @@ fn balances_of(answer: &Value) -> Option<Map<String, Value>> {
 /// Checks that every snapshot has the total with which the accounts were opened.
 fn total_checker(plan: &Plan) -> Box<dyn Checker> {
     let opened = all_accounts(plan).into_iter().map(|id| (id, json!(OPENING)));
-    Box::new(Adapter { checker: bank::checker(Value::Object(opened.collect())), adapt: as_bank_read })
+    let checker = bank::checker(Value::Object(opened.collect()));
+    Box::new(WithOverdrafts(Adapter { checker, adapt: as_bank_read }))
 }
 
 /// The partition map, a snapshot, and each account.
@@ -124,7 +128,10 @@ impl Workload for Accounts {
             Box::new(ORDER),
             Box::new(moves_checker(plan.nodes)),
         ];
-        with_shared_checkers(own, &[], |_, _| Vec::new())
+        let mut checkers = with_shared_checkers(own, &[], |_, _| Vec::new());
+        checkers
+            .push(untested("transfers that compete for the same funds (only the business core sends them)"));
+        checkers
     }
 
     fn functions(&self) -> Vec<&'static str> {

@@ -13,10 +13,10 @@ const HOT: f64 = 0.64;
 const ZIPF: f64 = 0.5;
 
 /// The name of a customer, `region/id`. Every second one is in the hot region.
-fn name(n: u64) -> String {
+fn name(n: u64, id: u64) -> String {
     let others = REGIONS.len() as u64 - 1;
     let region = if n.is_multiple_of(2) { 0 } else { 1 + (n / 2) % others };
-    format!("{}/c{n:03}", REGIONS[region as usize])
+    format!("{}/c{id:03}", REGIONS[region as usize])
 }
 
 /// All customers with their shares of the load. The popularity of a customer does not depend on its name.
@@ -25,17 +25,16 @@ pub(super) struct Customers(pub(super) Vec<(String, f64)>);
 
 impl Customers {
     pub(super) fn of(plan: &Plan) -> Self {
-        Customers::new(plan, plan.keys.max(1) * CUSTOMERS_PER_KEY)
+        Customers::new(plan, (0..plan.keys.max(1) * CUSTOMERS_PER_KEY).map(|n| name(n, n)).collect())
     }
 
-    /// There is nothing to split, and requests for fewer customers overlap more often.
+    /// There is nothing to split, and requests for fewer customers overlap more often. Two regions share each id.
     pub(super) fn of_business(plan: &Plan) -> Self {
-        Customers::new(plan, plan.keys.max(1))
+        Customers::new(plan, (0..plan.keys.max(1)).map(|n| name(n, n / 2)).collect())
     }
 
-    fn new(plan: &Plan, count: u64) -> Self {
+    fn new(plan: &Plan, mut names: Vec<String>) -> Self {
         let mut rng = Rng::fork(plan.seed, "customers");
-        let mut names: Vec<String> = (0..count).map(name).collect();
         rng.shuffle(&mut names);
         let mut customers = Vec::new();
         for region in REGIONS {
@@ -97,5 +96,13 @@ mod tests {
         let drawn = (0..2_000).filter(|_| customers.draw(&mut rng).starts_with("r1/")).count();
         assert!((drawn as f64 / 2_000.0 - HOT).abs() < 0.05, "{drawn}");
         assert!((customers.0.iter().map(|(_, share)| share).sum::<f64>() - 1.0).abs() < 1e-9);
+    }
+
+    #[test]
+    fn the_core_has_each_id_in_two_regions() {
+        let plan = Plan { keys: 4, ..Plan::nothing("telecom", "memory") };
+        let mut names = Vec::from_iter(Customers::of_business(&plan).0.into_iter().map(|(name, _)| name));
+        names.sort();
+        assert_eq!(names, ["r1/c000", "r1/c001", "r2/c000", "r3/c001"]);
     }
 }

@@ -40,7 +40,8 @@ info:
     **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about shards,
     owners and epochs. With `--promise pattern=false`, none of it is sent, required or checked. What remains: `put` and
     `read` at any node, which may redirect them. Each customer is linearizable, every call is recorded once, and
-    `balance` and `plan` follow from the calls.
+    `balance` and `plan` follow from the calls. As in the whole contract, the same id in another region is another
+    customer; only the load of the core has such ids.
 
     What a response says about a request:
 

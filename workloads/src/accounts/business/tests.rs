@@ -1,6 +1,6 @@
 //! Tests of a bank without partitions and versions.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use ordeal_core::{Ask, EventKind, Next};
 use serde_json::json;
@@ -8,7 +8,7 @@ use serde_json::json;
 use super::*;
 use crate::accounts::op::OPENING;
 use crate::accounts::{Opening, Transfer};
-use crate::by_hand::{Line, anomalies, event_of};
+use crate::by_hand::{Line, anomalies, event_of, history};
 
 fn plan() -> Plan {
     Plan { keys: 2, ..Plan::nothing(NAME, "memory") }
@@ -88,4 +88,43 @@ fn without_idempotency_keys_not_even_an_opening_is_sent_twice() {
         load.observe(&event_of(&op, kind, if turn < 10 { Value::Null } else { json!({}) }));
     }
     assert!(sent.iter().any(|request| request.contains("amount")), "transfers never began");
+}
+
+#[test]
+fn transfers_keep_competing_for_funds() {
+    let mut plan = plan();
+    plan.promise.insert(IDEMPOTENCY_KEYS.name.into(), "false".into());
+    let mut load = Business.generator(&plan);
+    let mut balances = HashMap::from(["a0", "a1"].map(|id| (id.to_owned(), OPENING)));
+    let mut earlier = balances.clone();
+    let mut late_contests = 0;
+    for turn in 0..2_000 {
+        let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { panic!() };
+        let before_previous = std::mem::replace(&mut earlier, balances.clone());
+        if let Ok(AccountOp::Transfer(Transfer { from, to, amount, .. })) = AccountOp::try_from(&op) {
+            if amount <= balances[&from] {
+                *balances.get_mut(&from).unwrap() -= amount;
+                *balances.get_mut(&to).unwrap() += amount;
+            } else if turn >= 1_000 && amount <= before_previous[&from] {
+                late_contests += 1;
+            }
+        }
+        let all: Value =
+            balances.iter().map(|(id, balance)| (id.clone(), json!({"balance": balance}))).collect();
+        load.observe(&event_of(&op, EventKind::Ok, json!({"balances": all})));
+    }
+    assert!(late_contests >= 30, "{late_contests}");
+}
+
+#[test]
+fn a_negative_balance_cites_the_transfer() {
+    let amount = OPENING + 1;
+    let balances = json!({"balances": {"a0": account("a0", -amount), "a1": account("a1", amount)}});
+    let lines = [
+        transfer(10, amount, &json!({})),
+        transfer(20, 2 * amount, &json!({})).ended("fail"),
+        line(30, AccountOp::Snapshot(vec!["a0".into(), "a1".into()]), &balances),
+    ];
+    let found = total_checker(&plan()).check(&history(&lines, Vec::new())).anomalies.remove(0);
+    assert!(found.message.contains(&amount.to_string()) && found.events.len() == 4, "{found:?}");
 }

@@ -86,8 +86,11 @@ fn unasked<'r, 'a: 'r>(
 ) -> Option<Anomaly> {
     let foreign = |call: &&u64| known(call).is_none_or(|request| request.call > op.ret);
     let call = read.calls.iter().find(foreign)?;
-    let message =
-        format!("{} with call {} in `calls`, which nobody had asked for.", answered(op), request_id(*call));
+    let message = format!(
+        "{} with call {} in `calls`, which nobody had sent for this customer.",
+        answered(op),
+        request_id(*call)
+    );
     Some(anomaly_of("unasked-call", Some(customer), message, &[op]))
 }
 
