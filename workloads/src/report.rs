@@ -1,6 +1,6 @@
 //! What the checkers of use cases share: reporting anomalies, and naming operations in messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt::Display;
 
 use ordeal_checkers::format::{Asked, count};
@@ -90,8 +90,8 @@ pub(crate) fn anomaly(
     shown_by: &[&Operation<'_>],
     message: impl Display,
 ) -> Anomaly {
-    let mut events: Vec<u64> = shown_by.iter().flat_map(|op| op.events()).collect();
-    events.dedup();
+    let mut seen = HashSet::new();
+    let events = shown_by.iter().flat_map(|op| op.events()).filter(|index| seen.insert(*index)).collect();
     let key_is = key.map_or_else(String::new, |key| format!("key {key}: "));
     let found = Anomaly {
         name: name.to_owned(),
@@ -191,6 +191,7 @@ pub(crate) fn with_input(op: &Operation<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::by_hand::{Line, history};
 
     #[test]
     fn a_violation_replaces_the_text_of_success() {
@@ -198,5 +199,12 @@ mod tests {
             |anomalies| Report::of(anomalies, &[]).finding("copies", "all agree".to_owned(), false).summary;
         assert_eq!(summary(Vec::new()), "all agree");
         assert_eq!(summary(vec![anomaly("copies-disagree", None, &[], "")]), "1 copies-disagree");
+    }
+
+    #[test]
+    fn an_operation_is_cited_once() {
+        let history = history(&[Line::new(0, "read", Value::Null, Value::Null)], Vec::new());
+        let read = history.operations().unwrap()[0];
+        assert_eq!(anomaly("wrong", None, &[&read, &read], "").events.len(), 2);
     }
 }

@@ -33,7 +33,7 @@ pub struct Exchange {
     pub operation: &'static str,
     /// An object with the parameters of path and query and the fields of the body.
     pub request: Value,
-    /// An object with the fields of the response.
+    /// An object with the fields of the response, or a text for one that has none.
     pub response: Option<Value>,
 }
 

@@ -19,7 +19,7 @@ impl UseCase for Claims {
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {
         let (operation, request) = request(ClaimOp::try_from(op).ok()?);
         let response = output.map(|output| match output {
-            Value::Null => json!({ operation: null }),
+            Value::Null => json!("not found"),
             _ => response(output.clone()),
         });
         Some(Exchange { operation, request, response })

@@ -15,7 +15,7 @@ impl UseCase for Orders {
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {
-        let (operation, request) = match OrderOp::try_from(op).ok()? {
+        let (operation, mut request) = match OrderOp::try_from(op).ok()? {
             OrderOp::Send(event) => ("send", json!(event)),
             OrderOp::Order(_, id) => ("order", json!({ "id": id })),
             OrderOp::Stock(sku) => ("stock", json!({ "sku": sku })),
@@ -23,6 +23,8 @@ impl UseCase for Orders {
             OrderOp::Sequence => ("processed", json!({ "from": 0 })),
             OrderOp::Status => ("status", json!({})),
         };
+        // The core does not send this field.
+        request.as_object_mut()?.retain(|name, value| name != "depends_on" || *value != json!([]));
         Some(Exchange { operation, request, response: output.cloned() })
     }
 }

@@ -18,7 +18,12 @@ impl UseCase for Scores {
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {
         let (id, asked) = ScoreOp::read(op).ok()?;
-        let response = output.map(if matches!(asked, ScoreOp::Events(_)) { events } else { standing });
+        let response = output.map(|output| match asked {
+            ScoreOp::Events(_) => events(output),
+            // The core ignores the body, and the history repeats the input.
+            ScoreOp::Goal(_) if output[0].is_null() => json!({}),
+            _ => standing(output),
+        });
         let (operation, request) = match asked {
             ScoreOp::Goal(Score(home, away, event)) => {
                 ("goal", json!({ "id": id, "request_id": event, "home": home, "away": away, "event": event }))
@@ -53,14 +58,21 @@ fn standing(output: &Value) -> Value {
     fields
 }
 
+/// The core receives no `sequence` and `request_id`, and records position and `event` for them. So they are only shown
+/// if they say more than that.
 fn events(output: &Value) -> Value {
+    let all = output.as_array().into_iter().flatten();
+    let says_more =
+        (1_u64..).zip(all.clone()).any(|(place, event)| event[0] != place || event[2] != event[1][2]);
     let event = |event: &Value| {
         let mut fields = score(&event[1]);
-        fields["sequence"] = event[0].clone();
-        fields["request_id"] = event[2].clone();
+        if says_more {
+            fields["sequence"] = event[0].clone();
+            fields["request_id"] = event[2].clone();
+        }
         fields
     };
-    json!({ "events": Vec::from_iter(output.as_array().into_iter().flatten().map(event)) })
+    json!({ "events": Vec::from_iter(all.map(event)) })
 }
 
 #[cfg(test)]
@@ -75,6 +87,8 @@ mod tests {
         let hit = json!({ "sequence": 7, "score": score, "hit": true });
         let miss = json!({ "sequence": 0, "score": null, "hit": false });
         for (op, output, operation, response) in [
+            (ScoreOp::Goal(Score(1, 0, "g1".into())), json!([null, [1, 0, "g1"]]), "goal", json!({})),
+            (ScoreOp::Events(0), json!([[1, [1, 0, "g1"], "g1"]]), "events", json!({ "events": [score] })),
             (goal, json!([7, [1, 0, "g1"]]), "goal", json!({ "sequence": 7, "score": score })),
             (ScoreOp::Read, json!([7, [1, 0, "g1"], true]), "standing", hit),
             (ScoreOp::Read, json!([null, [1, 0, "g1"]]), "standing", json!({ "score": score })),

@@ -150,13 +150,23 @@ fn every_operation_is_a_request_of_the_contract() {
 }
 
 #[test]
+fn requests_of_cores_are_shown_without_fields_of_the_pattern() {
+    assert_none(true, |workload, plan| {
+        core_of(plan)?;
+        let body = |op: &Op| Some(http_exchange(&plan.workload, &invocation(op), None)?.body);
+        let has_any = |body: &Value| ["depends_on", "token"].iter().any(|it| body.get(it).is_some());
+        generated(workload, plan).iter().filter_map(body).find(has_any).map(|body| body.to_string())
+    });
+}
+
+#[test]
 fn responses_have_the_fields_of_the_contract() {
     let read = |f| on_key(f, Value::Null);
     let list = |f| Op { key: None, ..read(f) };
     let stock_takes = json!([{"warehouse": "a", "number": 1}, {"warehouse": "b", "number": 2}]);
     let cases = [
         ("patients", read("read-summary"), "/patients/k/summary", json!("s1"), json!({"text": "s1"})),
-        ("claims", read("read"), "/claims/k", Value::Null, json!({"claim": null})),
+        ("claims", read("read"), "/claims/k", Value::Null, json!("not found")),
         (
             "claims",
             read("read-documents"),

@@ -10,6 +10,7 @@
 mod agreed;
 mod answers;
 mod events;
+mod hindsight;
 mod log;
 mod observed;
 
@@ -17,6 +18,7 @@ pub(super) use answers::ANSWERS;
 pub(super) use events::EVENT_STREAM;
 pub(super) use log::TRANSITION_LOG;
 
+use ordeal_checkers::internal::WithHindsight;
 use ordeal_checkers::{Linearizable, Machine};
 use ordeal_core::{Checker, Operation};
 use serde_json::{Value, json};
@@ -26,7 +28,8 @@ use crate::responses::{Constant, response_to};
 
 /// Each machine is linearizable.
 pub(super) fn linearizable() -> Box<dyn Checker> {
-    Box::new(Linearizable::new(Machine::default()).only(|f| matches!(f, READING | RESET | READ)))
+    let checker = Linearizable::new(Machine::default()).only(|f| matches!(f, READING | RESET | READ));
+    Box::new(WithHindsight(checker, hindsight::ExpectedState))
 }
 
 /// What never changes: the response to a request.

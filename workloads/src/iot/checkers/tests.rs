@@ -325,3 +325,11 @@ fn a_shutdown_is_never_forgotten() {
         .read(20, 4, "alert")
         .shows(&ANSWERS, "shutdown-forgotten");
 }
+
+#[test]
+fn a_wrong_state_is_shown_with_the_expected_one() {
+    let input = json!({"kind": "vibration", "value": 11.0});
+    let reading = Line::new(0, "reading", input, json!({"state": "alert"})).on("m1");
+    let found = super::linearizable().check(&history(&[reading], Vec::new())).anomalies;
+    assert!(found[0].message.contains("expected `shutdown`"), "{found:?}");
+}

@@ -126,20 +126,33 @@ fn order(observed: &Observed<'_>, of: &Final<'_>, report: &mut Report) {
     if let Some((place, expected)) = wrong {
         let (is, must) = (events[place], events[*expected]);
         let message = format!(
-            "{} with event {} of timestamp {} before event {} of timestamp {}, which had to come first. By \
-             timestamp, source, id and what they depend on, that one belongs at position {place}; they are of {} and \
-             {}.",
+            "{} with event {} of timestamp {} before event {} of timestamp {}, which had to come first. That one \
+             belongs at position {place}: {}.",
             answered(of.op),
             is.id,
             is.timestamp,
             must.id,
             must.timestamp,
-            is.source,
-            must.source
+            why_first(must.place(), is.place())
         );
         let mut shown_by = observed.shown(&is.id, of.op);
         shown_by.extend(observed.shown(&must.id, of.op));
         report.add(anomaly_of("out-of-order", Some(&is.id), message, &shown_by));
+    }
+}
+
+/// The rule that puts one event before another, given the timestamp, source and id of each.
+fn why_first(first: (u64, &str, &str), second: (u64, &str, &str)) -> String {
+    let (timestamp, source, id) = first;
+    let (other_timestamp, other_source, other_id) = second;
+    if first > second {
+        format!("{other_id} had to wait for its `depends_on`")
+    } else if timestamp != other_timestamp {
+        "its `timestamp` is lower".to_owned()
+    } else if source != other_source {
+        format!("`source` breaks the tie, and {source} sorts before {other_source}")
+    } else {
+        format!("both have the `source` {source}, so `id` breaks the tie, and {id} sorts before {other_id}")
     }
 }
 
@@ -205,4 +218,21 @@ fn moved(observed: &Observed<'_>, steps: &[Step]) -> usize {
         first_ended = first_ended.min(sent.accepted_ns().unwrap_or(u64::MAX));
     }
     moved
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_deciding_field_is_named() {
+        for (second, rule) in [
+            ((6, "s1", "a"), "`timestamp`"),
+            ((5, "s3", "a"), "`source` breaks"),
+            ((5, "s2", "o"), "`id` breaks"),
+            ((4, "s2", "o"), "`depends_on`"),
+        ] {
+            assert!(why_first((5, "s2", "k"), second).contains(rule), "{rule}");
+        }
+    }
 }

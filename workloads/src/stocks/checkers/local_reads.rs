@@ -18,6 +18,10 @@ impl Checker for LocalReads {
     fn check(&self, history: &History) -> Finding {
         let checker = Staleness::new(register_names("read-local")).max_ms(self.staleness_ms);
         let mut finding = prices(checker).check(history);
+        for anomaly in &mut finding.anomalies {
+            // Only what is quoted as the history has it gets the terms of the contract.
+            anomaly.message = anomaly.message.replace("`read-local the initial value`", "`read-local null`");
+        }
         let Some(staleness_ms) = self.staleness_ms else {
             return finding.with(LEFT_OUT, ["the age of local reads (no `--promise staleness-ms=N`)"]);
         };

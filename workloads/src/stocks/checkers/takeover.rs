@@ -147,7 +147,14 @@ fn holding<'a, 'h>(acts: &'a [Act<'h>], window: &Injection) -> Option<&'a Act<'h
 /// held the lease before the fault ended.
 fn next_holder(acts: &[Act<'_>], holding: &Act<'_>, window: &Injection) -> Option<f64> {
     let newer = acts.iter().filter(|act| act.token > holding.token && ended_ns(&act.op) < window.healing_ns);
-    newer.clone().find(|act| act.holds && node(&act.op) != node(&holding.op))?;
+    // Nodes also take leases on their own. If the old token outlived the start of the fault, its holder did not get
+    // the newer one.
+    let has_outlived = acts.iter().any(|act| {
+        act.token == holding.token
+            && act.op.invoke.time > window.in_force_ns
+            && ended_ns(&act.op) < window.healing_ns
+    });
+    newer.clone().find(|act| (act.holds || has_outlived) && node(&act.op) != node(&holding.op))?;
     let first_ns = newer.map(|act| ended_ns(&act.op)).min().filter(|ns| *ns > window.in_force_ns)?;
     Some(first_ns.saturating_sub(window.from_ns) as f64 / 1e6)
 }
@@ -204,7 +211,10 @@ impl Takeover {
         }
         let mut left_out = Vec::new();
         if !evidence.has_resumed_holder {
-            left_out.push("fencing of a holder that resumes (no pause outlasted a lease)".to_owned());
+            left_out.push(
+                "fencing of a holder that resumes (no response showed a new holder during a pause)"
+                    .to_owned(),
+            );
         }
         if !evidence.has_tested_limit {
             let why = match self.lease_ms {

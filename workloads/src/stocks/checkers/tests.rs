@@ -189,6 +189,8 @@ fn a_takeover_needs_a_holder_that_is_down_and_has_not_released_its_lease() {
         (vec![release("info"), acquire("n5", 1_900, 9)], 0),
         (vec![acquire("n5", 3_100, 9)], 0),
         (vec![lookup(1_900, json!([8, "n4"]))], 0),
+        (vec![read("n5", 1_900, 9, 1)], 0),
+        (vec![read("n5", 500, 7, 1), read("n5", 1_900, 9, 1)], 1),
     ] {
         let lines = [vec![acquire("n4", 10, 7)], later].concat();
         let finding = TAKEOVER.check(&history(&lines, fault("pause", &json!({"nodes": [3]}), 100, 3_000)));
@@ -207,4 +209,12 @@ fn the_limit_of_a_takeover_follows_the_promised_lease() {
     let found = |lease_ms| Takeover { lease_ms, ..TAKEOVER }.check(&history).anomalies;
     assert!(found(None).is_empty() && found(Some(15_000)).is_empty());
     assert!(found(Some(5_000))[0].message.contains("`lease-ms=5000`"));
+}
+
+#[test]
+fn a_stale_read_without_a_price_is_quoted_as_recorded() {
+    let read = Line::new(2_000, "read-local", Value::Null, Value::Null).on("s1").at("n6");
+    let history = history(&[update("n4", 10, 7, 1, "ok"), read], Vec::new());
+    let found = LocalReads { staleness_ms: Some(1_000) }.check(&history).anomalies;
+    assert!(found[0].message.contains("`read-local null`"), "{found:?}");
 }
