@@ -8,7 +8,7 @@
 //! * A connection is reused only after a complete response was read from it. An invocation that is dropped half-way, by
 //!   a timeout, closes its connection.
 
-mod reply;
+pub(crate) mod reply;
 
 use std::future::poll_fn;
 use std::net::SocketAddr;

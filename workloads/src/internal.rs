@@ -3,9 +3,10 @@
 use ordeal_core::{Plan, Workload};
 
 pub use crate::custom::saved::is_decided;
+pub use crate::http::reply::breaks_contract;
 pub use crate::http_exchange::{HttpExchange, http_exchange};
 pub use crate::patterns::{PATTERNS, Pattern, find_pattern};
-pub use crate::promises::untested_retries;
+pub use crate::promises::{has_pattern, untested_retries};
 pub use crate::read_back::{FinalRead, ReadBack};
 pub use crate::use_case::{DefaultFaults, Exchange, UseCase};
 

@@ -21,7 +21,8 @@ pub(crate) const IDEMPOTENCY_KEYS: Promise = Promise {
     check: |text| one_of(text, &["true", "false"]),
 };
 
-pub(crate) fn has_pattern(plan: &Plan) -> bool {
+/// Whether a plan of a use case is for the whole contract.
+pub fn has_pattern(plan: &Plan) -> bool {
     promised(plan, &PATTERN) != "false"
 }
 

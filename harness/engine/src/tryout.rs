@@ -188,6 +188,8 @@ impl Attempt<'_> {
         let timeout = Duration::from_millis(self.tryout.plan.op_timeout_ms);
         let answered = ordeal_runner::answer(&mut **client, &op, timeout).await;
         let outcome = answered.unwrap_or_else(|| Outcome::Info(format!("no answer within {timeout:?}")));
+        let output = if let Outcome::Ok(value) = &outcome { Some(value) } else { None };
+        let request = ordeal_judge::internal::request(self.tryout.workload.name(), &invocation, output);
         let completion = match outcome.clone() {
             Outcome::Ok(value) => Event { kind: EventKind::Ok, value, ..invocation },
             Outcome::Fail(why) => Event { kind: EventKind::Fail, error: Some(why), ..invocation },
@@ -196,7 +198,7 @@ impl Attempt<'_> {
                 Event { kind: EventKind::Info, error: Some(why), ..invocation }
             }
         };
-        self.tried.note(op, outcome, asked.elapsed());
+        self.tried.note(op, request, outcome, asked.elapsed());
         let completion = self.record(completion);
         tokio::time::sleep(PAUSE).await;
         Ok(Event { key, ..completion })

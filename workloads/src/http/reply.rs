@@ -9,6 +9,10 @@ use serde_json::Value;
 
 use crate::body::{parse, quote};
 
+/// How the client errors begin that a response causes.
+const INVALID: &str = "invalid response";
+const ENDLESS: &str = "the list does not end";
+
 /// Why a request got no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HttpError {
@@ -96,7 +100,7 @@ pub fn result<T>(
 ) -> Result<T, Outcome> {
     let reply = classified.map_err(|failure| failure.outcome(effect))?;
     read(&reply.body).map_err(|e| {
-        let why = format!("{CLIENT_ERROR}: invalid response ({e}): {}", reply.quote());
+        let why = format!("{CLIENT_ERROR}: {INVALID} ({e}): {}", reply.quote());
         Failure::Unknown(why).outcome(effect)
     })
 }
@@ -123,7 +127,12 @@ pub(crate) fn found(
 
 /// The outcome of a read whose pages do not end.
 pub(crate) fn endless(pages: usize) -> Outcome {
-    Outcome::Fail(format!("{CLIENT_ERROR}: the list does not end after {pages} pages"))
+    Outcome::Fail(format!("{CLIENT_ERROR}: {ENDLESS} after {pages} pages"))
+}
+
+/// Whether this error says that a response does not match the contract.
+pub fn breaks_contract(error: &str) -> bool {
+    [INVALID, ENDLESS].iter().any(|what| error.starts_with(&format!("{CLIENT_ERROR}: {what}")))
 }
 
 /// Whether the operation ended with this HTTP status, as [`Reply::quote`] records it.

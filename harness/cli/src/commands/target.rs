@@ -64,7 +64,7 @@ fn conclusion(exit: Exit) -> &'static str {
         Exit::Valid => {
             "The system starts and answers. No restart or other fault was tried: `ordeal run` does that."
         }
-        Exit::Usage => PROTOCOL_BROKEN,
+        Exit::Usage => "The system starts, but not all answers could be read.",
         Exit::Violation => {
             "The answers contradict each other without any fault. Check the client and the workload."
         }
@@ -152,5 +152,11 @@ async fn try_workload(
     let settle = Duration::from_millis(target.settle_ms());
     let tried = Tryout { workload, plan, first_key, settle, connect: &connect }.run().await?;
     print(&tried.text());
+    if let Some(advice) = tried.contract_advice(plan) {
+        print(&advice);
+    }
+    if tried.breaks_protocol() {
+        print(&format!("{PROTOCOL_BROKEN}\n"));
+    }
     Ok(tried.exit())
 }
