@@ -30,9 +30,10 @@ pub(crate) fn unexcused(judged: &Judged<'_>) -> Option<String> {
     let longest_ms =
         outage.measurements.get("longest_not_forced_ms")?.as_f64().filter(|ms| *ms >= OUTAGE_MS_MIN)?;
     Some(format!(
-        "reads or writes failed or were slow for {:.1} s while a majority was healthy; to demand availability, set \
+        "reads or writes failed or were slow for {:.1} s while {} was healthy; to demand availability, set \
          --max-outage{}",
         longest_ms / 1e3,
+        if plan.all_nodes() == 1 { "the node" } else { "a majority" },
         if plan.speed() > 1 { " and --speed 1" } else { "" }
     ))
 }
