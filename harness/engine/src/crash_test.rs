@@ -9,7 +9,6 @@ mod commands;
 pub(crate) mod found;
 mod hangs;
 mod layout;
-mod patience;
 mod printed;
 mod process;
 mod recoveries;
@@ -18,6 +17,7 @@ pub(crate) mod sentence;
 mod system;
 mod target;
 mod text;
+mod timeouts;
 mod trials;
 
 use std::path::PathBuf;
@@ -32,7 +32,7 @@ use ordeal_report::shell_word;
 pub use self::again::again;
 pub use self::commands::Commands;
 pub use self::found::Found;
-use self::found::{Entry, FORMAT, Standing};
+use self::found::{Entry, FORMAT, Status};
 use self::process::{Alone, Order, Reply};
 pub use self::process::{TRIAL_COMMAND, serve};
 use self::recoveries::{Recoveries, Slots};
@@ -191,7 +191,7 @@ fn execute(
             }
         }
     }
-    if campaign.results.has(Standing::Recorded) && !campaign.dir.join(layout::CALLS).exists() {
+    if campaign.results.has(Status::Recorded) && !campaign.dir.join(layout::CALLS).exists() {
         return Ok(false);
     }
     let Recorded { recording, acknowledged, first_write, notes } =

@@ -249,7 +249,7 @@ VALID";
             shown(vec![finding.with("longest_not_forced_ms", not_forced_ms)])
         };
         let text = outage(8_100.0);
-        for part in ["  outage  ", "8.1 s while a majority was healthy", "--max-outage", "\nVALID"] {
+        for part in ["  outage  ", "8.1 s while the node was healthy", "--max-outage", "\nVALID"] {
             assert!(text.contains(part), "{part}: {text}");
         }
         assert!(!outage(300.0).contains("outage"));

@@ -5,10 +5,10 @@ use std::time::Duration;
 use ordeal_campaign::Share;
 use ordeal_campaign::internal::crashes::{Cause, State, StateId};
 
-use super::patience::Patience;
+use super::timeouts::Timeouts;
 
 /// The controls tell the usual time of a start, so their limit cannot depend on it.
-const CONTROL_PATIENCE: Duration = Duration::from_secs(120);
+const CONTROL_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) struct Attempt {
     pub(super) state: State,
@@ -42,8 +42,8 @@ impl Attempt {
     }
 
     /// How long its start may take, alone or among others.
-    pub(super) fn patience(&self, patience: &Patience, is_alone: bool) -> Duration {
-        if matches!(self.purpose, Purpose::Control) { CONTROL_PATIENCE } else { patience.of_start(is_alone) }
+    pub(super) fn timeout(&self, timeouts: &Timeouts, is_alone: bool) -> Duration {
+        if matches!(self.purpose, Purpose::Control) { CONTROL_TIMEOUT } else { timeouts.of_start(is_alone) }
     }
 
     /// What confirms something gets the whole wait for missing data.

@@ -136,10 +136,10 @@ impl Commands {
         })
     }
 
-    async fn check(&self, &Trial { dir, patience, .. }: &Trial<'_>) -> Result<Outcome> {
+    async fn check(&self, &Trial { dir, timeout, .. }: &Trial<'_>) -> Result<Outcome> {
         let input = File::open(dir.join(CHECK_INPUT)).at(dir)?;
         let began = Instant::now();
-        let ran = run(&self.check, dir, input.into(), None, tokio::time::sleep(patience)).await?;
+        let ran = run(&self.check, dir, input.into(), None, tokio::time::sleep(timeout)).await?;
         let started_in = began.elapsed();
         fs::write(dir.join(CHECK_LOG), &ran.log).at(dir)?;
         let result = match ran.code {
@@ -154,7 +154,7 @@ impl Commands {
                 }
             }
             None => TrialResult::Hung {
-                detail: format!("--check did not end within {} s{}", patience.as_secs(), ran.quoted()),
+                detail: format!("--check did not end within {} s{}", timeout.as_secs(), ran.quoted()),
             },
         };
         Ok(Outcome { result, started_in, catch_up: CatchUp::default(), recovery: None })

@@ -94,7 +94,8 @@ pub struct Failure {
 /// The first state with a symptom that the state of no cause has, or the recorded run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Unexplained {
-    pub standing: Standing,
+    #[serde(rename = "standing")]
+    pub status: Status,
     pub after_s: u64,
     pub symptom: String,
     pub detail: String,
@@ -103,7 +104,7 @@ pub struct Unexplained {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Standing {
+pub enum Status {
     Failed,
     /// It is the recorded run, which has a violation without any crash.
     Recorded,
@@ -136,7 +137,7 @@ impl Format for Found {
     }
 
     fn has_cases(&self) -> bool {
-        self.states() > 0 || self.has(Standing::Recorded)
+        self.states() > 0 || self.has(Status::Recorded)
     }
 }
 
@@ -155,14 +156,14 @@ impl Found {
         self.is_vacuous &= !(is_after_write && *tried == Tried::Passed);
     }
 
-    pub(super) fn has(&self, standing: Standing) -> bool {
-        self.unexplained.iter().any(|it| it.standing == standing)
+    pub(super) fn has(&self, status: Status) -> bool {
+        self.unexplained.iter().any(|it| it.status == status)
     }
 
     /// Whether it has ended, and more time would change nothing.
     pub(crate) fn is_exhausted(&self) -> bool {
         self.is_finished
-            && (self.coverage == Coverage::AllStates || (self.has(Standing::Recorded) && self.calls == 0))
+            && (self.coverage == Coverage::AllStates || (self.has(Status::Recorded) && self.calls == 0))
     }
 
     /// Whether a state with this symptom is kept.
@@ -172,7 +173,7 @@ impl Found {
     }
 
     pub(super) fn has_failing_state(&self) -> bool {
-        !self.failures.is_empty() || self.has(Standing::Failed)
+        !self.failures.is_empty() || self.has(Status::Failed)
     }
 
     /// Whether the absence of other violations than those that it lists means something.
@@ -182,8 +183,8 @@ impl Found {
             && (self.failed == 0 || self.has_failing_state())
             && !self.has_overflowed
             && self.suspected_hangs == 0
-            && !self.has(Standing::Flaky)
-            && !self.has(Standing::Mapped)
+            && !self.has(Status::Flaky)
+            && !self.has(Status::Mapped)
             && self.undecided <= self.states() / STATES_PER_UNDECIDED_MIN
             // A part may have no class.
             && ((self.passed > 0 && !self.is_vacuous) || (self.shard.is_some() && self.coverage == Coverage::AllStates))
@@ -235,13 +236,7 @@ impl Found {
         let Failure { cause, after_s, symptom, detail, saved, .. } = new;
         known.cause.symptoms.extend(cause.symptoms);
         if !self.has_example(&symptom) {
-            self.unexplained.push(Unexplained {
-                standing: Standing::Failed,
-                after_s,
-                symptom,
-                detail,
-                saved,
-            });
+            self.unexplained.push(Unexplained { status: Status::Failed, after_s, symptom, detail, saved });
         }
     }
 }

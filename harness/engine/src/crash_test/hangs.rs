@@ -27,8 +27,8 @@ impl<T> Suspects<T> {
     }
 
     /// Whether their share has room for a start of this length.
-    pub(super) fn is_due(&self, patience: Duration) -> bool {
-        !self.waiting.is_empty() && (self.spent + patience) * TIME_PARTS <= self.began.elapsed()
+    pub(super) fn is_due(&self, timeout: Duration) -> bool {
+        !self.waiting.is_empty() && (self.spent + timeout) * TIME_PARTS <= self.began.elapsed()
     }
 
     pub(super) fn is_untried(&self) -> bool {

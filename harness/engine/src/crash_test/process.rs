@@ -34,7 +34,8 @@ pub(super) enum Order {
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct TrialOrder {
     pub(super) acknowledged: u64,
-    pub(super) patience: Duration,
+    #[serde(rename = "patience")]
+    pub(super) timeout: Duration,
     pub(super) is_last_try: bool,
     pub(super) catch_up_alone: Duration,
     pub(super) short_wait: Option<Duration>,
@@ -93,7 +94,7 @@ fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
     let recording = &test.join(layout::RECORDING);
     let Order::Try(TrialOrder {
         acknowledged,
-        patience,
+        timeout,
         is_last_try,
         catch_up_alone,
         short_wait,
@@ -118,7 +119,7 @@ fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
         dir: &out.join(layout::RUN),
         state: &out.join(layout::STATE),
         acknowledged,
-        patience,
+        timeout,
         is_last_try,
         catch_up_alone,
         short_wait,

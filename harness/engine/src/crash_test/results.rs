@@ -6,7 +6,7 @@ use std::time::Duration;
 use ordeal_campaign::internal::crashes::{Cause, State};
 use ordeal_os::beneath;
 
-use super::found::{Failure, Found, Standing, Unexplained};
+use super::found::{Failure, Found, Status, Unexplained};
 use super::layout;
 use super::process::{Order, TrialOrder};
 use crate::campaign::Campaign;
@@ -14,7 +14,7 @@ use crate::error::{Context, Result};
 use crate::event::Event;
 use crate::folder;
 
-/// The most causes that are kept, the most further symptoms, and the most other states of each standing.
+/// The most causes that are kept, the most further symptoms, and the most other states of each status.
 const FAILURES_MAX: usize = 20;
 const SYMPTOMS_MAX: usize = 20;
 const UNDECIDED_MAX: usize = 3;
@@ -26,7 +26,7 @@ pub(super) struct Evidence<'a> {
     pub(super) symptom: String,
     pub(super) detail: String,
     /// For trying it again.
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
 }
 
 impl Campaign<Found> {
@@ -35,7 +35,7 @@ impl Campaign<Found> {
         self.watch.check()?;
         let Found { failures, unexplained, .. } = &mut self.results;
         let is_obsolete = |it: &mut Unexplained| {
-            it.standing == Standing::Failed && failures.iter().any(|failure| failure.symptom == it.symptom)
+            it.status == Status::Failed && failures.iter().any(|failure| failure.symptom == it.symptom)
         };
         let obsolete: Vec<Unexplained> = unexplained.extract_if(.., is_obsolete).collect();
         self.save()?;
@@ -51,7 +51,7 @@ impl Campaign<Found> {
         let after_s = self.budget.used_s();
         let saved = layout::RECORDING.into();
         self.results.unexplained.push(Unexplained {
-            standing: Standing::Recorded,
+            status: Status::Recorded,
             after_s,
             symptom,
             detail,
@@ -60,12 +60,12 @@ impl Campaign<Found> {
     }
 
     /// Keeps a trial if it is the first with its symptom.
-    pub(super) fn add_unexplained(&mut self, standing: Standing, evidence: Evidence<'_>) -> Result<()> {
+    pub(super) fn add_unexplained(&mut self, status: Status, evidence: Evidence<'_>) -> Result<()> {
         if self.results.has_example(&evidence.symptom) {
             return Ok(());
         }
-        let has_failed = standing == Standing::Failed;
-        let kept = self.results.unexplained.iter().filter(|it| it.standing == standing).count();
+        let has_failed = status == Status::Failed;
+        let kept = self.results.unexplained.iter().filter(|it| it.status == status).count();
         if kept >= if has_failed { SYMPTOMS_MAX } else { UNDECIDED_MAX } {
             self.results.has_overflowed |= has_failed;
             return Ok(());
@@ -76,7 +76,7 @@ impl Campaign<Found> {
         if has_failed {
             self.events.send(Event::CrashFailed { after_s, symptom: &symptom });
         }
-        self.results.unexplained.push(Unexplained { standing, after_s, symptom, detail, saved });
+        self.results.unexplained.push(Unexplained { status, after_s, symptom, detail, saved });
         self.checkpoint()
     }
 
@@ -107,17 +107,17 @@ impl Campaign<Found> {
     /// Notes that the state of this cause has passed too.
     pub(super) fn add_flaky(&mut self, cause: &Cause) {
         let doubted = self.results.unexplained.iter_mut().filter(|it| cause.symptoms.contains(&it.symptom));
-        doubted.for_each(|it| it.standing = Standing::Flaky);
+        doubted.for_each(|it| it.status = Status::Flaky);
     }
 
     /// Moves a trial into a folder, with its state as it was before the start.
-    fn keep(&self, folder: &str, &Evidence { out, state, patience, .. }: &Evidence<'_>) -> Result<PathBuf> {
+    fn keep(&self, folder: &str, &Evidence { out, state, timeout, .. }: &Evidence<'_>) -> Result<PathBuf> {
         layout::write_state(out, &state.files)?;
         let order = TrialOrder {
             acknowledged: state.acknowledged,
-            patience,
+            timeout,
             is_last_try: true,
-            catch_up_alone: patience,
+            catch_up_alone: timeout,
             ..TrialOrder::default()
         };
         layout::write(out, layout::ORDER, &Order::Try(order))?;

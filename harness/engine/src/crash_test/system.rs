@@ -57,7 +57,7 @@ pub(super) struct Trial<'a> {
     pub(super) state: &'a Path,
     pub(super) acknowledged: u64,
     /// How long the start may take.
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
     /// Whether it runs alone, and a hang is not tried again.
     pub(super) is_last_try: bool,
     /// How long a store may lack data after it is ready, if it has no peer to get it from.
@@ -89,7 +89,7 @@ pub(super) struct Outcome {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) enum CatchUp {
     Took(Duration),
-    InVain,
+    TimedOut,
     /// In vain, after the [short wait](Trial::short_wait).
     CutShort,
 }
@@ -109,7 +109,7 @@ pub(super) enum TrialResult {
         symptom: String,
         detail: String,
     },
-    /// The start has outlasted its patience.
+    /// The start has outlasted its timeout.
     Hung {
         detail: String,
     },

@@ -40,7 +40,7 @@ impl Target {
         let mut promised_ms = None;
         Settings::edit(&mut plan, |settings| promised_ms = settings.recovery_ms.take());
         let granted_ms = promised_ms.filter(|_| trial.is_last_try).unwrap_or(0);
-        Plan { ready_timeout_ms: granted_ms.max(trial.patience.as_millis() as u64), ..plan }
+        Plan { ready_timeout_ms: granted_ms.max(trial.timeout.as_millis() as u64), ..plan }
     }
 }
 
@@ -59,8 +59,7 @@ impl System for Target {
         run.drop_data();
         let ended = ended.context(run.ended_early())?;
         let violation = verdict::of_recording(&run, resolved.workload.clone())?;
-        let recorded =
-            ended.recorded().context(format!("cannot try the crashes of the run in {}", dir.display()));
+        let recorded = ended.recorded().context(format!("cannot crash-test the run in {}", dir.display()));
         let recorded = recorded.and_then(|(recorded, surroundings)| {
             layout::write(dir.parent().unwrap_or(dir), SURROUNDINGS, &surroundings).map(|()| recorded)
         });
@@ -79,7 +78,7 @@ impl System for Target {
             return Ok(None);
         }
         let surroundings = layout::read(trial.recording.parent().unwrap_or(trial.recording), SURROUNDINGS)?;
-        trial::carry_out(trial, &run, &resolved, surroundings, self.plan.ready_timeout()).map(Some)
+        trial::execute(trial, &run, &resolved, surroundings, self.plan.ready_timeout()).map(Some)
     }
 }
 

@@ -8,7 +8,7 @@ use ordeal_core::{Effect, names};
 use ordeal_report::internal::campaign::{Line, Section};
 use ordeal_report::{count, thousands};
 
-use super::found::{Coverage, Failure, Found, Standing, Unexplained};
+use super::found::{Coverage, Failure, Found, Status, Unexplained};
 use super::sentence::{listed, needs, sentence};
 use super::{layout, printed};
 use crate::campaign::report::{Finding, Report, Signature, link};
@@ -53,10 +53,10 @@ impl Found {
         match &self.obstacle {
             _ if !self.failures.is_empty() => format!("{failed} of {states} failed, with {causes}."),
             _ if self.has_failing_state() => format!("{failed} of {states} failed."),
-            Some(obstacle) if self.has(Standing::Recorded) => {
+            Some(obstacle) if self.has(Status::Recorded) => {
                 format!("The recorded run has a violation. No crash was tried: {obstacle}")
             }
-            _ if self.has(Standing::Recorded) => "The recorded run has a violation.".to_owned(),
+            _ if self.has(Status::Recorded) => "The recorded run has a violation.".to_owned(),
             _ if self.is_conclusive() => format!("No violation in {states}."),
             Some(obstacle) => format!("Undecided: {obstacle}"),
             _ if !self.is_finished => format!("Undecided: the crash test is unfinished, after {states}."),
@@ -114,7 +114,7 @@ impl Found {
         if self.has_overflowed {
             left_out.push("further causes or symptoms; fix these first".to_owned());
         }
-        for recorded in self.unexplained.iter().filter(|it| it.standing == Standing::Recorded) {
+        for recorded in self.unexplained.iter().filter(|it| it.status == Status::Recorded) {
             left_out.push(format!("whether crashes cause `{}` too", recorded.symptom));
         }
         if self.suspected_hangs > 0 {
@@ -155,29 +155,29 @@ impl Found {
 
     fn example(
         &self,
-        Unexplained { standing, symptom, detail, saved, .. }: &Unexplained,
+        Unexplained { status, symptom, detail, saved, .. }: &Unexplained,
         dir: &Path,
     ) -> Finding {
         let related = self.failures.iter().find(|failure| failure.cause.symptoms.contains(symptom));
-        let title = match standing {
-            Standing::Recorded => "the system has failed without any crash",
-            Standing::Failed if related.is_some() => {
+        let title = match status {
+            Status::Recorded => "the system has failed without any crash",
+            Status::Failed if related.is_some() => {
                 "a state has failed in another way, which may have a cause of its own"
             }
-            Standing::Failed => "a state has failed, but was not traced to a cause",
-            Standing::Flaky => {
+            Status::Failed => "a state has failed, but was not traced to a cause",
+            Status::Flaky => {
                 "undecided: one state both passes and fails, so something other than its files has decided"
             }
-            Standing::Mapped => {
+            Status::Mapped => {
                 "undecided: a state has failed, but may lack stores through `mmap` that a kill would keep"
             }
-            Standing::Undecided => "a state is undecided",
+            Status::Undecided => "a state is undecided",
         };
         let mut finding = Finding { section: section(title, detail, saved, dir), signatures: Vec::new() };
-        if *standing == Standing::Recorded {
+        if *status == Status::Recorded {
             finding.section.commands = vec![format!("ordeal check {}", argument(dir.join(saved)))];
             finding.signatures.push(Signature { symptom: Symptom::from_stored(symptom), impacts: [].into() });
-        } else if *standing == Standing::Failed {
+        } else if *status == Status::Failed {
             let needs_loss = related.map_or(self.crash != CrashKind::Kill, |it| it.cause.disk.is_some());
             finding.signatures.push(signature(symptom, needs_loss));
         }

@@ -16,15 +16,15 @@ use ordeal_runner::internal::names_full_disk;
 
 use super::attempt::{Attempt, Confirmation, Purpose};
 use super::commands::{Commands, misplaced_file};
-use super::found::{Coverage, Entry, Found, Standing};
+use super::found::{Coverage, Entry, Found, Status};
 use super::hangs::Suspects;
 use super::layout;
-use super::patience::Patience;
 use super::process::{self, Order, Reply, TrialOrder};
 use super::recoveries::Recoveries;
 use super::results::Evidence;
 use super::sentence::{obstacle, sentence};
 use super::system::{CatchUp, TrialResult};
+use super::timeouts::Timeouts;
 use crate::campaign::Campaign;
 use crate::campaign::threshold::Threshold;
 use crate::error::{Context, Error, Result};
@@ -65,7 +65,7 @@ pub(super) struct Trials<'a, 'r> {
     controls_left: usize,
     is_confirming: bool,
     is_busy: bool,
-    patience: Patience,
+    timeouts: Timeouts,
     saved_at: Instant,
 }
 
@@ -95,7 +95,7 @@ impl<'a, 'r> Trials<'a, 'r> {
             runs_alone: false,
             is_confirming: false,
             is_busy: false,
-            patience: Patience::default(),
+            timeouts: Timeouts::default(),
             saved_at: Instant::now(),
         }
     }
@@ -139,7 +139,7 @@ impl<'a, 'r> Trials<'a, 'r> {
                 return if first.is_alone && self.running > 0 { None } else { self.waiting.pop_front() };
             }
             let is_over = self.campaign.budget.left().is_zero();
-            if !is_over && self.suspects.is_due(self.patience.of_start(true)) {
+            if !is_over && self.suspects.is_due(self.timeouts.of_start(true)) {
                 self.waiting.extend(self.suspects.take());
                 continue;
             }
@@ -230,13 +230,13 @@ impl<'a, 'r> Trials<'a, 'r> {
             TrialResult::Passed => None,
             // A quota of this machine can cause that, although the disk has room.
             TrialResult::Failed { symptom, detail } if names_full_disk(std::slice::from_ref(&symptom)) => {
-                Some((Standing::Undecided, symptom, detail))
+                Some((Status::Undecided, symptom, detail))
             }
-            TrialResult::Failed { symptom, detail } => Some((Standing::Failed, symptom, detail)),
-            TrialResult::Hung { detail } => Some((Standing::Failed, HANG.to_owned(), detail)),
-            TrialResult::Undecided { why } => Some((Standing::Undecided, general_line(&why), why)),
+            TrialResult::Failed { symptom, detail } => Some((Status::Failed, symptom, detail)),
+            TrialResult::Hung { detail } => Some((Status::Failed, HANG.to_owned(), detail)),
+            TrialResult::Undecided { why } => Some((Status::Undecided, general_line(&why), why)),
         };
-        if !self.patience.accepts(catch_up, complaint.as_ref().map(|(_, symptom, _)| &**symptom)) {
+        if !self.timeouts.accepts(catch_up, complaint.as_ref().map(|(_, symptom, _)| &**symptom)) {
             self.waiting.push_front(Attempt { was_cut_short: true, ..attempt });
             return Ok(());
         }
@@ -244,13 +244,12 @@ impl<'a, 'r> Trials<'a, 'r> {
             self.campaign.results.notes.insert(CUT_SHORT.to_owned());
         }
         if attempt.is_alone && complaint.is_none() {
-            self.patience.passed_alone(started_in);
+            self.timeouts.passed_alone(started_in);
         }
         let state = &attempt.state;
-        let patience = attempt.patience(&self.patience, true);
-        let complaint = complaint.map(|(standing, symptom, detail)| {
-            (standing, Evidence { out, state, symptom, detail, patience })
-        });
+        let timeout = attempt.timeout(&self.timeouts, true);
+        let complaint = complaint
+            .map(|(status, symptom, detail)| (status, Evidence { out, state, symptom, detail, timeout }));
         match attempt.purpose {
             Purpose::Control => self.controlled(complaint.map(|(_, evidence)| evidence)),
             Purpose::Explore { .. } | Purpose::Trace => {
@@ -258,7 +257,7 @@ impl<'a, 'r> Trials<'a, 'r> {
                 self.explored(state, complaint)
             }
             Purpose::Confirm(confirmation) => {
-                let failure = complaint.filter(|(standing, _)| *standing == Standing::Failed);
+                let failure = complaint.filter(|(status, _)| *status == Status::Failed);
                 self.repeated(confirmation, failure.map(|(_, evidence)| evidence))
             }
         }
@@ -270,26 +269,26 @@ impl<'a, 'r> Trials<'a, 'r> {
         let obstacle = obstacle(self.commands.is_some(), evidence.state.crash.moment.calls());
         self.campaign.results.obstacle = Some(obstacle.to_owned());
         evidence.detail.extend(self.commands.map(|commands| misplaced_file(&commands.check)));
-        self.campaign.add_unexplained(Standing::Undecided, evidence)
+        self.campaign.add_unexplained(Status::Undecided, evidence)
     }
 
-    fn explored(&mut self, state: &State, complaint: Option<(Standing, Evidence<'_>)>) -> Result<()> {
+    fn explored(&mut self, state: &State, complaint: Option<(Status, Evidence<'_>)>) -> Result<()> {
         let only_kills = self.campaign.results.crash == CrashKind::Kill;
-        let complaint = complaint.map(|(standing, evidence)| match standing {
-            Standing::Failed if only_kills && self.explorer.needed_disk(&state.crash).is_some() => {
-                (Standing::Mapped, evidence)
+        let complaint = complaint.map(|(status, evidence)| match status {
+            Status::Failed if only_kills && self.explorer.needed_disk(&state.crash).is_some() => {
+                (Status::Mapped, evidence)
             }
-            _ => (standing, evidence),
+            _ => (status, evidence),
         });
         let tried = match &complaint {
             None => Tried::Passed,
-            Some((Standing::Failed, evidence)) => Tried::Failed(evidence.symptom.clone()),
+            Some((Status::Failed, evidence)) => Tried::Failed(evidence.symptom.clone()),
             Some(_) => Tried::Undecided,
         };
         self.explorer.observe(state.id, tried.clone());
         self.campaign.results.count(&tried, state.acknowledged >= self.first_write);
         self.campaign.log(Entry::Tried(state.id, tried));
-        complaint.map_or(Ok(()), |(standing, evidence)| self.campaign.add_unexplained(standing, evidence))
+        complaint.map_or(Ok(()), |(status, evidence)| self.campaign.add_unexplained(status, evidence))
     }
 
     fn add_recovery(&mut self, class: u64, after: &Crash, out: &Path) -> Result<()> {
@@ -356,12 +355,12 @@ impl Stage for Trials<'_, '_> {
         self.started += 1;
         self.running += 1;
         self.runs_alone = attempt.is_alone;
-        let short_wait = self.patience.short_wait(self.campaign.results.nodes);
+        let short_wait = self.timeouts.short_wait(self.campaign.results.nodes);
         let order = TrialOrder {
             acknowledged: attempt.state.acknowledged,
-            patience: attempt.patience(&self.patience, attempt.is_alone),
+            timeout: attempt.timeout(&self.timeouts, attempt.is_alone),
             is_last_try: attempt.is_alone,
-            catch_up_alone: self.patience.of_start(true),
+            catch_up_alone: self.timeouts.of_start(true),
             short_wait: short_wait.filter(|_| attempt.may_be_cut_short()),
             known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes.clone()),
             check: None,
@@ -386,7 +385,7 @@ impl Stage for Trials<'_, '_> {
 
     /// A cluster that starts slowly mostly waits for an election.
     fn parallel_min(&self) -> usize {
-        if self.campaign.results.nodes > 1 && self.patience.starts_slowly() { 2 * cores() } else { 1 }
+        if self.campaign.results.nodes > 1 && self.timeouts.starts_slowly() { 2 * cores() } else { 1 }
     }
 
     fn is_busy(&self) -> bool {

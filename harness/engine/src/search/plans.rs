@@ -166,7 +166,7 @@ impl Plans {
         let mut plan =
             proposal.apply(drawn.clone(), |plan| ordeal_nemesis::once_at_a_time(&plan.faults).is_ok());
         plan.keys = given.keys.map_or(plan.keys, |_| drawn.keys);
-        // The machine is no faster, so it gets as many operations in a real second as ever.
+        // Keep the throughput constant in real time.
         plan.rate =
             given.rate.unwrap_or(plan.rate.map(|rate| (rate / f64::from(plan.speed())).max(RATE_MIN)));
         plan.warmup_ms = given.warmup.map_or(plan.warmup_ms, |_| drawn.warmup_ms);

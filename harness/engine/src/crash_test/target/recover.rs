@@ -13,7 +13,7 @@ use crate::crash_test::system::CatchUp;
 /// The workloads whose final write can be repeated, and changes nothing but its own key.
 const REPEATABLE: [&str; 2] = ["register", "set"];
 
-pub(super) struct Course {
+pub(super) struct RecoveryPlan {
     pub(super) stage: Stage,
     /// The actions that the crash has interrupted, each with its node.
     pub(super) actions: Vec<(String, usize)>,
@@ -55,34 +55,34 @@ pub(super) struct Times {
 
 pub(super) async fn recover(
     recovery: &Recovery,
-    course: &Course,
+    steps: &RecoveryPlan,
     times: &mut Times,
 ) -> Result<End, RunError> {
     let began = Instant::now();
-    let started = recovery.start(course.earlier_starts).await?;
+    let started = recovery.start(steps.earlier_starts).await?;
     times.until_served = began.elapsed();
     match started {
-        Start::Ready(_) if course.stage == Stage::SettingUp => return Ok(End::Complete),
-        Start::Ready(setup_ns) => times.disturbed_ns = (course.stage == Stage::Starting).then_some(setup_ns),
+        Start::Ready(_) if steps.stage == Stage::SettingUp => return Ok(End::Complete),
+        Start::Ready(setup_ns) => times.disturbed_ns = (steps.stage == Stage::Starting).then_some(setup_ns),
         Start::Late(why) => return Ok(End::Stuck(why)),
         Start::Failed(why) => return Ok(End::Down(why)),
     }
     tokio::select! {
-        end = serve(recovery, course, times, began) => end,
+        end = serve(recovery, steps, times, began) => end,
         exit = recovery.exit() => Ok(End::Down(exit)),
     }
 }
 
 async fn serve(
     recovery: &Recovery,
-    course: &Course,
+    steps: &RecoveryPlan,
     times: &mut Times,
     began: Instant,
 ) -> Result<End, RunError> {
     let cluster = recovery.cluster();
     let RunConfig { plan, workload, target, .. } = cluster.config();
     let workload_plan = cluster.topology().workload_plan(plan);
-    for ((action, node), nodes) in course.actions.iter().filter_map(|it| Some((it, cluster.processes()?))) {
+    for ((action, node), nodes) in steps.actions.iter().filter_map(|it| Some((it, cluster.processes()?))) {
         // If this fails, the reads or the write show what that means.
         let _ = nodes.act(action, ActionPart::Undo, *node).await;
     }
@@ -95,24 +95,24 @@ async fn serve(
     };
     times.until_served = began.elapsed().saturating_sub(settle);
     // Before the load, nothing was written that could arrive late.
-    let late_ms = if is_complete && course.stage < Stage::Opening { 0 } else { target.settle_ms() };
+    let late_ms = if is_complete && steps.stage < Stage::Opening { 0 } else { target.settle_ms() };
     let settled = began + times.until_served + Duration::from_millis(late_ms);
-    if (!is_complete || Instant::now() < settled) && is_violated(cluster, &course.inherited).await? {
+    if (!is_complete || Instant::now() < settled) && is_violated(cluster, &steps.inherited).await? {
         return Ok(End::Violated);
     }
     if !is_complete {
         let is_alone = plan.nodes == 1 && only_stores(workload.name());
-        let whole = if is_alone { course.catch_up_alone } else { course.catch_up };
-        let short = course.short_wait.filter(|short| *short < whole);
+        let whole = if is_alone { steps.catch_up_alone } else { steps.catch_up };
+        let short = steps.short_wait.filter(|short| *short < whole);
         let since = Instant::now();
         is_complete = recovery.catch_up(short.unwrap_or(whole)).await?;
         times.catch_up = match (is_complete, short) {
             (true, _) => CatchUp::Took(since.elapsed()),
-            (false, None) => CatchUp::InVain,
+            (false, None) => CatchUp::TimedOut,
             (false, Some(_)) => CatchUp::CutShort,
         };
     }
-    let is_unsettled = course.is_hasty && is_complete && Instant::now() < settled;
+    let is_unsettled = steps.is_hasty && is_complete && Instant::now() < settled;
     if !is_unsettled {
         tokio::time::sleep_until(settled.into()).await;
     }
@@ -125,7 +125,7 @@ async fn serve(
         Ok(attempts) => attempts,
         Err(refusal) => return Ok(End::Stuck(refusal.to_string())),
     };
-    // A write that nobody reads belongs to the recovery: it may land behind a torn record, and break the next start.
+    // Count an unread final write as part of the recovery: an append after a torn record can break the next start.
     let is_unread = |attempt| {
         let key = workload.final_write(&workload_plan, attempt).and_then(|op| op.key);
         target.objects_max(workload.name()).is_none()

@@ -14,7 +14,7 @@ use ordeal_runner::{RunConfig, RunDir, cluster_spec};
 use super::disks::{RecordedDisks, unrecorded_folders};
 use super::past::Crashed;
 use super::record::{Surroundings, read_history};
-use super::recover::{Course, Times, is_acknowledgement, recover};
+use super::recover::{RecoveryPlan, Times, is_acknowledgement, recover};
 use super::verdict;
 use crate::crash_test::system::{Outcome, Trial, TrialResult};
 use crate::error::{Context, Result, usage};
@@ -25,7 +25,7 @@ use crate::recording::Recording;
 const EARLIER_STARTS: u64 = 100;
 
 /// `catch_up`: the longest wait for replicas that make progress.
-pub(super) fn carry_out(
+pub(super) fn execute(
     trial: &Trial<'_>,
     run: &Recording<'_>,
     resolved: &Resolved,
@@ -49,7 +49,7 @@ pub(super) fn carry_out(
         std::fs::write(run.dir.plan(), config.plan.to_json()).at(trial.dir)?;
     }
     let earlier_starts = EARLIER_STARTS * if trial.records_recovery { 2 } else { 1 };
-    let course = Course {
+    let steps = RecoveryPlan {
         stage,
         actions,
         is_hasty: !trial.is_last_try,
@@ -63,12 +63,12 @@ pub(super) fn carry_out(
     let end = runtime.block_on(async {
         let recovery = Recovery::create(config.clone(), events, stage).await?;
         disks.as_ref().inspect(|disks| disks.use_clock_of(recovery.cluster()));
-        let end = recover(&recovery, &course, &mut times).await;
+        let end = recover(&recovery, &steps, &mut times).await;
         recovery.cluster().stop(Ok(())).await.and(end)
     })?;
 
     let result =
-        verdict::of_recovery(run, resolved.workload.clone(), &end, stage, has_data, &course.inherited)?;
+        verdict::of_recovery(run, resolved.workload.clone(), &end, stage, has_data, &steps.inherited)?;
     run.drop_data();
     runtime.shutdown_background();
     let recovery = match disks.filter(|_| result == TrialResult::Passed) {

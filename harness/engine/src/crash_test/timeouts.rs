@@ -18,7 +18,7 @@ const SHORT_WAIT_MIN: Duration = Duration::from_millis(500);
 const SHORT_WAIT_FACTOR: u32 = 2;
 
 #[derive(Default)]
-pub(super) struct Patience {
+pub(super) struct Timeouts {
     /// The longest start that was alone and has passed.
     usual: Duration,
     longest_catch_up: Duration,
@@ -26,7 +26,7 @@ pub(super) struct Patience {
     after_whole_wait: BTreeSet<Option<String>>,
 }
 
-impl Patience {
+impl Timeouts {
     /// The time after which a start is taken for a hang.
     pub(super) fn of_start(&self, is_alone: bool) -> Duration {
         self.usual.max(USUAL_MIN) * if is_alone { CONFIRMED_HANG } else { SUSPECTED_HANG }
@@ -51,7 +51,7 @@ impl Patience {
         let symptom = symptom.map(str::to_owned);
         match catch_up {
             CatchUp::Took(time) => self.longest_catch_up = self.longest_catch_up.max(time),
-            CatchUp::InVain => _ = self.after_whole_wait.insert(symptom),
+            CatchUp::TimedOut => _ = self.after_whole_wait.insert(symptom),
             CatchUp::CutShort => return symptom.is_none() || self.after_whole_wait.contains(&symptom),
         }
         true
@@ -64,13 +64,13 @@ mod tests {
 
     #[test]
     fn a_short_wait_shows_no_symptom_that_the_whole_one_has_not() {
-        let mut patience = Patience::default();
-        assert!(patience.accepts(CatchUp::Took(Duration::from_secs(2)), Some("crash")));
-        assert_eq!(patience.short_wait(3), None);
-        assert!(patience.accepts(CatchUp::InVain, Some("lost-element")));
-        assert_eq!(patience.short_wait(3), Some(Duration::from_secs(4)));
+        let mut timeouts = Timeouts::default();
+        assert!(timeouts.accepts(CatchUp::Took(Duration::from_secs(2)), Some("crash")));
+        assert_eq!(timeouts.short_wait(3), None);
+        assert!(timeouts.accepts(CatchUp::TimedOut, Some("lost-element")));
+        assert_eq!(timeouts.short_wait(3), Some(Duration::from_secs(4)));
         for (symptom, counts) in [(None, true), (Some("lost-element"), true), (Some("crash"), false)] {
-            assert_eq!(patience.accepts(CatchUp::CutShort, symptom), counts, "{symptom:?}");
+            assert_eq!(timeouts.accepts(CatchUp::CutShort, symptom), counts, "{symptom:?}");
         }
     }
 }
