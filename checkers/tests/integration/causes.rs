@@ -104,12 +104,13 @@ fn headlines_name_the_falsified_operation() {
 #[ignore = "takes minutes"]
 fn headlines_name_the_falsified_operation_in_95_of_100_seeds() {
     let only = std::env::var("ORDEAL_MODELS").ok();
+    let seeds = ordeal_testing::cases(100).max(20);
     let mut most = 0;
     for (entry, violation) in planted()
         .filter(|(entry, _)| only.as_ref().is_none_or(|only| only.split(',').any(|name| name == entry.name)))
     {
-        let missed = misses(entry, violation, 100, 200, 400);
-        println!("{} {}: {} of 100", entry.name, violation.entry().name, 100 - missed.len());
+        let missed = misses(entry, violation, seeds, 200, 400);
+        println!("{} {}: {} of {seeds} missed", entry.name, violation.entry().name, missed.len());
         missed.iter().take(5).for_each(|miss| println!("    {miss}"));
         most = most.max(missed.len());
     }

@@ -155,6 +155,7 @@ fn on_this_kernel(dir: &Folder, flags: &str) -> String {
 }
 
 #[test]
+#[ignore = "starts QEMU"]
 fn waits_and_timers_end_as_on_linux_except_where_the_manual_says_so() {
     let manual = include_str!("../../../manual/reference/clock-faults.md");
     assert!(DIFFERENCES.iter().all(|(_, words)| manual.contains(words)));

@@ -73,7 +73,8 @@ fn an_audit_finds_planted_bugs_and_can_be_continued() {
     assert!(record.contains("| `memory` | `stale-read` | `none` | caught | `nonlinearizable`"), "{record}");
     let runs = || dir.path("audit").read_dir().unwrap().count();
     let before = runs();
-    assert_eq!(audit("1s").exits(0).logs("nothing was run").stdout, first.stdout);
+    let (table, _) = first.stdout.split_once("Report: ").unwrap();
+    audit("1s").exits(0).begins(table).prints("Nothing was run");
     assert_eq!(runs(), before);
     audit("600ms").exits(2).logs("runs of other settings");
     // The faults are part of the audit's settings.

@@ -141,16 +141,19 @@ fn develop_with(engine: &str) {
 }
 
 #[test]
+#[ignore = "starts a container engine"]
 fn docker_builds_what_is_tested() {
     develop_with("docker");
 }
 
 #[test]
+#[ignore = "starts a container engine"]
 fn podman_builds_what_is_tested() {
     develop_with("podman");
 }
 
 #[test]
+#[ignore = "starts a container engine"]
 fn the_last_build_is_tested_whichever_engine_has_made_it() {
     let machine = Machine::start(STACK);
     machine
@@ -192,6 +195,7 @@ fn an_engine_that_does_not_answer_is_quoted() {
 }
 
 #[test]
+#[ignore = "starts a container engine"]
 fn an_image_is_built_after_its_base_and_stays_while_it_runs() {
     let stack = r#"
 name: two

@@ -78,6 +78,7 @@ impl Docker {
 }
 
 #[test]
+#[ignore = "starts Docker"]
 fn everything_works_with_the_recommended_flags() {
     let docker = Docker::start();
     docker.lacks(&[UNCONFINED, UNMASKED, FUSE, USER], &[]);
@@ -85,6 +86,7 @@ fn everything_works_with_the_recommended_flags() {
 }
 
 #[test]
+#[ignore = "starts Docker"]
 fn doctor_and_runs_name_the_flag_that_the_sandbox_lacks() {
     let docker = Docker::start();
     docker.lacks(&[], &[("sandbox", &format!("{UNCONFINED} {UNMASKED}")), ("fuse", FUSE)]);
@@ -94,6 +96,7 @@ fn doctor_and_runs_name_the_flag_that_the_sandbox_lacks() {
 }
 
 #[test]
+#[ignore = "starts Docker"]
 fn doctor_and_runs_name_the_flag_that_a_mechanism_lacks() {
     let docker = Docker::start();
     docker.lacks(&[UNCONFINED, UNMASKED], &[("users", USER), ("fuse", FUSE)]);
@@ -116,6 +119,7 @@ fn check_audit(printed: &str) {
 }
 
 #[test]
+#[ignore = "starts Docker"]
 fn an_ordinary_user_audits_in_a_container() {
     check_audit(
         &Docker::start().run(&[UNCONFINED, UNMASKED, FUSE, USER, "--cap-drop ALL"], "audit.sh").both(),
@@ -135,6 +139,7 @@ fn as_user_in_guest(script: &str) -> String {
 }
 
 #[test]
+#[ignore = "starts QEMU"]
 fn an_ordinary_user_audits_on_debians_kernel() {
     check_audit(&as_user_in_guest(AUDIT));
 }

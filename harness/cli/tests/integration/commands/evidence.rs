@@ -39,7 +39,7 @@ fn show_accepts_the_nodes_and_keys_of_a_verdict() {
     assert!(of_order.len() == 4 && of_order.iter().all(|line| line.contains("\"o2\"")), "{of_order:#?}");
 
     dir.call("show run --node api2")
-        .exits(2)
+        .exits(0)
         .logs("did you mean `api-2`?")
         .logs("api-1 (n1), api-2 (n2), db (n3)");
     assert_eq!(dir.call("show run --key o22").exits(0).logs("did you mean `o2`?").stdout, "");

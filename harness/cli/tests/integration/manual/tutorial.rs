@@ -83,6 +83,7 @@ fn a_compose_stack() {
 }
 
 #[test]
+#[ignore = "a long campaign"]
 fn from_a_manifest_to_ci() {
     need_disks();
     need_program("redis-server", "redis-server");

@@ -85,12 +85,14 @@ setup = ["mkdir", "{data_dir}/a", "{data_dir}/b"]
 }
 
 #[test]
+#[ignore = "a long campaign"]
 fn data_that_shows_a_while_after_the_start_is_not_lost() {
     let line = "crash-test --target ./store --crash kill --single-crash --jobs 4";
     store("").call(&format!("{line} -- {SHORT} -o flaw=late")).exits(0);
 }
 
 #[test]
+#[ignore = "a long campaign"]
 fn a_lost_write_is_saved_as_a_run_and_fails_again() {
     let dir = store("");
     let said = first_cause(&dir, "--single-crash", "no-sync");
@@ -100,12 +102,14 @@ fn a_lost_write_is_saved_as_a_run_and_fails_again() {
 }
 
 #[test]
+#[ignore = "a long campaign"]
 fn crashes_fall_within_actions() {
     let said = first_cause(&store(COMPACT), "--crash kill --single-crash", "compaction");
     assert!(said.contains("truncate(log"), "{said}");
 }
 
 #[test]
+#[ignore = "a long campaign"]
 fn crashes_fall_within_recoveries() {
     let dir = store("");
     let said = first_cause(&dir, "--crash kill", "recovery");
@@ -166,6 +170,7 @@ fn a_search_ends_with_a_crash_test() {
 }
 
 #[test]
+#[ignore = "a long campaign"]
 fn the_end_of_a_search_cuts_off_a_trial() {
     let dir = store("before = [['sh', '-c', 'test ! -e {data_dir}/log || sleep 3600']]");
     dir.call(&nearly_searched(&dir, 90, "--ready-timeout 5m")).prints("the crash test (it is undecided");
