@@ -44,7 +44,7 @@ pub trait Fault: Send + Sync {
         Applies::Yes
     }
 
-    /// Whether it needs the user-space switch ([`Fabric::set`]), which is slower than the kernel's bridge and used only
+    /// Whether it needs the user-space switch ([`crate::Fabric::set`]), which is slower than the kernel's bridge and used only
     /// if a fault needs it.
     fn needs_switch(&self) -> bool {
         false

@@ -19,6 +19,7 @@ use std::time::Instant;
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
+#[doc(hidden)]
 pub use cases::cases;
 pub use child::{in_namespaces, in_own_process};
 #[doc(hidden)]

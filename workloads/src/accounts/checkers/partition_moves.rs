@@ -77,7 +77,7 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
             anomalies.extend(unbalanced(map, op));
         }
         None if answers.is_empty() => {
-            unread.push(format!("GET /partitions never succeeded; {WITHOUT_PARTITIONS}"))
+            unread.push(format!("GET /partitions never succeeded; {WITHOUT_PARTITIONS}"));
         }
         None => unread.push("the final reads include no partition map".to_owned()),
     }

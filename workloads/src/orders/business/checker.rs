@@ -79,7 +79,7 @@ fn check(history: &History, operations: &[Operation<'_>], window_ms: Option<u64>
                 "order {id} was still buffered; set a limit with `--promise window-ms=N`"
             )),
             None if sent.taken == Some(Taken::Accepted) => {
-                report.undecided(format!("no `GET /orders/{id}` shows the outcome of that order"))
+                report.undecided(format!("no `GET /orders/{id}` shows the outcome of that order"));
             }
             None => {}
         }
