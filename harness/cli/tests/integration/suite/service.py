@@ -4,6 +4,7 @@ import os
 import sys
 import time
 import urllib.request
+from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -15,8 +16,14 @@ STORES: set[bytes] = set()
 
 def store(method: str, path: str, body: bytes | None = None) -> bytes:
     request = urllib.request.Request(f"http://store:8080{path}", body, method=method)
-    with urllib.request.urlopen(request, timeout=5) as answer:
-        return bytes(answer.read())
+    try:
+        with urllib.request.urlopen(request, timeout=5) as answer:
+            # Python takes a head that breaks off for a whole answer without a body.
+            if answer.headers["Content-Length"] is None:
+                raise ConnectionError
+            return bytes(answer.read())
+    except HTTPException as error:
+        raise ConnectionError from error
 
 
 def as_store(method: str, path: str, body: bytes) -> bytes:
@@ -24,7 +31,10 @@ def as_store(method: str, path: str, body: bytes) -> bytes:
     if path == "/":
         return " ".join(os.listdir(FOLDER)).encode()
     if method == "PUT":
-        file.write_bytes(body)
+        # A kill must not leave half of a note.
+        draft = FOLDER.parent / f"draft-{time.time_ns()}"
+        draft.write_bytes(body)
+        draft.replace(file)
     return file.read_bytes() if file.exists() else b""
 
 
@@ -40,7 +50,10 @@ def as_api(method: str, path: str, body: bytes) -> bytes:
 
 class Handler(BaseHTTPRequestHandler):
     def answer(self) -> None:
-        body = self.rfile.read(int(self.headers["Content-Length"] or 0))
+        length = int(self.headers["Content-Length"] or 0)
+        body = self.rfile.read(length)
+        if len(body) < length:
+            return
         try:
             status, body = 200, (as_api if ROLE == "api" else as_store)(self.command, self.path, body)
         except OSError:
