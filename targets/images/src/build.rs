@@ -11,7 +11,7 @@ use crate::recipe::{LastBuild, Recipe, candidates};
 use crate::reference::{Name, Reference};
 use crate::storage::Storage;
 use crate::time::Time;
-use crate::tools::{DOCKER, ENGINE_VARIABLE, supervise, text};
+use crate::tools::{self, DOCKER, ENGINE_VARIABLE, STDOUT, supervise, text};
 
 /// How many of the last lines of a failed build are quoted.
 const QUOTE_LINES_MAX: usize = 40;
@@ -27,10 +27,20 @@ pub(crate) fn build(storage: &Storage, reference: &str, recipe: Recipe<'_>) -> R
     let engine =
         if named == DOCKER { choose(&candidates(storage, &name, true, &work.folder)?)? } else { named };
     let began = Time::now().0;
-    let command = &format!("{engine} build {arguments}");
+    let load = if engine == DOCKER && needs_load(arguments, &work.folder) { "--load " } else { "" };
+    let command = &format!("{engine} build {load}{arguments}");
     run(Recipe { command, ..recipe }, format!("building {reference} with {engine}"), &work.folder)?;
     let id = result(engine, &name, &work.folder)?;
     LastBuild { id, began, command: recipe.digest() }.write(storage, &name)
+}
+
+/// Without `--load`, a builder of buildx may keep its result, and the old image would be tested. The classic builder
+/// refuses the flag.
+fn needs_load(arguments: &str, work: &Path) -> bool {
+    let mut flags = arguments.lines().take(1).flat_map(|line| line.split([' ', '=']));
+    !flags.any(|flag| ["--load", "--push", "--output", "-o"].contains(&flag))
+        && tools::run(Command::new(DOCKER).args(["build", "--help"]), work, None).is_ok()
+        && text(&work.join(STDOUT)).contains("--load")
 }
 
 /// The engine that built the image last has its base images and its cached steps.
@@ -58,11 +68,11 @@ fn run(Recipe { command, folder }: Recipe<'_>, what: String, work: &Path) -> Res
     let output = File::create(&log).map_err(at(&log))?;
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", command]).current_dir(folder);
-    shell.stderr(output.try_clone().map_err(at(&log))?).stdout(output);
+    let files = [output.try_clone().map_err(at(&log))?, output];
     // Podman's own format has no place for HEALTHCHECK and SHELL.
     shell.env("BUILDAH_FORMAT", "docker");
     let mut progress = Progress::begin(what);
-    let status = supervise(&mut shell, &mut |_| {
+    let status = supervise(&mut shell, files, &mut |_| {
         progress.update(|| last_lines(&log, 1));
         true
     });

@@ -29,8 +29,8 @@ pub(crate) struct EngineImage {
     pub(crate) created: Time,
     /// When a build last had it as its result. That is later if all steps were cached.
     pub(crate) built: Time,
-    /// Whether it comes from a registry.
-    pub(crate) is_pulled: bool,
+    /// Its name with a digest, if it comes from a registry.
+    pub(crate) pulled: Option<String>,
     /// Its settings and the digests of its layers, if the engine tells all of that without saving it.
     pub(crate) contents: Option<Contents>,
 }
@@ -137,7 +137,7 @@ impl Inspected {
             name: spelling.unwrap_or(name).clone(),
             created,
             built: self.metadata.map_or(created, |metadata| metadata.last_tag_time.max(created)),
-            is_pulled: self.repo_digests.iter().flatten().any(|name| !name.starts_with(Name::LOCAL)),
+            pulled: self.repo_digests.into_iter().flatten().find(|name| !name.starts_with(Name::LOCAL)),
         }
     }
 }

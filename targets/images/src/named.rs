@@ -71,7 +71,16 @@ impl Lookup<'_> {
             if let Some(contents) = chosen.contents.as_ref().filter(|it| it.layers.iter().all(is_cached)) {
                 return unpack(storage, &Store::Folder(work.folder.clone()), contents, None, &mut progress);
             }
-            unpack_file(storage, &save(engine, id, &work.folder, &mut progress)?, None, work, &mut progress)
+            let saved = save(engine, id, &work.folder, &mut progress)
+                .and_then(|archive| unpack_file(storage, &archive, None, work, &mut progress));
+            // With containerd's store, the archive may lack layers. The digest names the same image in its registry.
+            match (saved, chosen.pulled.as_ref().filter(|_| self.recipe.is_none())) {
+                (Err(why), Some(pulled)) => Name::parse(pulled)
+                    .and_then(|name| download(&name, &work.folder))
+                    .and_then(|(path, mut progress)| unpack_file(storage, &path, None, work, &mut progress))
+                    .map_err(|also| format!("{why}\n  From its registry: {also}")),
+                (saved, _) => saved,
+            }
         })?;
         if self.is_news(&image) {
             self.describe(chosen, others)?;
@@ -85,7 +94,9 @@ impl Lookup<'_> {
         let given = &name.given;
         match others.iter().find(|other| other.created != chosen.created) {
             Some(other) => say(&format!("{given} is {}; not the one {}", origin(chosen), origin(other))),
-            None if recipe.is_some() || !chosen.is_pulled => say(&format!("{given} is {}", origin(chosen))),
+            None if recipe.is_some() || chosen.pulled.is_none() => {
+                say(&format!("{given} is {}", origin(chosen)))
+            }
             None => {}
         }
         let added = |name: &Name| storage.remembered(&added_key(&name.full));

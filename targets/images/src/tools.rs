@@ -1,12 +1,15 @@
 //! Runs skopeo, podman and docker. They know the user's credentials, mirrors and proxies.
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read, Write};
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
 use ordeal_os::program;
@@ -24,7 +27,8 @@ pub(crate) const STDOUT: &str = "stdout";
 pub(crate) const STDERR: &str = "stderr";
 /// How long an engine may take to say whether it has an image.
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(20);
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
+const POLL_INTERVAL_MS: u8 = 2;
+const PIPE_BYTES: usize = 1 << 16;
 /// How much of a line of a tool is quoted, in characters.
 const QUOTE_CHARS_MAX: usize = 400;
 
@@ -106,8 +110,7 @@ pub(crate) fn run(
         let _ = fs::remove_file(work.join(name));
         File::create_new(work.join(name)).map_err(|error| format!("{tool}: {}: {error}", work.display()))
     };
-    command.stdout(create(STDOUT)?).stderr(create(STDERR)?);
-    let status = supervise(command, &mut |elapsed| {
+    let status = supervise(command, [create(STDOUT)?, create(STDERR)?], &mut |elapsed| {
         progress.iter_mut().for_each(|progress| progress.update(|| format!("{} s", elapsed.as_secs())));
         progress.is_some() || elapsed < INSPECT_TIMEOUT
     });
@@ -121,23 +124,48 @@ pub(crate) fn run(
     Err(format!("{tool}: {complaint:.QUOTE_CHARS_MAX$}"))
 }
 
-/// Runs a command to its end, or until `is_in_time` refuses how long it has taken.
+/// Runs a command to its end, or until `is_in_time` refuses how long it has taken. Its output and its errors reach
+/// `files` through pipes, because an engine from a snap may not write to files in hidden folders.
 pub(crate) fn supervise(
     command: &mut Command,
+    files: [File; 2],
     is_in_time: &mut dyn FnMut(Duration) -> bool,
 ) -> io::Result<ExitStatus> {
     // SAFETY: makes one system call, which is allowed between fork and exec. The tool must end if Ordeal is killed.
     unsafe { command.pre_exec(|| Ok(set_pdeathsig(Signal::SIGKILL)?)) };
-    let mut child = program::spawn(command.stdin(Stdio::null()))?;
+    let mut child =
+        program::spawn(command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()))?;
+    let pipes = [child.stdout.take().map(OwnedFd::from), child.stderr.take().map(OwnedFd::from)];
+    let mut streams: Vec<(File, File)> = pipes.into_iter().flatten().map(File::from).zip(files).collect();
+    let mut buffer = vec![0; PIPE_BYTES];
     let began = Instant::now();
     while is_in_time(began.elapsed()) {
-        if let Some(status) = child.try_wait()? {
+        let status = child.try_wait()?;
+        // A daemon that it has started may keep the pipes open.
+        let has_copied = copy_some(&mut streams, &mut buffer).inspect_err(|_| _ = child.kill())?;
+        if let Some(status) = status.filter(|_| !has_copied) {
             return Ok(status);
         }
-        std::thread::sleep(POLL_INTERVAL);
     }
     child.kill().and_then(|()| child.wait())?;
     Err(io::Error::other(format!("no answer within {} s", began.elapsed().as_secs())))
+}
+
+/// Waits briefly for one of these pipes, and copies a piece to its file. Returns whether one was ready.
+fn copy_some(streams: &mut Vec<(File, File)>, buffer: &mut [u8]) -> io::Result<bool> {
+    let mut waited =
+        Vec::from_iter(streams.iter().map(|(pipe, _)| PollFd::new(pipe.as_fd(), PollFlags::POLLIN)));
+    match poll(&mut waited, POLL_INTERVAL_MS) {
+        Err(Errno::EINTR) => return Ok(true),
+        polled => polled?,
+    };
+    let Some(ready) = waited.iter().position(|pipe| pipe.any() == Some(true)) else { return Ok(false) };
+    let (pipe, file) = &mut streams[ready];
+    match pipe.read(buffer)? {
+        0 => drop(streams.remove(ready)),
+        length => file.write_all(&buffer[..length])?,
+    }
+    Ok(true)
 }
 
 /// What a tool has written to a file.

@@ -222,3 +222,31 @@ timeout 100 sh -c ': >rebuilt'; wait $!
     machine.cleanly(meanwhile).says("4 images in").says("/code:v1");
     machine.cleanly("up; ordeal image list").says("runs v2").says("2 images in");
 }
+
+/// A Docker with buildx and containerd's store, from a snap.
+const MOCK_DOCKER: &str = r#"#!/bin/sh
+[ -p /dev/stdout ] && [ -p /dev/stderr ] || exit 1
+case "$1 $2" in
+"build --help") echo '  --load' ;;
+"build --load") touch "$HOME/complete" ;;
+"image inspect") printf '[{"Id": "1", "RepoDigests": ["web@sha256:%064d"]}]' 0 ;;
+pull*@sha256:*) touch "$HOME/complete" ;;
+save*) if [ -e "$HOME/complete" ]; then tar -C "$HOME/images" -c .; else tar -C "$HOME/images" -c --exclude blobs .; fi ;;
+esac
+"#;
+
+#[test]
+fn an_image_is_complete_whatever_docker_builds_and_stores_with() {
+    let files = [
+        ("mocks/docker", MOCK_DOCKER),
+        ("mocks/skopeo", "#!/bin/sh\nexit 1"),
+        ("built.yaml", "services: {web: {build: mocks}}"),
+        ("pulled.yaml", "services: {web: {image: web}}"),
+    ];
+    let user = User::with(&["busybox-1"], &files);
+    let plan = "chmod +x mocks/*; rm -f complete; ordeal image clear
+        PATH=$HOME/mocks:$PATH ORDEAL_ENGINE=docker ordeal run --load true --dry-run --target";
+    user.expect(&format!("{plan} built.yaml"), 2, &[]);
+    user.expect(&format!("{plan} built.yaml --build"), 0, &[]);
+    user.expect(&format!("{plan} pulled.yaml"), 0, &["getting web@sha256:"]);
+}
