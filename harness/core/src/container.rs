@@ -1,5 +1,6 @@
 //! How programs run in a container image.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -82,6 +83,7 @@ pub struct Container {
 
 /// What an image and a Compose file say about a container, besides its files and its user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ContainerDetails {
     /// The service of a Compose file that it runs.
     pub service: Option<ComposeService>,
@@ -95,6 +97,14 @@ pub struct ContainerDetails {
     pub serves_dns: bool,
     /// Its `/etc/hosts`; `None`: that of the sandbox.
     pub hosts: Option<String>,
+    /// Whether Docker would start it as root, although its user is another. Its entrypoint would give root up.
+    pub gives_up_root: bool,
+    /// Whether its health check runs as root nevertheless.
+    pub is_health_of_root: bool,
+    /// When Docker would check its health for the first time, in milliseconds.
+    pub first_check_ms: u64,
+    /// Whether `/etc/passwd` is among its files only to give its user a name.
+    pub names_user: bool,
 }
 
 /// The table `service` of a manifest: the node runs as under Docker Compose, which does not demand that it listens, is
@@ -120,6 +130,46 @@ pub struct ComposeService {
     pub serves_dns: bool,
     /// Further host names, each with its address or [`ComposeService::HOST_GATEWAY`].
     pub hosts: Vec<(String, String)>,
+    /// The full names of its networks, such as `shop_default`.
+    pub networks: Vec<String>,
+    /// Replaces its image's time of the first health check, in milliseconds.
+    pub first_check_ms: Option<u64>,
+    /// The folders that are empty at each start.
+    pub tmpfs: Vec<PathBuf>,
+    /// Whether it cannot change the files of its image.
+    pub read_only: bool,
+    /// The permissions of files that are written into it.
+    pub modes: BTreeMap<PathBuf, u32>,
+    /// Soft and hard limits by names such as `nofile`. A negative one is none.
+    pub ulimits: BTreeMap<String, (i64, i64)>,
+    /// The limit of memory that its programs see.
+    pub memory_bytes: Option<u64>,
+    /// What it would have under Docker, and may fail without.
+    pub lacks: Vec<Lack>,
+}
+
+/// Something in a Compose file that a node does not get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Lack {
+    /// The socket of a container engine.
+    Engine,
+    /// Capabilities, groups or settings of the kernel.
+    Privileges,
+    /// Options that change what a volume contains.
+    VolumeOptions,
+}
+
+impl ContainerDetails {
+    /// When Docker first runs a health check with these times. All are in milliseconds, and 0 if they are not set.
+    pub fn first_check_of(interval_ms: u64, start_period_ms: u64, start_interval_ms: u64) -> u64 {
+        match (start_period_ms, start_interval_ms, interval_ms) {
+            (0, _, 0) => 30_000,
+            (0, ..) => interval_ms,
+            (_, 0, _) => 5_000,
+            _ => start_interval_ms,
+        }
+    }
 }
 
 impl ComposeService {

@@ -2,6 +2,7 @@
 
 mod anomalies;
 mod arming;
+mod caveat;
 mod disk;
 pub mod finding_names;
 mod http_status;
@@ -18,6 +19,7 @@ mod typed_plan;
 
 pub use anomalies::TimeBound;
 pub use arming::{Arming, Latch};
+pub use caveat::{Caveat, CaveatKind};
 pub use disk::{DiskModel, Fate, LAYER_CHANGES, LAYER_WORK, UnknownDisk};
 pub use http_status::HttpStatus;
 pub use marks::{MarkError, Marks, MinorityLimit};
@@ -31,7 +33,7 @@ pub use test_event::{TestEvent, TestOutcome};
 pub use typed_plan::TypedPlan;
 
 pub use crate::compat::nemesis_of;
-pub use crate::container::{ComposeService, ContainerDetails, folder_in_image};
+pub use crate::container::{ComposeService, ContainerDetails, Lack, folder_in_image};
 pub use crate::fault_words::{Hit, fault_in_words_with, name_and_hit};
 pub use crate::link::switch::{ConnectionRule, HitSocket, Hits, Mishap, PROBE_PORTS, RuleId, SwitchControl};
 pub use crate::nodes::DATA_MOUNT;

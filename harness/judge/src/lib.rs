@@ -4,6 +4,7 @@
 
 mod assertions;
 mod availability;
+mod caveats;
 mod checking;
 mod client_exits;
 mod coverage;

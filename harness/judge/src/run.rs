@@ -22,12 +22,16 @@ use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
 use crate::obligations::{self, Obligations};
 use crate::recovery::{RECOVERY, Recovered};
-use crate::{assertions, crash_test, end_state, load_output, logs, panics, session, speed, stalls, surplus};
+use crate::{
+    assertions, caveats, crash_test, end_state, load_output, logs, panics, session, speed, stalls, surplus,
+};
 
 /// The finding about a run that did not reach its end.
 pub const COMPLETE: &str = "complete";
 /// Its measurement that names the anomaly at which the load ended.
 pub const STOPPED_AT: &str = "stopped_at";
+/// The finding about a service that may have failed only under Ordeal.
+const SERVICES: &str = "services";
 /// The format of a run's history.
 pub const OPTIONS: ReadOptions = ReadOptions { format: Some(Format::Ordeal), independent: false };
 
@@ -94,6 +98,7 @@ pub(crate) fn conclude(
         findings.iter_mut().for_each(|finding| downgrade(finding, "the messages to an unknown node"));
         findings.insert(0, misaddressed);
     }
+    doubt_violations(&file.history, &mut findings);
     let judged_by = [
         (Obligation::History, COMPLETE),
         (Obligation::Faults, finding_names::FAULTS),
@@ -298,6 +303,18 @@ fn judge_end(history: &History, findings: &mut [Finding]) -> Option<Finding> {
         exits.for_each(|finding| downgrade(finding, "a problem of this machine"));
     }
     why.map(|why| Finding::new(COMPLETE, Verdict::Unknown, why))
+}
+
+/// Makes the violations unknown if they may rest on how Ordeal has run a service.
+fn doubt_violations(history: &History, findings: &mut Vec<Finding>) {
+    // In a crash test, the start itself is judged.
+    if findings.iter().any(|finding| finding.verdict == Verdict::Invalid)
+        && !crash_test::is_recovery(&history.events)
+        && let Some(why) = caveats::doubt(&history.events)
+    {
+        findings.iter_mut().for_each(|finding| downgrade(finding, "how Ordeal has run a service"));
+        findings.insert(0, Finding::new(SERVICES, Verdict::Unknown, why));
+    }
 }
 
 /// The checkers that report nodes that crashed.

@@ -1,6 +1,7 @@
 //! The cluster: the nodes' real processes, each in its own namespaces, which can be killed and restarted.
 
 mod activity;
+mod caveats;
 mod container;
 mod first_start;
 mod handle;
@@ -11,6 +12,7 @@ mod node;
 mod ready;
 mod remedy;
 mod resolving;
+mod seeds;
 mod shared_state;
 mod signs;
 mod supervisor;
@@ -37,6 +39,7 @@ pub(crate) use self::handle::Handle;
 use self::host_names::{HostNames, Resolving};
 use self::node::{Exit, Node, StartedContainer, State};
 pub(crate) use self::ready::OnExit;
+use self::seeds::Seeds;
 pub(crate) use self::shared_state::SharedState;
 use crate::log_tail::{disk_full, last_output, names_full_disk};
 use crate::operations::Operations;
@@ -79,6 +82,7 @@ pub(crate) struct LocalCluster {
     progress: Arc<Progress>,
     warnings: Mutex<Vec<String>>,
     host_names: HostNames,
+    seeds: Seeds,
     resolving: Mutex<Resolving>,
     /// When a node was last seen to work on its first start.
     last_start_work: Mutex<Instant>,
@@ -107,6 +111,7 @@ impl LocalCluster {
             spec.nodes.iter().map(|node| config.target.container(node, &spec).ok()?).collect();
         let cluster = Arc::new(LocalCluster {
             host_names: HostNames::of(&spec, &topology, &containers),
+            seeds: Seeds::of(&containers),
             spec,
             versions: NodeVersions::new(Arc::clone(&config.target)),
             target: Arc::clone(&config.target),
@@ -201,6 +206,7 @@ impl LocalCluster {
         let mut container = target.container(node, &self.spec).map_err(|e| e.to_string())?;
         if let Some(container) = &mut container {
             container.once = self.runs_once(index, container);
+            self.seeds.fill(container);
             container.details.hosts = self.host_names.file_of(index, container, self.spec.clients);
         }
         let name = if container.is_some() { hidden } else { std::convert::identity };
@@ -230,7 +236,8 @@ impl LocalCluster {
         let mut child = command.spawn().map_err(|e| fail("start its process", e))?;
         drop(child_end);
         let report = pipe::Receiver::from_owned_fd(report.into()).map_err(|e| fail("read a pipe", e))?;
-        let reported = tokio::time::timeout(in_real_time(REPORT_TIMEOUT), read_report(report)).await;
+        let warn = |text: &str| self.warn_once(text);
+        let reported = tokio::time::timeout(in_real_time(REPORT_TIMEOUT), read_report(report, warn)).await;
         let reported = reported.map_err(|_| format!("{}: its init process did not report", node.id))?;
         let init = reported.map_err(|why| format!("{}: {why}", self.name(index)))?;
         {
@@ -280,6 +287,7 @@ impl LocalCluster {
             true => HarnessEvent::NodeStopped { node, status },
             false => {
                 let log = last_output(&self.dir.node(&node));
+                self.explain_exit(index, is_success, &log).await;
                 let is_in_log = !self.state(index).was_starved && names_full_disk(&log);
                 let disk_full = is_in_log || disk_full(self.dir.path());
                 HarnessEvent::NodeExited(NodeExit { node, status, log, disk_full })

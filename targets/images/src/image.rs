@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use nix::sys::signal::Signal;
 use ordeal_core::Container;
+use ordeal_core::internal::ContainerDetails;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
@@ -98,6 +99,10 @@ struct Settings {
 #[serde(rename_all = "PascalCase")]
 struct Health {
     test: Option<Vec<String>>,
+    /// Like the other times, in nanoseconds.
+    interval: Option<u64>,
+    start_period: Option<u64>,
+    start_interval: Option<u64>,
 }
 
 /// What was learned while unpacking.
@@ -192,6 +197,12 @@ impl Image {
             container.details.exposed.extend(port.trim_end_matches("/tcp").parse::<u16>());
             container.details.serves_dns |= port == "53/udp";
         }
+        let times =
+            self.settings.healthcheck.as_ref().map(|it| [it.interval, it.start_period, it.start_interval]);
+        let [interval, period, start_interval] =
+            times.unwrap_or_default().map(|ns| ns.unwrap_or(0) / 1_000_000);
+        container.details.first_check_ms = ContainerDetails::first_check_of(interval, period, start_interval);
+        container.details.names_user = user.passwd.is_some();
         container.files.extend(user.passwd);
         let has = |loaders: [&str; 2]| loaders.iter().any(|loader| self.find(Path::new(loader)).is_some());
         // Beside musl, a shim may have the name of glibc's loader.
@@ -216,6 +227,11 @@ impl Image {
             _ => Vec::new(),
         }
     }
+}
+
+/// Whether Docker starts the programs of this image as root.
+pub fn is_for_root(image: &Image) -> bool {
+    user::is_root(image.settings.user.as_deref().unwrap_or_default())
 }
 
 /// The usual name of a signal that is written like `15`, `term` or `SIGTERM`.

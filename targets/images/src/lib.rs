@@ -44,5 +44,6 @@ pub use tools::installed_tools;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::cache::{build, check_engines, evict_unused};
+    pub use crate::image::is_for_root;
     pub use crate::progress::report_warnings_to;
 }

@@ -30,7 +30,6 @@ pub(crate) fn choose(
     let users = passwd.as_deref().unwrap_or_default();
     let home_of =
         |user: &str| entry(users, user).and_then(|fields| fields.get(5).map(|home| (*home).to_owned()));
-    let is_root = |user: &&str| ["", "0", "root"].contains(&user.split(':').next().unwrap_or_default());
     if let Some(named) = asked.or(Some(own).filter(|own| !is_root(own))) {
         let (user, group) = named.split_once(':').map_or((named, None), |(user, group)| (user, Some(group)));
         let gid = match group {
@@ -48,6 +47,10 @@ pub(crate) fn choose(
     let passwd = is_nameless
         .then(|| (PASSWD.into(), format!("{}\nordeal:x:{uid}:{gid}::{home}:/bin/sh\n", users.trim_end())));
     Ok(User { ids, home, passwd })
+}
+
+pub(crate) fn is_root(user: &str) -> bool {
+    ["", "0", "root"].contains(&user.split(':').next().unwrap_or_default())
 }
 
 /// The fields of the line with this name or number, in the format of passwd(5) or group(5).

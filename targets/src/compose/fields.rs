@@ -42,6 +42,11 @@ impl Fields {
         place.map(|place| self.entries.remove(place).1).unwrap_or_default()
     }
 
+    /// The value of a key, which still counts as not taken.
+    pub(super) fn peek(&self, key: &str) -> Option<&Node> {
+        self.entries.iter().find(|(name, _)| name == key).map(|(_, value)| value)
+    }
+
     /// An empty text counts as none, because that is what an unset variable leaves.
     pub(super) fn text(&mut self, key: &str) -> Result<Option<String>, String> {
         match self.take(key) {

@@ -6,6 +6,7 @@ mod build;
 mod environment;
 mod fields;
 pub(crate) mod files;
+mod limits;
 mod load;
 mod merge;
 mod mounts;
@@ -205,6 +206,10 @@ impl Project<'_> {
         for kind in ["secrets", "configs"] {
             let Node::Map(entries) = top.take(kind) else { continue };
             self.files.extend(entries.into_iter().map(|(name, file)| ((kind, name), file)));
+        }
+        for kind in ["volumes", "networks"] {
+            let Some(Node::Map(entries)) = top.peek(kind).cloned() else { continue };
+            self.files.extend(entries.into_iter().map(|(name, definition)| ((kind, name), definition)));
         }
         let mut entries = top.map("services")?.entries();
         let addresses = addresses(&mut entries);

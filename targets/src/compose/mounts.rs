@@ -1,6 +1,9 @@
 //! Reads the volumes, secrets and configs of a service.
 
+use std::collections::BTreeSet;
 use std::path::Path;
+
+use ordeal_core::internal::Lack;
 
 use super::fields::Fields;
 use super::project::Project;
@@ -15,6 +18,12 @@ pub(super) struct Mounts {
     pub(super) volumes: Vec<Mounted>,
     /// Paths with their contents.
     pub(super) texts: Vec<(String, String)>,
+    /// Paths of such texts with their permissions.
+    pub(super) modes: Vec<(String, u32)>,
+    pub(super) tmpfs: BTreeSet<String>,
+    /// Whether all other files are read-only.
+    pub(super) read_only: bool,
+    pub(super) lacks: BTreeSet<Lack>,
 }
 
 /// A volume of a service.
@@ -23,6 +32,8 @@ pub(super) struct Mounted {
     pub(super) source: Option<String>,
     pub(super) at: String,
     pub(super) read_only: bool,
+    /// Whether Docker would create its source. Once it is checked, only if that is read-only and missing.
+    pub(super) optional: bool,
 }
 
 impl Mounted {
@@ -33,13 +44,37 @@ impl Mounted {
 
 impl Project<'_> {
     pub(super) fn mounts(&mut self, fields: &mut Fields, service: &str) -> Result<Mounts, String> {
-        let mut mounts = Mounts::default();
+        let mut mounts = Mounts { read_only: fields.flag("read_only")? == Some(true), ..Mounts::default() };
+        let tmpfs = fields.texts("tmpfs")?;
+        mounts.tmpfs.extend(tmpfs.iter().filter_map(|entry| entry.split(':').next()).map(str::to_owned));
         for volume in fields.list("volumes")? {
             let mounted = match volume {
                 Node::Text(short) => Some(short_form(&short)?),
-                long => self.long_form(Fields::of(long, "volumes")?, service)?,
+                long => self.long_form(Fields::of(long, "volumes")?, service, &mut mounts)?,
             };
-            mounts.volumes.extend(mounted.map(|mounted| self.checked(mounted, service)).transpose()?);
+            let Some(mounted) = mounted else { continue };
+            let source = mounted.source.clone().unwrap_or_default();
+            if mounted.is_of_host() && ENGINE_SOCKETS.iter().any(|socket| source.ends_with(socket)) {
+                let note = format!(
+                    "{source} is not mounted, because a run has no container engine; if the service needs one, leave it \
+                     out with --without"
+                );
+                self.notes.note(service, &note);
+                mounts.lacks.insert(Lack::Engine);
+                continue;
+            }
+            let kind = self
+                .files
+                .get(&("volumes", source))
+                .and_then(|it| it.get("driver_opts")?.get("type")?.text());
+            mounts.lacks.extend((kind == Some("tmpfs")).then_some(Lack::VolumeOptions));
+            mounts.volumes.push(self.checked(mounted, service)?);
+        }
+        for at in &mounts.tmpfs {
+            if !at.starts_with('/') || Path::new(at).file_name().is_none() {
+                return Err(format!("the tmpfs `{at}` must be an absolute path below `/`"));
+            }
+            self.notes.note(service, &format!("{at} is a tmpfs, so each restart empties it"));
         }
         for (kind, folder) in [("secrets", "/run/secrets"), ("configs", "/")] {
             for entry in fields.list(kind)? {
@@ -47,20 +82,33 @@ impl Project<'_> {
                 let name =
                     entry.text("source")?.ok_or_else(|| format!("an entry of `{kind}` needs a `source`"))?;
                 let at = Path::new(folder).join(entry.text("target")?.as_ref().unwrap_or(&name));
-                self.file(kind, &name, at.display().to_string(), service, &mut mounts)?;
+                let at = at.display().to_string();
+                self.file(kind, &name, at.clone(), service, &mut mounts)?;
+                // Under Compose too, a `file` keeps its own mode.
+                if mounts.texts.last().is_some_and(|(path, _)| *path == at)
+                    && let Some(mode) = entry.peek("mode").and_then(mode)
+                {
+                    entry.take("mode");
+                    mounts.modes.push((at, mode));
+                }
                 self.notes.ignore_rest(service, entry);
             }
         }
         Ok(mounts)
     }
 
-    fn long_form(&mut self, mut volume: Fields, service: &str) -> Result<Option<Mounted>, String> {
+    fn long_form(
+        &mut self,
+        mut volume: Fields,
+        service: &str,
+        mounts: &mut Mounts,
+    ) -> Result<Option<Mounted>, String> {
         let at = volume.text("target")?.ok_or("an entry of `volumes` needs a `target`")?;
         let source = match (volume.text("type")?.as_deref(), volume.text("source")?) {
             (Some("bind"), Some(path)) => Some(as_path(path)),
             (None | Some("volume"), source) => source,
             (Some("tmpfs"), _) => {
-                self.notes.ignore(service, "tmpfs", "");
+                mounts.tmpfs.insert(at);
                 return Ok(None);
             }
             (Some(kind), _) => {
@@ -70,8 +118,13 @@ impl Project<'_> {
             }
         };
         let read_only = volume.flag("read_only")?.unwrap_or(false);
+        let option = |kind, name| volume.peek(kind)?.get(name)?.text();
+        let optional = option("bind", "create_host_path") != Some("false");
+        if option("volume", "nocopy") == Some("true") || option("volume", "subpath").is_some() {
+            mounts.lacks.insert(Lack::VolumeOptions);
+        }
         self.notes.ignore_rest(service, volume);
-        Ok(Some(Mounted { source, at, read_only }))
+        Ok(Some(Mounted { source, at, read_only, optional }))
     }
 
     /// A secret or a config.
@@ -91,8 +144,10 @@ impl Project<'_> {
         self.variables.spend([&file, &variable, &content].into_iter().flatten().map(String::len).sum())?;
         let is_secret = kind == "secrets";
         if let Some(file) = file {
-            let mounted =
-                self.checked(Mounted { source: Some(as_path(file)), at, read_only: true }, service)?;
+            let mounted = self.checked(
+                Mounted { source: Some(as_path(file)), at, read_only: true, optional: false },
+                service,
+            )?;
             let path = self.folder.join(mounted.source.as_deref().unwrap_or_default());
             self.variables.spend(self.secrets.file(name, &path, is_secret))?;
             mounts.volumes.push(mounted);
@@ -119,12 +174,9 @@ impl Project<'_> {
     fn checked(&mut self, mut mounted: Mounted, service: &str) -> Result<Mounted, String> {
         mounted.source = mounted.source.map(|source| self.at_home(&source)).transpose()?;
         let Some(source) = mounted.source.clone().filter(|_| mounted.is_of_host()) else {
-            return Ok(mounted);
+            return Ok(Mounted { optional: false, ..mounted });
         };
         let path = Path::new(&source);
-        if ENGINE_SOCKETS.iter().any(|socket| source.ends_with(socket)) {
-            return Err(format!("the volume {source} cannot work: there is no container engine in a run"));
-        }
         let is_system =
             path.parent().is_none() || ["/proc", "/sys", "/dev"].iter().any(|it| path.starts_with(it));
         if is_system && !mounted.read_only {
@@ -132,8 +184,14 @@ impl Project<'_> {
                 "the volume {source} cannot work: a run does not change this machine; add `:ro`"
             ));
         }
-        if !self.folder.join(path).exists() {
-            let then = if mounted.read_only { "create it before a run" } else { "the volume starts empty" };
+        let is_missing = !self.folder.join(path).exists();
+        mounted.optional &= is_missing && mounted.read_only;
+        if is_missing {
+            let then = if mounted.read_only && !mounted.optional {
+                "create it before a run"
+            } else {
+                "the volume starts empty"
+            };
             self.notes.note(service, &format!("{source} does not exist; {then}"));
         } else if !mounted.read_only {
             self.notes.note(
@@ -160,7 +218,16 @@ fn short_form(text: &str) -> Result<Mounted, String> {
         }
     };
     let read_only = flags.split(',').any(|flag| flag == "ro");
-    Ok(Mounted { source: source.map(str::to_owned), at: at.to_owned(), read_only })
+    Ok(Mounted { source: source.map(str::to_owned), at: at.to_owned(), read_only, optional: true })
+}
+
+/// Permissions are octal, except as a number without a leading zero.
+fn mode(value: &Node) -> Option<u32> {
+    let mode = match value {
+        Node::Bare(number) if !number.starts_with('0') => number.parse(),
+        value => u32::from_str_radix(value.text()?.trim_start_matches("0o"), 8),
+    };
+    mode.ok().map(|mode| mode & 0o777)
 }
 
 /// A path that cannot be taken for the name of a volume.

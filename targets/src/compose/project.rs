@@ -17,7 +17,7 @@ pub(super) struct Project<'a> {
     pub(super) folder: &'a Path,
     pub(super) variables: Variables,
     pub(super) secrets: Secrets,
-    /// The `secrets` and `configs` at its top, by kind and name.
+    /// The `secrets`, `configs`, `volumes` and `networks` at its top, by kind and name.
     pub(super) files: BTreeMap<(&'static str, String), Node>,
     pub(super) networks: BTreeSet<String>,
     pub(super) notes: Notes,

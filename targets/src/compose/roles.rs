@@ -49,7 +49,8 @@ impl<'a> Roles<'a> {
                 let Some(source) = &mounted.source else { continue };
                 let (nodes, is_written) = uses.entry(source).or_default();
                 *nodes = nodes.saturating_add(service.count);
-                *is_written |= !mounted.read_only;
+                // An image fills a named volume even if that is read-only.
+                *is_written |= !mounted.read_only || !mounted.is_of_host();
             }
         }
         Roles { services, names: services.iter().map(name).collect(), uses }
@@ -110,6 +111,18 @@ impl<'a> Roles<'a> {
             true => Some(Node::Bare("false".to_owned())),
             false => flag(self.is_named_like_a_job(service) && !has("ready")),
         };
+        let number = |number: &dyn ToString| Node::Bare(number.to_string());
+        let map = |pairs: Vec<(String, Node)>| (!pairs.is_empty()).then_some(Node::Map(pairs));
+        let texts = |texts: &BTreeSet<String>| list(texts.iter().cloned().map(Node::Text).collect());
+        let Service { mounts, limits, .. } = service;
+        let modes = mounts.modes.iter().map(|(at, mode)| (at.clone(), Node::Bare(format!("{mode:#o}"))));
+        let ulimits = limits
+            .ulimits
+            .iter()
+            .map(|(name, both)| (name.clone(), Node::List(both.map(|it| number(&it)).into())));
+        let lacks = service.lacks.iter().map(|lack| Node::Bare(serde_json::json!(lack).to_string()));
+        // The user's own check needs no delay.
+        let first_check_ms = has("health").then_some(0).or(service.first_check_ms);
         let entries = [
             ("container", Some(Node::Text(service.container.clone()))),
             ("needs-port", flag(ports.is_some() && is_only_entrance)),
@@ -120,6 +133,14 @@ impl<'a> Roles<'a> {
             ("stdin-open", flag(service.is_stdin_open)),
             ("serves-dns", flag(service.serves_dns)),
             ("hosts", list(hosts.collect())),
+            ("networks", texts(&service.networks)),
+            ("first-check-ms", first_check_ms.map(|ms| number(&ms))),
+            ("tmpfs", texts(&mounts.tmpfs)),
+            ("read-only", flag(mounts.read_only)),
+            ("modes", map(modes.collect())),
+            ("ulimits", map(ulimits.collect())),
+            ("memory-bytes", limits.memory_bytes.map(|bytes| number(&bytes))),
+            ("lacks", list(lacks.collect())),
         ];
         Node::Map(entries.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect())
     }
@@ -168,7 +189,11 @@ impl<'a> Roles<'a> {
                 &format!("the volume {source} is `shared` between nodes, so disk faults do not reach it"),
             );
         }
-        let flags = [mounted.read_only.then_some("ro"), is_shared.then_some("shared")];
+        let flags = [
+            mounted.read_only.then_some("ro"),
+            is_shared.then_some("shared"),
+            mounted.optional.then_some("optional"),
+        ];
         let flags = flags.into_iter().flatten().collect::<Vec<_>>().join(",");
         format!("{source}:{}{}{flags}", mounted.at, if flags.is_empty() { "" } else { ":" })
     }

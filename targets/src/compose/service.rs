@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::arguments::time_us;
-use ordeal_core::internal::ComposeService;
+use ordeal_core::internal::{ComposeService, ContainerDetails, Lack};
 use ordeal_images::signal_name;
 
 use super::fields::Fields;
+use super::limits::Limits;
 use super::mounts::Mounts;
 use super::ports::published;
 use super::project::Project;
@@ -24,6 +25,10 @@ const REFUSED: &[(&str, &str)] = &[
     ("volumes_from", "name the volumes in both services instead"),
     ("post_start pre_stop", "hooks are not run; use `setup` in the manifest, or the entrypoint"),
 ];
+
+/// Ignored keys that allow a service more.
+const PRIVILEGES: [&str; 6] =
+    ["cap_add", "privileged", "security_opt", "group_add", "userns_mode", "sysctls"];
 
 /// What a service needs of another one before it starts.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,6 +69,12 @@ pub(super) struct Service {
     pub(super) health: Option<Vec<String>>,
     /// How long Compose would wait for it to become healthy.
     pub(super) health_timeout_ms: u64,
+    /// When Docker would first check its health, if the file says so.
+    pub(super) first_check_ms: Option<u64>,
+    /// The full names of its networks.
+    pub(super) networks: BTreeSet<String>,
+    pub(super) limits: Limits,
+    pub(super) lacks: BTreeSet<Lack>,
     pub(super) mounts: Mounts,
     /// Keys of the manifest that the user has given.
     pub(super) extension: Vec<(String, Node)>,
@@ -99,6 +110,17 @@ impl Project<'_> {
         self.dependencies(&mut fields, &mut service)?;
         self.health(fields.map("healthcheck")?, &mut service)?;
         service.mounts = self.mounts(&mut fields, name)?;
+        service.limits = Limits::of(&mut fields, &deploy, name, &mut self.notes);
+        service.lacks = std::mem::take(&mut service.mounts.lacks);
+        let is_set = |value: &Node| match value {
+            Node::List(items) => {
+                items.iter().any(|it| !it.text().unwrap_or_default().starts_with("no-new-privileges"))
+            }
+            value => *value != Node::Null && value.text() != Some("false"),
+        };
+        if PRIVILEGES.iter().filter_map(|key| fields.peek(key)).any(is_set) {
+            service.lacks.insert(Lack::Privileges);
+        }
         service.extension = fields.map(EXTENSION)?.entries();
         self.notes.ignore_rest(name, fields);
         self.notes.ignore_rest(name, deploy);
@@ -179,7 +201,11 @@ impl Project<'_> {
                 self.notes.ignore(&service.name, "networks.ipv4_address", "");
             }
             self.notes.ignore_rest(&service.name, network);
+            service.networks.insert(self.network_name(&name));
             self.networks.insert(name);
+        }
+        if service.networks.is_empty() {
+            service.networks.insert(self.network_name("default"));
         }
         service.container = format!("{}-{}", self.name, service.name);
         service.hosts = extra_hosts(fields)?;
@@ -201,6 +227,12 @@ impl Project<'_> {
             self.notes.ignore_rest(&service.name, port);
         }
         Ok(())
+    }
+
+    fn network_name(&self, key: &str) -> String {
+        let setting = |name| self.files.get(&("networks", key.to_owned()))?.get(name)?.text();
+        let own = setting("name").or((setting("external") == Some("true")).then_some(key));
+        own.map_or_else(|| format!("{}_{key}", self.name), str::to_owned).replace(char::is_whitespace, "-")
     }
 
     fn dependencies(&mut self, fields: &mut Fields, service: &mut Service) -> Result<(), String> {
@@ -237,6 +269,8 @@ impl Project<'_> {
         };
         let mut ms = |key| check.text(key).map(|time| time.as_deref().and_then(duration_ms).unwrap_or(0));
         let (start_ms, interval_ms) = (ms("start_period")?, ms("interval")?);
+        let first_check_ms = ContainerDetails::first_check_of(interval_ms, start_ms, ms("start_interval")?);
+        service.first_check_ms = (start_ms > 0 || interval_ms > 0).then_some(first_check_ms);
         let retries = check.text("retries")?.and_then(|retries| retries.parse().ok()).unwrap_or(3);
         service.health_timeout_ms = start_ms.saturating_add(interval_ms.saturating_mul(retries));
         self.notes.ignore_rest(&service.name, check);

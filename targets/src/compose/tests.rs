@@ -23,10 +23,11 @@ fn imported_bytes(yaml: &[u8], files: &[(&str, &[u8])], secrets: &mut Secrets) -
 
 fn assert_roles(imported: &Imported, expected: &str) {
     let mut manifest: Table = toml::from_str(&imported.manifest).unwrap();
-    // Every role has the name of its containers.
+    // Every role has the names of its containers and networks.
     for (_, role) in manifest["roles"].as_table_mut().unwrap() {
         let service = role["service"].as_table_mut().unwrap();
         service.remove("container").unwrap();
+        service.remove("networks").unwrap();
         if service.is_empty() {
             role.as_table_mut().unwrap().remove("service");
         }
@@ -115,6 +116,40 @@ volumes = ["certs:/out:shared"]
 }
 
 #[test]
+fn mounts_and_limits_are_read_in_all_their_forms() {
+    let yaml = "
+services:
+  a:
+    image: a
+    read_only: true
+    tmpfs: /run:size=1m
+    volumes: [{type: tmpfs, target: /tmp}, './docker.sock:/s', './new:/new:ro', 'v:/v']
+    configs: [{source: c, mode: 0755}, {source: c, target: /d, mode: 288}, {source: c, target: /e, mode: '440'}]
+    ulimits: {nofile: {soft: 1, hard: 2}, memlock: -1, nproc: 5}
+    deploy: {resources: {limits: {memory: 1.5K}}}
+    healthcheck: {interval: 1m, start_period: 1s}
+    cap_add: [IPC_LOCK]
+configs: {c: {content: x}}
+volumes: {v: {driver_opts: {type: tmpfs}}}
+";
+    let expected = r#"
+[a]
+image = "a"
+volumes = ["./new:/new:ro,optional", "v:/v"]
+texts = { "/c" = "x", "/d" = "x", "/e" = "x" }
+[a.service]
+read-only = true
+tmpfs = ["/run", "/tmp"]
+modes = { "/c" = 0o755, "/d" = 0o440, "/e" = 0o440 }
+ulimits = { nofile = [1, 2], memlock = [-1, -1] }
+memory-bytes = 1536
+first-check-ms = 5000
+lacks = ["engine", "privileges", "volume-options"]
+"#;
+    assert_roles(&imported(yaml, &[]).unwrap(), expected);
+}
+
+#[test]
 fn every_ignored_key_is_named() {
     let yaml = "
 version: '3'
@@ -152,7 +187,8 @@ volumes: {v: {driver: nfs}}
 fn what_cannot_work_is_refused_with_the_reason() {
     for (service, reason) in [
         ("network_mode: host", "the service a: `network_mode` cannot work: each node"),
-        ("volumes: ['/var/run/docker.sock:/s:ro']", "no container engine"),
+        ("use_api_socket: true", "no container engine"),
+        ("tmpfs: run", "must be an absolute path"),
         ("volumes: ['/sys:/host']", "add `:ro`"),
         ("volumes: ['$NONE:/data']", "so are empty: NONE"),
         ("volumes: ['data:data']", "must be absolute"),

@@ -1,12 +1,14 @@
 //! A node in an image: its container and its commands, from the image's configuration and the manifest's keys.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ordeal_core::{Container, Launch, Mount, NodeSpec};
 use ordeal_images::Image;
+use ordeal_images::internal::is_for_root;
 
 use super::commands::Values;
+use super::entrypoint::{UserChange, user_change};
 use super::volumes::{Places, Volume};
 use super::{Manifest, ready};
 
@@ -16,11 +18,6 @@ const UPTIME_MS: u64 = 1_000;
 /// The variable with the image's digest. It proves an upgrade that changes nothing else.
 const DIGEST: &str = "ORDEAL_IMAGE";
 const FOLDER: &str = "{dir}";
-/// How entrypoints find out whether they are root, and how they change the user. Bitnami's have their own words.
-const ASKS_FOR_USER: [&str; 4] = ["id -u", "EUID", "whoami", "am_i_root"];
-const CHANGES_USER: [&str; 7] =
-    ["gosu", "su-exec", "setpriv", "runuser", "--userspec", "exec su ", "_as_user"];
-const SCRIPT_BYTES_MAX: u64 = 1 << 18;
 
 impl Manifest {
     /// Whether no key says when a node is ready. The ports of a Compose file do not.
@@ -74,8 +71,9 @@ impl Contained<'_> {
         let (mut container, _) = self.base(&volumes)?;
         // It outlives an upgrade, because data that is lost with it would be blamed on the system.
         let layer = ready::home(node).join(Container::LAYER);
+        let tmpfs = role.service.as_ref().map_or(&[][..], |service| &service.tmpfs);
         for own in image.volumes().map(Volume::own) {
-            if volumes.iter().all(|volume| volume.at != own.at) {
+            if !tmpfs.contains(&own.at) && volumes.iter().all(|volume| volume.at != own.at) {
                 volumes.push(own);
             }
         }
@@ -102,6 +100,18 @@ impl Contained<'_> {
         }
         let details = &mut container.details;
         details.service.clone_from(&role.service);
+        if let Some(service) = &mut details.service {
+            details.first_check_ms = service.first_check_ms.unwrap_or(details.first_check_ms);
+            // Mounts are ordered by their paths, and `/var/run` is often a link.
+            for at in &mut service.tmpfs {
+                let found = image.find(at);
+                if let Some(real) = found.as_ref().and_then(|it| it.strip_prefix(&container.image).ok()) {
+                    *at = Path::new("/").join(real);
+                }
+            }
+        }
+        details.is_health_of_root =
+            details.gives_up_root && self.user_change(&container.health, &volumes).is_none();
         details.serves_dns |= role.service.as_ref().is_some_and(|service| service.serves_dns);
         details.is_health_inherited =
             role.health.is_none() && self.main_command()? != image.command(None, None);
@@ -128,29 +138,41 @@ impl Contained<'_> {
         self.values.fill_all(&self.role.volumes)?.iter().map(|text| Volume::parse(text)).collect()
     }
 
-    /// Whether a script of its start changes to another user if it finds itself root. With one user, that has no effect:
-    /// the script would start itself for ever, or its server would refuse to run.
-    fn gives_up_root(&self) -> Result<bool, String> {
-        let (container, env) = self.image.container(Some("0"), &[])?;
-        let folders = env.get("PATH").into_iter().flat_map(|path| path.split(':')).chain(["."]);
-        let words = [self.main_command()?, self.image.command(None, None)].concat();
-        let paths = folders.flat_map(|folder| words.iter().map(move |word| Path::new(folder).join(word)));
-        let files = paths.filter_map(|path| self.image.find(&container.workdir.join(path)));
-        let small = files.filter(|file| file.metadata().is_ok_and(|it| it.len() <= SCRIPT_BYTES_MAX));
-        Ok(small.filter_map(|file| std::fs::read_to_string(file).ok()).any(|script| {
-            let has = |parts: &[&str]| parts.iter().any(|part| script.contains(part));
-            has(&ASKS_FOR_USER) && has(&CHANGES_USER)
-        }))
+    /// Whether this command gives up root, by the scripts in the image and in these volumes.
+    fn user_change(&self, command: &[String], volumes: &[Volume]) -> Option<UserChange> {
+        let (container, env) = self.image.container(Some("0"), &[]).ok()?;
+        let workdir = container.workdir.join(self.role.workdir.as_deref().unwrap_or_default());
+        let folders = self.role.env.get("PATH").or(env.get("PATH"))?.split(':').chain(["."]);
+        let find = |path: PathBuf| {
+            let mounted = volumes.iter().filter_map(|volume| {
+                let mut file = volume.of_host(&self.role.folder)?;
+                file.extend(path.strip_prefix(&volume.at).ok()?);
+                file.exists().then_some(file)
+            });
+            mounted.chain(self.image.find(&path)).next()
+        };
+        user_change(command, &|word| {
+            folders.clone().filter_map(|it| find(workdir.join(it).join(word))).collect()
+        })
     }
 
     /// The container with its user and its host name, and the image's environment.
     fn base(&self, volumes: &[Volume]) -> Result<(Container, BTreeMap<String, String>), String> {
         let fill = |text: &Option<String>| text.as_ref().map(|text| self.values.fill(text)).transpose();
         let paths: Vec<&Path> = volumes.iter().map(|volume| &*volume.at).collect();
-        let is_root =
-            self.role.service.as_ref().is_some_and(|service| service.root) && !self.gives_up_root()?;
-        let user = fill(&self.role.user)?.or_else(|| is_root.then(|| "0".to_owned()));
+        let mut user = fill(&self.role.user)?;
+        let starts_as_root =
+            user.is_none() && self.role.service.as_ref().is_some_and(|it| it.root || is_for_root(self.image));
+        if starts_as_root {
+            let is_other =
+                |name: &String| self.image.container(Some(name), &[]).is_ok_and(|(it, _)| it.user.0 != 0);
+            user = match self.user_change(&self.main_command()?, volumes) {
+                Some(change) => change.names.into_iter().find(is_other),
+                None => Some("0".to_owned()),
+            };
+        }
         let (mut container, env) = self.image.container(user.as_deref(), &paths)?;
+        container.details.gives_up_root = starts_as_root && container.user.0 != 0;
         container.hostname = fill(&self.role.hostname)?;
         Ok((container, env))
     }

@@ -26,6 +26,7 @@ mod contained;
 mod custom;
 mod defaults;
 mod described;
+mod entrypoint;
 pub(crate) mod images;
 pub(crate) mod inputs;
 pub(crate) mod promises;

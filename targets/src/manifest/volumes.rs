@@ -21,6 +21,8 @@ pub(super) struct Volume {
     pub(super) at: PathBuf,
     read_only: bool,
     shared: bool,
+    /// Whether it is an empty folder if its source is missing.
+    optional: bool,
 }
 
 /// Where the files of a node's volumes are.
@@ -35,7 +37,7 @@ pub(super) struct Places<'a> {
 impl Volume {
     /// A volume that only the node has, and that starts with the image's files.
     pub(super) fn own(at: &Path) -> Self {
-        Volume { source: None, at: Path::new("/").join(at), read_only: false, shared: false }
+        Volume { source: None, at: Path::new("/").join(at), read_only: false, shared: false, optional: false }
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
@@ -54,11 +56,14 @@ impl Volume {
             return Err(wrong(&format!("the path in the image must be absolute, and below `/`; {FORMS}")));
         }
         let flags: Vec<&str> = flags.split(',').filter(|flag| !flag.is_empty()).collect();
-        if let Some(flag) = flags.iter().find(|flag| !["ro", "rw", "shared"].contains(flag)) {
-            return Err(wrong(&format!("there is no flag `{flag}`; there are `ro` and `shared`")));
+        if let Some(flag) = flags.iter().find(|flag| !["ro", "rw", "shared", "optional"].contains(flag)) {
+            return Err(wrong(&format!(
+                "there is no flag `{flag}`; there are `ro`, `shared` and `optional`"
+            )));
         }
         let (read_only, shared) = (flags.contains(&"ro"), flags.contains(&"shared"));
-        Ok(Volume { source: source.map(str::to_owned), read_only, shared, ..Volume::own(path) })
+        let optional = flags.contains(&"optional");
+        Ok(Volume { source: source.map(str::to_owned), read_only, shared, optional, ..Volume::own(path) })
     }
 
     /// The file or folder of this machine that it shows, or starts as a copy of. `folder`: the manifest's.
@@ -81,6 +86,9 @@ impl Volume {
         };
         let place = match &of_host {
             _ if self.shared => run.join(Container::SHARED).join(name(Path::new(source))),
+            Some(path) if self.read_only && self.optional && !path.exists() => {
+                layer.join("files").join(file_name(&self.at))
+            }
             Some(path) if self.read_only && !path.exists() => {
                 return Err(format!("`volumes`: {} does not exist", path.display()));
             }

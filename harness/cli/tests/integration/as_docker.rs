@@ -68,7 +68,7 @@ fn a_service_has_its_input_its_user_and_the_log_of_process_1() {
     let services = r#"
   console: {image: plain, command: sh, tty: true, x-ordeal: {once: false}}
   reader: {image: plain, command: cat, stdin_open: true, x-ordeal: {once: false}}
-  admin: {image: plain, user: root, command: "su app -c 'exec httpd -f -p 80'", expose: [80]}
+  admin: {image: plain, command: "su app -c 'exec httpd -f -p 80'", expose: [80]}
   cron: {image: plain, command: sh -ec 'echo "reaper $$TINI_SUBREAPER" >/proc/1/fd/1; exec sleep 1000'}
 "#;
     let look = "ordeal logs cron; ordeal exec admin -- sh -c 'echo as $(id -un) | tee /proc/1/fd/2'";
@@ -137,7 +137,7 @@ fn a_failed_start_names_the_service_and_a_remedy() {
     let user = user_with("", "");
     for (keys, timeout_s, remedy) in [
         ("command: httpd, expose: [80]", 60, "must stay in the foreground"),
-        ("command: su app -c true", 60, "x-ordeal: {user: root}"),
+        ("user: app, command: su app -c true", 60, "x-ordeal: {user: root}"),
         ("command: 'false'", 60, "`depends_on`"),
         ("command: 'httpd -f -p 127.0.0.1:80', expose: [80]", 1, "listen at 0.0.0.0"),
         ("command: sleep 1000", 1, "not `service_healthy`"),
@@ -166,4 +166,102 @@ END
 ordeal inject 'kill(n1)'
 "#;
     user_with(" {api: {image: web}}", look).expect(UP, 0, &["1 of 1 injection verified"]);
+}
+
+#[test]
+fn a_service_has_the_files_and_limits_that_docker_gives_it() {
+    let services = r##"
+  web:
+    image: plain
+    hostname: front.test
+    command: /start
+    read_only: true
+    tmpfs: [/run, /data]
+    mem_limit: 1m
+    ulimits: {nofile: 400}
+    volumes: ["site:/site:ro", "./absent:/absent:ro", "./docker.sock:/docker.sock"]
+    configs: [{source: start, mode: 0555}]
+  assets: {image: web, volumes: ["site:/data"], depends_on: [web]}
+configs:
+  start: {content: "#!/bin/sh -e\nmkdir /run/lock /data/lock; ulimit -n; exec httpd -f -h /site"}
+"##;
+    let look = r#"
+ordeal inject 'kill(web)'
+ordeal heal --wait
+ordeal logs web | grep -x 400
+ordeal exec web -- sh -ec '
+    ls /.dockerenv /etc/mtab /absent
+    if touch /new || mount -o remount,rw,bind /site || ls /docker.sock; then exit 1; fi
+    echo $(id -gn; hostname -f; cat /sys/fs/cgroup/memory.max /proc/sys/net/ipv4/ping_group_range; wget -qO- web.shop_default/seed)'
+"#;
+    let parts = ["root front.test 1048576 0 0 seed", "docker.sock is not mounted"];
+    user_with(services, look).expect(UP, 0, &parts);
+}
+
+#[test]
+fn health_is_checked_as_root_and_added_users_stay() {
+    let services = r#"
+  db:
+    image: plain
+    command: sh -ec '[ $$(id -u) != 0 ] || exec gosu app false; touch /up; sleep 1; exec httpd -f -h /data'
+    healthcheck: {test: "su app -c 'test -e /up'"}
+  setup:
+    image: plain
+    command: sh -c 'mkfifo /go; cat /go'
+    healthcheck: {test: test -e /go, interval: 1ms}
+  web:
+    image: plain
+    command: sh -ec 'wget -qO- db/seed; exec httpd -f'
+    depends_on: {db: {condition: service_healthy}, setup: {condition: service_healthy}}
+  nameless: {image: bare, command: "sh -c '[ $$(id -u) != 0 ] || exec gosu $$NAME false; exec httpd -f'"}
+"#;
+    let look = r#"
+ordeal exec setup -- sh -c ': >/go' || true
+for attempt in $(seq 600); do grep -q 'node="n2".*exit status: 0' run/ordeal.log && break; sleep 0.1; done
+ordeal exec nameless -- sh -c 'echo guest:x:1500:0::/: >>/etc/passwd'
+ordeal inject 'kill(nameless)'
+ordeal heal --wait
+echo $(ordeal exec db -- id -un; ordeal exec nameless -- sh -c 'id -un; id -u guest')
+"#;
+    let bare = "umoci config --image images:plain --tag bare --clear config.volume --config.workingdir /
+        ordeal image add ./images:bare --name bare";
+    user_with(services, look).expect(&format!("{bare}; {UP}"), 0, &["app ordeal 1500"]);
+}
+
+#[test]
+fn what_docker_has_left_in_a_project_is_left_out() {
+    if !nix::unistd::geteuid().is_root() {
+        ordeal_testing::skip("only root can create files of another user");
+    }
+    let services = " {db: {image: web, volumes: ['./app/closed:/closed', './app:/app']}}";
+    let user = user_with(services, "echo found: $(ordeal exec db -- find /app /closed | sort).");
+    let leave = "mkdir -p app/closed app/open; touch app/code app/closed/a app/open/a app/open/b
+        chmod -R a+rX app; chmod 700 app/closed app/open/a";
+    let mut shell = std::process::Command::new("sh");
+    assert!(shell.args(["-ec", leave]).current_dir(user.path("")).status().unwrap().success());
+    user.expect(UP, 0, &["found: /app /app/closed /app/code /app/open /closed.", "cannot read all of"]);
+}
+
+#[test]
+fn no_violation_rests_on_an_assumed_start_or_on_the_single_user() {
+    let look = r#"
+ordeal inject 'pause(web)'
+ordeal exec db -- sh -c 'until [ -p /go ]; do sleep 0.1; done; : >/go' || true
+for attempt in $(seq 600); do grep -q node-exited run/history.jsonl && break; sleep 0.1; done
+"#;
+    let services = "
+  web: {image: web, expose: [80]}
+  db:
+    image: plain
+    expose: [80]
+    command: sh -c 'httpd -p $PORT; mkfifo /go; cat /go; echo still $LAST; exit 1'
+";
+    let user = user_with(services, look);
+    for (variables, code, part) in [
+        ("PORT=81", 3, "db only counted as started"),
+        ("PORT=80 LAST=root", 3, "may need several users"),
+        ("PORT=80", 1, "Crash"),
+    ] {
+        user.expect(&format!("rm -rf run; {variables} {UP}"), code, &[part]);
+    }
 }

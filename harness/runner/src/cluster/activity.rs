@@ -8,6 +8,10 @@ use std::time::Duration;
 const TICK: Duration = Duration::from_millis(10);
 /// A longer `sleep` keeps a container alive, and does not delay its start.
 const DELAY_S_MAX: u64 = 30;
+/// Parts of the names of the kernel's functions that wait for FUSE, and for a forwarded sync(2).
+const DISK_WAITS: [&str; 3] = ["request_wait_answer", "fuse_", "seccomp"];
+/// How often the state of a thread is read while it keeps changing.
+const READINGS_MAX: usize = 4;
 
 /// The programs of a node at one moment, without health checks.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,14 +37,29 @@ impl Activity {
             let Some(stat) = Stat::read(&folder).filter(is_own) else { continue };
             family.push(pid);
             activity.used += TICK * stat.ticks;
-            let mut threads = numbered(&folder.join("task")).filter_map(|(_, thread)| Stat::read(&thread));
-            activity.is_runnable = activity.is_runnable || threads.any(|thread| thread.is_runnable);
+            let mut threads = numbered(&folder.join("task"));
+            activity.is_runnable = activity.is_runnable || threads.any(|(_, thread)| is_working(&thread));
             let command = fs::read_to_string(folder.join("cmdline")).unwrap_or_default();
             activity.delay = activity.delay.max(delay(&command).unwrap_or_default());
             has_loop |= ["while true", "while :", "while sleep"].iter().any(|it| command.contains(it));
         }
         if has_loop { Activity { delay: Duration::ZERO, ..activity } } else { activity }
     }
+}
+
+/// A thread that waits for a disk with faults is asleep, like one without work. Only where it sleeps tells them apart.
+fn is_working(thread: &Path) -> bool {
+    for _ in 0..READINGS_MAX {
+        if Stat::read(thread).is_some_and(|stat| stat.is_runnable) {
+            return true;
+        }
+        // 0: it has woken up meanwhile, or the kernel does not tell.
+        let place = fs::read_to_string(thread.join("wchan")).unwrap_or_default();
+        if place != "0" {
+            return DISK_WAITS.iter().any(|part| place.contains(part));
+        }
+    }
+    false
 }
 
 fn numbered(folder: &Path) -> impl Iterator<Item = (u32, PathBuf)> + use<> {
@@ -77,6 +96,16 @@ impl Stat {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_thread_that_sleeps_in_a_call_to_its_disk_is_working() {
+        let thread = tempfile::tempdir().unwrap();
+        fs::write(thread.path().join("stat"), format!("7 (dd) S{}", " 1".repeat(20))).unwrap();
+        for (place, expected) in [("request_wait_answer", true), ("ep_poll", false), ("0", false)] {
+            fs::write(thread.path().join("wchan"), place).unwrap();
+            assert_eq!(is_working(thread.path()), expected, "{place}");
+        }
+    }
 
     #[test]
     fn only_a_short_sleep_is_a_delay() {

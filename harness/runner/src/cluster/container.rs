@@ -10,6 +10,7 @@ use ordeal_os::secrets::mask;
 use super::LocalCluster;
 use super::signs::{declared, expected};
 use crate::command::{collect, in_node};
+use crate::sandbox::AS_ROOT;
 
 /// How much of the output of a health check is quoted, in characters.
 const QUOTE_CHARS_MAX: usize = 300;
@@ -102,7 +103,8 @@ impl LocalCluster {
         container: &Container,
     ) -> Result<(), Unhealthy> {
         let Some((program, args)) = container.health.split_first() else { return Ok(()) };
-        let command = in_node(&self.harness, init, &self.spec.nodes[node].data_dir, program);
+        let mut command = in_node(&self.harness, init, &self.spec.nodes[node].data_dir, program);
+        command.envs(container.details.is_health_of_root.then_some((AS_ROOT, "1")));
         let ended = collect(command, (program, args), Duration::MAX).await;
         let ended = ended.map_err(|e| Unhealthy { why: e.to_string(), is_broken: false })?;
         if ended.exit_code == 0 {

@@ -34,7 +34,7 @@ type LastCheck = Mutex<Option<Result<(), Unhealthy>>>;
 
 impl LocalCluster {
     /// Waits until the node has started, if this is its first start and its signs are unknown.
-    pub(super) async fn watch_first_start(&self, node: usize, deadline: Instant) {
+    pub(super) async fn watch_first_start(self: &Arc<Self>, node: usize, deadline: Instant) {
         let is_unknown = |started: &Arc<StartedContainer>| {
             let Container { details, listens, health, .. } = &started.container;
             details.service.is_some() || (*listens && health.is_empty() && details.exposed.len() > 1)
@@ -46,7 +46,18 @@ impl LocalCluster {
                 signs = self.watch_life(node, &started, &last_check, deadline) => signs,
                 never = self.until_healthy(node, &started.container, &last_check) => match never {},
             };
+            let missing = signs.as_ref().and_then(|signs| signs.assumed);
             self.state(node).signs = signs;
+            if let Some(missing) = missing {
+                self.assume_start(node, started.container.clone(), missing).await;
+            }
+        }
+    }
+
+    /// Before a start without data: a node that only shows the end of its start by resting must be watched again.
+    pub(crate) fn expect_first_starts(&self) {
+        for node in 0..self.nodes.len() {
+            self.state(node).signs.take_if(|signs| signs.has_only_rested);
         }
     }
 

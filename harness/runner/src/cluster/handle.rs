@@ -35,9 +35,14 @@ impl LocalCluster {
     fn note(&self, f: &'static str, value: serde_json::Value) {
         // A failure of the journal ends the run elsewhere.
         let journal = self.journal.clone();
-        let event = Event {
+        let event = self.event(f, value);
+        self.runtime.spawn(async move { journal.record(event).await });
+    }
+
+    pub(super) fn event(&self, f: &'static str, value: serde_json::Value) -> Event {
+        Event {
             index: 0,
-            time: journal.now(),
+            time: self.journal.now(),
             process: Process::nemesis(),
             kind: EventKind::Info,
             f: f.into(),
@@ -45,8 +50,7 @@ impl LocalCluster {
             key: None,
             node: None,
             error: None,
-        };
-        self.runtime.spawn(async move { journal.record(event).await });
+        }
     }
 
     /// Asks the nodes that run. Starts again if one of them ends, because a lost machine never answers.
@@ -75,6 +79,13 @@ impl LocalCluster {
         self.warnings.lock().unwrap_or_else(PoisonError::into_inner).push(text.to_owned());
         self.progress.warn(text.to_owned());
         self.note("warning", text.into());
+    }
+
+    /// The same, unless it was said before.
+    pub(super) fn warn_once(&self, text: &str) {
+        if !self.warnings().iter().any(|said| said == text) {
+            self.warn(text);
+        }
     }
 }
 

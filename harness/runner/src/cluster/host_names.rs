@@ -32,6 +32,12 @@ impl HostNames {
                 Some(format!("{name}-{}", place + 1))
             };
             names.extend(of_container());
+            let service = containers[node.index].as_ref().and_then(|it| it.details.service.as_ref());
+            let networks = service.iter().flat_map(|service| &service.networks);
+            let in_networks =
+                networks.flat_map(|network| names[1..].iter().map(move |name| format!("{name}.{network}")));
+            let in_networks: Vec<String> = in_networks.collect();
+            names.extend(in_networks);
             (node.ip, names)
         };
         HostNames(spec.nodes.iter().map(names).collect())
@@ -59,10 +65,15 @@ impl HostNames {
     pub(super) fn file_of(&self, own: usize, container: &Container, gateway: Ipv4Addr) -> Option<String> {
         let service = container.details.service.as_ref()?;
         let mut lines = self.lines(|node, name| {
-            let is_own = node == own && container.hostname.as_deref() == Some(name);
+            let is_first = node == own && container.hostname.as_deref() == Some(name);
             let is_extra = service.hosts.iter().any(|(extra, _)| extra == name);
-            !is_extra && (is_own || container.details.serves_dns || self.nodes(name).len() == 1)
+            !is_extra && !is_first && (container.details.serves_dns || self.nodes(name).len() == 1)
         });
+        if let Some(hostname) = &container.hostname {
+            // `hostname -f` prints the first name of the line.
+            let start = format!("\n{} ", self.0[own].0);
+            lines = lines.replacen(&start, &format!("{start}{hostname} "), 1);
+        }
         for (name, address) in &service.hosts {
             let address = address.replace(ComposeService::HOST_GATEWAY, &gateway.to_string());
             let _ = writeln!(lines, "{address} {name}");

@@ -34,12 +34,14 @@ impl LocalCluster {
         let mut state = self.state(node);
         let Some(started) = state.container.clone() else { return false };
         let container = &started.container;
-        let may_be_job = container.details.is_readiness_guessed
-            && container.details.service.as_ref().is_some_and(|service| {
-                service.job != Some(false) && service.ports.is_empty() && !service.needs_health
-            });
-        let has_served =
-            state.signs.as_ref().is_some_and(|signs| signs.is_healthy || !signs.ports.is_empty());
+        let Some(service) = &container.details.service else { return false };
+        let may_be_job =
+            container.details.is_readiness_guessed && service.job != Some(false) && service.ports.is_empty();
+        // A job has a health check so that others can start before its end.
+        let has_served = match &state.signs {
+            Some(signs) => !signs.ports.is_empty() || (signs.is_healthy && !service.needs_health),
+            None => service.needs_health && container.listens,
+        };
         if !may_be_job || has_served || state.death_expected {
             return false;
         }

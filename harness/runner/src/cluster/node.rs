@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::Container;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 use super::signs::Signs;
 use crate::listening::OpenPorts;
@@ -39,6 +40,8 @@ pub(super) struct State {
     /// What its first start has shown; `None` until then, and if that is not watched.
     pub(super) signs: Option<Signs>,
     pub(super) job: Option<Job>,
+    /// The tasks that look for a sign that its first start has lacked.
+    pub(super) watchers: JoinSet<()>,
     /// A folder of the harness that it has replaced with a link. Its files are gone, so it must not start again.
     pub(super) planted: Option<String>,
 }

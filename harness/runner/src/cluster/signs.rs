@@ -16,7 +16,7 @@ const PATIENCE_SHORT: Duration = Duration::from_secs(2);
 const EXTRA_MAX: Duration = Duration::from_secs(10);
 /// How long a node without any sign is waited for.
 const SIGNLESS_MIN: Duration = Duration::from_secs(1);
-const SIGNLESS_MAX: Duration = Duration::from_secs(20);
+pub(super) const SIGNLESS_MAX: Duration = Duration::from_secs(20);
 /// Ports from here on are chosen by the kernel, anew at each start.
 const EPHEMERAL_PORT_MIN: u16 = 32_768;
 
@@ -29,6 +29,19 @@ pub(super) enum Health {
     Failed,
     /// The image lacks its program.
     Broken,
+}
+
+/// The sign without which a start was assumed to be over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Missing {
+    #[error("it had opened none of its ports")]
+    Port,
+    #[error("its health check had not passed")]
+    Health,
+    #[error("it has the name of a job, and had not finished")]
+    Exit,
+    #[error("it was still busy")]
+    Rest,
 }
 
 /// A node during its first start.
@@ -62,6 +75,9 @@ pub(super) struct Signs {
     pub(super) uptime_min: Duration,
     /// After this uptime, some of its ports may stay closed: perhaps only a leader opens them.
     pub(super) uptime_max: Duration,
+    pub(super) assumed: Option<Missing>,
+    /// Whether it has neither ports nor a health check, and has come to rest.
+    pub(super) has_only_rested: bool,
 }
 
 /// Whether its name suggests a job.
@@ -98,6 +114,9 @@ impl Seen {
         }) {
             return false;
         }
+        if self.uptime < self.health_is_trusted_at(container) && !self.is_due {
+            return false;
+        }
         let for_health = is_unhealthy.then_some(match self.health {
             Health::Broken => PATIENCE_SHORT,
             Health::Failed if container.details.is_health_inherited => PATIENCE_SHORT,
@@ -126,6 +145,38 @@ impl Seen {
         }
     }
 
+    /// The temporary server of a database passes its health check, but has no port. Under Docker, it is gone by the
+    /// first check.
+    fn health_is_trusted_at(&self, container: &Container) -> Duration {
+        let details = &container.details;
+        let first_check = Duration::from_millis(details.first_check_ms);
+        match &details.service {
+            _ if self.health != Health::Passed || !self.open.is_empty() || !details.is_readiness_guessed => {
+                Duration::ZERO
+            }
+            Some(service) if service.needs_health => first_check,
+            _ if details.exposed.is_empty() && declared(container).is_empty() => Duration::ZERO,
+            _ => first_check.min(PATIENCE_LONG),
+        }
+    }
+
+    /// Why a service that counts as started may still be starting.
+    fn assumed(&self, container: &Container) -> Option<Missing> {
+        let details = &container.details;
+        details.service.as_ref().filter(|_| details.is_readiness_guessed)?;
+        let expected = expected(container, &self.open);
+        let is_deaf = !expected.is_empty() && !expected.iter().any(|port| self.open.contains(port));
+        let has_own_check = !container.health.is_empty() && !details.is_health_inherited;
+        match self.health {
+            Health::Passed => (container.listens && self.open.is_empty()).then_some(Missing::Port),
+            _ if is_deaf && (self.open.is_empty() || !declared(container).is_empty()) => Some(Missing::Port),
+            _ if !self.open.is_empty() => None,
+            Health::Failed | Health::Unknown if has_own_check => Some(Missing::Health),
+            _ if is_named_job(container) => Some(Missing::Exit),
+            _ => (!self.is_idle).then_some(Missing::Rest),
+        }
+    }
+
     /// What later starts wait for.
     pub(super) fn signs(&self, container: &Container) -> Signs {
         let is_guessed = container.details.is_readiness_guessed;
@@ -138,7 +189,11 @@ impl Seen {
             true => self.used.clamp(SIGNLESS_MIN, EXTRA_MAX),
             false => Duration::ZERO,
         };
-        Signs { ports, is_healthy, uptime_min, uptime_max: self.uptime * 2 + PATIENCE_SHORT }
+        let assumed = self.assumed(container);
+        let has_only_rested =
+            is_guessed && ports.is_empty() && container.health.is_empty() && assumed.is_none();
+        let uptime_max = self.uptime * 2 + PATIENCE_SHORT;
+        Signs { ports, is_healthy, uptime_min, uptime_max, assumed, has_only_rested }
     }
 }
 
@@ -217,6 +272,29 @@ mod tests {
         assert_eq!(idle_s(&service(|it| it.job = Some(true)), &migration), None);
         let busy = |seconds| Seen { uptime: Duration::from_secs(seconds), ..open(&[]) }.has_started(&worker);
         assert!(!busy(19) && busy(20));
+    }
+
+    #[test]
+    fn health_without_a_port_counts_when_docker_would_check_it() {
+        let mut db = service(|it| it.needs_health = true);
+        db.health = vec!["check".to_owned()];
+        db.details.first_check_ms = 10_000;
+        let healthy = |ports| idle_s(&db, &Seen { health: Health::Passed, ..open(ports) });
+        assert_eq!([healthy(&[]), healthy(&[80])], [Some(10), Some(0)]);
+    }
+
+    #[test]
+    fn a_start_is_assumed_if_a_sign_of_the_service_itself_is_missing() {
+        let idle = Seen { is_idle: true, health: Health::Failed, ..open(&[]) };
+        let web = service(|it| it.ports = vec![80, 443]);
+        assert_eq!([idle.assumed(&web), open(&[80]).assumed(&web)], [Some(Missing::Port), None]);
+        assert_eq!(idle.assumed(&service(|it| it.job = Some(true))), Some(Missing::Exit));
+        let mut worker = service(|_| ());
+        assert_eq!([idle.assumed(&worker), open(&[]).assumed(&worker)], [None, Some(Missing::Rest)]);
+        worker.health = vec!["check".to_owned()];
+        assert_eq!(idle.assumed(&worker), Some(Missing::Health));
+        worker.details.is_health_inherited = true;
+        assert_eq!(idle.assumed(&worker), None);
     }
 
     #[test]

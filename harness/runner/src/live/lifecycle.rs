@@ -77,6 +77,7 @@ pub(super) async fn start(
 ) -> Result<(), RunError> {
     let handle = &driver.cluster;
     let cluster = &handle.0;
+    cluster.expect_first_starts();
     let topology = config.target.topology();
     let spec = cluster.spec();
     let stuck =

@@ -4,9 +4,11 @@
 //! an overlay of the unpacked image. Source: user_namespaces(7), pivot_root(2), and the kernel's overlayfs.rst.
 
 mod copy;
+mod limits;
 mod one_user;
 mod output;
 mod root;
+mod service;
 
 use std::ffi::OsStr;
 use std::fs;
@@ -26,7 +28,9 @@ use ordeal_os::beneath;
 use ordeal_os::files::cannot;
 
 pub(super) use self::copy::seed;
-pub(super) use self::one_user::ignore_changes_of_user;
+pub(crate) use self::limits::are_ulimits_granted;
+pub(super) use self::limits::{limit_capabilities, set_ulimits};
+pub(super) use self::one_user::{appear_as_root, ignore_changes_of_user};
 pub(super) use self::output::Pipes;
 use super::SandboxError;
 use super::enter::map_user;
@@ -37,6 +41,7 @@ use super::remedy::Step;
 /// The environment variable that passes a [`Container`] as JSON to a node's init process.
 pub(crate) const CONTAINER: &str = "ORDEAL_NODE_CONTAINER";
 
+const PASSWD: &str = "/etc/passwd";
 const SECRETS: &str = "/run/secrets";
 const DEVICES: [&str; 6] = ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", "/dev/tty"];
 const DEVICE_LINKS: [(&str, &str); 5] = [
@@ -73,6 +78,9 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
     ];
 
     let root = root::mount_root(container)?;
+    if let Some(service) = &container.details.service {
+        mounts.extend(service::mounts(service, &container.mount_point, &container.image)?);
+    }
     // These stay in memory: a mount would hide them in the layer, or the run directory would keep them.
     let is_hidden = |(path, _): &&(PathBuf, String)| {
         path.starts_with(SECRETS) || mounts.iter().any(|mount| path.starts_with(&mount.at))
@@ -94,7 +102,9 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
 
     let names = names.iter().map(|(path, text)| (Path::new(path), text));
     for (path, text) in names.chain(files.into_iter().map(|(path, text)| (&**path, text))) {
-        replace(path, text).map_err(cannot("write", path))?;
+        let write =
+            if container.details.names_user && path == Path::new(PASSWD) { add_users } else { replace };
+        write(path, text).map_err(cannot("write", path))?;
     }
     mount_system(&host)?;
     mounts.iter().try_for_each(|mount| attach(&host, mount))?;
@@ -104,6 +114,7 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
     fs::create_dir_all(workdir)
         .and_then(|()| std::env::set_current_dir(workdir))
         .map_err(cannot("enter", workdir))?;
+    container.details.service.iter().try_for_each(service::finish)?;
     ignore_changes_of_user()
 }
 
@@ -200,4 +211,13 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     let _ = fs::remove_file(path);
     fs::write(path, text)
+}
+
+/// Adds the users that a list lacks. Those stay that the node has added or changed.
+fn add_users(path: &Path, users: &str) -> io::Result<()> {
+    let present = fs::read_to_string(path).unwrap_or_default();
+    let is_new = |user: &&str| present.lines().all(|line| line.split(':').next() != user.split(':').next());
+    let all: String =
+        present.lines().chain(users.lines().filter(is_new)).flat_map(|line| [line, "\n"]).collect();
+    if all == present { Ok(()) } else { replace(path, &all) }
 }

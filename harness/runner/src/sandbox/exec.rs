@@ -5,6 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command};
 
@@ -14,12 +15,17 @@ use nix::unistd::{Pid, getpgid, setpgid};
 use ordeal_core::Container;
 use ordeal_os::program::{exit_code, spawn};
 
-use super::container::{CONTAINER, ignore_changes_of_user, reveal};
+use super::container::{
+    CONTAINER, appear_as_root, ignore_changes_of_user, limit_capabilities, reveal, set_ulimits,
+};
 use super::disks::forward_calls;
 use super::init::{FOR_INIT, drop_capabilities};
 
 /// The hidden command under which the harness runs itself for this: `__exec INIT_PID DIR PROGRAM ARGS…`.
 pub const EXEC_COMMAND: &str = "__exec";
+
+/// If this variable is set for that command, the program appears to be root in its container.
+pub(crate) const AS_ROOT: &str = "ORDEAL_EXEC_AS_ROOT";
 
 const NAMESPACES: [&str; 5] = ["net", "uts", "ipc", "pid", "mnt"];
 /// That of a container comes last, because the capabilities to enter the others end there.
@@ -63,10 +69,16 @@ fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io
     variables.retain(|name, _| {
         !FOR_INIT.iter().any(|own| own == name) && (*name != "PATH" || container.is_some())
     });
+    container.iter().for_each(set_ulimits);
     enter(init_pid, dir, container.is_some()).map_err(context("enter the node".to_owned()))?;
 
     let mut command = Command::new(program);
-    if container.is_some() {
+    if let Some(container) = &container {
+        limit_capabilities(container)?;
+        if std::env::var_os(AS_ROOT).is_some() {
+            // SAFETY: this process has one thread, so its child may do anything. Only the child is in the node's `/proc`.
+            unsafe { command.pre_exec(appear_as_root) };
+        }
         command.env_clear().envs(std::env::var_os("TERM").map(|terminal| ("TERM", terminal)));
     }
     let dir = container.as_ref().map_or(dir, |container| &container.workdir);

@@ -28,14 +28,18 @@ use nix::sys::prctl::set_pdeathsig;
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitStatus, waitpid};
-use nix::unistd::{ForkResult, Pid, User, chown, dup2_stdin, fork, geteuid, pause, sethostname, setsid};
+use nix::unistd::{
+    ForkResult, Pid, User, chown, dup2_stdin, fork, getegid, geteuid, pause, sethostname, setsid,
+};
 use ordeal_core::{Container, Home, Launch};
 use ordeal_os::pids::{EARLIER_STARTS, skip_used_pids};
 use ordeal_os::program::{CANNOT_START, spawn};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
 
-use super::container::{CONTAINER, Pipes, enter_container, expect_no_links, reveal, seed};
+use super::container::{
+    CONTAINER, Pipes, enter_container, expect_no_links, limit_capabilities, reveal, seed, set_ulimits,
+};
 use super::disks::{forward_calls, unmount_other_disks};
 use super::enter::{file_limits, make_mounts_private, mount_proc};
 use super::places::separate;
@@ -53,7 +57,8 @@ pub(super) const FOR_INIT: [&str; 4] = [EARLIER_STARTS, HOME, WRITABLE, CONTAINE
 
 /// A command that runs `program` in the network namespace `network` and in new PID, mount, IPC and UTS namespaces. It
 /// writes these lines to `report`: `init PID`, the node's init process as seen from the caller's PID namespace, and
-/// then `started ` when the program runs or `error WHY` if it could not be started.
+/// then `started ` when the program runs or `error WHY` if it could not be started. Lines of
+/// `warning TEXT` may come before.
 pub fn wrap(
     harness: &OsStr,
     id: &str,
@@ -136,7 +141,10 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
     let _ = sethostname(id);
     // If the node inherited it, the harness would wait for the node's end.
     let _ = fcntl(&report, FcntlArg::F_SETFD(FdFlag::FD_CLOEXEC));
-    let started = prepare(program, args).and_then(|done| {
+    let warn = |text: String| {
+        _ = report.try_clone().map(|report| send_report(report, &format!("warning {}", text.escape_debug())));
+    };
+    let started = prepare(program, args, &warn).and_then(|done| {
         drop_capabilities();
         let is_done = done.as_ref().is_some_and(|done| done.exists());
         Ok((if is_done { Vec::new() } else { start(program, args)? }, done))
@@ -155,12 +163,12 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
 }
 
 /// Gives the node its view of the files. If its program runs once, returns the file that says that it has.
-fn prepare(program: &OsStr, args: &[OsString]) -> Result<Option<PathBuf>, String> {
+fn prepare(program: &OsStr, args: &[OsString], warn: &dyn Fn(String)) -> Result<Option<PathBuf>, String> {
     let disks = make_mounts_private().and_then(|()| mount_proc()).and_then(|()| unmount_other_disks());
     let disks = disks.map_err(|e| e.to_string())?;
     forward_calls(disks.first().map(PathBuf::as_path));
     if let Ok(container) = std::env::var(CONTAINER) {
-        return contain(&container, &disks).map_err(|e| e.to_string());
+        return contain(&container, &disks, warn).map_err(|e| e.to_string());
     }
     skip_used_pids();
     let mut texts: Vec<OsString> = std::env::vars_os().map(|(_, value)| value).collect();
@@ -170,14 +178,17 @@ fn prepare(program: &OsStr, args: &[OsString]) -> Result<Option<PathBuf>, String
     restrict().map(|()| None)
 }
 
-fn contain(container: &str, disks: &[PathBuf]) -> std::io::Result<Option<PathBuf>> {
+fn contain(container: &str, disks: &[PathBuf], warn: &dyn Fn(String)) -> std::io::Result<Option<PathBuf>> {
     let (container, home): (Container, _) = (serde_json::from_str(container)?, std::env::current_dir()?);
     expect_no_links(&container)?;
-    container.mounts.iter().try_for_each(|mount| seed(mount, &home, disks))?;
+    container.mounts.iter().try_for_each(|mount| seed(mount, &home, disks, warn))?;
     container.hostname.iter().try_for_each(sethostname)?;
     // The setting belongs to the node's network. Without it, only servers on ports below 1024 fail.
     let _ = std::fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
+    let _ = std::fs::write("/proc/sys/net/ipv4/ping_group_range", format!("{0} {0}", getegid()));
+    set_ulimits(&container);
     enter_container(&container)?;
+    limit_capabilities(&container)?;
     if container.details.service.as_ref().is_some_and(|service| service.stdin_open) {
         let (input, writer) = std::io::pipe()?;
         dup2_stdin(input)?;
@@ -185,8 +196,10 @@ fn contain(container: &str, disks: &[PathBuf]) -> std::io::Result<Option<PathBuf
         std::mem::forget(writer);
     }
     // Programs log to `/proc/1/fd/1`, which they may only open if this process has no more capabilities than they.
-    for set in [CapSet::Effective, CapSet::Permitted].into_iter().filter(|_| !geteuid().is_root()) {
-        caps::clear(None, set).map_err(std::io::Error::other)?;
+    let mut theirs = caps::read(None, CapSet::Bounding).map_err(std::io::Error::other)?;
+    theirs.retain(|_| geteuid().is_root());
+    for set in [CapSet::Effective, CapSet::Permitted] {
+        caps::set(None, set, &theirs).map_err(std::io::Error::other)?;
     }
     // A change of namespaces may have cleared it.
     let _ = set_pdeathsig(Signal::SIGKILL);
@@ -327,7 +340,7 @@ fn send_report(report: OwnedFd, line: &str) {
 
 /// Reads the reports of a node's shims, in either order: the process id of its init process, and that its program was
 /// started.
-pub(crate) async fn read_report(report: pipe::Receiver) -> Result<i32, String> {
+pub(crate) async fn read_report(report: pipe::Receiver, warn: impl Fn(&str)) -> Result<i32, String> {
     let mut init = None;
     let mut started = false;
     let mut lines = BufReader::new(report).lines();
@@ -335,6 +348,7 @@ pub(crate) async fn read_report(report: pipe::Receiver) -> Result<i32, String> {
         match line.split_once(' ') {
             Some(("init", pid)) => init = pid.parse().ok(),
             Some(("started", _)) => started = true,
+            Some(("warning", text)) => warn(text),
             Some(("error", why)) => return Err(why.to_owned()),
             _ => {}
         }

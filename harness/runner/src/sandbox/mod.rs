@@ -24,9 +24,10 @@ mod shell;
 mod switch;
 
 pub use container::enter_container;
-pub(crate) use container::{CONTAINER, hidden};
+pub(crate) use container::{CONTAINER, are_ulimits_granted, hidden};
 pub use enter::{Entered, enter, fork_supervised};
 pub use error::SandboxError;
+pub(crate) use exec::AS_ROOT;
 pub use exec::{EXEC_COMMAND, exec_for_harness, exec_in_node};
 pub(crate) use init::read_report;
 pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};

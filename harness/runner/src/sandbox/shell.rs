@@ -47,6 +47,6 @@ pub async fn start_shell(
     let child =
         command.current_dir(home).stdin(stdin).stdout(stdout).stderr(stderr).kill_on_drop(true).spawn()?;
     drop(reporter);
-    read_report(report).await.map_err(io::Error::other)?;
+    read_report(report, |_| ()).await.map_err(io::Error::other)?;
     Ok(child)
 }

@@ -5,7 +5,7 @@ use crate::user::User;
 
 const BASE: &str = r#"
 services:
-  proxy: {image: absent, volumes: ["./docker.sock:/docker.sock"]}
+  proxy: {image: absent, use_api_socket: true}
   web:
     image: web:1
     ports: ["8080:80"]

@@ -45,7 +45,7 @@ pub(super) fn mount_root(
         // Some file systems cannot hold a layer, such as NFS, or the overlay of the container in which Ordeal runs.
         (Err(_), Some(layer)) => {
             let copy = layer.join(digest);
-            copy_once(image, &copy, None, false).map_err(cannot("copy the image to", &copy))?;
+            copy_once(image, &copy, &|_, _| false, false).map_err(cannot("copy the image to", &copy))?;
             bind(&copy, &root)?;
         }
         (Err(error), None) => {
