@@ -7,7 +7,7 @@ mod describe;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::finding_names;
+use ordeal_core::internal::{NodeNames, finding_names};
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Injection, Intake, NodeExit, Operation, Phase,
     RunEvent, Timeline, Topology, Verdict, names,
@@ -96,9 +96,10 @@ impl Intake for CrashReports {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let CrashReports { any, crashes, stops, excused, restarts, .. } = *self;
+        let CrashReports { any, crashes, stops, excused, restarts, topology } = *self;
+        let all = NodeNames::of(&topology);
         let anomalies =
-            Vec::from_iter(crashes.iter().map(|(name, exit, event)| stops.crash(name, exit, event)));
+            Vec::from_iter(crashes.iter().map(|(name, exit, event)| stops.crash(name, exit, event, &all)));
         let (verdict, summary) = if !anomalies.is_empty() {
             (Verdict::Invalid, format!("{} of nodes", count(anomalies.len(), "unexpected exit")))
         } else if !excused.is_empty() {

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use ordeal_core::internal::NodeNames;
 use ordeal_core::{Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, names};
 use serde_json::json;
 
@@ -59,7 +60,7 @@ impl Stops {
     }
 
     /// The anomaly for an unexpected exit of the node with this name.
-    pub(super) fn crash(&self, name: &str, exit: &NodeExit, event: &Event) -> Anomaly {
+    pub(super) fn crash(&self, name: &str, exit: &NodeExit, event: &Event, all: &NodeNames) -> Anomaly {
         let status = exit.status.as_deref().unwrap_or("status unknown");
         let mut sentence = format!("{name} ended by itself{} ({status})", at_time(event.time));
         let mut rest = String::new();
@@ -85,8 +86,17 @@ impl Stops {
             }
         } else {
             sentence += ", though no fault was to end it";
+            if let Some(stop) = self.stops.iter().rfind(|stop| stop.from_ns <= event.time) {
+                let nodes =
+                    Vec::from_iter(stop.effects.nodes(Effect::Stopped).map(|id| all.get(id))).join(", ");
+                rest += &format!(
+                    " Before that, {} had stopped {nodes}{}.",
+                    stop.report.fault,
+                    at_time(stop.from_ns)
+                );
+            }
         }
-        if let Some(line) = exit.log.iter().map(|line| line.trim()).rfind(|line| !line.is_empty()) {
+        if let Some(line) = last_words(&exit.log) {
             sentence += "; it last printed ";
             let shown = cut(line, LONGEST.saturating_sub(sentence.chars().count() + "`…`".chars().count()));
             sentence += &format!("`{}`", shown.replace('`', "'"));
@@ -95,5 +105,27 @@ impl Stops {
             }
         }
         keyless_anomaly("crash", format!("{sentence}.{rest}"), vec![event.index], details)
+    }
+}
+
+/// The last line, or the exception that it explains if it is only a link.
+fn last_words(log: &[String]) -> Option<&str> {
+    let mut lines = log.iter().map(|line| line.trim()).filter(|line| !line.is_empty());
+    let last = lines.next_back()?;
+    let is_exception = |line: &&str| {
+        line.split(' ').next().is_some_and(|it| it.ends_with("Error:") || it.ends_with("Exception:"))
+    };
+    let is_link = last.contains("https://") && !is_exception(&last);
+    lines.rfind(is_exception).filter(|_| is_link).or(Some(last))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_link_to_help_is_not_quoted_in_place_of_its_exception() {
+        let log = ["db.OperationalError: closed", "[SQL: SELECT 1]", "(See https://example.org/e)"]
+            .map(str::to_owned);
+        assert_eq!(super::last_words(&log), Some("db.OperationalError: closed"));
+        assert_eq!(super::last_words(&log[..2]), Some("[SQL: SELECT 1]"));
     }
 }

@@ -75,9 +75,19 @@ settings! {
     /// The digest of the Compose file with the values of its variables, which each run records itself.
     compose: String = Plan::COMPOSE, any_text, String::clone;
     /// The Compose files, relative to the target's folder, if not only the target's own: `["FILE","FILE"]`.
-    compose_files: Vec<String> = Settings::COMPOSE_FILES, parse_paths, write_paths;
+    compose_files: Vec<String> = Settings::COMPOSE_FILES, parse_list, write_list;
     /// The services of the Compose files that are left out: `NAME,NAME`.
     compose_without: Vec<String> = Settings::COMPOSE_WITHOUT, parse_names, write_names;
+    /// The only services of the Compose files that start, with their dependencies: `NAME,NAME`.
+    compose_services: Vec<String> = Settings::COMPOSE_SERVICES, parse_names, write_names;
+    /// The service in which a test suite runs.
+    suite_in: String = Settings::SUITE_IN, any_text, String::clone;
+    /// The command that prepares each fresh stack for a test suite.
+    suite_setup: String = "suite-setup", any_text, String::clone;
+    /// Further answers with which a stack refuses a request of a test suite: `["FORM","FORM"]`.
+    suite_refusals: Vec<String> = "suite-refusals", parse_list, write_list;
+    /// Whether the process of a test suite replaces a broken connection before its next test: `true` or `false`.
+    suite_reconnects: bool = Settings::SUITE_RECONNECTS, parse_flag, bool::to_string;
     /// The groups of faults that a load command injects itself, as for `--prepare`.
     prepare: String = Plan::PREPARE, any_text, String::clone;
     /// The share of operations that must succeed: `total`, or a number from 0 to 1.
@@ -105,6 +115,12 @@ impl Settings {
     pub const COMPOSE_FILES: &str = "compose-files";
     /// The name of [`Settings::compose_without`].
     pub const COMPOSE_WITHOUT: &str = "compose-without";
+    /// The name of [`Settings::compose_services`].
+    pub const COMPOSE_SERVICES: &str = "compose-services";
+    /// The name of [`Settings::suite_in`].
+    pub const SUITE_IN: &str = "suite-in";
+    /// The name of [`Settings::suite_reconnects`].
+    pub const SUITE_RECONNECTS: &str = "suite-reconnects";
     /// The name of [`Settings::damage`].
     pub const DAMAGE: &str = "damage";
     /// The name of [`Settings::recovery_ms`].
@@ -244,12 +260,12 @@ fn write_names(names: &[String]) -> String {
     names.join(",")
 }
 
-fn parse_paths(text: &str) -> Result<Vec<String>, String> {
-    serde_json::from_str(text).map_err(|_| format!("expected a JSON list of paths, not `{text}`"))
+fn parse_list(text: &str) -> Result<Vec<String>, String> {
+    serde_json::from_str(text).map_err(|_| format!("expected a JSON list of strings, not `{text}`"))
 }
 
-fn write_paths(paths: &[String]) -> String {
-    serde_json::Value::from(paths.to_vec()).to_string()
+fn write_list(items: &[String]) -> String {
+    serde_json::Value::from(items.to_vec()).to_string()
 }
 
 fn parse_steps(text: &str) -> Result<Vec<(String, Vec<u64>)>, String> {
@@ -344,6 +360,11 @@ mod tests {
             "ff",
             r#"["a.yaml","../b:c.yaml"]"#,
             "proxy,mail",
+            "db,api",
+            "api",
+            "make migrate",
+            r#"["409","try again"]"#,
+            "true",
             "disk, clock",
             "total",
             "false",

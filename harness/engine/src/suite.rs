@@ -1,23 +1,25 @@
 //! `ordeal test`: lets [`ordeal_suite`] drive a live cluster.
 
 mod command;
+mod network;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_core::internal::NodeNames;
-use ordeal_core::internal::suite::{Purpose, Repetition, SuiteEvent};
-use ordeal_core::{BoxFuture, Effect, FaultStep, Phase, Plan};
+use ordeal_core::internal::suite::{Doubt, Purpose, Repetition, SuiteEvent};
+use ordeal_core::internal::{NodeNames, Settings};
+use ordeal_core::{BoxFuture, Effect, FaultStep, HarnessEvent, Phase, Plan, names};
 use ordeal_nemesis::internal::{Registry, Targets};
 use ordeal_os::beneath;
 use ordeal_os::mutex::lock;
 use ordeal_planner::{FaultParser, Resolved};
-use ordeal_runner::internal::{connections, enter, has_finished, renew, revive};
+use ordeal_runner::internal::{SuiteHost, connections, enter, has_finished, renew, revive, until_quiet};
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
-use ordeal_suite::decide::{Ran, Script, Services, Stack, Usual, conduct};
+use ordeal_suite::decide::{Injection, Ran, Script, Services, Stack, Usual, conduct};
 use ordeal_suite::proxy::{Handler, Proxy};
-use ordeal_suite::{Injector, Observer};
+use ordeal_suite::{Injector, Observer, Reading, Refusal};
 
+use self::network::{Kernel, with_new_ports};
 use crate::error::Result;
 use crate::event::{Event, Events};
 
@@ -28,25 +30,25 @@ const BASELINE_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// A later one may take this many times as long as they did, and this much more, and the time of its faults.
 const TIMEOUT_FACTOR: u32 = 5;
 const TIMEOUT_EXTRA: Duration = Duration::from_secs(90);
+/// The factor if what is tested is whether the suite hangs. It also gets the time for the recovery.
+const HANG_FACTOR: u32 = 3;
+/// The exit code after SIGKILL.
+const KILLED: i32 = 137;
+/// For how long the stack is watched without the suite, and how long it gets to finish its work before.
+const IDLE_TIME: Duration = Duration::from_millis(500);
+const IDLE_AFTER: Duration = Duration::from_millis(100);
 
 /// Carries out the plan of a suite, and saves the plan that repeats what was done.
 pub(crate) async fn drive(config: RunConfig, resolved: &mut Resolved, events: &Events) -> Result<()> {
     let cluster = Arc::new(LiveCluster::create(config).await?);
-    let observer = Arc::new(Observer::default());
-    let stack = ordeal_planner::internal::stack(resolved).clone();
-    let _proxy = Proxy::start(&stack.published, Some(&(Arc::clone(&observer) as Arc<dyn Handler>)))?;
-    let parser = resolved.on_request.take();
-    let mut live = Live {
-        cluster: Arc::clone(&cluster),
-        observer,
-        parser,
-        nodes: stack.services,
-        events,
-        longest: Duration::ZERO,
-    };
     let RunConfig { plan, dir, interrupt, .. } = cluster.config();
     let phases = async {
-        cluster.start().await?;
+        let started = cluster.start().await;
+        if started.is_err() && *interrupt.borrow() {
+            return Ok(cluster.journal().note(&HarnessEvent::Interrupted).await?);
+        }
+        started?;
+        let mut live = Live::new(&cluster, resolved, events)?;
         enter(&cluster, Phase::WarmUp).await?;
         let steps = match conduct(&mut live, plan).await {
             Err(Stop::Failed(error)) => return Err(error),
@@ -89,6 +91,9 @@ impl<E: Into<RunError>> From<E> for Stop {
 struct Live<'a> {
     cluster: Arc<LiveCluster>,
     observer: Arc<Observer>,
+    host: Arc<SuiteHost>,
+    proxy: Proxy,
+    setup: Option<String>,
     parser: Option<FaultParser>,
     nodes: Vec<(usize, Vec<u16>)>,
     events: &'a Events,
@@ -96,7 +101,31 @@ struct Live<'a> {
     longest: Duration,
 }
 
-impl Live<'_> {
+impl<'a> Live<'a> {
+    fn new(
+        cluster: &Arc<LiveCluster>,
+        resolved: &mut Resolved,
+        events: &'a Events,
+    ) -> Result<Self, RunError> {
+        let stack = ordeal_planner::internal::stack(resolved).clone();
+        let settings = Settings::of(&cluster.config().plan);
+        let host = Arc::new(SuiteHost::new(cluster, stack.home)?);
+        let refusals = settings.suite_refusals.iter().flatten().map(|form| Refusal::parse(form)).collect();
+        let observer = Arc::new(Observer::new(Arc::new(Kernel(Arc::clone(&host))), refusals));
+        let proxy = Proxy::start(&stack.published, Some(&(Arc::clone(&observer) as Arc<dyn Handler>)));
+        Ok(Live {
+            cluster: Arc::clone(cluster),
+            observer,
+            host,
+            proxy: proxy.map_err(|e| RunError::Harness(e.to_string()))?,
+            setup: settings.suite_setup,
+            parser: resolved.on_request.take(),
+            nodes: stack.services,
+            events,
+            longest: Duration::ZERO,
+        })
+    }
+
     fn go_on(&self) -> Result<(), Stop> {
         if *self.cluster.config().interrupt.borrow() { Err(Stop::Interrupted) } else { Ok(()) }
     }
@@ -109,15 +138,29 @@ impl Stack for Live<'_> {
         self.go_on()?;
         let (cluster, purpose) = (&self.cluster, script.purpose);
         let of_faults =
-            script.strikes.iter().map(|strike| Duration::from_millis(strike.step.for_ms) + READY_TIMEOUT);
-        let timeout = match purpose {
-            Purpose::Baseline => BASELINE_TIMEOUT,
+            script.strikes.iter().map(|strike| Duration::from_millis(strike.step.for_ms) + 2 * READY_TIMEOUT);
+        let timeout = match script.recovery_ms {
+            _ if usual.is_none() => BASELINE_TIMEOUT,
+            Some(ms) => self.longest * HANG_FACTOR + Duration::from_millis(ms) + of_faults.sum::<Duration>(),
             _ => self.longest * TIMEOUT_FACTOR + TIMEOUT_EXTRA + of_faults.sum::<Duration>(),
         };
+        let timeout = timeout + Duration::from_millis(script.probe.as_ref().map_or(0, |probe| probe.for_ms));
+        let home_pid = self.host.home_pid();
         let began_ns = cluster.journal().now();
-        let observed = self.observer.begin(script, usual, Arc::new(Faults::on(cluster))).await;
-        let ended = command::run(cluster.config(), timeout).await;
-        let ran = Ran { began_ns, ..self.observer.end(observed).await };
+        let faults = Faults::on(cluster, script.recovery_ms.is_some());
+        let observed = self.observer.begin(script, usual, Arc::new(faults)).await;
+        let setup = self.setup.as_deref().filter(|_| purpose == Purpose::Setup);
+        let suite = command::run(cluster.config(), &self.host, setup, timeout);
+        let ended = if usual.is_none() {
+            with_new_ports(&self.host, &mut self.proxy, suite).await
+        } else {
+            suite.await
+        };
+        // The end of a node kills what runs in it, a moment before the harness learns of that.
+        let is_killed = matches!(ended, Ok((Some(KILLED), _)));
+        let has_lost_service = self.host.home().is_some()
+            && (is_killed || home_pid.is_none() || home_pid != self.host.home_pid());
+        let ran = Ran { began_ns, has_lost_service, ..self.observer.end(observed).await };
         let ran = command::save(&cluster.config().dir, number, ended, ran)?;
         self.go_on()?;
         if purpose == Purpose::Baseline {
@@ -152,11 +195,20 @@ impl Stack for Live<'_> {
         // The kernel takes a while to list sockets.
         let cluster = Arc::clone(&self.cluster);
         let connections = tokio::task::spawn_blocking(move || connections(&cluster)).await;
+        let mut idle = Vec::new();
+        if !self.cluster.config().plan.all_fault_kinds().is_empty() {
+            tokio::time::sleep(IDLE_AFTER).await;
+            let before = Reading::new(self.host.segments_sent());
+            tokio::time::sleep(IDLE_TIME).await;
+            idle = Reading::new(self.host.segments_sent()).since(&before);
+        }
         self.cluster.begin_faults().await?;
         let kinds = |has: fn(&str) -> bool| {
             self.cluster.config().plan.fault_kinds.iter().filter(|it| has(it)).cloned().collect()
         };
         Ok(Services {
+            home: self.host.home(),
+            idle,
             topology: self.cluster.topology().clone(),
             nodes: self
                 .nodes
@@ -184,26 +236,40 @@ impl Stack for Live<'_> {
 fn progress_line(repetition: &Repetition) -> String {
     let what = match (repetition.fault_words(), repetition.purpose) {
         (Some(faults), _) => faults,
+        (None, Purpose::Setup) => "the setup".to_owned(),
         (None, Purpose::Healed) => "after the healing".to_owned(),
         (None, _) => "without faults".to_owned(),
     };
     let result = match (repetition.has_passed(), &repetition.inconclusive) {
         (true, _) => "passed".to_owned(),
+        (false, Some(doubt @ Doubt::Unanswered { .. })) if repetition.difference.is_some() => {
+            format!("failed; {doubt} after the healing")
+        }
         (false, Some(doubt)) => format!("inconclusive, because {doubt}"),
         (false, None) => "failed".to_owned(),
     };
-    ordeal_report::plain(&format!("repetition {}, {what}: {result}", repetition.number)).into_owned()
+    let remark = match (repetition.reconnection, &repetition.difference) {
+        (Some(reconnection), _) => format!("; {reconnection}"),
+        (_, Some(difference)) if repetition.inconclusive.is_none() => format!("; {difference}"),
+        _ if repetition.has_passed() && repetition.met == Some(0) => {
+            ", but the fault met none of its traffic".to_owned()
+        }
+        _ => String::new(),
+    };
+    ordeal_report::plain(&format!("repetition {}, {what}: {result}{remark}", repetition.number)).into_owned()
 }
 
 struct Faults {
     cluster: Arc<LiveCluster>,
     /// The nodes' init processes when they were last known to be ready.
     ready: Mutex<Vec<Option<i32>>>,
+    /// Whether nobody repeats what a starting node turns away. A database opens its port before it has recovered.
+    awaits_quiet: bool,
 }
 
 impl Faults {
-    fn on(cluster: &Arc<LiveCluster>) -> Self {
-        Faults { cluster: Arc::clone(cluster), ready: init_pids(cluster).into() }
+    fn on(cluster: &Arc<LiveCluster>, awaits_quiet: bool) -> Self {
+        Faults { cluster: Arc::clone(cluster), ready: init_pids(cluster).into(), awaits_quiet }
     }
 }
 
@@ -212,11 +278,23 @@ fn init_pids(cluster: &LiveCluster) -> Vec<Option<i32>> {
 }
 
 impl Injector for Faults {
-    fn inject(&self, step: FaultStep) -> BoxFuture<'_, Option<String>> {
+    fn inject(&self, step: FaultStep) -> BoxFuture<'_, Option<Injection>> {
         Box::pin(async move {
             // The history has the reason for a failure, and the verdict names it.
             let injected = self.cluster.inject(step).await.ok()?;
-            Some(NodeNames::of(self.cluster.topology()).fault(&injected.fault, &injected.installed))
+            let effects = &injected.effects;
+            let links = effects.links(Effect::LinkCut).chain(effects.links(Effect::LinkDegraded));
+            // A link of the clients has only one node.
+            let ends = |(from, to)| {
+                let [from, to] = [from, to].map(names::index);
+                from.or(to).zip(to.or(from))
+            };
+            Some(Injection {
+                words: NodeNames::of(self.cluster.topology()).fault(&injected.fault, &injected.installed),
+                stops: effects.has(Effect::Stopped),
+                nodes: effects.all_nodes().into_iter().filter_map(names::index).collect(),
+                links: links.filter_map(ends).collect(),
+            })
         })
     }
 
@@ -228,7 +306,13 @@ impl Injector for Faults {
             let running = init_pids(&self.cluster);
             if running.contains(&None) || running != *lock(&self.ready) {
                 let _ = revive(&self.cluster, READY_TIMEOUT).await;
-                *lock(&self.ready) = init_pids(&self.cluster);
+                let running = init_pids(&self.cluster);
+                let before = std::mem::replace(&mut *lock(&self.ready), running.clone());
+                for init in running.into_iter().flatten() {
+                    if self.awaits_quiet && !before.contains(&Some(init)) {
+                        let _ = tokio::time::timeout(READY_TIMEOUT, until_quiet(init)).await;
+                    }
+                }
             }
         })
     }

@@ -13,6 +13,8 @@ const CHARS: usize = 500;
 const TRACEBACK: &str = "Traceback (most recent call last):";
 /// How many lines a program may print after the exception that ends it, not counting its stack.
 const LAST_WORDS: usize = 3;
+/// How many lines its own message may have.
+const MESSAGE_LINES: usize = 20;
 /// How long before the last output of a node such an exception may have been printed.
 const LAST_NS: u64 = 2_000_000_000;
 
@@ -130,7 +132,10 @@ fn is_frame(line: &str) -> bool {
 fn final_exception(text: &str) -> Option<String> {
     let lines: Vec<&str> = text.lines().collect();
     let is_unindented = |at: &usize| lines[*at].starts_with(|c: char| !c.is_whitespace());
-    (0..lines.len()).rev().filter(is_unindented).take(LAST_WORDS + 2).find_map(|at| {
+    // A long message may end with a link to help.
+    let is_explained = text.trim_end().lines().next_back().is_some_and(|line| line.contains("https://"));
+    let most = if is_explained { MESSAGE_LINES } else { LAST_WORDS + 2 };
+    (0..lines.len()).rev().filter(is_unindented).take(most).find_map(|at| {
         let rest = &lines[at..];
         if rest[0].ends_with(TRACEBACK) {
             return python_exception(rest).map(shortened);

@@ -43,6 +43,26 @@ pub fn sockets(process: impl Display) -> io::Result<Vec<Socket>> {
     Ok(rows(&table("tcp")?).chain(rows(&table("tcp6").unwrap_or_default())).collect())
 }
 
+/// The addresses at which that namespace takes datagrams from anyone. Their tables have the same form.
+pub fn bound_for_udp(pid: i32) -> Vec<SocketAddr> {
+    let tables =
+        ["udp", "udp6"].map(|name| fs::read_to_string(format!("/proc/{pid}/net/{name}")).unwrap_or_default());
+    tables
+        .iter()
+        .flat_map(|table| rows(table))
+        .filter(|it| it.remote.port() == 0)
+        .map(|it| it.local)
+        .collect()
+}
+
+/// How many segments with data that namespace has sent, without retransmissions and probes.
+pub fn segments_sent(pid: i32) -> Option<u64> {
+    let table = fs::read_to_string(format!("/proc/{pid}/net/netstat")).ok()?;
+    let mut lines = table.lines().filter(|line| line.starts_with("TcpExt:"));
+    let column = lines.next()?.split(' ').position(|name| name == "TCPOrigDataSent")?;
+    lines.next()?.split(' ').nth(column)?.parse().ok()
+}
+
 fn rows(table: &str) -> impl Iterator<Item = Socket> {
     table.lines().skip(1).filter_map(|line| {
         let mut fields = line.split_ascii_whitespace().skip(1);

@@ -18,6 +18,15 @@ pub struct RunRequest {
     pub more_files: Vec<String>,
     #[doc(hidden)]
     pub without: Vec<String>,
+    #[doc(hidden)]
+    pub services: Vec<String>,
+    /// `--in`, `--setup` and `--refusal` of `ordeal test`.
+    #[doc(hidden)]
+    pub suite_in: Option<String>,
+    #[doc(hidden)]
+    pub suite_setup: Option<String>,
+    #[doc(hidden)]
+    pub suite_refusals: Vec<String>,
     pub plan: Option<PathBuf>,
     pub load: Option<String>,
     /// Whether a person or a test drives the cluster, so that no faults are scheduled.

@@ -204,7 +204,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         plan.checks.insert(0, load_command(script)?);
     }
     if is_suite(&plan) {
-        suite::draft(&mut plan);
+        suite::draft(&mut plan, request);
         settings::apply(&mut plan, request)?;
         return Ok((plan, system, Vec::new()));
     }

@@ -91,6 +91,8 @@ fn check_asked(asked: &Settings, plan: &Plan) -> Result<(), PlanError> {
         (Plan::COMPOSE, asked.compose.is_some()),
         (Settings::COMPOSE_FILES, asked.compose_files.is_some()),
         (Settings::COMPOSE_WITHOUT, asked.compose_without.is_some()),
+        (Settings::COMPOSE_SERVICES, asked.compose_services.is_some()),
+        (Settings::SUITE_IN, asked.suite_in.is_some()),
         (Settings::UNCLAIMED, asked.unclaimed.is_some()),
     ];
     if let Some((name, _)) = recorded.into_iter().find(|(_, is_asked)| *is_asked) {

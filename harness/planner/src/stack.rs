@@ -1,7 +1,6 @@
 //! What commands need to know of a system: its published ports, and its services.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 
 use ordeal_core::Topology;
 use ordeal_runner::sandbox::node_ip;
@@ -19,18 +18,22 @@ pub struct Stack {
     pub published: Vec<Published>,
     /// The nodes that are no jobs, each with those of the ports that lead to it.
     pub services: Vec<(usize, Vec<u16>)>,
+    /// The node in which a test suite runs.
+    pub home: Option<usize>,
 }
 
 impl Stack {
     pub(crate) fn of(manifest: &Manifest, topology: &Topology, nodes: usize) -> Self {
-        let (mut ports, mut services) = (BTreeMap::<u16, Vec<SocketAddr>>::new(), Vec::new());
+        let mut ports = BTreeMap::new();
+        let mut services = Vec::new();
         for node in (0..nodes).filter(|node| !is_job(manifest, topology, *node)) {
             let own = published(manifest, topology, node);
-            own.iter()
-                .for_each(|it| ports.entry(it.local).or_default().push((node_ip(node), it.port).into()));
+            for it in own {
+                let first = Published { port: it.local, to: Vec::new(), node };
+                ports.entry(it.local).or_insert(first).to.push((node_ip(node), it.port).into());
+            }
             services.push((node, own.iter().map(|it| it.local).collect()));
         }
-        let published = ports.into_iter().take(PORTS_MAX).map(|(port, to)| Published { port, to });
-        Stack { published: published.collect(), services }
+        Stack { published: ports.into_values().take(PORTS_MAX).collect(), home: None, services }
     }
 }

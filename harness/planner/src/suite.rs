@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use ordeal_core::internal::Settings;
-use ordeal_core::{FaultStep, Plan, Rng};
+use ordeal_core::{FaultStep, Plan, Rng, Topology, names};
 use ordeal_nemesis::{Asked, FaultContext, Group, When};
 
 use crate::error::{PlanError, invalid};
@@ -18,7 +18,12 @@ const DEFAULT_FAULTS: &str = "kill, partition, pause";
 const DURATION_MS: u64 = 120_000;
 
 /// Gives a new plan the defaults of a suite. It has no clients of Ordeal's.
-pub(crate) fn draft(plan: &mut Plan) {
+pub(crate) fn draft(plan: &mut Plan, request: &RunRequest) {
+    Settings::edit(plan, |settings| {
+        settings.suite_in.clone_from(&request.suite_in);
+        settings.suite_setup = request.suite_setup.as_deref().map(ordeal_os::secrets::conceal);
+        settings.suite_refusals = Some(request.suite_refusals.clone()).filter(|forms| !forms.is_empty());
+    });
     (plan.duration_ms, plan.warmup_ms) = (DURATION_MS, 0);
     (plan.concurrency, plan.keys, plan.rate) = (1, 1, None);
 }
@@ -30,13 +35,13 @@ pub(crate) fn choose_faults(
     request: &RunRequest,
     context: &Arc<FaultContext>,
 ) -> Result<(), PlanError> {
-    if resolved.stack.published.is_empty() {
+    if resolved.stack.services.is_empty() {
         return invalid(format!(
-            "{} publishes no port, so Ordeal would not see the suite's requests: add `ports: [\"8000:80\"]` to a service of a \
-             Compose file, or `publish = [\"8000:80\"]` to a manifest, and let the tests use localhost:8000",
+            "{} has no services for a suite to use: name a Compose file or a manifest with --target",
             resolved.target.name()
         ));
     }
+    resolved.stack.home = settings.suite_in.as_deref().map(|name| node_named(resolved, name)).transpose()?;
     if settings.is_faster() {
         return invalid("--speed: a test suite runs at normal speed");
     }
@@ -58,12 +63,26 @@ pub(crate) fn choose_faults(
     Ok(())
 }
 
+/// The first node of the service that `--in` names.
+fn node_named(resolved: &Resolved, name: &str) -> Result<usize, PlanError> {
+    let topology = resolved.target.topology();
+    let found = (0..resolved.plan.nodes).find(|node| is_named(&topology, *node, name));
+    found.ok_or_else(|| {
+        let known = Vec::from_iter(topology.roles().iter().map(|role| &*role.name)).join(", ");
+        PlanError::Invalid(format!("--in: there is no service `{name}`; there are: {known}"))
+    })
+}
+
+fn is_named(topology: &Topology, node: usize, name: &str) -> bool {
+    names::node(node) == name || topology.host_names(node, true).iter().any(|it| it == name)
+}
+
 fn replace_faults(
     resolved: &mut Resolved,
     asked: Option<&str>,
     context: &Arc<FaultContext>,
 ) -> Result<(), PlanError> {
-    let Resolved { plan, target, .. } = resolved;
+    let Resolved { plan, target, stack, .. } = resolved;
     let wrong = |why: String| PlanError::Invalid(format!("--faults: {why}"));
     let mut clauses = ordeal_nemesis::parse(asked.unwrap_or(DEFAULT_FAULTS)).map_err(wrong)?;
     if let (None, Some(Ok(survived))) = (asked, target.survives().map(ordeal_nemesis::parse)) {
@@ -78,8 +97,19 @@ fn replace_faults(
                 "leave out times and triggers: faults are placed at the suite's requests".to_owned(),
             ));
         }
+        let is_home = |word: &&str| stack.home.is_some_and(|node| is_named(&target.topology(), node, word));
+        if let Some(service) =
+            clause.words.iter().find(is_home).filter(|_| clause.kind.group == Group::Process)
+        {
+            return Err(wrong(format!(
+                "the tests run in {service}, so `{name}` would strike them too: run them on the host, or in another service"
+            )));
+        }
         let usable = match clause.kind.group {
             Group::Membership => Err("the services of a stack are fixed".to_owned()),
+            Group::Network | Group::Link if plan.nodes < 2 && clause.words.is_empty() => {
+                Err("the stack has only one service".to_owned())
+            }
             _ => usable(clause.kind, context, plan, &**target),
         };
         let fault = match usable {

@@ -83,9 +83,16 @@ pub(crate) fn find_target(
 ) -> Result<(System, Selection), PlanError> {
     let selection = match stored {
         Some(stored) if request.more_files.is_empty() => stored,
-        _ => Selection::find(Path::new(name), &request.more_files, &stored.unwrap_or_default().without)?,
+        _ => Selection {
+            files: Selection::find(Path::new(name), &request.more_files, &[])?.files,
+            ..stored.unwrap_or_default()
+        },
     };
-    let selection = selection.leaving_out(&request.without);
+    let mut selection = selection.leaving_out(&request.without);
+    selection.tests_in = request.suite_in.clone().or(selection.tests_in);
+    if !request.services.is_empty() {
+        selection.named = request.services.iter().map(|name| name.trim().to_owned()).collect();
+    }
     let system = read_target(name, &selection)?;
     if system.manifest().and_then(Manifest::imported).is_some() {
         return Ok((system, selection));
@@ -96,6 +103,7 @@ pub(crate) fn find_target(
 /// For a target that is no Compose project.
 pub(crate) fn refuse_compose_flags(name: &str, request: &RunRequest) -> Result<(), PlanError> {
     let flag = match (&request.more_files[..], &request.without[..]) {
+        _ if !request.services.is_empty() => "--services",
         ([], []) => return Ok(()),
         ([], _) => "--without",
         _ => "a second --target",

@@ -51,6 +51,7 @@ impl Brief<'_> {
                 self.write_other_trouble(finding)?;
             }
         }
+        self.row("not counted", sentence::not_counted(self.judged.judgement))?;
         self.write_next_steps()?;
         writeln!(self.out)?;
         text::write_verdict(&mut self.out, self.judged, self.style)

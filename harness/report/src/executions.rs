@@ -168,8 +168,9 @@ fn of_suite(history: &History) -> Vec<Execution> {
 
 fn of_repetition(it: &Repetition, ended_ns: u64, is_fresh: bool) -> Execution {
     let faults = match (it.fault_words(), it.purpose) {
-        (Some(faults), Purpose::Recurrence) => format!("again: {faults}"),
+        (Some(faults), Purpose::Recurrence | Purpose::Probe) => format!("again: {faults}"),
         (Some(faults), _) => faults,
+        (None, Purpose::Setup) => "none: the command of --setup".to_owned(),
         (None, Purpose::Healed) => "none, after the healing".to_owned(),
         (None, Purpose::Control) => "none, but the same delays and retries".to_owned(),
         (None, _) => "none".to_owned(),
@@ -183,11 +184,20 @@ fn of_repetition(it: &Repetition, ended_ns: u64, is_fresh: bool) -> Execution {
             None if it.has_passed() => Outcome::Passed,
             None => Outcome::Failed,
         },
-        remark: it.inconclusive.as_ref().map(ToString::to_string),
+        remark: remark(it),
         faults: if is_fresh { format!("{faults} (on a fresh stack)") } else { faults },
         failure: it.failure.first().cloned(),
         log: Some(it.output.clone()).filter(|file| driver::is_suite_log(file)),
         ..Execution::default()
+    }
+}
+
+fn remark(it: &Repetition) -> Option<String> {
+    match (&it.inconclusive, &it.difference, it.reconnection) {
+        (Some(doubt), ..) => Some(doubt.to_string()),
+        (_, Some(difference), _) => Some(difference.to_string()),
+        (.., Some(reconnection)) => Some(reconnection.to_string()),
+        _ => (it.has_passed() && it.met == Some(0)).then(|| "the fault met none of its traffic".to_owned()),
     }
 }
 
@@ -199,6 +209,10 @@ fn note_examination(execution: &mut Execution, result: Examination) {
         Examination::NoRecovery { .. } => {
             (Outcome::Failed, "a violation: the suite keeps failing after this fault")
         }
+        Examination::Stuck { .. } => {
+            (Outcome::Failed, "the tests' process does not recover, also on a fresh stack")
+        }
+        Examination::Unproven => (Outcome::Failed, "it recurs with the fault, but its cause is not proved"),
         Examination::NotRecurring => (Outcome::Inconclusive, "it did not recur on a fresh stack"),
         Examination::AlsoWithout => (Outcome::Inconclusive, "it also fails without the fault"),
         Examination::Unexplained { .. } => {

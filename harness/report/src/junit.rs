@@ -38,11 +38,14 @@ pub fn junit(judged: &Judged<'_>) -> String {
         details: anomalies(judged, finding),
     };
     let cases: Vec<Case> = judged.judgement.findings.iter().map(case).collect();
+    let not_counted = sentence::not_counted(judged.judgement)
+        .into_iter()
+        .map(|it| format!("a failure that does not count: {it}"));
     junit_with_left_out(
         &suite,
         Some(format::totals(judged).time_ns_max),
         &cases,
-        &sentence::left_out(judged.judgement),
+        &Vec::from_iter(sentence::left_out(judged.judgement).into_iter().chain(not_counted)),
     )
 }
 

@@ -1,6 +1,7 @@
 //! A violation in one sentence, the same in every report: what clients saw, and the faults at that time.
 
 use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::suite::NOT_COUNTED;
 use ordeal_core::{Anomaly, Finding, History, Judgement, Operation, Plan, Verdict};
 use serde_json::Value;
 
@@ -57,7 +58,22 @@ pub fn left_out(judgement: &Judgement) -> Vec<String> {
 /// The sentences that stand beside the verdict: the headline, or why a valid run has tested little; then what it left out.
 pub(crate) fn lead(judgement: &Judgement) -> Vec<String> {
     let left_out = left_out(judgement).into_iter().map(|phrase| format!("Left out: {phrase}."));
-    headline(judgement).or_else(|| caveats(judgement)).into_iter().chain(left_out).collect()
+    let not_counted = not_counted(judgement).into_iter().map(|phrase| format!("Not counted: {phrase}."));
+    headline(judgement)
+        .or_else(|| caveats(judgement))
+        .into_iter()
+        .chain(left_out)
+        .chain(not_counted)
+        .collect()
+}
+
+/// The first failures of a suite that do not count, each with the reason, and the number of the others.
+pub(crate) fn not_counted(judgement: &Judgement) -> Vec<String> {
+    const SHOWN: usize = 3;
+    let mut failures = phrases(judgement, NOT_COUNTED);
+    let more = failures.split_off(failures.len().min(SHOWN)).len();
+    failures.extend((more > 0).then(|| format!("{more} more, which verdict.json lists")));
+    failures
 }
 
 /// Why a valid run has tested little.

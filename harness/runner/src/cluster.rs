@@ -1,6 +1,6 @@
 //! The cluster: the nodes' real processes, each in its own namespaces, which can be killed and restarted.
 
-mod activity;
+pub(crate) mod activity;
 mod caveats;
 mod container;
 mod first_start;

@@ -35,11 +35,19 @@ pub struct CommandOutput {
 }
 
 /// Kills a process group when it is dropped.
-struct Group {
+pub struct Group {
     leader: Pid,
     /// Whether the leader leaves the group once it has started its program in a node. It must not be killed before: nobody
     /// else would reap that program, and the node could never end.
     is_leader_leaving: bool,
+}
+
+impl Group {
+    /// That which this command has started.
+    pub fn of(command: &Command, child: &tokio::process::Child) -> Option<Group> {
+        let is_leader_leaving = command.get_args().next().is_some_and(|first| first == EXEC_COMMAND);
+        child.id().map(|pid| Group { leader: Pid::from_raw(pid as i32), is_leader_leaving })
+    }
 }
 
 impl Drop for Group {
@@ -74,12 +82,11 @@ pub(crate) async fn collect(
     (program, args): (&str, &[String]),
     timeout: Duration,
 ) -> Result<CommandOutput, CallError> {
-    let is_leader_leaving = command.get_args().next().is_some_and(|first| first == EXEC_COMMAND);
     let mut command = tokio::process::Command::from(command);
     command.args(args).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let failed = |error| CallError::Command { program: program.to_owned(), error };
     let mut child = spawn_async(&mut command).map_err(failed)?;
-    let group = child.id().map(|pid| Group { leader: Pid::from_raw(pid as i32), is_leader_leaving });
+    let group = Group::of(command.as_std(), &child);
     let stdout = tokio::spawn(tail(child.stdout.take()));
     let stderr = tokio::spawn(tail(child.stderr.take()));
     let status = tokio::time::timeout(timeout, child.wait()).await;

@@ -58,9 +58,12 @@ pub use rundir::RunDir;
 /// What only Ordeal's own crates share. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::cluster::activity::until_quiet;
+    pub use crate::command::Group;
     pub use crate::live::armed::{Armed, arm};
     pub use crate::live::recovery::{Recovery, Refusal, Stage, Start, open, start_timing_setup};
     pub use crate::live::stack::{connections, enter, has_finished, renew, revive};
+    pub use crate::live::suite_host::{Entrance, SuiteHost};
     pub use crate::live::typed_plan;
     pub use crate::log_tail::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
     pub use crate::logs::load_lengths;

@@ -13,6 +13,7 @@ pub(crate) mod recovery;
 mod requested;
 pub(crate) mod stack;
 mod status;
+pub(crate) mod suite_host;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;

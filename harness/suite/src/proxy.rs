@@ -1,11 +1,16 @@
-//! Published ports: listens on `localhost` in the clients' network, and passes connections on to nodes.
+//! Passes connections on to nodes, byte for byte.
 //!
 //! Without a [`Handler`], bytes are only copied. With one, each request of plain HTTP/1 goes through it. Everything else,
-//! such as TLS, HTTP/2 or a protocol in which the server speaks first, is copied after the handler was told.
+//! such as TLS, a database's protocol or what cannot be parsed, is copied past a [`Tap`]. The proxy knows nothing of test
+//! suites: a listener may be in any network, and so may the other end of its [`Route`].
 
 mod exchange;
 mod http;
-mod relay;
+mod message;
+mod route;
+mod tunnel;
+mod udp;
+mod wire;
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -14,20 +19,17 @@ use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::sleep;
 
-use self::exchange::connect;
-pub use self::exchange::{Answer, Exchange, Handler, NoAnswer, OnClose};
-pub use self::relay::Content;
+pub use self::exchange::{Answer, Ending, Exchange, NoAnswer};
+pub use self::http::{Caller, Handler};
+pub use self::message::Message;
+pub use self::route::{OpenSocket, Route};
+pub use self::tunnel::{Side, Tap};
+use self::wire::Wire;
 
 /// The pause after a failure to accept, such as too many open files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// How long a client may take to say something if no node accepts its connection.
-const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long the rest of a line may take that begins like a request, and how often that is looked for.
-const LINE_TIMEOUT: Duration = Duration::from_millis(200);
-const LINE_POLL: Duration = Duration::from_millis(1);
-const LINE_BYTES_MAX: usize = 8192;
 
 /// A port on `localhost`, and where it leads.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,11 +38,14 @@ pub struct Published {
     pub port: u16,
     /// A connection goes to the first of these that accepts it.
     pub to: Vec<SocketAddr>,
+    /// The node of the first.
+    pub node: usize,
 }
 
 /// The ports are open as long as this lives.
 pub struct Proxy {
-    _listeners: JoinSet<()>,
+    listeners: JoinSet<()>,
+    handler: Option<Arc<dyn Handler>>,
 }
 
 impl Proxy {
@@ -49,100 +54,57 @@ impl Proxy {
     /// # Errors
     /// If one cannot be opened for IPv4.
     pub fn start(ports: &[Published], handler: Option<&Arc<dyn Handler>>) -> io::Result<Proxy> {
-        let mut listeners = JoinSet::new();
-        for published in ports {
-            let port = published.port;
-            let listen = |ip: IpAddr| {
-                let listener = std::net::TcpListener::bind((ip, port))?;
-                listener.set_nonblocking(true)?;
-                TcpListener::from_std(listener)
-            };
+        let mut proxy = Proxy { listeners: JoinSet::new(), handler: handler.cloned() };
+        for &Published { port, ref to, node } in ports {
+            let listen = |ip: IpAddr| std::net::TcpListener::bind((ip, port));
             let v4 = listen(Ipv4Addr::LOCALHOST.into())
                 .map_err(|e| io::Error::new(e.kind(), format!("cannot publish port {port}: {e}")))?;
             // The kernel may lack IPv6.
             for listener in [v4].into_iter().chain(listen(Ipv6Addr::LOCALHOST.into())) {
-                listeners.spawn(accept(listener, Arc::new(published.clone()), handler.cloned()));
+                proxy.add(listener, Route { port, node, to: to.clone(), open: None })?;
             }
         }
-        Ok(Proxy { _listeners: listeners })
+        Ok(proxy)
+    }
+
+    /// Passes the datagrams of a socket on to a node.
+    ///
+    /// # Errors
+    /// If the runtime cannot watch it.
+    pub fn add_udp(&mut self, socket: std::net::UdpSocket, to: SocketAddr) -> io::Result<()> {
+        socket.set_nonblocking(true)?;
+        let relay = udp::relay(tokio::net::UdpSocket::from_std(socket)?, to);
+        self.listeners.spawn(async { drop(relay.await) });
+        Ok(())
+    }
+
+    /// Serves another listener.
+    ///
+    /// # Errors
+    /// If the runtime cannot watch it.
+    pub fn add(&mut self, listener: std::net::TcpListener, route: Route) -> io::Result<()> {
+        listener.set_nonblocking(true)?;
+        self.listeners.spawn(accept(TcpListener::from_std(listener)?, Arc::new(route), self.handler.clone()));
+        Ok(())
     }
 }
 
-async fn accept(listener: TcpListener, published: Arc<Published>, handler: Option<Arc<dyn Handler>>) {
+async fn accept(listener: TcpListener, route: Arc<Route>, handler: Option<Arc<dyn Handler>>) {
     loop {
         match listener.accept().await {
-            Ok((client, _)) => drop(tokio::spawn(serve(client, Arc::clone(&published), handler.clone()))),
+            Ok((client, _)) => drop(tokio::spawn(serve(client, Arc::clone(&route), handler.clone()))),
             Err(_) => sleep(ACCEPT_PAUSE).await,
         }
     }
 }
 
-async fn serve(mut client: TcpStream, published: Arc<Published>, handler: Option<Arc<dyn Handler>>) {
-    let _ = client.set_nodelay(true);
-    let node = connect(&published.to).await;
-    let mut on_close = None;
-    if let Some(handler) = handler {
-        let protocol = match &node {
-            Some(node) => tokio::select! {
-                biased;
-                protocol = sniff(&client) => protocol,
-                true = speaks_first(node) => Protocol::Other,
-            },
-            None => timeout(FIRST_BYTES_TIMEOUT, sniff(&client)).await.unwrap_or(Protocol::Other),
-        };
-        match protocol {
-            Protocol::Silent => return,
-            Protocol::Http => return http::serve(client, node, published.port, &published.to, handler).await,
-            Protocol::Other => on_close = Some(handler.connection(published.port).await),
-        }
-    }
-    let is_complete = match node {
-        Some(mut node) => tokio::io::copy_bidirectional(&mut client, &mut node).await.is_ok(),
-        None => false,
+async fn serve(client: TcpStream, route: Arc<Route>, handler: Option<Arc<dyn Handler>>) {
+    let Some(handler) = handler else {
+        return tunnel::copy(Wire::new(client), route.connect().await, None).await;
     };
-    if !is_complete {
-        // The client must not take a broken stream for a complete one.
-        let _ = client.set_zero_linger();
-    }
-    on_close.into_iter().for_each(|on_close| on_close());
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Protocol {
-    Http,
-    Other,
-    /// The client has left without a word, as one does that waits for a port.
-    Silent,
-}
-
-async fn speaks_first(node: &TcpStream) -> bool {
-    matches!(node.peek(&mut [0]).await, Ok(1..))
-}
-
-/// Looks at what the client says first, without consuming it.
-async fn sniff(client: &TcpStream) -> Protocol {
-    let (mut bytes, mut deadline) = (vec![0; LINE_BYTES_MAX], None);
-    loop {
-        let Ok(length @ 1..) = client.peek(&mut bytes).await else { return Protocol::Silent };
-        if let Some(protocol) = protocol_of(&bytes[..length]) {
-            return protocol;
-        }
-        if length == bytes.len() || Instant::now() >= *deadline.get_or_insert(Instant::now() + LINE_TIMEOUT) {
-            return Protocol::Other;
-        }
-        sleep(LINE_POLL).await;
-    }
-}
-
-/// `None` if more bytes are needed.
-fn protocol_of(bytes: &[u8]) -> Option<Protocol> {
-    let line = bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    let method = line.split(|byte| *byte == b' ').next().unwrap_or_default();
-    if !method.iter().all(|byte| byte.is_ascii_uppercase() || *byte == b'-') || method == b"CONNECT" {
-        return Some(Protocol::Other);
-    }
-    let is_http = line.ends_with(b" HTTP/1.1\r") || line.ends_with(b" HTTP/1.0\r");
-    (line.len() < bytes.len()).then_some(if is_http { Protocol::Http } else { Protocol::Other })
+    let (Ok(from), Ok(to)) = (client.peer_addr(), client.local_addr()) else { return };
+    let caller = Caller { from, to, waited: Duration::ZERO };
+    http::serve(Wire::new(client), caller, route, &*handler).await;
 }
 
 #[cfg(test)]

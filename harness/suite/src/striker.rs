@@ -6,13 +6,13 @@ use ordeal_core::{BoxFuture, FaultStep};
 use ordeal_os::mutex::lock;
 use tokio::time::Instant;
 
-use crate::decide::Strike;
+use crate::decide::{Injection, Strike};
 use ordeal_core::internal::suite::Placement;
 
 /// The faults of a cluster. Its futures are never cancelled.
 pub trait Injector: Send + Sync {
-    /// Returns what it has done, in words; `None` if the fault did not take effect.
-    fn inject(&self, step: FaultStep) -> BoxFuture<'_, Option<String>>;
+    /// Returns what it has done; `None` if the fault did not take effect.
+    fn inject(&self, step: FaultStep) -> BoxFuture<'_, Option<Injection>>;
 
     /// Heals all faults, and waits for the nodes to be ready.
     fn heal(&self) -> BoxFuture<'_, ()>;
@@ -22,7 +22,9 @@ pub trait Injector: Send + Sync {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Log {
     pub(crate) struck: Vec<Strike>,
-    pub(crate) words: Vec<String>,
+    pub(crate) injections: Vec<Injection>,
+    /// How many injections have begun.
+    begun: usize,
     pub(crate) first: Option<Instant>,
     pub(crate) healed: Option<Instant>,
     /// For how long they have been active or healing.
@@ -63,12 +65,36 @@ impl Striker {
 
     /// Injects the fault, unless one is active or the budget is used up. Returns its id.
     pub(crate) async fn begin(&self, strike: &Strike) -> Option<usize> {
+        self.inject(&mut *self.state.lock().await, strike).await
+    }
+
+    /// The same, but a fault that stops a node is healed before anything can meet it.
+    pub(crate) async fn begin_or_restart(&self, strike: &Strike) -> Option<usize> {
         let mut state = self.state.lock().await;
+        let id = self.inject(&mut state, strike).await?;
+        if lock(&self.log).injections[id].stops {
+            self.heal(&mut state, None).await;
+        }
+        Some(id)
+    }
+
+    /// Waits until no fault is being injected or healed.
+    pub(crate) async fn settled(&self) {
+        drop(self.state.lock().await);
+    }
+
+    /// How many injections have begun.
+    pub(crate) fn begun(&self) -> usize {
+        lock(&self.log).begun
+    }
+
+    async fn inject(&self, state: &mut State, strike: &Strike) -> Option<usize> {
         if !matches!(*state, State::Idle) || lock(&self.log).held_ms >= self.budget_ms {
             return None;
         }
         let since = Instant::now();
-        let words = self.injector.inject(strike.step.clone()).await?;
+        lock(&self.log).begun += 1;
+        let injection = self.injector.inject(strike.step.clone()).await?;
         let (mut strike, mut log) = (strike.clone(), lock(&self.log));
         let left = match &mut strike.placement {
             Placement::During { requests, .. } => std::mem::take(requests),
@@ -78,7 +104,7 @@ impl Striker {
         *state = State::Active { id, since, left };
         log.first.get_or_insert(since);
         log.struck.push(strike);
-        log.words.push(words);
+        log.injections.push(injection);
         Some(id)
     }
 

@@ -5,13 +5,17 @@ use std::collections::BTreeMap;
 use ordeal_core::{Anomaly, Event, Finding, Plan, Verdict};
 use serde_json::json;
 
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::internal::suite::{Doubt, Examination, Purpose, Repetition, SuiteEvent};
+use ordeal_core::internal::suite::{
+    Doubt, Examination, NOT_COUNTED, Purpose, Reconnection, Repetition, SuiteEvent,
+};
+use ordeal_core::internal::{LEFT_OUT, Settings};
+
+use crate::decide::{breaks_promise, is_evidence, may_be_leftovers};
 
 /// The name of the finding.
 const NAME: &str = "suite";
-/// The most failures that a summary lists. The measurement has all.
-const LISTED_MAX: usize = 3;
+/// The most faults that are named as untried.
+const LISTED_MAX: usize = 5;
 /// The exit code of a shell that cannot find a command.
 const NOT_FOUND: i32 = 127;
 
@@ -23,18 +27,26 @@ struct Course {
     examined: Vec<(u32, Examination)>,
     explored: Option<(u64, u64)>,
     untried: Vec<String>,
+    /// Whether only reconnection was tested.
+    is_blind: bool,
+    opaque_ports: Vec<u16>,
+    settings: Settings,
 }
 
 /// Judges a run of this plan.
 pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
-    let mut course = Course::default();
+    let mut course = Course { settings: Settings::of(plan), ..Course::default() };
     for event in events {
         match SuiteEvent::of(event) {
             Some(SuiteEvent::Repetition(it)) => _ = course.repetitions.insert(it.number, (it, event.index)),
             Some(SuiteEvent::Examined { repetition, result }) => course.examined.push((repetition, result)),
             Some(SuiteEvent::Explored { tried, of, untried }) => {
-                course.explored = Some((tried, of));
+                course.explored = (of > 0).then_some((tried, of));
                 course.untried = untried;
+            }
+            Some(SuiteEvent::Traffic { sees_answers, opaque_ports }) => {
+                course.is_blind = !sees_answers;
+                course.opaque_ports = opaque_ports;
             }
             Some(SuiteEvent::FreshStack {}) | None => {}
         }
@@ -44,51 +56,29 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     }
     let all = course.of(Purpose::Faults).count();
     let conclusive = course.of(Purpose::Faults).filter(|it| course.is_conclusive(it)).count();
-    let mut summary = format!("{conclusive} of {all} repetitions with faults were conclusive");
-    let is_hidden = |it: &&Repetition| matches!(it.inconclusive, Some(Doubt::Opaque { .. }));
-    if let hidden @ 1.. = course.of(Purpose::Faults).filter(is_hidden).count() {
-        summary +=
-            &format!("; in {hidden} that failed, only the recovery was judged, because of another protocol");
-    }
-    if let Some((tried, of)) = course.explored {
-        summary += &format!("; {tried} of {of} pairs of a fault and a request were tried");
-    }
-    let failures = course.failures();
+    let summary = course.summary(conclusive, all);
     let anomalies =
         Vec::from_iter(course.examined.iter().filter_map(|&(number, result)| course.anomaly(number, result)));
-    let (verdict, summary) = match course.unrecovered() {
+    let (verdict, summary) = match course.unproven().or_else(|| course.unrecovered()) {
         _ if !anomalies.is_empty() => (Verdict::Invalid, summary),
         Some(why) => (Verdict::Unknown, why),
         None if all == 0 && plan.all_fault_kinds().is_empty() && plan.faults_skipped.is_empty() => {
             (Verdict::Valid, "it passed twice, without faults".to_owned())
         }
         None if all == 0 => {
-            let why = "no fault could strike: the stack has only the service that answers, and the suite writes nothing to it";
+            let why = "no fault could strike: the suite writes nothing, and its requests reach no other service that can fail";
             (Verdict::Unknown, why.to_owned())
         }
-        None if conclusive == 0 => {
-            let remedy =
-                "raise `--for`, or the time for which the tests wait; send writes with an `Idempotency-Key`";
-            (Verdict::Unknown, format!("{summary}: {remedy}{}", listed(&failures)))
-        }
-        None => (Verdict::Valid, summary + &listed(&failures)),
+        None if conclusive == 0 => (Verdict::Unknown, format!("{summary}: {}", course.remedy())),
+        None => (Verdict::Valid, summary),
     };
     let mut finding = Finding { anomalies, ..Finding::new(NAME, verdict, summary) };
-    if verdict != Verdict::Invalid && !course.untried.is_empty() {
-        let faults = course.untried.join(", ");
-        finding =
-            finding.with(LEFT_OUT, vec![format!("{faults} (never struck; a longer `--for` tries more)")]);
+    let left_out = course.left_out();
+    if verdict != Verdict::Invalid && !left_out.is_empty() {
+        finding = finding.with(LEFT_OUT, left_out);
     }
-    finding.with("repetitions", all).with("conclusive", conclusive).with("failures_not_counted", failures)
-}
-
-fn listed(failures: &[String]) -> String {
-    let more = failures.len().saturating_sub(LISTED_MAX);
-    let end = if more > 0 { format!("; and {more} more in verdict.json") } else { String::new() };
-    match failures {
-        [] => String::new(),
-        _ => format!(". Failures that do not count: {}{end}", failures[..failures.len() - more].join("; ")),
-    }
+    let finding = finding.with("repetitions", all).with("conclusive", conclusive);
+    finding.with("faults_met", course.met()).with(NOT_COUNTED, course.failures())
 }
 
 /// The suite's own words for a failure.
@@ -114,24 +104,101 @@ impl Course {
         self.examined.iter().find(|(number, _)| *number == of.number).map(|(_, result)| *result)
     }
 
+    /// How many faults have met the suite's traffic; `None` if the run did not measure that.
+    fn met(&self) -> Option<u64> {
+        self.of(Purpose::Faults).filter(|it| !it.faults.is_empty()).map(|it| it.met).sum()
+    }
+
+    fn summary(&self, conclusive: usize, all: usize) -> String {
+        let mut parts = vec![if self.is_blind {
+            let reconnected = self.of(Purpose::Faults).filter(|it| is_evidence(it, false)).count();
+            format!(
+                "answers were not judged; the tests' process reconnected and went on in {reconnected} of {all} repetitions with faults"
+            )
+        } else {
+            format!("{conclusive} of {all} repetitions with faults were conclusive")
+        }];
+        let faults: usize = self.of(Purpose::Faults).map(|it| it.faults.len()).sum();
+        parts.extend(self.met().map(|met| format!("{met} of {faults} faults met the tests' traffic")));
+        if let Some((tried, of)) = self.explored {
+            let percent = tried.saturating_mul(100) / of;
+            parts.push(format!("{tried} of {of} pairs of a fault and a request were tried ({percent} %)"));
+        }
+        parts.join("; ")
+    }
+
+    /// What to change if no repetition was conclusive.
+    fn remedy(&self) -> &'static str {
+        if self.met() == Some(0) {
+            "name faults of the services that the tests use, or run tests that use these"
+        } else if self.is_blind {
+            "that needs the fault `kill`, and a test runner that runs further tests in the same process after one has failed"
+        } else {
+            "raise `--for`, or the time for which the tests wait; send writes with an `Idempotency-Key`"
+        }
+    }
+
+    fn left_out(&self) -> Vec<String> {
+        let mut phrases = Vec::new();
+        let ports = Vec::from_iter(self.opaque_ports.iter().map(u16::to_string)).join(", ");
+        if self.is_blind {
+            phrases.push(format!("all answers (not judged: the tests' traffic at port {ports} is not plain HTTP, so only reconnection was tested)"));
+        } else if !ports.is_empty() {
+            phrases.push(format!("the answers at port {ports} (not plain HTTP)"));
+        }
+        phrases.extend(
+            self.settings.suite_in.iter().map(|name| format!("stopping {name} (the tests run in it)")),
+        );
+        let (named, more) = self.untried.split_at(self.untried.len().min(LISTED_MAX));
+        if !named.is_empty() {
+            let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
+            phrases.push(format!("{}{more} (never struck; a longer `--for` tries more)", named.join(", ")));
+        }
+        phrases
+    }
+
+    /// A failure that recurs, and is neither excused nor a violation.
+    fn unproven(&self) -> Option<String> {
+        self.examined.iter().find_map(|&(number, result)| {
+let it = self.get(number)?;
+let why = match (result, it.reconnection, &it.difference) {
+(Examination::Stuck { .. }, Some(what), _) => format!(
+    "{what}. Answers were not judged, and a fixture may be at fault instead of the application. If the tests' \
+                     process must recover, promise that with `--reconnects`, which makes this a violation"
+),
+(Examination::Unproven, Some(what), _) => format!("{what}, but not at every moment, so the fault may have hit a fixture"),
+(Examination::Unproven, None, Some(difference)) => format!("{difference}, but that is not proved to be the cause. Run that test alone"),
+(Examination::Unproven, None, None) => "no answer that Ordeal can read explains it. Run that test alone, or leave it out".to_owned(),
+_ => return None,
+};
+Some(format!("{} with {}, and that recurs: {why}. See {}", headline(it), it.fault_words()?, it.output))
+})
+    }
+
     /// Why the suite cannot be used.
     fn unfit(&self) -> Option<String> {
         let failure = |it: &Repetition| {
             let lines = if it.failure.is_empty() { headline(it) } else { it.failure.join(" | ") };
             format!("Its output is in {}: {lines}", it.output)
         };
+        if let Some(setup) = self.of(Purpose::Setup).find(|it| !it.has_passed()) {
+            return Some(format!("the command of `--setup` failed on a fresh stack. {}", failure(setup)));
+        }
         Some(match self.of(Purpose::Baseline).collect::<Vec<_>>()[..] {
             [first, ..] if first.exit_code == Some(NOT_FOUND) => {
-                format!("a program was not found: install it, or correct the command. {}", failure(first))
+                format!(
+                    "a program was not found: install it, correct the command, or name its service with `--in`. {}",
+                    failure(first)
+                )
             }
             [first, ..] if !first.has_passed() && first.requests == 0 => format!(
-                "it fails without any fault, before it reaches a published port: correct the command, and let the tests use \
-                 `localhost` and a port that the stack publishes. {}",
+                "it fails without any fault, before it reaches a service: correct the command, or name with `--in` the \
+                 service in which it must run. {}",
                 failure(first)
             ),
             [first, ..] if !first.has_passed() => {
                 format!(
-                    "it fails without any fault: make it pass first, such as in `ordeal up`. {}",
+                    "it fails without any fault: make it pass first, such as in `ordeal up`; `--setup` runs migrations. {}",
                     failure(first)
                 )
             }
@@ -142,7 +209,7 @@ impl Course {
             ),
             [first, second, ..] if first.requests == 0 && second.requests == 0 => format!(
                 "it sent no request: see in {} whether it has found and run any test (Go needs `-count=1`), and let the \
-                 tests use `localhost` and a port that the stack publishes",
+                 tests use a service's name, or `localhost` and a published port",
                 second.output
             ),
             [_, second, ..] if second.requests == 0 => format!(
@@ -154,35 +221,33 @@ impl Course {
         })
     }
 
-    /// Whether it has shown something about the stack. Where Ordeal cannot see the answers, what follows the healing does.
+    /// Whether it has shown something about the stack.
     fn is_conclusive(&self, repetition: &Repetition) -> bool {
-        let is_confirmed = matches!(
-            self.result(repetition),
-            Some(Examination::WrongAnswer { .. } | Examination::NoRecovery { .. })
-        );
-        let has_recovered = || {
-            let later = self.repetitions.range(repetition.number + 1..).map(|(_, (it, _))| it);
-            self.result(repetition).is_none()
-                && later.take_while(|it| it.purpose == Purpose::Healed).any(Repetition::has_passed)
-        };
-        match repetition.inconclusive {
-            _ if is_confirmed => true,
-            None => repetition.has_passed(),
-            Some(Doubt::Opaque { .. }) => has_recovered(),
-            Some(_) => false,
-        }
+        is_evidence(repetition, !self.is_blind)
+            || self.result(repetition).is_some_and(|result| self.anomaly(repetition.number, result).is_some())
     }
 
     /// The failures during faults that do not count, each with the reason.
     fn failures(&self) -> Vec<String> {
         let phrase = |it: &Repetition| {
             let why = match (&it.inconclusive, self.result(it)) {
-                (_, Some(Examination::WrongAnswer { .. } | Examination::NoRecovery { .. })) => return None,
+                (
+                    _,
+                    Some(
+                        Examination::WrongAnswer { .. }
+                        | Examination::NoRecovery { .. }
+                        | Examination::Stuck { .. },
+                    ),
+                ) => return None,
+                (_, Some(Examination::Unproven)) => "it recurs, but its cause is not proved".to_owned(),
                 (_, Some(Examination::NotRecurring)) => "it did not recur on a fresh stack".to_owned(),
                 (_, Some(Examination::AlsoWithout)) => {
                     "it also occurs without the fault, with the same delays and retries".to_owned()
                 }
                 (Some(doubt), _) => doubt.to_string(),
+                (None, _) if it.reconnection == Some(Reconnection::Reconnected) => {
+                    "its connection broke, and the later tests got a new one".to_owned()
+                }
                 (None, _) => "it was not examined".to_owned(),
             };
             let fault =
@@ -198,7 +263,7 @@ impl Course {
         self.examined.iter().find_map(|&(number, result)| {
             let Examination::Unexplained { last } = result else { return None };
             let (suspect, last) = (self.get(number)?, self.get(last)?);
-            (suspect.has_passed() || last.inconclusive.is_some() || number == last.number).then(|| {
+            (suspect.has_passed() || !may_be_leftovers(last) || number == last.number).then(|| {
                 format!(
                     "the suite kept failing after the healing, but not on a fresh stack with the same fault: {}. See {} and \
                      the logs of the nodes; if the stack needs more time, raise `--ready-timeout`",
@@ -212,13 +277,44 @@ impl Course {
     fn anomaly(&self, number: u32, result: Examination) -> Option<Anomaly> {
         let (suspect, index) = self.repetitions.get(&number)?;
         let faults = suspect.fault_words()?;
+        let mut difference = None;
         let (name, failed, first, proof) = match result {
-            Examination::WrongAnswer { recurred } => (
-                "wrong-answer",
+            Examination::WrongAnswer { recurred } => {
+                // By the last recurrence, more is known about what varies anyway, and needless faults are gone.
+                let last =
+                    self.of(Purpose::Recurrence).last().filter(|it| it.number > number).unwrap_or(suspect);
+                let faults = last.fault_words()?;
+                difference = last.difference.as_ref();
+                let first = match difference {
+                    Some(difference) => {
+                        format!("{difference}, with {faults}.\nThe suite says {}", headline(last))
+                    }
+                    None => format!("{} with {faults}", headline(last)),
+                };
+                let basis = match (difference, &last.inconclusive) {
+                    (None, _) => "Every request was answered.",
+                    (Some(_), Some(Doubt::Unanswered { .. })) => {
+                        "That refusal outlasted the time for the recovery."
+                    }
+                    (Some(_), _) => {
+                        "That is the first difference from the runs without faults; if it is an honest error, name it with `--refusal`."
+                    }
+                };
+                (
+                    "wrong-answer",
+                    last,
+                    first,
+                    format!(
+                        "{basis} On a fresh stack, it failed {recurred} more times with this fault, and passed without it."
+                    ),
+                )
+            }
+            Examination::Stuck { recurred } if breaks_promise(&self.settings, suspect.reconnection) => (
+                "no-recovery",
                 suspect,
-                format!("{} with {faults}", headline(suspect)),
+                format!("{} after {faults}.\nThe suite says {}", suspect.reconnection?, headline(suspect)),
                 format!(
-                    "Every request was answered. On a fresh stack, it failed {recurred} more times with this fault, and passed without it."
+                    "Recovery was promised. On a fresh stack, it failed {recurred} more times with this fault, and passed without it."
                 ),
             ),
             Examination::NoRecovery { last } => (
@@ -236,86 +332,10 @@ impl Course {
             message: format!("{first}.\n{reasons}{proof} The suite's output is in {}.", failed.output),
             key: None,
             events: vec![*index],
-            details: json!({ "repetition": number, "faults": suspect.faults, "output": failed.output }),
+            details: json!({ "repetition": number, "faults": suspect.faults, "output": failed.output, "difference": difference }),
         })
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use ordeal_core::internal::suite::{Call, Placement, Struck};
-
-    fn repetition(purpose: Purpose, exit_code: i32, inconclusive: Option<Doubt>) -> SuiteEvent {
-        let placement = Placement::After { call: Call { route: "PUT /a".to_owned(), nth: 1 } };
-        let struck = Struck { fault: "kill db".to_owned(), placement };
-        SuiteEvent::Repetition(Repetition {
-            number: 0,
-            purpose,
-            began_ns: 0,
-            exit_code: Some(exit_code),
-            requests: 2,
-            repeated: 0,
-            faults: Vec::from_iter((purpose == Purpose::Faults).then_some(struck)),
-            failure: vec!["FAILED sum".to_owned()],
-            inconclusive,
-            output: "suite/3.log".to_owned(),
-        })
-    }
-
-    /// The finding about two baselines and these events.
-    fn judged(later: &[SuiteEvent]) -> Finding {
-        let baseline = repetition(Purpose::Baseline, 0, None);
-        let mut events = [&[baseline.clone(), baseline], later].concat();
-        for (number, event) in (1..).zip(&mut events) {
-            if let SuiteEvent::Repetition(repetition) = event {
-                repetition.number = number;
-            }
-        }
-        let plan = Plan { fault_kinds: vec!["kill".to_owned()], ..Plan::nothing("suite", "") };
-        finding(&plan, &Vec::from_iter(events.iter().map(|event| event.at(0))))
-    }
-
-    #[test]
-    fn only_a_confirmed_failure_is_a_violation() {
-        let (wrong, healed) = (repetition(Purpose::Faults, 1, None), repetition(Purpose::Healed, 0, None));
-        let examined =
-            |result| judged(&[wrong.clone(), healed.clone(), SuiteEvent::Examined { repetition: 3, result }]);
-        let found = examined(Examination::WrongAnswer { recurred: 3 });
-        assert_eq!(found.anomalies[0].sentence(), "`FAILED sum` with kill db after `PUT /a` #1");
-        for undecided in [
-            examined(Examination::NotRecurring),
-            examined(Examination::AlsoWithout),
-            judged(std::slice::from_ref(&wrong)),
-        ] {
-            assert_eq!(undecided.verdict, Verdict::Unknown, "{undecided:?}");
-        }
-    }
-
-    #[test]
-    fn a_valid_run_has_a_conclusive_repetition_and_lists_the_other_failures() {
-        let healed = repetition(Purpose::Healed, 0, None);
-        let failed = |doubt| repetition(Purpose::Faults, 1, Some(doubt));
-        assert_eq!(judged(&[]).verdict, Verdict::Unknown);
-        assert_eq!(judged(&[failed(Doubt::TimedOut), healed.clone()]).verdict, Verdict::Unknown);
-        assert_eq!(judged(&[failed(Doubt::Opaque { port: 443 }), healed.clone()]).verdict, Verdict::Valid);
-        let found = judged(&[failed(Doubt::TimedOut), healed, repetition(Purpose::Faults, 0, None)]);
-        assert_eq!(found.verdict, Verdict::Valid);
-        assert!(
-            found.summary.starts_with("1 of 2 ") && found.summary.contains("`FAILED sum` with kill db"),
-            "{found:?}"
-        );
-    }
-
-    #[test]
-    fn a_stack_that_stayed_down_once_is_undecided() {
-        let down = Some(Doubt::TimedOut);
-        let events = [
-            repetition(Purpose::Faults, 0, None),
-            repetition(Purpose::Faults, 1, down.clone()),
-            repetition(Purpose::Healed, 1, down),
-            SuiteEvent::Examined { repetition: 4, result: Examination::Unexplained { last: 5 } },
-        ];
-        assert_eq!(judged(&events).verdict, Verdict::Unknown);
-    }
-}
+mod tests;

@@ -47,6 +47,10 @@ pub struct Selection {
     pub files: Vec<String>,
     /// The services that are left out.
     pub without: Vec<String>,
+    /// If there are any, only these start, with their dependencies.
+    pub named: Vec<String>,
+    /// The service in which a test suite runs.
+    pub tests_in: Option<String>,
 }
 
 impl Selection {
@@ -65,7 +69,7 @@ impl Selection {
         if matches!(&files[..], [only] if !target.is_dir() || file_at(target) == Some(target.join(only))) {
             files.clear();
         }
-        Ok(Selection { files, without: Vec::new() }.leaving_out(without))
+        Ok(Selection { files, ..Selection::default() }.leaving_out(without))
     }
 
     /// The same, without these services too.
@@ -79,8 +83,13 @@ impl Selection {
 
     /// That of a plan.
     pub fn of(plan: &Plan) -> Self {
-        let Settings { compose_files, compose_without, .. } = Settings::of(plan);
-        Selection { files: compose_files.unwrap_or_default(), without: compose_without.unwrap_or_default() }
+        let Settings { compose_files, compose_without, compose_services, suite_in, .. } = Settings::of(plan);
+        Selection {
+            files: compose_files.unwrap_or_default(),
+            without: compose_without.unwrap_or_default(),
+            named: compose_services.unwrap_or_default(),
+            tests_in: suite_in,
+        }
     }
 
     /// Replaces that of a plan.
@@ -89,6 +98,7 @@ impl Selection {
         Settings::edit(plan, |settings| {
             settings.compose_files = filled(&self.files);
             settings.compose_without = filled(&self.without);
+            settings.compose_services = filled(&self.named);
         });
     }
 

@@ -17,10 +17,10 @@ mod project;
 mod roles;
 mod secrets;
 mod service;
+mod services;
 #[cfg(test)]
 mod tests;
 mod variables;
-mod without;
 mod words;
 mod write;
 pub(crate) mod yaml;
@@ -94,14 +94,8 @@ fn import_files(
     place: Option<&Path>,
 ) -> Result<Imported, TargetError> {
     let mut secrets = Secrets::default();
-    let imported = import_with(
-        files::folder_of(target),
-        files,
-        &selection.without,
-        place,
-        variables::of_process(),
-        &mut secrets,
-    );
+    let imported =
+        import_with(files::folder_of(target), files, selection, place, variables::of_process(), &mut secrets);
     selection.files.iter().chain(&selection.without).for_each(|name| secrets.name(name.clone()));
     ordeal_os::secrets::add(secrets.named());
     // It is no part of the manifest, whose digest must not depend on files that are not read.
@@ -122,7 +116,7 @@ fn import_files(
 fn import_with(
     start: &Path,
     files: &[PathBuf],
-    left_out: &[String],
+    selection: &Selection,
     place: Option<&Path>,
     values: BTreeMap<String, String>,
     secrets: &mut Secrets,
@@ -135,7 +129,7 @@ fn import_with(
     let mut project = Project::in_folder(folder, values);
     let imported = project.read_defaults(&absolute(start)?).and_then(|()| {
         let mut root = load::load(&mut project, &files).map_err(|why| with_hint(why, project.unset()))?;
-        without::leave_out(&mut root, left_out, &mut project.notes)?;
+        services::select(&mut root, selection, &mut project.notes).map_err(|e| e.to_string())?;
         translate(&mut project, root, &first, place)
     });
     let hint = project.hint.take();

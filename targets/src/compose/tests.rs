@@ -18,7 +18,14 @@ fn imported_bytes(yaml: &[u8], files: &[(&str, &[u8])], secrets: &mut Secrets) -
         fs::write(folder.join(name), text).unwrap();
     }
     let variables = [("OUTER".to_owned(), "outer".to_owned())].into();
-    import_with(&folder, &[folder.join("compose.yaml")], &[], Some(&folder.join("mine")), variables, secrets)
+    import_with(
+        &folder,
+        &[folder.join("compose.yaml")],
+        &Selection::default(),
+        Some(&folder.join("mine")),
+        variables,
+        secrets,
+    )
 }
 
 fn assert_roles(imported: &Imported, expected: &str) {

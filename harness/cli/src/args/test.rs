@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
+use ordeal_core::internal::Settings;
 use ordeal_engine::RunFiles;
 use ordeal_engine::run::RunOptions;
 use ordeal_planner::RunRequest;
@@ -17,6 +19,8 @@ use super::values::{duration, load_time};
 Examples:
   ordeal test -- pytest tests
   ordeal test --build --without proxy -- npm test
+  ordeal test --in api -- pytest tests
+  ordeal test --services db,mail --setup 'alembic upgrade head' -- pytest tests
   ordeal test --target compose.yaml --target compose.ci.yaml -- pytest tests
   ordeal test --for 5m --target deploy/compose.yaml -- go test -count=1 ./...")]
 pub(crate) struct TestArgs {
@@ -26,6 +30,24 @@ pub(crate) struct TestArgs {
     pub(crate) target: Vec<String>,
     #[command(flatten)]
     pub(crate) stack: StackArgs,
+    /// Start only these services, and those that they depend on
+    #[arg(long = "services", value_name = "SERVICE,…", value_delimiter = ',', help_heading = "Compose")]
+    named: Vec<String>,
+    /// Run the suite in this service, as `docker compose exec` does, or as `run` does if the service only holds tests
+    #[arg(long = "in", value_name = "SERVICE")]
+    service: Option<String>,
+    /// Run this once on each fresh stack, where the suite runs, such as migrations
+    #[arg(long, value_name = "COMMAND", value_parser = NonEmptyStringValueParser::new())]
+    setup: Option<String>,
+    /// Another answer that is an honest error: `STATUS`, `TEXT` in its body, or `STATUS:TEXT`; may be repeated
+    #[arg(long = "refusal", value_name = "FORM", value_parser = NonEmptyStringValueParser::new())]
+    refusals: Vec<String>,
+    /// Promise that nothing is refused or hangs for longer than this after a fault [default: --ready-timeout]
+    #[arg(long, value_name = "DURATION", value_parser = load_time)]
+    recovers_within: Option<Duration>,
+    /// Promise that an application in the tests' process recovers: a broken connection fails at most one test
+    #[arg(long)]
+    reconnects: bool,
     /// For how long to try faults. Examining a failure may take longer [default: 2m]
     #[arg(long = "for", value_name = "DURATION", value_parser = load_time)]
     duration: Option<Duration>,
@@ -59,7 +81,7 @@ pub(crate) struct TestArgs {
     /// The verdict that counts as success; `invalid` swaps the exit codes 0 and 1
     #[arg(long, value_enum, default_value = "valid")]
     expect: Expect,
-    /// The test suite, which reaches the stack at its published ports on `localhost`. A single word is a line for the shell
+    /// The test suite, which reaches the services by name or on `localhost`. A single word is a line for the shell
     #[arg(required = true, trailing_var_arg = true, value_name = "COMMAND")]
     command: Vec<String>,
 }
@@ -77,6 +99,14 @@ impl TestArgs {
             [line] => line.clone(),
             words => Vec::from_iter(words.iter().map(|word| shell_word(word))).join(" "),
         });
+        request.services = self.named.clone();
+        request.suite_in = self.service.clone();
+        request.suite_setup = self.setup.clone();
+        request.suite_refusals = self.refusals.clone();
+        request.promise.extend(
+            self.recovers_within.map(|time| format!("{}={}ms", Settings::RECOVERY, time.as_millis())),
+        );
+        request.promise.extend(self.reconnects.then(|| format!("{}=true", Settings::SUITE_RECONNECTS)));
         request.duration = self.duration;
         request.faults = self.faults.clone();
         request.ready_timeout = self.ready_timeout;

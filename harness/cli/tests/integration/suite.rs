@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::common::{Folder, need_sandbox};
+use crate::user::User;
 
 const MANIFEST: &str = r#"
 name = "notes"
@@ -66,14 +67,16 @@ fn a_correct_stack_is_valid_and_is_found_from_a_folder_below() {
 #[test]
 fn a_lost_write_is_found_and_its_run_can_be_checked_and_repeated() {
     let dir = stack();
-    let test = dir
-        .call("test --for 10m --faults 'kill(store)' -o flaw=forgets --out run python3 tests/run.py notes");
-    let words = "`AssertionError: the note is gone` with kill store ";
+    let test = dir.call(
+        "test --for 10m --faults 'kill(store)' -o flaw=forgets --out run python3 tests/run.py with_fixture",
+    );
+    let words = "`GET /*` #1 got 200 without a body instead of 200 `milk`, with kill store ";
     test.exits(1).prints(words).prints("ordeal run --plan");
     dir.call("check run").exits(1).prints(words);
     dir.call("show run").prints(words);
     dir.call("run --plan run/plan.json --out again").exits(1).prints(words);
-    dir.call("run --plan run/plan.json -o flaw=none --out mended").exits(0);
+    dir.call("run --plan run/plan.json -o flaw=none --load 'python3 tests/run.py notes' --out mended")
+        .exits(0);
 }
 
 #[test]
@@ -97,7 +100,7 @@ fn a_request_is_only_repeated_if_that_is_safe() {
 #[test]
 fn an_error_that_the_suite_expects_does_not_spare_its_route() {
     let dir = stack();
-    dir.call("test --for 1s --faults 'pause(worker)' --out run python3 tests/run.py expects_error").exits(0);
+    dir.call("test --for 1s --faults 'pause(store)' --out run python3 tests/run.py expects_error").exits(0);
     let requests = dir.json_lines("run/suite/3.requests.jsonl");
     assert!(requests[0]["status"] == 503 && requests[1]["has_met_fault"] == true, "{requests:?}");
 }
@@ -112,13 +115,41 @@ fn a_test_that_waits_too_briefly_accuses_nobody() {
 }
 
 #[test]
-fn with_another_protocol_only_the_healed_stack_is_judged() {
+fn an_application_in_the_tests_process_must_reconnect() {
     let dir = stack();
-    assert_eq!(
-        during(&dir, "kill(store)", "port 8000", "other_protocol", 0)["inconclusive"]["why"],
-        "opaque"
+    let test = "test --for 1s --faults kill --seed 1";
+    let passed = dir.call(&format!("{test} --quiet --junit junit.xml python3 tests/run.py in_process"));
+    passed.exits(0).prints("all answers (not judged").prints("Not counted: `FAILED test_");
+    assert!(dir.read("junit.xml").contains("does not count: `FAILED test_"));
+    dir.call(&format!("{test} python3 tests/run.py stuck")).exits(3).prints("--reconnects");
+    dir.call(&format!("{test} --reconnects python3 tests/run.py stuck")).exits(1).prints("never reconnected");
+}
+
+#[test]
+fn a_suite_in_a_service_is_seen_on_localhost_and_by_name_after_its_setup() {
+    let dir = stack();
+    let run = format!("python3 {} notes", dir.path("tests/run.py").display());
+    let suite = format!("test -d migrated -a -d notes && {run} localhost:8080 && {run} store:8080");
+    dir.call(&format!("test --faults none --in api --setup 'mkdir migrated' --out run '{suite}'")).exits(0);
+    assert_eq!(dir.json_lines("run/suite/3.requests.jsonl").len(), 4);
+    dir.call("test --setup false true").exits(3).prints("`--setup` failed");
+    dir.call("test --in apl true").exits(2).logs("no service `apl`");
+    dir.call("test --in api --faults 'kill(api)' true").exits(2).logs("the tests run in api");
+}
+
+#[test]
+fn a_service_that_only_holds_tests_runs_them_after_its_entrypoint() {
+    let compose = "services:
+  web: {image: web}
+  unused: {image: web, network_mode: host}
+  tests: {image: web, entrypoint: wget -qO-, command: --wrong, profiles: [ci], depends_on: [web]}";
+    let test =
+        "ordeal image add ./images --name web; ordeal test --faults none --services web --in tests --out run";
+    User::with(&["busybox-1"], &[("compose.yaml", compose)]).expect(
+        &format!("{test} http://web/seed && cat run/suite/2.requests.jsonl"),
+        0,
+        &[r#""path":"/seed""#],
     );
-    dir.call("show run").prints("port 8000 is not plain HTTP");
 }
 
 #[test]
@@ -133,8 +164,6 @@ fn an_unfit_suite_is_undecided_with_its_output_and_the_remedy() {
     dir.call("test no-such-runner").exits(3).prints("a program was not found");
     dir.call("test true").exits(3).prints("whether it has found and run any test");
     dir.call("test --faults 'kill at 1s' true").exits(2).logs("leave out times");
-    dir.replace("target.toml", "publish", "# publish");
-    dir.call("test true").exits(2).logs("publishes no port");
     Folder::new().call("test true").exits(2).logs("--target");
 }
 

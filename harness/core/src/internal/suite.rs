@@ -8,6 +8,13 @@ use serde_json::json;
 pub use crate::plan::SUITE as WORKLOAD;
 use crate::{Event, EventKind, Plan, Process};
 
+/// The command of a service that only holds tests. Its node starts no program, and the tests take this word's place.
+pub const IDLE: &str = "ordeal-idle";
+/// How the route begins of the turns of another protocol than HTTP. Their port follows.
+pub const TURNS: &str = "port ";
+/// The measurement that lists the failures that do not count.
+pub const NOT_COUNTED: &str = "failures_not_counted";
+
 /// Whether this plan repeats a test suite.
 pub fn is_suite(plan: &Plan) -> bool {
     plan.workload == WORKLOAD
@@ -25,7 +32,11 @@ pub struct Call {
 
 impl fmt::Display for Call {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "`{}` #{}", self.route, self.nth)
+        if self.route.starts_with(TURNS) {
+            write!(out, "exchange {} at {}", self.nth, self.route)
+        } else {
+            write!(out, "`{}` #{}", self.route, self.nth)
+        }
     }
 }
 
@@ -95,6 +106,13 @@ pub enum SuiteEvent {
     Repetition(Repetition),
     /// All nodes are stopped, lose their data, and start as at the beginning.
     FreshStack {},
+    /// What the repetitions without faults have shown.
+    Traffic {
+        /// Whether the answers of the application are seen. Otherwise only reconnection is tested.
+        sees_answers: bool,
+        /// The ports at which the suite uses another protocol than plain HTTP.
+        opaque_ports: Vec<u16>,
+    },
     /// A failure was examined.
     Examined {
         /// The number of the repetition that had the faults.
@@ -125,13 +143,22 @@ pub struct Repetition {
     pub began_ns: u64,
     /// The suite's exit code; `None` if Ordeal has ended it.
     pub exit_code: Option<i32>,
-    /// How many requests, and connections of other protocols, reached the published ports.
+    /// How many requests, and connections of other protocols, it made.
     pub requests: u64,
     /// How many of them Ordeal has sent more than once.
     pub repeated: u64,
     /// The faults that struck.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Struck>,
+    /// How many of them met traffic that the suite caused; `None` in runs that did not measure it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub met: Option<u64>,
+    /// If it failed: the first answer that was not the usual one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub difference: Option<Box<Difference>>,
+    /// What the suite's process did after a fault at its own connections.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reconnection: Option<Reconnection>,
     /// If it failed: the lines of its output that say why, the most telling first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failure: Vec<String>,
@@ -160,6 +187,74 @@ impl Repetition {
     }
 }
 
+/// An answer that differs from those without faults.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Difference {
+    /// The request.
+    pub call: Call,
+    /// The first field of the body that differs, such as `.items[0].price`, if the status is the same.
+    pub field: Option<String>,
+    /// The answer without faults.
+    pub usual: Quote,
+    /// This answer.
+    pub got: Quote,
+}
+
+/// A part of an answer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Quote {
+    /// Its status.
+    pub status: u16,
+    /// The value of the field, or else the beginning of the body.
+    pub text: String,
+}
+
+impl fmt::Display for Quote {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &*self.text {
+            "" => write!(out, "{} without a body", self.status),
+            text => write!(out, "{} `{text}`", self.status),
+        }
+    }
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Difference { call, field, usual, got } = self;
+        match field {
+            Some(field) => write!(out, "{call} got `{}` in `{field}` instead of `{}`", got.text, usual.text),
+            None => write!(out, "{call} got {got} instead of {usual}"),
+        }
+    }
+}
+
+/// What a process of the suite did after a fault at its connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reconnection {
+    /// It opened a new connection, and went on.
+    Reconnected,
+    /// The suite did not end.
+    Hung,
+    /// It opened no new connection, and more tests failed than connections broke.
+    Never,
+    /// The same, although it opened one.
+    KeptFailing,
+}
+
+impl fmt::Display for Reconnection {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Reconnection::Reconnected => "the tests' process reconnected",
+            Reconnection::Hung => "the tests' process hung",
+            Reconnection::Never => "the tests' process never reconnected",
+            Reconnection::KeptFailing => {
+                "the tests' process opened a new connection, but its tests kept failing"
+            }
+        })
+    }
+}
+
 /// A fault that struck.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Struck {
@@ -173,6 +268,8 @@ pub struct Struck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Purpose {
+    /// It is not the suite, but the command that prepares a fresh stack.
+    Setup,
     /// To learn what it does without faults.
     Baseline,
     /// To try faults.
@@ -183,6 +280,8 @@ pub enum Purpose {
     Control,
     /// To see whether it recurs with them.
     Recurrence,
+    /// To see whether a refusal outlasts the recovery. That request is sent until it is accepted.
+    Probe,
 }
 
 /// Why a repetition is inconclusive.
@@ -192,6 +291,12 @@ pub enum Purpose {
 pub enum Doubt {
     /// It used another protocol than plain HTTP.
     Opaque { port: u16 },
+    /// An exchange of another protocol failed, or was late.
+    Connection { port: u16 },
+    /// The process whose connection broke has ended too soon to show whether it recovers.
+    EndedEarly,
+    /// The service in which it ran has exited.
+    ServiceExited,
     /// The suite got no answer to a request, or one that asks it to try again.
     Unanswered { call: Call, status: Option<u16> },
     /// A repeated write was refused, perhaps because its first attempt had succeeded.
@@ -212,6 +317,14 @@ impl fmt::Display for Doubt {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Doubt::Opaque { port } => write!(out, "the traffic at port {port} is not plain HTTP"),
+            Doubt::Connection { port } => {
+                write!(out, "the suite's own connection to port {port} failed or was late")
+            }
+            Doubt::EndedEarly => write!(out, "the tests' process ended too soon to show whether it recovers"),
+            Doubt::ServiceExited => write!(out, "the service in which the suite runs has exited"),
+            Doubt::Unanswered { call, status: Some(status @ ..400) } => {
+                write!(out, "{call} got an error with the status {status}")
+            }
             Doubt::Unanswered { call, status: None } => write!(out, "{call} got no answer"),
             Doubt::Unanswered { call, status: Some(status) } => write!(out, "{call} got the error {status}"),
             Doubt::RetryRefused { call, status } => write!(out, "{call} was sent again and got {status}"),
@@ -233,6 +346,10 @@ pub enum Examination {
     WrongAnswer { recurred: u32 },
     /// After the faults, the suite kept failing on a fresh stack too, the last time in the repetition `last`.
     NoRecovery { last: u32 },
+    /// It recurs with the faults, and not without them, but no answer is known to be its cause.
+    Unproven,
+    /// The suite's process did not recover this many more times, with the fault at other moments too.
+    Stuck { recurred: u32 },
     /// It did not recur with the faults.
     NotRecurring,
     /// It also occurs without them.

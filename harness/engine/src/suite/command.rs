@@ -4,14 +4,10 @@ use std::io;
 use std::process::Stdio;
 use std::time::Duration;
 
-use nix::mount::{MsFlags, mount};
-use nix::sched::{CloneFlags, unshare};
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
-use ordeal_core::Container;
 use ordeal_os::program::{command, exit_code, spawn_async};
 use ordeal_os::tail::Tail;
 use ordeal_os::{beneath, secrets};
+use ordeal_runner::internal::{Group, SuiteHost};
 use ordeal_runner::{RunConfig, RunDir, RunError, checks};
 use ordeal_suite::decide::Ran;
 use tokio::process::{Child, Command};
@@ -24,26 +20,35 @@ const OUTPUT_BYTES_MAX: usize = 1 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns the exit code, unless the suite had to be ended, and its output. What it leaves running is killed.
-pub(super) async fn run(config: &RunConfig, timeout: Duration) -> io::Result<(Option<i32>, String)> {
+/// `setup`: what to run in place of the suite.
+pub(super) async fn run(
+    config: &RunConfig,
+    host: &SuiteHost,
+    setup: Option<&str>,
+    timeout: Duration,
+) -> io::Result<(Option<i32>, String)> {
     let RunConfig { plan, dir, interrupt, .. } = config;
-    let words = plan.load_command().and_then(|load| load.command.split_first());
-    let (program, args) = words.ok_or_else(|| io::Error::other("the plan has no command"))?;
+    let mut words = plan.load_command().map(|load| load.command.clone()).unwrap_or_default();
+    // The last word is the user's line. Those before run it in the user's folder.
+    let line = words.pop().ok_or_else(|| io::Error::other("the plan has no command"))?;
+    words.push(setup.map_or(line, str::to_owned));
+    let words = Vec::from_iter(words.iter().map(|word| secrets::reveal(word)));
+    let mut suite = if host.home().is_none() {
+        let mut suite = Command::from(command(&words[0]));
+        suite.args(&words[1..]);
+        suite
+    } else if let Some(suite) = host.command_at_home(&arguments(&words[words.len() - 1])) {
+        Command::from(suite)
+    } else {
+        return Ok((None, "the service of `--in` is not running".to_owned()));
+    };
     let (output, written) = io::pipe()?;
-    let mut suite = Command::from(command(program));
-    suite
-        .args(args.iter().map(|word| secrets::reveal(word)))
-        .envs(checks::environment(dir, plan.all_nodes()))
-        .envs([checks::WIDE_TERMINAL]);
-    suite
-        .stdin(Stdio::null())
-        .stdout(written.try_clone()?)
-        .stderr(written)
-        .process_group(0)
-        .kill_on_drop(true);
-    let mut child = spawn_apart(&mut suite, dir)?;
+    suite.envs(checks::environment(dir, plan.all_nodes())).envs([checks::WIDE_TERMINAL]);
+    suite.stdin(Stdio::null()).stdout(written.try_clone()?).stderr(written).process_group(0);
+    let mut child = spawn(&mut suite, host)?;
+    let group = Group::of(suite.as_std(), &child);
     // It holds the pipe open.
     drop(suite);
-    let group = child.id().map(|pid| Pid::from_raw(pid as i32));
     let output = tokio::net::unix::pipe::Receiver::from_owned_fd(output.into())?;
     let (mut tail, mut interrupt) = (Tail::new(OUTPUT_BYTES_MAX), interrupt.clone());
     let exit = async {
@@ -51,8 +56,7 @@ pub(super) async fn run(config: &RunConfig, timeout: Duration) -> io::Result<(Op
             status = tokio::time::timeout(timeout, child.wait()) => status.ok(),
             Ok(_) = interrupt.wait_for(|is_set| *is_set) => None,
         };
-        // An error means that nothing is left.
-        group.inspect(|group| _ = killpg(*group, Signal::SIGKILL));
+        drop(group);
         status.transpose()
     };
     let status = {
@@ -69,19 +73,37 @@ pub(super) async fn run(config: &RunConfig, timeout: Duration) -> io::Result<(Op
     Ok((status?.map(exit_code), secrets::mask(&tail.text())))
 }
 
-/// Starts the suite where it cannot see the files of nodes and checks. Test runners search the project, which may contain
-/// the run, and would trip over copies of their tests and over links that only work in a node.
-fn spawn_apart(suite: &mut Command, dir: &RunDir) -> io::Result<Child> {
+/// The words of a line for the shell. A plain command needs no shell, which an image may lack, and an entrypoint may be the
+/// test runner itself.
+fn arguments(line: &str) -> Vec<String> {
+    let in_shell = || ["/bin/sh", "-c", line].map(str::to_owned).to_vec();
+    let mut words = Vec::new();
+    let mut word = None::<String>;
+    let mut is_quoted = false;
+    let mut chars = line.chars();
+    while let Some(c) = chars.next() {
+        match c {
+            '\'' => {
+                is_quoted = !is_quoted;
+                word.get_or_insert_default();
+            }
+            _ if is_quoted || c.is_alphanumeric() || "-_./:,+@%=".contains(c) => {
+                word.get_or_insert_default().push(c)
+            }
+            '\\' if chars.next() == Some('\'') => word.get_or_insert_default().push('\''),
+            ' ' => words.extend(word.take()),
+            _ => return in_shell(),
+        }
+    }
+    words.extend(word);
+    let is_assignment = |first: &String| first.contains('=') && !first.starts_with('-');
+    if is_quoted || words.first().is_none_or(is_assignment) { in_shell() } else { words }
+}
+
+fn spawn(suite: &mut Command, host: &SuiteHost) -> io::Result<Child> {
     let runtime = tokio::runtime::Handle::current();
     let spawn = || {
-        // It concerns only this thread, and what that starts.
-        unshare(CloneFlags::CLONE_NEWNS)?;
-        for folder in [dir.path().join("nodes"), dir.path().join(Container::SHARED), dir.checks()]
-            .iter()
-            .filter(|folder| folder.is_dir())
-        {
-            mount(Some("tmpfs"), folder, Some("tmpfs"), MsFlags::MS_RDONLY, None::<&str>)?;
-        }
+        host.enter()?;
         let _entered = runtime.enter();
         spawn_async(suite)
     };
@@ -99,8 +121,9 @@ pub(super) fn save(
     let (exit_code, output) = ended.map_err(|e| RunError::Harness(format!("cannot run the suite: {e}")))?;
     let file = format!("{FOLDER}/{number}.log");
     let write = || {
-        let requests: String =
-            ran.requests.iter().map(|request| format!("{}\n", serde_json::json!(request))).collect();
+        let connections = ran.connections.iter().map(|it| serde_json::json!(it));
+        let lines = ran.requests.iter().map(|it| serde_json::json!(it)).chain(connections);
+        let requests: String = lines.map(|line| format!("{line}\n")).collect();
         let (root, folder) = (dir.path(), dir.path().join(FOLDER));
         beneath::create_dir_all(root, &folder)?;
         beneath::replace(
@@ -112,4 +135,18 @@ pub(super) fn save(
     };
     write().map_err(|e| RunError::Harness(format!("cannot write {file}: {e}")))?;
     Ok(Ran { exit_code, output, file, ..ran })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_come_back_as_they_were_given_and_only_other_lines_need_a_shell() {
+        let words = ["pytest", "-k", "not it's $slow", "", "--junit=a/b.xml"];
+        assert_eq!(arguments(&words.map(ordeal_report::shell_word).join(" ")), words);
+        for line in ["make && make test", "CI=1 jest", "pytest t*", "echo 'open"] {
+            assert_eq!(arguments(line), ["/bin/sh", "-c", line]);
+        }
+    }
 }

@@ -47,6 +47,17 @@ impl Activity {
     }
 }
 
+/// Returns when the node with this init process has had nothing to do for a moment. The caller limits the time.
+pub async fn until_quiet(init: i32) {
+    const POLL: Duration = Duration::from_millis(20);
+    const QUIET_POLLS: u32 = 5;
+    let mut quiet = 0;
+    while quiet < QUIET_POLLS {
+        tokio::time::sleep(POLL).await;
+        quiet = if Activity::of(init).is_runnable { 0 } else { quiet + 1 };
+    }
+}
+
 /// A thread that waits for a disk with faults is asleep, like one without work. Only where it sleeps tells them apart.
 fn is_working(thread: &Path) -> bool {
     for _ in 0..READINGS_MAX {

@@ -47,7 +47,7 @@ impl LocalCluster {
     }
 
     /// The addresses of the running nodes with this name, or else of those that are down.
-    fn addresses(&self, name: &str) -> Vec<Ipv4Addr> {
+    pub(crate) fn addresses(&self, name: &str) -> Vec<Ipv4Addr> {
         let (running, down): (Vec<usize>, _) =
             self.host_names.nodes(name).into_iter().partition(|node| self.init_pid(*node).is_some());
         let nodes = if running.is_empty() { down } else { running };

@@ -30,6 +30,8 @@ pub(crate) const AS_ROOT: &str = "ORDEAL_EXEC_AS_ROOT";
 const NAMESPACES: [&str; 5] = ["net", "uts", "ipc", "pid", "mnt"];
 /// That of a container comes last, because the capabilities to enter the others end there.
 const USER_NAMESPACE: &str = "user";
+/// If this variable is set, the program stays in the caller's network.
+pub(crate) const KEEP_NETWORK: &str = "ORDEAL_EXEC_KEEP_NETWORK";
 
 /// Runs a program in the node with this init process, and returns its exit code. It starts in the directory `dir`, or in
 /// that of the node's image. The caller must be inside the sandbox and have one thread. It stays in the node's namespaces.
@@ -91,9 +93,11 @@ fn enter(init_pid: i32, data_dir: &Path, is_container: bool) -> io::Result<()> {
     let names = NAMESPACES.into_iter().chain(is_container.then_some(USER_NAMESPACE));
     let namespaces: Vec<File> =
         names.map(|name| File::open(format!("/proc/{init_pid}/ns/{name}"))).collect::<Result<_, _>>()?;
+    let kept = std::env::var_os(KEEP_NETWORK).map(|_| File::open("/proc/self/ns/net")).transpose()?;
     // This needs the node's network, and the files outside its container.
     setns(&namespaces[0], CloneFlags::CLONE_NEWNET)?;
     forward_calls(Some(data_dir));
+    kept.into_iter().try_for_each(|network| setns(network, CloneFlags::CLONE_NEWNET))?;
     namespaces.into_iter().skip(1).try_for_each(|namespace| setns(namespace, CloneFlags::empty()))?;
     drop_capabilities();
     if is_container { ignore_changes_of_user() } else { Ok(()) }

@@ -146,7 +146,8 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
     };
     let started = prepare(program, args, &warn).and_then(|done| {
         drop_capabilities();
-        let is_done = done.as_ref().is_some_and(|done| done.exists());
+        let is_idle = args.last().map_or(program, OsString::as_os_str) == ordeal_core::internal::suite::IDLE;
+        let is_done = done.as_ref().is_some_and(|done| is_idle || done.exists());
         Ok((if is_done { Vec::new() } else { start(program, args)? }, done))
     });
     match started {

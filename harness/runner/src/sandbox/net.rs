@@ -34,7 +34,7 @@ use super::switch::{CLIENTS_NUMBER, MAC_PREFIX, Port, Switch};
 pub const HARNESS_IP: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 254);
 /// The address of the harness's services for nodes; see [`ordeal_core::ClusterSpec::services`].
 const SERVICES_IP: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 253);
-const PREFIX_BITS: u8 = 24;
+pub(super) const PREFIX_BITS: u8 = 24;
 /// The kernel's shortest timeout for a retransmission.
 const RTO_MIN_MS: u32 = 200;
 /// The seconds until the first keepalive probe and between probes, and their number. With the usual two hours, a peer that
@@ -245,13 +245,13 @@ fn tune(netlink: &Netlink, interface: u32, ip: Ipv4Addr) -> nix::Result<()> {
     }
 }
 
-fn own_namespace() -> nix::Result<OwnedFd> {
+pub(super) fn own_namespace() -> nix::Result<OwnedFd> {
     let file = File::open("/proc/thread-self/ns/net").map_err(|_| Errno::EIO)?;
     Ok(file.into())
 }
 
 /// Creates a network namespace, in a separate thread so that the caller's namespace does not change.
-fn new_namespace() -> nix::Result<OwnedFd> {
+pub(super) fn new_namespace() -> nix::Result<OwnedFd> {
     in_thread(|| {
         unshare(CloneFlags::CLONE_NEWNET)?;
         own_namespace()

@@ -1,30 +1,32 @@
 //! The course of a run: twice without faults, then with them, and once more after healing. A failure is examined on a
 //! fresh stack before it counts.
 
+mod examine;
+
 use std::collections::{BTreeSet, VecDeque};
 
-use ordeal_core::internal::{Marks, Step};
+use ordeal_core::internal::suite::{Call, Doubt, Examination, Purpose, SuiteEvent};
+use ordeal_core::internal::{Marks, Settings, Step};
 use ordeal_core::{FaultStep, Plan};
 
-use super::doubt::{doubt, unanswered};
+use super::difference::unanswered;
 use super::explore::{Explorer, Lesson};
-use super::failure::{excerpt, is_same_failure};
 use super::faults::{Candidate, Impact, Services};
-use super::request::Request;
+use super::outcome::{Outcome, is_evidence};
+use super::ran::Ran;
+use super::reconnect::{Rounds, sees_answers};
+use super::request::{Request, Work};
 use super::script::{Script, Strike};
 use super::usual::Usual;
-use ordeal_core::internal::suite::{Doubt, Examination, Placement, Purpose, Repetition, Struck, SuiteEvent};
 
-/// How often a failure must recur. Each sign that the suite fails by chance raises that, up to the second number.
+/// How often a failure must recur.
 const RECURRENCES_MIN: u32 = 3;
-const RECURRENCES_MAX: u32 = 8;
-/// A healed stack that gives this many wrong answers in a row, over this long, is not waited for any longer.
+/// A healed stack gets at least this many repetitions, unless one hangs.
 const WRONG_IN_A_ROW: u32 = 3;
-const WRONG_FOR_MS: u64 = 10_000;
 /// The most repetitions with faults in a row after which the suite has not passed again.
 const UNCHECKED_MAX: usize = 4;
-/// The pause between repetitions while a stack does not recover.
-const RECOVERY_PAUSE_MS: u64 = 1_000;
+/// The most repetitions that are added when the time is over and none speaks for the stack.
+const OVERTIME_MAX: u32 = 4;
 
 /// A stack with its suite. Any call may fail, such as after an interrupt, which ends the run.
 #[allow(async_fn_in_trait, reason = "it is used on one thread")]
@@ -56,42 +58,35 @@ pub trait Stack {
     fn fault(&self, text: &str) -> Option<FaultStep>;
 }
 
-/// What happened in a repetition.
-#[derive(Clone, Debug, Default)]
-pub struct Ran {
-    pub began_ns: u64,
-    pub took_ms: u64,
-    /// `None` if it did not end by itself.
-    pub exit_code: Option<i32>,
-    /// The end of its output, and the file that has it.
-    pub output: String,
-    pub file: String,
-    pub requests: Vec<Request>,
-    /// How many further requests were not kept.
-    pub requests_left_out: u64,
-    /// The strikes as far as they were carried out, and each fault in words.
-    pub struck: Vec<Strike>,
-    pub words: Vec<String>,
-    /// When the first began, and for how long all have held up the suite.
-    pub struck_ms: u64,
-    pub held_ms: u64,
+/// What chooses the faults.
+enum Strategy {
+    Requests(Explorer),
+    Turns(Rounds),
 }
 
-/// A repetition with its record.
-struct Outcome {
-    record: Repetition,
-    ran: Ran,
-}
-
-impl Outcome {
-    fn is_wrong(&self) -> bool {
-        !self.record.has_passed() && self.record.inconclusive.is_none()
+impl Strategy {
+    fn next(&mut self) -> Option<Script> {
+        match self {
+            Strategy::Requests(it) => it.next(),
+            Strategy::Turns(it) => it.next(),
+        }
     }
 
-    /// Whether it has failed for lack of answers, and only while a fault was active.
-    fn is_expected(&self) -> bool {
-        matches!(self.record.inconclusive, Some(Doubt::Unanswered { .. }))
-            && self.ran.requests.iter().all(|it| it.is_opaque() || it.has_met_fault || !it.is_unanswered())
+    fn next_owed(&mut self) -> Option<Script> {
+        match self {
+            Strategy::Requests(it) => it.next_owed(),
+            Strategy::Turns(it) => it.next_owed(),
+        }
+    }
+
+    fn explored(&self) -> SuiteEvent {
+        match self {
+            Strategy::Requests(it) => {
+                let (tried, of) = it.progress();
+                SuiteEvent::Explored { tried, of, untried: it.untried() }
+            }
+            Strategy::Turns(it) => SuiteEvent::Explored { tried: 0, of: 0, untried: it.untried() },
+        }
     }
 }
 
@@ -103,6 +98,12 @@ struct Course<'a, S> {
     recurrences: u32,
     /// Whether a failure has ever outlasted its faults.
     is_fragile: bool,
+    /// Whether one has recurred that could not be proved.
+    is_undecided: bool,
+    sees_answers: bool,
+    idle: Vec<Work>,
+    /// The refusals that were probed, by fault and call.
+    probed: BTreeSet<(String, Call)>,
 }
 
 /// Carries out a plan. Returns the steps of a plan that repeats the violation, or else all that was tried.
@@ -110,17 +111,32 @@ struct Course<'a, S> {
 /// # Errors
 /// The first of the stack.
 pub async fn conduct<S: Stack>(stack: &mut S, plan: &Plan) -> Result<Vec<FaultStep>, S::Error> {
-    let mut course =
-        Course { stack, plan, usual: None, repetitions: 0, recurrences: RECURRENCES_MIN, is_fragile: false };
-    let first = course.repeat(Script::new(Purpose::Baseline, &[])).await?;
+    let mut course = Course {
+        stack,
+        plan,
+        usual: None,
+        repetitions: 0,
+        recurrences: RECURRENCES_MIN,
+        is_fragile: false,
+        is_undecided: false,
+        sees_answers: true,
+        idle: Vec::new(),
+        probed: BTreeSet::new(),
+    };
+    if !course.set_up().await? {
+        return Ok(Vec::new());
+    }
+    let baseline =
+        Script { measures_work: !plan.all_fault_kinds().is_empty(), ..Script::new(Purpose::Baseline, &[]) };
+    let first = course.repeat(baseline.clone()).await?;
     if !first.record.has_passed() {
         return Ok(Vec::new());
     }
-    let second = course.repeat(Script::new(Purpose::Baseline, &[])).await?;
+    let second = course.repeat(baseline).await?;
     if !second.record.has_passed() || second.record.requests == 0 {
         return Ok(Vec::new());
     }
-    course.usual = Some(Usual::of(&first.ran.requests, &second.ran.requests));
+    course.usual = Some(Usual::of(&first.ran, &second.ran));
     course.with_faults(second.ran.took_ms).await
 }
 
@@ -149,23 +165,36 @@ fn steps(strikes: &[Strike], at_ms: u64) -> Vec<FaultStep> {
 impl<S: Stack> Course<'_, S> {
     async fn with_faults(&mut self, suite_ms: u64) -> Result<Vec<FaultStep>, S::Error> {
         let (mut scripts, open) = planned(self.plan);
-        let mut explorer = self.explorer(open, suite_ms).await?;
+        let mut strategy = self.strategy(open, suite_ms).await?;
+        let mut overtime = OVERTIME_MAX;
         // The repetitions with faults after which none has passed.
         let (mut tried, mut unchecked, mut guilty) = (Vec::<FaultStep>::new(), Vec::new(), None);
         while guilty.is_none() {
             let (began_ms, is_planned) = (self.stack.elapsed_ms(), !scripts.is_empty());
-            let explore =
-                || if began_ms < self.plan.duration_ms { explorer.next() } else { explorer.next_owed() };
+            let explore = || {
+                if began_ms < self.plan.duration_ms {
+                    return strategy.next();
+                }
+                strategy.next_owed().or_else(|| {
+                    overtime = overtime.checked_sub(1)?;
+                    strategy.next()
+                })
+            };
             let Some(script) = scripts.pop_front().or_else(explore) else { break };
             let outcome = self.repeat(script).await?;
-            let Outcome { record, ran } = &outcome;
+            let Outcome { record, ran, .. } = &outcome;
             tried.extend(steps(&ran.struck, began_ms.max(tried.last().map_or(0, |step| step.at_ms + 1))));
             let may_go_on = record.has_passed()
-                || (outcome.is_expected() && !self.is_fragile && unchecked.len() < UNCHECKED_MAX);
+                || (self.usual.as_ref().is_some_and(|usual| outcome.is_expected(usual))
+                    && !self.is_fragile
+                    && unchecked.len() < UNCHECKED_MAX);
             if !may_go_on {
                 guilty = self.examine(Some(&outcome), &std::mem::take(&mut unchecked)).await?;
             }
-            if !is_planned {
+            if is_evidence(record, self.sees_answers) || self.is_undecided {
+                overtime = 0;
+            }
+            if !is_planned && let Strategy::Requests(explorer) = &mut strategy {
                 explorer.ended(&self.lesson(&outcome, self.stack.elapsed_ms() - began_ms));
             }
             if may_go_on && !ran.struck.is_empty() {
@@ -178,17 +207,24 @@ impl<S: Stack> Course<'_, S> {
         if !unchecked.is_empty() {
             guilty = self.examine(None, &unchecked).await?;
         }
-        if let (tried, of @ 1..) = explorer.progress() {
-            self.stack.record(SuiteEvent::Explored { tried, of, untried: explorer.untried() }).await?;
-        }
+        self.stack.record(strategy.explored()).await?;
         Ok(guilty.map_or(tried, |strikes| steps(&strikes, 0)))
     }
 
     /// `open`: the faults that the plan names without a place. Its other kinds are tried on all services.
-    async fn explorer(&mut self, open: Vec<FaultStep>, suite_ms: u64) -> Result<Explorer, S::Error> {
-        let services = self.stack.begin_faults().await?;
-        let sites = self.usual.as_ref().map(|usual| usual.sites.clone()).unwrap_or_default();
-        let ports: BTreeSet<u16> = sites.iter().map(|site| site.request.port).collect();
+    async fn strategy(&mut self, open: Vec<FaultStep>, suite_ms: u64) -> Result<Strategy, S::Error> {
+        let mut services = self.stack.begin_faults().await?;
+        let usual = self.usual.clone().unwrap_or_default();
+        self.idle = services.idle.clone();
+        self.sees_answers = sees_answers(&usual, &services);
+        let opaque_ports = Vec::from_iter(BTreeSet::from_iter(usual.turns.keys().map(|(port, _)| *port)));
+        self.stack.record(SuiteEvent::Traffic { sees_answers: self.sees_answers, opaque_ports }).await?;
+        // The suite may also reach a service by its name.
+        for (node, ports) in &mut services.nodes {
+            let requests = usual.sites.iter().map(|site| &site.request);
+            ports.extend(BTreeSet::from_iter(requests.filter(|it| it.node == *node).map(|it| it.port)));
+        }
+        let ports: BTreeSet<u16> = usual.sites.iter().map(|site| site.request.port).collect();
         let mut kinds = self.plan.fault_kinds.clone();
         kinds.retain(|kind| self.plan.faults.iter().all(|step| step.fault != *kind));
         let found = services.faults(&kinds, &ports).into_iter();
@@ -198,10 +234,14 @@ impl<S: Stack> Course<'_, S> {
             (step, Candidate::new(text, Impact::Named))
         };
         let faults = (1..).zip(open).map(named).chain(found).collect();
-        Ok(Explorer::new(faults, sites, suite_ms, self.plan.seed))
+        Ok(if self.sees_answers {
+            Strategy::Requests(Explorer::new(faults, usual.sites, suite_ms, self.plan.seed))
+        } else {
+            Strategy::Turns(Rounds::new(faults, &usual, &services, self.plan.seed))
+        })
     }
 
-    fn lesson<'o>(&self, Outcome { record, ran }: &'o Outcome, cost_ms: u64) -> Lesson<'o> {
+    fn lesson<'o>(&self, Outcome { record, ran, .. }: &'o Outcome, cost_ms: u64) -> Lesson<'o> {
         let unanswered = self.usual.iter().flat_map(|usual| unanswered(usual, &ran.requests));
         let given_up = ran.requests.iter().filter(|request| request.is_abandoned);
         Lesson {
@@ -216,181 +256,46 @@ impl<S: Stack> Course<'_, S> {
 
     async fn repeat(&mut self, mut script: Script) -> Result<Outcome, S::Error> {
         script.patience_ms = script.patience_ms.min(self.plan.ready_timeout_ms / u64::from(WRONG_IN_A_ROW));
+        script.recovery_ms = (!self.sees_answers).then(|| self.recovery_ms());
         self.repetitions += 1;
-        let (number, purpose, has_strikes) = (self.repetitions, script.purpose, !script.strikes.is_empty());
-        let ran = self.stack.repeat(number, script, self.usual.as_ref()).await?;
-        let inconclusive = match (ran.exit_code, &mut self.usual) {
-            (None, _) => Some(Doubt::TimedOut),
-            _ if has_strikes && ran.struck.is_empty() => Some(Doubt::NoFault),
-            (_, None) => None,
-            (Some(0), Some(usual)) if 2 * ran.requests.len() < usual.sites.len() => Some(Doubt::Skipped),
-            (Some(0), Some(usual)) => {
-                usual.learn(&ran.requests);
-                None
+        let purpose = script.purpose;
+        let has_strikes = !script.strikes.is_empty();
+        let usual = self.usual.as_mut().filter(|_| purpose != Purpose::Setup);
+        let ran = self.stack.repeat(self.repetitions, script, usual.as_deref()).await?;
+        let mut outcome = Outcome::of(self.repetitions, purpose, ran);
+        match usual {
+            _ if outcome.ran.has_lost_service => outcome.record.inconclusive = Some(Doubt::ServiceExited),
+            _ if has_strikes && outcome.ran.struck.is_empty() => {
+                _ = outcome.record.inconclusive.get_or_insert(Doubt::NoFault)
             }
-            _ if ran.requests_left_out > 0 => Some(Doubt::TooManyRequests),
-            (_, Some(usual)) => doubt(usual, &ran.requests, ran.struck_ms),
-        };
-        let struck = |(strike, fault): (&Strike, &String)| Struck {
-            fault: fault.clone(),
-            placement: strike.placement.clone(),
-        };
-        let record = Repetition {
-            number,
-            purpose,
-            began_ns: ran.began_ns,
-            exit_code: ran.exit_code,
-            requests: ran.requests.len() as u64 + ran.requests_left_out,
-            repeated: ran.requests.iter().filter(|request| request.attempts > 1).count() as u64,
-            faults: ran.struck.iter().zip(&ran.words).map(struck).collect(),
-            failure: if ran.exit_code == Some(0) { Vec::new() } else { excerpt(&ran.output) },
-            inconclusive,
-            output: ran.file.clone(),
-        };
-        self.stack.record(SuiteEvent::Repetition(record.clone())).await?;
-        Ok(Outcome { record, ran })
+            Some(usual) if self.sees_answers => outcome.judge_answers(usual, &self.idle),
+            Some(usual) => outcome.judge_connections(usual),
+            None => {}
+        }
+        self.stack.record(SuiteEvent::Repetition(outcome.record.clone())).await?;
+        Ok(outcome)
+    }
+
+    /// How long after the healing the stack may still fail.
+    fn recovery_ms(&self) -> u64 {
+        Settings::of(self.plan).recovery_ms.unwrap_or(self.plan.ready_timeout_ms)
+    }
+
+    /// Prepares a fresh stack, and returns whether that has worked.
+    async fn set_up(&mut self) -> Result<bool, S::Error> {
+        let is_needed = Settings::of(self.plan).suite_setup.is_some();
+        Ok(!is_needed || self.repeat(Script::new(Purpose::Setup, &[])).await?.record.has_passed())
     }
 
     async fn renew(&mut self) -> Result<(), S::Error> {
         self.stack.record(SuiteEvent::FreshStack {}).await?;
-        self.stack.renew().await
+        self.stack.renew().await?;
+        // The verdict reports a failure.
+        self.set_up().await.map(drop)
     }
 
     async fn conclude(&mut self, of: &Outcome, result: Examination) -> Result<(), S::Error> {
         self.stack.record(SuiteEvent::Examined { repetition: of.record.number, result }).await
-    }
-
-    /// Repeats the suite on the healed stack until it passes. Otherwise, returns its last failure.
-    async fn recover(&mut self) -> Result<Option<Outcome>, S::Error> {
-        let (began_ms, mut wrong, first) = (self.stack.elapsed_ms(), 0, self.repetitions + 1);
-        loop {
-            let outcome = self.repeat(Script::new(Purpose::Healed, &[])).await?;
-            if outcome.record.has_passed() {
-                self.recurrences = (self.recurrences + wrong.min(1)).min(RECURRENCES_MAX);
-                return Ok(None);
-            }
-            wrong = if outcome.is_wrong() { wrong + 1 } else { 0 };
-            let waited_ms = self.stack.elapsed_ms() - began_ms;
-            let is_over =
-                waited_ms >= self.plan.ready_timeout_ms && self.repetitions + 1 - first >= WRONG_IN_A_ROW;
-            if is_over || (wrong >= WRONG_IN_A_ROW && waited_ms >= WRONG_FOR_MS) {
-                return Ok(Some(outcome));
-            }
-            self.stack.sleep(RECOVERY_PAUSE_MS.max(waited_ms / 4)).await;
-        }
-    }
-
-    /// Looks at the healed stack, and at a repetition that has failed. `unchecked`: those with faults before it. Returns the
-    /// strikes that cause a violation, or else leaves a stack that works.
-    async fn examine(
-        &mut self,
-        failed: Option<&Outcome>,
-        unchecked: &[Outcome],
-    ) -> Result<Option<Vec<Strike>>, S::Error> {
-        let failed = failed.filter(|failed| !failed.ran.struck.is_empty());
-        let lasting = self.recover().await?.map(|last| last.record.number);
-        if lasting.is_some() {
-            self.is_fragile = true;
-            // A test that was cut short may have left something behind, so its faults are tried without it.
-            let alone = |strike: &Strike| Strike { placement: Placement::BeforeSuite, ..strike.clone() };
-            for suspect in failed.into_iter().chain(unchecked.iter().rev()) {
-                let struck = &suspect.ran.struck;
-                let strikes =
-                    if suspect.record.has_passed() { struck.clone() } else { vec![alone(&struck[0])] };
-                if let Some(last) = self.stays_broken(&strikes).await? {
-                    self.conclude(suspect, Examination::NoRecovery { last }).await?;
-                    return Ok(Some(strikes));
-                }
-            }
-        }
-        let wrong = failed.filter(|failed| failed.is_wrong());
-        if let Some(wrong) = wrong {
-            let result = self.confirm(wrong).await?;
-            self.conclude(wrong, result).await?;
-            if matches!(result, Examination::WrongAnswer { .. }) {
-                return Ok(Some(wrong.ran.struck.clone()));
-            }
-        }
-        if let Some(last) = lasting {
-            let repetition = failed.or(unchecked.last()).map_or(last, |it| it.record.number);
-            self.stack
-                .record(SuiteEvent::Examined { repetition, result: Examination::Unexplained { last } })
-                .await?;
-        }
-        if (lasting.is_some() || wrong.is_some())
-            && !self.repeat(Script::new(Purpose::Healed, &[])).await?.record.has_passed()
-        {
-            self.renew().await?;
-        }
-        Ok(None)
-    }
-
-    /// Whether a fresh stack stops working after these strikes, and another one works without them. Returns the number of
-    /// the last failure.
-    async fn stays_broken(&mut self, strikes: &[Strike]) -> Result<Option<u32>, S::Error> {
-        // A service may only connect to others at its first request.
-        if !self.passes_when_fresh(1).await? {
-            return Ok(None);
-        }
-        let Outcome { record, ran } = self.repeat(Script::new(Purpose::Recurrence, strikes)).await?;
-        let is_alone = strikes[0].placement == Placement::BeforeSuite;
-        if ran.struck.is_empty() || record.has_passed() == is_alone {
-            return Ok(None);
-        }
-        let Some(last) = self.recover().await? else { return Ok(None) };
-        let has_written = ran.requests.iter().any(|it| !it.is_read() && matches!(it.status, Some(200..300)));
-        let may_be_leftovers = record.inconclusive.is_some() && has_written && last.is_wrong();
-        if may_be_leftovers || last.record.inconclusive == Some(Doubt::Skipped) {
-            return Ok(None);
-        }
-        // It has failed from the third repetition on, at the latest.
-        Ok(self.passes_when_fresh(3).await?.then_some(last.record.number))
-    }
-
-    async fn passes_when_fresh(&mut self, times: u32) -> Result<bool, S::Error> {
-        self.renew().await?;
-        for _ in 0..times {
-            if !self.repeat(Script::new(Purpose::Control, &[])).await?.record.has_passed() {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
-    /// Runs the suite on a fresh stack without the faults and with them, in turns.
-    async fn confirm(&mut self, wrong: &Outcome) -> Result<Examination, S::Error> {
-        let control = self.usual.as_ref().map(|usual| Script::control(usual, &wrong.ran.requests));
-        let control = control.unwrap_or_else(|| Script::new(Purpose::Control, &[]));
-        let (mut recurred, mut missed, mut needed) = (0, 0, self.recurrences);
-        let mut is_fresh = true;
-        self.renew().await?;
-        while recurred < needed {
-            let first = self.repeat(control.clone()).await?;
-            if !first.record.has_passed() {
-                if is_fresh {
-                    return Ok(Examination::AlsoWithout);
-                }
-                // The last fault may have left something behind, or the suite fails by chance.
-                if !self.repeat(control.clone()).await?.record.has_passed() {
-                    self.renew().await?;
-                    is_fresh = true;
-                    continue;
-                }
-                needed = if first.is_wrong() { (needed + 2).min(RECURRENCES_MAX) } else { needed };
-            }
-            let again = self.repeat(Script::new(Purpose::Recurrence, &wrong.ran.struck)).await?;
-            is_fresh = false;
-            if again.is_wrong() && is_same_failure(&wrong.ran.output, &again.ran.output) {
-                recurred += 1;
-                continue;
-            }
-            (missed, needed) = (missed + 1, needed + 1);
-            if missed > 1 {
-                self.recurrences = (self.recurrences + 1).min(RECURRENCES_MAX);
-                return Ok(Examination::NotRecurring);
-            }
-        }
-        Ok(Examination::WrongAnswer { recurred })
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Each fault has a queue of requests for each of its timings. Queues share the time by their weights, so a cheap fault
 //! gets through all requests while an expensive one tries a few, on as many routes as possible. When all queues are
-//! empty, they are filled again.
+//! empty, they are filled again. A queue has only the requests that use its service, and each store is restarted first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,7 +79,7 @@ impl Explorer {
         let mut queues = Vec::new();
         for (step, fault) in faults {
             for &(timing, weight) in fault.shares {
-                let pending = suitable(&sites, timing);
+                let pending = suitable(&sites, timing, &fault);
                 let batch = match lasts(timing) {
                     // With all requests, the first test would use up the budget.
                     true if fault.impact.hangs() => {
@@ -112,7 +112,7 @@ impl Explorer {
     pub(super) fn next(&mut self) -> Option<Script> {
         if self.queues.iter().all(|queue| queue.pending.is_empty()) {
             let usable = self.queues.iter_mut().filter(|queue| !queue.tried.is_empty());
-            usable.for_each(|queue| queue.pending = suitable(&self.sites, queue.timing));
+            usable.for_each(|queue| queue.pending = suitable(&self.sites, queue.timing, &queue.fault));
         }
         self.next_among(|_| true)
     }
@@ -133,8 +133,10 @@ impl Explorer {
             .iter_mut()
             .enumerate()
             .filter(|(_, queue)| !queue.pending.is_empty() && is_due(queue));
-        let (place, queue) = due
-            .min_by_key(|(_, queue)| (queue.spent_ms + self.budget_ms) * queue.fault.alike / queue.weight)?;
+        let (place, queue) = due.min_by_key(|(_, queue)| {
+            let is_first = queue.fault.restarts_store && queue.timing == Timing::After && queue.turns == 0;
+            (!is_first, (queue.spent_ms + self.budget_ms) * queue.fault.alike / queue.weight)
+        })?;
         let mut counts = BTreeMap::<&str, usize>::new();
         let mut rank =
             |site: &usize| *counts.entry(&self.sites[*site].call.route).and_modify(|n| *n += 1).or_default();
@@ -249,7 +251,8 @@ impl Explorer {
     /// How many pairs of a fault and a request were tried, and how many there are.
     pub(super) fn progress(&self) -> (u64, u64) {
         let tried = self.queues.iter().map(|queue| queue.tried.len() as u64);
-        let all = self.queues.iter().map(|queue| suitable(&self.sites, queue.timing).len() as u64);
+        let all =
+            self.queues.iter().map(|queue| suitable(&self.sites, queue.timing, &queue.fault).len() as u64);
         (tried.sum(), all.sum())
     }
 }
@@ -259,9 +262,9 @@ fn lasts(timing: Timing) -> bool {
     matches!(timing, Timing::Writes | Timing::Reads | Timing::Contention)
 }
 
-/// The indices of the sites for this timing.
-fn suitable(sites: &[Site], timing: Timing) -> Vec<usize> {
-    let suits = |Site { call, request, is_awaited, work_ms, is_contended }: &Site| {
+/// The indices of the sites for a fault with this timing.
+fn suitable(sites: &[Site], timing: Timing, fault: &Candidate) -> Vec<usize> {
+    let suits = |Site { call, request, is_awaited, work_ms, is_contended, .. }: &Site| {
         let has_written =
             !request.is_read() && request.status.is_some_and(|status| (200..400).contains(&status));
         let is_diagnostic = !call.route.contains('*')
@@ -277,11 +280,14 @@ fn suitable(sites: &[Site], timing: Timing) -> Vec<usize> {
                 has_written && request.is_safe_to_repeat() && request.took_ms() >= INSIDE_MS_MIN
             }
             Timing::InWork => has_written && *work_ms >= INSIDE_MS_MIN,
-            Timing::After => has_written || request.is_opaque(),
+            Timing::After => has_written,
             Timing::Retry => has_written && request.has_key,
         }
     };
-    (0..sites.len()).filter(|site| suits(&sites[*site])).collect()
+    // Work in the background may come during any later request.
+    let is_anywhere = fault.nodes.is_empty() || fault.impact == Impact::InBackground || fault.alike > 1;
+    let uses = |site: &Site| is_anywhere || fault.nodes.iter().any(|node| site.may_use(*node));
+    (0..sites.len()).filter(|site| suits(&sites[*site]) && uses(&sites[*site])).collect()
 }
 
 #[cfg(test)]

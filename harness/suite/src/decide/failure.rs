@@ -1,8 +1,8 @@
 //! Finds in the output of a test runner which tests have failed, and why.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// How a line begins that names a failed test: pytest, unittest, Go, TAP, Node, Jest, Vitest, Cargo, RSpec and .NET.
+/// How a line begins that names a failed test: pytest, unittest, Go, TAP, Node, Jest, Vitest, Cargo and RSpec.
 const FAILED_TEST: &[&str] = &[
     "FAILED ",
     "FAIL: ",
@@ -15,7 +15,7 @@ const FAILED_TEST: &[&str] = &[
     "● ",
     "---- ",
     "rspec ",
-    "Failed ",
+    "FAIL  ",
 ];
 /// What a line has that says why.
 const REASON: &[&str] =
@@ -37,7 +37,57 @@ fn lines(output: &str) -> impl DoubleEndedIterator<Item = String> {
 /// Whether a line of [`excerpt`] names a failed test.
 pub fn names_a_test(line: &str) -> bool {
     let is_summary = ["FAILED (", "✖ failing tests", "● Console"].iter().any(|start| line.starts_with(start));
-    !is_summary && FAILED_TEST.iter().any(|start| line.starts_with(start))
+    // .NET prints `Failed Name [3 ms]`, and PHPUnit `1) Class::name`.
+    let is_dotnet = line.starts_with("Failed ") && line.ends_with("s]");
+    let numbered = line.split_once(") ").filter(|(number, _)| number.parse::<u32>().is_ok());
+    let is_qualified = line.split(' ').nth(1).is_some_and(|name| name.contains("::"));
+    is_dotnet
+        || (is_qualified && (numbered.is_some() || line.starts_with("ERROR ")))
+        || (!is_summary && FAILED_TEST.iter().any(|start| line.starts_with(start)))
+}
+
+/// At least this many tests have failed. Runners name a test in several ways, and also name the groups that it is in.
+pub(super) fn failed_tests(output: &str) -> usize {
+    let mut by_mark = BTreeMap::<_, BTreeSet<String>>::new();
+    let mut counted = None;
+    for line in lines(output) {
+        // The totals of Mocha, and of Node's own runner.
+        let total =
+            line.strip_suffix(" failing").or_else(|| line.strip_prefix(['#', 'ℹ'])?.strip_prefix(" fail "));
+        counted = total.and_then(|number| number.parse().ok()).or(counted);
+        if names_a_test(&line) {
+            let mark = line.chars().find(|c| !c.is_ascii_digit());
+            let is_subtest = line.starts_with("--- FAIL") && line.contains('/');
+            by_mark.entry((mark, is_subtest)).or_default().insert(line);
+        }
+    }
+    counted.or(by_mark.values().map(BTreeSet::len).max()).unwrap_or(0)
+}
+
+/// Whether a timeout is among the reasons.
+pub(super) fn has_timeout(output: &str) -> bool {
+    excerpt(output)
+        .iter()
+        .map(|line| line.to_lowercase())
+        .any(|line| line.contains("timeout") || line.contains("timed out"))
+}
+
+/// Whether a test has compared values and found them to differ, instead of meeting an error.
+pub(super) fn has_failed_assertion(output: &str) -> bool {
+    const SIGNS: [&str; 9] = [
+        "assertion",
+        "asserting",
+        "e   assert ",
+        "- assert ",
+        "expected:",
+        " expected ",
+        "expect(received)",
+        " want ",
+        "assert.",
+    ];
+    lines(output)
+        .map(|line| format!(" {}", line.to_lowercase()))
+        .any(|line| SIGNS.iter().any(|sign| line.contains(sign)))
 }
 
 /// The lines that name failed tests, then those that give reasons. Without any, the last lines, the very last first.
@@ -54,8 +104,12 @@ pub fn excerpt(output: &str) -> Vec<String> {
         false => REASON.iter().any(|sign| line.contains(sign)),
     };
     // Runners also quote the source code.
-    let is_result =
-        |line: &String| !line.starts_with("assert") && !line.starts_with("at ") && !line.starts_with("self.");
+    let is_result = |line: &String| {
+        !line.starts_with("assert")
+            && !line.starts_with("at ")
+            && !line.starts_with("self.")
+            && !line.ends_with("Error:")
+    };
     let reasons = lines(output).filter(is_reason).filter(is_result);
     let mut seen = BTreeSet::new();
     let found: Vec<String> =
@@ -101,9 +155,22 @@ mod tests {
                 "--- FAIL: TestSum (0.01s)|a_test.go:9: got 2",
             ),
             ("\u{1b}[31m✖ sum (3ms)\u{1b}[39m\n✖ failing tests:\n  actual: 2", "✖ sum (3ms)|actual: 2"),
+            (" FAIL  a.ts > sum\nError: \nError: reset", "FAIL  a.ts > sum|Error: reset"),
             ("starting\nthe sum is 2", "the sum is 2|starting"),
         ] {
             assert_eq!(excerpt(output).join("|"), expected);
+        }
+    }
+
+    #[test]
+    fn a_failed_test_counts_once() {
+        for (output, expected) in [
+            ("✕ sum (3 ms)\n● shop › sum\n● shop › sum", 1),
+            ("--- FAIL: TestA (0s)\n--- FAIL: TestA/b (0s)", 1),
+            ("not ok 1 - sum\nnot ok 1 - shop\n# fail 1", 1),
+            ("FAILED t.py::a - x\nFAILED t.py::b - x\nERROR t.py::b - y", 2),
+        ] {
+            assert_eq!(failed_tests(output), expected, "{output}");
         }
     }
 
@@ -114,6 +181,9 @@ mod tests {
             "FAILED t.py::a\nFAILED t.py::sum - KeyError"
         ));
         assert!(is_same_failure("--- FAIL: TestSum (0.01s)", "--- FAIL: TestSum (2.50s)"));
+        let phpunit = |id| format!("1) WordTest::testWord\nFailed asserting that '{id}' contains x");
+        assert!(is_same_failure(&phpunit("ab"), &phpunit("cd")));
+        assert!(!is_same_failure("Failed Shop.Sum [3 ms]", "Failed Shop.Product [3 ms]"));
         assert!(is_same_failure("no luck", "bad luck"));
         assert!(!is_same_failure("not ok 1 - sum", "not ok 2 - product"));
     }

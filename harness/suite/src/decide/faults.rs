@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::{Topology, names};
 
+use super::request::Work;
+
 const PARTITION: &str = "partition";
 const LOSE_RESPONSE: &str = "lose-response";
 
@@ -82,11 +84,24 @@ pub(super) struct Candidate {
     pub(super) shares: Shares,
     /// How many like it divide those shares among them: one for each replica.
     pub(super) alike: u64,
+    /// Its node, or the server of its link with the replicas of that; none if that is not known.
+    pub(super) nodes: Vec<usize>,
+    /// Whether it restarts a node that others call, and that calls nobody.
+    pub(super) restarts_store: bool,
+    pub(super) is_of_link: bool,
 }
 
 impl Candidate {
     pub(super) fn new(text: String, impact: Impact) -> Self {
-        Candidate { text, impact, shares: impact.shares(), alike: 1 }
+        Candidate {
+            text,
+            impact,
+            shares: impact.shares(),
+            alike: 1,
+            nodes: Vec::new(),
+            restarts_store: false,
+            is_of_link: false,
+        }
     }
 }
 
@@ -101,6 +116,10 @@ pub struct Services {
     /// The kinds of fault that stop a node, and those that act on links.
     pub stopping: Vec<String>,
     pub of_links: Vec<String>,
+    /// The node in which the suite runs. Only its links can fail.
+    pub home: Option<usize>,
+    /// What the nodes did while no suite ran.
+    pub idle: Vec<Work>,
 }
 
 impl Services {
@@ -113,7 +132,7 @@ impl Services {
                 faults.extend(self.on_links(kind, &links));
                 continue;
             }
-            for (node, published) in &self.nodes {
+            for (node, published) in self.nodes.iter().filter(|(node, _)| Some(*node) != self.home) {
                 let serves = |port: &&u16| ports.contains(port);
                 let is_shared =
                     |port| self.nodes.iter().any(|(other, its)| other != node && its.contains(port));
@@ -138,9 +157,14 @@ impl Services {
                 };
                 let (service, alike) = self.service(*node);
                 let text = format!("{kind}({})", if alike == 1 { service } else { self.replica(*node) });
-                faults.extend(
-                    impacts.iter().map(|it| Candidate { alike, ..Candidate::new(text.clone(), *it) }),
-                );
+                let is_store =
+                    self.has_client(*node, &links) && links.iter().all(|(client, _)| client != node);
+                faults.extend(impacts.iter().map(|it| Candidate {
+                    alike,
+                    nodes: vec![*node],
+                    restarts_store: is_store && *it == Impact::Restarts,
+                    ..Candidate::new(text.clone(), *it)
+                }));
             }
         }
         faults
@@ -161,8 +185,10 @@ impl Services {
     }
 
     fn on_links(&self, kind: &str, links: &BTreeSet<(usize, usize)>) -> Vec<Candidate> {
-        let mut faults = Vec::new();
+        let mut distinct = BTreeMap::new();
         for &(client, server) in links.iter().filter(|&&(a, b)| a < b || !links.contains(&(b, a))) {
+            let mut faults = Vec::new();
+            let nodes = self.topology.role_of(server).map_or_else(|| vec![server], |role| role.nodes.clone());
             let is_waited_for = self.has_client(client, links)
                 || self.nodes.iter().any(|(node, ports)| *node == client && !ports.is_empty());
             // The link of all replicas fails, because any of them may get the request.
@@ -186,13 +212,18 @@ impl Services {
                 ]),
                 _ => faults.push((both_ways, Impact::Hangs)),
             }
+            for (text, impact) in faults {
+                distinct.insert(
+                    text.clone(),
+                    Candidate { nodes: nodes.clone(), is_of_link: true, ..Candidate::new(text, impact) },
+                );
+            }
         }
-        let distinct = BTreeMap::from_iter(faults).into_iter();
-        distinct.map(|(text, impact)| Candidate::new(text, impact)).collect()
+        distinct.into_values().collect()
     }
 
     /// Pairs of client and server, by their traffic and their dependencies.
-    fn links(&self) -> BTreeSet<(usize, usize)> {
+    pub(super) fn links(&self) -> BTreeSet<(usize, usize)> {
         let mut links = self.connections.clone();
         for role in self.topology.roles() {
             let servers =
@@ -223,6 +254,7 @@ mod tests {
             connections: [(0, 2), (3, 1), (4, 1)].into(),
             stopping: vec!["kill".to_owned()],
             of_links: vec!["partition".to_owned()],
+            ..Services::default()
         }
     }
 

@@ -1,75 +1,189 @@
-//! What the answers to one call have in common whenever the suite passes.
+//! What the answers to one call have in common whenever the suite passes. JSON is compared field by field, and other text
+//! word by word.
 
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::mem::discriminant;
 
-use super::request::Request;
+use ordeal_core::internal::suite::{Call, Difference, Quote};
+use serde_json::Value;
 
-/// A number with more digits is a time or an id.
-const COUNT_DIGITS_MAX: usize = 6;
+use super::request::{Form, Request};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A larger number is a time or an id.
+const COUNT_MAX: u64 = 999_999;
+/// The most items of a list that are compared.
+const ITEMS_MAX: usize = 1_000;
+const QUOTE_CHARS_MAX: usize = 80;
+
+#[derive(Clone, Debug)]
 pub(super) struct Pattern {
-    status: Option<u16>,
-    /// `None` if the answers have too little in common.
-    words: Option<Vec<Word>>,
+    pub(super) form: Form,
+    /// The first of the answers.
+    example: Request,
+    shape: Shape,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Word {
-    Text(u64),
-    /// A small number that is no id. If it varies, it may be what the suite waits for.
-    Count(u64),
+/// Where a value must be like the example's.
+#[derive(Clone, Debug)]
+enum Shape {
+    Equal,
+    /// An id or a time: only the type is the same.
+    Fresh,
+    /// The same for a counter or a list, which may be what the suite waits for. Such a list is never empty.
+    Changing,
     Any,
+    Items(Vec<Shape>),
+    Fields(Vec<(String, Shape)>),
 }
 
 impl Pattern {
     pub(super) fn of(request: &Request) -> Self {
-        let body = request.reply.as_ref().map_or(&[][..], |reply| &reply.beginning);
-        let is_separator =
-            |byte: &u8| !byte.is_ascii_alphanumeric() && !b"-_.+".contains(byte) && byte.is_ascii();
-        let (mut words, mut is_name, mut is_time) = (Vec::new(), false, false);
-        let mut rest = body;
-        while let Some(start) = rest.iter().position(|byte| !is_separator(byte)) {
-            let length = rest[start..].iter().position(is_separator).unwrap_or(rest.len() - start);
-            let word = &rest[start..start + length];
-            // The minutes and seconds of `12:30:59`.
-            is_time &= &rest[..start] == b":";
-            let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(word);
-            let is_count = length <= COUNT_DIGITS_MAX && word.iter().all(u8::is_ascii_digit) && !is_name;
-            if is_time {
-                words.pop();
-            }
-            words.push(match is_count {
-                _ if is_time => Word::Any,
-                true => Word::Count(hash),
-                false => Word::Text(hash),
-            });
-            is_name = word.to_ascii_lowercase().ends_with(b"id");
-            is_time = word.last().is_some_and(u8::is_ascii_digit);
-            rest = &rest[start + length..];
-        }
-        Pattern { status: request.status, words: Some(words) }
+        Pattern { form: request.form(), example: request.clone(), shape: Shape::of(&value(request)) }
     }
 
-    /// Also allows this answer.
+    /// Also allows this answer, which has the same form.
     pub(super) fn widen(&mut self, request: &Request) {
-        let other = Pattern::of(request);
-        let common = |(own, other): (&Word, &Word)| match own {
-            _ if own == other => Some(*own),
-            Word::Count(_) => None,
-            _ => Some(Word::Any),
-        };
-        let pair = self.words.take().zip(other.words).filter(|_| self.status == other.status);
-        let pair = pair.filter(|(own, other)| own.len() == other.len());
-        self.words = pair.and_then(|(own, other)| own.iter().zip(&other).map(common).collect());
+        self.shape.widen("", &value(&self.example), &value(request));
     }
 
-    /// Whether this answer is certainly like the others.
     pub(super) fn allows(&self, request: &Request) -> bool {
-        let mut widened = self.clone();
-        widened.widen(request);
-        self.words.is_some() && widened == *self
+        self.form == request.form() && self.shape.mismatch(&value(&self.example), &value(request)).is_none()
     }
+
+    /// Whether only ids and times vary, so that an answer that it allows is certainly like the others.
+    pub(super) fn is_exact(&self) -> bool {
+        self.example.body().is_some() && self.shape.is_exact()
+    }
+
+    pub(super) fn difference(&self, call: &Call, request: &Request) -> Option<Difference> {
+        let whole = |it: &Request| Quote {
+            status: it.status.unwrap_or(0),
+            text: quote(it.body().unwrap_or_default()),
+        };
+        let mut difference =
+            Difference { call: call.clone(), field: None, usual: whole(&self.example), got: whole(request) };
+        if self.form != request.form() {
+            return Some(difference);
+        }
+        request.body().and(self.example.body())?;
+        let values = [&self.example, request].map(value);
+        let (path, usual, got) = self.shape.mismatch(&values[0], &values[1])?;
+        let is_json = json(request).is_some();
+        if !path.is_empty() && (is_json || difference.usual == difference.got) {
+            difference.field = Some(if is_json { quote(&path) } else { format!("words{path}") });
+            difference.usual.text = quote(&usual.to_string());
+            difference.got.text = quote(&got.to_string());
+        }
+        Some(difference)
+    }
+}
+
+impl Shape {
+    fn of(value: &Value) -> Shape {
+        match value {
+            Value::Array(items) => Shape::Items(items.iter().take(ITEMS_MAX).map(Shape::of).collect()),
+            Value::Object(fields) => {
+                Shape::Fields(fields.iter().map(|(name, it)| (name.clone(), Shape::of(it))).collect())
+            }
+            // Two repetitions may fall into one second.
+            Value::String(text) if has_time(text) => Shape::Fresh,
+            _ => Shape::Equal,
+        }
+    }
+
+    /// `name`: that of the field.
+    fn widen(&mut self, name: &str, usual: &Value, other: &Value) {
+        match (&mut *self, usual, other) {
+            (Shape::Any, ..) => {}
+            _ if discriminant(usual) != discriminant(other) => *self = Shape::Any,
+            (_, Value::Array(a), Value::Array(b)) if a.len() != b.len() => {
+                *self = if a.is_empty() || b.is_empty() { Shape::Any } else { Shape::Changing };
+            }
+            (Shape::Items(shapes), ..) => {
+                for (at, shape) in shapes.iter_mut().enumerate() {
+                    shape.widen(name, &usual[at], &other[at]);
+                }
+            }
+            (Shape::Fields(shapes), ..) => {
+                for (name, shape) in shapes {
+                    shape.widen(name, &usual[&*name], &other[&*name]);
+                }
+            }
+            (Shape::Equal, ..) if usual != other => {
+                let number = usual.as_u64().or_else(|| usual.as_str()?.parse().ok());
+                let is_count =
+                    number.is_some_and(|it| it <= COUNT_MAX) && !name.to_ascii_lowercase().ends_with("id");
+                *self = if is_count { Shape::Changing } else { Shape::Fresh };
+            }
+            _ => {}
+        }
+    }
+
+    /// The path of the first part that does not fit, with its usual value and this one.
+    fn mismatch<'v>(&self, usual: &'v Value, got: &'v Value) -> Option<(String, &'v Value, &'v Value)> {
+        let length = |value: &Value| value.as_array().map(Vec::len);
+        let fits = match self {
+            Shape::Any => true,
+            _ if discriminant(usual) != discriminant(got) => false,
+            Shape::Equal => usual == got,
+            Shape::Fresh | Shape::Changing => length(got) != Some(0),
+            Shape::Items(_) if length(usual) != length(got) => false,
+            Shape::Items(shapes) => {
+                return shapes.iter().enumerate().find_map(|(at, shape)| {
+                    let (path, usual, got) = shape.mismatch(&usual[at], &got[at])?;
+                    Some((format!("[{at}]{path}"), usual, got))
+                });
+            }
+            Shape::Fields(shapes) => {
+                return shapes.iter().find_map(|(name, shape)| {
+                    let (path, usual, got) = shape.mismatch(&usual[name], &got[name])?;
+                    Some((format!(".{name}{path}"), usual, got))
+                });
+            }
+        };
+        (!fits).then(|| (String::new(), usual, got))
+    }
+
+    fn is_exact(&self) -> bool {
+        match self {
+            Shape::Equal | Shape::Fresh => true,
+            Shape::Changing | Shape::Any => false,
+            Shape::Items(shapes) => shapes.iter().all(Shape::is_exact),
+            Shape::Fields(shapes) => shapes.iter().all(|(_, shape)| shape.is_exact()),
+        }
+    }
+}
+
+fn json(request: &Request) -> Option<Value> {
+    serde_json::from_str(request.body()?).ok()
+}
+
+/// The body as JSON, or as the list of its words.
+fn value(request: &Request) -> Value {
+    json(request).unwrap_or_else(|| {
+        let words = request
+            .body()
+            .unwrap_or_default()
+            .split(|c: char| c.is_whitespace() || "<>\"'=,;&()[]{}".contains(c));
+        let words = words.flat_map(|word| word.splitn(if has_time(word) { 1 } else { usize::MAX }, ':'));
+        words.filter(|word| !word.is_empty()).collect()
+    })
+}
+
+/// Whether it contains something like `2:30:5`.
+fn has_time(text: &str) -> bool {
+    text.as_bytes()
+        .windows(6)
+        .any(|part| matches!(part, [b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9', b':', b'0'..=b'5']))
+}
+
+/// The beginning of a text in one line. Of a page, that is what a browser shows.
+fn quote(text: &str) -> String {
+    let parts: Vec<&str> =
+        if text.starts_with('<') { text.split(['<', '>']).step_by(2).collect() } else { vec![text] };
+    let words = parts.into_iter().flat_map(str::split_whitespace).take(QUOTE_CHARS_MAX);
+    let line = Vec::from_iter(words).join(" ").replace('`', "'");
+    let end = if line.chars().count() > QUOTE_CHARS_MAX { "…" } else { "" };
+    format!("{line:.QUOTE_CHARS_MAX$}{end}")
 }
 
 #[cfg(test)]
@@ -81,7 +195,7 @@ mod tests {
         let answer = |body| requests(&format!("GET / 200 ={body}")).remove(0);
         let mut pattern = Pattern::of(&answer(first));
         pattern.widen(&answer(second));
-        pattern.allows(&answer(later))
+        pattern.is_exact() && pattern.allows(&answer(later))
     }
 
     #[test]
@@ -97,5 +211,21 @@ mod tests {
         assert!(allows("sent:1", "sent:1", "sent:1"));
         assert!(!allows("sent:1", "sent:2", "sent:2"));
         assert!(!allows("[a]", "[a,b]", "[a,b]"));
+    }
+
+    #[test]
+    fn the_first_field_that_does_not_vary_is_named() {
+        let answer = |body| requests(&format!("GET / 200 ={body}")).remove(0);
+        let mut pattern = Pattern::of(&answer(r#"{"all":[1],"id":"a","items":[{"n":2}]}"#));
+        pattern.widen(&answer(r#"{"all":[1,2],"id":"b","items":[{"n":2}]}"#));
+        for (body, expected) in [
+            (r#"{"items":[{"n":2}],"all":[7,8,9],"id":"c"}"#, None),
+            (r#"{"all":[1],"id":"c","items":[{"n":3}]}"#, Some("`3` in `.items[0].n` instead of `2`")),
+            (r#"{"all":[],"id":"c","items":[{"n":2}]}"#, Some("`[]` in `.all` instead of `[1]`")),
+            (r#"{"all":[1],"id":null,"items":[{"n":2}]}"#, Some(r#"`null` in `.id` instead of `"a"`"#)),
+        ] {
+            let found = pattern.difference(&Call { route: "GET /".to_owned(), nth: 1 }, &answer(body));
+            assert_eq!(found.map(|it| it.to_string()), expected.map(|it| format!("`GET /` #1 got {it}")));
+        }
     }
 }

@@ -1,16 +1,21 @@
 //! A request of the suite as Ordeal saw it, and the names by which it is found again in another repetition.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::Serialize;
 
 use ordeal_core::internal::suite::Call;
 
-/// A request, or a connection of another protocol. Times count from the start of its repetition.
+/// A request of HTTP. Times count from the start of its repetition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Request {
+    /// Its index in its repetition.
+    #[serde(skip)]
+    pub place: usize,
     pub port: u16,
-    /// Empty for another protocol.
+    #[serde(skip)]
+    pub node: usize,
     pub method: String,
     pub path: String,
     /// Equal requests have the same: it covers the query and the body.
@@ -25,6 +30,9 @@ pub struct Request {
     pub ended_ms: Option<u64>,
     /// How often it was sent.
     pub attempts: u32,
+    /// Whether an earlier attempt has met a fault, and so may have taken effect.
+    #[serde(skip)]
+    pub may_have_applied: bool,
     /// Whether the suite has stopped waiting for the answer.
     pub is_abandoned: bool,
     /// Whether a fault was active when it was sent for the last time.
@@ -34,13 +42,57 @@ pub struct Request {
     /// `None` unless the suite got the whole body.
     #[serde(skip)]
     pub reply: Option<Reply>,
+    /// What the nodes did meanwhile, if that was measured.
+    #[serde(skip)]
+    pub work: Vec<Work>,
 }
 
 /// The body of an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reply {
-    pub beginning: Vec<u8>,
+    /// `None` if it cannot be decoded, or was not kept.
+    pub body: Option<Arc<str>>,
     pub digest: u64,
+    /// Whether it says that the service could not do its work.
+    pub is_refusal: bool,
+}
+
+/// The kind of an answer, with its status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Form {
+    Missing,
+    /// A stream, or a body that broke off.
+    Unfinished(u16),
+    Refusal(u16),
+    Answer(u16),
+}
+
+/// The segments of TCP with data that a node has sent in some time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Work {
+    pub node: usize,
+    pub segments: u64,
+    pub within_us: u64,
+}
+
+impl Work {
+    pub(super) fn rate(&self) -> f64 {
+        self.segments as f64 / self.within_us.max(1) as f64
+    }
+}
+
+/// A time in a repetition. Within a millisecond, the order of the requests decides.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Moment {
+    pub(super) ms: u64,
+    pub(super) order: usize,
+}
+
+impl Moment {
+    /// When this many requests have begun.
+    pub fn after(requests: usize, ms: u64) -> Self {
+        Moment { ms, order: 2 * requests }
+    }
 }
 
 /// Whether this status stands for no answer.
@@ -54,9 +106,29 @@ pub fn is_idempotency_key(header: &str) -> bool {
 }
 
 impl Request {
-    /// Whether Ordeal cannot see the answers in it.
-    pub(super) fn is_opaque(&self) -> bool {
-        self.method.is_empty() || self.status == Some(101)
+    pub(super) fn form(&self) -> Form {
+        match (self.status, &self.reply) {
+            (None, _) => Form::Missing,
+            (Some(status), None) => Form::Unfinished(status),
+            (Some(status), Some(reply)) if reply.is_refusal => Form::Refusal(status),
+            (Some(status), Some(_)) => Form::Answer(status),
+        }
+    }
+
+    pub(super) fn is_stream(&self) -> bool {
+        matches!(self.form(), Form::Unfinished(_))
+    }
+
+    pub(super) fn body(&self) -> Option<&str> {
+        self.reply.as_ref()?.body.as_deref()
+    }
+
+    pub(super) fn start(&self) -> Moment {
+        Moment { ms: self.began_ms, order: 2 * self.place + 1 }
+    }
+
+    pub(super) fn end(&self) -> Moment {
+        Moment { ms: self.ended_ms.unwrap_or(u64::MAX), ..self.start() }
     }
 
     /// Source: RFC 9110, 9.2.1.
@@ -69,13 +141,19 @@ impl Request {
         self.is_read() || self.has_key || matches!(&*self.method, "PUT" | "DELETE")
     }
 
-    /// Whether the suite got no whole answer, or an error that stands for none. GraphQL sends those with the status 200.
+    /// Whether the suite got no whole answer, or a refusal.
     pub(super) fn is_unanswered(&self) -> bool {
-        self.status.is_none_or(asks_to_retry)
-            || self.reply.as_ref().is_none_or(|reply| {
-                let has = |text: &[u8]| reply.beginning.windows(text.len()).any(|part| part == text);
-                self.path.contains("graphql") && has(b"\"errors\"")
-            })
+        !matches!(self.form(), Form::Answer(_))
+    }
+
+    /// Whether it is a write that Ordeal sent again, and that got what a duplicate may get.
+    pub(super) fn is_refused_retry(&self) -> bool {
+        !self.is_read()
+            && match self.form() {
+                Form::Answer(404 | 409 | 410 | 412) => self.attempts > 1,
+                Form::Refusal(status) => self.may_have_applied && !asks_to_retry(status),
+                _ => false,
+            }
     }
 
     pub(super) fn took_ms(&self) -> u64 {
@@ -84,8 +162,7 @@ impl Request {
 
     /// Whether both write to one path at the same time.
     pub(super) fn contends_with(&self, other: &Request) -> bool {
-        let lasts_into =
-            |a: &Request, b: &Request| !a.is_read() && !a.is_opaque() && a.ended_ms > Some(b.began_ms);
+        let lasts_into = |a: &Request, b: &Request| !a.is_read() && a.ended_ms > Some(b.began_ms);
         self.path == other.path && lasts_into(self, other) && lasts_into(other, self)
     }
 
@@ -131,12 +208,8 @@ impl Calls {
             return (call.clone(), false);
         }
         let word = |segment| if self.words.contains(segment) { segment } else { "*" };
-        let route = match request.method.is_empty() {
-            true => format!("port {}", request.port),
-            false => {
-                format!("{} {}", request.method, Vec::from_iter(request.path.split('/').map(word)).join("/"))
-            }
-        };
+        let route =
+            format!("{} {}", request.method, Vec::from_iter(request.path.split('/').map(word)).join("/"));
         // Plans store routes.
         let route = ordeal_os::secrets::conceal(&route);
         let count = self.counts.entry(route.clone()).or_default();

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use ordeal_core::FaultStep;
 
 use super::request::Request;
-use super::usual::Usual;
 use ordeal_core::internal::suite::{Call, Placement, Purpose};
 
 /// A request that took less time is not delayed in a control.
@@ -41,6 +40,18 @@ pub struct Script {
     /// Requests are repeated until this long after the last healing, or the start of the repetition.
     pub patience_ms: u64,
     pub echoes: BTreeMap<Call, Echo>,
+    pub probe: Option<Probe>,
+    /// Whether to measure which nodes work for each request.
+    pub measures_work: bool,
+    /// How much longer than usual the suite may take, if that is what is tested.
+    pub recovery_ms: Option<u64>,
+}
+
+/// A call that is sent until it is no longer refused, even if that is not safe, up to this long after the healing.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Probe {
+    pub call: Call,
+    pub for_ms: u64,
 }
 
 impl Script {
@@ -52,14 +63,21 @@ impl Script {
             spares_unanswered: false,
             patience_ms: PATIENCE_MS,
             echoes: BTreeMap::new(),
+            probe: None,
+            measures_work: false,
+            recovery_ms: None,
         }
     }
 
     /// A repetition without faults, whose requests are delayed and repeated like these. A test that fails because a token
     /// has expired meanwhile, or because it cannot take the answer to a retry, fails in it too.
-    pub(super) fn control(usual: &Usual, failed: &[Request]) -> Self {
+    pub(super) fn control(failed: Vec<(Call, &Request)>) -> Self {
         let mut script = Script::new(Purpose::Control, &[]);
-        for (call, request) in usual.named(failed).into_iter().filter(|(_, request)| !request.is_opaque()) {
+        for (call, request) in failed.into_iter().filter(|(_, request)| !request.is_stream()) {
+            // The time spent on a refusal that never ended is not why a test fails.
+            if request.is_unanswered() && request.attempts > 1 {
+                continue;
+            }
             let repeated = request.status.filter(|_| request.attempts > 1);
             if repeated.is_some() || request.took_ms() >= DELAY_MS_MIN {
                 let sent_ms = request.sent_ms.saturating_sub(request.began_ms);

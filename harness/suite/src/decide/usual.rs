@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::connection::Habits;
 use super::pattern::Pattern;
-use super::request::{Calls, Request};
-use ordeal_core::internal::suite::Call;
+use super::ran::Ran;
+use super::request::{Calls, Form, Request, Work};
+use ordeal_core::internal::suite::{Call, Difference};
 
 /// A gap between two requests is a pause of the suite if it exceeds twice the shortest gap by the first of these, and
 /// always if it reaches the second.
@@ -53,6 +55,15 @@ pub(super) struct Site {
     pub(super) work_ms: u64,
     /// Whether it is a write that is in progress together with its neighbour, at the same path.
     pub(super) is_contended: bool,
+    /// What the nodes did for it in each repetition without faults.
+    pub(super) work: [Vec<Work>; 2],
+}
+
+impl Site {
+    /// Whether this node was active during it.
+    pub(super) fn may_use(&self, node: usize) -> bool {
+        self.request.node == node || self.work.iter().flatten().any(|work| work.node == node)
+    }
 }
 
 /// What was learnt from repetitions that passed.
@@ -61,12 +72,19 @@ pub struct Usual {
     calls: Calls,
     pause_ms: u64,
     /// Whether requests overlap.
-    is_parallel: bool,
+    pub(super) is_parallel: bool,
+    /// Whether the calls always come in the order of the sites.
+    is_ordered: bool,
+    places: BTreeMap<Call, usize>,
+    pub(super) habits: Habits,
+    /// The least number of turns of other protocols, by port and node.
+    pub(super) turns: BTreeMap<(u16, usize), u32>,
     pub(super) sites: Vec<Site>,
     pub(super) most: BTreeMap<String, Most>,
-    /// How often each route gets each status that stands for no answer.
-    errors: BTreeMap<(String, Option<u16>), usize>,
-    patterns: BTreeMap<Call, Pattern>,
+    /// How often each route gets each form that is no answer.
+    errors: BTreeMap<(String, Form), usize>,
+    /// One for each form that a call gets.
+    patterns: BTreeMap<Call, Vec<Pattern>>,
     /// The calls that the suite repeats until the answer changes, and those before which it pauses.
     polled: BTreeSet<Call>,
     paused: BTreeSet<Call>,
@@ -74,8 +92,25 @@ pub struct Usual {
 
 impl Usual {
     /// From two repetitions without faults.
-    pub(super) fn of(first: &[Request], second: &[Request]) -> Self {
-        let pairs = || first.windows(2).chain(second.windows(2)).filter(|pair| !pair[0].is_opaque());
+    pub(super) fn of(first: &Ran, second: &Ran) -> Self {
+        let mut usual = Usual::of_requests(&first.requests, &second.requests);
+        let [before, after] = [first, second].map(|ran| {
+            let mut turns = BTreeMap::<_, u32>::new();
+            for connection in &ran.connections {
+                usual.habits.learn(connection);
+                *turns.entry((connection.port, connection.node)).or_default() += connection.turns;
+            }
+            turns
+        });
+        usual.turns = after
+            .into_iter()
+            .map(|(to, turns)| (to, turns.min(*before.get(&to).unwrap_or(&turns))))
+            .collect();
+        usual
+    }
+
+    fn of_requests(first: &[Request], second: &[Request]) -> Self {
+        let pairs = || first.windows(2).chain(second.windows(2)).filter(|pair| !pair[0].is_stream());
         let gaps_ms = || pairs().map(|pair| pair[1].began_ms.checked_sub(pair[0].ended_ms?));
         let mut usual = Usual {
             calls: Calls::of(first, second),
@@ -89,17 +124,21 @@ impl Usual {
         usual.paused = &paused(first) & &paused(second);
         for requests in [first, second] {
             usual.learn(requests);
+            usual.learn_errors(requests);
             for series in usual.repeated(requests) {
                 let most = usual.most.entry(series.call.route.clone()).or_default();
                 most.requests = most.requests.max(series.requests.len());
                 most.unchanged = most.unchanged.max(series.unchanged());
             }
         }
-        for (call, request) in usual.named(second).into_iter().filter(|(_, request)| request.is_unanswered())
-        {
-            *usual.errors.entry((call.route, request.status)).or_default() += 1;
-        }
+        let before = usual.series(first);
         let all = usual.series(second);
+        usual.is_ordered =
+            !usual.is_parallel && before.iter().map(|it| &it.call).eq(all.iter().map(|it| &it.call));
+        usual.places = all.iter().map(|it| it.call.clone()).zip(0..).collect();
+        let work =
+            |series: &Series<'_>| Vec::from_iter(series.requests.iter().flat_map(|it| it.work.clone()));
+        let before = BTreeMap::from_iter(before.iter().map(|it| (&it.call, work(it))));
         let is_awaited =
             |it: &&Series<'_>| usual.polled.contains(&it.call) || usual.paused.contains(&it.call);
         let site = |(place, series): (usize, &Series<'_>)| {
@@ -114,6 +153,7 @@ impl Usual {
                 is_awaited: is_awaited(&series),
                 work_ms,
                 is_contended,
+                work: [before.get(&series.call).cloned().unwrap_or_default(), work(series)],
             }
         };
         usual.sites = all.iter().enumerate().map(site).collect();
@@ -122,13 +162,79 @@ impl Usual {
 
     /// Takes in another repetition that has passed.
     pub(super) fn learn(&mut self, requests: &[Request]) {
-        for series in self.series(requests) {
-            let pattern = self.patterns.entry(series.call.clone());
-            pattern.and_modify(|it| it.widen(series.last())).or_insert_with(|| Pattern::of(series.last()));
+        let all = self.series(requests);
+        self.is_ordered &= self.on_course(&all) == all.len();
+        for series in all {
+            // A refusal that a test happens to tolerate is still worth a retry.
+            if !series.last().is_unanswered() || self.expects(&series.call, series.last().form(), true) {
+                self.allow(&series.call, series.last());
+            }
             if series.has_changed() {
                 self.polled.insert(series.call);
             }
         }
+    }
+
+    fn learn_errors(&mut self, requests: &[Request]) {
+        let mut counts = BTreeMap::<_, usize>::new();
+        for (call, request) in self.named(requests).into_iter().filter(|(_, it)| it.is_unanswered()) {
+            self.allow(&call, request);
+            *counts.entry((call.route, request.form())).or_default() += 1;
+        }
+        for (error, count) in counts {
+            let most = self.errors.entry(error).or_default();
+            *most = count.max(*most);
+        }
+    }
+
+    fn allow(&mut self, call: &Call, request: &Request) {
+        let patterns = self.patterns.entry(call.clone()).or_default();
+        match patterns.iter_mut().find(|it| it.form == request.form()) {
+            Some(pattern) => pattern.widen(request),
+            None => patterns.push(Pattern::of(request)),
+        }
+    }
+
+    /// The index of a call's site.
+    pub(super) fn place(&self, call: Option<&Call>) -> Option<usize> {
+        self.places.get(call?).copied()
+    }
+
+    pub(super) fn took_ms(&self, call: &Call) -> u64 {
+        self.place(Some(call)).map_or(0, |place| self.sites[place].request.took_ms())
+    }
+
+    /// How many of these calls came before the suite left one out, as it does when a test has failed.
+    pub(super) fn on_course(&self, all: &[Series<'_>]) -> usize {
+        let known =
+            all.iter().enumerate().filter_map(|(at, series)| Some((at, self.place(Some(&series.call))?)));
+        let skipped = known.zip(0..).find(|((_, place), expected)| self.is_ordered && place != expected);
+        skipped.map_or(all.len(), |((at, _), _)| at)
+    }
+
+    /// What a call may get. Where its number cannot be trusted, that is what any call of its route gets.
+    pub(super) fn patterns(&self, call: &Call, is_on_course: bool) -> impl Iterator<Item = &Pattern> {
+        let numbers = if self.is_ordered && is_on_course { [call.nth; 2] } else { [0, u32::MAX] };
+        let [from, to] = numbers.map(|nth| Call { nth, ..call.clone() });
+        self.patterns.range(from..=to).flat_map(|(_, patterns)| patterns)
+    }
+
+    /// Whether a call gets this form without any fault. `is_on_course`: whether no test may have failed yet.
+    pub fn expects(&self, call: &Call, form: Form, is_on_course: bool) -> bool {
+        self.patterns(call, is_on_course).any(|pattern| pattern.form == form)
+    }
+
+    /// How this answer differs from all with which the suite has passed.
+    pub(super) fn difference(&self, call: &Call, request: &Request) -> Option<Difference> {
+        if self.patterns(call, true).any(|pattern| pattern.allows(request)) {
+            return None;
+        }
+        let own = self
+            .patterns
+            .get(call)?
+            .iter()
+            .filter(|it| matches!(it.form, Form::Answer(_) | Form::Refusal(_)));
+        own.min_by_key(|it| it.form != request.form())?.difference(call, request)
     }
 
     /// What names the requests of a new repetition.
@@ -137,8 +243,8 @@ impl Usual {
     }
 
     /// How often the suite gets this error, or no answer, at a route without any fault. Its tests expect that.
-    pub fn errors(&self, route: &str, status: Option<u16>) -> usize {
-        self.errors.get(&(route.to_owned(), status)).copied().unwrap_or(0)
+    pub(super) fn errors(&self, route: &str, form: Form) -> usize {
+        self.errors.get(&(route.to_owned(), form)).copied().unwrap_or(0)
     }
 
     pub(super) fn named<'a>(&self, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
@@ -197,7 +303,7 @@ impl Usual {
     /// usual, so any awaited call of the route will do.
     pub(super) fn has_expected_answer(&self, series: &Series<'_>) -> bool {
         let awaited = self.polled.iter().chain(&self.paused).filter(|call| call.route == series.call.route);
-        let mut patterns = awaited.chain([&series.call]).filter_map(|call| self.patterns.get(call));
-        patterns.any(|pattern| pattern.allows(series.last()))
+        let mut patterns = awaited.chain([&series.call]).filter_map(|call| self.patterns.get(call)).flatten();
+        patterns.any(|pattern| pattern.is_exact() && pattern.allows(series.last()))
     }
 }

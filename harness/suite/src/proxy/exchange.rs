@@ -1,37 +1,20 @@
-//! One request and its answer, as a [`Handler`] sees them.
+//! One request of HTTP/1 and its answer.
 
-use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::client::conn::http1::{Builder, SendRequest};
-use hyper::http::request::Parts;
-use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
-use ordeal_core::BoxFuture;
-use ordeal_os::mutex::lock;
-use tokio::net::TcpStream;
-use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use super::relay::{Content, GATHERED_BYTES_MAX, Relay};
+use super::message::Message;
+use super::route::Route;
+use super::wire::{BUFFER_BYTES, Wire};
 
-/// How long a node may take to accept a connection, if there is another one to try.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a body of unknown length may take before it counts as a stream.
+/// The most that is held back of a message.
+const GATHERED_BYTES_MAX: usize = 4 << 20;
+/// How long a body may take before it counts as a stream.
 const STREAM_AFTER: Duration = Duration::from_millis(200);
-
-/// Is called when a connection has ended.
-pub type OnClose = Box<dyn FnOnce() + Send>;
-
-/// Decides what happens to requests. Its futures are never cancelled.
-pub trait Handler: Send + Sync {
-    /// Returns the answer for the client; without one, its connection is closed.
-    fn request(&self, exchange: Exchange) -> BoxFuture<'static, Option<Answer>>;
-
-    /// A connection to this published port has another protocol. It proceeds when this returns.
-    fn connection(&self, port: u16) -> BoxFuture<'static, OnClose>;
-}
+/// A client that stops sending within this time after its request still waits for the answer, as `nc` does.
+const HALF_CLOSE_WITHIN: Duration = Duration::from_millis(50);
 
 /// Why a request got no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,141 +27,217 @@ pub enum NoAnswer {
     Abandoned,
 }
 
-/// The way from one client's connection to a node.
-pub(super) struct Upstream {
-    pub(super) port: u16,
-    pub(super) to: Vec<SocketAddr>,
-    /// The connection for the next request.
-    pub(super) idle: Mutex<Option<SendRequest<Relay>>>,
+/// How the body of an answer ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    Whole,
+    Broken,
+    Abandoned,
 }
 
 /// A request that a client has sent.
 pub struct Exchange {
-    pub(super) head: Parts,
-    /// `None` once it was streamed.
-    pub(super) body: Option<Relay>,
-    pub(super) upstream: Arc<Upstream>,
-    pub(super) is_abandoned: watch::Receiver<bool>,
-    pub(super) was_sent: bool,
+    pub(super) client: Wire,
+    /// The connection of the client's last request.
+    idle: Option<Wire>,
+    route: Arc<Route>,
+    request: Message,
+    began: Instant,
+    /// Whether a part of the request is no longer at hand.
+    is_streamed: bool,
+    is_half_closed: bool,
+    outlives_client: bool,
+}
+
+/// What follows an exchange on the client's connection.
+pub(super) enum Sequel {
+    Request(Wire),
+    Tunnel(Wire),
+    End,
 }
 
 impl Exchange {
-    /// The published port.
-    pub fn port(&self) -> u16 {
-        self.upstream.port
+    pub(super) fn new(mut client: Wire, idle: Option<Wire>, route: Arc<Route>, mut request: Message) -> Self {
+        request.take(&mut client.input);
+        let is_half_closed = !client.is_idle() && client.has_ended;
+        let began = Instant::now();
+        Exchange {
+            client,
+            idle,
+            route,
+            request,
+            began,
+            is_streamed: false,
+            is_half_closed,
+            outlives_client: false,
+        }
     }
 
-    /// Its method.
-    pub fn method(&self) -> &str {
-        self.head.method.as_str()
+    /// Where it goes.
+    pub fn route(&self) -> &Route {
+        &self.route
     }
 
-    /// Its path and query.
-    pub fn target(&self) -> &str {
-        self.head.uri.path_and_query().map_or("/", |target| target.as_str())
-    }
-
-    /// The names of its headers, in lower case.
-    pub fn header_names(&self) -> impl Iterator<Item = &str> {
-        self.head.headers.keys().map(|name| name.as_str())
+    /// What the client has sent so far.
+    pub fn request(&self) -> &Message {
+        &self.request
     }
 
     /// Reads its body into memory, so that it can be sent again, and returns a digest. A long body stays a stream. So does
     /// one of unknown length, unless it `may_wait` a moment for the end.
     pub async fn gather(&mut self, may_wait: bool) -> Option<u64> {
-        let length =
-            self.head.headers.get("content-length").and_then(|text| text.to_str().ok()?.parse().ok());
-        let body = self.body.as_mut()?;
-        match length {
-            Some(..=GATHERED_BYTES_MAX) => body.gather().await,
-            None if may_wait => drop(timeout(STREAM_AFTER, body.gather()).await),
-            _ => {}
+        let limit = match self.request.missing() {
+            // Only the node may ask for the body.
+            _ if self.request.has("expect", "100-continue") => None,
+            Some(bytes) => (bytes <= GATHERED_BYTES_MAX as u64).then_some(Duration::MAX),
+            None => may_wait.then_some(STREAM_AFTER),
+        };
+        if let Some(limit) = limit {
+            let _ = timeout(limit, gather(&mut self.request, &mut self.client)).await;
         }
-        body.is_whole().then(|| body.digest())
+        self.request.is_whole().then(|| self.request.digest())
     }
 
-    /// Whether its body is still at hand.
+    /// Whether all that was sent of it is still at hand.
     pub fn can_be_sent(&self) -> bool {
-        self.body.is_some()
+        !self.is_streamed
+    }
+
+    /// Lets it be sent even after the client has left.
+    pub fn outlive_client(&mut self) {
+        self.outlives_client = true;
     }
 
     /// Whether the client has stopped waiting.
-    pub fn is_abandoned(&self) -> bool {
-        *self.is_abandoned.borrow()
+    pub fn is_abandoned(&mut self) -> bool {
+        let has_ended = self.client.has_ended
+            || (self.client.input.is_empty() && !self.client.is_idle() && self.client.has_ended);
+        self.is_half_closed |= has_ended && self.began.elapsed() < HALF_CLOSE_WITHIN;
+        let is_cut_off = self.client.is_drained() && !self.request.is_whole();
+        self.client.is_broken || is_cut_off || (has_ended && !self.is_half_closed)
     }
 
-    /// Sends it to a node, and returns when the head of the answer has arrived.
+    /// Sends it to a node, and returns when the head of the final answer has arrived.
     ///
     /// # Errors
     /// Why there is none.
     pub async fn send(&mut self) -> Result<Answer, NoAnswer> {
-        let mut is_abandoned = self.is_abandoned.clone();
-        tokio::select! {
-            biased;
-            Ok(_) = is_abandoned.wait_for(|is_abandoned| *is_abandoned) => Err(NoAnswer::Abandoned),
-            answer = self.attempt() => answer,
+        let mut node = match self.idle.take_if(Wire::is_idle) {
+            Some(node) => node,
+            None => self.route.connect().await.ok_or(NoAnswer::NotSent)?,
+        };
+        node.send(&self.request.raw);
+        loop {
+            let is_http = node.input.iter().zip(b"HTTP/").all(|(got, expected)| got == expected);
+            match is_http.then(|| Message::answer(&mut node.input, self.request.method())).flatten() {
+                Some(interim) if matches!(interim.status(), 100 | 102..200) => {
+                    self.client.send(&interim.raw);
+                    self.client.flush().await;
+                    continue;
+                }
+                Some(message) => return Ok(Answer { message, node, on_end: None }),
+                None if !is_http || node.input.len() >= BUFFER_BYTES => {
+                    return Ok(Answer { message: Message::default(), node, on_end: None });
+                }
+                None if node.has_ended => return Err(NoAnswer::Broken),
+                None if self.is_abandoned() && !self.outlives_client => return Err(NoAnswer::Abandoned),
+                None => self.upload(&mut node),
+            }
+            self.client.progress_with(&mut node).await;
         }
     }
 
-    async fn attempt(&mut self) -> Result<Answer, NoAnswer> {
-        // An earlier answer may still occupy the connection.
-        let mut idle = lock(&self.upstream.idle).take().filter(|_| !self.was_sent);
-        if let Some(sender) = &mut idle
-            && sender.ready().await.is_err()
-        {
-            idle = None;
+    /// Passes on what has arrived of the request's body.
+    fn upload(&mut self, node: &mut Wire) {
+        if self.request.is_whole() || !node.has_room() {
+            return;
         }
-        let mut sender = match idle {
-            Some(sender) => sender,
-            None => speak_http(connect(&self.upstream.to).await).await.ok_or(NoAnswer::NotSent)?,
+        let sent = self.request.raw.len();
+        self.request.take(&mut self.client.input);
+        node.send(&self.request.raw[sent..]);
+        self.is_streamed |= self.request.raw.len() > GATHERED_BYTES_MAX;
+        if self.is_streamed {
+            self.request.raw.clear();
+        }
+    }
+
+    /// Gives the client its answer.
+    pub(super) async fn deliver(&mut self, Answer { mut message, mut node, on_end }: Answer) -> Sequel {
+        let mut is_last = message.is_last() || self.request.is_last();
+        let ending = loop {
+            if self.client.has_room() {
+                message.take(&mut node.input);
+            }
+            self.client.send(&std::mem::take(&mut message.raw));
+            is_last |= node.is_drained() && !node.is_broken && message.close();
+            if message.is_whole() {
+                break Ending::Whole;
+            } else if node.is_drained() {
+                break Ending::Broken;
+            } else if self.client.is_broken || (self.client.has_ended && !self.is_half_closed) {
+                break Ending::Abandoned;
+            }
+            self.upload(&mut node);
+            self.client.progress_with(&mut node).await;
         };
-        let body = self.body.as_ref().and_then(Relay::copy).or_else(|| self.body.take());
-        let request = Request::from_parts(self.head.clone(), body.ok_or(NoAnswer::Broken)?);
-        self.was_sent = true;
-        let response = sender.send_request(request).await.map_err(|_| NoAnswer::Broken)?;
-        *lock(&self.upstream.idle) = Some(sender);
-        Ok(Answer(response.map(Relay::new)))
+        // Before the client can send its next request.
+        if let Some(on_end) = on_end {
+            on_end(&message, ending);
+        }
+        self.client.flush().await;
+        let has_more = !self.request.is_whole() || !node.input.is_empty();
+        match ending {
+            Ending::Whole if has_more || matches!(message.status(), 0 | 101) => Sequel::Tunnel(node),
+            Ending::Whole if !is_last => Sequel::Request(node),
+            Ending::Broken if node.is_broken => {
+                self.client.reset();
+                Sequel::End
+            }
+            _ => Sequel::End,
+        }
     }
 }
 
+type OnEnd = Box<dyn FnOnce(&Message, Ending) + Send + Sync>;
+
 /// The answer of a node. Its body may still be on the way.
-pub struct Answer(pub(super) Response<Relay>);
+pub struct Answer {
+    message: Message,
+    node: Wire,
+    on_end: Option<OnEnd>,
+}
 
 impl Answer {
-    /// Its status.
+    /// What has arrived of it.
+    pub fn message(&self) -> &Message {
+        &self.message
+    }
+
+    /// Its status; 0 if it is not HTTP.
     pub fn status(&self) -> u16 {
-        self.0.status().as_u16()
+        self.message.status()
     }
 
     /// Reads its body into memory, unless it is a stream. Returns whether it no longer depends on the node.
     pub async fn gather(&mut self) -> bool {
-        let _ = timeout(STREAM_AFTER, self.0.body_mut().gather()).await;
-        self.0.body().is_whole()
-    }
-
-    /// Calls `on_end` when the client has got all of it, or else with `None`. After an upgrade, that is when the
-    /// connection has ended.
-    pub fn on_end(&mut self, on_end: impl FnOnce(Option<Content>) + Send + Sync + 'static) {
-        self.0.body_mut().on_end = Some(Box::new(on_end));
-    }
-}
-
-/// Connects to the first of these that accepts.
-pub(super) async fn connect(addresses: &[SocketAddr]) -> Option<TcpStream> {
-    for (tried, address) in (1..).zip(addresses) {
-        let limit = if tried < addresses.len() { CONNECT_TIMEOUT } else { Duration::MAX };
-        if let Ok(Ok(node)) = timeout(limit, TcpStream::connect(address)).await {
-            let _ = node.set_nodelay(true);
-            return Some(node);
+        if !self.message.has("content-type", "text/event-stream") {
+            let _ = timeout(STREAM_AFTER, gather(&mut self.message, &mut self.node)).await;
         }
+        self.message.is_whole() || self.node.is_drained()
     }
-    None
+
+    /// Calls `on_end` when no more of it will be passed on.
+    pub fn on_end(&mut self, on_end: impl FnOnce(&Message, Ending) + Send + Sync + 'static) {
+        self.on_end = Some(Box::new(on_end));
+    }
 }
 
-pub(super) async fn speak_http(node: Option<TcpStream>) -> Option<SendRequest<Relay>> {
-    let mut builder = Builder::new();
-    builder.preserve_header_case(true).allow_obsolete_multiline_headers_in_responses(true);
-    let (sender, connection) = builder.handshake(TokioIo::new(node?)).await.ok()?;
-    tokio::spawn(connection.with_upgrades());
-    Some(sender)
+async fn gather(message: &mut Message, from: &mut Wire) {
+    loop {
+        message.take(&mut from.input);
+        if message.is_whole() || from.has_ended || message.raw.len() > GATHERED_BYTES_MAX {
+            return;
+        }
+        from.progress().await;
+    }
 }

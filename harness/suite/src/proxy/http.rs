@@ -1,94 +1,128 @@
-//! Serves a client's connection of plain HTTP/1: passes each request to the handler, and follows an upgrade.
+//! Serves a client's connection: as HTTP/1 for as long as it is that, and then as a tunnel.
 
-use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::body::Incoming;
-use hyper::server::conn::http1::Builder;
-use hyper::service::service_fn;
-use hyper::upgrade::{self, OnUpgrade};
-use hyper::{Request, Response, StatusCode};
-use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use ordeal_core::BoxFuture;
+use tokio::time::sleep;
 
-use super::exchange::{Exchange, Handler, Upstream, speak_http};
-use super::relay::{OnEnd, Relay};
+use super::exchange::{Answer, Exchange, Sequel};
+use super::message::{Message, is_request};
+use super::route::Route;
+use super::tunnel::{self, Tap};
+use super::wire::{BUFFER_BYTES, Wire};
 
-/// A client that stops sending within this time after its request still waits for the answer, as `nc` does.
-const HALF_CLOSE_WITHIN: Duration = Duration::from_millis(50);
-/// How often a client is looked at that is still sending.
-const SENDING_POLL: Duration = Duration::from_millis(10);
+/// How long a client may take to say something if no node has its connection.
+const FIRST_BYTES_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the rest of a line may take that begins like a request.
+const LINE_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// `node`: a connection to one of the addresses `to`, if one was accepted.
-pub(super) async fn serve(
-    client: TcpStream,
-    node: Option<TcpStream>,
-    port: u16,
-    to: &[SocketAddr],
-    handler: Arc<dyn Handler>,
-) {
-    let Ok((client, watched)) = duplicate(client) else { return };
-    let upstream = Arc::new(Upstream { port, to: to.to_vec(), idle: Mutex::new(speak_http(node).await) });
-    let watched = Arc::new(watched);
-    let service = service_fn(move |request| {
-        answer(request, Arc::clone(&upstream), Arc::clone(&watched), Arc::clone(&handler))
-    });
-    let mut builder = Builder::new();
-    builder.half_close(true).preserve_header_case(true).auto_date_header(false);
-    // The handler learns of every error that concerns a request.
-    let _ = builder.serve_connection(TokioIo::new(client), service).with_upgrades().await;
+/// The client's side of a connection.
+#[derive(Clone, Copy, Debug)]
+pub struct Caller {
+    pub from: SocketAddr,
+    pub to: SocketAddr,
+    /// The result of [`Handler::admit`].
+    pub waited: Duration,
 }
 
-fn duplicate(stream: TcpStream) -> io::Result<(TcpStream, TcpStream)> {
-    let stream = stream.into_std()?;
-    Ok((TcpStream::from_std(stream.try_clone()?)?, TcpStream::from_std(stream)?))
+/// Decides what happens to requests and connections. Its futures are never cancelled.
+pub trait Handler: Send + Sync {
+    /// Returns when a new connection may reach its node, with the time for which it was held.
+    fn admit(&self) -> BoxFuture<'_, Duration>;
+
+    /// Returns the answer for the client; without one, its connection is closed.
+    fn request<'a>(&'a self, exchange: &'a mut Exchange) -> BoxFuture<'a, Option<Answer>>;
+
+    /// A connection has another protocol from now on.
+    fn connection(&self, route: &Route, caller: Caller) -> Option<Box<dyn Tap>>;
 }
 
-async fn answer(
-    mut request: Request<Incoming>,
-    upstream: Arc<Upstream>,
-    client: Arc<TcpStream>,
-    handler: Arc<dyn Handler>,
-) -> io::Result<Response<Relay>> {
-    let of_client = upgrade::on(&mut request);
-    let ((head, body), (abandon, is_abandoned)) = (request.into_parts(), watch::channel(false));
-    let exchange = Exchange { head, body: Some(Relay::new(body)), upstream, is_abandoned, was_sent: false };
-    let mut handled = tokio::spawn(handler.request(exchange));
-    let answer = tokio::select! {
+enum Opening {
+    Request(Box<Message>),
+    Other,
+    /// The client has left without a word, as one does that waits for a port.
+    Nothing,
+}
+
+pub(super) async fn serve(mut client: Wire, mut caller: Caller, route: Arc<Route>, handler: &dyn Handler) {
+    let mut node = None;
+    // A request is handed over when it arrives, and connects when it is sent.
+    let admitted = tokio::select! {
         biased;
-        answer = &mut handled => answer,
-        () = gone(&client) => {
-            abandon.send_replace(true);
-            handled.await
-        }
+        waited = handler.admit() => Some(waited),
+        () = until_request(&mut client) => None,
     };
-    let mut response = answer?.filter(|_| !*abandon.borrow()).ok_or(io::ErrorKind::ConnectionAborted)?.0;
-    if response.status() == StatusCode::SWITCHING_PROTOCOLS {
-        tokio::spawn(join(of_client, upgrade::on(&mut response), response.body_mut().on_end.take()));
+    if let Some(waited) = admitted {
+        caller.waited = waited;
+        node = route.connect().await;
     }
-    Ok(response)
-}
-
-/// Returns when the client has stopped waiting for an answer.
-async fn gone(client: &TcpStream) {
-    let begun = Instant::now();
+    let mut is_first = true;
     loop {
-        match client.peek(&mut [0]).await {
-            Ok(0) if begun.elapsed() < HALF_CLOSE_WITHIN => std::future::pending().await,
-            Ok(0) | Err(_) => return,
-            Ok(_) => sleep(SENDING_POLL).await,
+        let request = match opening(&mut client, &mut node, is_first).await {
+            Opening::Request(request) => *request,
+            Opening::Other => break,
+            Opening::Nothing => return,
+        };
+        is_first = false;
+        let mut exchange = Exchange::new(client, node, Arc::clone(&route), request);
+        let Some(answer) = handler.request(&mut exchange).await else { return };
+        let sequel = exchange.deliver(answer).await;
+        client = exchange.client;
+        match sequel {
+            Sequel::Request(idle) => node = Some(idle),
+            Sequel::Tunnel(upgraded) => {
+                node = Some(upgraded);
+                break;
+            }
+            Sequel::End => return,
         }
     }
+    tunnel::copy(client, node, handler.connection(&route, caller)).await;
 }
 
-/// Copies between two upgraded connections.
-async fn join(client: OnUpgrade, node: OnUpgrade, on_end: Option<OnEnd>) {
-    if let Ok((client, node)) = tokio::try_join!(client, node) {
-        let _ = tokio::io::copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(node)).await;
+async fn until_request(client: &mut Wire) {
+    while is_request(&client.input) != Some(true) {
+        client.progress().await;
     }
-    on_end.into_iter().for_each(|on_end| on_end(None));
+}
+
+/// Waits until it is known what comes next. A node that closes an idle connection of HTTP gets a new one later.
+async fn opening(client: &mut Wire, node: &mut Option<Wire>, is_first: bool) -> Opening {
+    loop {
+        let is_request = is_request(&client.input);
+        if is_request == Some(true)
+            && let Some(request) = Message::request(&mut client.input)
+        {
+            return Opening::Request(Box::new(request));
+        }
+        let node = node.as_mut().filter(|_| is_first);
+        let has_greeted = node.as_ref().is_some_and(|node| !node.input.is_empty());
+        if client.is_drained() && !has_greeted {
+            return Opening::Nothing;
+        } else if is_request == Some(false)
+            || has_greeted
+            || client.has_ended
+            || client.input.len() >= BUFFER_BYTES
+        {
+            return Opening::Other;
+        }
+        let limit = match is_request {
+            None if !client.input.is_empty() => Some(LINE_TIMEOUT),
+            None if is_first && node.as_ref().is_none_or(|node| node.has_ended) => Some(FIRST_BYTES_TIMEOUT),
+            _ => None,
+        };
+        let progress = async {
+            match node {
+                Some(node) => client.progress_with(node).await,
+                None => client.progress().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            () = progress => {}
+            () = sleep(limit.unwrap_or_default()), if limit.is_some() => return Opening::Other,
+        }
+    }
 }

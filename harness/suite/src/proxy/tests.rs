@@ -2,6 +2,7 @@ use std::sync::Mutex;
 
 use ordeal_core::BoxFuture;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::timeout;
 
 use super::*;
 
@@ -9,7 +10,11 @@ use super::*;
 struct Repeater(usize, Arc<Mutex<Vec<String>>>);
 
 impl Handler for Repeater {
-    fn request(&self, mut exchange: Exchange) -> BoxFuture<'static, Option<Answer>> {
+    fn admit(&self) -> BoxFuture<'_, Duration> {
+        Box::pin(async { Duration::ZERO })
+    }
+
+    fn request<'a>(&'a self, exchange: &'a mut Exchange) -> BoxFuture<'a, Option<Answer>> {
         let (times, seen) = (self.0, Arc::clone(&self.1));
         Box::pin(async move {
             exchange.gather(times > 1).await;
@@ -18,17 +23,21 @@ impl Handler for Repeater {
                 answer = exchange.send().await;
             }
             let mut answer = answer.inspect_err(|why| seen.lock().unwrap().push(format!("{why:?}"))).ok()?;
-            answer.on_end(move |content| {
-                let body = content.map_or("cut off".into(), |it| String::from_utf8(it.beginning).unwrap());
+            answer.on_end(move |message, ending| {
+                let body = if ending == Ending::Whole {
+                    String::from_utf8_lossy(message.content()).into_owned()
+                } else {
+                    "cut off".to_owned()
+                };
                 seen.lock().unwrap().push(body);
             });
             Some(answer)
         })
     }
 
-    fn connection(&self, _port: u16) -> BoxFuture<'static, OnClose> {
+    fn connection(&self, _: &Route, _: Caller) -> Option<Box<dyn Tap>> {
         self.1.lock().unwrap().push("other".to_owned());
-        Box::pin(async { Box::new(|| ()) as OnClose })
+        None
     }
 }
 
@@ -44,9 +53,9 @@ async fn ends(times: usize) -> Ends {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let front = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = front.local_addr().unwrap();
-    let published = Published { port: address.port(), to: vec![listener.local_addr().unwrap()] };
+    let route = Route { node: 0, open: None, port: address.port(), to: vec![listener.local_addr().unwrap()] };
     let seen = Arc::default();
-    tokio::spawn(accept(front, Arc::new(published), Some(Arc::new(Repeater(times, Arc::clone(&seen))))));
+    tokio::spawn(accept(front, Arc::new(route), Some(Arc::new(Repeater(times, Arc::clone(&seen))))));
     let client = TcpStream::connect(address).await.unwrap();
     Ends { client, node: next(&listener).await, listener, seen }
 }
@@ -157,4 +166,60 @@ async fn the_handler_learns_of_answers_that_do_not_arrive() {
     passes(&mut node, &mut client, &OK[..OK.len() - 1]).await;
     drop(node);
     soon(sees(&seen, &["cut off"])).await;
+}
+
+#[tokio::test]
+async fn unusual_and_malformed_messages_pass_unchanged() {
+    let many = OK.replace("Con", &("Link: a\r\n".repeat(120) + "Con"));
+    let expects = "PUT / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n";
+    for dialogue in [
+        &["GET /?filter={\"a\":1}&b>5 HTTP/1.1\r\nodd line\r\n\r\n", &many][..],
+        &[GET, "HTTP/1.1 103 Early Hints\r\n\r\n", "", OK],
+        &[
+            GET,
+            "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\nsum: 7\r\n\r\n",
+            GET,
+            OK,
+        ],
+        &[GET, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nno size\r\n"],
+        &[expects, "HTTP/1.1 100 Continue\r\n\r\n", "ab", OK],
+        &[expects, "HTTP/1.1 412 No\r\nContent-Length: 0\r\n\r\n"],
+        &[GET, "ICY 200 OK", "more", "and more"],
+        &[GET, OK, "\0binary", "\0too"],
+    ] {
+        let Ends { mut client, mut node, .. } = ends(1).await;
+        for pair in dialogue.chunks(2) {
+            passes(&mut client, &mut node, pair[0]).await;
+            passes(&mut node, &mut client, pair[1]).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_body_larger_than_all_buffers_is_echoed_while_it_is_sent() {
+    let Ends { mut client, mut node, .. } = ends(1).await;
+    let body = vec![7; 20 << 20];
+    let length = format!("Content-Length: {}\r\n\r\n", body.len());
+    passes(&mut client, &mut node, &format!("PUT / HTTP/1.1\r\n{length}")).await;
+    passes(&mut node, &mut client, &format!("HTTP/1.1 200 OK\r\n{length}")).await;
+    let (mut from, mut to) = node.into_split();
+    tokio::spawn(async move { tokio::io::copy(&mut from, &mut to).await });
+    let (mut from, mut to) = client.split();
+    let mut echoed = vec![0; body.len()];
+    soon(async { tokio::try_join!(to.write_all(&body), from.read_exact(&mut echoed)) }).await.unwrap();
+    assert!(echoed == body);
+}
+
+#[tokio::test]
+async fn a_datagram_gets_its_answer() {
+    let bind = || tokio::net::UdpSocket::bind("127.0.0.1:0");
+    let (client, front, node) = tokio::try_join!(bind(), bind(), bind()).unwrap();
+    client.connect(front.local_addr().unwrap()).await.unwrap();
+    tokio::spawn(udp::relay(front, node.local_addr().unwrap()));
+    let mut bytes = [0; 2];
+    client.send(b"a").await.unwrap();
+    let (_, sender) = soon(node.recv_from(&mut bytes)).await.unwrap();
+    node.send_to(b"b", sender).await.unwrap();
+    soon(client.recv(&mut bytes[1..])).await.unwrap();
+    assert_eq!(&bytes, b"ab");
 }

@@ -2,11 +2,13 @@
 
 import os
 import sys
+import threading
 import time
 import urllib.request
 from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from socketserver import StreamRequestHandler
 
 ROLE, FLAW = sys.argv[1:3]
 FOLDER = Path(sys.argv[3]) / (str(time.time_ns()) if FLAW == "forgets" else "notes")
@@ -29,6 +31,9 @@ def store(method: str, path: str, body: bytes | None = None) -> bytes:
 def as_store(method: str, path: str, body: bytes) -> bytes:
     file = FOLDER / path[1:]
     if path == "/":
+        # Without jobs, the store only has the traffic of the tests.
+        while not any(FOLDER.glob("job*")):
+            time.sleep(0.1)
         return " ".join(os.listdir(FOLDER)).encode()
     if method == "PUT":
         # A kill must not leave half of a note.
@@ -66,6 +71,15 @@ class Handler(BaseHTTPRequestHandler):
     do_GET = do_PUT = do_POST = answer
 
 
+class Echo(StreamRequestHandler):
+    """A protocol that is not HTTP."""
+
+    def handle(self) -> None:
+        self.wfile.writelines(self.rfile)
+
+
+if ROLE == "store":
+    threading.Thread(target=ThreadingHTTPServer(("", 7000), Echo).serve_forever).start()
 FOLDER.mkdir(exist_ok=True)
 (FOLDER / "started").write_text(str(time.time_ns()))
 if ROLE != "worker":

@@ -1,4 +1,4 @@
-"""Test suites for the stack of `service.py`. The argument names one."""
+"""Test suites for the stack of `service.py`. The argument names one, and a second one the address of the api."""
 
 import contextlib
 import socket
@@ -8,10 +8,11 @@ import urllib.request
 import uuid
 
 NAME = uuid.uuid4().hex
+ADDRESS = sys.argv[2] if sys.argv[2:] else "localhost:8000"
 
 
 def call(method: str, path: str, body: bytes | None = None) -> bytes:
-    request = urllib.request.Request(f"http://localhost:8000/{path}", body, method=method)
+    request = urllib.request.Request(f"http://{ADDRESS}/{path}", body, method=method)
     with urllib.request.urlopen(request, timeout=30) as answer:
         return bytes(answer.read())
 
@@ -46,11 +47,37 @@ def hurries() -> None:
     assert time.monotonic() - begun < 2, "too slow"
 
 
-def other_protocol() -> None:
-    with socket.create_connection(("localhost", 8000)) as connection:
-        # Python's server takes bare line feeds, which HTTP does not have.
-        connection.sendall(b"GET /note HTTP/1.0\n\n")
-        assert b" 200 " in connection.makefile("rb").read()
+def ping(connection: socket.socket) -> None:
+    connection.sendall(b"ping\n")
+    if not connection.recv(5):
+        raise ConnectionError
+
+
+def with_fixture() -> None:
+    with socket.create_connection(("store", 7000)) as connection:
+        ping(connection)
+        try:
+            notes()
+        finally:
+            ping(connection)
+
+
+def in_process(reconnects: bool = True) -> None:
+    connection = socket.create_connection(("store", 7000))
+    failed = 0
+    for test in range(10):
+        try:
+            ping(connection)
+        except OSError:
+            print(f"FAILED test_{test}")
+            failed += 1
+            if reconnects:
+                connection = socket.create_connection(("store", 7000))
+    sys.exit(failed)
+
+
+def stuck() -> None:
+    in_process(reconnects=False)
 
 
 globals()[sys.argv[1]]()

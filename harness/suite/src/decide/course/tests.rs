@@ -1,11 +1,13 @@
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use ordeal_core::Rng;
+use ordeal_core::internal::suite::Placement;
+use ordeal_core::{Rng, Verdict};
 use serde_json::json;
 
 use super::*;
-use crate::decide::testing::requests;
+use crate::decide::testing::ran;
+use crate::decide::{Injection, Probed};
 
 const PASSES: (i32, &str) = (0, "PUT /a 200; GET /a 200 =1");
 const WRONG: (i32, &str) = (1, "PUT /a 200; GET /a 200 =0");
@@ -25,7 +27,7 @@ struct Simulated<F> {
     events: Vec<SuiteEvent>,
 }
 
-impl<F: FnMut(&Script, &Life) -> (i32, &'static str)> Stack for Simulated<F> {
+impl<T: AsRef<str>, F: FnMut(&Script, &Life) -> (i32, T)> Stack for Simulated<F> {
     type Error = ();
 
     async fn repeat(&mut self, _: u32, script: Script, _: Option<&Usual>) -> Result<Ran, ()> {
@@ -33,9 +35,22 @@ impl<F: FnMut(&Script, &Life) -> (i32, &'static str)> Stack for Simulated<F> {
         self.life.faults += script.strikes.len() as u32;
         self.now_ms += 1_000;
         let (code, sent) = (self.answer)(&script, &self.life);
-        let words = script.strikes.iter().map(|strike| strike.step.fault.clone()).collect();
-        let requests = if sent.is_empty() { Vec::new() } else { requests(sent) };
-        Ok(Ran { exit_code: Some(code), requests, words, struck: script.strikes, ..Ran::default() })
+        let injection = |strike: &Strike| Injection {
+            words: strike.step.fault.clone(),
+            stops: true,
+            nodes: [1].into(),
+            ..Injection::default()
+        };
+        Ok(Ran {
+            exit_code: Some(code),
+            output: "AssertionError".to_owned(),
+            injections: script.strikes.iter().map(injection).collect(),
+            probed: script.probe.map(|_| {
+                if sent.as_ref().contains("forever") { Probed::StillRefused } else { Probed::Answered }
+            }),
+            struck: script.strikes,
+            ..ran(sent.as_ref())
+        })
     }
 
     async fn renew(&mut self) -> Result<(), ()> {
@@ -67,6 +82,7 @@ impl<F: FnMut(&Script, &Life) -> (i32, &'static str)> Stack for Simulated<F> {
 }
 
 struct Conducted {
+    verdict: Verdict,
     steps: Vec<FaultStep>,
     purposes: Vec<Purpose>,
     results: Vec<Examination>,
@@ -80,7 +96,7 @@ impl Conducted {
     }
 }
 
-fn run(faults: Vec<FaultStep>, answer: impl FnMut(&Script, &Life) -> (i32, &'static str)) -> Conducted {
+fn run<T: AsRef<str>>(faults: Vec<FaultStep>, answer: impl FnMut(&Script, &Life) -> (i32, T)) -> Conducted {
     let fault_kinds = if faults.is_empty() { vec!["kill".to_owned()] } else { Vec::new() };
     let plan = Plan {
         duration_ms: 60_000,
@@ -92,7 +108,9 @@ fn run(faults: Vec<FaultStep>, answer: impl FnMut(&Script, &Life) -> (i32, &'sta
     let mut stack = Simulated { answer, life: Life::default(), now_ms: 0, events: Vec::new() };
     let ended = pin!(conduct(&mut stack, &plan)).poll(&mut Context::from_waker(Waker::noop()));
     let Poll::Ready(Ok(steps)) = ended else { panic!("a simulated stack never waits or fails") };
-    let mut conducted = Conducted { steps, purposes: Vec::new(), results: Vec::new() };
+    let verdict =
+        crate::verdict::finding(&plan, &Vec::from_iter(stack.events.iter().map(|it| it.at(0)))).verdict;
+    let mut conducted = Conducted { verdict, steps, purposes: Vec::new(), results: Vec::new() };
     for event in stack.events {
         match event {
             SuiteEvent::Repetition(repetition) => conducted.purposes.push(repetition.purpose),
@@ -229,4 +247,57 @@ fn errors_during_a_fault_cost_no_repetition_and_hide_no_lasting_failure() {
         if script.strikes.is_empty() { [PASSES, DOWN][usize::from(is_broken)] } else { STRUCK }
     });
     assert!(broken.accuses() && broken.steps[0].fault == "kill(n2)", "{:?}", broken.results);
+}
+
+#[test]
+fn unrelated_tests_fixtures_and_streams_do_not_change_a_verdict() {
+    // Each as it is without faults, and with them.
+    const ANYWHERE: [[&str; 2]; 7] = [
+        ["GET /about 200 =us alone"; 2],
+        ["POST /invalid 422 =no alone"; 2],
+        ["GET /events 200 cut alone"; 2],
+        ["GET /feed 200 cut open alone", "GET /feed 200 cut alone"],
+        ["GET /socket 101 alone; TCP", "GET /socket 101 alone; TCP dropped"],
+        ["TCP", "TCP dropped"],
+        ["TCP"; 2],
+    ];
+    const TEARDOWNS: [[&str; 2]; 3] = [["TCP"; 2], ["TCP", "TCP cut"], ["TCP", "TCP slow"]];
+    // What the suite gets after a restart of the store.
+    for (struck, expected) in [
+        (PASSES, Verdict::Valid),
+        ((1, "PUT /a 400 struck"), Verdict::Valid),
+        ((1, r#"PUT /a 200; GET /a 200 ={"errors":[1]}"#), Verdict::Valid),
+        ((1, "PUT /a 200; GET /a 500 forever"), Verdict::Invalid),
+        ((1, "PUT /a 200; GET /a 404"), Verdict::Invalid),
+        (WRONG, Verdict::Invalid),
+    ] {
+        for seed in 0..50 {
+            let mut rng = Rng::new(seed);
+            let mut others = ANYWHERE.to_vec();
+            rng.shuffle(&mut others);
+            others.retain(|_| seed > 0 && rng.chance(0.5));
+            let place = rng.next_u64() as usize % (others.len() + 1);
+            others.extend(TEARDOWNS.get(rng.next_u64() as usize % 5));
+            let conducted = run(Vec::new(), |script, _| {
+                let is_struck = restarts_the_store(script);
+                let (code, own) = if is_struck { struck } else { PASSES };
+                let mut lines = Vec::from_iter(others.iter().map(|it| it[usize::from(is_struck)]));
+                lines.insert(place, own);
+                (code, lines.join(";"))
+            });
+            assert_eq!(conducted.verdict, expected, "seed {seed}: {struck:?} at {place} of {others:?}");
+        }
+    }
+}
+
+#[test]
+fn a_failure_that_recurs_where_answers_are_hidden_is_undecided() {
+    let conducted = run(Vec::new(), |script, _| (restarts_the_store(script).into(), "PUT /a 200; TCP"));
+    assert_eq!(conducted.results, [Examination::Unproven]);
+    assert_eq!(conducted.verdict, Verdict::Unknown);
+}
+
+#[test]
+fn faults_that_meet_no_traffic_prove_nothing() {
+    assert_eq!(run(Vec::new(), |_, _| (0, "PUT /a 200 alone")).verdict, Verdict::Unknown);
 }

@@ -2,7 +2,7 @@ use serde_json::Value;
 
 use super::*;
 use crate::decide::faults::Shares;
-use crate::decide::testing::requests;
+use crate::decide::testing::ran;
 use crate::decide::usual::Usual;
 
 const WRITES: Shares = &[(Timing::Writes, 1)];
@@ -21,7 +21,7 @@ fn explorer(suite: &str, faults: &[(&str, Shares)]) -> Explorer {
             (step(fault), Candidate { shares, ..Candidate::new(fault.to_owned(), Impact::Slight) })
         })
         .collect();
-    Explorer::new(faults, Usual::of(&requests(suite), &requests(suite)).sites, 1_000, 1)
+    Explorer::new(faults, Usual::of(&ran(suite), &ran(suite)).sites, 1_000, 1)
 }
 
 fn places(script: &Script) -> Vec<String> {
@@ -147,4 +147,20 @@ fn a_fault_that_acts_once_is_injected_for_each_request() {
     let mut explorer = explorer("PUT /a 200; PUT /b 200", &[("lose-response", WRITES)]);
     explorer.queues[0].fault.impact = Impact::LosesOneAnswer;
     assert_eq!(places(&explorer.next().unwrap()), ["during PUT /a #1", "during PUT /b #1"]);
+}
+
+#[test]
+fn a_store_is_restarted_first_and_only_at_requests_that_use_it() {
+    let suite = ran("PUT /a 200 alone; PUT /b 200");
+    let step = crate::decide::testing::strike("").step;
+    let store = Candidate {
+        nodes: vec![1],
+        restarts_store: true,
+        ..Candidate::new("db".to_owned(), Impact::Restarts)
+    };
+    let faults = vec![(step.clone(), Candidate::new("other".to_owned(), Impact::FailsFast)), (step, store)];
+    for seed in 0..10 {
+        let mut explorer = Explorer::new(faults.clone(), Usual::of(&suite, &suite).sites, 1_000, seed);
+        assert_eq!(places(&explorer.next().unwrap()), ["after PUT /b #1"]);
+    }
 }
