@@ -107,11 +107,15 @@ fn is_hidden(ran: &Ran) -> bool {
 pub(super) fn unanswered<'a>(usual: &Usual, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
     let mut counts = BTreeMap::<_, usize>::new();
     let mut found = Vec::new();
+    let all = usual.series(requests);
+    let on_course = all.get(usual.on_course(&all)).map_or(requests.len(), |next| next.requests[0].place);
     for (call, request) in usual.named(requests).into_iter().filter(|(_, it)| it.is_unanswered()) {
         let count = counts.entry((call.route.clone(), request.form())).or_default();
         *count += 1;
         let is_usual = *count <= usual.errors(&call.route, request.form())
-            && usual.patterns(&call, found.is_empty()).any(|pattern| pattern.allows(request));
+            && usual
+                .patterns(&call, found.is_empty() && request.place < on_course)
+                .any(|pattern| pattern.allows(request));
         if !is_usual {
             found.push((call, request));
         }

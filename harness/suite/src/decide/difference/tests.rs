@@ -41,6 +41,9 @@ fn an_error_that_a_test_expects_raises_no_doubt() {
     let usual = "GET /limited 429; GET /a 200 =1";
     assert_eq!(kind(usual, "GET /limited 429; GET /a 200 =2"), "none");
     assert_eq!(kind(usual, "GET /limited 429; GET /a 429"), "unanswered");
+    // After a failed test, it has another number.
+    let usual = "POST /a 201; POST /a 201; GET /b 404; POST /a 400";
+    assert_eq!(kind(usual, "POST /a 201; GET /b 404; POST /a 400"), "none");
 }
 
 #[test]
