@@ -7,7 +7,7 @@
 //! tests faster than the disk.
 //!
 //! `durability` says what a power loss may leave, `backlog` what is stored without a sync, and `failed_sync` what a
-//! failed one drops. `recording` keeps all calls, for a crash after any of them.
+//! failed one drops. `recording` keeps all calls, for a crash after any of them, and `probe` makes any one fail.
 //!
 //! Faults prove their effect by [`Disk::affected`], `witness`, [`Disk::unsynced`], [`Lost`], [`TrapHit`] and the files themselves.
 //!
@@ -25,6 +25,8 @@ mod fs;
 mod layer;
 mod mount;
 mod pattern;
+mod point;
+mod probe;
 mod recording;
 mod rules;
 mod store;
@@ -37,8 +39,11 @@ mod witness;
 /// The rules of the disks, and recordings of their calls.
 pub mod internal {
     pub use super::durability::{Change, Changes, EntryEdit, FileCall, FileId, Losses, Names, Part, Verb};
+    pub use super::pattern::{Call as CallKind, abridged, masked};
+    pub use super::point::{CallFailure, CallFault, Hit, Point};
+    pub use super::probe::{POINTS_MAX, Probe};
     pub use super::recording::{Attributes, Files, Recorded, Recorder, Recording, RecordingError, Replay};
-    pub use super::{RecordedFolder, record, set_model};
+    pub use super::{MountedFolder, Observers, cut_power, observe, set_model};
 }
 
 use std::collections::BTreeMap;
@@ -55,6 +60,7 @@ pub(crate) use self::device::{Armed, Disk};
 use self::layer::Layer;
 pub(crate) use self::layer::copy_marks;
 pub(crate) use self::pattern::{Call, matches};
+use self::probe::Probe;
 use self::recording::Recorder;
 pub(crate) use self::rules::{Action, Rule};
 pub(crate) use self::traps::{Trap, TrapHit};
@@ -70,7 +76,16 @@ pub struct Disks {
     mounted: Mutex<Vec<Arc<Disk>>>,
     model: Mutex<Option<DiskModel>>,
     /// Taken when they are mounted.
-    recorder: Mutex<Option<Arc<Recorder>>>,
+    observers: Mutex<Option<Observers>>,
+}
+
+/// What sees the calls on the disks of a crash test.
+#[derive(Clone, Debug)]
+pub struct Observers {
+    /// It gets each call before the disk does.
+    pub probe: Arc<Probe>,
+    /// It gets those that have changed or synced something.
+    pub recorder: Option<Arc<Recorder>>,
 }
 
 /// Gives the disks the rules that a plan names, before they are mounted.
@@ -78,23 +93,51 @@ pub fn set_model(disks: &Disks, model: Option<DiskModel>) {
     *lock(&disks.model) = model;
 }
 
-/// Has the disks recorded when they are mounted next, each under the index of its node.
-pub fn record(disks: &Disks, recorder: &Arc<Recorder>) {
-    *lock(&disks.recorder) = Some(Arc::clone(recorder));
+/// Has the disks observed when they are mounted next, each under the index of its node.
+pub fn observe(disks: &Disks, observers: Observers) {
+    set_model(disks, observers.probe.power_loss());
+    *lock(&disks.observers) = Some(observers);
 }
 
-/// A folder whose calls are recorded, without a cluster.
-#[derive(Debug)]
-pub struct RecordedFolder(Disk);
+/// Lets all disks lose what is not synced, after their nodes have ended. Blocks.
+///
+/// # Errors
+/// If one is still in use.
+pub fn cut_power(disks: &Disks) -> Result<(), String> {
+    lock(&disks.mounted).iter().try_for_each(|disk| disk.crash(0.0, 0).map(drop))
+}
 
-impl RecordedFolder {
-    /// Mounts a disk with the folder's files at the folder. They are stored beside it meanwhile.
+/// A folder whose calls are observed, without a cluster.
+#[derive(Debug)]
+pub struct MountedFolder(Disk);
+
+impl MountedFolder {
+    /// Mounts a disk with the folder's files at the folder. They are stored beside it meanwhile. `mirrors_root`: whether it
+    /// holds several directories, each under its absolute path.
     ///
     /// # Errors
     /// If it cannot be mounted.
-    pub fn mount(folder: &Path, recorder: &Arc<Recorder>) -> Result<Self, String> {
+    pub fn mount(
+        folder: &Path,
+        Observers { probe, recorder }: Observers,
+        mirrors_root: bool,
+    ) -> Result<Self, String> {
         raise_file_limit(1)?;
-        Disk::mount(folder, Setup::default(), Some(Arc::clone(recorder))).map(RecordedFolder)
+        let setup = Setup { model: probe.power_loss(), probe: Some(probe), mirrors_root, ..Setup::default() };
+        Disk::mount(folder, setup, recorder).map(MountedFolder)
+    }
+
+    /// Does what sync(2) does.
+    pub fn sync(&self) {
+        self.0.sync();
+    }
+
+    /// Loses what is not synced.
+    ///
+    /// # Errors
+    /// If it is still in use.
+    pub fn cut_power(&self) -> Result<(), String> {
+        self.0.crash(0.0, 0).map(drop)
     }
 
     /// Unmounts the disk, and moves the files back.
@@ -117,9 +160,18 @@ impl Disks {
             return Ok(());
         }
         let model = *lock(&self.model);
-        let recorder = lock(&self.recorder).take();
-        let marks_init = model == Some(DiskModel::Strict) || recorder.is_some();
-        let setups = (0..).map(|node| Setup { model, layer: Layer::of(cluster, node), marks_init });
+        let observers = lock(&self.observers).take();
+        let marks_init = model == Some(DiskModel::Strict) || observers.is_some();
+        let recorder = observers.as_ref().and_then(|it| it.recorder.clone());
+        let probe = observers.map(|it| it.probe);
+        let setups = (0..).map(|number| Setup {
+            model,
+            layer: Layer::of(cluster, number),
+            marks_init,
+            probe: probe.clone(),
+            number,
+            mirrors_root: false,
+        });
         let directories =
             Vec::from_iter(cluster.spec().nodes.iter().map(|it| it.data_dir.clone()).zip(setups));
         let count = directories.len() as u64;

@@ -9,6 +9,7 @@ mod drawing;
 mod enumerate;
 mod explain;
 mod explorer;
+mod failing_calls;
 mod losses;
 mod places;
 mod run;
@@ -16,9 +17,10 @@ mod shape;
 #[cfg(test)]
 mod tests;
 
-pub use cause::{Call, Cause, Exposure};
+pub use cause::{Call, Cause, Exposure, SpanEnd};
 pub use crash::{Crash, CrashKind, Loss, Moment, State, StateId, Tear};
 pub use drawing::Row;
 pub use enumerate::Scope;
 pub use explorer::{Explained, Explorer, Next, Tried};
+pub use failing_calls::{CallScope, call_faults};
 pub use shape::recovery_class;

@@ -29,6 +29,11 @@ impl Budget {
         self.end.saturating_add(overtime).saturating_sub(self.used())
     }
 
+    /// Keeps this much of the total for a later stage, until the next call.
+    pub(crate) fn hold_back(&mut self, later: Duration) {
+        self.end = self.total.saturating_sub(later);
+    }
+
     /// Moves the end so that this much is left. A stage that has waited for evidence must not cancel the later ones.
     pub(crate) fn grant(&mut self, left: Duration) {
         self.end = self.end.max(self.used().saturating_add(left));

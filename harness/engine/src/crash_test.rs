@@ -1,78 +1,61 @@
-//! Records one run, and tries the states that its crashes could leave.
+//! Records one run, and tries the states that its crashes could leave, and a failure of each of its calls.
 //!
 //! [`ordeal_campaign::internal::crashes`] chooses the states and explains the failures. The recording stays in the
 //! folder, so an interrupted crash test continues with the same states.
 
 mod again;
 mod attempt;
+mod call_results;
+mod call_text;
+mod call_trials;
 mod commands;
+mod controls;
+mod findings;
 pub(crate) mod found;
 mod hangs;
 mod layout;
+mod outside;
 mod printed;
 mod process;
 mod recoveries;
+mod request;
 mod results;
 pub(crate) mod sentence;
+mod stages;
+mod status;
 mod system;
 mod target;
 mod text;
 mod timeouts;
 mod trials;
+mod turn;
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 pub use ordeal_campaign::internal::crashes::CrashKind;
-use ordeal_campaign::internal::crashes::{Explorer, Scope};
 use ordeal_core::Plan;
-use ordeal_core::internal::{DiskModel, Settings};
+use ordeal_core::internal::Settings;
 use ordeal_report::shell_word;
 
 pub use self::again::again;
+use self::call_results::CallResults;
 pub use self::commands::Commands;
+use self::found::Entry;
 pub use self::found::Found;
-use self::found::{Entry, FORMAT, Status};
-use self::process::{Alone, Order, Reply};
 pub use self::process::{TRIAL_COMMAND, serve};
-use self::recoveries::{Recoveries, Slots};
-use self::system::{Recorded, TrialResult};
-use self::trials::Trials;
+pub use self::request::{CrashTestRequest, Subject};
+use crate::budget::Budget;
+use crate::campaign::Campaign;
 use crate::campaign::report::PAGE;
 use crate::campaign::results::{Format, Results};
-use crate::campaign::{Campaign, Options};
-use crate::error::{Error, Result, usage};
+use crate::error::{Error, Result};
 use crate::event::Event;
-use crate::exit::Conclusion;
+use crate::exit::{Conclusion, Exit};
 use crate::pool::Engine;
-use crate::run_backend::RunCommand;
+use crate::quote::argument;
+use crate::saved;
 use crate::tested::{self, Scripts, Survey};
-use crate::{folder, saved};
-
-/// Commands have this long for their recording, even with a smaller budget.
-const RECORDING_TIME_MIN: Duration = Duration::from_secs(60);
-
-#[derive(Clone, Debug)]
-#[allow(clippy::large_enum_variant, reason = "there is one")]
-pub enum Subject {
-    Commands(Commands),
-    Target(RunCommand),
-}
-
-#[derive(Clone, Debug)]
-pub struct CrashTestRequest {
-    pub subject: Subject,
-    /// Empty: the target's disk, or else the default.
-    pub disks: Vec<DiskModel>,
-    pub crash: CrashKind,
-    /// Whether recoveries are crashed too.
-    pub crashes_recovery: bool,
-    /// When trials are cut off, even if a failure is still being traced.
-    pub deadline: Option<Instant>,
-    /// That of a target's run.
-    pub seed: u64,
-    pub options: Options,
-}
 
 pub struct CrashTested {
     pub found: Found,
@@ -82,17 +65,20 @@ pub struct CrashTested {
 
 pub fn crash_test(engine: &Engine, request: &CrashTestRequest) -> Result<CrashTested> {
     let (mut campaign, earlier) = open(engine, request)?;
-    let found = &campaign.results;
-    campaign.has_run = !(found.is_exhausted() || (found.is_finished && campaign.budget.left().is_zero()));
+    campaign.has_run = !has_ended(&campaign);
     let mut ended = Ok(false);
     if campaign.has_run {
-        ended = campaign.checkpoint().and_then(|()| execute(engine, request, &mut campaign, earlier));
+        ended = campaign.checkpoint().and_then(|()| stages::execute(engine, request, &mut campaign, earlier));
         campaign.remove(layout::TRIALS);
         // It stays unless it is empty.
         let _ = std::fs::remove_dir(campaign.dir.join(layout::UNEXPLAINED));
     }
     let conclusion = campaign.finish(ended, Found::report)?;
     Ok(CrashTested { found: campaign.results, dir: campaign.dir, conclusion })
+}
+
+fn has_ended(Campaign { results: found, budget, .. }: &Campaign<Found>) -> bool {
+    found.is_exhausted() || (found.is_finished && budget.left().is_zero())
 }
 
 /// Begins a crash test in a new directory, or continues the same one. Also returns the lines of its journal.
@@ -107,12 +93,26 @@ fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Campaign<Found>,
     let empty = unstarted(request, plan.as_ref());
     let subject = subject(engine, request);
     let (mut campaign, entries) =
-        Campaign::open("crash-test", &request.options, empty, subject, &engine.events)?;
+        Campaign::open("crash-test", &request.options, empty.clone(), subject, &engine.events)?;
+    // No digest covers all that a shell command runs, so only a violation is reported again without a test.
+    if request.commands().is_some()
+        && has_ended(&campaign)
+        && campaign.results.report(&campaign.dir).exit(&request.options.known, true) != Exit::Violation
+    {
+        engine
+            .events
+            .send(Event::Note("this crash test had ended, but the programs may have changed; starting anew"));
+        let header = campaign.results.header();
+        campaign.results = empty;
+        campaign.results.set_header(header);
+        campaign.budget = Budget::start(campaign.budget.total, Duration::ZERO);
+    }
     // One that has tried nothing begins again, perhaps with corrected commands.
     if !campaign.results.has_cases() {
         campaign.save()?;
-        campaign.remove(layout::UNEXPLAINED);
-        campaign.remove(PAGE);
+        for name in [layout::CALLS, layout::FAILURES, layout::UNEXPLAINED, PAGE] {
+            campaign.remove(name);
+        }
     }
     // The folder may be somebody else's, and must not decide what is run.
     match (&request.subject, plan) {
@@ -146,7 +146,20 @@ fn unstarted(request: &CrashTestRequest, plan: Option<&Plan>) -> Found {
         }
     });
     words.extend((!request.crashes_recovery).then(|| "--single-crash".to_owned()));
-    Found { format: FORMAT, what: words.join(" "), crash: request.crash, disks, ..Found::default() }
+    words.extend(request.io_errors.then(|| "--io-errors".to_owned()));
+    if let Some(commands) = request.commands() {
+        words.extend(commands.loads_again.then(|| "--load-again".to_owned()));
+        words.extend(commands.data.iter().map(|folder| format!("--data {}", argument(folder))));
+    }
+    Found {
+        what: words.join(" "),
+        crash: request.crash,
+        disks,
+        is_short: request.begins_short(),
+        failing_calls: CallResults { has_errors: request.io_errors, ..CallResults::default() },
+        loads_again: request.commands().map(|commands| commands.loads_again),
+        ..Found::default()
+    }
 }
 
 fn subject(engine: &Engine, request: &CrashTestRequest) -> Box<dyn Survey> {
@@ -160,66 +173,4 @@ fn subject(engine: &Engine, request: &CrashTestRequest) -> Box<dyn Survey> {
             Box::new(tested::Subject::of(run, &engine.program))
         }
     }
-}
-
-/// Returns whether it was interrupted.
-fn execute(
-    engine: &Engine,
-    request: &CrashTestRequest,
-    campaign: &mut Campaign<Found>,
-    earlier: Vec<Entry>,
-) -> Result<bool> {
-    let commands = if let Subject::Commands(commands) = &request.subject { Some(commands) } else { None };
-    campaign.remove(layout::TRIALS);
-    if !campaign.results.has_cases() {
-        engine.events.send(Event::CrashRecordingBegan(&campaign.dir));
-        // The run of a target has its own limits.
-        let limit = commands.map_or(Duration::MAX, |_| campaign.budget.total.max(RECORDING_TIME_MIN));
-        let job = process::job((), campaign.dir.join(layout::TRIALS).join("0"), Order::Record, Vec::new());
-        match process::alone(engine, job, limit)? {
-            Alone::Ended(Reply { result: TrialResult::Failed { symptom, detail }, .. }) => {
-                campaign.add_recorded(symptom, detail);
-                campaign.checkpoint()?;
-            }
-            Alone::Ended(_) => {}
-            Alone::Interrupted => return Ok(true),
-            Alone::TimedOut => {
-                let seconds = limit.as_secs();
-                return usage(format!(
-                    "--setup and --load did not end within {seconds} s: shorten them, or raise --budget"
-                ));
-            }
-        }
-    }
-    if campaign.results.has(Status::Recorded) && !campaign.dir.join(layout::CALLS).exists() {
-        return Ok(false);
-    }
-    let Recorded { recording, acknowledged, first_write, notes } =
-        layout::read(&campaign.dir, layout::CALLS)?;
-    if acknowledged.len() != recording.calls.len() + 1 {
-        return Err(folder::damaged(&campaign.dir.join(layout::CALLS)));
-    }
-    let found = &mut campaign.results;
-    found.calls = recording.calls.len() as u64;
-    found.nodes = recording.bases.len();
-    found.is_vacuous |= found.states() == 0 && acknowledged.last() != Some(&0);
-    found.notes.extend(notes);
-    found.obstacle = recording.calls.is_empty().then(|| {
-        let place = commands.map_or("the nodes' data directories", |_| "the working directory of --load");
-        format!("no file has changed in {place}, so there is no crash to try. Let the program keep its data there.")
-    });
-    if found.obstacle.is_some() {
-        return Ok(false);
-    }
-    engine.events.send(Event::CrashTrialsBegan { calls: found.calls, left: campaign.budget.left() });
-    let slots = Slots::default();
-    let recoveries = Recoveries::new(if request.crashes_recovery { &slots } else { &[] });
-    let scope =
-        Scope { crash: request.crash, disks: found.disks.clone(), shard: request.options.shard, first_write };
-    let explorer = Explorer::new(&recording, &acknowledged, scope);
-    let mut trials = Trials::new(campaign, commands, explorer, recoveries, first_write, request.deadline);
-    earlier.into_iter().try_for_each(|entry| trials.recall(entry))?;
-    let interrupted = engine.execute(&mut trials);
-    trials.finish();
-    interrupted
 }

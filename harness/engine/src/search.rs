@@ -196,6 +196,7 @@ impl<'a> Search<'a> {
                 disks: claim.disks,
                 crash: claim.crash,
                 crashes_recovery: true,
+                io_errors: false,
                 deadline: Instant::now().checked_add(left),
                 seed: request.seed,
                 options: Options {

@@ -59,6 +59,8 @@ pub enum Line {
         number: usize,
         /// Its name and arguments.
         text: String,
+        /// The name of its process.
+        process: Option<String>,
         /// What became of it.
         fate: Fate,
     },
@@ -75,7 +77,7 @@ impl CampaignPage {
     pub fn html(&self, command: &str, arguments: &str) -> String {
         let verdict = self.verdict.as_str();
         let body = html! {
-            h1 { span class=(verdict) { (verdict.to_uppercase()) } " " (command) }
+            h1 { "Verdict of " (command) ": " span class=(verdict) { (verdict.to_uppercase()) } }
             p.lead { (self.tried) " " (with_code(&self.headline)) }
             @if !self.details.is_empty() { pre { (self.details) } }
             p { "Settings: " code { (arguments) } }
@@ -101,7 +103,7 @@ impl CampaignPage {
 
 fn row(line: &Line) -> Markup {
     let (class, text) = match line {
-        Line::Call { number, text, fate } => return call(*number, text, fate),
+        Line::Call { number, text, process, fate } => return call(*number, text, process.as_deref(), fate),
         Line::Acknowledged(Some(printed)) => ("acknowledged", html! { "printed " code { (printed) } }),
         Line::Acknowledged(None) => ("acknowledged", html! { "operations of clients" }),
         Line::Omitted(calls) => ("omitted", html! { "… " (count(*calls as u64, "call")) }),
@@ -110,7 +112,7 @@ fn row(line: &Line) -> Markup {
     html! { tr class=(class) { td {} td {} td colspan="2" { (text) } } }
 }
 
-fn call(number: usize, text: &str, fate: &Fate) -> Markup {
+fn call(number: usize, text: &str, process: Option<&str>, fate: &Fate) -> Markup {
     let (class, word) = match fate {
         Fate::Sync => ("sync", ""),
         Fate::Durable => ("durable", "durable"),
@@ -131,7 +133,7 @@ fn call(number: usize, text: &str, fate: &Fate) -> Markup {
                     }
                 }
             }
-            td { code { (text) } }
+            td { code { (text) } @if let Some(process) = process { " by " (process) } }
             td {
                 (word)
                 @for (bytes, _) in stretches.iter().filter(|(_, is_kept)| !is_kept) {

@@ -69,9 +69,7 @@ impl Backlog {
         if let Some(failed) = call.file().and_then(|file| self.failed.get_mut(&file)) {
             failed.replaced(call.overwrites(before.size));
         }
-        if let FileCall::Names(names) = call {
-            names.created().for_each(|file| _ = self.failed.remove(&file));
-        }
+        call.created().iter().for_each(|file| _ = self.failed.remove(file));
         self.unchecked_bytes +=
             CALL_BYTES + call.written_bytes() + before.bytes.len() as u64 + parked.map_or(0, |it| it.bytes);
         self.parked.extend(parked.map(|parked| (number, parked)));

@@ -32,8 +32,7 @@ impl Census {
     /// Adds its counts to these.
     pub(super) fn add_to(&self, all: &mut BTreeMap<String, BTreeMap<String, u64>>) {
         for ((call, pattern), count) in &*lock(&self.0) {
-            let call = serde_json::json!(call).as_str().unwrap_or_default().to_owned();
-            *all.entry(call).or_default().entry(pattern.clone()).or_default() += count;
+            *all.entry(call.to_string()).or_default().entry(pattern.clone()).or_default() += count;
         }
     }
 }

@@ -30,14 +30,15 @@ use nix::sys::stat::{FchmodatFlags, FileStat, Mode, UtimensatFlags, fchmodat, fs
 use nix::sys::statvfs::{Statvfs, fstatvfs};
 use nix::sys::time::TimeSpec;
 use nix::unistd::{Gid, Uid, fchownat};
-use ordeal_core::internal::DiskModel;
+use ordeal_core::internal::{DATA_MOUNT, DiskModel};
 
 pub(crate) use crash::{Lost, Unsynced};
 pub(super) use handles::Writer;
-pub(super) use names::Caller;
+pub(super) use names::{Caller, UNNAMED};
 
 use super::backlog::Backlog;
 use super::layer::Layer;
+use super::probe::Probe;
 use super::recording::Track;
 use super::store::Store;
 use super::tree::{Place, ROOT, Tree};
@@ -50,12 +51,28 @@ pub(super) struct Setup {
     pub(super) layer: Option<Layer>,
     /// Whether to mark the names that a node's init creates, which only the rules of `strict` need.
     pub(super) marks_init: bool,
+    /// Only the disks of a crash test have one.
+    pub(super) probe: Option<Arc<Probe>>,
+    /// Its place among the disks of that.
+    pub(super) number: usize,
+    /// Whether it holds several directories, each under its absolute path.
+    pub(super) mirrors_root: bool,
+}
+
+impl Setup {
+    /// A path of the disk, as its program names it.
+    pub(super) fn shown(&self, path: &Path) -> String {
+        let absolute = Path::new("/").join(path);
+        let path =
+            if self.mirrors_root { absolute.strip_prefix(DATA_MOUNT).unwrap_or(&absolute) } else { path };
+        if path == Path::new("") { ".".to_owned() } else { path.display().to_string() }
+    }
 }
 
 /// The state of one mounted disk; each mount starts with a new one.
 #[derive(Debug)]
 pub(super) struct Core {
-    setup: Setup,
+    pub(super) setup: Setup,
     store: Store,
     tree: Mutex<Tree>,
     handles: RwLock<HashMap<u64, Arc<Handle>>>,

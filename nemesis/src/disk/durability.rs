@@ -21,10 +21,11 @@ use std::ops::Range;
 use ordeal_core::Rng;
 use ordeal_core::internal::DiskModel;
 
+pub(super) use call::PAGE;
 pub use call::{EntryEdit, FileCall, FileId, Names, Verb};
 pub use change::{Change, Changes, Losses, Part};
 use contents::ContentLog;
-pub(super) use contents::{FileUndo, Overwritten, PAGE};
+pub(super) use contents::{FileUndo, Overwritten};
 pub(super) use names::EntryUndo;
 use names::NameLog;
 
@@ -79,6 +80,7 @@ impl Pending {
                 names.created().for_each(|file| self.forget(file));
                 self.names.add(number, names, self.model);
             }
+            FileCall::CreateUnnamed { file } => self.forget(*file),
             FileCall::Sync { file, range: None, .. } => _ = self.contents.remove(file),
             FileCall::Write { file, .. }
             | FileCall::Allocate { file, .. }
@@ -135,7 +137,9 @@ impl Pending {
             FileCall::Write { file, range, allocates: true, .. } => {
                 self.transaction.entry(*file).or_default().allocated = Some(range.clone());
             }
-            FileCall::Allocate { file, .. } | FileCall::Resize { file, .. } => {
+            FileCall::Allocate { file, .. }
+            | FileCall::Resize { file, .. }
+            | FileCall::CreateUnnamed { file } => {
                 self.transaction.entry(*file).or_default().is_reshaped = true;
             }
             FileCall::Write { file, .. } | FileCall::Attributes { file } => {

@@ -2,7 +2,7 @@
 //!
 //! Deliberately not implemented, so that the kernel falls back to its defaults: locks (it keeps them itself, which is
 //! correct while only one kernel uses the disk), flush, seeking for holes, and copying ranges. Extended attributes cost
-//! a call for each write, so only a disk with a layer has them.
+//! a call for each write, so only a disk with a layer or in a crash test has them.
 //!
 //! The kernel caches what it reads, so its cache is invalidated when rules start or stop to affect reads.
 //!
@@ -29,6 +29,8 @@ use super::attributes::Ids;
 use super::census::Census;
 use super::core::Core;
 use super::layer::is_init;
+use super::probe::Arrival;
+use super::recording::note_caller;
 use super::rules::{Asked, Rules, Strike};
 use super::traps::{Traps, is_doomed};
 use ordeal_os::mutex::lock;
@@ -70,6 +72,9 @@ struct About<'a> {
     /// The target of a rename.
     to: Option<(INodeNo, &'a OsStr)>,
     space: Space,
+    /// What it reads or writes.
+    at: u64,
+    bytes: u64,
     /// The handle of a file whose data it writes back.
     syncs: Option<u64>,
     /// Whether it is the kernel's write-back of mapped pages.
@@ -120,6 +125,8 @@ impl<'a> About<'a> {
             name: None,
             to: None,
             space: Space::None,
+            at: 0,
+            bytes: 0,
             syncs: None,
             is_mapped: false,
         }
@@ -146,12 +153,18 @@ impl Served {
 
     /// The core, for a call about extended attributes. After the error, the kernel does not ask again.
     fn extended(&self) -> Result<&Core, Errno> {
-        self.core.layer().map(|_| &*self.core).ok_or(Errno::ENOSYS)
+        let is_wanted = self.core.layer().is_some() || self.core.setup.probe.is_some();
+        is_wanted.then_some(&*self.core).ok_or(Errno::ENOSYS)
     }
 
-    /// Whether a rule or a trap is about this kind of call.
+    fn is_full(&self) -> bool {
+        let setup = &self.core.setup;
+        self.hazards.rules.full() || setup.probe.as_ref().is_some_and(|probe| probe.is_full(setup.number))
+    }
+
+    /// Whether a rule, a trap or a probe is about this kind of call.
     fn is_watched(&self, call: Call) -> bool {
-        self.hazards.rules.watch(call) || self.hazards.traps.watch(call)
+        self.hazards.rules.watch(call) || self.hazards.traps.watch(call) || self.core.setup.probe.is_some()
     }
 
     /// Applies traps and rules, then calls `act`. A delayed call gets a thread of its own, so that it doesn't delay
@@ -165,6 +178,7 @@ impl Served {
         if let Some(strike) = self.hazards.rules.strike_witness(about.pid) {
             return self.carry_out(about, strike, reply, act);
         }
+        note_caller(about.pid);
         let is_own = LazyCell::new(|| self.is_own(about.pid));
         let name = |ino: INodeNo, child: Option<&OsStr>| self.core.live_name(ino.0, child.map(Path::new));
         self.hazards.census.count(about.call, || (!*is_own).then(|| name(about.ino, about.name)));
@@ -188,6 +202,18 @@ impl Served {
             Space::Some => true,
             Space::For { handle, at, bytes } => self.core.needs_space(handle, at, bytes),
         };
+        let setup = &self.core.setup;
+        if let Some(probe) = setup.probe.as_ref().filter(|_| !about.is_mapped) {
+            let strike = probe.meet(Arrival {
+                disk: setup.number,
+                call: about.call,
+                path: setup.shown(&names[0]),
+                range: about.at..about.at + about.bytes,
+                needs_space: needs_space(),
+                thread: about.pid,
+            });
+            return self.carry_out(about, strike, reply, act);
+        }
         let asked = Asked { call: about.call, names: &names, needs_space: &needs_space };
         self.carry_out(about, self.hazards.rules.strike(&asked), reply, act);
     }

@@ -8,9 +8,10 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use fuser::{BackgroundSession, Config, INodeNo, Notifier, Session, SessionACL};
+use fuser::{Config, INodeNo, Notifier, Session, SessionACL};
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::unistd::{getegid, geteuid};
@@ -31,7 +32,8 @@ const END_POLL: Duration = Duration::from_micros(500);
 #[derive(Debug)]
 pub(super) struct Mounted {
     point: PathBuf,
-    session: BackgroundSession,
+    notifier: Notifier,
+    session: JoinHandle<io::Result<()>>,
 }
 
 impl Mounted {
@@ -55,19 +57,22 @@ impl Mounted {
         config.clone_fd = true;
         let served = Served::new(Arc::clone(core), Arc::clone(hazards));
         let session = Session::from_fd(served, device.into(), SessionACL::All, config);
-        match session.and_then(Session::spawn) {
-            Ok(session) => Ok(Mounted { point: point.to_path_buf(), session }),
-            Err(e) => {
-                let _ = detach(point);
-                Err(fail("serve the file system", &e))
-            }
-        }
+        let mounted = session.and_then(|session| {
+            let notifier = session.notifier();
+            // The library's own thread cannot be awaited with a timeout.
+            let session = std::thread::Builder::new().name("disk".to_owned()).spawn(|| session.run())?;
+            Ok(Mounted { point: point.to_path_buf(), notifier, session })
+        });
+        mounted.map_err(|e| {
+            let _ = detach(point);
+            fail("serve the file system", &e)
+        })
     }
 
     /// A function that makes the kernel write back and forget its cached contents of these files. That can take long,
     /// since it waits for calls that rules may delay.
     pub(super) fn evictor(&self, files: Vec<u64>) -> impl FnOnce() + Send + use<> {
-        let notifier: Notifier = self.session.notifier();
+        let notifier = self.notifier.clone();
         move || files.iter().for_each(|&ino| drop(notifier.inval_inode(INodeNo(ino), 0, 0)))
     }
 
@@ -82,7 +87,7 @@ impl Mounted {
     pub(super) fn unmount(self) -> Result<(), String> {
         detach(&self.point).map_err(|e| format!("{}: cannot unmount: {e}", self.point.display()))?;
         let deadline = Instant::now() + in_real_time(END_TIMEOUT);
-        while !self.session.guard.is_finished() {
+        while !self.session.is_finished() {
             if Instant::now() >= deadline {
                 return Err(format!(
                     "{}: still in use {END_TIMEOUT:?} after unmounting",

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 /// fallocate is a write, and removing a directory is an unlink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Call {
+#[allow(missing_docs, reason = "the names of system calls")]
+pub enum Call {
     Open,
     Create,
     Read,
@@ -18,6 +19,19 @@ pub(crate) enum Call {
     Unlink,
     Truncate,
     Mkdir,
+}
+
+impl Call {
+    /// Whether it leaves the files as they are.
+    pub fn only_reads(self) -> bool {
+        matches!(self, Call::Open | Call::Read)
+    }
+}
+
+impl std::fmt::Display for Call {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.serialize(f)
+    }
 }
 
 /// Whether any of the names matches the pattern, if there is one.
@@ -58,9 +72,55 @@ pub(crate) fn matches(pattern: &[u8], name: &[u8]) -> bool {
     pattern[p..].iter().all(|byte| *byte == b'*')
 }
 
+/// A path with `*` for its counters and random parts.
+pub fn masked(path: &str) -> String {
+    let mut masked = String::new();
+    for name in path.split_inclusive('/') {
+        let stable = name.find("tmp").map_or(name, |at| &name[..at + "tmp".len()]);
+        for part in stable.split_inclusive(|c: char| !c.is_alphanumeric()) {
+            let word = part.trim_end_matches(|c: char| !c.is_alphanumeric());
+            // As in a UUID, or in the folders of a store that is addressed by content.
+            let is_hex =
+                (word.len() >= 4 || part.ends_with('/')) && word.chars().all(|c| c.is_ascii_hexdigit());
+            let is_random = word.contains(char::is_lowercase) && word.chars().skip(1).any(char::is_uppercase);
+            masked +=
+                if is_hex || is_random || word.contains(|c: char| c.is_ascii_digit()) { "*" } else { word };
+            masked += &part[word.len()..];
+        }
+    }
+    masked
+}
+
+/// A path without the middle of its long names, such as digests.
+pub fn abridged(path: &str) -> String {
+    const END_CHARS: usize = 16;
+    let abridged_name = |name: &str| {
+        let mut chars = Vec::from_iter(name.chars());
+        if chars.len() > 3 * END_CHARS {
+            chars.splice(END_CHARS..chars.len() - END_CHARS, ['…']);
+        }
+        String::from_iter(chars)
+    };
+    path.split_inclusive('/').map(abridged_name).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_counters_and_random_names_are_masked() {
+        for (a, b) in [
+            ("wal/000017.log", "wal/000018.log"),
+            ("objects/ab/tmp_obj_xqzrtw", "objects/07/tmp_obj_A81kd0"),
+            ("sedKqWxyz", "sed0aaaaa"),
+        ] {
+            assert_eq!(masked(a), masked(b));
+        }
+        for (a, b) in [("1.log", "1.sst"), ("CURRENT", "CURRENT.tmp"), ("a.db", "b.db")] {
+            assert_ne!(masked(a), masked(b));
+        }
+    }
 
     #[test]
     fn patterns_match_whole_names() {

@@ -1,5 +1,6 @@
 //! Records the calls on disks, and builds the files that a crash after any of them may leave.
 
+mod caller;
 mod encoding;
 mod files;
 mod folder;
@@ -7,6 +8,7 @@ mod recorded;
 mod recorder;
 mod replay;
 
+pub(super) use caller::{SystemCall, note_caller, process_name};
 pub use files::{Attributes, Files};
 pub(super) use folder::attributes_at;
 pub use recorded::{Recorded, Recording};

@@ -86,6 +86,8 @@ pub(super) struct Strike {
     pub(super) error: Option<Errno>,
     /// Otherwise, these bits of its data are flipped; each number is taken modulo the number of bits.
     pub(super) flips: Vec<u64>,
+    /// A write is short, and stores only so much.
+    pub(super) stored_bytes: Option<u64>,
 }
 
 /// A delay that ends early when its owner's rules change.

@@ -23,7 +23,7 @@ pub(super) struct Store {
     /// Files without a name that would get theirs back in a power loss; they are named by number.
     pub(super) park: OwnedFd,
     pub(super) root_path: PathBuf,
-    park_path: PathBuf,
+    pub(super) park_path: PathBuf,
 }
 
 impl Store {

@@ -125,12 +125,16 @@ impl Traps {
             spring.spring(call, names);
         }
         if !springs.is_empty() {
-            let deadline = Instant::now() + DOOM_TIMEOUT;
-            while !is_doomed(pid) && Instant::now() < deadline {
-                std::thread::sleep(DOOM_POLL);
-            }
+            await_doom(pid, DOOM_TIMEOUT);
         }
         !springs.is_empty()
+    }
+}
+
+pub(super) fn await_doom(pid: u32, timeout: Duration) {
+    let deadline = Instant::now() + timeout;
+    while !is_doomed(pid) && Instant::now() < deadline {
+        std::thread::sleep(DOOM_POLL);
     }
 }
 

@@ -27,6 +27,8 @@ pub(super) struct Tree {
     nodes: HashMap<u64, Node>,
     /// By inode, the numbers of its parked names.
     parked: HashMap<u64, Vec<u64>>,
+    /// By handle, the number under which a file of `O_TMPFILE` is parked.
+    pub(super) unnamed: HashMap<u64, u64>,
     pub(super) backlog: Backlog,
     pub(super) track: Option<Track>,
     pub(super) next_parked: u64,
@@ -56,7 +58,14 @@ pub(super) enum Place {
 
 impl Tree {
     pub(super) fn new(backlog: Backlog, track: Option<Track>) -> Self {
-        Tree { nodes: HashMap::new(), parked: HashMap::new(), backlog, track, next_parked: 0 }
+        Tree {
+            nodes: HashMap::new(),
+            parked: HashMap::new(),
+            unnamed: HashMap::new(),
+            backlog,
+            track,
+            next_parked: 0,
+        }
     }
 
     /// Counts a lookup of the file, under this name.

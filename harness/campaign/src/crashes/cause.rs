@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_core::internal::DiskModel;
-use ordeal_nemesis::internal::disk::{FileCall, Verb};
+use ordeal_nemesis::internal::disk::{FileCall, Verb, abridged};
 use serde::{Deserialize, Serialize};
 
 use super::crash::{Crash, Loss};
@@ -25,20 +25,31 @@ pub struct Call {
     pub renames: Option<String>,
     /// Whether it changes a directory.
     pub is_in_directory: bool,
+    /// Whether it is a rename that replaces a file.
+    #[serde(default)]
+    pub replaces: bool,
+    /// Whether the kernel writes back stores to mapped memory.
+    #[serde(default)]
+    pub is_mapped: bool,
+    /// The name of its process.
+    pub process: Option<String>,
     shape: u64,
 }
 
 impl Call {
-    fn of(run: &Run<'_>, call: usize) -> Option<Call> {
+    pub(super) fn of(run: &Run<'_>, call: usize) -> Option<Call> {
         let recorded = run.recording.calls.get(call)?;
         Some(Call {
             text: recorded.to_string(),
-            path: recorded.to.as_ref().unwrap_or(&recorded.path).clone(),
+            path: abridged(recorded.to.as_ref().unwrap_or(&recorded.path)),
             is_write: matches!(recorded.call, FileCall::Write { .. }),
             allocates: matches!(recorded.call, FileCall::Write { allocates: true, .. }),
             renames: matches!(&recorded.call, FileCall::Names(names) if names.verb == Verb::Rename)
-                .then(|| recorded.path.clone()),
+                .then(|| abridged(&recorded.path)),
             is_in_directory: matches!(recorded.call, FileCall::Names(_)),
+            replaces: matches!(&recorded.call, FileCall::Names(names) if names.edits.get(1).is_some_and(|to| to.old.is_some())),
+            is_mapped: matches!(recorded.call, FileCall::Write { is_mapped: true, .. }),
+            process: recorded.process.clone(),
             shape: run.shapes[call],
         })
     }
@@ -56,6 +67,19 @@ pub enum Exposure {
     Acknowledged,
 }
 
+/// Where the span ends in which a crash fails.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SpanEnd {
+    /// It was not looked for.
+    #[default]
+    Unknown,
+    /// After this call, the crash passes again.
+    After(Call),
+    /// It lasts beyond the last call.
+    Never,
+}
+
 /// A reduced crash, described without its recording.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Cause {
@@ -67,6 +91,9 @@ pub struct Cause {
     pub exposure: Exposure,
     /// The call that it has prevented, on the disk of the one that has survived.
     pub next: Option<Call>,
+    /// Until when it fails.
+    #[serde(default)]
+    pub until: SpanEnd,
     /// The disk on which a power loss does it; `None` if a kill is enough.
     pub disk: Option<DiskModel>,
     /// The calls around it.
@@ -99,6 +126,7 @@ impl Cause {
             lost: lost.iter().filter_map(|call| Call::of(run, *call)).collect(),
             exposure,
             next: next.and_then(|call| Call::of(run, call)),
+            until: SpanEnd::Unknown,
             disk: None,
             rows: rows(run, &crash),
             earlier_rows: Vec::new(),

@@ -30,6 +30,8 @@ pub enum Row {
         disk: usize,
         /// Its name and arguments.
         text: String,
+        /// The name of its process.
+        process: Option<String>,
         /// What became of it.
         fate: Fate,
     },
@@ -76,6 +78,7 @@ pub(super) fn rows(run: &mut Run<'_>, crash: &Crash) -> Vec<Row> {
                 number: next,
                 disk: recorded.disk,
                 text: recorded.to_string(),
+                process: recorded.process.clone(),
                 fate: fate(call),
             });
         }

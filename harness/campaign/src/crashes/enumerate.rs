@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use ordeal_core::internal::DiskModel;
 
-use super::crash::{Crash, CrashKind, Loss, Moment};
+use super::crash::{Crash, CrashKind, Loss, Moment, Tear};
 use super::losses::{tears, unsynced_calls};
 use super::places::Places;
 use super::run::Run;
@@ -38,6 +38,8 @@ pub struct Scope {
 #[derive(Clone, Copy, PartialEq)]
 enum Family {
     NothingOrAll,
+    /// The last call is a write that a kill has cut short. A power loss has these states among the torn ones.
+    Cut,
     One,
     Torn,
     Two,
@@ -48,7 +50,7 @@ impl Family {
     fn cost(self) -> usize {
         match self {
             Family::NothingOrAll => 1,
-            Family::One | Family::Torn => 4,
+            Family::Cut | Family::One | Family::Torn => 4,
             Family::Two => 16,
         }
     }
@@ -116,18 +118,21 @@ impl Enumerator {
         let is_wanted = self.scope.shard.is_none_or(|shard| shard.has(class))
             && (self.round > 0 || classes.insert(combine([class, disk as u64, self.run.min(1) as u64])));
         pass.crashes += usize::from(is_wanted);
-        is_wanted.then_some(Crash { run: self.run, moment: Moment::last_with(pass.prefix), disk, loss })
+        let moment = if pass.family == Family::Cut { Moment::first_with } else { Moment::last_with };
+        is_wanted.then_some(Crash { run: self.run, moment: moment(pass.prefix), disk, loss })
     }
 
     fn plan(&mut self, depths: Option<&Range<usize>>) {
         let mut families = Vec::from_iter((self.round <= 1).then_some(Family::NothingOrAll));
         if self.scope.crash == CrashKind::Power {
             families.extend([Family::One, Family::Torn, Family::Two]);
+        } else if self.round <= 1 {
+            families.push(Family::Cut);
         }
         for family in families {
             self.passes.extend(self.scope.disks.iter().map(|&disk| Pass {
                 family,
-                disk,
+                disk: if family == Family::Cut { DiskModel::Ext4 } else { disk },
                 depths: depths.cloned(),
                 visited: 0,
                 prefix: 0,
@@ -148,6 +153,8 @@ impl Enumerator {
             let place = self.places.classes[prefix];
             let all = (self.scope.crash == CrashKind::Power).then(|| (Loss::Unsynced, combine([place])));
             pass.losses = Box::new([(Loss::NOTHING, place)].into_iter().chain(all));
+        } else if pass.family == Family::Cut {
+            pass.losses = cuts(run, prefix);
         } else {
             let unsynced = unsynced_calls(&run.changes(pass.disk, prefix));
             self.unsynced_max = self.unsynced_max.max(unsynced.len());
@@ -164,6 +171,20 @@ impl Enumerator {
             self.plan(Some(&depths));
         }
     }
+}
+
+fn cuts(run: &mut Run<'_>, prefix: usize) -> Classified {
+    let Some(call) = prefix.checked_sub(1).filter(|call| run.recording.calls[*call].call.spans_pages())
+    else {
+        return Box::new(std::iter::empty());
+    };
+    let class = combine([run.shapes[call], Tear::Cut as u64]);
+    let tears = tears(&run.changes(DiskModel::Ext4, prefix), call).into_iter();
+    Box::new(
+        tears
+            .filter(|loss| matches!(loss, Loss::Torn { tear: Tear::Cut, .. }))
+            .map(move |loss| (loss, class)),
+    )
 }
 
 /// Their classes are told apart by the lost calls and, for a single whole one, by the last call before the crash.

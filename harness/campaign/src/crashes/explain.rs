@@ -41,6 +41,23 @@ pub(super) fn reduce<E>(crash: &Crash, lost: &[usize], fails: Fails<'_, E>) -> R
     Ok(if fails(&on_ext4)? { on_ext4 } else { crash })
 }
 
+/// After how many calls the same crash no longer fails; `None` if it still does after all of them.
+pub(super) fn span_end<E>(crash: &Crash, calls: usize, fails: Fails<'_, E>) -> Result<Option<usize>, E> {
+    let mut passes = |calls| Ok(!fails(&crash.at(Moment::first_with(calls)))?);
+    let from = crash.moment.calls();
+    // In a loop, kills soon fail again. A call that is synced cannot be lost again, so larger steps miss nothing.
+    let steps_per_doubling = if crash.loss == Loss::NOTHING { 4 } else { 1 };
+    let mut failing = from;
+    while failing < calls {
+        let probe = calls.min(failing + 1 + (failing - from) / steps_per_doubling);
+        if passes(probe)? {
+            return bisect(failing + 1, probe, &mut passes).map(Some);
+        }
+        failing = probe;
+    }
+    Ok(None)
+}
+
 /// A subset that still fails. Late calls are preferred, because fewer others depend on them.
 fn fewest<E>(
     mut candidates: &[usize],

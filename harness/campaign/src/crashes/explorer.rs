@@ -6,11 +6,11 @@ use ordeal_core::internal::DiskModel;
 use ordeal_nemesis::internal::disk::{FileCall, Recording};
 use serde::{Deserialize, Serialize};
 
-use super::cause::Cause;
-use super::crash::{Crash, Loss, State, StateId};
+use super::cause::{Call, Cause, SpanEnd};
+use super::crash::{Crash, CrashKind, Moment, State, StateId};
 use super::drawing::rows;
 use super::enumerate::{Enumerator, Scope};
-use super::explain::reduce;
+use super::explain::{reduce, span_end};
 use super::run::Run;
 
 /// No further states are listed while this many failures wait for their explanation.
@@ -67,6 +67,8 @@ pub struct Explorer<'a> {
     origins: Vec<Crash>,
     classes: HashSet<u64>,
     listed: HashSet<StateId>,
+    /// The prefixes of the recorded run after which a state was listed.
+    prefixes: HashSet<usize>,
     /// `None` while it is being tried.
     results: HashMap<StateId, Option<Tried>>,
     /// The listed states that have failed, or have no result yet.
@@ -87,6 +89,7 @@ impl<'a> Explorer<'a> {
             origins: Vec::new(),
             classes: HashSet::new(),
             listed: HashSet::new(),
+            prefixes: HashSet::new(),
             results: HashMap::new(),
             open: VecDeque::new(),
             asked: HashMap::new(),
@@ -131,6 +134,11 @@ impl<'a> Explorer<'a> {
         self.enumerators.iter().all(|enumerator| enumerator.round() != Some(0))
     }
 
+    /// After how many calls of the recorded run a state was listed.
+    pub fn crashed_calls(&self) -> usize {
+        self.prefixes.iter().filter(|prefix| **prefix > 0).count()
+    }
+
     /// Whether all states are tried, and all failures explained.
     pub fn is_complete(&self) -> bool {
         self.open.is_empty() && self.enumerators.iter().all(|enumerator| enumerator.round().is_none())
@@ -144,10 +152,10 @@ impl<'a> Explorer<'a> {
     }
 
     /// The disk on which a power loss leaves this state; `None` if a kill is known to leave it.
-    pub fn needed_disk(&self, crash: &Crash) -> Option<DiskModel> {
+    fn needed_disk(&self, crash: &Crash) -> Option<DiskModel> {
         let origin = self.origin(crash);
         // The recording of a recovery may end before its stores are written back.
-        let needs_power = crash.loss != Loss::NOTHING
+        let needs_power = !self.runs[crash.run].is_kill(crash)
             || self.runs[crash.run].may_hide_stores(crash.moment)
             || (origin.is_some() && !self.mapped_files().is_empty());
         needs_power.then_some(crash.disk).max(origin.and_then(|origin| self.needed_disk(origin)))
@@ -167,6 +175,10 @@ impl<'a> Explorer<'a> {
         let Some(crash) = self.enumerators[run].step(&mut self.runs[run], &mut self.classes) else {
             return Next::Busy;
         };
+        if self.scope.crash == CrashKind::Kill && self.needed_disk(&crash).is_some() {
+            return Next::Busy;
+        }
+        self.prefixes.extend((run == 0).then(|| crash.moment.calls()));
         let state = self.state(crash);
         let has_not_failed =
             matches!(self.results.get(&state.id), Some(Some(Tried::Passed | Tried::Undecided)));
@@ -212,26 +224,48 @@ impl<'a> Explorer<'a> {
 
     /// Fails with a crash whose result is needed first.
     fn cause(&mut self, crash: &Crash, lost: &[usize], symptom: String) -> Result<Cause, Crash> {
-        let run = &mut self.runs[crash.run];
         let mut symptoms = BTreeSet::from([symptom.clone()]);
         let reduced = reduce(crash, lost, &mut |crash| {
-            let id = self.asked.entry(crash.clone()).or_insert_with(|| run.state(crash.clone()).id);
-            match self.results.get(id) {
-                Some(Some(Tried::Failed(symptom))) => {
-                    symptoms.insert(symptom.clone());
-                    Ok(true)
-                }
-                Some(Some(_)) => Ok(false),
-                _ => Err(crash.clone()),
-            }
+            let symptom = self.symptom_of(crash)?;
+            symptoms.extend(symptom.clone());
+            Ok(symptom.is_some())
         })?;
-        if let Some(kill) = run.equal_kill(&reduced) {
+        if let Some(kill) = self.runs[crash.run].equal_kill(&reduced) {
             return self.cause(&kill, &[], symptom);
         }
-        let cause = Cause::of(run, reduced);
+        let until = self.until(&reduced)?;
+        let cause = Cause::of(&mut self.runs[crash.run], reduced);
         let origin = self.origin(crash).cloned();
         let earlier_rows = origin.map(|origin| rows(&mut self.runs[0], &origin)).unwrap_or_default();
-        Ok(Cause { disk: self.needed_disk(&cause.crash), earlier_rows, symptoms, ..cause })
+        Ok(Cause { disk: self.needed_disk(&cause.crash), until, earlier_rows, symptoms, ..cause })
+    }
+
+    fn until(&mut self, crash: &Crash) -> Result<SpanEnd, Crash> {
+        let calls = self.runs[crash.run].shapes.len();
+        let end = span_end(crash, calls, &mut |crash| self.symptom_of(crash).map(|it| it.is_some()))?;
+        let Some(end) = end else { return Ok(SpanEnd::Never) };
+        let asked = self.asked.get(&crash.at(Moment::first_with(end)));
+        let has_passed = asked.is_some_and(|id| self.results.get(id) == Some(&Some(Tried::Passed)));
+        Ok(Call::of(&self.runs[crash.run], end - 1)
+            .filter(|_| has_passed)
+            .map_or(SpanEnd::Unknown, SpanEnd::After))
+    }
+
+    /// `None` if it does not fail, or is not within the scope. Fails with a crash that has no result yet.
+    fn symptom_of(&mut self, crash: &Crash) -> Result<Option<String>, Crash> {
+        if self.scope.crash == CrashKind::Kill {
+            let kill = self.runs[crash.run].equal_kill(crash);
+            if self.needed_disk(kill.as_ref().unwrap_or(crash)).is_some() {
+                return Ok(None);
+            }
+        }
+        let id =
+            self.asked.entry(crash.clone()).or_insert_with(|| self.runs[crash.run].state(crash.clone()).id);
+        match self.results.get(id) {
+            Some(Some(Tried::Failed(symptom))) => Ok(Some(symptom.clone())),
+            Some(Some(_)) => Ok(None),
+            _ => Err(crash.clone()),
+        }
     }
 
     fn origin(&self, crash: &Crash) -> Option<&Crash> {

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use ordeal_core::internal::DiskModel;
 use ordeal_nemesis::internal::disk::{Changes, FileCall, Losses, Recording, Replay, Verb};
 
-use super::crash::{Crash, Loss, Moment, State, StateId};
+use super::crash::{Crash, Loss, Moment, State, StateId, Tear};
 use super::losses::resolve;
 use super::shape::shape;
 
@@ -68,6 +68,14 @@ impl<'a> Run<'a> {
         let first_lost = *self.losses(crash).calls().first()?;
         let kill = Crash { run: crash.run, ..Crash::kill(Moment::last_with(first_lost)) };
         (self.state(kill.clone()).id == self.state(crash.clone()).id).then_some(kill)
+    }
+
+    /// Whether a kill can do this. It loses nothing, but it ends a write between two pages.
+    pub(super) fn is_kill(&self, crash: &Crash) -> bool {
+        let Loss::Torn { call, tear: Tear::Cut, .. } = crash.loss else { return crash.loss == Loss::NOTHING };
+        crash.disk == DiskModel::Ext4
+            && crash.moment == Moment::first_with(call + 1)
+            && matches!(self.recording.calls[call].call, FileCall::Write { is_mapped: false, .. })
     }
 
     /// Whether memory may hold stores to a mapped file at this moment, which only a later call writes back.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_nemesis::internal::disk::{FileCall, Recorded, Recording};
+use ordeal_nemesis::internal::disk::{FileCall, Recorded, Recording, masked};
 
 pub(super) fn shape(call: &Recorded) -> u64 {
     let to = call.to.as_deref().unwrap_or_default();
@@ -25,41 +25,4 @@ pub fn recovery_class(recovery: &Recording, acknowledged: u64) -> Option<u64> {
     let magnitude = changes().count().checked_ilog2()?;
     let shapes: BTreeSet<u64> = changes().map(shape).collect();
     Some(combine(shapes.into_iter().chain([magnitude.into(), acknowledged.min(1)])))
-}
-
-fn masked(path: &str) -> String {
-    let mut masked = String::new();
-    for name in path.split_inclusive('/') {
-        let stable = name.find("tmp").map_or(name, |at| &name[..at + "tmp".len()]);
-        for part in stable.split_inclusive(|c: char| !c.is_alphanumeric()) {
-            let word = part.trim_end_matches(|c: char| !c.is_alphanumeric());
-            // As in a UUID, or in the folders of a store that is addressed by content.
-            let is_hex =
-                (word.len() >= 4 || part.ends_with('/')) && word.chars().all(|c| c.is_ascii_hexdigit());
-            let is_random = word.contains(char::is_lowercase) && word.chars().skip(1).any(char::is_uppercase);
-            masked +=
-                if is_hex || is_random || word.contains(|c: char| c.is_ascii_digit()) { "*" } else { word };
-            masked += &part[word.len()..];
-        }
-    }
-    masked
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_counters_and_random_names_are_masked() {
-        for (a, b) in [
-            ("wal/000017.log", "wal/000018.log"),
-            ("objects/ab/tmp_obj_xqzrtw", "objects/07/tmp_obj_A81kd0"),
-            ("sedKqWxyz", "sed0aaaaa"),
-        ] {
-            assert_eq!(masked(a), masked(b));
-        }
-        for (a, b) in [("1.log", "1.sst"), ("CURRENT", "CURRENT.tmp"), ("a.db", "b.db")] {
-            assert_ne!(masked(a), masked(b));
-        }
-    }
 }

@@ -9,7 +9,7 @@ use ordeal_nemesis::internal::disk::{
     Change, EntryEdit, FileCall, FileId, Files, Names, Part, Recorded, Recording, Replay, Verb,
 };
 
-use super::cause::{Cause, Exposure};
+use super::cause::{Cause, Exposure, SpanEnd};
 use super::crash::{CrashKind, State, StateId};
 use super::enumerate::Scope;
 use super::explorer::{Explained, Explorer, Next, Tried};
@@ -310,4 +310,32 @@ fn the_first_state_has_something_to_lose() {
         _ => None,
     });
     assert_eq!(first, Some(2));
+}
+
+#[test]
+fn a_kill_cuts_a_write_only_between_pages_and_before_its_acknowledgement() {
+    let mut program = Program::default();
+    program.sync("log").write("log", None, 9000).acknowledge();
+    let kills = Scope { crash: CrashKind::Kill, ..power(DiskModel::Strict) };
+    let (_, causes) = program.explore(kills, |state| {
+        let bytes = written(state, 0, "log").unwrap_or(0);
+        assert!(bytes == 9000 || (state.acknowledged == 0 && [0, 4096, 8192].contains(&bytes)), "{bytes}");
+        bytes.is_multiple_of(9000)
+    });
+    assert!(matches!(&causes[..], [cause] if cause.is_torn() && cause.disk.is_none()), "{causes:?}");
+}
+
+#[test]
+fn the_unsafe_span_ends_with_the_call_that_makes_the_state_whole() {
+    let mut program = Program::default();
+    program.sync("lock");
+    for _ in 0..30 {
+        program.write("log", None, 9);
+    }
+    program.rename("lock", "free").write("log", None, 9);
+    let (_, causes) = program.explore(Scope { crash: CrashKind::Kill, ..power(DiskModel::Ext4) }, |state| {
+        written(state, 0, "lock").is_none()
+    });
+    assert!(matches!(&causes[0].exposure, Exposure::Survived(call) if call.text == "create(lock)"));
+    assert!(matches!(&causes[0].until, SpanEnd::After(call) if call.text == "rename(lock, free)"));
 }

@@ -1,10 +1,10 @@
 //! Arguments of `ordeal crash-test`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ordeal_campaign::Shard;
-use ordeal_core::internal::DiskModel;
+use ordeal_core::internal::{DATA_MOUNT, DiskModel};
 use ordeal_engine::shard;
 
 use super::many::Known;
@@ -18,7 +18,7 @@ const OF_TARGETS: [&str; 5] = ["target", "services", "build", "seed", "run"];
 const EXAMPLES: &str = "\
 Examples:
   ordeal crash-test --target ./mine
-  ordeal crash-test --setup 'tool init' --load \"tool import $PWD/data.csv\" --check 'tool verify'
+  ordeal crash-test --setup 'tool init' --load \"tool import $PWD/data.csv\" --check 'tool verify' --io-errors
 
 The three commands run in a new data directory, so name other files by their absolute paths.";
 
@@ -40,6 +40,18 @@ pub(crate) struct CrashTestArgs {
     /// printed until the crash
     #[arg(long, value_name = "COMMAND", value_parser = script, conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
     pub(crate) check: Option<String>,
+    /// A further directory with data, such as one in $HOME; the commands work on a copy of it (repeatable)
+    #[arg(long, value_name = "DIR", value_parser = data_directory, requires = "load", conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
+    pub(crate) data: Vec<PathBuf>,
+    /// Run the load once more on each state, before the check; it may fail, and the check also gets its lines
+    #[arg(long, requires = "load", conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
+    pub(crate) load_again: bool,
+    /// The check is meant to pass on emptied and on scrambled files, as that of a cache is
+    #[arg(long, requires = "load", conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
+    pub(crate) accept_loss: bool,
+    /// Also run the load again for each of its file calls, and make that call fail as on a full or broken disk
+    #[arg(long)]
+    pub(crate) io_errors: bool,
     /// The worst crash that the program claims to survive
     #[arg(long, value_enum, default_value = "power")]
     pub(crate) crash: Crash,
@@ -68,9 +80,10 @@ pub(crate) struct CrashTestArgs {
     /// [default: results/crash-test/TIME]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// Only start on this saved state again, with the stored commands or another --check
+    /// Only repeat this saved state or failing call, with the stored commands or another --check
     #[arg(long, value_name = "DIR", conflicts_with_all = OF_TARGETS)]
     #[arg(conflicts_with_all = ["workload", "setup", "load", "crash", "disk", "single_crash", "budget", "shard", "known", "out"])]
+    #[arg(conflicts_with_all = ["data", "load_again", "accept_loss", "io_errors"])]
     pub(crate) again: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) stack: StackArgs,
@@ -92,4 +105,15 @@ pub(crate) enum Crash {
 /// An empty check, as from an unset variable, would pass every state.
 fn script(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() { Err("expected a shell command") } else { Ok(text.to_owned()) }
+}
+
+fn data_directory(text: &str) -> Result<PathBuf, &'static str> {
+    match Path::new(text).canonicalize() {
+        Err(_) => Err("there is no such directory: create it, or name the one above it"),
+        Ok(path) if !path.is_dir() => Err("this is a file: name its directory"),
+        Ok(path) if Path::new(DATA_MOUNT).starts_with(&path) => {
+            Err("it cannot be replaced as a whole: name a directory in it")
+        }
+        Ok(path) => Ok(path),
+    }
 }

@@ -36,6 +36,7 @@ fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
         disks: args.disk.clone(),
         crash,
         crashes_recovery: !args.single_crash,
+        io_errors: args.io_errors,
         deadline: None,
         seed: args.seed,
         options: Options {
@@ -57,7 +58,17 @@ fn subject(args: &CrashTestArgs) -> anyhow::Result<Subject> {
             ));
         }
         (_, Some(load), Some(check)) => {
-            return Ok(Subject::Commands(Commands { setup: args.setup.clone(), load, check }));
+            let mut data = args.data.clone();
+            data.sort();
+            data.dedup_by(|inner, outer| inner.starts_with(outer));
+            return Ok(Subject::Commands(Commands {
+                setup: args.setup.clone(),
+                load,
+                check,
+                data,
+                loads_again: args.load_again,
+                accepts_loss: args.accept_loss,
+            }));
         }
         (None, ..) if args.target.is_empty() => {
             return usage(

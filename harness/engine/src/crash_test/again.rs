@@ -1,15 +1,17 @@
-//! Tries a saved state again, on a copy.
+//! Tries a saved state again, on a copy, or a load with its failing call.
 
 use std::path::Path;
 use std::time::Duration;
 
 use ordeal_os::beneath;
 
+use super::call_text::sentence;
 use super::commands::CHECK_LOG;
 use super::found::Found;
 use super::layout;
-use super::process::{self, Alone, Order, TrialOrder};
-use super::system::TrialResult;
+use super::process::{self, Alone, Order};
+use super::sentence::capitalised;
+use super::system::{TrialOrder, TrialResult};
 use crate::campaign::results::Format;
 use crate::error::{Context, Result, unusable, usage};
 use crate::exit::{Conclusion, Exit};
@@ -23,7 +25,7 @@ pub fn again(engine: &Engine, saved: &Path, check: Option<String>) -> Result<Con
     let test = trial.ancestors().nth(2).unwrap_or(&trial);
     let disks = layout::read_state(&trial)?;
     let order = match (Found::read(test)?, layout::read(&trial, layout::ORDER)) {
-        (Some(_), Ok(Order::Try(order))) if !disks.is_empty() => order,
+        (Some(_), Ok(Order::Try(order))) if !disks.is_empty() || order.failing_call.is_some() => order,
         _ => {
             return usage(format!(
                 "{} is not a saved state: name a folder like `{}/1` within that of its crash test",
@@ -38,9 +40,18 @@ pub fn again(engine: &Engine, saved: &Path, check: Option<String>) -> Result<Con
     // Repetitions of one state take turns in its folder, where the file system has locks.
     let _ = lock.lock();
     let has_other_check = check.is_some();
+    let fault = order.failing_call.as_ref().map(|call| call.fault.clone());
     let job = process::job((), out.clone(), Order::Try(TrialOrder { check, ..order }), disks);
     let Alone::Ended(reply) = process::alone(engine, job, Duration::MAX)? else {
         return Ok(Conclusion::new("Interrupted.\n".to_owned(), Exit::Undecided));
+    };
+    let story = match (&fault, &reply.observed.disruption) {
+        (None, _) => String::new(),
+        (Some(_), None) => {
+            let text = "Undecided: the load has not reached the call. If the program has changed, run the whole test.\n";
+            return Ok(Conclusion::new(text.to_owned(), Exit::Undecided));
+        }
+        (Some(fault), disruption) => format!("{}.\n", capitalised(&sentence(fault, disruption.as_ref()))),
     };
     let (headline, exit) = match reply.result {
         TrialResult::Passed if has_other_check => ("This command exited with 0:", Exit::Valid),
@@ -55,6 +66,6 @@ pub fn again(engine: &Engine, saved: &Path, check: Option<String>) -> Result<Con
         Some(log) => format!("{}\n{log}", complaint.lines().next().unwrap_or_default()),
         None => complaint.to_owned(),
     };
-    let text = format!("{headline} {details}");
+    let text = format!("{story}{headline} {details}");
     Ok(Conclusion::new(format!("{}\n\nThis start is in {}\n", text.trim_end(), argument(run)), exit))
 }

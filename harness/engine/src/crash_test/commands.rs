@@ -1,37 +1,34 @@
 //! Any program, described by three shell commands. Each runs as a node does, in a data directory at one fixed path.
 
+mod load;
+mod path_calls;
+mod shell;
+mod watch;
+
 use std::fs::{self, File};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_campaign::internal::crashes::recovery_class;
 use ordeal_campaign::internal::general_line;
-use ordeal_nemesis::internal::disk::{RecordedFolder, Recorder};
-use ordeal_os::mutex::lock;
-use ordeal_os::program::exit_code;
-use ordeal_os::tail::Tail;
-use ordeal_runner::sandbox::{self, Entered};
+use ordeal_nemesis::internal::disk::{Files, Observers, Probe, Recorder};
 use serde::{Deserialize, Serialize};
-use tokio::net::unix::pipe;
 
-use super::printed::{self, Printed};
-use super::system::{CatchUp, FirstRun, Outcome, RECORDING_BYTES_MAX, Recorded, System, Trial, TrialResult};
-use crate::error::{Context, Error, Result, usage};
+pub(super) use self::shell::misplaced_file;
+use self::shell::{Shell, Step, copy_of, data, in_sandbox};
+use super::outside::Paths;
+use super::printed::{self, last_line};
+use super::sentence::listed_paths;
+use super::system::{FirstRun, Outcome, RECORDING_BYTES_MAX, System, Trial, TrialResult};
+use crate::error::{Context, Error, Result, unusable, usage};
 use crate::event::Events;
-use crate::outcome::discard;
-use crate::signals;
 
 /// In the directory of a trial: the check's input, and the end of its output.
 const CHECK_INPUT: &str = "check.in";
 pub(super) const CHECK_LOG: &str = "check.log";
-const LOG_BYTES: usize = 64 << 10;
-/// How much of that a message quotes.
-const QUOTED_LINES: usize = 5;
-const QUOTED_LINE_CHARS: usize = 300;
-/// The interval at which the load's output is read between calls.
-const POLL: Duration = Duration::from_millis(5);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Commands {
@@ -40,42 +37,48 @@ pub struct Commands {
     pub load: String,
     /// It reads what the load had printed, and fails by its exit code.
     pub check: String,
+    /// Further directories with data, by their real paths. None is within another.
+    #[serde(default)]
+    pub data: Vec<PathBuf>,
+    /// Whether the load runs once more before the check.
+    #[serde(default)]
+    pub loads_again: bool,
+    /// Whether the check is meant to pass without the data.
+    #[serde(default)]
+    pub accepts_loss: bool,
 }
 
 impl System for Commands {
     fn record(&self, dir: &Path, _: &Events) -> Result<Option<FirstRun>> {
+        self.copy_data(dir)?;
         in_sandbox(async {
-            fs::create_dir_all(data(dir)).at(dir)?;
+            let shell = Shell::new(dir, &self.data)?;
             if let Some(setup) = &self.setup {
-                run(setup, dir, Stdio::null(), None, std::future::pending())
-                    .await?
-                    .expect_success("--setup", setup)?;
+                let ran = shell.run(Step::Setup, setup, Stdio::null(), None, std::future::pending()).await?;
+                ran.expect_success("--setup", setup)?;
             }
-            self.record_load(dir).await.map(FirstRun::Recorded)
+            load::record(shell, &self.load).await.map(FirstRun::Recorded)
         })
     }
 
     fn try_state(&self, trial: &Trial<'_>, _: &Events) -> Result<Option<Outcome>> {
-        let dir = trial.dir;
-        trial.build(0, &data(dir))?;
-        fs::write(dir.join(CHECK_INPUT), printed::read(trial.recording, trial.acknowledged)?).at(dir)?;
+        trial.build(0, &data(trial.dir))?;
         in_sandbox(async {
-            if !trial.records_recovery {
-                return self.check(trial).await;
+            let mut shell = Shell::new(trial.dir, &self.data)?;
+            if trial.order.outside.is_some() {
+                shell.watch()?;
             }
-            let recorder = Recorder::new(RECORDING_BYTES_MAX, || 0);
-            let folder = RecordedFolder::mount(&data(dir), &recorder).map_err(Error::Aborted)?;
-            let outcome = self.check(trial).await?;
-            if outcome.result != TrialResult::Passed {
-                // A check that has hung may still hold the disk, which then ends with the sandbox.
-                let _ = folder.unmount();
-                return Ok(outcome);
+            let mut outcome = self.execute(&shell, trial).await?;
+            outcome.observed.outside = shell.finish(trial.order.outside.as_ref().unwrap_or(&Paths::new()));
+            let read = &outcome.observed.outside.read;
+            if let Some(complaint) = outcome.result.complaint().filter(|_| !read.is_empty()) {
+                let why = format!(
+                    "The commands have read {}, which no state restores.\n{complaint}",
+                    listed_paths(read)
+                );
+                outcome.result = TrialResult::Undecided { why };
             }
-            folder.unmount().map_err(Error::Aborted)?;
-            let recovery = recorder.finish().ok().filter(|calls| recovery_class(calls, 0).is_some());
-            // A check that cannot run twice would fail after a crash for its own reasons.
-            let is_repeatable = recovery.is_some() && self.check(trial).await?.result == TrialResult::Passed;
-            Ok(Outcome { recovery: recovery.filter(|_| is_repeatable), ..outcome })
+            Ok(outcome)
         })
     }
 }
@@ -88,59 +91,82 @@ impl Commands {
             .chain([("--load", &self.load), ("--check", &self.check)])
     }
 
-    async fn record_load(&self, dir: &Path) -> Result<Recorded> {
-        let (printed, writer) = Printed::new()?;
-        let printed = Arc::new(Mutex::new(printed));
-        let of_disk = Arc::clone(&printed);
-        let recorder = Recorder::new(RECORDING_BYTES_MAX, move || lock(&of_disk).catch_up());
-        let folder = RecordedFolder::mount(&data(dir), &recorder).map_err(Error::Aborted)?;
-        let too_large = async {
-            while !recorder.has_failed() && !lock(&printed).is_too_long() {
-                tokio::time::sleep(POLL).await;
-                lock(&printed).catch_up();
+    fn copy_data(&self, dir: &Path) -> Result<()> {
+        for folder in &self.data {
+            match Files::read(folder, RECORDING_BYTES_MAX) {
+                Err(error) if error.kind() == ErrorKind::FileTooLarge => {
+                    return usage(format!(
+                        "--data {} holds more than {} MiB: name only the directories in it that the program changes",
+                        folder.display(),
+                        RECORDING_BYTES_MAX >> 20
+                    ));
+                }
+                files => files.map_err(unusable(folder))?.write_to(&copy_of(folder, dir)).at(dir)?,
             }
-        };
-        let ran = run(&self.load, dir, Stdio::null(), Some(writer.into()), too_large).await?;
-        let unmounted = folder.unmount();
-        discard(&data(dir));
-        let recording = recorder.finish().or_else(|why| usage(why.to_string()))?;
-        let mut printed = lock(&printed);
-        printed.catch_up();
-        if printed.is_too_long() {
-            let mib = printed::BYTES_MAX >> 20;
-            return usage(format!("--load prints more than {mib} MiB: let it print only what --check needs"));
         }
-        fs::write(dir.join(printed::FILE), &printed.bytes).at(dir)?;
-        let log =
-            if ran.log.is_empty() { String::from_utf8_lossy(&printed.bytes).into_owned() } else { ran.log };
-        Ran { log, ..ran }.expect_success("--load", &self.load)?;
-        unmounted.map_err(Error::Aborted)?;
-
-        let mut acknowledged: Vec<u64> = recording.calls.iter().map(|call| call.mark).collect();
-        let note = match printed.bytes.split_inclusive(|byte| *byte == b'\n').count() {
-            0 => {
-                Some("--load has printed nothing, so --check cannot tell whether acknowledged data is lost.")
-            }
-            2.. if acknowledged.last() == Some(&0) => Some(
-                "--load has printed all its lines after its last call. If it buffers them, lost data can go unnoticed: \
-                 flush each line, or use `stdbuf -oL`.",
-            ),
-            _ => None,
-        };
-        acknowledged.push(printed.bytes.len() as u64);
-        Ok(Recorded {
-            recording,
-            acknowledged,
-            first_write: 1,
-            notes: note.map(str::to_owned).into_iter().collect(),
-        })
+        Ok(())
     }
 
-    async fn check(&self, &Trial { dir, timeout, .. }: &Trial<'_>) -> Result<Outcome> {
-        let input = File::open(dir.join(CHECK_INPUT)).at(dir)?;
+    async fn execute(&self, shell: &Shell<'_>, trial: &Trial<'_>) -> Result<Outcome> {
+        let Some(call) = &trial.order.failing_call else {
+            return self
+                .recover(shell, trial, printed::read(trial.recording, trial.order.acknowledged)?)
+                .await;
+        };
+        let Some((loaded, disruption)) = load::disrupt(shell, &self.load, call).await? else {
+            return Ok(Outcome::of(TrialResult::Passed));
+        };
+        let mut outcome = match loaded.result {
+            Some(result) => Outcome::of(result),
+            None => self.recover(shell, trial, loaded.printed).await?,
+        };
+        outcome.observed.disruption = Some(disruption);
+        Ok(outcome)
+    }
+
+    /// `printed`: what the load has acknowledged.
+    async fn recover(
+        &self,
+        shell: &Shell<'_>,
+        Trial { dir, order, .. }: &Trial<'_>,
+        mut printed: Vec<u8>,
+    ) -> Result<Outcome> {
         let began = Instant::now();
-        let ran = run(&self.check, dir, input.into(), None, tokio::time::sleep(timeout)).await?;
-        let started_in = began.elapsed();
+        if self.loads_again && !order.only_checks {
+            let loaded = load::repeat(shell, &self.load, order.timeout).await?;
+            if let Some(result) = loaded.result {
+                return Ok(Outcome::of(result));
+            }
+            printed.extend(printed.last().is_some_and(|byte| *byte != b'\n').then_some(b'\n'));
+            printed.extend(loaded.printed);
+        }
+        fs::write(dir.join(CHECK_INPUT), printed).at(dir)?;
+        let outcome = if order.records_recovery() {
+            self.record_check(shell, order.timeout).await?
+        } else {
+            self.check(shell, Step::Check, order.timeout).await?
+        };
+        Ok(Outcome { started_in: began.elapsed(), ..outcome })
+    }
+
+    async fn record_check(&self, shell: &Shell<'_>, timeout: Duration) -> Result<Outcome> {
+        let recorder = Recorder::new(RECORDING_BYTES_MAX, || 0);
+        let disk = shell
+            .mount(Observers { probe: Probe::new(None, || 0), recorder: Some(Arc::clone(&recorder)) })?;
+        let outcome = self.check(shell, Step::RecordedCheck, timeout).await?;
+        disk.unmount().map_err(Error::Aborted)?;
+        let recovery = recorder.finish().ok().filter(|calls| recovery_class(calls, 0).is_some());
+        // A check that cannot run twice would fail after a crash for its own reasons.
+        let is_repeatable = outcome.result == TrialResult::Passed
+            && recovery.is_some()
+            && self.check(shell, Step::Check, timeout).await?.result == TrialResult::Passed;
+        Ok(Outcome { recovery: recovery.filter(|_| is_repeatable), ..outcome })
+    }
+
+    async fn check(&self, shell: &Shell<'_>, step: Step, timeout: Duration) -> Result<Outcome> {
+        let dir = shell.dir;
+        let input = File::open(dir.join(CHECK_INPUT)).at(dir)?;
+        let ran = shell.run(step, &self.check, input.into(), None, tokio::time::sleep(timeout)).await?;
         fs::write(dir.join(CHECK_LOG), &ran.log).at(dir)?;
         let result = match ran.code {
             Some(0) => TrialResult::Passed,
@@ -157,94 +183,8 @@ impl Commands {
                 detail: format!("--check did not end within {} s{}", timeout.as_secs(), ran.quoted()),
             },
         };
-        Ok(Outcome { result, started_in, catch_up: CatchUp::default(), recovery: None })
+        let mut outcome = Outcome::of(result);
+        outcome.observed.last_line = last_line(ran.log.as_bytes());
+        Ok(outcome)
     }
-}
-
-/// A line for a script that has failed, if it names a file as if it ran in the user's working directory.
-pub(super) fn misplaced_file(script: &str) -> String {
-    let mut words = script.split(|c: char| c.is_whitespace() || "'\"<>|&;=()".contains(c));
-    let file = words.find(|word| !word.starts_with('/') && Path::new(word).is_file());
-    file.map_or_else(String::new, |file| {
-        let file = file.trim_start_matches("./");
-        format!(
-            "\nThe commands run in a new data directory. To name `{file}` of this folder, write $PWD/{file}, and put \
-             the command in double quotes."
-        )
-    })
-}
-
-fn data(home: &Path) -> PathBuf {
-    home.join("data")
-}
-
-fn in_sandbox<T>(work: impl Future<Output = Result<T>>) -> Result<Option<T>> {
-    match sandbox::enter()? {
-        Entered::Inside => signals::runtime()?.block_on(work).map(Some),
-        Entered::Outside(Ok(_)) => Ok(None),
-        Entered::Outside(Err(signal)) => {
-            std::thread::sleep(signals::EVICTION_TIME);
-            Err(Error::Aborted(format!("the harness was killed by {signal}")))
-        }
-    }
-}
-
-struct Ran {
-    /// `None` if it was stopped.
-    code: Option<i32>,
-    log: String,
-}
-
-impl Ran {
-    /// Its last lines, to end a sentence.
-    fn quoted(&self) -> String {
-        let lines: Vec<&str> =
-            self.log.lines().rev().filter(|it| !it.trim().is_empty()).take(QUOTED_LINES).collect();
-        let quote = |line: &&str| format!("\n  {}", String::from_iter(line.chars().take(QUOTED_LINE_CHARS)));
-        if lines.is_empty() {
-            ".".to_owned()
-        } else {
-            format!(":{}", String::from_iter(lines.iter().rev().map(quote)))
-        }
-    }
-
-    fn expect_success(&self, flag: &str, script: &str) -> Result<()> {
-        let Some(code) = self.code.filter(|code| *code != 0) else { return Ok(()) };
-        Err(Error::Aborted(format!(
-            "{flag} exited with code {code}{}{}",
-            self.quoted(),
-            misplaced_file(script)
-        )))
-    }
-}
-
-/// Runs a script until its end or `stop`. Without `stdout`, that is logged too.
-async fn run(
-    script: &str,
-    home: &Path,
-    stdin: Stdio,
-    stdout: Option<Stdio>,
-    stop: impl Future<Output = ()>,
-) -> Result<Ran> {
-    let (writer, reader) = pipe::pipe()?;
-    let writer = writer.into_blocking_fd()?;
-    let streams = [stdin, stdout.unwrap_or(writer.try_clone()?.into()), writer.into()];
-    let mut child = sandbox::start_shell(script, home, streams).await.context("cannot start a shell")?;
-    let mut log = Tail::new(LOG_BYTES);
-    let ended = async {
-        tokio::select! {
-            biased;
-            status = child.wait() => status.map(exit_code).map(Some),
-            () = stop => child.kill().await.map(|()| None),
-        }
-    };
-    let (code, ()) = tokio::join!(ended, log.read(Some(reader)));
-    // Only the data directory passes from one command to the next.
-    discard(&home.join("tmp"));
-    let code = code?;
-    if code.is_some_and(signals::may_be_eviction) {
-        // If it is one, this process ends too, and accuses nobody.
-        tokio::time::sleep(signals::EVICTION_TIME).await;
-    }
-    Ok(Ran { code, log: log.text() })
 }

@@ -4,20 +4,24 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Shard;
-use ordeal_campaign::internal::KnownCause;
 use ordeal_campaign::internal::crashes::{Cause, Crash, CrashKind, StateId, Tried};
+use ordeal_campaign::internal::{KnownCause, general_line};
 use ordeal_core::internal::DiskModel;
 use serde::{Deserialize, Serialize};
 
+use super::call_results::CallResults;
+use super::outside::Outside;
+use super::status::{Status, TRIALS_PER_UNDECIDED_MIN};
+use super::system::Observed;
 use crate::campaign::kind::Kind;
 use crate::campaign::results::{Format, Header};
 use crate::error::Result;
 use crate::{folder, shard};
 
-/// The version of the whole folder.
-pub(super) const FORMAT: u64 = 1;
-/// For a valid result, at most one of so many states may be undecided.
-const STATES_PER_UNDECIDED_MIN: u64 = 10;
+/// The version of the whole folder. What version 1 lacks has a default.
+const FORMAT: u64 = 2;
+/// How many last lines of the check are kept, and how many more that differ in more than numbers.
+const LAST_LINES_MAX: usize = 6;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Found {
@@ -57,6 +61,24 @@ pub struct Found {
     pub has_overflowed: bool,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub known: BTreeSet<KnownCause>,
+    /// After how many of the calls a crash was tried.
+    #[serde(default)]
+    pub(super) crashed_calls: u64,
+    /// Whether it is still at the short recording of a target.
+    #[serde(default)]
+    pub(super) is_short: bool,
+    #[serde(default)]
+    pub(super) failing_calls: CallResults,
+    /// `None` for a target.
+    pub(super) loads_again: Option<bool>,
+    #[serde(default)]
+    pub(super) outside: Outside,
+    /// What the check has printed last where it passed.
+    #[serde(default)]
+    pub(super) last_lines: BTreeSet<String>,
+    /// Whether the check also passes on damaged files, although it is not meant to.
+    #[serde(default)]
+    pub(super) is_blind: bool,
 }
 
 /// A line of the journal.
@@ -65,7 +87,14 @@ pub struct Found {
 pub(crate) enum Entry {
     Tried(StateId, Tried),
     Explained(StateId),
-    Recovery { class: u64, after: Crash },
+    Recovery {
+        class: u64,
+        after: Crash,
+    },
+    /// The failing call with this number was tried.
+    Call(usize),
+    /// The earlier lines are of another recording.
+    Recording,
 }
 
 /// Which states were tried.
@@ -102,19 +131,6 @@ pub struct Unexplained {
     pub saved: PathBuf,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Status {
-    Failed,
-    /// It is the recorded run, which has a violation without any crash.
-    Recorded,
-    /// The user's check has both passed and failed on it, or a hang did not recur.
-    Flaky,
-    /// It has failed, but only kills are tested, and it may lack stores to a mapped file.
-    Mapped,
-    Undecided,
-}
-
 impl Format for Found {
     const KIND: Kind = Kind::CrashTest;
     type Entry = Entry;
@@ -129,6 +145,7 @@ impl Format for Found {
     }
 
     fn set_header(&mut self, header: Header) {
+        self.format = FORMAT;
         self.what = header.what;
         self.shard = header.shard;
         self.seconds = header.seconds;
@@ -137,7 +154,7 @@ impl Format for Found {
     }
 
     fn has_cases(&self) -> bool {
-        self.states() > 0 || self.has(Status::Recorded)
+        self.states() > 0 || self.failing_calls.tried() > 0 || self.has(Status::Recorded)
     }
 }
 
@@ -156,6 +173,15 @@ impl Found {
         self.is_vacuous &= !(is_after_write && *tried == Tried::Passed);
     }
 
+    pub(super) fn observe(&mut self, Observed { last_line, outside, .. }: &Observed, has_passed: bool) {
+        self.outside.add(outside, has_passed);
+        let Some(line) = last_line.as_ref().filter(|_| has_passed) else { return };
+        let is_new = self.last_lines.iter().all(|known| general_line(known) != general_line(line));
+        if self.last_lines.len() < if is_new { 2 * LAST_LINES_MAX } else { LAST_LINES_MAX } {
+            self.last_lines.insert(line.clone());
+        }
+    }
+
     pub(super) fn has(&self, status: Status) -> bool {
         self.unexplained.iter().any(|it| it.status == status)
     }
@@ -163,6 +189,7 @@ impl Found {
     /// Whether it has ended, and more time would change nothing.
     pub(crate) fn is_exhausted(&self) -> bool {
         self.is_finished
+            && self.failing_calls.is_complete()
             && (self.coverage == Coverage::AllStates || (self.has(Status::Recorded) && self.calls == 0))
     }
 
@@ -181,11 +208,11 @@ impl Found {
         self.is_finished
             && self.obstacle.is_none()
             && (self.failed == 0 || self.has_failing_state())
-            && !self.has_overflowed
+            && !self.has_overflowed && !self.is_blind && self.outside.decisive.is_empty() && self.failing_calls.is_conclusive()
             && self.suspected_hangs == 0
             && !self.has(Status::Flaky)
             && !self.has(Status::Mapped)
-            && self.undecided <= self.states() / STATES_PER_UNDECIDED_MIN
+            && self.undecided <= self.states() / TRIALS_PER_UNDECIDED_MIN
             // A part may have no class.
             && ((self.passed > 0 && !self.is_vacuous) || (self.shard.is_some() && self.coverage == Coverage::AllStates))
     }
@@ -195,6 +222,7 @@ impl Found {
         let failures = self.failures.iter_mut().map(|it| &mut it.saved);
         failures
             .chain(self.unexplained.iter_mut().map(|it| &mut it.saved))
+            .chain(self.failing_calls.groups.iter_mut().map(|it| &mut it.saved))
             .for_each(|it| *it = dir.join(&it));
         self
     }
@@ -206,6 +234,12 @@ impl Found {
         self.is_finished &= other.is_finished;
         self.has_overflowed |= other.has_overflowed;
         self.is_vacuous &= other.is_vacuous;
+        self.is_blind &= other.is_blind;
+        self.crashed_calls = self.crashed_calls.max(other.crashed_calls);
+        self.failing_calls.join(other.failing_calls);
+        self.outside.changed.extend(other.outside.changed);
+        self.outside.decisive.extend(other.outside.decisive);
+        self.last_lines.extend(other.last_lines);
         self.coverage = self.coverage.min(other.coverage);
         self.calls = self.calls.max(other.calls);
         self.recoveries = self.recoveries.saturating_add(other.recoveries);

@@ -1,6 +1,6 @@
 //! The folder of a crash test. Each trial has a folder two levels below it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ordeal_core::names;
 use ordeal_nemesis::internal::disk::Files;
@@ -34,6 +34,11 @@ pub(super) const STATE: &str = "state";
 pub(super) const RUN: &str = "run";
 pub(super) const REPLY: &str = "reply.json";
 pub(super) const RECOVERY: &str = "recovery.json";
+
+/// The folder of a recording, with its calls and recoveries. A target has a short one first.
+pub(super) fn of_recording(test: &Path, is_short: bool) -> PathBuf {
+    if is_short { test.join("short") } else { test.to_owned() }
+}
 
 /// The file with the calls of a recovery that is crashed too.
 pub(super) fn recovery(number: usize) -> String {

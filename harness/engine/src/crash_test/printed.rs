@@ -53,6 +53,13 @@ pub(super) fn read(recording: &Path, length: u64) -> Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// The last line that is not empty, short enough for a sentence.
+pub(super) fn last_line(output: &[u8]) -> Option<String> {
+    const CHARS_MAX: usize = 100;
+    let output = String::from_utf8_lossy(output);
+    output.trim_end().lines().next_back().map(|line| line.chars().take(CHARS_MAX).collect())
+}
+
 #[cfg(test)]
 mod tests {
     use std::io::Write;

@@ -12,7 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use super::commands::Commands;
 use super::layout;
-use super::system::{CatchUp, FirstRun, Outcome, System, Trial, TrialResult, Violation};
+use super::system::{
+    CatchUp, FirstRun, Observed, Outcome, System, Trial, TrialOrder, TrialResult, Violation,
+};
 use super::target::Target;
 use crate::backend::{self, Backend, Failure};
 use crate::error::{Context, Error, Result, usage};
@@ -26,23 +28,10 @@ pub const TRIAL_COMMAND: &str = "__crash-trial";
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
+#[allow(clippy::large_enum_variant, reason = "nearly all are trials")]
 pub(super) enum Order {
-    Record,
+    Record { is_short: bool },
     Try(TrialOrder),
-}
-
-#[derive(Default, Serialize, Deserialize)]
-pub(super) struct TrialOrder {
-    pub(super) acknowledged: u64,
-    #[serde(rename = "patience")]
-    pub(super) timeout: Duration,
-    pub(super) is_last_try: bool,
-    pub(super) catch_up_alone: Duration,
-    pub(super) short_wait: Option<Duration>,
-    /// The recovery is saved unless it is of one of these classes; `None`: it is not recorded.
-    pub(super) known_recoveries: Option<Vec<u64>>,
-    /// Replaces the stored check.
-    pub(super) check: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -52,6 +41,7 @@ pub(super) struct Reply {
     pub(super) catch_up: CatchUp,
     /// The class of the recovery, if that was saved.
     pub(super) recovery: Option<u64>,
+    pub(super) observed: Observed,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -63,7 +53,13 @@ struct NotCarriedOut {
 impl Reply {
     /// One with nothing but a result.
     pub(super) fn of(result: TrialResult) -> Reply {
-        Reply { result, started_in: Duration::ZERO, catch_up: CatchUp::default(), recovery: None }
+        Reply {
+            result,
+            started_in: Duration::ZERO,
+            catch_up: CatchUp::default(),
+            recovery: None,
+            observed: Observed::default(),
+        }
     }
 
     /// That of a process that has ended, or its error.
@@ -91,62 +87,57 @@ pub fn serve(out: &Path, events: &Events) -> Result<()> {
 
 fn obey(out: &Path, order: Order, events: &Events) -> Result<Option<Reply>> {
     let test = out.ancestors().nth(2).unwrap_or(out);
-    let recording = &test.join(layout::RECORDING);
-    let Order::Try(TrialOrder {
-        acknowledged,
-        timeout,
-        is_last_try,
-        catch_up_alone,
-        short_wait,
-        known_recoveries,
-        check,
-    }) = order
-    else {
-        let result = match system(test, None)?.record(recording, events)? {
+    match order {
+        Order::Record { is_short } => record(test, is_short, events),
+        Order::Try(order) => try_state(test, out, &order, events),
+    }
+}
+
+fn record(test: &Path, is_short: bool, events: &Events) -> Result<Option<Reply>> {
+    let folder = layout::of_recording(test, is_short);
+    discard(&folder.join(layout::RECORDING));
+    discard(&folder.join(layout::CALLS));
+    let (result, recorded) =
+        match system(test, is_short, None)?.record(&folder.join(layout::RECORDING), events)? {
             None => return Ok(None),
-            Some(FirstRun::Recorded(recorded)) => {
-                layout::write(test, layout::CALLS, &recorded).map(|()| TrialResult::Passed)?
-            }
+            Some(FirstRun::Recorded(recorded)) => (TrialResult::Passed, Some(recorded)),
             Some(FirstRun::Violated(Violation { symptom, detail }, recorded)) => {
-                recorded.map(|recorded| layout::write(test, layout::CALLS, &recorded)).transpose()?;
-                TrialResult::Failed { symptom, detail }
+                (TrialResult::Failed { symptom, detail }, recorded)
             }
         };
-        return Ok(Some(Reply::of(result)));
-    };
+    recorded.iter().try_for_each(|recorded| layout::write(&folder, layout::CALLS, recorded))?;
+    Ok(Some(Reply::of(result)))
+}
+
+fn try_state(test: &Path, out: &Path, order: &TrialOrder, events: &Events) -> Result<Option<Reply>> {
     let trial = Trial {
-        recording,
+        recording: &layout::of_recording(test, order.is_short).join(layout::RECORDING),
         dir: &out.join(layout::RUN),
         state: &out.join(layout::STATE),
-        acknowledged,
-        timeout,
-        is_last_try,
-        catch_up_alone,
-        short_wait,
-        records_recovery: known_recoveries.is_some(),
+        order,
     };
-    let Some(Outcome { result, started_in, catch_up, recovery }) =
-        system(test, check)?.try_state(&trial, events)?
+    let Some(Outcome { result, started_in, catch_up, recovery, observed }) =
+        system(test, order.is_short, order.check.clone())?.try_state(&trial, events)?
     else {
         return Ok(None);
     };
-    let is_new = |class: &u64| known_recoveries.is_some_and(|known| !known.contains(class));
+    let is_new = |class: &u64| order.known_recoveries.as_ref().is_some_and(|known| !known.contains(class));
     let recovery = recovery.filter(|_| result == TrialResult::Passed);
-    let class = recovery.as_ref().and_then(|calls| recovery_class(calls, acknowledged)).filter(is_new);
+    let class = recovery.as_ref().and_then(|calls| recovery_class(calls, order.acknowledged)).filter(is_new);
     if class.is_some() {
         layout::write(out, layout::RECOVERY, &recovery)?;
     }
-    Ok(Some(Reply { result, started_in, catch_up, recovery: class }))
+    Ok(Some(Reply { result, started_in, catch_up, recovery: class, observed }))
 }
 
-fn system(test: &Path, check: Option<String>) -> Result<Box<dyn System>> {
+fn system(test: &Path, is_short: bool, check: Option<String>) -> Result<Box<dyn System>> {
     if test.join(layout::COMMANDS).exists() {
         let stored: Commands = layout::read(test, layout::COMMANDS)?;
         return Ok(Box::new(Commands { check: check.unwrap_or(stored.check), ..stored }));
     }
     match check {
         Some(_) => usage("this state is of a target, which its workload judges: leave out --check"),
-        None => Ok(Box::new(Target::new(ordeal_planner::read_plan(&test.join(layout::PLAN))?))),
+        None => Ok(Box::new(Target::new(ordeal_planner::read_plan(&test.join(layout::PLAN))?, is_short))),
     }
 }
 
@@ -162,10 +153,6 @@ struct Start {
 
 impl Backend for Start {
     fn prepare(&self, out: &Path) -> Result<Vec<OsString>> {
-        if let (Order::Record, Some(test)) = (&self.order, out.ancestors().nth(2)) {
-            discard(&test.join(layout::RECORDING));
-            discard(&test.join(layout::CALLS));
-        }
         std::fs::create_dir_all(out).at(out)?;
         layout::write_state(out, &self.disks)?;
         layout::write_unsynced(out, layout::ORDER, &self.order)?;
@@ -197,7 +184,7 @@ impl Backend for Start {
 }
 
 pub(super) enum Alone {
-    Ended(Reply),
+    Ended(Box<Reply>),
     Interrupted,
     TimedOut,
 }
@@ -208,7 +195,7 @@ pub(super) fn alone(engine: &Engine, job: Job<()>, limit: Duration) -> Result<Al
     if engine.execute(&mut single)? {
         return Ok(Alone::Interrupted);
     }
-    Ok(single.reply.transpose()?.map_or(Alone::TimedOut, Alone::Ended))
+    Ok(single.reply.transpose()?.map(Box::new).map_or(Alone::TimedOut, Alone::Ended))
 }
 
 struct Single {

@@ -4,13 +4,17 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ordeal_campaign::internal::crashes::{Cause, State};
+use ordeal_nemesis::internal::disk::Files;
 use ordeal_os::beneath;
 
-use super::found::{Failure, Found, Status, Unexplained};
+use super::call_results::CallGroup;
+use super::found::{Failure, Found, Unexplained};
 use super::layout;
-use super::process::{Order, TrialOrder};
+use super::process::{Order, Reply};
+use super::status::Status;
+use super::system::{TrialOrder, TrialResult};
 use crate::campaign::Campaign;
-use crate::error::{Context, Result};
+use crate::error::{Context, Error, Result};
 use crate::event::Event;
 use crate::folder;
 
@@ -46,10 +50,68 @@ impl Campaign<Found> {
         Ok(())
     }
 
+    /// Takes the reply of a trial. One that could not be run is undecided, unless that goes on.
+    pub(super) fn take_reply(&mut self, reply: Result<Reply>) -> Result<Reply> {
+        let reply = reply.map_err(|error: Error| error.with_causes());
+        self.count_error(reply.as_ref().err().map(String::as_str))?;
+        let reply = reply.unwrap_or_else(|why| Reply::of(TrialResult::Undecided { why }));
+        self.results.observe(&reply.observed, reply.result == TrialResult::Passed);
+        Ok(reply)
+    }
+
+    /// Adds a load with a failing call. It is kept if it is the first of its group, or the first that has failed again.
+    /// Returns the group in that case.
+    pub(super) fn add_call(
+        &mut self,
+        mut new: CallGroup,
+        out: &Path,
+        files: &[Files],
+        order: TrialOrder,
+    ) -> Result<Option<CallGroup>> {
+        let groups = &mut self.results.failing_calls.groups;
+        let is_undecided = new.status == Status::Undecided;
+        let kept = groups.iter().filter(|it| (it.status == Status::Undecided) == is_undecided).count();
+        match groups.iter().position(|known| known.is_like(&new)) {
+            Some(at) if groups[at].status == Status::Flaky && new.status == Status::Failed => {
+                let unconfirmed = groups.remove(at);
+                self.remove(&unconfirmed.saved);
+                new.absorb(unconfirmed);
+            }
+            Some(at) => {
+                groups[at].absorb(new);
+                return Ok(None);
+            }
+            None if kept >= if is_undecided { UNDECIDED_MAX } else { FAILURES_MAX } => {
+                self.results.has_overflowed |= !is_undecided;
+                return Ok(None);
+            }
+            None => {}
+        }
+        let folder = if new.status == Status::Failed { layout::FAILURES } else { layout::UNEXPLAINED };
+        new.saved = self.keep_trial(folder, out, files, order)?;
+        self.results.failing_calls.groups.push(new.clone());
+        self.checkpoint().map(|()| Some(new))
+    }
+
+    /// Saves the results, and tells the counts so far.
+    pub(super) fn report_progress(&mut self) -> Result<()> {
+        self.checkpoint()?;
+        let found = &self.results;
+        self.events.send(Event::CrashesTried {
+            after_s: found.seconds,
+            states: found.states() + found.failing_calls.tried(),
+            failed: found.failed + found.failing_calls.failed,
+        });
+        Ok(())
+    }
+
     /// Notes that the recorded run has a violation.
     pub(super) fn add_recorded(&mut self, symptom: String, detail: String) {
+        if self.results.unexplained.iter().any(|it| it.status == Status::Recorded && it.symptom == symptom) {
+            return;
+        }
         let after_s = self.budget.used_s();
-        let saved = layout::RECORDING.into();
+        let saved = layout::of_recording(Path::new(""), self.results.is_short).join(layout::RECORDING);
         self.results.unexplained.push(Unexplained {
             status: Status::Recorded,
             after_s,
@@ -104,22 +166,25 @@ impl Campaign<Found> {
         self.checkpoint().map(|()| self.dir.join(saved))
     }
 
-    /// Notes that the state of this cause has passed too.
-    pub(super) fn add_flaky(&mut self, cause: &Cause) {
+    /// Notes that the state of this cause has not failed again.
+    pub(super) fn doubt(&mut self, cause: &Cause, status: Status) {
         let doubted = self.results.unexplained.iter_mut().filter(|it| cause.symptoms.contains(&it.symptom));
-        doubted.for_each(|it| it.status = Status::Flaky);
+        doubted.for_each(|it| it.status = status);
     }
 
-    /// Moves a trial into a folder, with its state as it was before the start.
     fn keep(&self, folder: &str, &Evidence { out, state, timeout, .. }: &Evidence<'_>) -> Result<PathBuf> {
-        layout::write_state(out, &state.files)?;
-        let order = TrialOrder {
-            acknowledged: state.acknowledged,
-            timeout,
-            is_last_try: true,
-            catch_up_alone: timeout,
-            ..TrialOrder::default()
-        };
+        self.keep_trial(
+            folder,
+            out,
+            &state.files,
+            TrialOrder::alone(self.results.is_short, state.acknowledged, timeout),
+        )
+    }
+
+    /// Moves a trial into a folder, with its files as they were before it began.
+    fn keep_trial(&self, folder: &str, out: &Path, files: &[Files], order: TrialOrder) -> Result<PathBuf> {
+        layout::write_state(out, files)?;
+        let order = TrialOrder { outside: Some(self.results.outside.changed.clone()), ..order };
         layout::write(out, layout::ORDER, &Order::Try(order))?;
         let parent = self.dir.join(folder);
         let number = folder::numbers(&parent).max().unwrap_or(0).saturating_add(1).to_string();

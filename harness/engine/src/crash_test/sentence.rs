@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_campaign::internal::crashes::{Call, Cause, Exposure, Loss, Tear};
+use ordeal_campaign::internal::crashes::{Call, Cause, Exposure, Loss, SpanEnd, Tear};
 use ordeal_core::internal::DiskModel;
 
 /// The most items that a list names.
@@ -61,18 +61,57 @@ pub(crate) fn sentence(cause: &Cause) -> String {
 
 fn without_loss(cause: &Cause) -> String {
     const REMEDY: &str = "make these steps atomic, or let recovery finish or undo them";
+    match (&cause.exposure, &cause.until) {
+        (exposure, SpanEnd::After(write_back)) if write_back.is_mapped => {
+            let step = if let Exposure::Survived(call) = exposure {
+                format!("`{}`", call.text)
+            } else {
+                "acknowledging".to_owned()
+            };
+            return format!(
+                "the crash lost stores to the mapped file `{}`: sync them before {step}, as by `msync` with `MS_SYNC`",
+                write_back.path
+            );
+        }
+        (Exposure::Survived(first), SpanEnd::After(last)) => {
+            return format!("a crash is unsafe from `{}` until `{}`: {REMEDY}", first.text, last.text);
+        }
+        (Exposure::Acknowledged, SpanEnd::After(last)) => {
+            return format!(
+                "the acknowledgement came before `{}`: finish writing before acknowledging",
+                last.text
+            );
+        }
+        _ => {}
+    }
     match (&cause.exposure, &cause.next) {
         (Exposure::Acknowledged, Some(next)) => {
             format!("the acknowledgement came before `{}`: finish writing before acknowledging", next.text)
         }
-        (Exposure::Survived(last), Some(next)) => {
-            format!("the crash came between `{}` and `{}`: {REMEDY}", last.text, next.text)
-        }
-        (Exposure::Survived(last), None) => {
-            format!("the crash came after `{}`, the last call: {REMEDY}", last.text)
-        }
+        (Exposure::Survived(first), _) => format!("a crash is unsafe after `{}`: {REMEDY}", first.text),
         _ => "the crash has lost or prevented no call: look for state outside the data directory".to_owned(),
     }
+}
+
+/// From when until when the crash fails.
+pub(super) fn span(cause: &Cause) -> Option<String> {
+    let named = |call: &Call| format!("`{}`{}", call.text, of_process(call.process.as_deref()));
+    let start = match (&cause.exposure, cause.lost.last()) {
+        (Exposure::Survived(call), _) | (Exposure::Immediate, Some(call)) => named(call),
+        (Exposure::Acknowledged, Some(call)) => format!("the acknowledgement after {}", named(call)),
+        (Exposure::Acknowledged, None) => "that acknowledgement".to_owned(),
+        (Exposure::Immediate, None) => return None,
+    };
+    Some(match &cause.until {
+        _ if cause.is_torn() && cause.disk.is_none() => format!("States fail during {start}."),
+        SpanEnd::After(call) => format!("States fail from {start}, and pass again after {}.", named(call)),
+        SpanEnd::Never => format!("States fail from {start} to the end."),
+        SpanEnd::Unknown => format!("States fail from {start} on."),
+    })
+}
+
+pub(super) fn of_process(name: Option<&str>) -> String {
+    name.map(|name| format!(" by `{name}`")).unwrap_or_default()
 }
 
 /// What must be synced to make a call durable.
@@ -87,8 +126,12 @@ fn to_sync(call: &Call, cause: &Cause) -> String {
 
 /// The crash that it takes.
 pub(super) fn needs(cause: &Cause) -> String {
+    let lacks_stores = matches!(&cause.until, SpanEnd::After(call) if call.is_mapped);
     let crash = match cause.disk {
         None => "A kill is enough",
+        Some(_) if cause.lost.is_empty() && cause.crash.run == 0 && !lacks_stores => {
+            "A power loss does it, and `--crash kill` shows whether a kill is enough"
+        }
         Some(DiskModel::Ext4) => "It takes a power loss",
         Some(DiskModel::Strict) => "It takes a power loss with `--disk strict`",
     };
@@ -105,8 +148,8 @@ fn rarity(cause: &Cause) -> &'static str {
     const ZEROS: &str = " By default (`data=ordered`), ext4 leaves such zeros mainly if an append fits into the file's last block.";
     let [Call { allocates: true, path, .. }] = &cause.lost[..] else { return "" };
     match (&cause.exposure, &cause.crash.loss) {
-        (Exposure::Survived(call), _) if call.renames.as_ref() == Some(path) => {
-            " By default (`auto_da_alloc`), ext4 hides this if the rename replaces a file."
+        (Exposure::Survived(call), _) if call.replaces && call.renames.as_ref() == Some(path) => {
+            " By default (`auto_da_alloc`), ext4 hides this, because the rename replaces a file."
         }
         (Exposure::Survived(call), _) if call.allocates && call.path == *path => ZEROS,
         (_, Loss::Torn { tear, .. }) if *tear != Tear::Cut => ZEROS,
@@ -114,16 +157,22 @@ fn rarity(cause: &Cause) -> &'static str {
     }
 }
 
-/// Why no crash is tried, if the state after none or all of the calls does not pass.
-pub(super) fn obstacle(has_check: bool, calls: usize) -> &'static str {
-    match (has_check, calls) {
-        (true, 0) => {
+/// Why no crash is tried, if the state after none or all of the calls does not pass. `loads_again`: `None` for a target.
+pub(super) fn obstacle(loads_again: Option<bool>, calls: usize) -> &'static str {
+    match (loads_again, calls) {
+        (Some(true), _) => {
+            "--check fails without any crash, after --load has run again. Let it accept the data and the lines of two \
+             loads, or leave out --load-again."
+        }
+        (Some(false), 0) => {
             "--check fails without any crash, before --load has begun. Let it accept that state, or create what it \
                  needs with --setup."
         }
-        (true, _) => "--check fails without any crash, after the whole of --load. Make it pass there first.",
-        (false, 0) => "the system does not pass its first start, without any crash.",
-        (false, _) => {
+        (Some(false), _) => {
+            "--check fails without any crash, after the whole of --load. Make it pass there first."
+        }
+        (None, 0) => "the system does not pass its first start, without any crash.",
+        (None, _) => {
             "the system does not pass a restart after the whole run, without any crash. All that it needs must be in \
              its data directories, and survive a stop: test that with `ordeal run --faults 'kill(all, SIGTERM)'`."
         }
@@ -140,4 +189,16 @@ pub(super) fn listed(items: impl IntoIterator<Item = String>) -> String {
         Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
         _ => items.concat(),
     }
+}
+
+/// Files stand for the lists of their directories.
+pub(super) fn listed_paths(paths: &BTreeSet<String>) -> String {
+    let has_files = paths.iter().any(|path| !path.ends_with('/'));
+    listed(paths.iter().filter(|path| !(has_files && path.ends_with('/'))).map(|path| format!("`{path}`")))
+}
+
+pub(super) fn capitalised(sentence: &str) -> String {
+    let mut sentence = sentence.to_owned();
+    sentence.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
+    sentence
 }

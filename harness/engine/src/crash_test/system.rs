@@ -5,9 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_core::names;
-use ordeal_nemesis::internal::disk::{Files, Recording};
+use ordeal_nemesis::internal::disk::{CallFault, Files, Hit, Point, Probe, Recording};
 use serde::{Deserialize, Serialize};
 
+use super::outside::{Accesses, Paths};
 use crate::error::{Context, Result};
 use crate::event::Events;
 
@@ -15,6 +16,9 @@ use crate::event::Events;
 pub(super) const RECORDING_BYTES_MAX: u64 = 256 << 20;
 /// The same for all nodes of a target together, with what `before` writes.
 pub(super) const CLUSTER_BYTES_MAX: u64 = 1 << 30;
+
+/// The symptom of a command or a start that does not end.
+pub(super) const HANG: &str = "hang";
 
 /// Each method is called in a new process with one thread. It enters the sandbox, and returns `None` outside of it.
 pub(super) trait System {
@@ -45,6 +49,14 @@ pub(super) struct Recorded {
     pub(super) first_write: u64,
     /// Sentences that qualify the result.
     pub(super) notes: Vec<String>,
+    /// The calls that can be made to fail.
+    #[serde(default)]
+    pub(super) points: Vec<Point>,
+    #[serde(default)]
+    pub(super) load_time: Duration,
+    /// What the load has changed outside the data.
+    #[serde(default)]
+    pub(super) outside: Paths,
 }
 
 /// One start on one state.
@@ -55,8 +67,17 @@ pub(super) struct Trial<'a> {
     pub(super) dir: &'a Path,
     /// It has a folder for each disk.
     pub(super) state: &'a Path,
+    pub(super) order: &'a TrialOrder,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct TrialOrder {
+    /// Whether it belongs to the short recording.
+    pub(super) is_short: bool,
     pub(super) acknowledged: u64,
     /// How long the start may take.
+    #[serde(rename = "patience")]
     pub(super) timeout: Duration,
     /// Whether it runs alone, and a hang is not tried again.
     pub(super) is_last_try: bool,
@@ -64,7 +85,54 @@ pub(super) struct Trial<'a> {
     pub(super) catch_up_alone: Duration,
     /// It replaces any wait for missing data that is longer.
     pub(super) short_wait: Option<Duration>,
-    pub(super) records_recovery: bool,
+    /// The recovery is saved unless it is of one of these classes; `None`: it is not recorded.
+    pub(super) known_recoveries: Option<Vec<u64>>,
+    /// Replaces the stored check.
+    pub(super) check: Option<String>,
+    /// Whether `--load-again` is left out.
+    pub(super) only_checks: bool,
+    /// What other commands have changed outside the data; `None`: its commands are not watched.
+    pub(super) outside: Option<Paths>,
+    /// With this, the load runs first, and the start is on what that leaves.
+    pub(super) failing_call: Option<FailingCall>,
+}
+
+impl TrialOrder {
+    /// For a start that has the machine to itself, and all its time.
+    pub(super) fn alone(is_short: bool, acknowledged: u64, timeout: Duration) -> Self {
+        TrialOrder {
+            is_short,
+            acknowledged,
+            timeout,
+            is_last_try: true,
+            catch_up_alone: timeout,
+            ..TrialOrder::default()
+        }
+    }
+
+    pub(super) fn records_recovery(&self) -> bool {
+        self.known_recoveries.is_some()
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct FailingCall {
+    pub(super) fault: CallFault,
+    /// How long errors persist.
+    pub(super) error_time: Duration,
+    /// How long the load may take after that.
+    pub(super) load_timeout: Duration,
+}
+
+impl FailingCall {
+    /// Whether the load is to be killed now. It also ends the errors in time.
+    pub(super) fn is_over(&self, probe: &Probe) -> bool {
+        let without_errors = probe.since_hit().and_then(|time| time.checked_sub(self.error_time));
+        if without_errors.is_some() {
+            probe.heal();
+        }
+        probe.awaits_kill() || without_errors >= Some(self.load_timeout)
+    }
 }
 
 impl Trial<'_> {
@@ -83,6 +151,45 @@ pub(super) struct Outcome {
     pub(super) catch_up: CatchUp,
     /// The calls of the start, if they were asked for and may be crashed too.
     pub(super) recovery: Option<Recording>,
+    pub(super) observed: Observed,
+}
+
+impl Outcome {
+    pub(super) fn of(result: TrialResult) -> Self {
+        Outcome {
+            result,
+            started_in: Duration::ZERO,
+            catch_up: CatchUp::default(),
+            recovery: None,
+            observed: Observed::default(),
+        }
+    }
+}
+
+/// What a trial has shown besides its result.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Observed {
+    /// That of the check.
+    pub(super) last_line: Option<String>,
+    pub(super) outside: Accesses,
+    /// `None` if the load has not reached the call that was to fail.
+    pub(super) disruption: Option<Disruption>,
+}
+
+/// A call that has failed, and what the program did next.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Disruption {
+    pub(super) hit: Hit,
+    pub(super) reaction: Reaction,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Reaction {
+    /// Its last line since then, and its exit code unless it was killed.
+    Load { printed: Option<String>, code: Option<i32> },
+    /// Whether the node with that disk has exited, and how many more writes the system has acknowledged.
+    Node { has_exited: bool, acknowledged: u64 },
 }
 
 /// How the wait for data that the first reads lacked has ended.

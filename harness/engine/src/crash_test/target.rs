@@ -1,6 +1,7 @@
 //! The crash test of a target: its workload is the load, and its checkers judge. All nodes crash at once.
 
 mod disks;
+mod disrupt;
 mod past;
 mod plan;
 mod record;
@@ -14,24 +15,28 @@ use ordeal_core::Plan;
 use ordeal_core::internal::Settings;
 use ordeal_planner::{Resolved, RunRequest};
 use ordeal_runner::RunDir;
+use ordeal_runner::sandbox::{Entered, fork_supervised};
 
 pub(super) use self::plan::plan;
+use self::record::Surroundings;
 use super::layout;
-use super::system::{FirstRun, Outcome, System, Trial};
+use super::system::{FailingCall, FirstRun, Outcome, System, Trial, TrialResult};
 use crate::error::{Context, Result};
 use crate::event::Events;
 use crate::recording::{Recording, RunFiles};
 
 /// What the recorded run leaves for the trials. It lies beside the run directory, which is tidied.
 const SURROUNDINGS: &str = "surroundings.json";
+/// The same for a run with a failing call, in the folder of its trial.
+const DISRUPTED: &str = "disrupted.json";
 
 pub(super) struct Target {
     plan: Plan,
 }
 
 impl Target {
-    pub(super) fn new(plan: Plan) -> Self {
-        Target { plan }
+    pub(super) fn new(plan: Plan, is_short: bool) -> Self {
+        Target { plan: if is_short { plan::shortened(plan) } else { plan } }
     }
 
     /// The plan of a trial, whose timeout tells a hang.
@@ -39,8 +44,40 @@ impl Target {
         let mut plan = Plan { faults: Vec::new(), ..self.plan.clone() };
         let mut promised_ms = None;
         Settings::edit(&mut plan, |settings| promised_ms = settings.recovery_ms.take());
-        let granted_ms = promised_ms.filter(|_| trial.is_last_try).unwrap_or(0);
-        Plan { ready_timeout_ms: granted_ms.max(trial.timeout.as_millis() as u64), ..plan }
+        let granted_ms = promised_ms.filter(|_| trial.order.is_last_try).unwrap_or(0);
+        Plan { ready_timeout_ms: granted_ms.max(trial.order.timeout.as_millis() as u64), ..plan }
+    }
+
+    /// Runs the load with a failing call, and makes what it leaves the state of the trial in `out`.
+    fn disrupt(&self, trial: &Trial<'_>, out: &Path, call: &FailingCall, events: &Events) -> Result<()> {
+        let dir = &out.join(layout::RECORDING);
+        let files = RunFiles { out: Some(dir.clone()), ..RunFiles::default() };
+        let run = Recording { dir: RunDir::create(dir).at(dir)?, files: &files, events };
+        let resolved = resolve(&self.plan, &run.dir)?;
+        if run.enter_sandbox(&resolved)?.is_some() {
+            return Ok(());
+        }
+        let (runtime, interrupt) = run.begin()?;
+        let config = resolved.config(run.dir.clone(), Default::default(), interrupt)?;
+        let ended = runtime.block_on(record::run(config, Some(call)));
+        runtime.shutdown_background();
+        let disrupted = disrupt::leave_state(ended?, trial.state)?;
+        layout::write_unsynced(out, DISRUPTED, &disrupted)
+    }
+
+    fn recover(
+        &self,
+        trial: &Trial<'_>,
+        surroundings: Surroundings,
+        events: &Events,
+    ) -> Result<Option<Outcome>> {
+        let files = RunFiles { out: Some(trial.dir.to_owned()), ..RunFiles::default() };
+        let run = Recording { dir: RunDir::create(trial.dir).at(trial.dir)?, files: &files, events };
+        let resolved = resolve(&self.plan_of(trial), &run.dir)?;
+        if run.enter_sandbox(&resolved)?.is_some() {
+            return Ok(None);
+        }
+        trial::execute(trial, &run, &resolved, surroundings, self.plan.ready_timeout()).map(Some)
     }
 }
 
@@ -54,10 +91,10 @@ impl System for Target {
         }
         let (runtime, interrupt) = run.begin()?;
         let config = resolved.config(run.dir.clone(), Default::default(), interrupt)?;
-        let ended = runtime.block_on(record::run(config));
+        let ended = runtime.block_on(record::run(config, None));
         runtime.shutdown_background();
         run.drop_data();
-        let ended = ended.context(run.ended_early())?;
+        let ended = ended.and_then(record::Ended::completed).context(run.ended_early())?;
         let violation = verdict::of_recording(&run, resolved.workload.clone())?;
         let recorded = ended.recorded().context(format!("cannot crash-test the run in {}", dir.display()));
         let recorded = recorded.and_then(|(recorded, surroundings)| {
@@ -71,14 +108,28 @@ impl System for Target {
     }
 
     fn try_state(&self, trial: &Trial<'_>, events: &Events) -> Result<Option<Outcome>> {
-        let files = RunFiles { out: Some(trial.dir.to_owned()), ..RunFiles::default() };
-        let run = Recording { dir: RunDir::create(trial.dir).at(trial.dir)?, files: &files, events };
-        let resolved = resolve(&self.plan_of(trial), &run.dir)?;
-        if run.enter_sandbox(&resolved)?.is_some() {
+        let Some(call) = &trial.order.failing_call else {
+            let surroundings =
+                layout::read(trial.recording.parent().unwrap_or(trial.recording), SURROUNDINGS)?;
+            return self.recover(trial, surroundings, events);
+        };
+        let out = trial.dir.parent().unwrap_or(trial.dir);
+        // The load and the recovery each need a sandbox.
+        if matches!(fork_supervised()?, Entered::Inside) {
+            return self.disrupt(trial, out, call, events).map(|()| None);
+        }
+        if !out.join(DISRUPTED).exists() {
+            // The child has replied with its error.
             return Ok(None);
         }
-        let surroundings = layout::read(trial.recording.parent().unwrap_or(trial.recording), SURROUNDINGS)?;
-        trial::execute(trial, &run, &resolved, surroundings, self.plan.ready_timeout()).map(Some)
+        let Some((disruption, surroundings)) = layout::read(out, DISRUPTED)? else {
+            return Ok(Some(Outcome::of(TrialResult::Passed)));
+        };
+        let mut outcome = self.recover(trial, surroundings, events)?;
+        if let Some(outcome) = &mut outcome {
+            outcome.observed.disruption = Some(disruption);
+        }
+        Ok(outcome)
     }
 }
 

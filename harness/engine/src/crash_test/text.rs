@@ -2,37 +2,40 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::internal::crashes::{CrashKind, Row};
-use ordeal_campaign::internal::{Impact, Symptom};
-use ordeal_core::{Effect, names};
-use ordeal_report::internal::campaign::{Line, Section};
+use ordeal_campaign::internal::crashes::CrashKind;
 use ordeal_report::{count, thousands};
 
-use super::found::{Coverage, Failure, Found, Status, Unexplained};
-use super::sentence::{listed, needs, sentence};
-use super::{layout, printed};
-use crate::campaign::report::{Finding, Report, Signature, link};
+use super::call_results::CallResults;
+use super::found::{Coverage, Found};
+use super::sentence::{capitalised, listed, listed_paths};
+use super::status::Status;
+use crate::campaign::report::Report;
 use crate::campaign::results::Results;
 use crate::error::Result;
 use crate::exit::Exit;
-use crate::quote::argument;
-
-/// The most characters of a line of the load in a drawing.
-const PRINTED_CHARS: usize = 100;
 
 impl Results for Found {
     fn report(&self, dir: &Path) -> Report {
         let states = count(self.states(), "crash state");
         // States are listed as they are needed, so their number is only known in the end.
-        let tried = match self.coverage {
+        let mut tried = match self.coverage {
             Coverage::AllStates => format!("{} of {states}", thousands(self.states())),
             _ if self.states() == 0 => states,
-            _ => format!("{states}, but not all"),
+            _ if self.crashed_calls == 0 => format!("{states}, but not all"),
+            _ => format!(
+                "{states} (not all) at {} of {}",
+                thousands(self.crashed_calls),
+                count(self.calls, "call")
+            ),
         };
+        let calls = &self.failing_calls;
+        if calls.total() > 0 {
+            tried +=
+                &format!(", and {} of {}", thousands(calls.tried()), count(calls.total(), self.call_unit()));
+        }
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
         let mut report = Report::new(tried, self.headline(), exit);
-        report.findings.extend(self.failures.iter().map(|failure| self.failure(failure, dir)));
-        report.findings.extend(self.unexplained.iter().map(|state| self.example(state, dir)));
+        report.findings = self.findings(dir);
         report.left_out.extend(self.left_out());
         if self.states() > 0 {
             report.remarks = self.remarks();
@@ -46,7 +49,44 @@ impl Results for Found {
 }
 
 impl Found {
+    fn call_unit(&self) -> &'static str {
+        if self.failing_calls.has_errors { "failing call" } else { "real kill" }
+    }
+
     fn headline(&self) -> String {
+        let calls = &self.failing_calls;
+        let reached = count(calls.tried() - calls.not_reached, self.call_unit());
+        let has_violation = self.has_failing_state() || self.has(Status::Recorded);
+        if calls.has(Status::Failed) {
+            let of_states = if has_violation { self.headline_of_states() + " " } else { String::new() };
+            format!("{of_states}{} of {reached} led to a violation.", thousands(calls.failed))
+        } else if has_violation || !self.is_finished {
+            self.headline_of_states()
+        } else if !self.outside.decisive.is_empty() {
+            format!(
+                "Undecided: the commands change and read {}, outside the data directory. Name the directory with --data.",
+                listed_paths(&self.outside.decisive)
+            )
+        } else if self.is_blind {
+            "Undecided: --check also passes on emptied and on scrambled files. Let it exit with an error if data is \
+             wrong or missing. If the program may lose its data, as a cache may, give --accept-loss."
+                .to_owned()
+        } else if calls.tried() == 0 && calls.left > 0 {
+            format!("Undecided: the time was over before the first {}; raise --budget.", self.call_unit())
+        } else if !calls.is_conclusive() {
+            format!(
+                "Undecided: only {} of {} passed.",
+                thousands(calls.passed),
+                count(calls.tried(), self.call_unit())
+            )
+        } else if self.is_conclusive() && calls.total() > 0 {
+            format!("No violation in {} and {reached}.", count(self.states(), "crash state"))
+        } else {
+            self.headline_of_states()
+        }
+    }
+
+    fn headline_of_states(&self) -> String {
         let states = count(self.states(), "crash state");
         let failed = thousands(self.failed);
         let causes = count(self.failures.len() as u64, "cause");
@@ -78,7 +118,7 @@ impl Found {
             many => format!(", and of {many} recoveries"),
         };
         let losses = match self.crash {
-            CrashKind::Kill => String::new(),
+            CrashKind::Kill => ", or the last write cut short".to_owned(),
             CrashKind::Power => format!(
                 ", all unsynced calls lost, up to two lost, or one write torn, on {}",
                 listed(self.disks.iter().map(|disk| format!("`{disk}`")))
@@ -101,13 +141,50 @@ impl Found {
                 self.seconds
             ),
         ];
+        let calls @ &CallResults { passed, failed, undecided, not_reached, .. } = &self.failing_calls;
+        if calls.tried() > 0 {
+            let [passed, failed, undecided, not_reached] =
+                [passed, failed, undecided, not_reached].map(thousands);
+            let kills = if calls.has_errors && calls.has_kills { ", with real kills" } else { "" };
+            remarks.push(format!(
+                "{}s{kills}: {passed} passed, {failed} failed, {undecided} undecided, {not_reached} not reached.",
+                capitalised(self.call_unit())
+            ));
+        }
+        if !self.last_lines.is_empty() {
+            let lines = Vec::from_iter(self.last_lines.iter().map(|line| format!("`{line}`")));
+            remarks.push(format!("Where --check passed, its last lines include: {}.", lines.join(", ")));
+        }
         remarks.extend(self.notes.iter().cloned());
         remarks
     }
 
     fn left_out(&self) -> Vec<String> {
         let mut left_out = Vec::new();
-        if self.coverage < Coverage::AllStates && self.is_finished && self.states() > 0 {
+        let calls = &self.failing_calls;
+        if self.is_conclusive() && !self.has_failing_state() && !calls.has(Status::Failed) {
+            left_out.extend(
+                (!calls.has_errors).then(|| "a full or failing disk; --io-errors tests that".to_owned()),
+            );
+            if self.loads_again == Some(false) {
+                left_out.push("going on after a crash; --load-again tests that".to_owned());
+            }
+        }
+        if calls.survives_power_loss == Some(false) {
+            left_out.push(
+                "power losses after failed syncs, because one without any error does not pass".to_owned(),
+            );
+        }
+        if !self.outside.changed.is_empty() {
+            left_out.push(format!(
+                "the changes to {}; --data records and restores a directory",
+                listed_paths(&self.outside.changed)
+            ));
+        }
+        if (self.coverage < Coverage::AllStates || !calls.is_complete())
+            && self.is_finished
+            && self.states() > 0
+        {
             left_out
                 .push("the states beyond --budget; a larger one with the same --out continues".to_owned());
         }
@@ -120,105 +197,14 @@ impl Found {
         if self.suspected_hangs > 0 {
             left_out.push(format!("repeating {} alone", count(self.suspected_hangs, "slow start")));
         }
-        if !self.mapped.is_empty() {
+        let mapped = listed(self.mapped.iter().map(|file| format!("`{file}`")));
+        if !mapped.is_empty() && self.crash == CrashKind::Power && !calls.has_kills {
             left_out.push(format!(
-                "what a kill leaves in {}. Stores through `mmap` reach the disk only at write-back, so such files have \
-                 only states of a power loss",
-                listed(self.mapped.iter().map(|file| format!("`{file}`")))
+                "what a kill leaves in {mapped} through `mmap`; `--crash kill` and --io-errors test that"
             ));
+        } else if !mapped.is_empty() && self.recoveries > 0 {
+            left_out.push(format!("what a kill during recovery leaves in {mapped} through `mmap`"));
         }
         left_out
-    }
-
-    fn failure(
-        &self,
-        Failure { cause, states, symptom, detail, saved, .. }: &Failure,
-        dir: &Path,
-    ) -> Finding {
-        let mut facts = format!("{} Traced from {}.", needs(cause), count(*states, "state"));
-        let others = listed(cause.symptoms.iter().filter(|it| *it != symptom).map(|it| format!("\"{it}\"")));
-        if !others.is_empty() {
-            facts += &format!(" Related states fail with {others}.");
-        }
-        let drawings = [&cause.earlier_rows, &cause.rows].into_iter().filter(|rows| !rows.is_empty());
-        let drawings = drawings.map(|rows| rows.iter().map(|row| self.line(row, dir)).collect()).collect();
-        let symptoms = cause.symptoms.iter().filter(|other| !self.has_example(other)).chain([symptom]);
-        Finding {
-            section: Section {
-                facts: vec![facts],
-                drawings,
-                ..section(&sentence(cause), detail, saved, dir)
-            },
-            signatures: symptoms.map(|symptom| signature(symptom, cause.disk.is_some())).collect(),
-        }
-    }
-
-    fn example(
-        &self,
-        Unexplained { status, symptom, detail, saved, .. }: &Unexplained,
-        dir: &Path,
-    ) -> Finding {
-        let related = self.failures.iter().find(|failure| failure.cause.symptoms.contains(symptom));
-        let title = match status {
-            Status::Recorded => "the system has failed without any crash",
-            Status::Failed if related.is_some() => {
-                "a state has failed in another way, which may have a cause of its own"
-            }
-            Status::Failed => "a state has failed, but was not traced to a cause",
-            Status::Flaky => {
-                "undecided: one state both passes and fails, so something other than its files has decided"
-            }
-            Status::Mapped => {
-                "undecided: a state has failed, but may lack stores through `mmap` that a kill would keep"
-            }
-            Status::Undecided => "a state is undecided",
-        };
-        let mut finding = Finding { section: section(title, detail, saved, dir), signatures: Vec::new() };
-        if *status == Status::Recorded {
-            finding.section.commands = vec![format!("ordeal check {}", argument(dir.join(saved)))];
-            finding.signatures.push(Signature { symptom: Symptom::from_stored(symptom), impacts: [].into() });
-        } else if *status == Status::Failed {
-            let needs_loss = related.map_or(self.crash != CrashKind::Kill, |it| it.cause.disk.is_some());
-            finding.signatures.push(signature(symptom, needs_loss));
-        }
-        finding
-    }
-
-    fn line(&self, row: &Row, dir: &Path) -> Line {
-        match row {
-            Row::Call { number, disk, text, fate } => Line::Call {
-                number: *number,
-                text: if self.nodes > 1 { format!("{}: {text}", names::node(*disk)) } else { text.clone() },
-                fate: fate.clone(),
-            },
-            Row::Acknowledged(length) => {
-                // Only a load command has such output.
-                let output = printed::read(&dir.join(layout::RECORDING), *length).unwrap_or_default();
-                let output = String::from_utf8_lossy(&output);
-                Line::Acknowledged(
-                    output.lines().next_back().map(|line| line.chars().take(PRINTED_CHARS).collect()),
-                )
-            }
-            Row::Omitted(calls) => Line::Omitted(*calls),
-            Row::Crash => Line::Crash,
-        }
-    }
-}
-
-/// `needs_loss`: whether it takes a power loss, and not only a kill.
-fn signature(symptom: &str, needs_loss: bool) -> Signature {
-    let impact = if needs_loss { Impact::UnsyncedLost } else { Impact::Other(Effect::Stopped) };
-    Signature { symptom: Symptom::from_stored(symptom), impacts: [impact].into() }
-}
-
-fn section(sentence: &str, detail: &str, saved: &Path, dir: &Path) -> Section {
-    let mut title = format!("{sentence}.");
-    title.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
-    Section {
-        title,
-        detail: detail.to_owned(),
-        commands: vec![format!("ordeal crash-test --again {}", argument(dir.join(saved)))],
-        link: link(dir, saved),
-        ..Section::default()
     }
 }

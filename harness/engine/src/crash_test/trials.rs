@@ -8,54 +8,50 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use ordeal_campaign::Share;
-use ordeal_campaign::internal::crashes::{
-    Crash, CrashKind, Explained, Explorer, Moment, Next, State, StateId, Tried,
-};
+use ordeal_campaign::internal::crashes::{Crash, Explained, Explorer, Moment, Next, State, StateId, Tried};
 use ordeal_campaign::internal::general_line;
 use ordeal_runner::internal::names_full_disk;
 
 use super::attempt::{Attempt, Confirmation, Purpose};
 use super::commands::{Commands, misplaced_file};
-use super::found::{Coverage, Entry, Found, Status};
+use super::found::{Coverage, Entry, Found};
 use super::hangs::Suspects;
 use super::layout;
-use super::process::{self, Order, Reply, TrialOrder};
+use super::process::{self, Order, Reply};
 use super::recoveries::Recoveries;
 use super::results::Evidence;
 use super::sentence::{obstacle, sentence};
-use super::system::{CatchUp, TrialResult};
+use super::status::Status;
+use super::system::{CatchUp, HANG, TrialOrder, TrialResult};
 use super::timeouts::Timeouts;
+use super::turn::{Turn, has_overtime};
 use crate::campaign::Campaign;
 use crate::campaign::threshold::Threshold;
-use crate::error::{Context, Error, Result};
+use crate::error::{Context, Result};
 use crate::event::Event;
 use crate::limits::cores;
 use crate::outcome::discard;
 use crate::stage::{Directive, Ended, Job, Stage};
 use crate::{folder, journal};
 
-const HANG: &str = "hang";
 const CUT_SHORT: &str = "The counts include states that had only a short wait for their missing data. \
                          The saved ones had the whole wait.";
 const CUT_OFF: &str = "The last trials were cut off when the time of the search was up.";
 /// A check must fail in all repetitions. The start of a target is not deterministic, and a hang takes long.
 const OF_CHECKS: Threshold = Threshold { failures: 3, attempts: 3 };
 const OF_TARGETS: Threshold = Threshold { failures: 1, attempts: 3 };
-/// How long after the end of the budget failures are still traced.
-const OVERTIME: Duration = Duration::from_secs(60);
-const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the explorer may look for a state before the engine gets its turn.
 const SLICE: Duration = Duration::from_millis(20);
 
 pub(super) struct Trials<'a, 'r> {
-    campaign: &'r mut Campaign<Found>,
+    pub(super) campaign: &'r mut Campaign<Found>,
     /// `None` for a target.
     commands: Option<&'r Commands>,
-    explorer: Explorer<'a>,
+    pub(super) explorer: Explorer<'a>,
     recoveries: Recoveries<'a>,
     /// See [`super::system::Recorded`].
     first_write: u64,
-    deadline: Option<Instant>,
+    pub(super) turn: Turn,
     /// These go before what the explorer chooses.
     waiting: VecDeque<Attempt>,
     suspects: Suspects<Attempt>,
@@ -65,8 +61,7 @@ pub(super) struct Trials<'a, 'r> {
     controls_left: usize,
     is_confirming: bool,
     is_busy: bool,
-    timeouts: Timeouts,
-    saved_at: Instant,
+    pub(super) timeouts: Timeouts,
 }
 
 impl<'a, 'r> Trials<'a, 'r> {
@@ -86,7 +81,7 @@ impl<'a, 'r> Trials<'a, 'r> {
             explorer,
             recoveries,
             first_write,
-            deadline,
+            turn: Turn::new(deadline),
             controls_left: controls.len(),
             waiting: controls.into(),
             suspects: Suspects::new(),
@@ -96,7 +91,6 @@ impl<'a, 'r> Trials<'a, 'r> {
             is_confirming: false,
             is_busy: false,
             timeouts: Timeouts::default(),
-            saved_at: Instant::now(),
         }
     }
 
@@ -105,12 +99,18 @@ impl<'a, 'r> Trials<'a, 'r> {
         let Campaign { dir, results: found, .. } = &*self.campaign;
         match entry {
             Entry::Tried(state, tried) => self.explorer.observe(state, tried),
+            Entry::Call(_) | Entry::Recording => {}
             Entry::Explained(state) => self.explorer.recall_explained(state),
             Entry::Recovery { after, .. } if after.run > 0 || after.moment.calls() as u64 > found.calls => {
                 return Err(folder::damaged(&dir.join(journal::FILE)));
             }
             Entry::Recovery { class, after } => {
-                self.recoveries.load(dir, class, after, &mut self.explorer)?;
+                self.recoveries.load(
+                    &layout::of_recording(dir, found.is_short),
+                    class,
+                    after,
+                    &mut self.explorer,
+                )?;
             }
         }
         Ok(())
@@ -120,10 +120,11 @@ impl<'a, 'r> Trials<'a, 'r> {
     pub(super) fn finish(self) {
         let found = &mut self.campaign.results;
         found.suspected_hangs = self.suspects.waiting.len() as u64;
-        found.notes.extend((self.running > 0 && self.deadline.is_some()).then(|| CUT_OFF.to_owned()));
+        found.notes.extend((self.running > 0 && self.turn.deadline.is_some()).then(|| CUT_OFF.to_owned()));
+        found.crashed_calls = found.crashed_calls.max(self.explorer.crashed_calls() as u64);
         found.mapped = self.explorer.mapped_files();
         if self.explorer.has_listed_classes() && self.running == 0 {
-            let is_complete = self.explorer.is_complete() && !self.is_confirming;
+            let is_complete = self.explorer.is_complete() && !self.is_confirming && !found.is_short;
             found.coverage = if is_complete { Coverage::AllStates } else { Coverage::AllClasses };
         }
     }
@@ -131,12 +132,15 @@ impl<'a, 'r> Trials<'a, 'r> {
     fn choose(&mut self) -> Option<Attempt> {
         let began = Instant::now();
         self.is_busy = false;
-        if self.runs_alone || self.is_cut_off() || self.campaign.results.obstacle.is_some() {
+        if self.runs_alone || self.turn.is_cut_off() || self.campaign.results.obstacle.is_some() {
             return None;
         }
         while began.elapsed() < SLICE {
             if let Some(first) = self.waiting.front() {
                 return if first.is_alone && self.running > 0 { None } else { self.waiting.pop_front() };
+            }
+            if self.turn.is_over() {
+                return None;
             }
             let is_over = self.campaign.budget.left().is_zero();
             if !is_over && self.suspects.is_due(self.timeouts.of_start(true)) {
@@ -159,7 +163,7 @@ impl<'a, 'r> Trials<'a, 'r> {
                 Next::Idle => {
                     let matters = !is_over
                         || self.suspects.is_untried()
-                        || (self.has_overtime() && !self.suspects.has_confirmed);
+                        || (has_overtime(&self.campaign.budget) && !self.suspects.has_confirmed);
                     return if self.running == 0 && matters { self.suspects.take() } else { None };
                 }
             }
@@ -168,17 +172,9 @@ impl<'a, 'r> Trials<'a, 'r> {
         None
     }
 
-    fn is_cut_off(&self) -> bool {
-        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
-    }
-
-    fn has_overtime(&self) -> bool {
-        !self.campaign.budget.left_with(OVERTIME).is_zero()
-    }
-
     fn explain(&mut self, only_new: bool) -> Next {
         let known = Vec::from_iter(self.campaign.results.failures.iter().map(|failure| &failure.cause));
-        if self.is_confirming || !self.has_overtime() {
+        if self.is_confirming || !has_overtime(&self.campaign.budget) {
             Next::Idle
         } else {
             self.explorer.explain(&known, only_new)
@@ -204,15 +200,9 @@ impl<'a, 'r> Trials<'a, 'r> {
         self.waiting.push_back(Attempt::new(state, Purpose::Confirm(confirmation), is_alone));
     }
 
-    fn reply(&mut self, out: &Path) -> Result<Reply> {
-        let reply = Reply::read(out);
-        let error = reply.as_ref().err().filter(|_| self.controls_left == 0).map(Error::with_causes);
-        self.campaign.count_error(error.as_deref())?;
-        error.map_or(reply, |why| Ok(Reply::of(TrialResult::Undecided { why })))
-    }
-
     fn judge(&mut self, attempt: Attempt, out: &Path) -> Result<()> {
-        let Reply { result, started_in, catch_up, recovery } = self.reply(out)?;
+        let reply = if self.controls_left > 0 { Ok(Reply::read(out)?) } else { Reply::read(out) };
+        let Reply { result, started_in, catch_up, recovery, .. } = self.campaign.take_reply(reply)?;
         if attempt.is_alone {
             self.suspects.ended(matches!(result, TrialResult::Hung { .. }));
         }
@@ -256,30 +246,20 @@ impl<'a, 'r> Trials<'a, 'r> {
                 recovery.map_or(Ok(()), |class| self.add_recovery(class, &state.crash, out))?;
                 self.explored(state, complaint)
             }
-            Purpose::Confirm(confirmation) => {
-                let failure = complaint.filter(|(status, _)| *status == Status::Failed);
-                self.repeated(confirmation, failure.map(|(_, evidence)| evidence))
-            }
+            Purpose::Confirm(confirmation) => self.repeated(confirmation, complaint),
         }
     }
 
     fn controlled(&mut self, failure: Option<Evidence<'_>>) -> Result<()> {
         self.controls_left -= 1;
         let Some(mut evidence) = failure else { return Ok(()) };
-        let obstacle = obstacle(self.commands.is_some(), evidence.state.crash.moment.calls());
+        let obstacle = obstacle(self.commands.map(|it| it.loads_again), evidence.state.crash.moment.calls());
         self.campaign.results.obstacle = Some(obstacle.to_owned());
         evidence.detail.extend(self.commands.map(|commands| misplaced_file(&commands.check)));
         self.campaign.add_unexplained(Status::Undecided, evidence)
     }
 
     fn explored(&mut self, state: &State, complaint: Option<(Status, Evidence<'_>)>) -> Result<()> {
-        let only_kills = self.campaign.results.crash == CrashKind::Kill;
-        let complaint = complaint.map(|(status, evidence)| match status {
-            Status::Failed if only_kills && self.explorer.needed_disk(&state.crash).is_some() => {
-                (Status::Mapped, evidence)
-            }
-            _ => (status, evidence),
-        });
         let tried = match &complaint {
             None => Tried::Passed,
             Some((Status::Failed, evidence)) => Tried::Failed(evidence.symptom.clone()),
@@ -293,6 +273,7 @@ impl<'a, 'r> Trials<'a, 'r> {
 
     fn add_recovery(&mut self, class: u64, after: &Crash, out: &Path) -> Result<()> {
         let Campaign { dir, results: found, .. } = &mut *self.campaign;
+        let dir = &layout::of_recording(dir, found.is_short);
         if self.recoveries.has_room() && !self.recoveries.classes.contains(&class) {
             std::fs::rename(out.join(layout::RECOVERY), dir.join(self.recoveries.next_file())).at(out)?;
             self.recoveries.load(dir, class, after.clone(), &mut self.explorer)?;
@@ -302,7 +283,13 @@ impl<'a, 'r> Trials<'a, 'r> {
         Ok(())
     }
 
-    fn repeated(&mut self, confirmation: Confirmation, failure: Option<Evidence<'_>>) -> Result<()> {
+    fn repeated(
+        &mut self,
+        confirmation: Confirmation,
+        complaint: Option<(Status, Evidence<'_>)>,
+    ) -> Result<()> {
+        let status = complaint.as_ref().map_or(Status::Flaky, |(status, _)| *status);
+        let failure = complaint.filter(|_| status == Status::Failed).map(|(_, evidence)| evidence);
         let threshold = match &failure {
             _ if self.commands.is_none() => OF_TARGETS,
             Some(evidence) if evidence.symptom == HANG => Threshold::ONCE,
@@ -328,7 +315,7 @@ impl<'a, 'r> Trials<'a, 'r> {
                 });
             }
             None if self.commands.is_some() || cause.symptoms.iter().eq([HANG]) => {
-                self.campaign.add_flaky(&cause);
+                self.campaign.doubt(&cause, status);
             }
             // The history of the first failure is evidence by itself.
             None => {}
@@ -341,15 +328,8 @@ impl Stage for Trials<'_, '_> {
     type Id = Attempt;
 
     fn next(&mut self) -> Result<Option<Job<Attempt>>> {
-        if self.saved_at.elapsed() >= SAVE_INTERVAL {
-            self.campaign.checkpoint()?;
-            self.saved_at = Instant::now();
-            let found @ &Found { failed, seconds, .. } = &self.campaign.results;
-            self.campaign.events.send(Event::CrashesTried {
-                after_s: seconds,
-                states: found.states(),
-                failed,
-            });
+        if self.turn.is_save_due() {
+            self.campaign.report_progress()?;
         }
         let Some(attempt) = self.choose() else { return Ok(None) };
         self.started += 1;
@@ -363,7 +343,13 @@ impl Stage for Trials<'_, '_> {
             catch_up_alone: self.timeouts.of_start(true),
             short_wait: short_wait.filter(|_| attempt.may_be_cut_short()),
             known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes.clone()),
-            check: None,
+            is_short: self.campaign.results.is_short,
+            outside: self
+                .campaign
+                .results
+                .outside
+                .to_watch(matches!(attempt.purpose, Purpose::Control | Purpose::Confirm(_))),
+            ..TrialOrder::default()
         };
         let out = self.campaign.dir.join(layout::TRIALS).join(self.started.to_string());
         let disks = attempt.state.files.clone();
@@ -378,9 +364,8 @@ impl Stage for Trials<'_, '_> {
         judged
     }
 
-    /// A trial has no load to end. Its state stays in the recording, and is tried when the search continues.
     fn directive(&self, _: &Attempt) -> Directive {
-        if self.is_cut_off() { Directive::Cancel } else { Directive::Continue }
+        self.turn.directive()
     }
 
     /// A cluster that starts slowly mostly waits for an election.

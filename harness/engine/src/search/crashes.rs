@@ -116,7 +116,9 @@ mod tests {
     fn a_larger_budget_continues_the_crash_test() {
         let seconds =
             |of_search, so_far| budget(Duration::from_secs(of_search), so_far).map(|it| it.as_secs());
-        let ended = Found { is_finished: true, seconds: 20, ..Found::default() };
+        let mut ended = Found::default();
+        ended.is_finished = true;
+        ended.seconds = 20;
         assert_eq!([seconds(30, None), seconds(100, None)], [None, Some(20)]);
         assert_eq!([seconds(100, Some(&ended)), seconds(200, Some(&ended))], [None, Some(40)]);
     }

@@ -43,12 +43,12 @@ pub enum Start {
     Failed(String),
 }
 
-/// Like [`LiveCluster::start`]. Returns the time of the history at which the setup began.
+/// Like [`LiveCluster::start`]. Returns the time of the history at which the setup began, which `began_ns`
+/// also has if the start fails later.
 ///
 /// # Errors
 /// Why the system did not come up.
-pub async fn start_timing_setup(cluster: &LiveCluster) -> Result<u64, RunError> {
-    let began_ns = OnceLock::new();
+pub async fn start_timing_setup(cluster: &LiveCluster, began_ns: &OnceLock<u64>) -> Result<u64, RunError> {
     let time = || *began_ns.get_or_init(|| cluster.journal.now());
     let at_setup = || {
         time();
@@ -105,7 +105,7 @@ impl Recovery {
             let began = Instant::now();
             let setup = if self.stage == Stage::SettingUp { Setup::Stop } else { Setup::Skip };
             let started = match self.stage {
-                Stage::Starting => start_timing_setup(cluster).await,
+                Stage::Starting => start_timing_setup(cluster, &OnceLock::new()).await,
                 _ => cluster.start_with(&|| setup).await.map(|()| cluster.journal.now()),
             };
             let is_late = began.elapsed() >= cluster.plan.ready_timeout();

@@ -42,7 +42,7 @@ use super::container::{
 };
 use super::disks::{forward_calls, unmount_other_disks};
 use super::enter::{file_limits, make_mounts_private, mount_proc};
-use super::places::separate;
+use super::places::{MIRRORED, separate};
 use super::read_only::{WRITABLE, restrict};
 use super::remedy::for_other_user;
 
@@ -53,7 +53,7 @@ pub const INIT_COMMAND: &str = "__init";
 pub const HOME: &str = "ORDEAL_NODE_HOME";
 
 /// The variables that only the shim gets.
-pub(super) const FOR_INIT: [&str; 4] = [EARLIER_STARTS, HOME, WRITABLE, CONTAINER];
+pub(super) const FOR_INIT: [&str; 5] = [EARLIER_STARTS, MIRRORED, HOME, WRITABLE, CONTAINER];
 
 /// A command that runs `program` in the network namespace `network` and in new PID, mount, IPC and UTS namespaces. It
 /// writes these lines to `report`: `init PID`, the node's init process as seen from the caller's PID namespace, and

@@ -20,6 +20,8 @@ pub(super) const TMP: &str = "/tmp";
 pub(super) const SHARED_MEMORY: &str = "/dev/shm";
 pub(crate) const RESOLV_CONF: &str = "/etc/resolv.conf";
 pub(crate) const HOSTS: &str = "/etc/hosts";
+/// The variable that lists, as JSON, the directories whose copies the data holds under their absolute paths.
+pub(super) const MIRRORED: &str = "ORDEAL_NODE_MIRRORED";
 /// Anyone may write, but only delete their own files.
 const STICKY_MODE: u32 = 0o1777;
 
@@ -67,7 +69,19 @@ pub(super) fn separate(texts: &[OsString], mut disks: Vec<PathBuf>) -> Result<()
     for (_, disk) in disks {
         umount2(&reached(&disk), MntFlags::MNT_DETACH).map_err(|e| failed(e.into()))?;
     }
-    std::env::set_current_dir(&home).map_err(failed)
+    std::env::set_current_dir(&home).map_err(failed)?;
+    show_copies().map_err(|e| SandboxError::of_io("replace a directory by its copy", &e))
+}
+
+/// Puts the copies of [`MIRRORED`] in the places of their originals.
+fn show_copies() -> std::io::Result<()> {
+    let Ok(json) = std::env::var(MIRRORED) else { return Ok(()) };
+    let folders: Vec<String> = serde_json::from_str(&json)?;
+    // The data directory comes last, because it hides the others.
+    for folder in folders.iter().map(String::as_str).chain([DATA_MOUNT]) {
+        bind(Path::new(&format!("{DATA_MOUNT}{folder}")), Path::new(folder))?;
+    }
+    Ok(())
 }
 
 /// A path to an open file, wherever it is.

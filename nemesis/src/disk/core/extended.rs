@@ -1,4 +1,4 @@
-//! Extended attributes, which an overlay needs. Like modes, they are not reverted.
+//! Extended attributes. Like modes, they are not reverted.
 
 use std::ffi::OsStr;
 use std::path::Path;

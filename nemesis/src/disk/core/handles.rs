@@ -89,6 +89,11 @@ impl Core {
     }
 
     pub(in super::super) fn release(&self, handle: u64) {
+        if let Ok(_alive) = self.alive() {
+            let tree = &mut *self.tree();
+            // Unmounting tries again.
+            _ = tree.unnamed.remove(&handle).map(|number| self.discard(tree, number));
+        }
         let handle = self.handles.write().unwrap_or_else(PoisonError::into_inner).remove(&handle);
         // Closing a deleted file can take long, so not under the lock.
         drop(handle);
@@ -128,7 +133,7 @@ impl Core {
     fn change(
         &self,
         (file, id): (&File, FileId),
-        Details { data, thread, .. }: Details<'_>,
+        data: &[u8],
         calls: impl FnOnce(u64) -> Vec<FileCall>,
         act: impl FnOnce() -> std::io::Result<()>,
     ) -> std::io::Result<()> {
@@ -145,7 +150,7 @@ impl Core {
             .inspect_err(|_| _ = file.set_len(size).and_then(|()| file.write_all_at(&bytes, range.start)))?;
         for call in &calls {
             let before = Overwritten { size, bytes: std::mem::take(&mut bytes).into() };
-            self.log(&mut tree, call, Details { data, thread, before, ..Details::default() });
+            self.log(&mut tree, call, Details { data, before, ..Details::default() });
         }
         if metadata.nlink() == 0 {
             tree.backlog.forget(id);
@@ -174,9 +179,7 @@ impl Core {
                     is_mapped: writer == Writer::Mapping,
                 }]
             };
-            self.change((opened, file), Details { data, thread, ..Details::default() }, calls, || {
-                opened.write_all_at(data, at)
-            })
+            self.change((opened, file), data, calls, || opened.write_all_at(data, at))
         })?;
         if writer == Writer::Synchronous
             && let Handle::File { in_flight, .. } = &*self.handle(handle)?
@@ -208,7 +211,7 @@ impl Core {
             let call = |old| {
                 if old == size { FileCall::Attributes { file } } else { FileCall::Resize { file, size } }
             };
-            self.change((opened, file), Details::default(), |old| vec![call(old)], || opened.set_len(size))
+            self.change((opened, file), &[], |old| vec![call(old)], || opened.set_len(size))
         })
     }
 
@@ -232,9 +235,7 @@ impl Core {
                 ];
                 calls.into_iter().flatten().collect()
             };
-            self.change((opened, file), Details::default(), calls, || {
-                Ok(fallocate(opened, mode, at as i64, bytes as i64)?)
-            })
+            self.change((opened, file), &[], calls, || Ok(fallocate(opened, mode, at as i64, bytes as i64)?))
         })
     }
 

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -9,7 +10,7 @@ use nix::errno::Errno;
 
 use super::super::backlog::Parked;
 use super::super::durability::{FileCall, FileId, Overwritten};
-use super::super::recording::{Attributes, Recorded, attributes_at};
+use super::super::recording::{Recorded, attributes_at};
 use super::super::tree::{Place, Tree};
 use super::{Core, Spot};
 
@@ -17,8 +18,6 @@ use super::{Core, Spot};
 #[derive(Default)]
 pub(super) struct Details<'a> {
     pub(super) data: &'a [u8],
-    /// Who writes the data.
-    pub(super) thread: u32,
     pub(super) before: Overwritten,
     pub(super) parked: Option<Parked>,
     /// The name that it creates or removes; for a link, the existing one.
@@ -30,7 +29,7 @@ pub(super) struct Details<'a> {
 impl Core {
     pub(super) fn log(&self, tree: &mut Tree, call: &FileCall, details: Details<'_>) {
         if let Some(mut track) = tree.track.take() {
-            track.record(self.describe(tree, call, &details), details.thread);
+            track.record(self.describe(tree, call, &details));
             tree.track = Some(track);
         }
         tree.backlog.add(call, details.before, details.parked, Instant::now());
@@ -41,25 +40,39 @@ impl Core {
     }
 
     fn describe(&self, tree: &Tree, call: &FileCall, details: &Details<'_>) -> io::Result<Recorded> {
-        let text =
-            |path: &Path| if path == Path::new("") { ".".to_owned() } else { path.display().to_string() };
+        let text = |path: &Path| self.setup.shown(path);
         let path = details.path.map(text).or_else(|| Some(text(&tree.live_name(call.file()?.0))));
-        let attributes = match (call, details.path) {
+        let attributes: io::Result<Vec<_>> = match (call, details.path) {
             (FileCall::Names(names), Some(path)) => names
                 .created()
                 .map(|file| Ok((file, attributes_at(&self.store.root_path.join(path))?)))
                 .collect(),
-            (FileCall::Attributes { file }, _) => self.attributes_of(tree, *file),
+            (FileCall::Attributes { file } | FileCall::CreateUnnamed { file }, _) => {
+                self.stored_at(tree, *file).iter().map(|path| Ok((*file, attributes_at(path)?))).collect()
+            }
             _ => Ok(Vec::new()),
-        }?;
+        };
+        let time = |file| {
+            let metadata = self.stored_at(tree, file)?.symlink_metadata().ok()?;
+            Some((file, (metadata.mtime(), metadata.mtime_nsec())))
+        };
+        let times = call.modified_files().into_iter().filter_map(time).collect();
         let recorded = Recorded::new(path.unwrap_or_default(), call.clone());
-        Ok(Recorded { to: details.to.map(text), data: details.data.to_vec(), attributes, ..recorded })
+        Ok(Recorded {
+            to: details.to.map(text),
+            data: details.data.to_vec(),
+            attributes: attributes?,
+            times,
+            ..recorded
+        })
     }
 
-    fn attributes_of(&self, tree: &Tree, file: FileId) -> io::Result<Vec<(FileId, Attributes)>> {
-        match tree.place(file.0)? {
-            Place::Named(name) => Ok(vec![(file, attributes_at(&self.store.root_path.join(name))?)]),
-            Place::Parked(_) | Place::Anchored(_) => Ok(Vec::new()),
+    /// `None` if the file is deleted for good.
+    fn stored_at(&self, tree: &Tree, file: FileId) -> Option<PathBuf> {
+        match tree.place(file.0).ok()? {
+            Place::Named(name) => Some(self.store.root_path.join(name)),
+            Place::Parked(number) => Some(self.store.park_path.join(number.to_string())),
+            Place::Anchored(_) => None,
         }
     }
 
@@ -92,7 +105,7 @@ impl Core {
     }
 
     /// Deletes the file that is parked under this number, but keeps a descriptor if the kernel may still ask for it.
-    fn discard(&self, tree: &mut Tree, number: u64) -> Result<(), Errno> {
+    pub(super) fn discard(&self, tree: &mut Tree, number: u64) -> Result<(), Errno> {
         let name = PathBuf::from(number.to_string());
         let spot = Spot { base: self.store.park.as_fd(), name: &name, follow: false };
         let stat = spot.stat()?;

@@ -18,6 +18,10 @@ use super::super::tree::{Place, Tree};
 use super::log::Details;
 use super::{Core, Spot};
 
+/// What stands for the name of a file of `O_TMPFILE`.
+pub(in super::super) const UNNAMED: &str = "<unnamed>";
+const NEW_FILE: OFlag = OFlag::O_RDWR.union(OFlag::O_CREAT).union(OFlag::O_EXCL).union(OFlag::O_CLOEXEC);
+
 /// Who creates a file, and with what mode. The caller's umask has been applied.
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) struct Caller {
@@ -52,10 +56,31 @@ impl Core {
         name: &Path,
         caller: Caller,
     ) -> Result<(FileStat, OwnedFd), Errno> {
-        let flags = OFlag::O_RDWR | OFlag::O_CREAT | OFlag::O_EXCL | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         self.make(directory, name, Some(caller), |_, name| {
-            openat(&self.store.root, name, flags, Mode::from_bits_truncate(caller.mode & 0o7777))
+            openat(&self.store.root, name, NEW_FILE, Mode::from_bits_truncate(caller.mode & 0o7777))
         })
+    }
+
+    /// The same for `O_TMPFILE`, with a handle. The file is parked until that is released.
+    pub(in super::super) fn create_unnamed(
+        &self,
+        directory: u64,
+        caller: Caller,
+    ) -> Result<(FileStat, u64), Errno> {
+        let _alive = self.alive()?;
+        let mut tree = self.tree();
+        let name = tree.name_in(directory, Path::new(UNNAMED))?;
+        let opened = openat(&self.store.root, &name, NEW_FILE, Mode::empty())?;
+        // The kernel expects one link, which it takes away.
+        let stat = self
+            .settle(&mut tree, &name, Some(caller))
+            .inspect_err(|_| _ = remove(&self.store.root, &name))?;
+        let parked = self.park(&mut tree, &name, &stat)?;
+        self.log(&mut tree, &FileCall::CreateUnnamed { file: id(&stat) }, Details::default());
+        drop(tree);
+        let handle = self.keep_file(stat.st_ino, opened, true);
+        self.tree().unnamed.insert(handle, parked.number);
+        Ok((stat, handle))
     }
 
     pub(in super::super) fn make_node(

@@ -5,6 +5,9 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+/// The size of a page.
+pub(in crate::disk) const PAGE: u64 = 4096;
+
 /// A file or directory of one disk, whatever its names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct FileId(pub u64);
@@ -20,6 +23,8 @@ impl FileId {
 pub enum FileCall {
     /// Changes directories.
     Names(Names),
+    /// Creates a file with `O_TMPFILE`.
+    CreateUnnamed { file: FileId },
     /// `allocates`: it grows the file or fills a hole. `is_mapped`: the kernel writes back stores to mapped memory.
     Write { file: FileId, range: Range<u64>, allocates: bool, is_mapped: bool },
     /// fallocate, as far as it is within the file. `zeroes`: it clears the range.
@@ -104,8 +109,34 @@ impl FileCall {
             | FileCall::Attributes { file }
             | FileCall::Sync { file, .. }
             | FileCall::SyncDirectory { directory: file }
+            | FileCall::CreateUnnamed { file }
             | FileCall::Spare { file } => Some(*file),
             FileCall::SyncAll => None,
+        }
+    }
+
+    /// Whether it is a program's write to several pages.
+    pub fn spans_pages(&self) -> bool {
+        matches!(self, FileCall::Write { range, is_mapped: false, .. } if range.end.div_ceil(PAGE) > range.start / PAGE + 1)
+    }
+
+    /// The files that are new.
+    pub(in crate::disk) fn created(&self) -> Vec<FileId> {
+        match self {
+            FileCall::Names(names) => names.created().collect(),
+            FileCall::CreateUnnamed { file } => vec![*file],
+            _ => Vec::new(),
+        }
+    }
+
+    /// The files and directories whose time of modification it sets to the present.
+    pub(in crate::disk) fn modified_files(&self) -> Vec<FileId> {
+        match self {
+            FileCall::Names(names) => names.edits.iter().map(|edit| edit.directory).collect(),
+            FileCall::Write { file, .. }
+            | FileCall::Allocate { file, .. }
+            | FileCall::Resize { file, .. } => vec![*file],
+            _ => Vec::new(),
         }
     }
 
@@ -124,6 +155,7 @@ impl FileCall {
             | FileCall::Attributes { file }
             | FileCall::Sync { file, .. }
             | FileCall::SyncDirectory { directory: file }
+            | FileCall::CreateUnnamed { file }
             | FileCall::Spare { file } => vec![file],
             FileCall::SyncAll => Vec::new(),
         }

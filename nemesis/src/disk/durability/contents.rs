@@ -13,11 +13,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::call::{FileCall, FileId};
+use super::call::{FileCall, FileId, PAGE};
 use super::change::{Change, Part};
 
-/// The size of a page.
-pub(in crate::disk) const PAGE: u64 = 4096;
 /// Roughly the memory that the changes of one unit take during a power loss.
 const UNIT_MEMORY_BYTES: u64 = 512;
 

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use fuser::{
     BsdFileFlags, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, InitFlags, KernelConfig,
-    LockOwner, OpenAccMode, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
+    LockOwner, OpenAccMode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
     ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
 };
 use nix::errno::Errno;
@@ -18,7 +18,8 @@ use nix::sys::statvfs::Statvfs;
 
 use super::super::Call;
 use super::super::attributes::{kind, time};
-use super::super::core::{Caller, Core, Writer};
+use super::super::core::{Caller, Core, UNNAMED, Writer};
+use super::super::recording::note_caller;
 use super::super::rules::Strike;
 use super::{About, Refuse, Served, Space, answer};
 
@@ -29,8 +30,8 @@ const WRITE_MAX: u32 = 1 << 20;
 /// The maximum number of simultaneous background calls (readahead, writeback).
 const BACKGROUND_MAX: u16 = 64;
 
-fn caller(request: &Request, mode: u32) -> Caller {
-    Caller { uid: request.uid(), gid: request.gid(), mode, thread: request.pid() }
+fn caller(request: &Request, owner: Owner, mode: u32) -> Caller {
+    Caller { uid: owner.uid, gid: owner.gid, mode, thread: request.pid() }
 }
 
 /// With no room, the caller asks for the size.
@@ -82,8 +83,10 @@ impl Filesystem for Served {
         _: Option<SystemTime>,
         _: Option<SystemTime>,
         _: Option<BsdFileFlags>,
+        _: bool,
         reply: ReplyAttr,
     ) {
+        note_caller(request.pid());
         let ids = self.ids;
         let set = move |core: &Core| {
             if uid.is_some() || gid.is_some() {
@@ -122,7 +125,7 @@ impl Filesystem for Served {
 
     fn setxattr(
         &self,
-        _: &Request,
+        request: &Request,
         ino: INodeNo,
         name: &OsStr,
         value: &[u8],
@@ -130,11 +133,13 @@ impl Filesystem for Served {
         _: u32,
         reply: ReplyEmpty,
     ) {
+        note_caller(request.pid());
         let set = self.extended().and_then(|core| core.set_attribute(ino.0, name, value, flags as u32));
         answer(set, reply, |reply, ()| reply.ok());
     }
 
-    fn removexattr(&self, _: &Request, ino: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+    fn removexattr(&self, request: &Request, ino: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        note_caller(request.pid());
         answer(self.extended().and_then(|core| core.remove_attribute(ino.0, name)), reply, |reply, ()| {
             reply.ok();
         });
@@ -153,9 +158,10 @@ impl Filesystem for Served {
         mode: u32,
         _: u32,
         device: u32,
+        owner: Owner,
         reply: ReplyEntry,
     ) {
-        let (ids, caller, child) = (self.ids, caller(request, mode), PathBuf::from(name));
+        let (ids, caller, child) = (self.ids, caller(request, owner, mode), PathBuf::from(name));
         let about = About::named(Call::Create, request, parent, name).taking(Space::Some);
         self.serve(about, reply, move |core, _, reply| {
             let made = core.make_node(parent.0, &child, caller, u64::from(device));
@@ -163,8 +169,17 @@ impl Filesystem for Served {
         });
     }
 
-    fn mkdir(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, reply: ReplyEntry) {
-        let (ids, caller, child) = (self.ids, caller(request, mode), PathBuf::from(name));
+    fn mkdir(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: u32,
+        _: u32,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        let (ids, caller, child) = (self.ids, caller(request, owner, mode), PathBuf::from(name));
         let about = About::named(Call::Mkdir, request, parent, name).taking(Space::Some);
         self.serve(about, reply, move |core, _, reply| {
             let made = core.make_directory(parent.0, &child, caller);
@@ -172,8 +187,16 @@ impl Filesystem for Served {
         });
     }
 
-    fn symlink(&self, request: &Request, parent: INodeNo, name: &OsStr, target: &Path, reply: ReplyEntry) {
-        let (ids, caller) = (self.ids, caller(request, 0));
+    fn symlink(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        target: &Path,
+        owner: Owner,
+        reply: ReplyEntry,
+    ) {
+        let (ids, caller) = (self.ids, caller(request, owner, 0));
         let (child, target) = (PathBuf::from(name), target.to_path_buf());
         let about = About::named(Call::Create, request, parent, name).taking(Space::Some);
         self.serve(about, reply, move |core, _, reply| {
@@ -210,6 +233,7 @@ impl Filesystem for Served {
         new_parent: INodeNo,
         new_name: &OsStr,
         flags: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         let (from, to) = (PathBuf::from(name), PathBuf::from(new_name));
@@ -222,7 +246,7 @@ impl Filesystem for Served {
         });
     }
 
-    fn open(&self, request: &Request, ino: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, request: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
         let (writable, opened) = (flags.acc_mode() != OpenAccMode::O_RDONLY, self.opened_flags());
         self.serve(About::file(Call::Open, request, ino), reply, move |core, _, reply| {
             let handle = core.open(ino.0, writable);
@@ -238,15 +262,39 @@ impl Filesystem for Served {
         mode: u32,
         _: u32,
         _: i32,
+        _: bool,
+        owner: Owner,
         reply: ReplyCreate,
     ) {
-        let (ids, caller, child) = (self.ids, caller(request, mode & !S_IFMT), PathBuf::from(name));
+        let (ids, caller, child) = (self.ids, caller(request, owner, mode & !S_IFMT), PathBuf::from(name));
         let opened = self.opened_flags();
         let about = About::named(Call::Create, request, parent, name).taking(Space::Some);
         self.serve(about, reply, move |core, _, reply| {
             let made = core.create(parent.0, &child, caller);
             let made = made.map(|(stat, file)| (stat, core.keep_file(stat.st_ino, file, true)));
             answer(made, reply, |reply, (stat, handle)| {
+                reply.created(&TTL, &ids.attributes(&stat), Generation(0), FileHandle(handle), opened);
+            });
+        });
+    }
+
+    fn tmpfile(
+        &self,
+        request: &Request,
+        parent: INodeNo,
+        mode: u32,
+        _: u32,
+        _: i32,
+        _: bool,
+        owner: Owner,
+        reply: ReplyCreate,
+    ) {
+        let ids = self.ids;
+        let caller = caller(request, owner, mode & !S_IFMT);
+        let opened = self.opened_flags();
+        let about = About::named(Call::Create, request, parent, UNNAMED.as_ref()).taking(Space::Some);
+        self.serve(about, reply, move |core, _, reply| {
+            answer(core.create_unnamed(parent.0, caller), reply, |reply, (stat, handle)| {
                 reply.created(&TTL, &ids.attributes(&stat), Generation(0), FileHandle(handle), opened);
             });
         });
@@ -263,7 +311,8 @@ impl Filesystem for Served {
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        self.serve(About::file(Call::Read, request, ino), reply, move |core, strike, reply| {
+        let about = About { at, bytes: size.into(), ..About::file(Call::Read, request, ino) };
+        self.serve(about, reply, move |core, strike, reply| {
             answer(core.read(handle.0, at, size as usize), reply, |reply, mut data| {
                 strike.flip(&mut data);
                 reply.data(&data);
@@ -297,17 +346,20 @@ impl Filesystem for Served {
             self.hazards.is_written.store(true, Ordering::Relaxed);
         }
         if !self.is_watched(Call::Write) {
+            note_caller(thread);
             let written = self.core.write(handle.0, at, data, writer, thread);
             return answer(written, reply, |reply, ()| reply.written(size));
         }
         let space = Space::For { handle: handle.0, at, bytes: u64::from(size) };
         let mut data = data.to_vec();
         let is_mapped = matches!(writer, Writer::Mapping);
-        let about = About { is_mapped, space, ..About::file(Call::Write, request, ino) };
+        let about =
+            About { is_mapped, space, at, bytes: size.into(), ..About::file(Call::Write, request, ino) };
         self.serve(about, reply, move |core, strike, reply| {
             strike.flip(&mut data);
+            data.truncate(strike.stored_bytes.unwrap_or(size.into()) as usize);
             let written = core.write(handle.0, at, &data, writer, thread);
-            answer(written, reply, |reply, ()| reply.written(size));
+            answer(written, reply, |reply, ()| reply.written(data.len() as u32));
         });
     }
 
@@ -368,7 +420,7 @@ impl Filesystem for Served {
     }
 
     fn statfs(&self, request: &Request, ino: INodeNo, reply: ReplyStatfs) {
-        let full = self.hazards.rules.full();
+        let full = self.is_full();
         let tell = move |reply: ReplyStatfs, space: Statvfs| {
             let left = |blocks: u64| if full { 0 } else { blocks };
             reply.statfs(

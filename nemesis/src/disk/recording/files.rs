@@ -13,6 +13,9 @@ use sha2::{Digest, Sha256};
 use super::super::durability::{FileId, PAGE};
 use super::encoding::{bytes, pairs};
 
+/// Seconds and nanoseconds.
+pub(super) type Time = (i64, i64);
+
 /// The files of one disk.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Files {
@@ -27,8 +30,8 @@ pub struct Attributes {
     pub(super) mode: u32,
     /// User and group.
     pub(super) owner: Option<(u32, u32)>,
-    /// Seconds and nanoseconds; `None` if it has changed since.
-    pub(super) modified: Option<(i64, i64)>,
+    /// `None` if the time of its last change is unknown.
+    pub(super) modified: Option<Time>,
     /// Of a symbolic link.
     pub(super) target: OsString,
     pub(super) extended: Vec<(OsString, Vec<u8>)>,
@@ -37,6 +40,9 @@ pub struct Attributes {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Node {
     pub(super) attributes: Attributes,
+    /// The last time of modification that the program has set itself.
+    #[serde(skip)]
+    pub(super) chosen_time: Option<Time>,
     pub(super) size: u64,
     /// By number, the pages that are not all zero. They are zero beyond the size.
     #[serde(with = "pairs")]
@@ -142,7 +148,36 @@ impl Files {
         (node.attributes.kind() == S_IFREG).then(|| node.read(&(0..node.size)))
     }
 
-    /// Equal for trees that differ at most in times.
+    /// The same files without their data. If they have none, their names are the data, and go.
+    #[must_use]
+    pub fn emptied(&self) -> Files {
+        let mut emptied = self.clone();
+        let has_data = self.walk().iter().any(|(_, _, node)| node.size > 0);
+        for file in self.nodes.keys() {
+            emptied.edit(*file, |node| {
+                node.resize(0);
+                node.attributes.extended.clear();
+                node.entries.retain(|_| has_data);
+            });
+        }
+        emptied
+    }
+
+    /// The same files with other values for so many bytes at the end of each. Zeros stay.
+    #[must_use]
+    pub fn scrambled(&self, last_bytes: u64) -> Files {
+        let scrambled_byte = |byte: &u8| if *byte == 0 { 0 } else { byte ^ 0x55 };
+        let mut scrambled = self.clone();
+        for (file, node) in &self.nodes {
+            for (at, bytes) in node.extents(&(node.size.saturating_sub(last_bytes)..node.size)) {
+                let bytes = Vec::from_iter(bytes.iter().map(scrambled_byte));
+                scrambled.edit(*file, |node| node.fill(&(at..at + bytes.len() as u64), &bytes));
+            }
+        }
+        scrambled
+    }
+
+    /// Equal for trees that differ at most in the times that the kernel has set.
     pub fn digest(&self) -> [u8; 32] {
         let mut digest = Sha256::new();
         let mut first_names = HashMap::new();
@@ -226,6 +261,9 @@ impl Node {
         for (name, value) in extended {
             add_with_length(&mut digest, name.as_encoded_bytes());
             add_with_length(&mut digest, value);
+        }
+        if let Some((seconds, nanoseconds)) = self.chosen_time {
+            digest.update([seconds, nanoseconds].map(i64::to_le_bytes).as_flattened());
         }
         digest.update(self.size.to_le_bytes());
         for (number, page) in &self.pages {

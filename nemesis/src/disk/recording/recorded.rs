@@ -5,8 +5,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::super::durability::{FileCall, FileId, Verb};
+use super::super::pattern::abridged;
 use super::encoding::bytes;
-use super::files::{Attributes, Files};
+use super::files::{Attributes, Files, Time};
 
 /// The calls on some disks, in one order.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -63,6 +64,11 @@ pub struct Recorded {
     pub data: Vec<u8>,
     /// The attributes that it gave to files.
     pub attributes: Vec<(FileId, Attributes)>,
+    /// The times of modification that it gave to files and directories.
+    #[serde(default)]
+    pub times: Vec<(FileId, Time)>,
+    /// The name of the process that made it.
+    pub process: Option<String>,
 }
 
 impl Recorded {
@@ -76,6 +82,8 @@ impl Recorded {
             call,
             data: Vec::new(),
             attributes: Vec::new(),
+            times: Vec::new(),
+            process: None,
         }
     }
 
@@ -91,6 +99,7 @@ impl Recorded {
                 Verb::Rename => "rename",
                 Verb::Exchange => "exchange",
             },
+            FileCall::CreateUnnamed { .. } => "create",
             FileCall::Write { .. } => "write",
             FileCall::Allocate { .. } => "fallocate",
             FileCall::Resize { .. } => "truncate",
@@ -105,13 +114,13 @@ impl Recorded {
 
 impl fmt::Display for Recorded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}({}", self.name(), self.path)?;
+        write!(f, "{}({}", self.name(), abridged(&self.path))?;
         match &self.call {
             FileCall::Write { range, .. }
             | FileCall::Allocate { range, .. }
             | FileCall::Sync { range: Some(range), .. } => write!(f, ", {range:?}")?,
             FileCall::Resize { size, .. } => write!(f, ", {size}")?,
-            _ => self.to.iter().try_for_each(|to| write!(f, ", {to}"))?,
+            _ => self.to.iter().try_for_each(|to| write!(f, ", {}", abridged(to)))?,
         }
         f.write_str(")")
     }

@@ -8,6 +8,7 @@ use std::{fmt, io};
 use ordeal_os::mutex::lock;
 
 use super::super::durability::{FileCall, FileId, PAGE};
+use super::caller::{SystemCall, caller, process_name};
 use super::folder::Scan;
 use super::recorded::{Recorded, Recording};
 
@@ -108,18 +109,6 @@ pub(in crate::disk) struct Track {
     split: Option<(usize, SystemCall)>,
 }
 
-/// A thread, and how many writes it has completed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct SystemCall(u32, u64);
-
-impl SystemCall {
-    fn of(thread: u32) -> Option<Self> {
-        let counters = std::fs::read_to_string(format!("/proc/{thread}/task/{thread}/io")).ok()?;
-        let writes = counters.lines().find_map(|line| line.strip_prefix("syscw: "))?;
-        Some(SystemCall(thread, writes.parse().ok()?))
-    }
-}
-
 /// Adds a write to the one that it continues. Returns whether it does.
 fn join(first: &mut Recorded, next: &Recorded) -> bool {
     match (&mut first.call, &next.call) {
@@ -130,6 +119,7 @@ fn join(first: &mut Recorded, next: &Recorded) -> bool {
             range.end = more.end;
             *allocates |= *grows;
             first.data.extend_from_slice(&next.data);
+            first.times.clone_from(&next.times);
             true
         }
         _ => false,
@@ -139,19 +129,20 @@ fn join(first: &mut Recorded, next: &Recorded) -> bool {
 impl Track {
     /// Records a call that names files by their inodes. The kernel splits some writes at the end of a page; they
     /// are joined again, unless another call came between.
-    pub(in crate::disk) fn record(&mut self, recorded: io::Result<Recorded>, thread: u32) {
+    pub(in crate::disk) fn record(&mut self, recorded: io::Result<Recorded>) {
+        let thread = caller();
+        let process = process_name(thread);
         self.recorder.update(|active| {
-            let mut recorded = Recorded { disk: self.disk, mark: (active.mark)(), ..recorded? };
+            let mut recorded = Recorded { disk: self.disk, mark: (active.mark)(), process, ..recorded? };
             let bytes = (size_of::<Recorded>() + recorded.path.len() + recorded.data.len()) as u64;
             active.bytes_left = active.bytes_left.checked_sub(bytes).ok_or(io::ErrorKind::FileTooLarge)?;
-            if let FileCall::Names(names) = &recorded.call {
-                for inode in names.created() {
-                    self.last_id += 1;
-                    self.ids.insert(inode.0, FileId(self.last_id));
-                }
+            for inode in recorded.call.created() {
+                self.last_id += 1;
+                self.ids.insert(inode.0, FileId(self.last_id));
             }
+            let timed = recorded.times.iter_mut().map(|(file, _)| file);
             let described = recorded.attributes.iter_mut().map(|(file, _)| file);
-            for file in recorded.call.files_mut().into_iter().chain(described) {
+            for file in recorded.call.files_mut().into_iter().chain(described).chain(timed) {
                 let unknown =
                     || io::Error::other(format!("{} was not created through the disk", recorded.path));
                 *file = *self.ids.get(&file.0).ok_or_else(unknown)?;

@@ -4,10 +4,14 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use ordeal_core::internal::DiskModel;
 use ordeal_core::{Container, Fault, names};
 use ordeal_nemesis::FaultContext;
-use ordeal_nemesis::internal::disk::{self, FileCall, Files, Losses, Recorder, Recording, Replay};
+use ordeal_nemesis::internal::disk::{
+    self, CallFault, FileCall, Files, Losses, Observers, Probe, Recorder, Recording, Replay,
+};
 use ordeal_runner::{Journal, LiveCluster, RunConfig, RunDir};
 
 use crate::crash_test::system::CLUSTER_BYTES_MAX;
@@ -23,24 +27,47 @@ const READ_ATTEMPTS: usize = 5;
 /// Disks whose calls are marked with the time of a history.
 pub(super) struct RecordedDisks {
     recorder: Arc<Recorder>,
+    pub(super) probe: Arc<Probe>,
+    context: Arc<FaultContext>,
     clock: Arc<OnceLock<Journal>>,
 }
 
 impl RecordedDisks {
-    /// Gives such disks to the cluster that is created from this configuration.
-    pub(super) fn add_to(config: &mut RunConfig) -> Result<Self> {
+    /// Gives such disks to the cluster that is created from this configuration. With a fault, they record nothing.
+    pub(super) fn add_to(config: &mut RunConfig, fault: Option<&CallFault>) -> Result<Self> {
         let clock = Arc::new(OnceLock::new());
         let shared = Arc::clone(&clock);
-        let recorder = Recorder::new(CLUSTER_BYTES_MAX, move || shared.get().map_or(0, Journal::now));
+        let now = move || shared.get().map_or(0, Journal::now);
+        let recorder = Recorder::new(CLUSTER_BYTES_MAX, now.clone());
+        let probe = Probe::new(fault.cloned(), now);
         let context =
             Arc::new(FaultContext { machine: ordeal_nemesis::machine(), ..FaultContext::default() });
-        disk::record(&context.disks, &recorder);
+        let observers =
+            Observers { probe: Arc::clone(&probe), recorder: fault.is_none().then(|| Arc::clone(&recorder)) };
+        disk::observe(&context.disks, observers);
         for kind in [POWER_LOSS, KILL].into_iter().filter_map(ordeal_nemesis::find) {
             let refused = |why| Error::Aborted(format!("file calls cannot be recorded here: {why}"));
             let fault: Arc<dyn Fault> = kind.usable(&context, config.plan.nodes).map_err(refused)?;
             config.faults.push(fault);
         }
-        Ok(RecordedDisks { recorder, clock })
+        Ok(RecordedDisks { recorder, probe, context, clock })
+    }
+
+    /// Kills all nodes at once, and cuts the power if the fault says so.
+    pub(super) async fn crash(&self, cluster: &LiveCluster) -> Result<()> {
+        let Some(nodes) = cluster.processes() else { return Ok(()) };
+        let all = 0..cluster.spec().founders;
+        for node in all.clone() {
+            nodes.expect_death(node);
+            // An error means that it has just ended.
+            _ = nodes.init_pid(node).map(|init| kill(Pid::from_raw(init), Signal::SIGKILL));
+        }
+        for node in all {
+            nodes.gone(node).await;
+        }
+        self.probe
+            .power_loss()
+            .map_or(Ok(()), |_| disk::cut_power(&self.context.disks).map_err(Error::Aborted))
     }
 
     pub(super) fn use_clock_of(&self, cluster: &LiveCluster) {
@@ -48,7 +75,7 @@ impl RecordedDisks {
     }
 
     /// The calls between these times. What came before them counts as synced.
-    pub(super) fn finish(self, from_ns: u64, until_ns: u64) -> Result<Recording> {
+    pub(super) fn finish(&self, from_ns: u64, until_ns: u64) -> Result<Recording> {
         let refused = |error| Error::Usage(format!("{error}, as with `-- --for 1s --rate 50`"));
         let mut recording = self.recorder.finish().map_err(refused)?;
         let later = recording.calls.split_off(recording.calls.partition_point(|call| call.mark < until_ns));

@@ -47,13 +47,19 @@ impl Past {
         path: PathBuf,
         began: SystemTime,
         mut events: Vec<Event>,
-        setup_ns: u64,
+        setup_ns: Option<u64>,
         from_ns: u64,
     ) -> Self {
-        events.push(Event { f: SETUP.into(), value: Value::Null, ..HarnessEvent::Interrupted.at(setup_ns) });
+        events.extend(setup_ns.map(|time| Event {
+            f: SETUP.into(),
+            value: Value::Null,
+            ..HarnessEvent::Interrupted.at(time)
+        }));
         events.sort_by_key(|event| event.time);
         // Clients have seen nothing of the stop.
-        let is_over = |event: &Event| HarnessEvent::of(event) == Some(HarnessEvent::Phase(Phase::Heal));
+        let is_over = |event: &Event| {
+            matches!(HarnessEvent::of(event), Some(HarnessEvent::Phase(Phase::Heal | Phase::Stop)))
+        };
         events.truncate(events.iter().position(is_over).unwrap_or(events.len()));
         let given = events.partition_point(|event| event.time <= from_ns);
         Past { path, began, events, given }
@@ -79,6 +85,7 @@ impl Past {
                 (_, Some(HarnessEvent::Phase(Phase::WarmUp))) => stage = Stage::Opening,
                 (_, Some(HarnessEvent::Phase(Phase::Load))) => stage = Stage::Serving,
                 (_, Some(HarnessEvent::NodeStarted { node, .. })) => _ = running.insert(node),
+                (_, Some(HarnessEvent::NodeStopped { node, .. })) => _ = running.remove(&node),
                 (_, Some(HarnessEvent::Inject { args, .. })) => action = args["action"].clone(),
                 _ if event.f == SETUP => stage = Stage::SettingUp,
                 _ => {}
@@ -157,7 +164,7 @@ mod tests {
             (51, Stage::Serving, &[Invoke, Ok]),
             (u64::MAX, Stage::Serving, &[Invoke, Ok]),
         ] {
-            let past = Past::new(PathBuf::new(), SystemTime::now(), events.clone(), 10, 0);
+            let past = Past::new(PathBuf::new(), SystemTime::now(), events.clone(), Some(10), 0);
             let seen = past.seen(mark_ns);
             let crashed = past.crash(seen);
             let of_client =

@@ -18,6 +18,8 @@ use crate::run_backend::RunCommand;
 const LOAD: Duration = Duration::from_secs(3);
 /// The history is checked again for every state, so it must stay short.
 const RATE_MAX: f64 = 200.0;
+/// The short recording has one part in so many of that time, and of that rate.
+const SHORT_PARTS: u32 = 3;
 /// A load in which every action is drawn for every node.
 const SAMPLE: Duration = Duration::from_secs(600);
 /// How often each action runs. The second time, it meets the files of the first.
@@ -78,6 +80,14 @@ pub(crate) fn plan(run: &RunCommand, seed: u64, events: &Events) -> Result<Plan>
         step.at_ms = number * interval_ms;
     }
     Ok(plan)
+}
+
+/// With few calls, the rare states come early, such as those of a second crash.
+pub(super) fn shortened(mut plan: Plan) -> Plan {
+    plan.duration_ms /= u64::from(SHORT_PARTS);
+    plan.rate = plan.rate.map(|rate| rate / f64::from(SHORT_PARTS));
+    plan.faults.iter_mut().for_each(|step| step.at_ms /= u64::from(SHORT_PARTS));
+    plan
 }
 
 /// The time that a system without a promise has for its recovery, however fast it usually starts.

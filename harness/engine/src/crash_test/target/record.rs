@@ -1,11 +1,13 @@
-//! The recorded run: the first start, a load with the system's actions, and a clean stop.
+//! The recorded run: the first start, a load with the system's actions, and a clean stop. It is repeated for each
+//! call that is to fail.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
-use ordeal_core::{Container, FaultStep, HarnessEvent, History, Phase};
-use ordeal_nemesis::internal::disk::Files;
+use ordeal_core::{Container, Event, FaultStep, HarnessEvent, History, Phase};
+use ordeal_nemesis::internal::disk::{Files, Probe};
 use ordeal_runner::internal::{enter, open, start_timing_setup};
 use ordeal_runner::{CallError, LiveCluster, RunConfig, RunError};
 use serde_json::json;
@@ -14,11 +16,14 @@ use super::disks::{KILL, RecordedDisks, unrecorded};
 use super::past::Past;
 use super::plan::action_of;
 use super::recover::is_acknowledgement;
-use crate::crash_test::system::Recorded;
+use crate::crash_test::outside::Paths;
+use crate::crash_test::system::{FailingCall, Recorded};
 use crate::error::{Context, Error, Result};
 
 /// Nodes that have not stopped after this time are killed.
 const STOP_TIMEOUT_MS: u64 = 5_000;
+/// The interval at which to look whether a call has failed.
+const POLL: Duration = Duration::from_millis(5);
 
 /// What a trial needs beside the state of the disks.
 #[derive(serde::Serialize, serde::Deserialize)]
@@ -28,86 +33,129 @@ pub(super) struct Surroundings {
     pub(super) folders: Vec<(PathBuf, Files)>,
 }
 
-/// What the first start has shown. Times are those of the history.
-struct Started {
-    setup_ns: u64,
-    ready_ns: u64,
+/// How far a run has come. Times are those of the history.
+#[derive(Default)]
+struct Milestones {
+    setup_ns: OnceLock<u64>,
+    ready_ns: Option<u64>,
     folders: Vec<(PathBuf, Files)>,
-}
-
-/// A run that has reached its end.
-pub(super) struct Ended {
-    cluster: LiveCluster,
-    disks: RecordedDisks,
-    began: SystemTime,
-    created_ns: u64,
-    started: Started,
     /// What is left out.
     notes: Vec<String>,
 }
 
-pub(super) async fn run(mut config: RunConfig) -> Result<Ended> {
-    let disks = RecordedDisks::add_to(&mut config)?;
+/// A run whose nodes have ended.
+pub(super) struct Ended {
+    pub(super) cluster: LiveCluster,
+    pub(super) disks: RecordedDisks,
+    began: SystemTime,
+    created_ns: u64,
+    milestones: Milestones,
+    /// Why it has ended early.
+    error: Option<Error>,
+}
+
+pub(super) async fn run(mut config: RunConfig, call: Option<&FailingCall>) -> Result<Ended> {
+    let disks = RecordedDisks::add_to(&mut config, call.map(|call| &call.fault))?;
     let began = SystemTime::now();
     let cluster = LiveCluster::create(config).await?;
     let created_ns = cluster.journal().now();
     disks.use_clock_of(&cluster);
-    let mut notes = Vec::new();
-    let driven = drive(&cluster, &mut notes).await;
-    let stopped = cluster.stop_completely(Ok(())).await;
-    let started = driven?;
-    stopped?;
-    Ok(Ended { cluster, disks, began, created_ns, started, notes })
+    let mut milestones = Milestones::default();
+    let error = tokio::select! {
+        driven = drive(&cluster, &mut milestones) => driven.err(),
+        Some(()) = supervise(&disks.probe, call) => None,
+    };
+    if call.is_some() {
+        disks.crash(&cluster).await?;
+        cluster.stop_load().await?;
+    }
+    match cluster.stop_completely(Ok(())).await {
+        Ok(()) => Ok(Ended { cluster, disks, began, created_ns, milestones, error }),
+        Err(not_stopped) => Err(error.unwrap_or(not_stopped.into())),
+    }
+}
+
+/// Ends the errors in time. Returns when the nodes are to be killed.
+async fn supervise(probe: &Probe, call: Option<&FailingCall>) -> Option<()> {
+    let call = call?;
+    while !call.is_over(probe) {
+        tokio::time::sleep(POLL).await;
+    }
+    Some(())
 }
 
 impl Ended {
+    pub(super) fn completed(mut self) -> Result<Self> {
+        self.error.take().map_or(Ok(self), Err)
+    }
+
     /// Puts the file calls in one order with the history.
-    pub(super) fn recorded(self) -> Result<(Recorded, Surroundings)> {
-        let Ended { cluster, disks, began, created_ns, started, mut notes } = self;
-        let RunConfig { dir, target, .. } = cluster.config();
-        let History { events, .. } = read_history(cluster.config())?;
-        let writes = events.iter().filter(|event| is_acknowledgement(cluster.config(), event));
+    pub(super) fn recorded(mut self) -> Result<(Recorded, Surroundings)> {
+        let config = self.cluster.config();
+        let load_time = Duration::from_millis(config.plan.duration_ms);
+        let History { events, .. } = read_history(config)?;
+        let writes = events.iter().filter(|event| is_acknowledgement(config, event));
         let Some(written_ns) = writes.map(|event| event.time).min() else {
             return Err(Error::Aborted(
                 "no write was acknowledged, so no crash could lose one; see the history".to_owned(),
             ));
         };
-        let spec = cluster.spec();
-        let has_images = spec.nodes.iter().any(|node| matches!(target.container(node, spec), Ok(Some(_))));
-        let homes = Vec::from_iter(spec.nodes.iter().filter_map(|node| target.home(node, spec).ok()));
-        // Neither an entrypoint nor a command such as `initdb` claims to survive a crash.
-        let from_ns = if has_images {
-            notes.push("crashes during the first start (what images write then counts as synced)".to_owned());
-            started.ready_ns
-        } else if homes.iter().any(|home| !home.before.is_empty() || !home.files.is_empty()) {
-            notes.push(
-                "crashes until `[files]` and `before` have prepared the nodes (that counts as synced)"
-                    .to_owned(),
-            );
-            let starts = events
-                .iter()
-                .filter(|it| matches!(HarnessEvent::of(it), Some(HarnessEvent::NodeStarted { .. })));
-            starts
-                .map(|event| event.time)
-                .filter(|time| *time <= started.ready_ns)
-                .max()
-                .unwrap_or(created_ns)
-        } else {
-            created_ns
-        };
-        if started.folders.iter().any(|(folder, _)| folder.ends_with(Container::SHARED)) {
+        let from_ns = self.prepared_ns(&events).unwrap_or(self.created_ns);
+        let Milestones { folders, notes, .. } = &mut self.milestones;
+        if folders.iter().any(|(folder, _)| folder.ends_with(Container::SHARED)) {
             notes.push("shared volumes (every state has them as they were after the first start)".to_owned());
         }
         let notes = notes.iter().map(|what| format!("Left out: {what}.")).collect();
-        let recording = disks.finish(from_ns, u64::MAX)?;
-        let past = Past::new(dir.path().to_owned(), began, events, started.setup_ns, from_ns);
+        let recording = self.disks.finish(from_ns, u64::MAX)?;
+        let points = self.disks.probe.points().into_iter().filter(|point| point.mark >= from_ns).collect();
+        let surroundings = self.surroundings(events, from_ns);
         let marks = recording.calls.iter().map(|call| call.mark).chain([u64::MAX]);
-        let acknowledged = marks.map(|time_ns| past.seen(time_ns)).collect();
-        let first_write = past.seen(written_ns + 1);
+        let acknowledged = marks.map(|time_ns| surroundings.past.seen(time_ns)).collect();
+        let first_write = surroundings.past.seen(written_ns + 1);
         Ok((
-            Recorded { recording, acknowledged, first_write, notes },
-            Surroundings { past, folders: started.folders },
+            Recorded {
+                recording,
+                acknowledged,
+                first_write,
+                notes,
+                points,
+                load_time,
+                outside: Paths::new(),
+            },
+            surroundings,
         ))
+    }
+
+    /// From when on the system must survive a crash; `None` if it has not come so far. Neither an entrypoint nor a command
+    /// such as `initdb` claims that.
+    pub(super) fn prepared_ns(&mut self, events: &[Event]) -> Option<u64> {
+        let Milestones { ready_ns, notes, .. } = &mut self.milestones;
+        let target = &self.cluster.config().target;
+        let spec = self.cluster.spec();
+        if spec.nodes.iter().any(|node| matches!(target.container(node, spec), Ok(Some(_)))) {
+            notes.push("crashes during the first start (what images write then counts as synced)".to_owned());
+            return *ready_ns;
+        }
+        let mut homes = spec.nodes.iter().filter_map(|node| target.home(node, spec).ok());
+        if homes.all(|home| home.before.is_empty() && home.files.is_empty()) {
+            return Some(self.created_ns);
+        }
+        notes.push(
+            "crashes until `[files]` and `before` have prepared the nodes (that counts as synced)".to_owned(),
+        );
+        let mut starts = BTreeMap::new();
+        for event in events.iter().filter(|event| ready_ns.is_none_or(|ready_ns| event.time <= ready_ns)) {
+            if let Some(HarnessEvent::NodeStarted { node, .. }) = HarnessEvent::of(event) {
+                starts.insert(node, event.time);
+            }
+        }
+        starts.values().copied().max().filter(|_| starts.len() >= spec.founders)
+    }
+
+    pub(super) fn surroundings(self, events: Vec<Event>, from_ns: u64) -> Surroundings {
+        let Milestones { setup_ns, folders, .. } = self.milestones;
+        let path = self.cluster.config().dir.path().to_owned();
+        Surroundings { past: Past::new(path, self.began, events, setup_ns.into_inner(), from_ns), folders }
     }
 }
 
@@ -118,11 +166,12 @@ pub(super) fn read_history(config: &RunConfig) -> Result<History> {
         .at(&file)
 }
 
-async fn drive(cluster: &LiveCluster, notes: &mut Vec<String>) -> Result<Started> {
-    let setup_ns = start_timing_setup(cluster).await?;
-    let folders = unrecorded(cluster)?;
+async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()> {
+    let Milestones { setup_ns, ready_ns, folders, notes } = milestones;
+    start_timing_setup(cluster, setup_ns).await?;
+    *folders = unrecorded(cluster)?;
     enter(cluster, Phase::WarmUp).await?;
-    let started = Started { setup_ns, ready_ns: cluster.journal().now(), folders };
+    *ready_ns = Some(cluster.journal().now());
     open(cluster).await?;
     let mut interrupt = cluster.config().interrupt.clone();
     tokio::select! {
@@ -142,7 +191,7 @@ async fn drive(cluster: &LiveCluster, notes: &mut Vec<String>) -> Result<Started
             STOP_TIMEOUT_MS / 1_000
         )),
     }
-    Ok(started)
+    Ok(())
 }
 
 /// The actions run one after another. Their time does not count for the load, so that writes follow each.

@@ -37,25 +37,26 @@ pub(super) fn execute(
     let dir = lay_out(trial, resolved.plan.nodes, folders, &past.path)?;
     let (runtime, interrupt) = run.begin()?;
     let mut config = resolved.config(dir, Default::default(), interrupt)?;
-    let Crashed { events, stage, actions } = past.crash(trial.acknowledged);
+    let Crashed { events, stage, actions } = past.crash(trial.order.acknowledged);
     let restart_ns = events.last().map_or(0, |event| event.time);
     let has_data = events.iter().any(|event| is_acknowledgement(&config, event));
     // One recovery stands for all that make the same calls, so it must have something to lose.
-    let disks =
-        (trial.records_recovery && has_data).then(|| RecordedDisks::add_to(&mut config)).transpose()?;
+    let disks = (trial.order.records_recovery() && has_data)
+        .then(|| RecordedDisks::add_to(&mut config, None))
+        .transpose()?;
     // The user's checks may expect data.
     if !has_data {
         config.plan.checks.clear();
         std::fs::write(run.dir.plan(), config.plan.to_json()).at(trial.dir)?;
     }
-    let earlier_starts = EARLIER_STARTS * if trial.records_recovery { 2 } else { 1 };
+    let earlier_starts = EARLIER_STARTS * if trial.order.records_recovery() { 2 } else { 1 };
     let steps = RecoveryPlan {
         stage,
         actions,
-        is_hasty: !trial.is_last_try,
+        is_hasty: !trial.order.is_last_try,
         catch_up,
-        catch_up_alone: trial.catch_up_alone,
-        short_wait: trial.short_wait,
+        catch_up_alone: trial.order.catch_up_alone,
+        short_wait: trial.order.short_wait,
         earlier_starts,
         inherited,
     };
@@ -79,7 +80,7 @@ pub(super) fn execute(
         }
         None => None,
     };
-    Ok(Outcome { result, started_in: times.until_served, catch_up: times.catch_up, recovery })
+    Ok(Outcome { started_in: times.until_served, catch_up: times.catch_up, recovery, ..Outcome::of(result) })
 }
 
 /// Puts the files into the trial's directory, and mounts that where the run was recorded.

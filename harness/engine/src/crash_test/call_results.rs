@@ -1,0 +1,106 @@
+//! What has come of the loads in which a call failed, or at which they were killed.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use ordeal_nemesis::internal::disk::{CallFailure, CallFault, Point};
+use serde::{Deserialize, Serialize};
+
+use super::status::{Status, TRIALS_PER_UNDECIDED_MIN};
+use super::system::Disruption;
+
+/// The most patterns of paths that a group names.
+const PATTERNS_MAX: usize = 10;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct CallResults {
+    /// Whether `--io-errors` was given.
+    pub(super) has_errors: bool,
+    /// Whether the load is killed for real.
+    pub(super) has_kills: bool,
+    /// Whether the system passes a power loss after its whole load; `None` until that is needed.
+    pub(super) survives_power_loss: Option<bool>,
+    /// How many are still to be tried.
+    pub(super) left: u64,
+    pub(super) passed: u64,
+    pub(super) failed: u64,
+    pub(super) undecided: u64,
+    pub(super) not_reached: u64,
+    pub(super) groups: Vec<CallGroup>,
+}
+
+/// The loads with one symptom after one kind of call has failed, or after kills. One of them is kept.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct CallGroup {
+    /// A failure is flaky until it has recurred.
+    pub(super) status: Status,
+    pub(super) fault: CallFault,
+    /// `None` if the trial has ended without a result.
+    pub(super) disruption: Option<Disruption>,
+    pub(super) symptom: String,
+    pub(super) detail: String,
+    pub(super) saved: PathBuf,
+    pub(super) loads: u64,
+    pub(super) patterns: BTreeSet<String>,
+    /// The first and the last of their calls, each with its place in the recording.
+    pub(super) span: [(usize, Point); 2],
+}
+
+impl CallGroup {
+    pub(super) fn is_like(&self, other: &CallGroup) -> bool {
+        let kind = |CallGroup { fault, status, .. }: &CallGroup| {
+            (fault.failure != CallFailure::Kill && *status != Status::Undecided).then_some(fault.point.call)
+        };
+        self.symptom == other.symptom && kind(self) == kind(other)
+    }
+
+    pub(super) fn absorb(&mut self, CallGroup { loads, patterns, span: [first, last], .. }: CallGroup) {
+        self.loads = self.loads.saturating_add(loads);
+        self.patterns.extend(patterns.into_iter().take(PATTERNS_MAX.saturating_sub(self.patterns.len())));
+        if first.0 < self.span[0].0 {
+            self.span[0] = first;
+        }
+        if last.0 > self.span[1].0 {
+            self.span[1] = last;
+        }
+    }
+}
+
+impl CallResults {
+    pub(super) fn tried(&self) -> u64 {
+        [self.passed, self.failed, self.undecided, self.not_reached].into_iter().fold(0, u64::saturating_add)
+    }
+
+    pub(super) fn total(&self) -> u64 {
+        self.tried().saturating_add(self.left)
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.left == 0
+    }
+
+    pub(super) fn has(&self, status: Status) -> bool {
+        self.groups.iter().any(|group| group.status == status)
+    }
+
+    pub(super) fn is_conclusive(&self) -> bool {
+        (self.total() == 0 || self.passed > 0 || self.failed > 0)
+            && !self.has(Status::Flaky)
+            && self.undecided <= self.tried() / TRIALS_PER_UNDECIDED_MIN
+    }
+
+    /// Adds another part.
+    pub(super) fn join(&mut self, other: CallResults) {
+        self.left = self.left.saturating_add(other.left);
+        self.passed = self.passed.saturating_add(other.passed);
+        self.failed = self.failed.saturating_add(other.failed);
+        self.undecided = self.undecided.saturating_add(other.undecided);
+        self.not_reached = self.not_reached.saturating_add(other.not_reached);
+        for group in other.groups {
+            match self.groups.iter_mut().find(|known| known.is_like(&group) && known.status == group.status) {
+                Some(known) => known.absorb(group),
+                None => self.groups.push(group),
+            }
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! A call that can be found again in another run of the same program, and what can happen to it there.
+//!
+//! Source: the tests of I/O errors in SQLite (How SQLite Is Tested, section 3.2).
+
+use ordeal_core::internal::DiskModel;
+use serde::{Deserialize, Serialize};
+
+use super::pattern::{Call, masked};
+
+/// Shorter names are not taken for random ones.
+const RANDOM_CHARS_MIN: usize = 6;
+
+/// A call of a program.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Point {
+    /// The number of its disk.
+    pub disk: usize,
+    /// Its kind.
+    pub call: Call,
+    /// Its file.
+    pub path: String,
+    /// Its place among the calls of its kind and [pattern](Point::pattern) on that disk, from 1.
+    pub occurrence: u64,
+    /// The same for all paths.
+    pub position: u64,
+    /// Whether a full disk refuses it.
+    pub needs_space: bool,
+    /// Whether it is a write whose beginning may still fit.
+    pub can_be_short: bool,
+    /// What the probe's hook returned before it.
+    pub mark: u64,
+}
+
+impl Point {
+    /// Its path without counters and random parts.
+    pub fn pattern(&self) -> String {
+        masked(&self.path)
+    }
+
+    /// Whether a call of another run is this one. A random name can look like a word, but it keeps its length.
+    pub(super) fn is(&self, other: &Point) -> bool {
+        let may_be_random = self.path != other.path
+            && self.path.len() == other.path.len()
+            && self.path.rsplit('/').any(|name| name.len() >= RANDOM_CHARS_MIN && !other.path.contains(name));
+        self.disk == other.disk
+            && self.call == other.call
+            && ((self.occurrence == other.occurrence && self.pattern() == other.pattern())
+                || (self.position == other.position && may_be_random))
+    }
+}
+
+/// What happens to a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CallFailure {
+    /// It fails with `ENOSPC`.
+    NoSpace,
+    /// It stores only its first pages.
+    ShortWrite,
+    /// It fails with `EIO`.
+    Io,
+    /// It waits until its process is killed, and has no effect.
+    Kill,
+}
+
+/// A fault at one call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallFault {
+    /// Where.
+    pub point: Point,
+    /// What.
+    pub failure: CallFailure,
+    /// Whether later calls fail too: on a full disk those that need space, after a failed read those that read the same
+    /// file, and otherwise all that change or sync a file.
+    pub persists: bool,
+    /// The rules of the power loss that follows the load, if any.
+    pub power_loss: Option<DiskModel>,
+}
+
+/// The call that a fault has met.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hit {
+    /// The call.
+    pub point: Point,
+    /// The name of its process.
+    pub process: Option<String>,
+    /// How much of a write was stored.
+    pub stored_bytes: u64,
+    /// How much of it has reached the disk, which is all unless it is very large.
+    pub bytes: u64,
+    /// How many later calls have failed too.
+    pub later_errors: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_point_is_found_under_another_random_name() {
+        let at = |path: &str, occurrence, position| Point {
+            disk: 0,
+            call: Call::Write,
+            path: path.to_owned(),
+            occurrence,
+            position,
+            needs_space: true,
+            can_be_short: false,
+            mark: 0,
+        };
+        assert!(at("wal/17.log", 2, 5).is(&at("wal/9.log", 2, 8)));
+        assert!(at("save.x81k_d", 2, 5).is(&at("save.qzrtwu", 1, 5)));
+        assert!(!at("journal", 2, 5).is(&at("journal", 1, 5)));
+        assert!(!at("folder/a", 2, 5).is(&at("folder/b", 2, 5)));
+    }
+}
