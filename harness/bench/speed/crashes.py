@@ -11,7 +11,9 @@ import time
 from pathlib import Path
 
 SQLITE = ["--target", str(Path(__file__).resolve().parents[3] / "targets/examples/sqlite")]
-TRIVIAL = ["--load", "for i in $(seq 100); do echo $i >> log; echo $i; done", "--check", "true"]
+TRIVIAL = ["--load", "for i in $(seq 100); do echo $i >> log; echo $i; done", "--check", "true", "--accept-loss"]
+# It has one crash state for each line, and four failing calls.
+SHORT = ["--load", "for i in $(seq 100); do echo $i; done > log", *TRIVIAL[2:], "--crash", "kill"]
 REPETITIONS = 10
 
 
@@ -26,6 +28,17 @@ def states_per_second(command: list[str], out: Path) -> float:
     began = time.monotonic()
     expect([*command, "--out", str(out)], 0)
     return int(json.loads((out / "crash-test.json").read_text())["passed"]) / (time.monotonic() - began)
+
+
+def compare_failing_calls(command: list[str], out: Path) -> None:
+    """The time of the failing calls is what `--io-errors` adds."""
+    began = time.monotonic()
+    states = states_per_second(command, out / "without")
+    without = time.monotonic() - began
+    expect([*command, "--io-errors", "--out", str(out / "with")], 0)
+    added = time.monotonic() - began - 2 * without
+    calls = json.loads((out / "with/crash-test.json").read_text())["failing_calls"]["passed"] / added
+    print(f"100 writes: {states:.0f} states and {calls:.0f} failing calls a second", flush=True)
 
 
 def losses_per_second(command: list[str], out: Path) -> float:
@@ -59,6 +72,7 @@ def main() -> None:
         folder = Path(name)
         trivial = states_per_second(crash_test + TRIVIAL, folder / "trivial")
         print(f"a trivial command: {trivial:.0f} states a second", flush=True)
+        compare_failing_calls(crash_test + SHORT, folder)
         states = 60 * states_per_second(crash_test + SQLITE, folder / "states")
         print(f"sqlite, crash-test: {states:.0f} states a minute", flush=True)
         losses = 60 * losses_per_second(search + SQLITE, folder / "search")

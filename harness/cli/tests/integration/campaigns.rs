@@ -2,7 +2,9 @@
 //! whose planted bugs show in every run.
 
 mod crash_commands;
+mod crash_states;
 mod evidence;
+mod failing_calls;
 mod jobs;
 mod library;
 mod new_strategy;

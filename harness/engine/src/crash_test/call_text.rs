@@ -67,5 +67,8 @@ pub(super) fn facts(CallGroup { fault, disruption, loads, patterns, span, .. }: 
             format!(" Seen in {}, at calls on {files}.", count(*loads, "load"))
         }
     };
-    format!("It is {}{process}.{others}", numbered(&fault.point))
+    format!(
+        "It is {}{process}.{others}",
+        numbered(disruption.as_ref().map_or(&fault.point, |it| &it.hit.point))
+    )
 }

@@ -14,15 +14,15 @@ const UNSYNCED: &str = "--setup 'echo old > CURRENT' --load 'echo new > CURRENT.
                         --check 'grep -qx -e old -e new CURRENT'";
 const SYNC_FIRST: &str = "`rename(CURRENT.tmp, CURRENT)` survived, but not the write to `CURRENT.tmp` before it: sync the file first";
 /// Every printed line must be in the file.
-const HAS_LINES: &str = "while read line; do grep -qx $line log || exit 1; done";
+pub(super) const HAS_LINES: &str = "while read line; do grep -qx $line log || exit 1; done";
 
-fn folder() -> Folder {
+pub(super) fn folder() -> Folder {
     need_sandbox();
     need_disks();
     Folder::new()
 }
 
-fn crash_test(arguments: &str) -> Printed {
+pub(super) fn crash_test(arguments: &str) -> Printed {
     folder().call(&format!("crash-test {arguments}"))
 }
 
@@ -46,7 +46,7 @@ fn a_failure_is_explained_drawn_saved_and_repeatable() {
         .prints("CURRENT");
     dir.call("crash-test --again moved/failures/1").exits(1);
     dir.call("crash-test --again moved").exits(2).logs("not a saved state");
-    dir.replace("moved/crash-test.json", "\"format\": 1", "\"format\": 2");
+    dir.replace("moved/crash-test.json", "\"format\": 2", "\"format\": 3");
     dir.call("crash-test --again moved/failures/1").exits(2).logs("newer version");
 }
 
@@ -78,6 +78,10 @@ fn each_symptom_keeps_a_state_and_must_be_known_by_itself() {
 fn an_ordinary_user_can_do_it() {
     folder();
     User::with(&[], &[]).expect(&format!("ordeal crash-test {UNSYNCED}"), 1, &[SYNC_FIRST]);
+    let line = r#"mkdir home; ordeal crash-test --crash kill --io-errors --setup "echo 1 > $PWD/home/f" \
+        --load "mkdir a; echo 2 > $PWD/home/f" --check "test -s $PWD/home/f""#;
+    User::with(&[], &[]).expect(line, 3, &["home/f`, outside the data"]);
+    User::with(&[], &[]).expect(&format!("{line} --data home"), 1, &["home/f)` failed with E"]);
 }
 
 #[test]
@@ -104,7 +108,7 @@ fn mistakes_in_the_commands_are_no_violations() {
     crash_test("--load 'touch f' --check false").exits(3).prints("without any crash, after");
     crash_test("--load 'touch f' --check 'test -e f'").exits(3).prints("before --load has begun");
     crash_test("--load true --check true").exits(3).prints("no file has changed");
-    crash_test("--load 'touch f' --check 'mkdir scratch'").exits(0);
+    crash_test("--load 'touch f' --check 'mkdir scratch' --accept-loss").exits(0);
     crash_test("--load 'touch f'").exits(2).logs("both --load and --check");
     crash_test("--load touch f --check true").exits(2).logs("in quotes");
     crash_test("./mine").exits(2).logs("--target ./mine");
@@ -114,6 +118,8 @@ fn mistakes_in_the_commands_are_no_violations() {
     let dir = folder();
     dir.write("input", "");
     dir.call("crash-test --load 'cp input f' --check true --out out").exits(4).logs("$PWD/input");
+    dir.write("project/file", "");
+    dir.call("crash-test --load 'cp -r project f' --check true --out out").exits(4).logs("$PWD/project");
     let fails_once = format!("test ! -e a || test -e b || ! mkdir {}", dir.path("once").display());
     dir.call(&format!("crash-test --load 'touch a b' --check '{fails_once}' --out out"))
         .exits(3)
@@ -133,7 +139,7 @@ fn a_hang_counts_only_if_it_is_one_when_alone() {
     let dir = folder();
     let with = |wait: &str| {
         dir.call(&format!(
-            "crash-test --load 'mkdir lock; rmdir lock' --check 'if [ -e lock ]; then {wait}; fi'"
+            "crash-test --accept-loss --load 'mkdir lock; rmdir lock' --check 'if [ -e lock ]; then {wait}; fi'"
         ))
     };
     with(&format!("! mkdir {} || sleep 1000", dir.path("once").display())).exits(0);
@@ -151,8 +157,8 @@ fn a_kill_is_not_blamed_for_stores_that_were_not_written_back() {
         "crash-test --setup 'echo 0 > log' --load 'python3 {}' --check '{HAS_LINES}'",
         dir.path("load.py").display()
     );
-    dir.call(&format!("{line} --crash kill")).exits(3).prints("may lack stores through `mmap`");
-    let power = dir.call(&line).exits(1).prints("what a kill leaves in `log`");
+    dir.call(&format!("{line} --crash kill")).exits(0);
+    let power = dir.call(&line).exits(1).prints("what a kill leaves in `log`").prints("`MS_SYNC`");
     assert!(!power.stdout.contains("A kill is enough"), "{power}");
 }
 
@@ -166,7 +172,7 @@ fn an_interrupted_test_continues_with_the_other_states_of_the_same_programs() {
     dir.write("check.sh", &script);
     let check = dir.path("check.sh");
     let line = format!(
-        "crash-test --load 'mkdir a b c d e' --check 'sh {} $(ls | wc -l)' --jobs 1 --out out",
+        "crash-test --accept-loss --load 'mkdir a b c d e' --check 'sh {} $(ls | wc -l)' --jobs 1 --out out",
         check.display()
     );
     let child = dir.command(&line).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

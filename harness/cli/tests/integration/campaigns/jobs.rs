@@ -10,7 +10,7 @@ use super::tested::{search, start, with_node};
 use crate::common::{Folder, Printed, wait_for};
 use crate::user::need_disks;
 
-const CRASH_TEST: &str = "crash-test --load 'mkdir a b c' --check true";
+const CRASH_TEST: &str = "crash-test --accept-loss --load 'mkdir a b c' --check true";
 
 fn folder() -> Folder {
     need_disks();
@@ -104,7 +104,7 @@ fn a_crash_test_continues_after_an_eviction_in_each_phase() {
         dir.write("once.sh", once);
         let once = format!("sh {}", dir.path("once.sh").display());
         let line = format!(
-            "crash-test --load 'mkdir a b c d e; {once} load' --check '{once} $(ls | wc -l)' --jobs 1 --out out"
+            "crash-test --accept-loss --load 'mkdir a b c d e; {once} load' --check '{once} $(ls | wc -l)' --jobs 1 --out out"
         );
         for phase in ["at-load", "at-5", "at-3"] {
             let job = start(&dir, &line);

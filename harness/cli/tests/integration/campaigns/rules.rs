@@ -15,7 +15,7 @@ use crate::user::need_disks;
 /// Each has `ARGS` for further arguments. All but the audit run the script `work`, and fail if that does.
 const CAMPAIGNS: [&str; 5] = [
     "search --target ./mine --faults none --no-shrink --budget 1s ARGS -- --load 'sh WORK'",
-    "crash-test --load 'mkdir a; rmdir a' --check 'test ! -e a || sh WORK' --crash kill --single-crash ARGS",
+    "crash-test --load 'mkdir a; rmdir a' --check 'test ! -e a || sh WORK' --crash kill --single-crash --accept-loss ARGS",
     "repeat failing --runs 1 ARGS",
     "shrink failing ARGS",
     "audit memory --sound --runs 1 --for 1s ARGS",
@@ -76,7 +76,8 @@ fn the_printed_flags_make_a_violation_known_also_in_a_merge() {
         let call = |known: &str| dir.call(&line(&dir, campaign, &format!("--out {out} {known}")));
         let printed = call("--known other").exits(1);
         let flags = printed.stdout.lines().filter_map(|line| line.strip_prefix("   to pass with it: "));
-        call(&Vec::from_iter(flags).join(" ")).exits(0).prints("0 new)").prints("Nothing was run");
+        let known = call(&Vec::from_iter(flags).join(" ")).exits(0).prints("0 new)");
+        assert_eq!(known.stdout.contains("Nothing was run"), out != "crash-test", "{known}");
         dir.call(&format!("merge {out}")).exits(0).prints("(known)");
         call("").exits(1);
     }

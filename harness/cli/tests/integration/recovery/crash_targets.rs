@@ -117,6 +117,32 @@ fn crashes_fall_within_recoveries() {
 }
 
 #[test]
+#[ignore = "a long campaign"]
+fn a_node_may_exit_at_an_error_but_not_hide_it() {
+    let dir = store("");
+    let flags = "--io-errors --crash kill --single-crash --jobs 4";
+    let said = first_cause(&dir, flags, "hidden-error");
+    assert!(said.contains("(log)` on n1 failed with E") && said.contains("the node went on"), "{said}");
+    dir.call(&format!("crash-test --target ./store {flags} --budget 20s -- {SHORT}"))
+        .exits(0)
+        .prints("failing calls");
+}
+
+#[test]
+#[ignore = "a long campaign"]
+fn a_short_recording_comes_first_and_its_states_stay_repeatable() {
+    let dir = store("");
+    let line = "crash-test --target ./store --crash kill --single-crash --out c --budget 1h -- -o flaw=exit";
+    until_found(&dir, line, "c/failures/1");
+    assert!(dir.path("c/short/calls.json").exists() && !dir.path("c/calls.json").exists());
+    let mut found = dir.json("c/crash-test.json");
+    found["seconds"] = 1_800.into();
+    dir.write("c/crash-test.json", found.to_string());
+    until_found(&dir, line, "c/calls.json");
+    dir.call("crash-test --again c/failures/1").exits(1);
+}
+
+#[test]
 fn every_node_of_a_cluster_must_start_again() {
     let dir = store(
         "roles.front.clients = true\nroles.front.args = ['{data_dir}', 'none']\nroles.front.program = './store.py'\nroles.back = {}",

@@ -39,7 +39,11 @@ def perform(op):
     if op["f"] == "compact":
         rewrite(in_place=flaw == "compaction")
     else:
-        write("log", "a", json.dumps([op["key"], op["value"]]) + "\n", sync=flaw != "no-sync")
+        try:
+            write("log", "a", json.dumps([op["key"], op["value"]]) + "\n", sync=flaw != "no-sync")
+        except OSError:
+            if flaw != "hidden-error":
+                os._exit(1)
         records.append([op["key"], op["value"]])
     return {"type": "ok"}
 

@@ -1,0 +1,78 @@
+//! `ordeal crash-test --io-errors` with shell commands.
+
+use std::process::Command;
+
+use super::crash_commands::{HAS_LINES, crash_test, folder};
+use crate::common::Printed;
+
+const ERRORS: &str = "--io-errors --crash kill --single-crash";
+
+#[test]
+fn a_short_write_is_found_repeated_and_like_that_of_a_full_file_system() {
+    folder();
+    ordeal_testing::in_namespaces(|| {
+        let dir = folder();
+        dir.write("load.pl", "open F, '>new' or die; syswrite F, 'x' x 9000 or die; rename 'new', 'index' or die; print qq(saved\\n)");
+        let load = format!("perl {}", dir.path("load.pl").display());
+        let line = format!(
+            "crash-test {ERRORS} --load '{load}' --check 'test ! -e index || test $(wc -c < index) = 9000'"
+        );
+        let story = "`write(new)` stored 4,096 of 9,000 bytes; the load printed `saved` and exited with 0";
+        dir.call(&format!("{line} --out out")).exits(1).prints("12 of 12 failing calls").prints(story);
+        dir.call("merge out").exits(1).prints("--again out/failures/1");
+        dir.call("crash-test --again out/failures/1").exits(1).prints(story);
+
+        let real = format!(
+            "mkdir small; mount -t tmpfs -o size=4k none small; (cd small; {load}; cp index ..); umount small"
+        );
+        Printed::of(Command::new("sh").args(["-ec", &real]).current_dir(dir.root())).exits(0).prints("saved");
+        assert_eq!(dir.read("index"), dir.read("out/failures/1/run/data/index"));
+
+        dir.replace("load.pl", "syswrite F, 'x' x 9000", "9000 == syswrite F, 'x' x 9000");
+        dir.call("crash-test --again out/failures/1").exits(0);
+        dir.call(&line).exits(0);
+        dir.write("load.pl", "");
+        dir.call("crash-test --again out/failures/1").exits(3).prints("not reached");
+    });
+}
+
+#[test]
+fn a_read_fails_also_if_it_does_so_once() {
+    let load = "exec < f; old=$(cat); echo $old 2 > t && mv t f";
+    crash_test(&format!("{ERRORS} --setup 'echo 1 > f' --load '{load}' --check 'grep -q 1 f'"))
+        .exits(1)
+        .prints("`read(f)` failed with EIO")
+        .prints("by `cat`. Seen in 2 loads");
+}
+
+#[test]
+fn a_failed_sync_is_followed_by_a_power_loss() {
+    let with = |sync: &str| {
+        crash_test(&format!(
+            "--io-errors --setup ': > log' --load 'echo 1 >> log && {sync} && echo 1' --check '{HAS_LINES}'"
+        ))
+    };
+    with("sync log").exits(0);
+    with("(sync log; true)")
+        .exits(1)
+        .prints("`fsync(log)` failed with EIO")
+        .prints("then the power was lost");
+}
+
+#[test]
+fn a_load_may_wait_for_the_end_of_the_errors_and_use_random_names() {
+    let load = "until name=$(mktemp XXXXXXXX) && echo 1 >> $name && mv $name log; do sleep 0.2; done; echo 1";
+    crash_test(&format!("{ERRORS} --jobs 4 --load '{load}' --check '{HAS_LINES}'"))
+        .exits(0)
+        .prints(" 0 not reached");
+}
+
+#[test]
+#[ignore = "waits for several timeouts"]
+fn a_load_that_hangs_after_the_errors_is_a_violation() {
+    crash_test(&format!(
+        "{ERRORS} --jobs 2 --budget 10s --setup 'mkdir a' --load 'rmdir a || sleep 1000' --check true"
+    ))
+    .exits(1)
+    .prints("after the errors had ended");
+}
