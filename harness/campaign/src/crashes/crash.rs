@@ -77,6 +77,11 @@ pub enum Loss {
 impl Loss {
     /// That of a kill.
     pub const NOTHING: Loss = Loss::Calls(Vec::new());
+
+    /// How it tears a write, if it does.
+    pub fn tear(&self) -> Option<Tear> {
+        if let Loss::Torn { tear, .. } = self { Some(*tear) } else { None }
+    }
 }
 
 /// One way in which a run can end.

@@ -73,6 +73,8 @@ struct Pass {
 
 pub(super) struct Enumerator {
     run: usize,
+    /// Runs with the same number share their classes.
+    group: u64,
     scope: Scope,
     places: Places,
     /// All prefixes, in the order of the later rounds.
@@ -86,9 +88,11 @@ pub(super) struct Enumerator {
 }
 
 impl Enumerator {
-    pub(super) fn new(number: usize, run: &Run<'_>, scope: Scope) -> Self {
+    /// `tear`: that of the crash before a recovery.
+    pub(super) fn new(number: usize, run: &Run<'_>, tear: Option<Tear>, scope: Scope) -> Self {
         let mut new = Enumerator {
             run: number,
+            group: combine([number.min(1) as u64].into_iter().chain(tear.map(|tear| tear as u64))),
             places: Places::of(run, scope.first_write),
             scope,
             strides: (0..STRIDE).flat_map(|start| (start..=run.shapes.len()).step_by(STRIDE)).collect(),
@@ -116,7 +120,7 @@ impl Enumerator {
         };
         let disk = if loss == Loss::NOTHING { DiskModel::default() } else { pass.disk };
         let is_wanted = self.scope.shard.is_none_or(|shard| shard.has(class))
-            && (self.round > 0 || classes.insert(combine([class, disk as u64, self.run.min(1) as u64])));
+            && (self.round > 0 || classes.insert(combine([class, disk as u64, self.group])));
         pass.crashes += usize::from(is_wanted);
         let moment = if pass.family == Family::Cut { Moment::first_with } else { Moment::last_with };
         is_wanted.then_some(Crash { run: self.run, moment: moment(pass.prefix), disk, loss })

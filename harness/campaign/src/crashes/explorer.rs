@@ -82,7 +82,7 @@ impl<'a> Explorer<'a> {
     pub fn new(recording: &'a Recording, acknowledged: &[u64], scope: Scope) -> Self {
         let run = Run::new(recording, [&[0], acknowledged].concat());
         Explorer {
-            enumerators: vec![Enumerator::new(0, &run, scope.clone())],
+            enumerators: vec![Enumerator::new(0, &run, None, scope.clone())],
             runs: vec![run],
             started: vec![0],
             scope,
@@ -104,6 +104,7 @@ impl<'a> Explorer<'a> {
         self.enumerators.push(Enumerator::new(
             self.runs.len(),
             &run,
+            after.loss.tear(),
             Scope { shard: None, ..self.scope.clone() },
         ));
         self.runs.push(run);

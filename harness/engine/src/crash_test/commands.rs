@@ -155,7 +155,7 @@ impl Commands {
             .mount(Observers { probe: Probe::new(None, || 0), recorder: Some(Arc::clone(&recorder)) })?;
         let outcome = self.check(shell, Step::RecordedCheck, timeout).await?;
         disk.unmount().map_err(Error::Aborted)?;
-        let recovery = recorder.finish().ok().filter(|calls| recovery_class(calls, 0).is_some());
+        let recovery = recorder.finish().ok().filter(|calls| recovery_class(calls, 0, None).is_some());
         // A check that cannot run twice would fail after a crash for its own reasons.
         let is_repeatable = outcome.result == TrialResult::Passed
             && recovery.is_some()

@@ -43,6 +43,7 @@ impl Found {
                 facts: span(cause)
                     .into_iter()
                     .chain(early_acknowledgement(cause, dir))
+                    .chain(first_loss(cause))
                     .chain([facts])
                     .collect(),
                 drawings,
@@ -117,6 +118,16 @@ fn early_acknowledgement(cause: &Cause, dir: &Path) -> Option<String> {
     })?;
     (cause.exposure != Exposure::Acknowledged)
         .then(|| format!("The load had acknowledged `{line}` in between, without a sync."))
+}
+
+/// What the first of two crashes has done, which the recovery may have overlooked.
+fn first_loss(cause: &Cause) -> Option<String> {
+    let losses = listed(cause.earlier_rows.iter().filter_map(|row| match row {
+        Row::Call { text, fate: Fate::Lost, .. } => Some(format!("lost `{text}`")),
+        Row::Call { text, fate: Fate::Torn(_), .. } => Some(format!("tore `{text}`")),
+        _ => None,
+    }));
+    (!losses.is_empty()).then(|| format!("The first crash {losses}; recovery may have left that unrepaired."))
 }
 
 fn call_finding(group: &CallGroup, dir: &Path) -> Finding {

@@ -123,7 +123,10 @@ fn try_state(test: &Path, out: &Path, order: &TrialOrder, events: &Events) -> Re
     };
     let is_new = |class: &u64| order.known_recoveries.as_ref().is_some_and(|known| !known.contains(class));
     let recovery = recovery.filter(|_| result == TrialResult::Passed);
-    let class = recovery.as_ref().and_then(|calls| recovery_class(calls, order.acknowledged)).filter(is_new);
+    let class = recovery
+        .as_ref()
+        .and_then(|calls| recovery_class(calls, order.acknowledged, order.tear))
+        .filter(is_new);
     if class.is_some() {
         layout::write(out, layout::RECOVERY, &recovery)?;
     }

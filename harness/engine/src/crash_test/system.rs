@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use ordeal_campaign::internal::crashes::Tear;
 use ordeal_core::names;
 use ordeal_nemesis::internal::disk::{CallFault, Files, Hit, Point, Probe, Recording};
 use serde::{Deserialize, Serialize};
@@ -87,6 +88,8 @@ pub(super) struct TrialOrder {
     pub(super) short_wait: Option<Duration>,
     /// The recovery is saved unless it is of one of these classes; `None`: it is not recorded.
     pub(super) known_recoveries: Option<Vec<u64>>,
+    /// How the crash has torn a write, which is part of that class.
+    pub(super) tear: Option<Tear>,
     /// Replaces the stored check.
     pub(super) check: Option<String>,
     /// Whether `--load-again` is left out.

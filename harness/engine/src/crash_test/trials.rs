@@ -343,6 +343,7 @@ impl Stage for Trials<'_, '_> {
             catch_up_alone: self.timeouts.of_start(true),
             short_wait: short_wait.filter(|_| attempt.may_be_cut_short()),
             known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes.clone()),
+            tear: attempt.state.crash.loss.tear(),
             is_short: self.campaign.results.is_short,
             outside: self
                 .campaign

@@ -128,3 +128,15 @@ fn a_pass_names_late_lines_and_killed_processes_and_is_never_stale() {
     with("other").exits(0).concludes("No violation in 3 crash states");
     with("f").exits(1);
 }
+
+#[test]
+fn the_same_recovery_is_crashed_again_after_a_torn_write() {
+    // Each start appends a line. Only one after an unclean end verifies the log.
+    let check =
+        "if [ -e busy ]; then ! grep -aq ..start log || exit; fi; : > busy; echo start >> log; rm busy";
+    crash_test(&format!(
+        "--crash kill --setup ': > log' --load 'printf \"%5000s\\n\" x >> log' --check '{check}'"
+    ))
+    .exits(1)
+    .prints("The first crash tore `write(log");
+}
