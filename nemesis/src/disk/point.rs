@@ -90,6 +90,12 @@ pub struct Hit {
     pub bytes: u64,
     /// How many later calls have failed too.
     pub later_errors: u64,
+    /// The last of them, with its path.
+    pub last_error: Option<(Call, String)>,
+    /// Whether the program had truncated that file, and so freed some space.
+    pub follows_truncation: bool,
+    /// Whether the errors have ended before the load did.
+    pub is_healed: bool,
 }
 
 #[cfg(test)]

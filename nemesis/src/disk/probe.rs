@@ -39,7 +39,6 @@ struct State {
     hit: Option<(Hit, Instant)>,
     /// The kernel reads a page once more before it reports an error, so that must fail too.
     unreadable: Option<Range<u64>>,
-    is_healed: bool,
 }
 
 /// A call that is about to be served.
@@ -97,7 +96,7 @@ impl Probe {
 
     /// Ends the errors.
     pub fn heal(&self) {
-        lock(&self.state).is_healed = true;
+        lock(&self.state).hit.iter_mut().for_each(|(hit, _)| hit.is_healed = true);
     }
 
     /// The rules of the power loss that is to follow.
@@ -109,7 +108,7 @@ impl Probe {
         let state = lock(&self.state);
         let fills =
             |fault: &CallFault| fault.persists && fault.point.disk == disk && errno(fault) == Errno::ENOSPC;
-        self.fault.as_ref().is_some_and(fills) && state.hit.is_some() && !state.is_healed
+        self.fault.as_ref().is_some_and(fills) && state.hit.as_ref().is_some_and(|(hit, _)| !hit.is_healed)
     }
 
     pub(super) fn meet(&self, arrival: Arrival) -> Strike {
@@ -135,11 +134,18 @@ impl Probe {
         }
         let stored_bytes = arrival.fitting_bytes().filter(|_| is_short);
         let hit = Hit {
+            follows_truncation: state.counts.contains_key(&(
+                point.disk,
+                Call::Truncate,
+                Some(point.pattern()),
+            )),
             point,
             process: process_name(arrival.thread),
             stored_bytes: earlier_bytes + stored_bytes.unwrap_or(0),
             bytes: earlier_bytes + arrival.range.end - arrival.range.start,
             later_errors: 0,
+            last_error: None,
+            is_healed: false,
         };
         state.hit = Some((hit, Instant::now()));
         state.unreadable = (arrival.call == Call::Read).then_some(arrival.range);
@@ -186,8 +192,8 @@ impl State {
 
     /// Whether a call after the hit fails.
     fn fails_too(&mut self, fault: &CallFault, arrival: &Arrival) -> bool {
-        let is_exposed = !self.is_healed && arrival.disk == fault.point.disk;
-        let Some((hit, _)) = self.hit.as_mut().filter(|_| is_exposed) else { return false };
+        let is_exposed = |hit: &Hit| !hit.is_healed && arrival.disk == hit.point.disk;
+        let Some((hit, _)) = self.hit.as_mut().filter(|(hit, _)| is_exposed(hit)) else { return false };
         let is_repeated = arrival.call == hit.point.call && arrival.path == hit.point.path;
         if self.unreadable.take_if(|range| is_repeated && range.contains(&arrival.range.start)).is_some() {
             return true;
@@ -197,7 +203,10 @@ impl State {
             _ if hit.point.call.only_reads() => is_repeated,
             _ => !arrival.call.only_reads(),
         };
-        hit.later_errors += u64::from(fault.persists && is_affected);
+        if fault.persists && is_affected {
+            hit.later_errors += 1;
+            hit.last_error = Some((arrival.call, arrival.path.clone()));
+        }
         fault.persists && is_affected
     }
 }

@@ -109,6 +109,7 @@ fn script(text: &str) -> Result<String, &'static str> {
 
 fn data_directory(text: &str) -> Result<PathBuf, &'static str> {
     match Path::new(text).canonicalize() {
+        Err(_) if text.starts_with('~') => Err("the shell has not expanded `~` here: write $HOME"),
         Err(_) => Err("there is no such directory: create it, or name the one above it"),
         Ok(path) if !path.is_dir() => Err("this is a file: name its directory"),
         Ok(path) if Path::new(DATA_MOUNT).starts_with(&path) => {

@@ -54,7 +54,8 @@ fn subject(args: &CrashTestArgs) -> anyhow::Result<Subject> {
     match (&args.workload, args.load.clone(), args.check.clone()) {
         (Some(word), ..) if has_commands => {
             return usage(format!(
-                "`{word}` belongs to no option: put each command in quotes, as in --load 'tool import'"
+                "`{word}` belongs to no option: put each command in quotes, as in --load 'tool import'. \
+                 --io-errors and --load-again take no value"
             ));
         }
         (_, Some(load), Some(check)) => {

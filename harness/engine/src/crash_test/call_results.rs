@@ -26,6 +26,8 @@ pub(super) struct CallResults {
     pub(super) failed: u64,
     pub(super) undecided: u64,
     pub(super) not_reached: u64,
+    /// How many loads were still retrying when their errors ended.
+    pub(super) outlasted: u64,
     pub(super) groups: Vec<CallGroup>,
 }
 
@@ -47,11 +49,20 @@ pub(super) struct CallGroup {
 }
 
 impl CallGroup {
+    /// Whether several calls have failed, so that any of them may be to blame.
+    pub(super) fn is_ambiguous(&self) -> bool {
+        self.disruption.as_ref().is_some_and(|it| it.hit.later_errors > 0)
+    }
+
     pub(super) fn is_like(&self, other: &CallGroup) -> bool {
-        let kind = |CallGroup { fault, status, .. }: &CallGroup| {
-            (fault.failure != CallFailure::Kill && *status != Status::Undecided).then_some(fault.point.call)
-        };
-        self.symptom == other.symptom && kind(self) == kind(other)
+        let is_kill = |group: &CallGroup| group.fault.failure == CallFailure::Kill;
+        let matches_any_call =
+            |group: &CallGroup| is_kill(group) || group.is_ambiguous() || group.status == Status::Undecided;
+        self.symptom == other.symptom
+            && is_kill(self) == is_kill(other)
+            && (self.fault.point.call == other.fault.point.call
+                || matches_any_call(self)
+                || matches_any_call(other))
     }
 
     pub(super) fn absorb(&mut self, CallGroup { loads, patterns, span: [first, last], .. }: CallGroup) {
@@ -96,6 +107,7 @@ impl CallResults {
         self.failed = self.failed.saturating_add(other.failed);
         self.undecided = self.undecided.saturating_add(other.undecided);
         self.not_reached = self.not_reached.saturating_add(other.not_reached);
+        self.outlasted = self.outlasted.saturating_add(other.outlasted);
         for group in other.groups {
             match self.groups.iter_mut().find(|known| known.is_like(&group) && known.status == group.status) {
                 Some(known) => known.absorb(group),

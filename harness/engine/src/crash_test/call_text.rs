@@ -29,8 +29,12 @@ pub(super) fn sentence(fault: &CallFault, disruption: Option<&Disruption>) -> St
         }
         _ => format!("{call} failed with {errno}"),
     };
-    if later_errors > 0 {
-        failure += &format!(", and {} got {errno}", count(later_errors, "later call"));
+    if let Some((kind, path)) = &hit.last_error {
+        failure += &format!(
+            ", and {} got {errno}, up to `{kind}({})`",
+            count(later_errors, "later call"),
+            abridged(path)
+        );
     }
     let end = if fault.power_loss.is_some() { "; then the power was lost" } else { "" };
     format!("{failure}; {}{end}", reaction_text(reaction))
@@ -53,6 +57,12 @@ fn reaction_text(reaction: &Reaction) -> String {
 pub(super) fn facts(CallGroup { fault, disruption, loads, patterns, span, .. }: &CallGroup) -> String {
     let process = of_process(disruption.as_ref().and_then(|it| it.hit.process.as_deref()));
     let numbered = |point: &Point| format!("{} number {}", call(point), thousands(point.occurrence));
+    let lacks_space = matches!(fault.failure, CallFailure::NoSpace | CallFailure::ShortWrite);
+    let space = if lacks_space && disruption.as_ref().is_some_and(|it| it.hit.follows_truncation) {
+        " The file was truncated before, so it must grow, or another program must take the freed space."
+    } else {
+        ""
+    };
     let others = match fault.failure {
         _ if *loads == 1 => String::new(),
         CallFailure::Kill => {
@@ -62,13 +72,14 @@ pub(super) fn facts(CallGroup { fault, disruption, loads, patterns, span, .. }: 
                 count(*loads, "kill")
             )
         }
+        _ if patterns.is_empty() => format!(" Seen in {}.", count(*loads, "load")),
         _ => {
             let files = listed(patterns.iter().map(|pattern| format!("`{pattern}`")));
             format!(" Seen in {}, at calls on {files}.", count(*loads, "load"))
         }
     };
     format!(
-        "It is {}{process}.{others}",
+        "It is {}{process}.{others}{space}",
         numbered(disruption.as_ref().map_or(&fault.point, |it| &it.hit.point))
     )
 }

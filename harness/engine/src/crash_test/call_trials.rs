@@ -29,7 +29,9 @@ const CONFIRMATION: Threshold = Threshold { failures: 2, attempts: 4 };
 /// Errors persist for so many usual loads, and a load that hangs takes so many after that.
 const ERROR_LOADS: u32 = 2;
 const HANG_LOADS: u32 = 10;
-const ERROR_TIME_MIN: Duration = Duration::from_secs(1);
+/// A program that retries must get to giving up. Once a load has outlasted that, later ones have the short time.
+const ERROR_TIME_MIN: Duration = Duration::from_secs(20);
+const SHORT_ERROR_TIME_MIN: Duration = Duration::from_secs(1);
 /// Programs wait long between their retries.
 const HANG_TIME_MIN: Duration = Duration::from_secs(30);
 
@@ -83,9 +85,12 @@ impl CallTrials<'_, '_> {
             found.failing_calls.groups.iter().any(|it| it.symptom == HANG && it.status == Status::Failed);
         let hang_time_min =
             if has_hung && !is_patient { self.timeouts.of_start(false) } else { HANG_TIME_MIN };
+        let is_long =
+            attempt.fault.persists && (is_patient || (found.failing_calls.outlasted == 0 && !has_hung));
+        let error_time_min = if is_long { ERROR_TIME_MIN } else { SHORT_ERROR_TIME_MIN };
         let (error_time, load_timeout) = match self.queue.base {
             Some(_) => {
-                ((load_time * ERROR_LOADS).max(ERROR_TIME_MIN), (load_time * HANG_LOADS).max(hang_time_min))
+                ((load_time * ERROR_LOADS).max(error_time_min), (load_time * HANG_LOADS).max(hang_time_min))
             }
             // Its load has a fixed length, and should go on after the errors. A node that is stuck is restarted.
             None => (load_time / 3, load_time + self.timeouts.of_start(false)),
@@ -102,6 +107,11 @@ impl CallTrials<'_, '_> {
     fn judge(&mut self, mut attempt: CallAttempt, out: &Path) -> Result<()> {
         let Reply { result, catch_up, observed, .. } = self.campaign.take_reply(Reply::read(out))?;
         attempt.earlier.runs += 1;
+        let hit = observed.disruption.as_ref().map(|it| &it.hit);
+        let is_ambiguous = hit.is_some_and(|hit| hit.later_errors > 0);
+        if self.queue.base.is_some() && is_ambiguous && hit.is_some_and(|hit| hit.is_healed) {
+            self.campaign.results.failing_calls.outlasted += 1;
+        }
         let (status, symptom, detail) = match result {
             TrialResult::Passed => {
                 self.not_failed(attempt, observed.disruption.is_some());
@@ -120,7 +130,7 @@ impl CallTrials<'_, '_> {
             detail,
             saved: PathBuf::new(),
             loads: u64::from(attempt.earlier.hits == 0),
-            patterns: [point.pattern()].into(),
+            patterns: (!is_ambiguous).then(|| point.pattern()).into_iter().collect(),
             span: [(attempt.place, point.clone()), (attempt.place, point.clone())],
         };
         let results = &self.campaign.results.failing_calls;
@@ -185,9 +195,7 @@ impl Stage for CallTrials<'_, '_> {
     type Id = CallAttempt;
 
     fn next(&mut self) -> Result<Option<Job<CallAttempt>>> {
-        if self.turn.is_save_due() {
-            self.campaign.report_progress()?;
-        }
+        self.turn.save_if_due(|| self.campaign.report_progress())?;
         let must_wait = self.runs_alone
             || (self.running > 0 && self.queue.attempts.front().is_some_and(|next| next.is_alone));
         if must_wait || self.turn.is_over() || !self.has_work() {

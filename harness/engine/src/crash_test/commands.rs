@@ -62,6 +62,12 @@ impl System for Commands {
     }
 
     fn try_state(&self, trial: &Trial<'_>, _: &Events) -> Result<Option<Outcome>> {
+        if let Some(missing) = self.data.iter().find(|folder| !folder.is_dir()) {
+            return usage(format!(
+                "the directory {} of --data is missing: create it; it can be empty",
+                missing.display()
+            ));
+        }
         trial.build(0, &data(trial.dir))?;
         in_sandbox(async {
             let mut shell = Shell::new(trial.dir, &self.data)?;
@@ -132,6 +138,7 @@ impl Commands {
         mut printed: Vec<u8>,
     ) -> Result<Outcome> {
         let began = Instant::now();
+        let mut has_load_failed = false;
         if self.loads_again && !order.only_checks {
             let loaded = load::repeat(shell, &self.load, order.timeout).await?;
             if let Some(result) = loaded.result {
@@ -139,13 +146,15 @@ impl Commands {
             }
             printed.extend(printed.last().is_some_and(|byte| *byte != b'\n').then_some(b'\n'));
             printed.extend(loaded.printed);
+            has_load_failed = loaded.ran.code != Some(0);
         }
         fs::write(dir.join(CHECK_INPUT), printed).at(dir)?;
-        let outcome = if order.records_recovery() {
+        let mut outcome = if order.records_recovery() {
             self.record_check(shell, order.timeout).await?
         } else {
             self.check(shell, Step::Check, order.timeout).await?
         };
+        outcome.observed.has_load_failed = has_load_failed;
         Ok(Outcome { started_in: began.elapsed(), ..outcome })
     }
 

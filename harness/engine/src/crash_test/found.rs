@@ -71,6 +71,9 @@ pub struct Found {
     pub(super) failing_calls: CallResults,
     /// `None` for a target.
     pub(super) loads_again: Option<bool>,
+    /// In how many passing trials that load has failed.
+    #[serde(default)]
+    pub(super) failed_loads: u64,
     #[serde(default)]
     pub(super) outside: Outside,
     /// What the check has printed last where it passed.
@@ -173,7 +176,12 @@ impl Found {
         self.is_vacuous &= !(is_after_write && *tried == Tried::Passed);
     }
 
-    pub(super) fn observe(&mut self, Observed { last_line, outside, .. }: &Observed, has_passed: bool) {
+    pub(super) fn observe(
+        &mut self,
+        Observed { last_line, has_load_failed, outside, .. }: &Observed,
+        has_passed: bool,
+    ) {
+        self.failed_loads += u64::from(has_passed && *has_load_failed);
         self.outside.add(outside, has_passed);
         let Some(line) = last_line.as_ref().filter(|_| has_passed) else { return };
         let is_new = self.last_lines.iter().all(|known| general_line(known) != general_line(line));
@@ -234,6 +242,7 @@ impl Found {
         self.is_finished &= other.is_finished;
         self.has_overflowed |= other.has_overflowed;
         self.is_vacuous &= other.is_vacuous;
+        self.failed_loads = self.failed_loads.saturating_add(other.failed_loads);
         self.is_blind &= other.is_blind;
         self.crashed_calls = self.crashed_calls.max(other.crashed_calls);
         self.failing_calls.join(other.failing_calls);

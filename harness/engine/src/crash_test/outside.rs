@@ -15,6 +15,8 @@ pub(super) struct Accesses {
     pub(super) changed: Paths,
     /// Those that they have read, of the files that they or others have changed.
     pub(super) read: Paths,
+    /// The paths of their first rename into or out of a data directory.
+    pub(super) crossing: Option<[String; 2]>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -32,7 +34,7 @@ impl Outside {
         (confirms || !self.changed.is_empty()).then(|| self.changed.clone())
     }
 
-    pub(super) fn add(&mut self, Accesses { changed, read }: &Accesses, has_passed: bool) {
+    pub(super) fn add(&mut self, Accesses { changed, read, .. }: &Accesses, has_passed: bool) {
         let room = |paths: &Paths| PATHS_MAX.saturating_sub(paths.len());
         self.changed.extend(changed.iter().take(room(&self.changed)).cloned());
         let decisive = read.iter().filter(|path| !has_passed || self.of_load.contains(*path));

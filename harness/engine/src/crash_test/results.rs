@@ -59,7 +59,7 @@ impl Campaign<Found> {
         Ok(reply)
     }
 
-    /// Adds a load with a failing call. It is kept if it is the first of its group, or the first that has failed again.
+    /// Adds a load with a failing call. It is kept if it is the first of its group, or a better example.
     /// Returns the group in that case.
     pub(super) fn add_call(
         &mut self,
@@ -71,11 +71,17 @@ impl Campaign<Found> {
         let groups = &mut self.results.failing_calls.groups;
         let is_undecided = new.status == Status::Undecided;
         let kept = groups.iter().filter(|it| (it.status == Status::Undecided) == is_undecided).count();
-        match groups.iter().position(|known| known.is_like(&new)) {
+        // A failure that has recurred must replace its own unconfirmed example.
+        let alike = (0..groups.len()).filter(|at| groups[*at].is_like(&new));
+        match alike.min_by_key(|at| groups[*at].fault != new.fault) {
             Some(at) if groups[at].status == Status::Flaky && new.status == Status::Failed => {
                 let unconfirmed = groups.remove(at);
                 self.remove(&unconfirmed.saved);
                 new.absorb(unconfirmed);
+            }
+            // The folder of the former example was announced, so it stays.
+            Some(at) if new.status == Status::Failed && groups[at].is_ambiguous() && !new.is_ambiguous() => {
+                new.absorb(groups.remove(at))
             }
             Some(at) => {
                 groups[at].absorb(new);

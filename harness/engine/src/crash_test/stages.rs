@@ -106,8 +106,14 @@ fn test_recording(
     found.outside.of_load.clone_from(outside);
     found.outside.changed.extend(outside.clone());
     found.obstacle = recording.calls.is_empty().then(|| {
-        let place = request.commands().map_or("the nodes' data directories", |_| "the working directory of --load");
-        format!("no file has changed in {place}, so there is no crash to try. Let the program keep its data there.")
+        let place =
+            request.commands().map_or("the nodes' data directories", |_| "the working directory of --load");
+        let remedy = if outside.is_empty() {
+            "Let the program keep its data there"
+        } else {
+            "Name the directory of its files with --data"
+        };
+        format!("no file has changed in {place}, so there is no crash to try. {remedy}.")
     });
     if found.obstacle.is_some() {
         return Ok(false);

@@ -174,6 +174,8 @@ impl Outcome {
 pub(super) struct Observed {
     /// That of the check.
     pub(super) last_line: Option<String>,
+    /// Whether the load of `--load-again` has failed.
+    pub(super) has_load_failed: bool,
     pub(super) outside: Accesses,
     /// `None` if the load has not reached the call that was to fail.
     pub(super) disruption: Option<Disruption>,

@@ -127,7 +127,7 @@ impl Found {
         let tried = match self.coverage {
             Coverage::AllStates => "all distinct states",
             Coverage::AllClasses => "one state of each class, and a part of the rest",
-            Coverage::SomeClasses => "states of only some classes",
+            Coverage::SomeClasses => "only a sample within that bound, which lacks some classes of states",
         };
         let part = self.shard.map(|shard| format!(" by part {shard}")).unwrap_or_default();
         let [passed, failed, undecided] = [self.passed, self.failed, self.undecided].map(thousands);
@@ -151,6 +151,12 @@ impl Found {
                 capitalised(self.call_unit())
             ));
         }
+        if self.failed_loads > 0 {
+            remarks.push(format!(
+                "The second load has failed in {} where --check passed.",
+                count(self.failed_loads, "trial")
+            ));
+        }
         if !self.last_lines.is_empty() {
             let lines = Vec::from_iter(self.last_lines.iter().map(|line| format!("`{line}`")));
             remarks.push(format!("Where --check passed, its last lines include: {}.", lines.join(", ")));
@@ -169,6 +175,12 @@ impl Found {
             if self.loads_again == Some(false) {
                 left_out.push("going on after a crash; --load-again tests that".to_owned());
             }
+        }
+        if calls.outlasted > 0 {
+            left_out.push(format!(
+                "giving up: {} still retried when the errors ended",
+                count(calls.outlasted, "load")
+            ));
         }
         if calls.survives_power_loss == Some(false) {
             left_out.push(

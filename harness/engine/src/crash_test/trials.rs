@@ -328,9 +328,7 @@ impl Stage for Trials<'_, '_> {
     type Id = Attempt;
 
     fn next(&mut self) -> Result<Option<Job<Attempt>>> {
-        if self.turn.is_save_due() {
-            self.campaign.report_progress()?;
-        }
+        self.turn.save_if_due(|| self.campaign.report_progress())?;
         let Some(attempt) = self.choose() else { return Ok(None) };
         self.started += 1;
         self.running += 1;

@@ -3,11 +3,14 @@
 use std::time::{Duration, Instant};
 
 use crate::budget::Budget;
+use crate::error::Result;
 use crate::stage::Directive;
 
 /// How long after the end of the budget failures are still traced and confirmed.
 const OVERTIME: Duration = Duration::from_secs(60);
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
+/// Saving looks at all files of the programs, which can be thousands. It gets one of so many parts of the time.
+const TIME_PER_SAVING: u32 = 20;
 const TURN_MIN: Duration = Duration::from_secs(2);
 
 pub(super) struct Turn {
@@ -15,12 +18,12 @@ pub(super) struct Turn {
     pub(super) deadline: Option<Instant>,
     /// When the other's turn begins; `None` if that has nothing left.
     end: Option<Instant>,
-    saved_at: Instant,
+    save_at: Instant,
 }
 
 impl Turn {
     pub(super) fn new(deadline: Option<Instant>) -> Self {
-        Turn { deadline, end: None, saved_at: Instant::now() }
+        Turn { deadline, end: None, save_at: Instant::now() + SAVE_INTERVAL }
     }
 
     /// Turns grow, because each waits for its last trial.
@@ -41,13 +44,13 @@ impl Turn {
         if self.is_cut_off() { Directive::Cancel } else { Directive::Continue }
     }
 
-    /// It is true once in each interval.
-    pub(super) fn is_save_due(&mut self) -> bool {
-        let is_due = self.saved_at.elapsed() >= SAVE_INTERVAL;
-        if is_due {
-            self.saved_at = Instant::now();
+    pub(super) fn save_if_due(&mut self, save: impl FnOnce() -> Result<()>) -> Result<()> {
+        let began = Instant::now();
+        if began >= self.save_at {
+            save()?;
+            self.save_at = began + SAVE_INTERVAL.max(began.elapsed() * TIME_PER_SAVING);
         }
-        is_due
+        Ok(())
     }
 }
 

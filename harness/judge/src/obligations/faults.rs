@@ -158,5 +158,5 @@ fn without_data(events: &[Event]) -> BTreeSet<String> {
 
 fn wrote_nothing(nodes: &BTreeSet<String>) -> String {
     let nodes: Vec<&str> = nodes.iter().map(String::as_str).collect();
-    format!("{} wrote nothing to a volume or to `{{data_dir}}`", nodes.join(", "))
+    format!("{} wrote nothing to a volume or to `{{data_dir}}` after the start", nodes.join(", "))
 }

@@ -91,6 +91,7 @@ fn no_verdict_rests_on_a_file_that_is_not_restored() {
     call("mkdir a b", "test -e b || test ! -e a || { date +%N > h/f; test ! -s h/f; }", "")
         .exits(3)
         .prints("home/f`");
+    call("echo 1 > /tmp/t; mv /tmp/t f", "test -s f", "").exits(1).prints("crosses file systems");
     call("true", "true", "--data hone").exits(2).logs("no such directory");
 }
 
@@ -102,7 +103,9 @@ fn a_second_load_meets_what_the_crash_has_left() {
     let in_halves = "printf k >> log; echo v >> log; echo kv";
     with(in_halves, "").exits(0).prints("--load-again tests that").prints("--io-errors tests that");
     with(in_halves, "--load-again").exits(1);
-    with("mkdir once && echo kv >> log && echo kv", "--load-again").exits(0);
+    with("mkdir once && echo kv >> log && echo kv", "--load-again")
+        .exits(0)
+        .prints("The second load has failed");
     with("echo $$ > log; echo $$", "--load-again").exits(3).prints("after --load has run again");
 }
 

@@ -64,15 +64,31 @@ fn a_load_may_wait_for_the_end_of_the_errors_and_use_random_names() {
     let load = "until name=$(mktemp XXXXXXXX) && echo 1 >> $name && mv $name log; do sleep 0.2; done; echo 1";
     crash_test(&format!("{ERRORS} --jobs 4 --load '{load}' --check '{HAS_LINES}'"))
         .exits(0)
-        .prints(" 0 not reached");
+        .prints(" 0 not reached")
+        .prints("still retried");
 }
 
 #[test]
 #[ignore = "waits for several timeouts"]
 fn a_load_that_hangs_after_the_errors_is_a_violation() {
     crash_test(&format!(
-        "{ERRORS} --jobs 2 --budget 10s --setup 'mkdir a' --load 'rmdir a || sleep 1000' --check true"
+        "{ERRORS} --jobs 1 --budget 20s --setup 'mkdir a' --load 'rmdir a || sleep 1000' --check true"
     ))
     .exits(1)
     .prints("after the errors had ended");
+}
+
+#[test]
+fn errors_last_until_a_load_gives_up() {
+    let load = "mkdir a || { sleep 2; mkdir a; }; echo done";
+    crash_test(&format!("{ERRORS} --jobs 4 --load '{load}' --check '! grep done || test -e a'")).exits(1);
+}
+
+#[test]
+fn of_several_failing_calls_the_harmful_one_is_named() {
+    let load = "mkdir cache; echo 1 >> log; echo 1";
+    let printed =
+        crash_test(&format!("{ERRORS} --jobs 1 --setup ': > log' --load '{load}' --check '{HAS_LINES}'"));
+    let printed = printed.exits(1).prints("`write(log)` failed");
+    assert!(!printed.stdout.contains("cache"), "{printed}");
 }

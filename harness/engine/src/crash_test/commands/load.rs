@@ -32,7 +32,7 @@ struct Load {
 }
 
 pub(super) struct Loaded {
-    ran: Ran,
+    pub(super) ran: Ran,
     /// If it has not succeeded, only the whole lines.
     pub(super) printed: Vec<u8>,
     /// What to report instead of running the check.
@@ -114,14 +114,25 @@ pub(super) async fn record(mut shell: Shell<'_>, script: &str) -> Result<Recorde
 
     let acknowledged =
         Vec::from_iter(recording.calls.iter().map(|call| call.mark).chain([printed.len() as u64]));
+    let outside = shell.finish(&Paths::new());
+    let crossing = outside.crossing.map(|[from, to]| {
+        format!(
+            "The rename of `{from}` to `{to}` crosses file systems here, so it fails with EXDEV, and programs copy \
+             instead. If both are always on one, put them into the same directory for this test, as with `TMPDIR=.`."
+        )
+    });
     Ok(Recorded {
-        notes: note_on_output(&printed, &acknowledged).into_iter().chain(note_on_background(&ran)).collect(),
+        notes: note_on_output(&printed, &acknowledged)
+            .into_iter()
+            .chain(note_on_background(&ran))
+            .chain(crossing)
+            .collect(),
         recording,
         acknowledged,
         first_write: 1,
         points: probe.points(),
         load_time,
-        outside: shell.finish(&Paths::new()).changed,
+        outside: outside.changed,
     })
 }
 

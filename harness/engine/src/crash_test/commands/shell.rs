@@ -74,7 +74,7 @@ impl<'a> Shell<'a> {
 
     /// Watches what the later commands do outside the data. That makes them slower.
     pub(super) fn watch(&mut self) -> Result<()> {
-        self.watch = Some(Watch::start(self.dir).context("cannot watch the commands")?);
+        self.watch = Some(Watch::start(self.dir, self.mirrored).context("cannot watch the commands")?);
         Ok(())
     }
 

@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use ordeal_core::internal::DATA_MOUNT;
 use ordeal_nemesis::internal::disk::MountedFolder;
 use ordeal_os::mutex::lock;
 use ordeal_os::seccomp::only_for;
@@ -35,6 +36,9 @@ pub(super) struct Watch(Arc<Mutex<Log>>);
 struct Log {
     /// The folder of the trial.
     own: PathBuf,
+    /// The data directories, each of which is a mount.
+    mounts: Vec<PathBuf>,
+    crossing: Option<[String; 2]>,
     disk: Option<Arc<MountedFolder>>,
     /// The files that were to be changed, as they were before.
     written: BTreeMap<PathBuf, Option<Version>>,
@@ -62,9 +66,10 @@ fn entries_of(directory: &Path) -> String {
 }
 
 impl Watch {
-    pub(super) fn start(own: &Path) -> io::Result<Watch> {
+    pub(super) fn start(own: &Path, mirrored: &[PathBuf]) -> io::Result<Watch> {
         let socket = suspend::bind()?;
-        let log = Arc::new(Mutex::new(Log { own: own.to_owned(), ..Log::default() }));
+        let mounts = [mirrored, &[DATA_MOUNT.into()]].concat();
+        let log = Arc::new(Mutex::new(Log { own: own.to_owned(), mounts, ..Log::default() }));
         let shared = Arc::clone(&log);
         // If the kernel refuses the filter, it refuses that of the disk too, which reports it.
         std::thread::Builder::new().spawn(move || while serve_command(&socket, &shared).is_ok() {})?;
@@ -77,7 +82,7 @@ impl Watch {
 
     /// `earlier`: what other commands have changed.
     pub(super) fn finish(&self, earlier: &Paths) -> Accesses {
-        let Log { written, mut changed, mut read, .. } = std::mem::take(&mut *lock(&self.0));
+        let Log { written, mut changed, mut read, crossing, .. } = std::mem::take(&mut *lock(&self.0));
         for (path, before) in written {
             let now = version(&path);
             changed.extend((now != before).then(|| path.display().to_string()));
@@ -85,7 +90,7 @@ impl Watch {
         }
         let is_changed = |path: &str| changed.contains(path) || earlier.contains(path);
         read.retain(|path| Path::new(path).ancestors().filter_map(Path::to_str).any(is_changed));
-        Accesses { changed, read }
+        Accesses { changed, read, crossing }
     }
 }
 
@@ -106,13 +111,22 @@ fn serve_command(socket: &UnixListener, log: &Mutex<Log>) -> io::Result<()> {
             lock(log).disk.iter().for_each(|disk| disk.sync());
             listener.skip(&call);
         } else {
-            path_calls::accesses(&call).into_iter().flatten().for_each(|access| lock(log).add(access));
+            lock(log).add_call(path_calls::accesses(&call).unwrap_or_default());
             listener.proceed(&call);
         }
     }
 }
 
 impl Log {
+    fn add_call(&mut self, accesses: Vec<Access>) {
+        if let [from, to] = &accesses[..]
+            && self.mounts.iter().any(|mount| from.path.starts_with(mount) != to.path.starts_with(mount))
+        {
+            self.crossing.get_or_insert([from, to].map(|it| it.path.display().to_string()));
+        }
+        accesses.into_iter().for_each(|access| self.add(access));
+    }
+
     fn add(&mut self, Access { path, writes, reads, lists }: Access) {
         if path.starts_with(&self.own)
             || NO_FILES.iter().any(|folder| path.starts_with(folder))
