@@ -61,7 +61,7 @@ fn a_failed_sync_is_followed_by_a_power_loss() {
 
 #[test]
 fn a_load_may_wait_for_the_end_of_the_errors_and_use_random_names() {
-    let load = "until name=$(mktemp XXXXXXXX) && echo 1 >> $name && mv $name log; do sleep 0.2; done; echo 1";
+    let load = "until name=$(mktemp -p .) && echo 1 >> $name && mv $name log; do sleep 0.2; done; echo 1";
     crash_test(&format!("{ERRORS} --jobs 4 --load '{load}' --check '{HAS_LINES}'"))
         .exits(0)
         .prints(" 0 not reached")

@@ -155,8 +155,11 @@ fn every_node_of_a_cluster_must_start_again() {
 #[test]
 #[ignore = "waits for several timeouts"]
 fn a_start_that_hangs_is_a_violation() {
-    let said = first_cause(&store(""), "--crash kill --single-crash", "hang");
-    assert!(said.contains("n1 not ready"), "{said}");
+    store("")
+        .call(&format!("crash-test --target ./store --crash kill --single-crash -- {SHORT} -o flaw=hang"))
+        .exits(1)
+        .prints("n1 not ready")
+        .prints("unsafe from `create(log.new)` until `rename(log.new, log)`");
 }
 
 #[test]
