@@ -95,7 +95,7 @@ impl Lookup<'_> {
         match others.iter().find(|other| other.created != chosen.created) {
             Some(other) => say(&format!("{given} is {}; not the one {}", origin(chosen), origin(other))),
             None if recipe.is_some() || chosen.pulled.is_none() => {
-                say(&format!("{given} is {}", origin(chosen)))
+                say(&format!("{given} is {}", origin(chosen)));
             }
             None => {}
         }

@@ -81,7 +81,7 @@ impl Campaign<Found> {
             }
             // The folder of the former example was announced, so it stays.
             Some(at) if new.status == Status::Failed && groups[at].is_ambiguous() && !new.is_ambiguous() => {
-                new.absorb(groups.remove(at))
+                new.absorb(groups.remove(at));
             }
             Some(at) => {
                 groups[at].absorb(new);
