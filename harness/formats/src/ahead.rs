@@ -1,15 +1,11 @@
-//! Reads files in Ordeal's own format. Lines are parsed while earlier ones are being checked: blocks of lines go to
-//! other threads, and return in order.
+//! Reads files in Ordeal's own format.
 
-use std::collections::VecDeque;
-use std::num::NonZero;
-use std::ops::Range;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread::{self, Scope};
+use std::io;
+use std::ops::ControlFlow;
 
 use ordeal_core::Event;
 
-use crate::compressed::CHUNK_BYTES;
+use crate::blocks::{Content, parse_ahead};
 use crate::conventions::Conventions;
 use crate::json::Why;
 use crate::lines::{Lines, excerpt};
@@ -21,16 +17,9 @@ use crate::sink::Sink;
 use crate::source::{Block, Source, unreadable};
 use crate::{ReadError, ours, quick};
 
-/// The most threads, and how many blocks each has at a time.
-const THREADS_MAX: usize = 3;
-const BLOCKS_EACH: usize = 6;
-
-/// A block and its parsed events. The memory is reused.
+/// The events of a block. The memory is reused.
 #[derive(Default)]
 struct Parsed {
-    block: Block,
-    /// Where the lines are instead, if the file is read in [`Pieces`].
-    piece: Range<u64>,
     /// One for each line; `None` if it is not as Ordeal writes it.
     packed: Vec<Option<Packed>>,
     unpacked: Vec<Unpacked>,
@@ -48,7 +37,7 @@ struct Parsed {
 pub(crate) struct Events {
     lines: Lines,
     conventions: Conventions,
-    parser: Parser,
+    names: Names,
     /// Memory to reuse.
     spare: Parsed,
 }
@@ -56,10 +45,11 @@ pub(crate) struct Events {
 impl Events {
     /// Parses and passes on the next block, and returns it.
     pub(crate) fn take_block(&mut self, block: Block, pairs: &mut Pairs<'_, '_>) -> Result<Block, ReadError> {
-        let mut parsed = self.parser.parse(Parsed { block, ..std::mem::take(&mut self.spare) }, None);
+        let mut parsed = std::mem::take(&mut self.spare);
+        parsed.parse(Ok(block.bytes()), &mut self.names);
         self.take(&mut parsed, pairs)?;
         self.spare = parsed;
-        Ok(std::mem::take(&mut self.spare.block))
+        Ok(block)
     }
 
     fn take(&mut self, parsed: &mut Parsed, pairs: &mut Pairs<'_, '_>) -> Result<(), ReadError> {
@@ -70,7 +60,7 @@ impl Events {
             lines.count += 1;
             let (line, mut is_final) = (lines.count, false);
             if let Some(packed) = packed {
-                if conventions.is_idle() && pairs.take_usual(packed, event) {
+                if conventions.is_idle() && pairs.take_usual::<false>(packed, event) {
                     continue;
                 }
                 packed.unpack(event, &mut unpacked);
@@ -92,7 +82,7 @@ impl Events {
     }
 
     /// The error about the next line.
-    pub(crate) fn unreadable(&self, error: &std::io::Error) -> ReadError {
+    pub(crate) fn unreadable(&self, error: &io::Error) -> ReadError {
         unreadable(self.lines.count + 1, error)
     }
 
@@ -109,143 +99,22 @@ pub(crate) fn read(
     sink: &mut Sink<'_>,
 ) -> Result<Lines, ReadError> {
     let (mut pairs, mut events) = (Pairs::by_time(sink), Events::default());
-    read_events(Blocks { source, pieces, offset: 0, unreadable: None }, &mut events, &mut pairs)?;
-    events.finish(pairs)
-}
-
-fn read_events(
-    mut blocks: Blocks<'_>,
-    events: &mut Events,
-    pairs: &mut Pairs<'_, '_>,
-) -> Result<(), ReadError> {
-    let pieces = blocks.pieces;
-    let Some(first) = blocks.next(Parsed::default()) else { return blocks.end(events) };
-    let threads = match blocks.source.is_at_end() {
-        true => 0,
-        false => thread::available_parallelism().map_or(1, NonZero::get) - 1,
-    };
-    thread::scope(|scope| {
-        // There are fewer if the system cannot start more threads.
-        let workers: Vec<Worker> =
-            (0..threads.min(THREADS_MAX)).map_while(|_| Worker::start(scope, pieces)).collect();
-        let (here, mut parser) = (workers.len(), Parser::default());
-        // Blocks in order: the thread that parses each, and the result.
-        let mut queue = VecDeque::from([(here, Some(parser.parse(first, pieces)))]);
-        // Memory to reuse, by the thread that used it.
-        let mut spare: Vec<Vec<Parsed>> = (0..=here).map(|_| Vec::new()).collect();
-        loop {
-            for (by, worker) in workers.iter().enumerate() {
-                while queue.iter().filter(|block| block.0 == by).count() < BLOCKS_EACH
-                    && let Some(block) = blocks.next(spare[by].pop().unwrap_or_default())
-                {
-                    // The thread only ends when its channel is closed.
-                    let _ = worker.blocks.send(block);
-                    queue.push_back((by, None));
-                }
-            }
-            let parsed = match queue.front_mut() {
-                Some((_, Some(parsed))) => Some(std::mem::take(parsed)),
-                Some((by, None)) => workers[*by].parsed.try_recv().ok(),
-                None => None,
-            };
-            if let Some(mut parsed) = parsed {
-                events.take(&mut parsed, pairs)?;
-                spare[queue.pop_front().map_or(here, |block| block.0)].push(parsed);
-                continue;
-            }
-            // Nothing is ready, so this thread parses a block instead of waiting.
-            if queue.iter().all(|block| block.0 != here)
-                && let Some(block) = blocks.next(spare[here].pop().unwrap_or_default())
-            {
-                queue.push_back((here, Some(parser.parse(block, pieces))));
-                continue;
-            }
-            let Some((by, ready)) = queue.front_mut() else { return Ok(()) };
-            let parsed = workers[*by].parsed.recv();
-            *ready = Some(parsed.map_err(|_| ReadError::new(0, "a thread of the reader panicked"))?);
-        }
-    })?;
-    blocks.end(events)
-}
-
-/// The blocks of a file.
-struct Blocks<'s> {
-    source: &'s mut Source,
-    pieces: Option<&'s Pieces>,
-    /// Where the next piece starts.
-    offset: u64,
-    /// Why there are no more. Reported after everything that was read before.
-    unreadable: Option<ReadError>,
-}
-
-impl Blocks<'_> {
-    /// The next block, in the memory of an old one.
-    fn next(&mut self, mut used: Parsed) -> Option<Parsed> {
-        if let Some(pieces) = self.pieces {
-            used.piece = self.offset..self.offset + CHUNK_BYTES as u64;
-            self.offset = used.piece.end;
-            return (used.piece.start < pieces.length).then_some(used);
-        }
-        if self.unreadable.is_some() {
-            return None;
-        }
-        let block = self.source.block(std::mem::take(&mut used.block)).unwrap_or_else(|e| {
-            self.unreadable = Some(e);
-            None
-        });
-        block.map(|block| Parsed { block, ..used })
-    }
-
-    /// The result for the file.
-    fn end(self, events: &Events) -> Result<(), ReadError> {
-        self.unreadable.map_or(Ok(()), |e| Err(ReadError { line: events.lines.count + 1, ..e }))
+    let mut take = |parsed: &mut Parsed| events.take(parsed, &mut pairs).map(ControlFlow::Continue);
+    match parse_ahead(source, pieces, &mut take)? {
+        Some(unreadable) => Err(ReadError { line: events.lines.count + 1, ..unreadable }),
+        None => events.finish(pairs),
     }
 }
 
-struct Worker {
-    blocks: SyncSender<Parsed>,
-    parsed: Receiver<Parsed>,
-}
-
-impl Worker {
-    /// `None` if no more threads can be started.
-    fn start<'s>(scope: &'s Scope<'s, '_>, pieces: Option<&'s Pieces>) -> Option<Worker> {
-        let (blocks, incoming) = sync_channel::<Parsed>(BLOCKS_EACH);
-        let (outgoing, parsed) = sync_channel(BLOCKS_EACH);
-        let work = move || {
-            let mut parser = Parser::default();
-            for block in incoming {
-                if outgoing.send(parser.parse(block, pieces)).is_err() {
-                    return;
-                }
-            }
-        };
-        thread::Builder::new().name("reader".to_owned()).spawn_scoped(scope, work).ok()?;
-        Some(Worker { blocks, parsed })
-    }
-}
-
-/// What a thread keeps from one block to the next.
-#[derive(Default)]
-struct Parser {
-    names: Names,
-    buffer: Vec<u8>,
-}
-
-impl Parser {
-    fn parse(&mut self, mut parsed: Parsed, pieces: Option<&Pieces>) -> Parsed {
-        let Parser { names, buffer } = self;
-        let Parsed { block, piece, packed, unpacked, others, bad, text } = &mut parsed;
+impl Content for Parsed {
+    fn parse(&mut self, lines: io::Result<&[u8]>, names: &mut Names) {
+        let Parsed { packed, unpacked, others, bad, text } = self;
         packed.clear();
         unpacked.clear();
-        let mut bytes: &[u8] = match pieces.map(|pieces| pieces.lines(piece.clone(), buffer)) {
-            None => block.bytes(),
-            Some(Ok(lines)) => lines,
-            Some(Err(e)) => {
-                *bad = Some((format!("cannot be read: {e}"), true));
-                &[]
-            }
-        };
+        let mut bytes = lines.unwrap_or_else(|e| {
+            *bad = Some((format!("cannot be read: {e}"), true));
+            &[]
+        });
         while !bytes.is_empty() {
             // Written in place: copying an event that was just written field by field stalls the processor.
             let at = packed.len();
@@ -267,7 +136,6 @@ impl Parser {
             packed.push(None);
             bytes = bytes.get(line.len() + 1..).unwrap_or_default();
         }
-        parsed
     }
 }
 

@@ -6,53 +6,37 @@
 //! different numbers stay different. A string that looks like a keyword keeps its quotation marks.
 
 mod atom;
+pub(crate) mod quick;
+mod syntax;
 mod text;
 
 use serde_json::{Map, Value};
 
 use crate::ReadError;
 use crate::json::MAX_DEPTH;
+use crate::names::Names;
+use crate::raw::Raw;
 use crate::source::{LINE_BYTES_MAX, Source};
+use syntax::{ENDS_TOKEN, sorted};
 
 /// A reader of forms.
 pub(crate) struct Edn {
     source: Source,
     token: Vec<u8>,
+    names: Names,
 }
 
 type Read<T> = Result<T, ReadError>;
 
 /// The key of a map.
-pub(crate) enum Name {
+enum Name {
     Keyword(String),
     Text(String),
 }
 
-/// The items of a set, in an order that does not depend on the file.
-fn sorted(mut items: Vec<Value>) -> Value {
-    if items.iter().all(Value::is_i64) {
-        items.sort_unstable_by_key(Value::as_i64);
-    } else {
-        items.sort_by_cached_key(Value::to_string);
-    }
-    Value::Array(items)
-}
-
-/// Whether a byte ends a symbol, a keyword or a number.
-const ENDS_TOKEN: [bool; 256] = {
-    let mut ends = [false; 256];
-    let delimiters = b" \t\n\r\x0c,;()[]{}\"";
-    let mut at = 0;
-    while at < delimiters.len() {
-        ends[delimiters[at] as usize] = true;
-        at += 1;
-    }
-    ends
-};
-
 impl Edn {
     pub(crate) fn new(source: Source) -> Self {
-        Edn { source, token: Vec::new() }
+        Edn { source, token: Vec::new(), names: Names::default() }
     }
 
     pub(crate) fn line_number(&self) -> u64 {
@@ -267,6 +251,27 @@ impl Edn {
         }
     }
 
+    /// Reads an event into an empty `raw`; the next byte is the opening brace of its map.
+    pub(crate) fn event(&mut self, raw: &mut Raw) -> Read<()> {
+        match quick::event(self.source.buffered(), &mut self.names, raw) {
+            Some(length) => self.source.skip_in_line(length),
+            None => *raw = self.any_event()?,
+        }
+        Ok(())
+    }
+
+    /// Reads an event without the fast parser.
+    #[inline(never)]
+    pub(crate) fn any_event(&mut self) -> Read<Raw> {
+        let mut raw = Raw::default();
+        self.map(0, |edn, name| {
+            let value = edn.form(0)?;
+            let (Name::Keyword(name) | Name::Text(name)) = name;
+            raw.set(&name, value).or_else(|why| edn.wrong(why))
+        })?;
+        Ok(raw)
+    }
+
     /// Reads a collection; the next byte is its opening bracket.
     fn items(&mut self, depth: usize, close: u8) -> Read<Vec<Value>> {
         self.source.skip();
@@ -283,11 +288,7 @@ impl Edn {
     }
 
     /// Reads a map; the next byte is its opening brace. `value` reads what belongs to each key.
-    pub(crate) fn map(
-        &mut self,
-        depth: usize,
-        mut value: impl FnMut(&mut Self, Name) -> Read<()>,
-    ) -> Read<()> {
+    fn map(&mut self, depth: usize, mut value: impl FnMut(&mut Self, Name) -> Read<()>) -> Read<()> {
         self.source.skip();
         loop {
             match self.skip_blank(depth)? {

@@ -52,3 +52,12 @@ pub(crate) fn nothing_if(value: Value, nothing: i64) -> Value {
         false => value,
     }
 }
+
+/// Assigns a value. This saves the call that drops the old one, if that owns no memory.
+#[inline(always)]
+pub(crate) fn overwrite(old: &mut Value, new: Value) {
+    if matches!(old, Value::String(_) | Value::Array(_) | Value::Object(_)) {
+        *old = Value::Null;
+    }
+    std::mem::forget(std::mem::replace(old, new));
+}

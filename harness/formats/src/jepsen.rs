@@ -12,17 +12,20 @@ use serde_json::Value;
 
 use crate::ReadError;
 use crate::conventions::Conventions;
-use crate::edn::{Edn, Name};
-use crate::fields::{as_text, read_key};
-use crate::json::{Json, unsigned};
+use crate::edn::Edn;
+use crate::edn_lines::{self, Line};
+use crate::fields::read_key;
+use crate::json::unsigned;
 use crate::lines::{Lines, excerpt};
 use crate::number::whole_numbers;
-use crate::pairs::Pairs;
+use crate::pairs::{Pairs, empty_event};
+use crate::pieces::Pieces;
+use crate::quick::Packed;
 use crate::raw::{Raw, plain};
 use crate::sequence::Sequence;
 use crate::sink::Sink;
-use crate::source::{LINE_BYTES_MAX, Source};
-use crate::stamp::Stamp;
+use crate::source::Source;
+use crate::stamp::{Stamp, of_whole};
 
 /// Turns maps into events.
 pub(crate) struct Events<'s, 't> {
@@ -61,7 +64,8 @@ impl<'s, 't> Events<'s, 't> {
         }
     }
 
-    pub(crate) fn take(&mut self, raw: Raw, line: u64) -> Result<(), ReadError> {
+    /// Takes the next map of the file, which is undefined afterwards.
+    pub(crate) fn take(&mut self, raw: &mut Raw, line: u64) -> Result<(), ReadError> {
         if let (Some(before), Some(index)) = (self.index, raw.index)
             && index < before
         {
@@ -78,24 +82,56 @@ impl<'s, 't> Events<'s, 't> {
         if raw.order_stamp().is_none() && self.sequence.is_empty() {
             return self.pair(raw, line, None);
         }
-        self.sequence.push(raw, line)?;
+        self.sequence.push(std::mem::take(raw), line)?;
         self.release(false)
+    }
+
+    /// The same for a packed event, with a shortcut if nothing about it is special. `spare`: memory to reuse.
+    #[inline(always)]
+    fn take_packed(&mut self, packed: &Packed, spare: &mut Event, line: u64) -> Result<(), ReadError> {
+        let stamp = of_whole(packed.time);
+        let may_hold_key = self.independent || (packed.is_pair && *packed.f == "read");
+        let is_in_order =
+            self.sequence.is_empty() && self.index <= Some(packed.index) && self.latest <= stamp;
+        if !may_hold_key
+            && is_in_order
+            && self.conventions.is_idle()
+            && self.pairs.take_usual::<true>(packed, spare)
+        {
+            self.index = Some(packed.index);
+            self.latest = stamp;
+            self.time = packed.time;
+            return Ok(());
+        }
+        packed.unpack(spare, &mut std::iter::empty());
+        let mut raw = Raw {
+            process: packed.process.into(),
+            kind: Some(packed.kind),
+            f: Some(Cow::Borrowed(*packed.f)),
+            value: spare.value.take(),
+            index: Some(packed.index),
+            time: Some(packed.time),
+            stamp: Some(stamp),
+            key: spare.key.take(),
+            ..Raw::default()
+        };
+        self.take(&mut raw, line)
     }
 
     /// Pairs the events that need not wait any longer.
     fn release(&mut self, has_ended: bool) -> Result<(), ReadError> {
-        while let Some((raw, time, line)) = self.sequence.pop(has_ended) {
+        while let Some((mut raw, time, line)) = self.sequence.pop(has_ended) {
             if time != self.instant.0 {
                 self.instant = (time, self.pairs.next_number());
             }
             // If the lines are out of order, they do not break ties either: operations that touch overlap.
             let overlaps = self.sequence.goes_back.is_some() && raw.is_invocation();
-            self.pair(raw, line, overlaps.then_some(self.instant.1))?;
+            self.pair(&mut raw, line, overlaps.then_some(self.instant.1))?;
         }
         Ok(())
     }
 
-    fn pair(&mut self, raw: Raw, line: u64, before: Option<u64>) -> Result<(), ReadError> {
+    fn pair(&mut self, raw: &mut Raw, line: u64, before: Option<u64>) -> Result<(), ReadError> {
         let mut event = self.event(raw).map_err(|why| ReadError::new(line, why))?;
         let unnamed = event.process.client() == Some(0) && self.pairs.clients.has_unnamed();
         let number = self.pairs.next_number();
@@ -113,19 +149,20 @@ impl<'s, 't> Events<'s, 't> {
         })
     }
 
-    fn event(&mut self, mut raw: Raw) -> Result<Event, String> {
+    #[inline(always)]
+    fn event(&mut self, raw: &mut Raw) -> Result<Event, String> {
         let kind = raw.kind.ok_or("expected a `type`: invoke, ok, fail or info")?;
-        let mut process = match raw.process.take() {
+        let mut process = match &mut raw.process {
             // Small hand-written histories have a single process, and do not name it.
             Value::Null => self.pairs.clients.unnamed(),
-            Value::String(name) => Process::Named(name.into()),
-            other => match unsigned(&other) {
+            Value::String(name) => Process::Named(std::mem::take(name).into()),
+            other => match unsigned(other) {
                 Some(n) => Process::Client(n),
                 None => return Err(format!("expected a `process` that is a number or a name, not {other}")),
             },
         };
         self.pairs.clients.number(&mut process, kind)?;
-        let mut key = read_key(raw.key.take());
+        let mut key = raw.key.take();
         let mut value = raw.value.take();
         if self.converts_floats {
             whole_numbers(&mut value);
@@ -152,8 +189,8 @@ impl<'s, 't> Events<'s, 't> {
             f,
             value,
             key,
-            node: as_text(raw.node).map(Cow::Owned),
-            error: as_text(raw.error),
+            node: raw.node.take().map(Cow::Owned),
+            error: raw.error.take(),
         };
         self.conventions.apply(&mut event, raw.last, &mut self.pairs)?;
         Ok(event)
@@ -198,11 +235,27 @@ fn split(value: Value, kind: EventKind) -> Result<(Option<Key>, Value), String> 
 }
 
 /// Reads EDN: maps one after another, or one list of them.
-pub(crate) fn read_edn(source: Source, sink: &mut Sink<'_>, independent: bool) -> Result<Lines, ReadError> {
+pub(crate) fn read_edn(
+    mut source: Source,
+    pieces: Option<&Pieces>,
+    sink: &mut Sink<'_>,
+    independent: bool,
+) -> Result<Lines, ReadError> {
     let mut events = Events::new(sink, independent);
+    let spare = &mut empty_event();
+    let take = |line: Line<'_>, number| match line {
+        Line::Packed(packed) => events.take_packed(packed, spare, number),
+        Line::Other(raw) => events.take(raw, number),
+    };
+    if let Some(pieces) = pieces
+        && !edn_lines::read(&mut source, pieces, take)?
+    {
+        return Ok(Lines { notes: events.finish()?, ..Lines::default() });
+    }
     let mut edn = Edn::new(source);
     let mut truncated = None;
-    let close = match edn.untagged(0)? {
+    let first = if edn.line_number() == 1 { edn.untagged(0)? } else { None };
+    let close = match first {
         Some(b'[') => Some(b']'),
         Some(b'(') => Some(b')'),
         _ => None,
@@ -213,9 +266,10 @@ pub(crate) fn read_edn(source: Source, sink: &mut Sink<'_>, independent: bool) -
     loop {
         edn.skip_blank(0)?;
         let line = edn.line_number();
-        match edn_map(&mut edn, close) {
-            Ok(Some(raw)) => events.take(raw, line)?,
-            Ok(None) => break,
+        let mut raw = Raw::default();
+        match edn_map(&mut edn, close, &mut raw) {
+            Ok(true) => events.take(&mut raw, line)?,
+            Ok(false) => break,
             // Only the last line may have been cut off: a bracket missing further up would hide everything below.
             Err(e) if close.is_none() && e.line == line && edn.is_last_line() => {
                 truncated = Some(format!("line {line}: {}", e.why));
@@ -227,16 +281,16 @@ pub(crate) fn read_edn(source: Source, sink: &mut Sink<'_>, independent: bool) -
     Ok(Lines { truncated, notes: events.finish()?, ..Lines::default() })
 }
 
-/// The next map; `None` at the end.
-fn edn_map(edn: &mut Edn, close: Option<u8>) -> Result<Option<Raw>, ReadError> {
+/// Reads the next map into an empty `raw`; `false` at the end.
+fn edn_map(edn: &mut Edn, close: Option<u8>, raw: &mut Raw) -> Result<bool, ReadError> {
     match (edn.untagged(0)?, close) {
         (Some(b'{'), _) => {}
-        (None, None) => return Ok(None),
+        (None, None) => return Ok(false),
         (None, Some(_)) => return edn.wrong("the file ends within its list of operations"),
         (Some(byte), Some(close)) if byte == close => {
             edn.take();
             return match edn.skip_blank(0)? {
-                None => Ok(None),
+                None => Ok(false),
                 Some(_) => edn.wrong("expected nothing after the list of operations"),
             };
         }
@@ -245,114 +299,7 @@ fn edn_map(edn: &mut Edn, close: Option<u8>) -> Result<Option<Raw>, ReadError> {
             return edn.wrong(format!("expected a map like {{:process 0, :type :invoke, …}}, not `{found}`"));
         }
     }
-    let mut raw = Raw::default();
-    edn.map(0, |edn, name| {
-        let value = edn.form(0)?;
-        let (Name::Keyword(name) | Name::Text(name)) = name;
-        match raw.set(&name, value) {
-            Ok(()) => Ok(()),
-            Err(why) => edn.wrong(why),
-        }
-    })?;
-    Ok(Some(raw))
-}
-
-/// Reads JSON: objects one after another, or one array of them.
-pub(crate) fn read_json(
-    mut source: Source,
-    sink: &mut Sink<'_>,
-    independent: bool,
-) -> Result<Lines, ReadError> {
-    let mut events = Events::new(sink, independent);
-    let mut truncated = None;
-    let array = skip_space(&mut source)? == Some(b'[');
-    if array {
-        source.skip();
-    }
-    let mut element = Vec::new();
-    let mut first = true;
-    loop {
-        let next = skip_space(&mut source)?;
-        let line = source.line_number();
-        let wrong = |why: &str| Err(ReadError::new(line, why));
-        match next {
-            None if array => return wrong("the file ends within its array of operations"),
-            None => break,
-            Some(b']') if array => {
-                source.skip();
-                match skip_space(&mut source)? {
-                    None => break,
-                    Some(_) => return wrong("expected nothing after the array of operations"),
-                }
-            }
-            Some(b',') if array && !first => {
-                source.skip();
-                skip_space(&mut source)?;
-            }
-            Some(_) if array && !first => return wrong("expected `,` or `]`"),
-            Some(_) => {}
-        }
-        first = false;
-        let line = source.line_number();
-        let whole = read_element(&mut source, &mut element)?;
-        let parsed = match std::str::from_utf8(&element) {
-            Ok(text) => json_map(text),
-            Err(_) => Err("not UTF-8".to_owned()),
-        };
-        match parsed {
-            Ok(raw) => events.take(raw, line)?,
-            Err(_) if !whole && !array && !element.contains(&b'\n') => {
-                truncated = Some(excerpt(&String::from_utf8_lossy(&element)));
-            }
-            Err(why) => return Err(ReadError::new(line, why)),
-        }
-    }
-    Ok(Lines { truncated, notes: events.finish()?, ..Lines::default() })
-}
-
-fn skip_space(source: &mut Source) -> Result<Option<u8>, ReadError> {
-    loop {
-        match source.peek()? {
-            Some(b' ' | b'\t' | b'\r' | b'\n') => source.skip(),
-            other => return Ok(other),
-        }
-    }
-}
-
-/// Reads a JSON value up to its closing bracket; `false` if the file ends within it.
-fn read_element(source: &mut Source, element: &mut Vec<u8>) -> Result<bool, ReadError> {
-    element.clear();
-    let (mut depth, mut quoted) = (0_u64, false);
-    while let Some(byte) = source.next()? {
-        if element.len() >= LINE_BYTES_MAX {
-            return Err(ReadError::new(source.line_number(), "longer than 1 GiB"));
-        }
-        element.push(byte);
-        match byte {
-            b'\\' if quoted => element.extend(source.next()?),
-            b'"' => quoted = !quoted,
-            b'{' | b'[' if !quoted => depth += 1,
-            b'}' | b']' if !quoted => depth = depth.saturating_sub(1),
-            // Anything but an object ends with its line.
-            b'\n' if depth == 0 => return Ok(true),
-            _ => continue,
-        }
-        if depth == 0 && !quoted {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-fn json_map(text: &str) -> Result<Raw, String> {
-    let mut raw = Raw::default();
-    let mut json = Json::new(text);
-    json.object(|json, name| {
-        let value = json.value(0)?;
-        raw.set(&name, value)
-    })?;
-    json.end()?;
-    Ok(raw)
+    edn.event(raw).map(|()| true)
 }
 
 #[cfg(test)]

@@ -41,9 +41,9 @@ pub(crate) fn read(source: Source, sink: &mut Sink<'_>, independent: bool) -> Re
     while edn.skip_blank(0)?.is_some() {
         let line = edn.line_number();
         match event(&mut edn) {
-            Ok((raw, ended)) => {
+            Ok((mut raw, ended)) => {
                 whole = ended;
-                events.take(raw, line)?;
+                events.take(&mut raw, line)?;
             }
             Err(e) if e.line == line && edn.is_last_line() => {
                 truncated = Some(format!("line {line}: {}", e.why));

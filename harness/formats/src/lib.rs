@@ -13,12 +13,14 @@
 
 mod ahead;
 mod awdit;
+mod blocks;
 mod cited;
 mod clients;
 mod compressed;
 mod conventions;
 mod detect;
 mod edn;
+mod edn_lines;
 mod error;
 mod etcd_log;
 mod fastlin;
@@ -26,6 +28,7 @@ mod fields;
 mod follow;
 mod interval;
 mod jepsen;
+mod jepsen_json;
 mod jepsen_text;
 mod json;
 mod lines;
@@ -35,16 +38,19 @@ mod number;
 mod ours;
 mod pairs;
 mod pieces;
+mod plume;
 mod quick;
 mod raw;
 mod reader;
 mod sequence;
 mod sink;
+mod slots;
 mod source;
 mod stamp;
 #[cfg(test)]
 mod tests;
 mod txn;
+mod untimed;
 mod utf16;
 
 pub use cited::{event_at, events_between};

@@ -34,11 +34,28 @@ impl Lines {
 /// without a newline that `parse` refuses is set aside.
 pub(crate) fn read_lines<T>(
     source: &mut Source,
+    parse: impl FnMut(&str) -> Result<Option<T>, String>,
+    take: impl FnMut(T, u64) -> Result<(), ReadError>,
+) -> Result<Lines, ReadError> {
+    read_lines_quickly(source, |_| None, parse, take)
+}
+
+/// The same with a shortcut: `usual` may return the content of the first line of some bytes, and its length with the
+/// newline.
+pub(crate) fn read_lines_quickly<T>(
+    source: &mut Source,
+    usual: impl Fn(&[u8]) -> Option<(T, usize)>,
     mut parse: impl FnMut(&str) -> Result<Option<T>, String>,
     mut take: impl FnMut(T, u64) -> Result<(), ReadError>,
 ) -> Result<Lines, ReadError> {
     let mut lines = Lines::default();
-    while let Some(line) = source.line()? {
+    loop {
+        while let Some((parsed, length)) = usual(source.buffered()) {
+            lines.count = source.line_number();
+            source.skip_line(length);
+            take(parsed, lines.count)?;
+        }
+        let Some(line) = source.line()? else { break };
         let parsed = match std::str::from_utf8(line.bytes) {
             Ok(text) if text.trim_ascii().is_empty() => continue,
             Ok(text) => parse(text.strip_suffix('\r').unwrap_or(text)),

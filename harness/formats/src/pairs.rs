@@ -1,15 +1,13 @@
 //! Pairs events to operations: each invocation with its completion.
 
-use std::collections::HashMap;
-use std::hash::{BuildHasherDefault, Hasher};
-
 use ordeal_core::{Event, EventKind, Operation, Process};
 use serde_json::Value;
 
 use crate::ReadError;
 use crate::clients::Clients;
-use crate::quick::Packed;
+use crate::quick::{NULL, Packed};
 use crate::sink::{Indices, Sink};
+use crate::slots::Slots;
 
 /// What determines the position of events in real time.
 #[derive(Debug)]
@@ -57,59 +55,8 @@ struct OpenOperation {
     call: u64,
 }
 
-/// A fast hash of process numbers, which need no protection against chosen collisions.
-#[derive(Default)]
-struct ByNumber(u64);
-
-impl Hasher for ByNumber {
-    fn finish(&self) -> u64 {
-        self.0
-    }
-
-    fn write(&mut self, bytes: &[u8]) {
-        bytes.iter().for_each(|&byte| self.write_u64(u64::from(byte)));
-    }
-
-    fn write_u64(&mut self, number: u64) {
-        // An odd number near the golden ratio; the middle bits are the best mixed ones.
-        self.0 = (self.0 ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(32);
-    }
-}
-
-/// A place in [`Pairs::begun`] for some processes. Most have small numbers.
-#[derive(Default)]
-struct SlotsByProcess {
-    small: Vec<Option<u32>>,
-    large: HashMap<u64, u32, BuildHasherDefault<ByNumber>>,
-}
-
-impl SlotsByProcess {
-    const SMALL: u64 = 1 << 12;
-
-    fn get(&self, process: u64) -> Option<u32> {
-        self.small.get(process as usize).map_or_else(|| self.large.get(&process).copied(), |place| *place)
-    }
-
-    /// Returns the place that the process had before.
-    #[inline(always)]
-    fn replace(&mut self, process: u64, place: Option<u32>) -> Option<u32> {
-        match self.small.get_mut(process as usize) {
-            Some(known) => std::mem::replace(known, place),
-            None => self.replace_unusual(process, place),
-        }
-    }
-
-    fn replace_unusual(&mut self, process: u64, place: Option<u32>) -> Option<u32> {
-        match place {
-            _ if process < SlotsByProcess::SMALL => {
-                self.small.resize(process as usize + 1, None);
-                self.replace(process, place)
-            }
-            Some(place) => self.large.insert(process, place),
-            None => self.large.remove(&process),
-        }
-    }
-}
+/// A place in [`Pairs::begun`] for some processes.
+type SlotsByProcess = Slots<{ 1 << 12 }>;
 
 fn running<'b>(open: &SlotsByProcess, begun: &'b [OpenOperation]) -> Vec<Operation<'b>> {
     let open = open.small.iter().flatten().chain(open.large.values()).map(|&at| &begun[at as usize]);
@@ -217,15 +164,18 @@ impl<'s, 't> Pairs<'s, 't> {
     }
 
     /// A shortcut for [`Pairs::event`], which unpacks an invocation where it is kept, and a completion into `spare`.
-    /// Returns `false`, and does nothing, if the event is new in any way or might be wrong.
+    /// Returns `false`, and does nothing, if the event is new in any way or might be wrong. `BY_FILE`: whether it is
+    /// from one of Jepsen's formats.
     #[inline(always)]
-    pub(crate) fn take_usual(&mut self, packed: &Packed, spare: &mut Event) -> bool {
+    pub(crate) fn take_usual<const BY_FILE: bool>(&mut self, packed: &Packed, spare: &mut Event) -> bool {
         let Some(open) = self.open.small.get_mut(packed.process as usize) else { return false };
-        if !(matches!(self.clock, Clock::Stamps) && self.clients.are_numbered() && packed.is_whole()) {
+        let has_place = if BY_FILE { packed.time > 0 } else { matches!(self.clock, Clock::Stamps) };
+        if !(has_place && self.clients.are_numbered() && packed.is_whole()) {
             return false;
         }
+        let place = BY_FILE.then_some(self.sink.counts.events);
         // The parser reads no time as large as `TIME_NS_MAX`.
-        let position = 2 * packed.time;
+        let position = 2 * place.unwrap_or(packed.time);
         if packed.kind == EventKind::Invoke {
             let Some(&at) = self.free.last() else { return false };
             if open.is_some() || !self.indices.insert_next(packed.index) {
@@ -235,17 +185,18 @@ impl<'s, 't> Pairs<'s, 't> {
             let begun = &mut self.begun[at as usize];
             begun.call = position;
             packed.unpack(&mut begun.invoke, &mut std::iter::empty());
-            self.sink.event(&begun.invoke, None);
+            self.sink.event(&begun.invoke, place);
         } else {
             let Some(at) = *open else { return false };
             let OpenOperation { invoke, call } = &self.begun[at as usize];
-            if !packed.completes(invoke) || !self.indices.insert_next(packed.index) {
+            let inherits_key = BY_FILE && packed.key == NULL && invoke.key.is_some();
+            if inherits_key || !packed.completes(invoke) || !self.indices.insert_next(packed.index) {
                 return false;
             }
             *open = None;
             self.free.push(at);
             packed.unpack(spare, &mut std::iter::empty());
-            self.sink.event(spare, None);
+            self.sink.event(spare, place);
             let ret = if packed.kind == EventKind::Info { Operation::OPEN } else { position + 1 };
             self.sink.operation(&Operation { invoke, complete: Some(spare), call: *call, ret });
         }

@@ -30,6 +30,15 @@ impl Pieces {
         (raw == beginning && length > raw.len() as u64).then_some(Pieces { file, length, progress })
     }
 
+    pub(crate) fn progress(&self) -> u64 {
+        self.progress.load(Ordering::Relaxed)
+    }
+
+    /// Goes back to an earlier progress, from which the file is read again.
+    pub(crate) fn reset_progress(&self, bytes: u64) {
+        self.progress.store(bytes, Ordering::Relaxed);
+    }
+
     /// The lines that begin in this range, which starts within the file.
     pub(crate) fn lines<'b>(&self, range: Range<u64>, buffer: &'b mut Vec<u8>) -> io::Result<&'b [u8]> {
         // The byte before the range tells whether a line begins with it.

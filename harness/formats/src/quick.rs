@@ -14,7 +14,7 @@ use crate::names::{Name, Names};
 /// Numbers with more digits may not fit a machine word.
 const DIGITS_MAX: usize = 18;
 /// No number that this parser reads is so large.
-const NULL: u64 = u64::MAX;
+pub(crate) const NULL: u64 = u64::MAX;
 
 /// An event without the parts that need memory of their own.
 #[derive(Clone, Copy, Debug)]
@@ -22,13 +22,13 @@ pub(crate) struct Packed {
     pub(crate) index: u64,
     pub(crate) time: u64,
     /// The value, or both of a pair.
-    numbers: [u64; 2],
-    key: u64,
-    f: Name,
+    pub(crate) numbers: [u64; 2],
+    pub(crate) key: u64,
+    pub(crate) f: Name,
     node: Option<Name>,
     pub(crate) process: u32,
     pub(crate) kind: EventKind,
-    is_pair: bool,
+    pub(crate) is_pair: bool,
     has_rest: bool,
 }
 
@@ -41,6 +41,19 @@ pub(crate) struct Unpacked {
 }
 
 impl Packed {
+    pub(crate) const EMPTY: Packed = Packed {
+        index: NULL,
+        time: NULL,
+        numbers: [NULL; 2],
+        key: NULL,
+        f: &"",
+        node: None,
+        process: 0,
+        kind: EventKind::Info,
+        is_pair: false,
+        has_rest: false,
+    };
+
     /// Whether it has a function, and no other parts.
     pub(crate) fn is_whole(&self) -> bool {
         !self.has_rest && !self.f.is_empty()
@@ -110,19 +123,7 @@ pub(crate) fn event(
     };
     let f = rest.name(names)?;
     rest.skip(br#","value":"#)?;
-    let (numbers, key, node) = ([NULL; 2], NULL, None);
-    let packed = out.insert(Packed {
-        index,
-        time,
-        numbers,
-        key,
-        f,
-        node,
-        process,
-        kind,
-        is_pair: false,
-        has_rest: false,
-    });
+    let packed = out.insert(Packed { index, time, f, process, kind, ..Packed::EMPTY });
     let before = *rest;
     if rest.numbers(packed).is_none() || rest.end(packed, names, None).is_none() {
         // Only copies go to functions that are not inlined, so that `rest` stays in registers.
@@ -191,18 +192,18 @@ fn digit_by_digit(bytes: &[u8]) -> Option<(u64, usize)> {
 
 /// The unread rest of a line, and the lines after it.
 #[derive(Clone, Copy)]
-struct Rest<'l>(&'l [u8]);
+pub(crate) struct Rest<'l>(pub(crate) &'l [u8]);
 
 impl<'l> Rest<'l> {
     #[inline(always)]
-    fn skip<const N: usize>(&mut self, expected: &[u8; N]) -> Option<()> {
+    pub(crate) fn skip<const N: usize>(&mut self, expected: &[u8; N]) -> Option<()> {
         let (first, rest) = self.0.split_first_chunk::<N>()?;
         (first == expected).then(|| self.0 = rest)
     }
 
     /// Reads a non-negative integer.
     #[inline(always)]
-    fn number(&mut self) -> Option<u64> {
+    pub(crate) fn number(&mut self) -> Option<u64> {
         let begin = self.0;
         // Most numbers have one or two words of digits.
         if let Some(sixteen) = begin.first_chunk::<16>() {
@@ -245,7 +246,7 @@ impl<'l> Rest<'l> {
 
     /// Reads text up to its closing quotation mark, if it has no escapes.
     #[inline(always)]
-    fn text(&mut self) -> Option<&'l [u8]> {
+    pub(crate) fn text(&mut self) -> Option<&'l [u8]> {
         let mut length = 0;
         while !matches!(self.0.get(length)?, b'"' | b'\\' | 0..b' ') {
             length += 1;

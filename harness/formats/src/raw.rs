@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
-use ordeal_core::{EventKind, NEMESIS};
+use ordeal_core::{EventKind, Key, NEMESIS};
 use serde_json::Value;
 
-use crate::fields::{function, read_kind};
+use crate::fields::{as_text, function, read_key, read_kind};
 use crate::json::unsigned;
 use crate::stamp::{Stamp, stamp};
 
@@ -19,9 +19,9 @@ pub(crate) struct Raw {
     pub(crate) index: Option<u64>,
     pub(crate) time: Option<u64>,
     pub(crate) stamp: Option<Stamp>,
-    pub(crate) key: Value,
-    pub(crate) node: Value,
-    pub(crate) error: Value,
+    pub(crate) key: Option<Key>,
+    pub(crate) node: Option<String>,
+    pub(crate) error: Option<String>,
     /// Marked as a final read.
     pub(crate) last: bool,
 }
@@ -71,9 +71,9 @@ impl Raw {
             "value" => self.value = value,
             "index" => self.index = unsigned(&value),
             "time" => (self.time, self.stamp) = (unsigned(&value), stamp(&value)),
-            "key" => self.key = plain(value),
-            "node" => self.node = plain(value),
-            "error" => self.error = plain(value),
+            "key" => self.key = read_key(plain(value)),
+            "node" => self.node = as_text(plain(value)),
+            "error" => self.error = as_text(plain(value)),
             "final?" => self.last = value == Value::Bool(true),
             _ => {}
         }

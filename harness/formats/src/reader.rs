@@ -12,7 +12,10 @@ use crate::lines::Lines;
 use crate::pieces::Pieces;
 use crate::sink::{Counts, Item, Sink};
 use crate::source::Source;
-use crate::{Format, ReadError, ahead, awdit, detect, etcd_log, fastlin, interval, jepsen, jepsen_text};
+use crate::{
+    Format, ReadError, ahead, awdit, detect, etcd_log, fastlin, interval, jepsen, jepsen_json, jepsen_text,
+    plume,
+};
 
 /// How to read a file, where the file itself cannot tell.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -182,13 +185,15 @@ impl Reader {
             !keeps_floats && matches!(format, Format::JepsenEdn | Format::JepsenText | Format::PorcupineKv);
         let lines = match format {
             Format::Ordeal => ahead::read(&mut source, pieces.as_ref(), &mut sink),
-            Format::JepsenEdn | Format::PorcupineKv => jepsen::read_edn(source, &mut sink, independent),
-            Format::JepsenJson => jepsen::read_json(source, &mut sink, independent),
+            Format::JepsenEdn | Format::PorcupineKv => {
+                jepsen::read_edn(source, pieces.as_ref(), &mut sink, independent)
+            }
+            Format::JepsenJson => jepsen_json::read(source, &mut sink, independent),
             Format::JepsenText => jepsen_text::read(source, &mut sink, independent),
             Format::EtcdLog => etcd_log::read(&mut source, &mut sink),
             Format::Fastlin => fastlin::read(&mut source, &mut sink),
             Format::Awdit => awdit::read(&mut source, &mut sink),
-            Format::Plume => awdit::read_plume(&mut source, &mut sink),
+            Format::Plume => plume::read(&mut source, &mut sink),
             Format::Intervals => interval::read(&mut source, &mut sink, model),
         }?;
         Ok(Summary::of(sink.counts, lines))

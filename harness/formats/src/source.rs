@@ -78,6 +78,16 @@ impl Source {
         Ok(source)
     }
 
+    /// Bytes that need no decoding.
+    pub(crate) fn of(bytes: &[u8]) -> Source {
+        Source {
+            buffer: bytes.to_vec(),
+            end: bytes.len(),
+            ended: true,
+            ..Source::plain(Box::new(io::empty()))
+        }
+    }
+
     fn plain(inner: Box<dyn Read>) -> Source {
         Source { inner, buffer: Vec::new(), at: 0, end: 0, ended: false, line: 1 }
     }
@@ -124,6 +134,12 @@ impl Source {
         Ok(&self.buffer[self.at..self.end])
     }
 
+    /// The unread bytes that are in memory already.
+    #[inline]
+    pub(crate) fn buffered(&self) -> &[u8] {
+        &self.buffer[self.at..self.end]
+    }
+
     /// The byte `ahead` positions after the next one.
     #[inline]
     pub(crate) fn peek_at(&mut self, ahead: usize) -> Result<Option<u8>, ReadError> {
@@ -151,6 +167,12 @@ impl Source {
     /// Consumes bytes that were looked at, none of which is a newline.
     pub(crate) fn skip_in_line(&mut self, count: usize) {
         self.at += count;
+    }
+
+    /// Consumes a line that was looked at, of this length with its newline.
+    pub(crate) fn skip_line(&mut self, length: usize) {
+        self.at += length;
+        self.line += 1;
     }
 
     /// Consumes the next byte.

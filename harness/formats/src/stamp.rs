@@ -12,8 +12,12 @@ pub(crate) fn stamp(value: &Value) -> Option<Stamp> {
     if let Some(text) = value.as_str() {
         return of_date(text);
     }
-    let whole = value.as_u64().map(|n| Stamp::from(n) * BILLION);
+    let whole = value.as_u64().map(of_whole);
     whole.or_else(|| value.as_f64().filter(|n| *n >= 0.0).map(|n| (n * 1e9) as Stamp))
+}
+
+pub(crate) fn of_whole(time: u64) -> Stamp {
+    Stamp::from(time) * BILLION
 }
 
 /// Reads `2024-09-27T16:08:16`, perhaps followed by a fraction and an offset from UTC.

@@ -27,8 +27,10 @@ fn standard_name(name: &str) -> Option<&'static str> {
 pub(crate) fn normalise(txn: &mut Value, kind: EventKind) {
     for op in txn.as_array_mut().into_iter().flatten().filter_map(Value::as_array_mut) {
         let Some(name) = op.first().and_then(Value::as_str).and_then(standard_name) else { continue };
-        if op[0] != name {
-            op[0] = name.into();
+        if let Value::String(given) = &mut op[0]
+            && given != name
+        {
+            name.clone_into(given);
         }
         if let Some(Value::String(key)) = op.get_mut(1)
             && key.starts_with(':')

@@ -2,12 +2,16 @@
 
 use serde_json::Value;
 
-use super::{Edn, Read};
+use super::{Edn, Read, quick};
 use crate::number::{float, whole};
 
 impl Edn {
     /// Reads a number or a symbol.
     pub(super) fn atom(&mut self) -> Read<Value> {
+        if let Some((number, length)) = quick::integer(self.source.buffered()) {
+            self.source.skip_in_line(length);
+            return Ok(number.into());
+        }
         self.token.clear();
         self.read_token()?;
         let text = self.text()?;
