@@ -1,7 +1,9 @@
 //! Directed graphs of millions of labelled edges: compact storage, strongly connected components, short
 //! cycles.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
+
+use crate::hashing::FastMap;
 
 /// Why one transaction must come before another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,7 +98,8 @@ impl Graph {
     /// The subgraph with these nodes and the edges of these kinds between them. Nodes are renumbered by their position
     /// in the list.
     pub(crate) fn part(&self, nodes: &[u32], kinds: u8) -> Graph {
-        let mut place = HashMap::with_capacity(nodes.len());
+        let mut place = FastMap::default();
+        place.reserve(nodes.len());
         for (i, &node) in (0_u32..).zip(nodes) {
             place.insert(node, i);
         }
@@ -178,7 +181,7 @@ impl Graph {
         free: impl Fn(u32) -> bool,
         work: &mut u64,
     ) -> Option<Vec<Edge>> {
-        let mut reached: HashMap<u32, (u32, Edge)> = HashMap::new();
+        let mut reached: FastMap<u32, (u32, Edge)> = FastMap::default();
         let mut queue = VecDeque::from([(from, 0)]);
         while let Some((node, length)) = queue.pop_front() {
             match reached.get(&node) {

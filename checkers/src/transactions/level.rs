@@ -12,7 +12,7 @@ use ordeal_core::{Anomaly, names};
 use super::cycles::titles;
 use super::graph::Kind;
 
-/// The time for finding out which levels hold besides the requested one.
+/// The time for the search at each level besides the requested one.
 pub(crate) const OTHER_LEVELS_TIME: Duration = Duration::from_secs(1);
 
 /// An isolation level: the orders of transactions that may explain a history.
@@ -188,6 +188,8 @@ pub(crate) enum LevelResult {
     Broken(usize, Vec<Anomaly>),
     /// Undecided, for this reason.
     Unclear(String),
+    /// Undecided, though more time might decide it.
+    GaveUp(String),
 }
 
 /// The strongest level that a history satisfies.
@@ -199,6 +201,8 @@ pub(crate) struct StrongestLevel {
     next: Option<(Level, Vec<String>)>,
     /// The requested level, if it holds.
     asked: Option<Level>,
+    /// Whether the check of another level was given up, or left out.
+    gave_up: bool,
 }
 
 impl StrongestLevel {
@@ -213,13 +217,14 @@ impl StrongestLevel {
     ) -> StrongestLevel {
         let mut found = match result {
             LevelResult::Broken(_, anomalies) => anomalies.clone(),
-            LevelResult::Holds | LevelResult::Unclear(_) => Vec::new(),
+            LevelResult::Holds | LevelResult::Unclear(_) | LevelResult::GaveUp(_) => Vec::new(),
         };
         let holds = matches!(result, LevelResult::Holds).then_some(asked);
         let mut next = None;
+        let mut gave_up = false;
         for level in Level::ALL.into_iter().rev() {
             if holds.is_some_and(|asked| asked.includes(level)) {
-                return StrongestLevel { strongest: Some(level), next, asked: holds };
+                return StrongestLevel { strongest: Some(level), next, asked: holds, gave_up };
             }
             let excluded =
                 found.iter().filter(|anomaly| level == asked || (exact && level.excludes(&anomaly.name)));
@@ -227,18 +232,19 @@ impl StrongestLevel {
             if against.is_empty() && level != asked {
                 match check(level) {
                     LevelResult::Holds => {
-                        return StrongestLevel { strongest: Some(level), next, asked: holds };
+                        return StrongestLevel { strongest: Some(level), next, asked: holds, gave_up };
                     }
                     LevelResult::Broken(_, anomalies) => {
                         against = titles(&anomalies);
                         found.extend(anomalies);
                     }
                     LevelResult::Unclear(_) => {}
+                    LevelResult::GaveUp(_) => gave_up = true,
                 }
             }
             next = (!against.is_empty()).then_some((level, against));
         }
-        StrongestLevel { strongest: None, next, asked: holds }
+        StrongestLevel { strongest: None, next, asked: holds, gave_up }
     }
 
     /// `; strongest level that holds: causal; snapshot-isolation is ruled out by G-single`, without what the rest of
@@ -251,6 +257,9 @@ impl StrongestLevel {
         };
         if let Some((level, against)) = self.next.as_ref().filter(|(level, _)| *level != asked) {
             text += &format!("; {} is ruled out by {}", level.name(), against.join(", "));
+        }
+        if self.gave_up {
+            text += "; some other levels would take longer to decide, and need a check of their own";
         }
         text
     }

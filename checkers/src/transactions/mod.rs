@@ -22,6 +22,7 @@ pub(crate) mod list_append;
 pub(crate) mod long_fork;
 pub(crate) mod lost_update;
 mod order;
+mod recorded_order;
 pub(crate) mod rw_register;
 pub(crate) mod sessions;
 mod steps;

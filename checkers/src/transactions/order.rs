@@ -1,10 +1,11 @@
 //! The order that sessions and real time impose on transactions, with a linear number of edges; and a check that an
 //! order respects it.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use super::level::Time;
 use super::steps::Txn;
+use crate::hashing::FastMap;
 use ordeal_core::sorting::sort_by_number;
 
 /// Edges between transactions and auxiliary nodes for instants.
@@ -27,11 +28,20 @@ pub(crate) fn imposed(time: Time, txns: &[Txn], part: impl Fn(usize) -> bool) ->
 
 /// The transactions for which `part` holds, by process and in the order in which it ran them.
 pub(crate) fn by_session(txns: &[Txn], part: impl Fn(usize) -> bool) -> Vec<u32> {
-    let mut order: Vec<u32> = (0..txns.len() as u32).filter(|&t| part(t as usize)).collect();
-    order.sort_by_key(|&t| {
+    let rank = |&t: &u32| {
         let txn = &txns[t as usize];
         (txn.process, txn.lane, txn.start, txn.end, txn.index)
-    });
+    };
+    // Each process is mostly in order already, which leaves little for the sort.
+    let mut by_process: BTreeMap<u64, Vec<u32>> = BTreeMap::new();
+    for (t, txn) in (0_u32..).zip(txns).filter(|&(t, _)| part(t as usize)) {
+        by_process.entry(txn.process).or_default().push(t);
+    }
+    let mut order = Vec::with_capacity(txns.len());
+    for mut of_process in by_process.into_values() {
+        of_process.sort_by_key(rank);
+        order.append(&mut of_process);
+    }
     order
 }
 
@@ -97,7 +107,7 @@ pub(crate) fn keeps_to(time: Time, txns: &[Txn], order: &[u32]) -> bool {
         }
         Time::Session => {
             // A transaction that began later in the same process may only be followed by ones of unknown outcome.
-            let mut latest: HashMap<u64, (u64, u64, u64)> = HashMap::new();
+            let mut latest: FastMap<u64, (u64, u64, u64)> = FastMap::default();
             order.iter().all(|&t| {
                 let txn = &txns[t as usize];
                 let own = (txn.start, txn.end, txn.index);

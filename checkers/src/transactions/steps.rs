@@ -216,6 +216,7 @@ pub(crate) fn is_list_of_steps(value: &Value) -> bool {
     value.as_array().is_some_and(|list| list.iter().all(is_step))
 }
 
+#[inline(always)]
 fn step_of(step: &Value) -> Result<(Step, Atom, &Value), String> {
     let Some([f, key, value]) = step.as_array().map(Vec::as_slice) else {
         return Err(format!("a step is [function, key, value], not {step}"));

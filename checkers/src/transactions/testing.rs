@@ -9,6 +9,8 @@ use serde_json::{Value, json};
 use super::Level;
 use super::definitions::{explained, keeps_to};
 use super::level::Visibility;
+use super::steps::UNTIMED;
+use super::versions::Raw;
 use crate::testing::{intervals, record, text};
 use crate::wording::first_sentence;
 
@@ -38,6 +40,22 @@ pub(super) fn concurrent(txns: &[Value]) -> Vec<(u64, &'static str, Value)> {
     };
     let complete = |(process, steps): (u64, &Value)| (process, "ok", steps.clone());
     (0..).zip(txns).map(invoke).chain((0..).zip(txns).map(complete)).collect()
+}
+
+pub(super) fn raw_of(history: &History) -> Raw {
+    let mut raw = Raw::default();
+    history.operations().unwrap().iter().for_each(|op| raw.take(op));
+    raw
+}
+
+/// A history as a format without real time has it, with random numbers for its transactions.
+pub(super) fn untimed(history: &History, rng: &mut Rng) -> Raw {
+    let mut raw = raw_of(history);
+    for txn in raw.txns.iter_mut().filter(|txn| !txn.is_open()) {
+        txn.end = UNTIMED;
+        txn.number = rng.below(8);
+    }
+    raw
 }
 
 /// The names of the anomalies, after checking the first sentence of each.

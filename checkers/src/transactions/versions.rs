@@ -4,12 +4,15 @@
 //! key; their writer is `NONE`.
 
 mod explain;
+mod index;
 mod raw;
 
-use std::collections::HashMap;
+use std::ops::Range;
 
+use crate::hashing::FastMap;
 use crate::models::Atom;
 pub(crate) use explain::anomaly;
+use index::{BATCH, Index};
 pub(crate) use raw::{Raw, RawStep};
 
 /// No transaction, or no version.
@@ -50,14 +53,21 @@ impl Rows {
         Rows { ends, items }
     }
 
+    #[inline]
     pub(crate) fn of(&self, row: u32) -> &[u32] {
         let row = row as usize;
         let begin = if row == 0 { 0 } else { self.ends[row - 1] as usize };
         &self.items[begin..self.ends[row] as usize]
     }
 
-    pub(crate) fn len(&self) -> usize {
+    fn len(&self) -> usize {
         self.items.len()
+    }
+
+    /// The same rows with each item replaced by its entry in a table. If that is large, this is much faster than
+    /// looking up each item when it is needed.
+    pub(crate) fn looked_up(&self, table: &[u32]) -> Rows {
+        Rows { ends: self.ends.clone(), items: self.items.iter().map(|&item| table[item as usize]).collect() }
     }
 
     /// The same rows without duplicate items.
@@ -100,6 +110,8 @@ pub(crate) struct Versions {
     pub(crate) of_step: Vec<u32>,
     /// Reads of one key by one transaction that saw two versions: the transaction, and the later read.
     pub(crate) unrepeatable: Vec<(u32, usize)>,
+    /// Whether some read returned neither a written value nor the given initial one. If not, nothing can be guessed.
+    pub(crate) has_unwritten_reads: bool,
     faults: Vec<(u32, usize, Fault)>,
     /// Values that were read and written more than once: key, value, two writers (`NONE`: the initial value).
     pub(crate) ambiguous: Vec<(u32, Atom, u32, u32)>,
@@ -122,21 +134,35 @@ impl Versions {
             writes: Rows::default(),
             of_step: vec![NONE; raw.steps.len()],
             unrepeatable: Vec::new(),
+            has_unwritten_reads: false,
             faults: Vec::new(),
             ambiguous: Vec::new(),
         };
-        versions.name(raw, guess_initial);
+        versions.name(raw);
+        versions.has_unwritten_reads = versions.of_step.contains(&NONE);
+        if guess_initial && versions.has_unwritten_reads {
+            versions.guess_initial(raw);
+        }
         versions.see_what_took_effect(raw);
         versions.walk(raw);
         versions
     }
 
     /// Assigns its version to every step.
-    fn name(&mut self, raw: &Raw, guess_initial: bool) {
-        let mut named: HashMap<(u32, Atom), u32> = HashMap::with_capacity(raw.steps.len() / 2);
-        let mut twice: HashMap<(u32, Atom), (u32, u32)> = HashMap::new();
+    fn name(&mut self, raw: &Raw) {
+        let writes = raw.steps.iter().filter(|step| step.writes).count();
+        self.key.reserve_exact(writes);
+        self.writer.reserve_exact(writes);
+        self.value.reserve_exact(writes);
+        self.writes.items.reserve_exact(writes);
+        self.reads.items.reserve_exact(raw.steps.len() - writes);
+        let mut named = Index::new(raw.keys.len() + writes);
+        let mut twice: FastMap<(u32, Atom), (u32, u32)> = FastMap::default();
         for txn in 0..raw.txns.len() as u32 {
             for step in raw.steps_of(txn) {
+                if step % BATCH == 0 {
+                    named.prefetch((&self.key, &self.value), &raw.steps[step..], true);
+                }
                 let RawStep { key, writes: true, value } = raw.steps[step] else {
                     continue;
                 };
@@ -144,7 +170,7 @@ impl Versions {
                     twice.entry((key, value)).or_insert((NONE, txn));
                 }
                 let fresh = self.key.len() as u32;
-                let mut version = *named.entry((key, value)).or_insert(fresh);
+                let mut version = named.find_or_add((&self.key, &self.value), key, value, fresh);
                 if version != fresh && self.writer[version as usize] != txn {
                     twice.entry((key, value)).or_insert((self.writer[version as usize], txn));
                     version = fresh;
@@ -157,17 +183,17 @@ impl Versions {
                 self.of_step[step] = version;
             }
         }
-        if guess_initial {
-            self.guess_initial(raw, &named);
-        }
         for (step, &RawStep { key, writes, value }) in raw.steps.iter().enumerate() {
+            if step % BATCH == 0 {
+                named.prefetch((&self.key, &self.value), &raw.steps[step..], false);
+            }
             if writes {
                 continue;
             }
             self.of_step[step] = match twice.get(&(key, value)) {
                 Some(_) => UNCLEAR,
                 None if value == self.value[key as usize] => key,
-                None => named.get(&(key, value)).copied().unwrap_or(NONE),
+                None => named.find((&self.key, &self.value), key, value).unwrap_or(NONE),
             };
             if let Some((one, other)) = twice.get_mut(&(key, value))
                 && *other != NONE
@@ -180,11 +206,11 @@ impl Versions {
 
     /// If exactly one value was read that nobody wrote or tried to write, and the assumed initial value was not read,
     /// it is the initial value.
-    fn guess_initial(&mut self, raw: &Raw, named: &HashMap<(u32, Atom), u32>) {
-        let mut guess: HashMap<u32, Option<Atom>> = HashMap::new();
-        for &RawStep { key, writes, value } in &raw.steps {
+    fn guess_initial(&mut self, raw: &Raw) {
+        let mut guess: FastMap<u32, Option<Atom>> = FastMap::default();
+        for (&RawStep { key, writes, value }, &version) in raw.steps.iter().zip(&self.of_step) {
             let initial = value == self.value[key as usize];
-            if writes || (!initial && named.contains_key(&(key, value))) {
+            if writes || (!initial && version != NONE) {
                 continue;
             }
             let good = !initial && !raw.failed.contains_key(&(key, value));
@@ -196,10 +222,18 @@ impl Versions {
                 self.value[key as usize] = value;
             }
         }
+        for (step, version) in raw.steps.iter().zip(&mut self.of_step) {
+            if *version == NONE && step.value == self.value[step.key as usize] {
+                *version = step.key;
+            }
+        }
     }
 
     /// A transaction of unknown outcome took effect if one that took effect read what it wrote.
     fn see_what_took_effect(&mut self, raw: &Raw) {
+        if !self.took_effect.contains(&false) {
+            return;
+        }
         let mut work: Vec<u32> =
             (0..raw.txns.len() as u32).filter(|&t| self.took_effect[t as usize]).collect();
         while let Some(txn) = work.pop() {
@@ -217,38 +251,15 @@ impl Versions {
 
     /// Processes the steps of every transaction that took effect.
     fn walk(&mut self, raw: &Raw) {
+        let intermediate = self.keep_last_writes(raw);
         // For each key: the transaction that the rest is about (plus one), its last write, its last read.
         let mut own = vec![(0_u32, NONE, NONE); raw.keys.len()];
-        let mut last: Vec<u32> = vec![NONE; self.key.len()];
+        let mut written = 0..raw.keys.len() as u32;
         for txn in 0..raw.txns.len() as u32 {
-            if self.took_effect[txn as usize] {
-                for step in raw.steps_of(txn) {
-                    let RawStep { key, writes, .. } = raw.steps[step];
-                    let own = &mut own[key as usize];
-                    if own.0 != txn + 1 {
-                        *own = (txn + 1, NONE, NONE);
-                    }
-                    if writes {
-                        own.1 = self.of_step[step];
-                    }
-                }
-                let begin = self.writes.items.len();
-                for step in raw.steps_of(txn) {
-                    let RawStep { key, writes, .. } = raw.steps[step];
-                    let written = &mut own[key as usize].1;
-                    if writes && *written != NONE {
-                        last[*written as usize] = txn;
-                        self.writes.items.push(*written);
-                        *written = NONE;
-                    }
-                }
-                let key = &self.key;
-                self.writes.items[begin..].sort_unstable_by_key(|&v| key[v as usize]);
-            }
-            self.writes.ends.push(self.writes.items.len() as u32);
-        }
-        own.fill((0, NONE, NONE));
-        for txn in 0..raw.txns.len() as u32 {
+            // Versions are numbered in the order of their writers.
+            let count =
+                self.writer[written.end as usize..].iter().take_while(|&&writer| writer == txn).count();
+            written = written.end..written.end + count as u32;
             if self.took_effect[txn as usize] {
                 for step in raw.steps_of(txn) {
                     let own = &mut own[raw.steps[step].key as usize];
@@ -258,7 +269,7 @@ impl Versions {
                     if raw.steps[step].writes {
                         own.1 = self.of_step[step];
                     } else {
-                        self.read(txn, step, own, &last);
+                        self.read(txn, step, own, &written, &intermediate);
                     }
                 }
             }
@@ -266,15 +277,49 @@ impl Versions {
         }
     }
 
-    fn read(&mut self, txn: u32, step: usize, own: &mut (u32, u32, u32), last: &[u32]) {
+    /// Fills `writes`. Returns whether each version was overwritten by its own transaction, up to the last that was.
+    fn keep_last_writes(&mut self, raw: &Raw) -> Vec<bool> {
+        let mut intermediate = Vec::new();
+        // The key in the upper half, and the step in the lower.
+        let mut writes: Vec<u64> = Vec::new();
+        for txn in 0..raw.txns.len() as u32 {
+            writes.clear();
+            if self.took_effect[txn as usize] {
+                let steps = raw.steps_of(txn).filter(|&step| raw.steps[step].writes);
+                writes.extend(steps.map(|step| u64::from(raw.steps[step].key) << 32 | step as u64));
+                writes.sort_unstable();
+            }
+            for of_key in writes.chunk_by(|a, b| a >> 32 == b >> 32) {
+                let mut versions = of_key.iter().map(|&write| self.of_step[write as u32 as usize]);
+                let last = versions.next_back();
+                self.writes.items.extend(last);
+                for version in versions.filter(|&version| Some(version) != last) {
+                    intermediate.resize(intermediate.len().max(version as usize + 1), false);
+                    intermediate[version as usize] = true;
+                }
+            }
+            self.writes.ends.push(self.writes.items.len() as u32);
+        }
+        intermediate
+    }
+
+    /// `of_txn`: the versions that the transaction writes.
+    fn read(
+        &mut self,
+        txn: u32,
+        step: usize,
+        own: &mut (u32, u32, u32),
+        of_txn: &Range<u32>,
+        intermediate: &[bool],
+    ) {
         let version = self.of_step[step];
         let (written, read) = (own.1, own.2);
         let fault = match version {
             UNCLEAR => return,
             NONE => Fault::Unwritten,
             _ if written == version => return,
-            _ if written != NONE || self.writer[version as usize] == txn => Fault::Internal,
-            _ if self.writer[version as usize] != last[version as usize] => Fault::Intermediate,
+            _ if written != NONE || of_txn.contains(&version) => Fault::Internal,
+            _ if intermediate.get(version as usize) == Some(&true) => Fault::Intermediate,
             _ => {
                 let begin = self.reads.ends.last().map_or(0, |&end| end as usize);
                 if self.reads.items[begin..].last() == Some(&version) {

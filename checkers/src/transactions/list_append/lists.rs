@@ -1,12 +1,12 @@
 //! A compact form of a history of appends and list reads: for each key the longest list read, for each read the length
 //! of its prefix.
 
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
 use ordeal_core::{EventKind, Operation};
 use serde_json::Value;
 
+use crate::hashing::FastMap;
 use crate::models::Atom;
 use crate::recall::MalformedOps;
 use crate::transactions::steps::{Step, Txn, steps};
@@ -63,12 +63,12 @@ pub(crate) struct Lists {
     step_ends: Vec<u32>,
     pub(super) steps: Vec<ListStep>,
     pub(super) keys: Vec<Longest>,
-    key_numbers: HashMap<Atom, u32>,
+    key_numbers: FastMap<Atom, u32>,
     pub(super) odd: Vec<OddRead>,
     pub(super) odd_reads: usize,
     pub(super) reads: usize,
     /// Failed appends, with their transactions.
-    pub(super) failed: HashMap<(u32, Atom), Txn>,
+    pub(super) failed: FastMap<(u32, Atom), Txn>,
     /// The reads that were left out.
     pub(super) skipped: MalformedOps,
     /// Why the history cannot be checked.
@@ -214,8 +214,8 @@ impl Places {
     }
 
     fn find_writers(&mut self, lists: &Lists) {
-        let mut appended: HashMap<(u32, Atom), (u32, u32)> = HashMap::new();
-        let mut twice: HashMap<(u32, Atom), Vec<(u32, u32)>> = HashMap::new();
+        let mut appended: FastMap<(u32, Atom), (u32, u32)> = FastMap::default();
+        let mut twice: FastMap<(u32, Atom), Vec<(u32, u32)>> = FastMap::default();
         for txn in 0..lists.txns.len() as u32 {
             for step in lists.steps_of(txn) {
                 let ListStep { key, what: StepEffect::Append(element) } = lists.steps[step] else {

@@ -140,7 +140,7 @@ impl Analysis {
             return finding(Verdict::Vacuous, format!("no read succeeded ({what})"));
         }
         let result = self.check_level(level, self.budget);
-        if let LevelResult::Unclear(why) = result {
+        if let LevelResult::Unclear(why) | LevelResult::GaveUp(why) = result {
             return finding(Verdict::Unknown, why);
         }
         let time_ms = self.budget.time_ms.min(OTHER_LEVELS_TIME.as_millis() as u64);
@@ -157,7 +157,7 @@ impl Analysis {
                     .with("cycles", found - direct);
                 Finding { anomalies, ..finding }
             }
-            LevelResult::Holds | LevelResult::Unclear(_) => {
+            LevelResult::Holds | LevelResult::Unclear(_) | LevelResult::GaveUp(_) => {
                 finding(Verdict::Valid, format!("{} ({what}){others}", level.name()))
             }
         };

@@ -6,7 +6,7 @@ use super::super::cycles::KNOWN_AS;
 use super::super::level::{Level, LevelResult, Time, Visibility};
 use super::super::order::keeps_to;
 use super::super::versions::{Raw, Versions};
-use super::super::weak;
+use super::super::{recorded_order, weak};
 use super::halves::Halves;
 use super::problem::Problem;
 use super::search::{Limits, Outcome, Search};
@@ -30,17 +30,45 @@ pub(in super::super) struct Case<'a> {
     /// The total number of dead ends in all searches.
     pub(super) dead_ends: u64,
     pub(super) choices: u64,
+    /// The versions, if they are the same at every level.
+    versions: Option<Versions>,
+    /// The levels that an order has proved.
+    proved: Vec<Level>,
 }
 
 impl<'a> Case<'a> {
     pub(in super::super) fn new(raw: &'a Raw, initial: Option<Atom>, budget: Budget) -> Self {
-        Case { raw, initial, budget, direct: 0, dead_ends: 0, choices: 0 }
+        Case { raw, initial, budget, direct: 0, dead_ends: 0, choices: 0, versions: None, proved: Vec::new() }
+    }
+
+    /// Tries to prove all levels at once.
+    pub(super) fn try_recorded_order(&mut self) {
+        if recorded_order::proves_every_level(self.raw, self.initial.unwrap_or(Atom::NULL)) {
+            self.proved = Level::ALL.to_vec();
+        }
+    }
+
+    /// Whether the level is known to hold without a check of its own.
+    pub(super) fn has_proved(&self, level: Level) -> bool {
+        self.proved.contains(&level)
     }
 
     pub(in super::super) fn check_level(&mut self, level: Level) -> LevelResult {
+        if self.has_proved(level) {
+            return LevelResult::Holds;
+        }
+        let versions = self.versions.take().unwrap_or_else(|| self.versions_of(self.raw, level));
+        let result = self.check_versions(&versions, level);
+        self.versions = (!versions.has_unwritten_reads).then_some(versions);
+        result
+    }
+
+    fn versions_of(&self, raw: &Raw, level: Level) -> Versions {
         let guess_initial = level.time() == Time::Any && self.initial.is_none();
-        let initial = self.initial.unwrap_or(Atom::NULL);
-        let versions = Versions::of(self.raw, initial, guess_initial);
+        Versions::of(raw, self.initial.unwrap_or(Atom::NULL), guess_initial)
+    }
+
+    fn check_versions(&mut self, versions: &Versions, level: Level) -> LevelResult {
         let (mut found, mut anomalies) = versions.direct_anomalies(self.raw, level.visibility());
         if level.visibility() >= Visibility::Atomic {
             let (unrepeatable, described) = versions.unrepeatable_anomalies(self.raw, "internal");
@@ -52,15 +80,15 @@ impl<'a> Case<'a> {
             return LevelResult::Broken(found, anomalies);
         }
         let mut result = match level.visibility() {
-            Visibility::Serial => self.in_order(self.raw, &versions, level.time(), None),
+            Visibility::Serial => self.in_order(self.raw, versions, level, None),
             Visibility::Snapshot => {
-                let halves = Halves::of(self.raw, &versions);
-                let versions = Versions::of(&halves.raw, initial, guess_initial);
-                self.in_order(&halves.raw, &versions, level.time(), Some(&halves))
+                let halves = Halves::of(self.raw, versions);
+                let versions = self.versions_of(&halves.raw, level);
+                self.in_order(&halves.raw, &versions, level, Some(&halves))
             }
             Visibility::Uncommitted => LevelResult::Holds,
             Visibility::Committed | Visibility::Atomic | Visibility::Causal => {
-                let checked = (self.raw, &versions);
+                let checked = (self.raw, versions);
                 match weak::violations(checked, level, Vec::new(), self.budget.memory_bytes) {
                     Ok((0, _)) => LevelResult::Holds,
                     Ok((found, anomalies)) => LevelResult::Broken(found, anomalies),
@@ -71,7 +99,7 @@ impl<'a> Case<'a> {
         if let LevelResult::Broken(_, anomalies) = &mut result
             && level.visibility() >= Visibility::Snapshot
             && anomalies.iter().all(|anomaly| anomaly.details.get(KNOWN_AS).is_none())
-            && let Some(simpler) = textbook::find(self.raw, &versions, level)
+            && let Some(simpler) = textbook::find(self.raw, versions, level)
         {
             *anomalies = vec![simpler];
         }
@@ -86,11 +114,17 @@ impl<'a> Case<'a> {
         &mut self,
         raw: &Raw,
         versions: &Versions,
-        time: Time,
+        level: Level,
         halves: Option<&Halves>,
     ) -> LevelResult {
+        let time = level.time();
         match self.search(raw, versions, time) {
             Outcome::Order(order) if keeps_to(time, &raw.txns, &order) && replay(raw, versions, &order) => {
+                if halves.is_none() && !versions.has_unwritten_reads && versions.ambiguous.is_empty() {
+                    let stronger =
+                        [Level::StrongSession, Level::Strict].into_iter().filter(|&other| other > level);
+                    self.proved.extend(stronger.filter(|other| keeps_to(other.time(), &raw.txns, &order)));
+                }
                 LevelResult::Holds
             }
             Outcome::Order(_) => {
@@ -100,40 +134,45 @@ impl<'a> Case<'a> {
                 LevelResult::Broken(1, vec![explain::anomaly((raw, halves, self.raw), versions, &refutation)])
             }
             Outcome::GaveUp => {
-                LevelResult::Unclear(format!("out of budget after {} dead ends", self.dead_ends))
+                LevelResult::GaveUp(format!("out of budget after {} dead ends", self.dead_ends))
             }
         }
     }
 
     /// Searches for an order. Most systems respect real time approximately even where they need not, and a search that
-    /// assumes it is far shorter: so that is tried first, with growing tolerance.
+    /// assumes it is far shorter: so that is tried first, with growing tolerance. Without real time, the order of
+    /// sessions takes its place.
     fn search(&mut self, raw: &Raw, versions: &Versions, time: Time) -> Outcome {
         let limits = Limits {
             deadline: Instant::now().checked_add(Duration::from_millis(self.budget.time_ms)),
             dead_ends: u64::MAX,
             learned: self.budget.memory_bytes / LEARNED_BYTES,
         };
-        let mut attempts: Vec<Option<u64>> = Vec::new();
-        if time != Time::Real {
+        let mut attempts: Vec<(Time, Option<u64>)> = Vec::new();
+        if raw.is_untimed() {
+            attempts.extend((time == Time::Any).then_some((Time::Session, None)));
+        } else if time != Time::Real {
             let ended = raw.txns.iter().filter(|t| !t.is_open());
             let longest = ended.map(|t| t.end.saturating_sub(t.start)).max().unwrap_or(0);
-            attempts = [0, 1, 8].map(|times| Some(longest.saturating_mul(times))).to_vec();
+            attempts = [0, 1, 8].map(|times| (time, Some(longest.saturating_mul(times)))).to_vec();
         }
-        attempts.push(None);
-        let mut outcome = Outcome::GaveUp;
-        for late in attempts {
-            let problem = Problem::new(raw, versions, time, late);
-            let few = FEW + raw.txns.len() as u64;
-            let dead_ends = if late.is_some() { few } else { limits.dead_ends };
+        attempts.push((time, None));
+        for (assumed, late) in attempts {
+            let is_exact = assumed == time && late.is_none();
+            let problem = Problem::new(raw, versions, assumed, late);
+            let dead_ends = if is_exact { limits.dead_ends } else { FEW + raw.txns.len() as u64 };
             let mut search = Search::new(&problem, Limits { dead_ends, ..limits });
-            outcome = search.run();
+            let outcome = search.run();
             self.dead_ends += search.dead_ends;
             self.choices += search.choices_made;
-            if let Outcome::Order(_) = outcome {
+            if is_exact || matches!(outcome, Outcome::Order(_)) {
+                return outcome;
+            }
+            if limits.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 break;
             }
         }
-        outcome
+        Outcome::GaveUp
     }
 }
 

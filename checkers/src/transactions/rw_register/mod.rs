@@ -33,7 +33,6 @@ use ordeal_core::{Checker, Finding, Intake, Operation, Verdict};
 use super::Level;
 use super::cycles::titles;
 use super::level::{LevelResult, OTHER_LEVELS_TIME, StrongestLevel};
-use super::steps::UNTIMED;
 use super::versions::Raw;
 use crate::format::count;
 use crate::models::Atom;
@@ -53,6 +52,9 @@ pub(crate) const SEQUENTIAL: About = About {
 };
 
 const NO_REAL_TIME: &str = "the file has no real time, so only the order of each session was checked";
+
+/// If a longer history satisfies the requested level, stronger ones are not checked: they cost many times as much.
+const STRONGER_LEVELS_TXNS_MAX: usize = 20_000;
 
 /// Checks transactions that read and write registers.
 #[derive(Clone, Debug)]
@@ -117,7 +119,7 @@ impl RwRegister {
         if raw.reads == 0 {
             return self.finding(raw, Verdict::Vacuous, format!("no read succeeded ({what})"));
         }
-        let is_untimed = raw.txns.iter().all(|txn| txn.end == UNTIMED);
+        let is_untimed = raw.is_untimed();
         let is_unknowable = |level: Level| is_untimed && level != level.without_real_time();
         if is_unknowable(self.level) {
             let mut finding =
@@ -127,12 +129,17 @@ impl RwRegister {
         }
         let begun = Instant::now();
         let mut case = Case::new(raw, self.initial, self.budget);
+        case.try_recorded_order();
         let result = case.check_level(self.level);
+        let has_enough = matches!(result, LevelResult::Holds) && raw.txns.len() > STRONGER_LEVELS_TXNS_MAX;
         let (direct, dead_ends, choices) = (case.direct, case.dead_ends, case.choices);
         let strongest = (self.about == ABOUT).then(|| {
             StrongestLevel::of(self.level, &result, false, |level| {
                 if is_unknowable(level) {
                     return LevelResult::Unclear(NO_REAL_TIME.to_owned());
+                }
+                if has_enough && !case.has_proved(level) {
+                    return LevelResult::GaveUp("the history is long".to_owned());
                 }
                 let limit = Duration::from_millis(self.budget.time_ms);
                 let left = limit.saturating_sub(begun.elapsed()).min(OTHER_LEVELS_TIME);
@@ -162,7 +169,9 @@ impl RwRegister {
                 }
                 Finding { anomalies, ..finding }
             }
-            LevelResult::Unclear(why) => self.finding(raw, Verdict::Unknown, format!("{why} ({what})")),
+            LevelResult::Unclear(why) | LevelResult::GaveUp(why) => {
+                self.finding(raw, Verdict::Unknown, format!("{why} ({what})"))
+            }
         };
         if let Some(strongest) = strongest {
             finding = finding.with("levels_kept", strongest.kept());

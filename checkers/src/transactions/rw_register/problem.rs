@@ -1,6 +1,6 @@
 //! The nodes to be ordered, and the constraints known in advance.
 
-use super::super::graph::{Edge, Graph, Kind};
+use super::super::graph::{EVERY, Edge, Graph, Kind};
 use super::super::level::Time;
 use super::super::order::{imposed, real_time};
 use super::super::versions::{NONE, Raw, Rows, Versions};
@@ -16,6 +16,8 @@ pub(super) struct Problem<'a> {
     /// The versions that each transaction reads from others, and the readers of each version.
     reads: Rows,
     readers: Rows,
+    /// What stands in for the end time of each node, if the history has none.
+    estimated_ends: Vec<u32>,
 }
 
 impl<'a> Problem<'a> {
@@ -51,7 +53,8 @@ impl<'a> Problem<'a> {
         let pairs = (0..raw.txns.len() as u32)
             .flat_map(|txn| reads.of(txn).iter().map(move |&version| (version, txn)));
         let readers = Rows::grouped(versions.key.len(), pairs);
-        Problem { raw, versions, after, before, reads, readers }
+        let estimated_ends = if raw.is_untimed() { latest_rounds(&after) } else { Vec::new() };
+        Problem { raw, versions, after, before, reads, readers, estimated_ends }
     }
 
     pub(super) fn txns(&self) -> usize {
@@ -105,8 +108,22 @@ impl<'a> Problem<'a> {
     /// then by end time.
     pub(super) fn urgency(&self, node: u32) -> u64 {
         match self.raw.txns.get(node as usize) {
-            Some(txn) if !self.writes(node).is_empty() => txn.end.saturating_add(1),
+            Some(txn) if !self.writes(node).is_empty() => {
+                self.estimated_ends.get(node as usize).map_or(txn.end, |&end| end.into()).saturating_add(1)
+            }
             _ => 0,
         }
     }
+}
+
+/// The last round in which each node can be placed, if each edge takes one. This puts a write just before its readers,
+/// where it holds up the fewest other writes.
+fn latest_rounds(after: &Graph) -> Vec<u32> {
+    let mut rounds = vec![u32::MAX; after.nodes()];
+    let order: Vec<u32> = after.components(EVERY).order().into_iter().flatten().collect();
+    for &node in order.iter().rev() {
+        rounds[node as usize] =
+            after.out(node).map(|edge| rounds[edge.to as usize] - 1).min().unwrap_or(u32::MAX);
+    }
+    rounds
 }

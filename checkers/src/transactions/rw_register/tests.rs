@@ -3,7 +3,10 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::testing::record;
-use crate::transactions::testing::{by_level, concurrent, differential, names, script};
+use crate::transactions::definitions::keeps_to;
+use crate::transactions::testing::{
+    by_level, concurrent, differential, expect, names, random, raw_of, script, untimed,
+};
 
 fn checker(level: Level) -> Box<dyn Checker> {
     Box::new(RwRegister::new(level))
@@ -26,6 +29,49 @@ fn agrees_with_brute_force_on_small_histories() {
 fn agrees_with_the_definition_of_every_level() {
     let tally = by_level(0..20_000, false, checker, (5, 3, 3));
     assert!(tally.iter().all(|&(holds, not)| holds > 500 && not > 500), "{tally:?}");
+}
+
+#[test]
+fn without_real_time_every_level_agrees_with_its_definition() {
+    let mut tally = (0, 0);
+    for seed in 0..20_000 {
+        let mut rng = Rng::fork(seed, "untimed");
+        let history = random(&mut rng, false, 5, 3, 3);
+        let level = rng.pick(&Level::ALL[1..]).without_real_time();
+        let finding = RwRegister::new(level).check_levels(&untimed(&history, &mut rng));
+        expect(&finding, keeps_to(&history, level), &history, seed, &mut tally);
+    }
+    assert!(tally.0 > 2_000 && tally.1 > 2_000, "{tally:?}");
+}
+
+#[test]
+fn no_level_depends_on_those_that_were_checked_before() {
+    for seed in 0..10_000 {
+        let mut rng = Rng::fork(seed, "one case");
+        let history = random(&mut rng, false, 5, 3, 3);
+        let raw = raw_of(&history);
+        let mut case = Case::new(&raw, None, Budget::default());
+        for _ in 0..6 {
+            let level = *rng.pick(&Level::ALL[1..]);
+            let holds = matches!(case.check_level(level), LevelResult::Holds);
+            assert_eq!(holds, keeps_to(&history, level), "seed {seed} {level:?}");
+        }
+    }
+}
+
+#[test]
+fn a_long_history_gets_only_the_stronger_levels_that_cost_nothing() {
+    let txns = STRONGER_LEVELS_TXNS_MAX as u64 + 1;
+    let [serial, concurrent] =
+        [1, 5].map(|clients| raw_of(&script(&long(&mut Rng::new(1), txns, clients, 30))));
+    for (raw, level, end) in [
+        (&serial, Level::ReadAtomic, "strongest level that holds: strict-serializable"),
+        (&concurrent, Level::Serializable, "strongest level that holds: strict-serializable"),
+        (&concurrent, Level::ReadAtomic, "need a check of their own"),
+    ] {
+        let finding = RwRegister::new(level).check_levels(raw);
+        assert!(finding.verdict == Verdict::Valid && finding.summary.ends_with(end), "{finding:?}");
+    }
 }
 
 #[test]

@@ -1,12 +1,11 @@
 //! The reads and writes of a history, collected operation by operation.
 
-use std::collections::HashMap;
-
 use ordeal_core::{EventKind, Operation};
 
+use crate::hashing::FastMap;
 use crate::models::Atom;
 use crate::recall::MalformedOps;
-use crate::transactions::steps::{Step, Txn, steps};
+use crate::transactions::steps::{Step, Txn, UNTIMED, steps};
 
 /// The limit that keeps all numbers derived from steps within 32 bits.
 const STEPS_MAX: usize = u32::MAX as usize / 4;
@@ -26,10 +25,10 @@ pub(crate) struct Raw {
     step_ends: Vec<u32>,
     pub(crate) steps: Vec<RawStep>,
     pub(crate) keys: Vec<Atom>,
-    key_numbers: HashMap<Atom, u32>,
+    key_numbers: FastMap<Atom, u32>,
     pub(crate) reads: usize,
     /// Failed writes, with their transactions.
-    pub(super) failed: HashMap<(u32, Atom), Txn>,
+    pub(super) failed: FastMap<(u32, Atom), Txn>,
     /// Transactions of unknown outcome that certainly took effect, if more is known than their values show.
     pub(crate) seen: Vec<bool>,
     /// The reads that were left out.
@@ -42,6 +41,11 @@ impl Raw {
     /// An empty history on these keys; steps are pushed, and each transaction is ended.
     pub(crate) fn on(keys: Vec<Atom>) -> Raw {
         Raw { keys, ..Raw::default() }
+    }
+
+    /// Whether it is from a format without real time.
+    pub(crate) fn is_untimed(&self) -> bool {
+        self.txns.iter().all(|txn| txn.end == UNTIMED)
     }
 
     /// Ends a transaction, which consists of all steps since the previous one.
@@ -93,6 +97,7 @@ impl Raw {
         Raw { txns, step_ends, ..self }
     }
 
+    #[inline]
     fn key(&mut self, key: Atom) -> u32 {
         *self.key_numbers.entry(key).or_insert_with(|| {
             self.keys.push(key);

@@ -2,8 +2,11 @@
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
+use std::ops::Range;
 
-use super::super::versions::NONE;
+use ordeal_core::sorting::sort_by_number;
+
+use super::super::versions::{NONE, Rows};
 use super::edges::{Case, Derived};
 
 /// The session of each transaction, and its position there, from 1. A transaction of unknown outcome, which has no
@@ -14,11 +17,82 @@ struct Sessions {
     count: usize,
 }
 
-/// The transactions that write one key in one session, by position.
+/// The transactions so far that wrote one key in one session.
+#[derive(Clone, Copy)]
 struct Group {
     session: u32,
+    /// The last one, and its position; 0 if there is none.
+    txn: u32,
+    latest: u32,
+    /// Their range in [`Writers::all`].
     begin: u32,
     end: u32,
+}
+
+/// The transactions so far that wrote each key.
+struct Writers {
+    /// For each key, all its writers, by session and in its order.
+    all: Rows,
+    groups: Vec<Group>,
+    /// Each key's first group.
+    first: Vec<usize>,
+}
+
+impl Writers {
+    fn new(case: &Case<'_>, sessions: &Sessions) -> Writers {
+        let mut txns = case.sessions.clone();
+        sort_by_number(&mut txns, |&txn| sessions.of[txn as usize].into());
+        let writes = txns.iter().flat_map(|&txn| {
+            case.versions
+                .writes
+                .of(txn)
+                .iter()
+                .map(move |&version| (case.versions.key[version as usize], txn))
+        });
+        let all = Rows::grouped(case.raw.keys.len(), writes);
+        let of_writers = all.looked_up(&sessions.of);
+        let mut groups = Vec::new();
+        let mut first = vec![0];
+        for key in 0..case.raw.keys.len() as u32 {
+            let mut begin = 0;
+            for group in of_writers.of(key).chunk_by(u32::eq) {
+                groups.push(Group { session: group[0], txn: NONE, latest: 0, begin, end: begin });
+                begin += group.len() as u32;
+            }
+            first.push(groups.len());
+        }
+        Writers { all, groups, first }
+    }
+
+    fn groups_of(&self, key: u32) -> Range<usize> {
+        self.first[key as usize]..self.first[key as usize + 1]
+    }
+
+    /// Adds the next transaction of a session that writes the key.
+    fn add(&mut self, key: u32, txn: u32, sessions: &Sessions) {
+        let session = sessions.of[txn as usize];
+        let range = self.groups_of(key);
+        let groups = &mut self.groups[range];
+        let group = &mut groups[groups.partition_point(|group| group.session < session)];
+        group.txn = txn;
+        group.latest = sessions.place[txn as usize];
+        group.end += 1;
+    }
+
+    /// The last transaction of a non-empty group for which `is_known` holds, as it must for all before. That is mostly a recent
+    /// one, so the search begins at the end.
+    fn last(&self, key: u32, group: Group, is_known: impl Fn(&u32) -> bool) -> Option<u32> {
+        if is_known(&group.txn) {
+            return Some(group.txn);
+        }
+        let txns = &self.all.of(key)[group.begin as usize..group.end as usize];
+        let mut back = 2;
+        while back < txns.len() && !is_known(&txns[txns.len() - back]) {
+            back *= 2;
+        }
+        let recent = &txns[txns.len().saturating_sub(back)..];
+        recent[..recent.partition_point(is_known)].last().copied()
+    }
 }
 
 /// The clocks still needed, in a single allocation.
@@ -68,7 +142,7 @@ impl Clocks {
 /// If the clocks exceed the memory limit.
 pub(super) fn causal(case: &Case<'_>, memory_bytes: usize) -> Result<Vec<Derived>, String> {
     let sessions = number(case);
-    let (writers, groups, first_group) = writers(case, &sessions);
+    let mut writers = Writers::new(case, &sessions);
     let n = case.raw.txns.len();
     let mut clocks = Clocks {
         width: sessions.count.max(1),
@@ -78,13 +152,14 @@ pub(super) fn causal(case: &Case<'_>, memory_bytes: usize) -> Result<Vec<Derived
         needed: vec![0; n],
     };
     for &t in &case.sessions {
-        causes(case, t, |cause| clocks.needed[cause as usize] += 1);
+        case.causes(t, |cause| clocks.needed[cause as usize] += 1);
     }
+    let place = |&txn: &u32| sessions.place[txn as usize];
     let mut derived = Vec::new();
     let mut clock = vec![0_u32; clocks.width];
     for txn in in_order(case, &clocks.needed) {
         clock.fill(0);
-        causes(case, txn, |cause| {
+        case.causes(txn, |cause| {
             for (own, &other) in clock.iter_mut().zip(clocks.of(cause)) {
                 *own = (*own).max(other);
             }
@@ -92,37 +167,30 @@ pub(super) fn causal(case: &Case<'_>, memory_bytes: usize) -> Result<Vec<Derived
             *own = (*own).max(sessions.place[cause as usize]);
         });
         for &version in case.versions.reads.of(txn) {
-            let key = case.versions.key[version as usize] as usize;
+            let key = case.versions.key[version as usize];
             let to = case.versions.writer[version as usize];
-            for group in &groups[first_group[key] as usize..first_group[key + 1] as usize] {
+            let before_writer = if to == NONE { &[] } else { clocks.of(to) };
+            for &group in &writers.groups[writers.groups_of(key)] {
+                let anyway = before_writer.get(group.session as usize).copied().unwrap_or(0);
                 let until = clock[group.session as usize];
-                let places = &writers[group.begin as usize..group.end as usize];
-                let known = places.partition_point(|&(place, _)| place <= until);
-                let Some(&(place, from)) = known.checked_sub(1).and_then(|i| places.get(i)) else {
-                    continue;
-                };
-                let anyway =
-                    to != NONE && clocks.of(to).get(group.session as usize).is_some_and(|&c| place <= c);
-                if !anyway {
+                if group.latest.min(until) > anyway
+                    && let Some(from) = writers.last(key, group, |txn| place(txn) <= until)
+                    && place(&from) > anyway
+                {
                     case.derive(&mut derived, from, txn, version);
                 }
             }
         }
-        causes(case, txn, |cause| clocks.release(cause));
+        for &version in case.versions.writes.of(txn) {
+            writers.add(case.versions.key[version as usize], txn, &sessions);
+        }
+        case.causes(txn, |cause| clocks.release(cause));
         clocks.keep(txn, &clock);
         if (clocks.all.len() + 4 * derived.len()) * size_of::<u32>() > memory_bytes {
             return Err(format!("out of memory budget with {} sessions", sessions.count));
         }
     }
     Ok(derived)
-}
-
-/// The direct dependencies of a transaction: its predecessor in the session, the writers it read from, and the
-/// additional one, if any.
-fn causes(case: &Case<'_>, txn: u32, visit: impl FnMut(u32)) {
-    let reads = case.versions.reads.of(txn).iter().map(|&v| case.versions.writer[v as usize]);
-    let also = case.also.get(txn as usize).copied();
-    reads.chain([case.before[txn as usize]]).chain(also).filter(|&cause| cause != NONE).for_each(visit);
 }
 
 fn number(case: &Case<'_>) -> Sessions {
@@ -142,30 +210,6 @@ fn number(case: &Case<'_>) -> Sessions {
     sessions
 }
 
-/// The writers of each key, as position and transaction, in groups by session; and each key's first group.
-fn writers(case: &Case<'_>, sessions: &Sessions) -> (Vec<(u32, u32)>, Vec<Group>, Vec<u32>) {
-    let mut all: Vec<(u32, u32, u32, u32)> = Vec::with_capacity(case.versions.writes.len());
-    for &t in &case.sessions {
-        let (session, place) = (sessions.of[t as usize], sessions.place[t as usize]);
-        let keys = case.versions.writes.of(t).iter().map(|&v| case.versions.key[v as usize]);
-        all.extend(keys.map(|key| (key, session, place, t)));
-    }
-    all.sort_unstable();
-    let mut groups: Vec<Group> = Vec::new();
-    let mut first = vec![0_u32; case.raw.keys.len() + 1];
-    let mut begin = 0;
-    for group in all.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
-        let end = begin + group.len() as u32;
-        groups.push(Group { session: group[0].1, begin, end });
-        first[group[0].0 as usize + 1] = groups.len() as u32;
-        begin = end;
-    }
-    for i in 1..first.len() {
-        first[i] = first[i].max(first[i - 1]);
-    }
-    (all.into_iter().map(|(_, _, place, t)| (place, t)).collect(), groups, first)
-}
-
 /// The transactions in an order of dependencies, and as far as possible by begin time, so that few clocks are needed at
 /// once. Without `effects` a transaction is nobody's dependency.
 fn in_order(case: &Case<'_>, effects: &[u32]) -> Vec<u32> {
@@ -178,7 +222,7 @@ fn in_order(case: &Case<'_>, effects: &[u32]) -> Vec<u32> {
     let mut of = vec![0_u32; first[n] as usize];
     let mut missing = vec![0_u32; n];
     for &t in &case.sessions {
-        causes(case, t, |cause| {
+        case.causes(t, |cause| {
             of[filled[cause as usize] as usize] = t;
             filled[cause as usize] += 1;
             missing[t as usize] += 1;
@@ -198,4 +242,20 @@ fn in_order(case: &Case<'_>, effects: &[u32]) -> Vec<u32> {
         }
     }
     order
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_known_writer_is_found_at_every_distance() {
+        let all = Rows::grouped(1, (0..40).map(|txn| (0, txn)));
+        let writers = Writers { all, groups: Vec::new(), first: Vec::new() };
+        for (end, known) in (4..40).flat_map(|end| (0..40).map(move |known| (end, known))) {
+            let group = Group { session: 0, txn: end - 1, latest: end, begin: 3, end };
+            let is_known = |&txn: &u32| txn < known;
+            assert_eq!(writers.last(0, group, is_known), (3..end).rfind(is_known));
+        }
+    }
 }

@@ -1,10 +1,10 @@
 //! A history with its sessions, and the commit order constraints of read committed and read atomic.
 
-use std::collections::HashMap;
+use ordeal_core::sorting::sort_by_number;
 
 use super::super::level::Time;
 use super::super::order::by_session;
-use super::super::versions::{NONE, Raw, Versions};
+use super::super::versions::{NONE, Raw, Rows, Versions};
 
 /// `from` must commit before `to`, since `reader` read `version`, which `to` wrote, and depends on `from`, which wrote
 /// the same key. Without `to`, `version` is the initial one: a contradiction.
@@ -22,6 +22,8 @@ pub(in super::super) struct Case<'a> {
     pub(in super::super) versions: &'a Versions,
     /// The transactions that took effect, by session and in its order.
     pub(in super::super) sessions: Vec<u32>,
+    /// The writer of each version that a transaction read.
+    pub(super) sources: Rows,
     /// The predecessor in the same session.
     pub(super) before: Vec<u32>,
     /// An additional dependency of each transaction, if not empty.
@@ -46,7 +48,17 @@ impl<'a> Case<'a> {
                 last = t;
             }
         }
-        Case { raw, versions, sessions, before, also: Vec::new(), known: Vec::new() }
+        let sources = versions.reads.looked_up(&versions.writer);
+        Case { raw, versions, sessions, sources, before, also: Vec::new(), known: Vec::new() }
+    }
+
+    /// The direct dependencies of a transaction: its predecessor in the session, the writers it read from, and the
+    /// additional one, if any.
+    #[inline]
+    pub(super) fn causes(&self, txn: u32, visit: impl FnMut(u32)) {
+        let reads = self.sources.of(txn).iter().copied();
+        let also = self.also.get(txn as usize).copied();
+        reads.chain([self.before[txn as usize]]).chain(also).filter(|&cause| cause != NONE).for_each(visit);
     }
 
     /// Adds the edge, unless a transaction would precede itself.
@@ -110,12 +122,14 @@ impl Slots {
 
 /// For each read of a key, the transactions that write the key and from which something was read since the last read of
 /// the key, and the writer of that last read: those read from before it precede that one.
-pub(super) fn read_committed(case: &Case<'_>) -> Vec<Derived> {
+///
+/// `readers`: all transactions, in any order. In that of their dependencies, their writers are still in the cache.
+pub(super) fn read_committed(case: &Case<'_>, readers: &[u32]) -> Vec<Derived> {
     let mut derived = Vec::new();
     let mut slots = Slots::default();
     let mut waiting: Vec<Vec<u32>> = Vec::new();
     let mut seen = vec![0_u32; case.raw.txns.len()];
-    for &txn in &case.sessions {
+    for &txn in readers {
         let reads = case.versions.reads.of(txn);
         if reads.len() < 2 {
             continue;
@@ -148,28 +162,22 @@ pub(super) fn read_committed(case: &Case<'_>) -> Vec<Derived> {
 }
 
 /// For each read of a key, the transactions that write the key, among all that were read from and the previous one in
-/// the session.
-pub(super) fn read_atomic(case: &Case<'_>) -> Vec<Derived> {
-    let mut derived = Vec::new();
+/// the session. `readers`: as for [`read_committed`].
+pub(super) fn read_atomic(case: &Case<'_>, readers: &[u32]) -> Vec<Derived> {
+    let mut derived = within_sessions(case);
     let mut slots = Slots::default();
     let mut seen = vec![0_u32; case.raw.txns.len()];
     let mut of_slot: Vec<u32> = Vec::new();
-    let mut last: HashMap<u32, u32> = HashMap::new();
-    for &txn in &case.sessions {
-        if case.before[txn as usize] == NONE {
-            last.clear();
+    for &txn in readers {
+        let reads = case.versions.reads.of(txn);
+        if reads.len() < 2 {
+            continue;
         }
         slots.of(txn, case);
-        of_slot.clear();
         of_slot.resize(slots.keys.len(), NONE);
-        let reads = case.versions.reads.of(txn);
         for &version in reads {
-            let key = case.versions.key[version as usize];
-            if let Some(slot) = slots.slot(key) {
+            if let Some(slot) = slots.slot(case.versions.key[version as usize]) {
                 of_slot[slot] = version;
-            }
-            if let Some(&from) = last.get(&key) {
-                case.derive(&mut derived, from, txn, version);
             }
         }
         for &version in reads {
@@ -179,11 +187,44 @@ pub(super) fn read_atomic(case: &Case<'_>) -> Vec<Derived> {
                 case.common(from, &slots, |slot| case.derive(&mut derived, from, txn, of_slot[slot]));
             }
         }
+    }
+    derived
+}
+
+/// For each read of a key, the last transaction of the same session that wrote the key.
+fn within_sessions(case: &Case<'_>) -> Vec<Derived> {
+    let mut derived = Vec::new();
+    if case.before.iter().all(|&before| before == NONE) {
+        return derived;
+    }
+    // For each key: the session that wrote it last, and the transaction.
+    let mut last = vec![(0_u32, NONE); case.raw.keys.len()];
+    let mut session = 0;
+    let keys = case.versions.reads.looked_up(&case.versions.key);
+    for &txn in &case.sessions {
+        session += u32::from(case.before[txn as usize] == NONE);
+        for ((&version, &key), &to) in
+            case.versions.reads.of(txn).iter().zip(keys.of(txn)).zip(case.sources.of(txn))
+        {
+            let (of, from) = last[key as usize];
+            if of == session && from != to {
+                derived.push(Derived { from, to, reader: txn, version });
+            }
+        }
         if !case.raw.txns[txn as usize].is_open() {
             for &version in case.versions.writes.of(txn) {
-                last.insert(case.versions.key[version as usize], txn);
+                last[case.versions.key[version as usize] as usize] = (session, txn);
             }
         }
     }
     derived
+}
+
+/// Sorts constraints by the sessions of their readers, the order in which violations are reported.
+pub(super) fn sort_by_reader(case: &Case<'_>, derived: &mut [Derived]) {
+    let mut rank = vec![0_u32; case.raw.txns.len()];
+    for (at, &txn) in (0..).zip(&case.sessions) {
+        rank[txn as usize] = at;
+    }
+    sort_by_number(derived, |edge| rank[edge.reader as usize].into());
 }

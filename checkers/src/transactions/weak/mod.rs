@@ -24,6 +24,7 @@ mod edges;
 mod lists;
 #[cfg(test)]
 mod tests;
+mod topological;
 
 use ordeal_core::{Anomaly, Checker, Finding, Intake, Operation, Verdict};
 
@@ -31,7 +32,7 @@ use super::graph::{EVERY, Edge, Graph, Kind};
 use super::level::{Level, Time, Visibility};
 use super::steps::Txn;
 use super::versions::{NONE, Raw, Versions, anomaly};
-use super::{cycles, initial_value};
+use super::{cycles, initial_value, recorded_order};
 use crate::format::{count, quoted};
 use crate::models::Atom;
 use crate::streaming::{CheckState, Streaming, start};
@@ -131,9 +132,7 @@ impl Streaming for WeakIsolation {
         if let Some(why) = work.kept.error {
             return Finding::new(name, Verdict::Unknown, why);
         }
-        let versions = Versions::of(&work.kept, self.initial, false);
-        let case = Case::new(&work.kept, &versions, Time::Session);
-        work.kept.skipped.qualify(case.conclude(self))
+        work.kept.skipped.qualify(self.check_reads(&work.kept))
     }
 }
 
@@ -150,42 +149,45 @@ pub(super) fn violations(
     memory_bytes: usize,
 ) -> Result<(usize, Vec<Anomaly>), String> {
     let case = Case { known, ..Case::new(raw, versions, level.time()) };
-    let circles = case.describe(&case.graph(&case.known), None, &case.known);
-    if circles.0 > 0 {
-        return Ok(circles);
-    }
-    match level.visibility() {
-        Visibility::Atomic => {
-            case.derived_violations(Isolation::ReadAtomic.violation(), |case| Ok(edges::read_atomic(case)))
-        }
-        Visibility::Causal => {
-            case.derived_violations(Isolation::Causal.violation(), |case| clocks::causal(case, memory_bytes))
-        }
-        _ => Ok(circles),
+    let isolation = match level.visibility() {
+        Visibility::Atomic => Isolation::ReadAtomic,
+        Visibility::Causal => Isolation::Causal,
+        _ => return Ok(case.known_order(None).err().unwrap_or_default()),
+    };
+    match case.known_order(None) {
+        Ok(order) => case.derived_violations(isolation.violation(), isolation, order, memory_bytes),
+        Err(cycles) => Ok(cycles),
     }
 }
 
-impl Case<'_> {
-    fn conclude(&self, checker: &WeakIsolation) -> Finding {
-        let (name, txns) = (checker.name(), &self.raw.txns);
+impl WeakIsolation {
+    fn check_reads(&self, raw: &Raw) -> Finding {
+        let name = self.name();
+        let txns = &raw.txns;
         let finding = |verdict, summary: String| {
             Finding::new(name.clone(), verdict, summary)
                 .with("transactions", txns.len())
                 .with("transactions_ok", txns.iter().filter(|t| !t.is_open()).count())
-                .with("keys", self.raw.keys.len())
-                .with("reads", self.raw.reads)
+                .with("keys", raw.keys.len())
+                .with("reads", raw.reads)
         };
-        let what = format!("{} on {}", count(txns.len(), "transaction"), count(self.raw.keys.len(), "key"));
-        if self.raw.reads == 0 {
+        let what = format!("{} on {}", count(txns.len(), "transaction"), count(raw.keys.len(), "key"));
+        if raw.reads == 0 {
             return finding(Verdict::Vacuous, format!("no read succeeded ({what})"));
         }
-        let (mut violations, mut anomalies) = self.versions.direct_anomalies(self.raw, Visibility::Committed);
-        if checker.isolation >= Isolation::ReadAtomic {
-            let (n, described) = self.versions.unrepeatable_anomalies(self.raw, "fractured-read");
+        let valid = || finding(Verdict::Valid, format!("{name} ({what})"));
+        if recorded_order::proves_every_level(raw, self.initial) {
+            return valid();
+        }
+        let versions = Versions::of(raw, self.initial, false);
+        let (mut violations, mut anomalies) = versions.direct_anomalies(raw, Visibility::Committed);
+        if self.isolation >= Isolation::ReadAtomic {
+            let (n, described) = versions.unrepeatable_anomalies(raw, "fractured-read");
             violations += n;
             anomalies.extend(described);
         }
-        match self.cycles(checker) {
+        let case = Case::new(raw, &versions, Time::Session);
+        match case.violations(self.isolation.violation(), self.isolation, self.budget.memory_bytes) {
             Ok((n, described)) => {
                 violations += n;
                 anomalies.extend(described);
@@ -200,48 +202,63 @@ impl Case<'_> {
             let finding = finding(Verdict::Invalid, summary).with("violations", violations);
             return Finding { anomalies, ..finding };
         }
-        match self.versions.why_ambiguous(self.raw) {
+        match versions.why_ambiguous(raw) {
             Some(why) => finding(Verdict::Unknown, why),
-            None => finding(Verdict::Valid, format!("{name} ({what})")),
+            None => valid(),
         }
     }
+}
 
-    fn cycles(&self, checker: &WeakIsolation) -> Result<(usize, Vec<Anomaly>), String> {
-        let name = checker.isolation.violation();
-        self.violations(name, |case| match checker.isolation {
-            Isolation::ReadCommitted => Ok(edges::read_committed(case)),
-            Isolation::ReadAtomic => Ok(edges::read_atomic(case)),
-            Isolation::Causal => clocks::causal(case, checker.budget.memory_bytes),
-        })
-    }
-
+impl Case<'_> {
     /// The number of violations of causal consistency, and descriptions of some.
     pub(super) fn causal_violations(
         &self,
         name: &str,
         memory_bytes: usize,
     ) -> Result<(usize, Vec<Anomaly>), String> {
-        self.violations(name, |case| clocks::causal(case, memory_bytes))
+        self.violations(name, Isolation::Causal, memory_bytes)
     }
 
     /// The number of violations in the commit order, and descriptions of some.
     fn violations(
         &self,
         name: &str,
-        derive: impl Fn(&Self) -> Result<Vec<Derived>, String>,
+        isolation: Isolation,
+        memory_bytes: usize,
     ) -> Result<(usize, Vec<Anomaly>), String> {
-        let circles = self.describe(&self.graph(&self.known), Some("cyclic-dependency"), &self.known);
-        if circles.0 > 0 { Ok(circles) } else { self.derived_violations(name, derive) }
+        match self.known_order(Some("cyclic-dependency")) {
+            Ok(order) => self.derived_violations(name, isolation, order, memory_bytes),
+            Err(cycles) => Ok(cycles),
+        }
     }
 
-    /// The same if the known constraints have no cycle.
+    /// An order that respects the known constraints, or else their cycles.
+    fn known_order(&self, name: Option<&str>) -> Result<Vec<u32>, (usize, Vec<Anomaly>)> {
+        topological::order(self, &self.known)
+            .ok_or_else(|| self.describe(&self.graph(&self.known), name, &self.known))
+    }
+
+    /// The violations of a level, given such an order.
     fn derived_violations(
         &self,
         name: &str,
-        derive: impl Fn(&Self) -> Result<Vec<Derived>, String>,
+        isolation: Isolation,
+        order: Vec<u32>,
+        memory_bytes: usize,
     ) -> Result<(usize, Vec<Anomaly>), String> {
-        let mut derived = self.known.clone();
-        derived.extend(derive(self)?);
+        let mut derived = match isolation {
+            Isolation::ReadCommitted => edges::read_committed(self, &order),
+            Isolation::ReadAtomic => edges::read_atomic(self, &order),
+            Isolation::Causal => clocks::causal(self, memory_bytes)?,
+        };
+        drop(order);
+        derived.splice(..0, self.known.iter().copied());
+        if topological::order(self, &derived).is_some() {
+            return Ok((0, Vec::new()));
+        }
+        if isolation != Isolation::Causal {
+            edges::sort_by_reader(self, &mut derived[self.known.len()..]);
+        }
         let mut found = self.stale(name, &derived);
         let (n, described) = self.describe(&self.graph(&derived), Some(name), &derived);
         found.0 += n;

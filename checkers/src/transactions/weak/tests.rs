@@ -71,7 +71,8 @@ fn clocks_have_a_budget() {
     let budget = Budget { memory_bytes: 100, ..Budget::default() };
     let options = Options { budget, ..Options::default() };
     let mut lines = lines;
-    lines.push((0, "-", json!([["r", 3, 1], ["r", 4, 2]])));
+    // The last read is stale: a history that is serial as recorded needs no clocks.
+    lines.push((0, "-", json!([["r", 3, 1], ["r", 4, 2], ["r", 5, null]])));
     let finding = WeakIsolation::new(Isolation::Causal).with_options(&options).check(&script(&lines));
     assert_eq!(finding.verdict, Verdict::Unknown);
     assert!(finding.summary.contains("200 sessions"), "{}", finding.summary);

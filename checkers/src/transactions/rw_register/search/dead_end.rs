@@ -1,10 +1,9 @@
 //! Learning from dead ends.
 
-use std::collections::HashMap;
-
 use super::super::super::versions::NONE;
 use super::learned::{Choice, Learned, Link, Reason, Why};
 use super::{NOWHERE, Refutation, Search};
+use crate::hashing::FastMap;
 
 /// The number of cycles with a single open alternative that are searched for before one with several is used.
 const SOURCES: usize = 64;
@@ -13,7 +12,7 @@ const READERS: usize = 8;
 /// All unplaced nodes that are known to precede one node.
 struct Ancestors {
     /// The next step from each of them towards that node.
-    via: HashMap<u32, Link>,
+    via: FastMap<u32, Link>,
     /// Those without unplaced known predecessors.
     sources: Vec<u32>,
 }
@@ -100,7 +99,7 @@ impl Search<'_> {
     /// All unplaced nodes known to precede this one, which is itself a source if there are none; or as many as are
     /// needed to connect `until`.
     fn ancestors(&self, of: u32, until: Option<u32>) -> Ancestors {
-        let mut found = Ancestors { via: HashMap::new(), sources: Vec::new() };
+        let mut found = Ancestors { via: FastMap::default(), sources: Vec::new() };
         let mut work = vec![of];
         while let Some(node) = work.pop() {
             let mut source = true;
@@ -154,7 +153,7 @@ impl Search<'_> {
     /// Everything that precedes this node waits for a known predecessor: so there is a cycle.
     fn refute(&mut self, node: u32) -> Option<Box<Refutation>> {
         let mut path: Vec<Link> = Vec::new();
-        let mut step: HashMap<u32, usize> = HashMap::new();
+        let mut step: FastMap<u32, usize> = FastMap::default();
         let mut at = node;
         while !step.contains_key(&at) {
             step.insert(at, path.len());
@@ -231,7 +230,7 @@ impl Search<'_> {
         };
         let Choice { learned, txn, version, .. } = self.choices[at];
         self.choices.truncate(at);
-        let mut moved: HashMap<u32, u32> = HashMap::new();
+        let mut moved: FastMap<u32, u32> = FastMap::default();
         for (old, mut edge) in (learned as u32..).zip(self.forget(learned)) {
             if edge.rests_on.last().is_some_and(|&last| last >= wrong) {
                 continue;

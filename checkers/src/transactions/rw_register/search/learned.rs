@@ -1,8 +1,7 @@
 //! Learned constraints, and the choices they depend on.
 
-use std::collections::HashMap;
-
 use super::super::super::graph::Kind;
+use crate::hashing::FastMap;
 
 /// A known order of two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +68,7 @@ impl Link {
         if let Why::Learned(number) = self.why { Some(number) } else { None }
     }
 
-    pub(super) fn renumber(&mut self, moved: &HashMap<u32, u32>) {
+    pub(super) fn renumber(&mut self, moved: &FastMap<u32, u32>) {
         if let Why::Learned(number) = &mut self.why {
             *number = moved.get(number).copied().unwrap_or(*number);
         }
