@@ -18,7 +18,7 @@ const OF_TARGETS: [&str; 5] = ["target", "services", "build", "seed", "run"];
 const EXAMPLES: &str = "\
 Examples:
   ordeal crash-test --target ./mine
-  ordeal crash-test --setup 'tool init' --load \"tool import $PWD/data.csv\" --check 'tool verify' --io-errors
+  ordeal crash-test --load \"tool import $PWD/data.csv\" --check 'tool verify' --io-errors
 
 The three commands run in a new data directory, so name other files by their absolute paths.";
 
@@ -49,10 +49,10 @@ pub(crate) struct CrashTestArgs {
     /// The check is meant to pass on emptied and on scrambled files, as that of a cache is
     #[arg(long, requires = "load", conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
     pub(crate) accept_loss: bool,
-    /// Also run the load again for each of its file calls, and make that call fail as on a full or broken disk
+    /// Also make each file call fail, as on a full or broken disk; the load runs again for each
     #[arg(long)]
     pub(crate) io_errors: bool,
-    /// The worst crash that the program claims to survive
+    /// The worst crash to try
     #[arg(long, value_enum, default_value = "power")]
     pub(crate) crash: Crash,
     /// What a power loss may leave: `ext4`, or `strict` for whatever POSIX allows [default: the manifest's, else ext4]

@@ -21,13 +21,13 @@ const TASKS: [(&str, &[&str]); 8] = [
 const LARGE: [&str; 6] = ["test", "run", "up", "search", "crash-test", "generate"];
 /// Those of their options that `-h` shows.
 const COMMON: &str = "target nodes option build load setup check for faults crash plan budget known out json operations \
-                      violation format output";
+                      violation format output io-errors";
 
 /// The options of each topic. Others keep the heading that they have.
 const TOPICS: [(&str, &str); 5] = [
     ("System", "target bug nodes join regions binary read-mode option ready-timeout latency topology"),
     ("Load", "load for warmup rate concurrency keys op-timeout"),
-    ("Faults", "faults prepare disk clock-monotonic upgrade roll-back crash single-crash"),
+    ("Faults", "faults prepare disk clock-monotonic upgrade roll-back crash single-crash io-errors"),
     ("Verdict", "promise consistency-models max-outage availability check known expect"),
     ("Output", "out json junit markdown pcap keep-data"),
 ];
