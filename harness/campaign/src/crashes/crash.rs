@@ -120,6 +120,11 @@ impl StateId {
     pub(super) fn of(files: &[Files], acknowledged: u64) -> StateId {
         let mut hasher = Sha256::new_with_prefix(acknowledged.to_le_bytes());
         files.iter().for_each(|files| hasher.update(files.digest()));
+        for (place, (seconds, nanoseconds)) in files.iter().flat_map(Files::chosen_times) {
+            hasher.update(
+                [place.to_le_bytes(), seconds.to_le_bytes(), nanoseconds.to_le_bytes()].as_flattened(),
+            );
+        }
         let digest = hasher.finalize();
         StateId([0, 8].map(|start| u64::from_le_bytes(std::array::from_fn(|at| digest[start + at]))))
     }

@@ -88,7 +88,7 @@ fn arguments(line: &str) -> Vec<String> {
                 word.get_or_insert_default();
             }
             _ if is_quoted || c.is_alphanumeric() || "-_./:,+@%=".contains(c) => {
-                word.get_or_insert_default().push(c)
+                word.get_or_insert_default().push(c);
             }
             '\\' if chars.next() == Some('\'') => word.get_or_insert_default().push('\''),
             ' ' => words.extend(word.take()),

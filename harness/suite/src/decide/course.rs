@@ -266,7 +266,7 @@ impl<S: Stack> Course<'_, S> {
         match usual {
             _ if outcome.ran.has_lost_service => outcome.record.inconclusive = Some(Doubt::ServiceExited),
             _ if has_strikes && outcome.ran.struck.is_empty() => {
-                _ = outcome.record.inconclusive.get_or_insert(Doubt::NoFault)
+                _ = outcome.record.inconclusive.get_or_insert(Doubt::NoFault);
             }
             Some(usual) if self.sees_answers => outcome.judge_answers(usual, &self.idle),
             Some(usual) => outcome.judge_connections(usual),

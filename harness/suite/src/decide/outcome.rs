@@ -54,7 +54,7 @@ impl Outcome {
         record.met = record.met.map(|_| reach::met(usual, idle, ran));
         match ran.exit_code {
             Some(0) if 2 * ran.requests.len() < usual.sites.len() => {
-                record.inconclusive = Some(Doubt::Skipped)
+                record.inconclusive = Some(Doubt::Skipped);
             }
             Some(0) => usual.learn(&ran.requests),
             _ => match cause.insert(first_difference(usual, ran)).clone() {
@@ -65,7 +65,7 @@ impl Outcome {
                     record.difference = Some(Box::new(it));
                 }
                 Cause::Suspect(_) if ran.requests_left_out > 0 && ran.struck.is_empty() => {
-                    record.inconclusive = Some(Doubt::TooManyRequests)
+                    record.inconclusive = Some(Doubt::TooManyRequests);
                 }
                 Cause::Suspect(suspicion) => record.difference = suspicion.difference.map(Box::new),
             },

@@ -165,7 +165,7 @@ impl<'a> Passage<'a> {
                 return refusal;
             }
             self.shared.update(self.place, |request| {
-                request.may_have_applied |= request.has_met_fault || why == Some(NoAnswer::Broken)
+                request.may_have_applied |= request.has_met_fault || why == Some(NoAnswer::Broken);
             });
             sleep(pause).await;
             pause = RETRY_PAUSE_MAX.min(pause * 2);

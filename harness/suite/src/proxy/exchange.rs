@@ -110,8 +110,11 @@ impl Exchange {
 
     /// Whether the client has stopped waiting.
     pub fn is_abandoned(&mut self) -> bool {
-        let has_ended = self.client.has_ended
-            || (self.client.input.is_empty() && !self.client.is_idle() && self.client.has_ended);
+        if !self.client.has_ended && self.client.input.is_empty() {
+            // Looking at the connection notices its end.
+            self.client.is_idle();
+        }
+        let has_ended = self.client.has_ended;
         self.is_half_closed |= has_ended && self.began.elapsed() < HALF_CLOSE_WITHIN;
         let is_cut_off = self.client.is_drained() && !self.request.is_whole();
         self.client.is_broken || is_cut_off || (has_ended && !self.is_half_closed)

@@ -177,7 +177,15 @@ impl Files {
         scrambled
     }
 
-    /// Equal for trees that differ at most in the times that the kernel has set.
+    /// The times that the program has set itself, each with the place of its file among the paths.
+    pub fn chosen_times(&self) -> Vec<(u64, Time)> {
+        if self.nodes.values().all(|node| node.chosen_time.is_none()) {
+            return Vec::new();
+        }
+        (0..).zip(self.walk()).filter_map(|(place, (_, _, node))| Some((place, node.chosen_time?))).collect()
+    }
+
+    /// Equal for trees that differ at most in times.
     pub fn digest(&self) -> [u8; 32] {
         let mut digest = Sha256::new();
         let mut first_names = HashMap::new();
@@ -261,9 +269,6 @@ impl Node {
         for (name, value) in extended {
             add_with_length(&mut digest, name.as_encoded_bytes());
             add_with_length(&mut digest, value);
-        }
-        if let Some((seconds, nanoseconds)) = self.chosen_time {
-            digest.update([seconds, nanoseconds].map(i64::to_le_bytes).as_flattened());
         }
         digest.update(self.size.to_le_bytes());
         for (number, page) in &self.pages {
