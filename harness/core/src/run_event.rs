@@ -66,7 +66,7 @@ pub enum RunEvent {
         /// How often the node has changed or synced files since, by call and pattern of the path.
         calls: BTreeMap<String, BTreeMap<String, u64>>,
     },
-    /// While the run waited for the healed system, the data of these nodes has not grown.
+    /// While the run waited for the healed system, these nodes were mostly idle, and their data has not grown.
     #[doc(hidden)]
     NoGrowth {
         /// Their names.

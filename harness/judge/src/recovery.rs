@@ -201,7 +201,7 @@ impl<'a> Healed<'a> {
         }
         let Some(promised_ms) = self.run.plan.settings().recovery_ms.filter(|_| symptom.is_late) else {
             if self.is_stuck(symptom) {
-                let stuck = "its data has stopped growing, while the others serve";
+                let stuck = "it is idle and its data has stopped growing, while the others serve";
                 if self.run.plan.settings().stuck_before != Some(true) {
                     return Err(format!(
                         "{stuck}. If it needs more time, raise `--ready-timeout`; to make this a violation if it \

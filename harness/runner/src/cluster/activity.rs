@@ -15,18 +15,18 @@ const READINGS_MAX: usize = 4;
 
 /// The programs of a node at one moment, without health checks.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Activity {
+pub(crate) struct Activity {
     /// The processor time that they have used.
     pub(super) used: Duration,
     /// Whether a thread needs a processor or a disk. On a busy machine, it may get little of them.
-    pub(super) is_runnable: bool,
+    pub(crate) is_runnable: bool,
     /// The time of a `sleep` that delays its start.
     pub(super) delay: Duration,
 }
 
 impl Activity {
     /// That of the node with this init process.
-    pub(super) fn of(init: i32) -> Self {
+    pub(crate) fn of(init: i32) -> Self {
         let folders = numbered(Path::new(&format!("/proc/{init}/root/proc")));
         let mut activity = Activity::default();
         let mut family = Vec::new();

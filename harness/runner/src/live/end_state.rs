@@ -37,8 +37,9 @@ impl LiveCluster {
             self.heal_everything().await?;
             if !*interrupt.borrow() {
                 self.enter(Phase::Settle).await?;
+                let after = self.plan.ready_timeout() / 2;
                 let (settled, no_growth) =
-                    growth::watch(self.spec(), self.plan.ready_timeout() / 2, self.settle_and_read()).await;
+                    growth::watch(self.spec(), self.processes(), after, self.settle_and_read()).await;
                 settled?;
                 if let Some(event) = no_growth {
                     self.journal.note_run(event).await?;

@@ -9,13 +9,15 @@ use serde_json::{Value, json};
 use super::crash_targets::{COMPACT, store, until_it_holds};
 use crate::common::{Folder, need_sandbox, stdout};
 
-/// A set that n1 holds for all nodes. A node that was restarted is never ready again.
+/// A set that n1 holds for all nodes. A node that was restarted is never ready again; with `busy`, it computes.
 const STUCK: &str = r#"
 import http.server, json, os, sys, urllib.request
-data, first, ip = sys.argv[1:]
+data, first, ip, busy = sys.argv[1:]
 is_restarted = os.path.exists(data + "/started")
 open(data + "/started", "w").close()
 sets = {}
+while is_restarted and busy == "true":
+    pass
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def reply(self, status, body):
@@ -50,8 +52,9 @@ keys = 2
 port = 8000
 ready = "/ready"
 program = "python3"
-args = ["-S", "{dir}/node.py", "{data_dir}", "{first}", "{ip}"]
+args = ["-S", "{dir}/node.py", "{data_dir}", "{first}", "{ip}", "{busy}"]
 survives = "kill(n3)"
+options.busy.default = "false"
 "#;
 
 /// The runs of a search that have ended.
@@ -108,6 +111,17 @@ fn a_member_that_is_stuck_on_a_fresh_cluster_too_is_a_violation() {
     assert!(said.contains("`unusable-node`") && said.contains("as in an earlier run"), "{said}");
     assert_eq!(dir.json(&format!("s/{}/plan.json", run["seed"]))["promise"]["stuck-before"], "true");
     assert_ne!(runs(&dir)[0]["verdict"], "invalid");
+}
+
+#[test]
+fn a_member_that_is_busy_without_writing_is_not_stuck() {
+    need_sandbox();
+    let dir = Folder::with(&[("target.toml", STUCK_MANIFEST), ("node.py", STUCK)]);
+    let run = "run --target . --faults 'kill(n3) at 1s for 100ms' --for 2s --rate 50 --ready-timeout 5s";
+    dir.call(&format!("{run} --promise stuck-before=true -o busy=true --out busy")).exits(3);
+    let history = dir.read("busy/history.jsonl");
+    let event = history.lines().find(|line| line.contains("no-growth")).unwrap();
+    assert!(!event.contains("n3"), "{event}");
 }
 
 #[test]
