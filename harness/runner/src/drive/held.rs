@@ -1,7 +1,6 @@
 //! The orders that a scheduler holds: it learns when each has begun and has taken effect, and releases it itself.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use ordeal_core::internal::{Arming, Nemesis, Step};
 use ordeal_core::{RunEvent, names};
@@ -9,9 +8,6 @@ use tokio::sync::{mpsc, watch};
 
 use super::injections::{Attempt, Injections, Permit};
 use crate::{Journal, RecorderError};
-
-/// Poll interval for a fault to be armed.
-const POLL: Duration = Duration::from_millis(2);
 
 /// How far a held order has got.
 pub(super) enum Stage {
@@ -47,8 +43,8 @@ impl Held {
         let is_armed = step.marks.scenario.as_ref().is_some_and(|mark| mark.armed);
         let arming = is_armed.then(Arc::<Arming>::default);
         let follow = async {
-            while arming.as_ref().is_some_and(|arming| !arming.armed.is_set()) {
-                tokio::time::sleep(POLL).await;
+            if let Some(arming) = &arming {
+                arming.armed.wait().await;
             }
             begun.take().into_iter().for_each(|begun| self.report(begun));
             let _ = released.wait_for(|released| *released).await;

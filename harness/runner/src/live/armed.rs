@@ -1,19 +1,15 @@
 //! Faults that wait for a point while their caller acts: arm, act, and then ask whether the fault fired.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use ordeal_core::FaultStep;
 use ordeal_core::internal::Arming;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
 use super::LiveCluster;
 use super::requested::Injected;
 use crate::{CallError, RunError};
-
-/// Poll interval for a fault to be armed.
-const POLL: Duration = Duration::from_millis(1);
 
 type Outcome = Result<Option<Injected>, CallError>;
 
@@ -31,11 +27,16 @@ pub struct Armed {
 /// Why it cannot be armed now.
 pub async fn arm(cluster: &Arc<LiveCluster>, step: FaultStep) -> Result<Armed, CallError> {
     let arming = Arc::new(Arming::default());
-    let task =
-        tokio::spawn(inject(Arc::clone(cluster), step, Arc::clone(&arming), cluster.is_ending.subscribe()));
+    let injection = inject(Arc::clone(cluster), step, Arc::clone(&arming), cluster.is_ending.subscribe());
+    let (running, ended) = oneshot::channel::<()>();
+    let task = tokio::spawn(async move {
+        let _running = running;
+        injection.await
+    });
     let mut armed = Armed { arming, task };
-    while !armed.task.is_finished() && !armed.arming.armed.is_set() {
-        tokio::time::sleep(POLL).await;
+    tokio::select! {
+        () = armed.arming.armed.wait() => {}
+        _ = ended => {}
     }
     if !armed.arming.armed.is_set() && !armed.has_fired() {
         // Only an error ends the task so early.
