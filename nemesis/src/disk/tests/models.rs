@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use nix::errno::Errno;
 use ordeal_core::internal::DiskModel::{self, Ext4, Strict};
 
-use super::super::{Action, Call, Rule};
+use super::syncs::fail_all_syncs;
 use super::{Home, need_python, sandboxed, shell};
 
 /// The contents that `d/f`, at first 8 KiB of `o`, has after `act` and a torn power loss, with some seeds.
@@ -65,14 +64,7 @@ fn a_synchronous_write_that_has_not_returned_tears_at_pages_or_sectors() {
     sandboxed(|| {
         for (model, unit) in [(Ext4, 4_096), (Strict, 512)] {
             let outcomes = outcomes(model, |home| {
-                let rule = Rule {
-                    calls: vec![Call::Fsync],
-                    path: None,
-                    spared: 0,
-                    chance: 1.0,
-                    action: Action::Error(Errno::EIO),
-                };
-                home.disk.set_rules("t", vec![rule], 1);
+                fail_all_syncs(home);
                 shell("! dd if=/dev/zero of=d/f bs=8K count=1 conv=notrunc oflag=dsync", &home.path(""));
             });
             assert_eq!(outcomes.iter().flat_map(|it| it.chunk_by(u8::eq)).map(<[u8]>::len).min(), Some(unit));

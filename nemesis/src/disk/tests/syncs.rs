@@ -15,7 +15,7 @@ fn synced_file(home: &Home, contents: &[u8]) -> File {
     file
 }
 
-fn fail_sync(home: &Home, file: &File) {
+pub(super) fn fail_all_syncs(home: &Home) {
     let rule = Rule {
         calls: vec![Call::Fsync],
         path: None,
@@ -24,6 +24,10 @@ fn fail_sync(home: &Home, file: &File) {
         action: Action::Error(Errno::EIO),
     };
     home.disk.set_rules("t", vec![rule], 1);
+}
+
+fn fail_sync(home: &Home, file: &File) {
+    fail_all_syncs(home);
     file.sync_all().unwrap_err();
     home.disk.clear_rules("t");
 }
