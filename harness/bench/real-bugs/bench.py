@@ -234,6 +234,17 @@ def waste(runs: list[Run]) -> str:
     return f"Of {len(runs)} runs, {undecided} had no verdict{settling}."
 
 
+def density(journals: list[list[Run]]) -> str:
+    """Counts all CPUs as busy. The runs that a detection has cut off are missing, so the rate is a lower bound."""
+    runs = [run for journal in journals for run in journal]
+    cpu_s = len(os.sched_getaffinity(0)) * sum(journal[-1]["after_s"] for journal in journals if journal)
+    steps = sum(run.get("steps", 0) for run in runs)
+    outcomes = [outcome for run in runs for _, outcome in run.get("lesson", {}).get("trials", [])]
+    hits, misses = outcomes.count("struck"), outcomes.count("missed")
+    rate = f"{steps / max(cpu_s, 1):.2f} per CPU second"
+    return f"They made {steps} steps, {rate}; {hits} of {hits + misses} trials reached their point."
+
+
 def read_json(path: Path) -> dict[str, Any]:
     return dict(json.loads(path.read_text())) if path.exists() else {}
 
@@ -351,7 +362,8 @@ def main(arguments: list[str]) -> int:
                     print(f"{search.bug.row}: could not be installed or searched; --reveal tells why", file=sys.stderr)
                 print(search.table_row(), file=table, flush=True)
         if not options.crash_test and not options.triggers:
-            print("\n" + waste([run for folder in folders for run in read_journal(folder)]), file=table)
+            journals = [read_journal(folder) for folder in folders]
+            print("\n" + waste([run for journal in journals for run in journal]), density(journals), file=table)
     alarms = sum(search.is_control and search.detection() is not None for search in searches)
     counted = [search for search in searches if search.counts]
     score = f"Symptom in {alarms}" if options.controls else f"Found {sum(map(Search.is_found_in_time, counted))}"

@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import os
 import re
 import subprocess
 import sys
@@ -231,6 +232,12 @@ class Benchmark(unittest.TestCase):
         timed = run(1, verdict="unknown").replace("{", '{"run_ms": 8000, "settle_ms": 1000, ')
         output = self.bench("", timed, run(20, "lost"), run(41, "panic"))
         self.assertIn("Of 3 runs, 1 had no verdict; settling took 12.5 % of their time.", output)
+
+    def test_density_counts_steps_and_the_trials_with_a_fault(self) -> None:
+        trials = [[{}, outcome] for outcome in ["struck", "struck", "missed", "omitted", {"recorded": []}]]
+        swept = json.dumps({**json.loads(run(10)), "steps": 60, "lesson": {"trials": trials}}) + "\n"
+        rate = 6 / len(os.sched_getaffinity(0))
+        self.assertIn(f"60 steps, {rate:.2f} per CPU second; 2 of 3 trials reached", self.bench("A", swept))
 
     def test_a_control_must_not_show_the_symptom(self) -> None:
         self.assertIn("| db 1.1 (control) | no symptom |", self.bench("--controls", run(1, "lost")))
