@@ -154,6 +154,8 @@ pub enum Feature {
     TrapsCalls,
     /// It makes calls on files fail.
     FailsCalls,
+    /// It damages one file, which can be chosen by its path, while the node is down.
+    DamagesFile,
     /// Its nodes start again without any data.
     EmptiesDisk,
     /// Its probe also confirms it on a node without data, where it tests nothing about data.

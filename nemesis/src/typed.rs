@@ -227,7 +227,7 @@ pub enum Change<'a> {
     Silent,
     /// Every sync takes this many microseconds.
     StallSyncs(u64),
-    /// It strikes at the n-th call of a kind, on a path with a pattern.
+    /// It strikes at the n-th call of a kind, on a path with a pattern. Damage only takes the path.
     Point {
         /// The kind of call.
         call: &'a str,

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use super::disks_of;
 use crate::args::Fatal;
 use crate::disk::matches;
-use crate::kinds::{Group, Severity, Spec};
+use crate::kinds::{Feature, Group, Severity, Spec};
 use crate::lifecycle::{KilledNodes, Termination};
 use crate::nodes::{Incarnation, running};
 use crate::processes::{blocking, runs};
@@ -36,7 +36,8 @@ const FILES_MAX: usize = 100_000;
 /// The description of a fault that damages the files of a node while it is down.
 pub(super) const fn spec(name: &'static str, about: &'static str) -> Spec {
     let effects = &[Effect::Stopped, Effect::Restarted, Effect::DataDamaged, Effect::MayExit];
-    Spec { severity: Severity::Damaging, ..Spec::new(name, about, Group::Disk, effects) }
+    let features = &[Feature::DamagesFile];
+    Spec { severity: Severity::Damaging, features, ..Spec::new(name, about, Group::Disk, effects) }
 }
 
 /// Damages one of these files of the node, reads the damage back, and returns what it did. Blocks.

@@ -2,7 +2,7 @@
 //! supply the arguments.
 
 use ordeal_core::internal::{Marks, ScenarioMark};
-use ordeal_core::{Condition, FaultStep, Rng};
+use ordeal_core::{Condition, FaultStep, Rng, Trigger};
 use ordeal_nemesis::internal::{Change, Need, Registry, Selection};
 
 use super::kinds::FaultKind;
@@ -114,6 +114,13 @@ impl<'a> Layout<'a> {
         let mark =
             ScenarioMark { armed: true, wait_ms: Some(self.pace.patience_ms), ..ScenarioMark::default() };
         Some(self.add(step, mark))
+    }
+
+    /// Lets a step begin directly after a write of the next burst is acknowledged.
+    pub(super) fn at_a_write(&mut self, id: Id) {
+        let count = self.rng.between(1, BURST);
+        self.step(id).trigger = Some(Trigger::Acknowledged { count, f: None, node: None });
+        self.mark(id, |_, mark| mark.armed = false);
     }
 
     pub(super) fn end(&mut self, id: Id) {

@@ -27,11 +27,15 @@ pub(super) fn choose(proposal: &mut Proposal, experience: &Experience, rng: &mut
     let widest = |name: &&str| Some(((*name).to_owned(), space.load.get(*name)?.last()?.clone()));
     favoured.extend(space.widening.iter().filter_map(widest));
     favoured.retain(|_, _| is_thorough);
-    let mut draw = Draw { tactic, experience, favoured, rng, drawn: Vec::new() };
+    // The points of a sweep only recur under the same settings. A short search has one calm run, and an option such as
+    // large values would cost it the rate that it is for.
+    let is_fixed = tactic == Tactic::Sweep || tactic == Tactic::Calm && !experience.tactics.contains(&tactic);
+    let mut draw = Draw { tactic, experience, favoured, is_fixed, rng, drawn: Vec::new() };
     // The few runs at the highest rate are too costly for defaults, such as a threshold that no run reaches.
     let is_saturated = proposal.is_saturated();
     proposal.options =
         draw.values(&space.options, |others| if is_saturated && !is_switch(others) { RARELY } else { 2.0 });
+    draw.is_fixed = tactic == Tactic::Sweep;
     // Most runs have the whole mix of operations.
     proposal.promise = draw.values(&space.load, |others| {
         if tactic == Tactic::Calm && !is_switch(others) { RARELY } else { 2.0 * others as f64 }
@@ -59,6 +63,8 @@ struct Draw<'a> {
     tactic: Tactic,
     experience: &'a Experience,
     favoured: BTreeMap<String, String>,
+    /// Whether each setting has its favoured value, or else its default.
+    is_fixed: bool,
     rng: &'a mut Rng,
     /// Each value so far, by the name under which it is counted.
     drawn: Vec<String>,
@@ -77,9 +83,8 @@ impl Draw<'_> {
                 weight * if is_steered { self.experience.steering(&choice(name, *value)) } else { 1.0 }
             };
             let values = Vec::from_iter(others.iter().map(Some).chain([None]));
-            // The points of a sweep only recur under the same settings.
-            let is_fixed = self.tactic == Tactic::Sweep;
-            let value = if is_fixed { favoured } else { pick(&values, self.rng, weight).copied().flatten() };
+            let value =
+                if self.is_fixed { favoured } else { pick(&values, self.rng, weight).copied().flatten() };
             self.drawn.push(choice(name, value));
             chosen.extend(value.map(|value| (name.clone(), value.clone())));
         }

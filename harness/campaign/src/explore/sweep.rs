@@ -14,7 +14,7 @@ use serde::Serialize;
 
 pub use self::outcome::{Outcome, Swept, SweptPhase};
 pub(super) use self::phase::Case;
-use self::phase::{Injection, Phase, Point, Recipe};
+use self::phase::{Injection, Phase, Point, Recipe, file_damage};
 pub(super) use self::trial::Batch;
 use super::events::Event;
 use super::experience::Experience;
@@ -31,14 +31,20 @@ const OCCURRENCES_MAX: u64 = 8;
 const RECORDINGS: u32 = 2;
 const MISSES_MAX: u32 = 2;
 const OMISSIONS_MAX: u32 = 5;
+/// How often a phase is recorded that can fail without a strike.
+const RISKY_RECORDINGS: u32 = 4;
 
 /// What puts a trial back in the order. Each also gets up to 1 by chance.
 mod delay {
     pub(super) const SECOND_RECORDING: f64 = 2.5;
+    /// For each earlier recording of a phase that can fail without a strike.
+    pub(super) const RISKY_RECORDING: f64 = 0.6;
     /// A call that an earlier phase has too: in a phase with other calls of its own, and in one without.
     pub(super) const KNOWN_CALL: f64 = 0.7;
     pub(super) const ORDINARY_PHASE: f64 = 2.5;
     pub(super) const FREQUENT_CALL: f64 = 1.0;
+    /// A call on a file that is created but never written, such as a lock or a test of permissions.
+    pub(super) const EMPTY_FILE: f64 = 2.0;
     /// A line of a node that has calls: so much, and up to as much again.
     pub(super) const LOG_LINE: f64 = 3.0;
     pub(super) const LATER_STRIKE: f64 = 1.0;
@@ -102,10 +108,10 @@ impl Sweep {
         open.retain(|(_, case)| case.phase.action().is_none_or(|action| !experience.is_dropped(action)));
         open.sort_by(|(a, _), (b, _)| a.total_cmp(b));
         let (_, first) = open.first()?;
-        let lasting = |case: &Case| case.phase.is_lasting().then(|| case.phase.clone());
-        let possible = open.iter().map(|(_, case)| case).filter(|case| lasting(case) == lasting(first));
+        let owner = |case: &Case| case.phase.needs_own_cluster().then(|| case.phase.clone());
+        let possible = open.iter().map(|(_, case)| case).filter(|case| owner(case) == owner(first));
         // One kind of strike for each cluster keeps the causes of violations apart.
-        let strike = |case: &Case| case.fault.as_ref().map(|(_, strike)| *strike);
+        let strike = |case: &Case| case.fault.as_ref().map(|(_, strike)| strike.clone());
         let chosen = possible.clone().find_map(strike);
         let cases = possible.filter(|case| strike(case).is_none() || strike(case) == chosen);
         let most = if first.phase.recipe == Recipe::Join { 1 } else { BATCH_MAX };
@@ -178,11 +184,16 @@ impl Sweep {
             let is_call = |event: &Event| matches!(event, Event::File(..));
             let new = Vec::from_iter(events.keys().filter(|event| seen.insert(event)));
             let has_calls = events.keys().any(is_call);
-            let of_known =
-                if new.iter().any(|it| is_call(it)) { delay::KNOWN_CALL } else { delay::ORDINARY_PHASE };
+            let of_known = match phase.recipe {
+                // Only here does the system depend on what the node has stored before the strike.
+                Recipe::Relay => 0.0,
+                _ if new.iter().any(|it| is_call(it)) => delay::KNOWN_CALL,
+                _ => delay::ORDINARY_PHASE,
+            };
             let mut points = Vec::new();
             for (event, count) in events.iter().filter(|(event, _)| strikes(event, space).next().is_some()) {
                 let of_call = if new.contains(&event) { 0.0 } else { of_known };
+                let of_call = of_call + if is_on_empty_file(event, events) { delay::EMPTY_FILE } else { 0.0 };
                 let (count, delay) = match event {
                     Event::File(call, _) if call == WRITE || call == SYNC => {
                         (*count, of_call + delay::FREQUENT_CALL)
@@ -197,11 +208,24 @@ impl Sweep {
                 };
                 points.extend((1..=count.min(OCCURRENCES_MAX)).map(point));
             }
-            if !new.is_empty() && !points.is_empty() {
+            if (!new.is_empty() || phase.recipe == Recipe::Relay) && !points.is_empty() {
                 kept.push((phase, points));
             }
         }
         kept
+    }
+
+    /// Whether it can fail without a strike. Only without one do the clients of a node that rejoins stay connected.
+    fn is_risky(&self, phase: &Phase) -> bool {
+        matches!(phase.recipe, Recipe::Outage | Recipe::StaleQuorum(_))
+            || phase.is_rejoin() && self.has_rare_calls(phase)
+    }
+
+    /// Whether it has a call that its node does not make under load alone.
+    fn has_rare_calls(&self, phase: &Phase) -> bool {
+        let load = Phase { recipe: Recipe::Load, ..phase.clone() };
+        let Some((own, usual)) = self.recorded.get(phase).zip(self.recorded.get(&load)) else { return false };
+        own.keys().any(|event| matches!(event, Event::File(..)) && !usual.contains_key(event))
     }
 
     /// The trials that are still to be made, each with its place in the order.
@@ -217,9 +241,14 @@ impl Sweep {
             Vec::from_iter(self.phases.iter().map(|phase| Case { phase: phase.clone(), fault: None }));
         let is_recording = recordings.iter().any(|case| tries(case).pending > 0 && tries(case).done == 0);
         let mut open = Vec::new();
-        for case in recordings.into_iter().filter(|case| is_open(tries(case), RECORDINGS)) {
+        for case in recordings {
+            let is_risky = self.is_risky(&case.phase);
+            if !is_open(tries(&case), if is_risky { RISKY_RECORDINGS } else { RECORDINGS }) {
+                continue;
+            }
             match tries(&case).done {
                 0 => open.push((-1.0, case)),
+                done if is_risky => open.push((delay::RISKY_RECORDING * f64::from(done), case)),
                 _ if is_recording => {}
                 _ => open.push((delay::SECOND_RECORDING, case)),
             }
@@ -235,16 +264,29 @@ impl Sweep {
         open
     }
 
+    /// Whether no earlier phase, and no earlier point of this one, writes the file.
+    fn is_first_write(&self, phase: &Phase, point: &Point) -> bool {
+        let writes_it =
+            |it: &&Phase| self.recorded.get(*it).is_some_and(|all| all.contains_key(&point.event));
+        matches!(&point.event, Event::File(call, _) if call == WRITE)
+            && point.nth == 1
+            && self.phases.iter().find(writes_it) == Some(phase)
+    }
+
     /// This part's trials at the points of a phase, each with its delay.
     fn trials(&self, phase: &Phase, points: Vec<(Point, f64)>, space: &Space) -> Vec<(f64, Case)> {
         let mut trials = Vec::new();
         // A node that does not reach one occurrence is unlikely to reach a later one.
         let mut misses: BTreeMap<Event, u32> = BTreeMap::new();
+        let allows_damage = phase.allows_damage(space);
         for (point, delay) in points {
             if self.shard.is_some_and(|shard| !shard.has(digest(&(phase, &point)))) {
                 continue;
             }
             let case = |strike| Case { phase: phase.clone(), fault: Some((point.clone(), strike)) };
+            let damage = file_damage(space).filter(|_| allows_damage && self.is_first_write(phase, &point));
+            let damage = damage.map(|kind| Injection::Damage(kind.name.clone()));
+            trials.extend(damage.map(case).map(|case| (jitter(&case), case)));
             let cases = Vec::from_iter(strikes(&point.event, space).map(case));
             let misses = misses.entry(point.event.clone()).or_default();
             *misses +=
@@ -256,6 +298,13 @@ impl Sweep {
         }
         trials
     }
+}
+
+/// Whether it is a call on a file that these events create and remove, but do not write.
+fn is_on_empty_file(event: &Event, events: &BTreeMap<Event, u64>) -> bool {
+    let Event::File(_, path) = event else { return false };
+    let has = |call: &str| events.contains_key(&Event::File(call.to_owned(), path.clone()));
+    has("create") && has("unlink") && !has(WRITE)
 }
 
 /// What the faults of a search can do at this event, in the order in which it is tried.

@@ -4,7 +4,7 @@ mod sweep;
 use std::collections::BTreeSet;
 
 use ordeal_core::FaultStep;
-use ordeal_core::internal::Settings;
+use ordeal_core::internal::{Marks, Settings};
 use serde_json::json;
 
 use self::simulated::{Run, explorer, label, mark, plan, search, search_failing, space, step, steps};
@@ -33,10 +33,11 @@ fn every_plan_is_possible_and_damages_only_one_node() {
             assert!(plan.faults.iter().all(|step| step.check_conditions(true).is_ok()), "{plan:?}");
             let damage = Vec::from_iter(plan.faults.iter().filter(|step| step.fault == "bit-rot"));
             assert!(damage.iter().all(|step| step.args["nodes"] == damage[0].args["nodes"]), "{plan:?}");
-            // A name would let the run choose other nodes.
-            assert!(
-                damage.iter().map(|step| mark(step)).all(|it| it.name.is_none() && it.besides.is_empty())
-            );
+            // These would let the run choose other nodes.
+            let may_move = |step: &&FaultStep| {
+                Marks::of(&step.args).follower.is_some() || !mark(step).besides.is_empty()
+            };
+            assert!(!damage.iter().any(may_move), "{plan:?}");
         }
     }
 }
@@ -67,6 +68,15 @@ fn most_clusters_have_the_smallest_thresholds_and_a_load_in_bursts() {
     let walks = of_tactic(runs, Tactic::Walk);
     let bursts = walks.iter().filter(has_bursts).count();
     assert!(2 * bursts > walks.len() && bursts < walks.len(), "{bursts} of {}", walks.len());
+}
+
+#[test]
+fn the_first_calm_run_changes_no_option_but_thresholds() {
+    let mut space = space(true, 3);
+    space.options.insert("value-bytes".to_owned(), vec!["65536".to_owned()]);
+    let calm = of_tactic(search(&mut Explorer::new(space, None), 600), Tactic::Calm);
+    let has_large_values = |run: &Run| run.proposal.options.contains_key("value-bytes");
+    assert!(!has_large_values(&calm[0]) && calm.iter().any(has_large_values));
 }
 
 #[test]

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::arguments::log_between;
-use ordeal_core::{Condition, Effect, Rng, Trigger};
+use ordeal_core::{Condition, Effect, Rng};
 
 use super::experience::Experience;
 use super::kinds::{FaultKind, draw, pick};
@@ -215,7 +215,6 @@ impl<'a> Walk<'a, '_> {
     /// Restarts one of the nodes, or all of them.
     fn restart(&mut self, kind: &FaultKind, present: Vec<usize>) -> Option<()> {
         let rng = &mut self.layout.rng;
-        let count = rng.between(1, BURST);
         let is_triggered = self.away.is_empty() && rng.chance(AT_A_WRITE);
         let on = if rng.chance(0.5) {
             On::These(present)
@@ -226,8 +225,7 @@ impl<'a> Walk<'a, '_> {
         };
         let id = self.layout.begin(kind, on)?;
         if is_triggered {
-            self.layout.step(id).trigger = Some(Trigger::Acknowledged { count, f: None, node: None });
-            self.layout.mark(id, |_, mark| mark.armed = false);
+            self.layout.at_a_write(id);
         }
         self.layout.end(id);
         Some(())

@@ -17,7 +17,7 @@ use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse};
 use crate::disk_faults::{draw_seed, read_path, read_seed};
 use crate::kinds::Spec;
 use crate::selection::Selection;
-use crate::typed::{Draw, Installed, Request, Site, TypedFault};
+use crate::typed::{Change, Draw, Installed, Request, Site, TypedFault};
 
 const EXPECTED: &str = r#"{"nodes": …, "path": "*.wal" or null, "seed": number}, optionally with "by_file": true and "signal": "SIGTERM""#;
 
@@ -72,6 +72,12 @@ impl TypedFault for BitRot {
 
     fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
         parse(json, EXPECTED)
+    }
+
+    fn change(&self, args: &mut Args, change: Change<'_>) {
+        if let Change::Point { path, .. } = change {
+            args.path = Some(path.to_owned());
+        }
     }
 
     async fn apply(&self, site: &Site<'_>, request: Request<Args>, damaged: &mut Damaged) -> Installed {

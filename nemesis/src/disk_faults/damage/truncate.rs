@@ -15,7 +15,7 @@ use crate::args::{ArgsError, FATAL_WORDS, Fatal, parse, unexpected};
 use crate::disk_faults::read_path;
 use crate::kinds::Spec;
 use crate::selection::Selection;
-use crate::typed::{Draw, Installed, Request, Site, TypedFault};
+use crate::typed::{Change, Draw, Installed, Request, Site, TypedFault};
 
 const EXPECTED: &str =
     r#"{"nodes": …, "path": "*.wal" or null, "bytes": 1 or more}, optionally with "signal": "SIGTERM""#;
@@ -67,6 +67,12 @@ impl TypedFault for Truncate {
     fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
         let args: Args = parse(json, EXPECTED)?;
         if args.bytes == 0 { Err(unexpected(EXPECTED, json)) } else { Ok(args) }
+    }
+
+    fn change(&self, args: &mut Args, change: Change<'_>) {
+        if let Change::Point { path, .. } = change {
+            args.path = Some(path.to_owned());
+        }
     }
 
     async fn apply(&self, site: &Site<'_>, request: Request<Args>, damaged: &mut Damaged) -> Installed {

@@ -38,6 +38,10 @@ pub(super) enum Recipe {
     Relay,
     /// A new member joins.
     Join,
+    /// All nodes are killed just after a write, and start again.
+    Outage,
+    /// A fault of this kind damages its files, and it is left with a node that lags. They must not overrule the third.
+    StaleQuorum(String),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -66,12 +70,14 @@ pub(super) struct Point {
 }
 
 /// What happens at a point.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Injection {
     Kill,
     Error,
     PowerLoss,
+    /// After the phase, a fault of this kind damages the file that the call has written.
+    Damage(String),
 }
 
 /// One trial.
@@ -94,7 +100,7 @@ impl Absence {
 
 impl Injection {
     /// The kind of fault that does this at an event, if the search has one.
-    pub(super) fn kind<'a>(self, event: &Event, space: &'a Space) -> Option<&'a FaultKind> {
+    pub(super) fn kind<'a>(&self, event: &Event, space: &'a Space) -> Option<&'a FaultKind> {
         let with = |feature| space.kind(|kind| kind.is_free && kind.is(feature));
         match (self, event) {
             (Injection::Kill, Event::File(..)) => with(Feature::TrapsCalls),
@@ -102,6 +108,7 @@ impl Injection {
             (Injection::PowerLoss, Event::File(..)) => {
                 with(Feature::TrapsCalls).filter(|_| !space.keeps_power)
             }
+            (Injection::Damage(name), Event::File(..)) => space.kind(|kind| kind.name == *name),
             (Injection::Kill, _) => Absence::Stopped.kind(space),
             _ => None,
         }
@@ -109,6 +116,12 @@ impl Injection {
 }
 
 impl Case {
+    /// Whether it damages files. Damage persists, so it must stay on one node.
+    pub(super) fn damages(&self) -> bool {
+        matches!(self.phase.recipe, Recipe::Return(Absence::Wiped, _) | Recipe::StaleQuorum(_))
+            || matches!(self.fault, Some((_, Injection::Damage(_))))
+    }
+
     /// The kind of fault that restarts its node in the end. What survives one power loss must survive the next.
     pub(super) fn last_restart<'a>(&self, space: &'a Space) -> Option<&'a FaultKind> {
         let has_lost_power = matches!(self.fault, Some((_, Injection::PowerLoss)));
@@ -124,6 +137,11 @@ pub(super) fn recorder(space: &Space) -> Option<&FaultKind> {
     let at_calls =
         [Injection::Kill, Injection::Error].into_iter().find_map(|strike| strike.kind(&call, space));
     at_calls.or_else(|| Absence::Stopped.kind(space))
+}
+
+/// The kinds of fault that damage a file of the sweep's choice.
+pub(super) fn file_damage(space: &Space) -> impl Iterator<Item = &FaultKind> {
+    space.kinds.iter().filter(|kind| kind.is_free && kind.is(Feature::DamagesFile))
 }
 
 pub(super) fn joiner(space: &Space) -> Option<&FaultKind> {
@@ -149,17 +167,38 @@ impl Phase {
                 Recipe::Return(absence, meanwhile) => {
                     *absence != Absence::Wiped && *meanwhile == Meanwhile::Writes
                 }
-                recipe => !matches!(recipe, Recipe::Failover | Recipe::Relay),
+                recipe => matches!(recipe, Recipe::Load | Recipe::Action(_) | Recipe::Join),
             };
             let recipes = recipes(space, role).into_iter().filter(is_for_primary);
             all.extend(recipes.map(|recipe| Phase { subject: Subject::Primary, recipe }));
         }
+        if let Some(role) =
+            roles.first().filter(|_| space.nodes > 1 && Absence::Stopped.kind(space).is_some())
+        {
+            all.push(Phase { subject: Subject::Member(role.name.clone()), recipe: Recipe::Outage });
+        }
         all
     }
 
-    /// Whether it leaves the cluster different from a fresh one.
-    pub(super) fn is_lasting(&self) -> bool {
-        matches!(self.recipe, Recipe::Join | Recipe::Return(Absence::Wiped, _))
+    /// Whether it shares no cluster with other phases: it leaves that different from a fresh one, or what it loses is
+    /// lost for all nodes, and may only show in the final reads.
+    pub(super) fn needs_own_cluster(&self) -> bool {
+        matches!(
+            self.recipe,
+            Recipe::Join | Recipe::Return(Absence::Wiped, _) | Recipe::Outage | Recipe::StaleQuorum(_)
+        )
+    }
+
+    /// Whether the files that it writes can be damaged afterwards, on a node that the others can repair.
+    pub(super) fn allows_damage(&self, space: &Space) -> bool {
+        let is_its_role = |role: &Role| self.subject == Subject::Member(role.name.clone());
+        matches!(self.recipe, Recipe::Load | Recipe::Action(_))
+            && space.all_roles().iter().any(|role| is_its_role(role) && role.nodes.len() > 2)
+    }
+
+    /// Whether its node returns without having stopped.
+    pub(super) fn is_rejoin(&self) -> bool {
+        matches!(self.recipe, Recipe::Return(Absence::Isolated, _))
     }
 
     pub(super) fn action(&self) -> Option<&str> {
@@ -190,6 +229,10 @@ fn recipes(space: &Space, role: &Role) -> Vec<Recipe> {
     recipes.extend((can_stop && space.has_primary).then_some(Recipe::Failover));
     let can_wipe = role.nodes.len() > 2 && Absence::Wiped.kind(space).is_some();
     recipes.extend(can_wipe.then_some(Recipe::Return(Absence::Wiped, Meanwhile::Writes)));
+    if can_stop && role.nodes.len() == 3 {
+        let damage = Absence::Wiped.kind(space).into_iter().chain(file_damage(space));
+        recipes.extend(damage.map(|kind| Recipe::StaleQuorum(kind.name.clone())));
+    }
     recipes.extend(joiner(space).map(|_| Recipe::Join));
     recipes
 }
@@ -207,6 +250,8 @@ impl fmt::Display for Phase {
             Recipe::Failover => return write!(out, " while the primary changes"),
             Recipe::Relay => return write!(out, " rejoins as the primary is lost"),
             Recipe::Join => return write!(out, " while another joins"),
+            Recipe::Outage => return write!(out, " restarts with all others"),
+            Recipe::StaleQuorum(kind) => return write!(out, " after `{kind}`, alone with one that lags"),
             Recipe::Return(absence, meanwhile) => (absence, meanwhile),
         };
         out.write_str(match absence {

@@ -12,6 +12,8 @@ use crate::explore::system::Space;
 
 /// The writes that a node misses while it is away.
 const LAG: u64 = 2 * BURST;
+/// The outages in a row. What one loses depends on the moment.
+const OUTAGES: usize = 4;
 /// For how long a phase may go on after what has caused it: a local one, and one in which nodes must find each other.
 const LOCAL_MS: u64 = 1_500;
 const REJOIN_MS: u64 = 6_000;
@@ -34,10 +36,11 @@ impl Batch {
         for case @ Case { phase, fault } in &self.cases {
             used.extend(case.last_restart(space));
             used.extend(fault.as_ref().map_or(recorder(space), |(point, how)| how.kind(&point.event, space)));
-            used.extend(match phase.recipe {
+            used.extend(match &phase.recipe {
                 Recipe::Return(absence, _) => absence.kind(space),
                 Recipe::Relay => Absence::Isolated.kind(space),
                 Recipe::Join => joiner(space),
+                Recipe::StaleQuorum(name) => space.kind(|kind| kind.name == *name),
                 _ => None,
             });
             let actions = phase.action().into_iter().chain(self.actions.iter().map(String::as_str));
@@ -52,15 +55,14 @@ impl Batch {
         for case in &self.cases {
             let role = roles.iter().find(|role| case.phase.subject == Subject::Member(role.name.clone()));
             let nodes = role.map(|role| role.nodes.clone()).unwrap_or_default();
-            // Damage must stay on one node.
-            let is_fixed = nodes.len() < 2 || case.phase.is_lasting();
+            let is_fixed = nodes.len() < 2 || case.phase.needs_own_cluster() || case.damages();
             let node = if is_fixed { nodes.last().copied() } else { Some(*layout.rng.pick(&nodes)) };
             layout.next_scenario();
             let mut trial = Trial { layout, space, case, nodes, node, is_fixed, is_named: false };
             trial.phase()?;
             if case.fault.is_some() {
                 trial.epilogue(&self.actions)?;
-            } else if matches!(case.phase.recipe, Recipe::Return(Absence::Isolated, _)) {
+            } else if case.phase.is_rejoin() {
                 // Most strikes end the node's connections. Only here do its clients see how it has caught up.
                 trial.epilogue(&[])?;
             }
@@ -89,6 +91,9 @@ struct Trial<'a, 'b> {
 impl Trial<'_, '_> {
     fn phase(&mut self) -> Option<()> {
         let space = self.space;
+        if matches!(self.case.fault, Some((_, Injection::Damage(_)))) {
+            return self.damage();
+        }
         match &self.case.phase.recipe {
             Recipe::Load => {
                 let strike = self.arm()?;
@@ -113,6 +118,8 @@ impl Trial<'_, '_> {
                 self.layout.end(primary);
             }
             Recipe::Relay => self.relay()?,
+            Recipe::Outage => self.outage()?,
+            Recipe::StaleQuorum(name) => self.stale_quorum(space.kind(|kind| kind.name == *name)?)?,
             Recipe::Join => {
                 let strike = self.arm()?;
                 let join = self.layout.example(joiner(space)?)?;
@@ -140,6 +147,11 @@ impl Trial<'_, '_> {
             self.layout.end(others);
             self.layout.wait_for(Condition::Writes, 1);
         }
+        self.come_back(away, absence)
+    }
+
+    /// Ends the node's absence, under the strike.
+    fn come_back(&mut self, away: Id, absence: Absence) -> Option<()> {
         // A fault on calls needs a node that runs. It is armed sooner than a program gets to its files.
         let is_at_line = matches!(&self.case.fault, Some((point, _)) if matches!(point.event, Event::Log(_)));
         let strike = if absence == Absence::Isolated || is_at_line {
@@ -175,6 +187,53 @@ impl Trial<'_, '_> {
             self.layout.wait_for(Condition::Writes, 1);
             self.layout.end(third);
         }
+        Some(())
+    }
+
+    fn outage(&mut self) -> Option<()> {
+        for _ in 1..OUTAGES {
+            let outage = self.kill_all_at_a_write()?;
+            self.layout.end(outage);
+            self.layout.wait_for(Condition::Ready, 1);
+        }
+        let outage = self.kill_all_at_a_write()?;
+        self.come_back(outage, Absence::Stopped)
+    }
+
+    fn kill_all_at_a_write(&mut self) -> Option<Id> {
+        let all = On::These((0..self.space.nodes).collect());
+        let id = self.layout.begin(Absence::Stopped.kind(self.space)?, all)?;
+        self.layout.at_a_write(id);
+        Some(id)
+    }
+
+    /// Only the node and a third one have the last writes. The system may wait for that one, but must not forget them
+    /// (Alagappan et al., Protocol-Aware Recovery for Consensus-Based Storage, FAST 2018).
+    fn stale_quorum(&mut self, damage: &FaultKind) -> Option<()> {
+        let stop = Absence::Stopped.kind(self.space)?;
+        let [lagging, third, node] = self.nodes[..] else { return None };
+        let lag = self.layout.begin(stop, On::These(vec![lagging]))?;
+        self.layout.wait_for(Condition::Writes, LAG);
+        let third = self.layout.begin(stop, On::These(vec![third]))?;
+        let damage = self.layout.begin(damage, On::These(vec![node]))?;
+        self.layout.end(damage);
+        let strike = self.arm()?;
+        self.layout.end(lag);
+        self.set_wait(strike, Some((Condition::Writes, 1)), LOCAL_MS);
+        self.layout.end(strike);
+        self.layout.end(third);
+        Some(())
+    }
+
+    /// Lets the node write the file, and damages that.
+    fn damage(&mut self) -> Option<()> {
+        if let Some(name) = self.case.phase.action() {
+            let acting = self.on_subject(action(self.space, name)?)?;
+            self.layout.end(acting);
+        }
+        let strike = self.arm()?;
+        self.set_wait(strike, None, LOCAL_MS);
+        self.layout.end(strike);
         Some(())
     }
 

@@ -35,6 +35,7 @@ pub(super) fn step(fault: &str, at_ms: u64) -> FaultStep {
         "crash-point" => {
             json!({ "nodes": [0], "call": "fsync", "nth": 3, "power": false, "torn": 0, "seed": 1 })
         }
+        "bit-rot" => json!({ "nodes": [at_ms / 1_000 % 3], "path": null, "seed": 1 }),
         "disk-error" => json!({ "nodes": [0], "calls": [], "errno": "EROFS", "chance": 0.5, "seed": 1 }),
         _ => json!({ "nodes": [at_ms / 1_000 % 3] }),
     };
@@ -87,12 +88,12 @@ pub(super) fn mark(step: &FaultStep) -> ScenarioMark {
     Marks::of(&step.args).scenario.unwrap_or_default()
 }
 
-/// What a node does in a scenario. It always syncs its log. A compaction renames a file and logs a line. It installs a
+/// What a node does in a scenario. It always writes and syncs its log. A compaction renames a file and logs a line. It installs a
 /// snapshot if it was cut off while the others restarted. Only recordings have the file `flaky`.
 fn events(scenario: &[&FaultStep], is_recording: bool) -> Vec<(Event, u64)> {
     let file = |call: &str, path: &str, count| (Event::File(call.to_owned(), path.to_owned()), count);
     let mut phase = scenario.iter().filter(|step| mark(step).part.is_none());
-    let mut events = vec![file("fsync", "log", 20)];
+    let mut events = vec![file("fsync", "log", 20), file("write", "log", 1)];
     match (phase.next().map(|step| label(step)), phase.next()) {
         (Some("compact"), _) => {
             events.extend([file("rename", "*.tmp", 1), (Event::Log("compacting".to_owned()), 1)]);

@@ -2,6 +2,7 @@ use std::collections::BTreeSet;
 
 use ordeal_core::FaultStep;
 use ordeal_core::internal::TrialPart;
+use serde_json::json;
 
 use super::simulated::{Run, explorer, label, mark, search, search_failing, space, steps};
 use crate::Shard;
@@ -15,7 +16,7 @@ fn strikes(runs: &[Run]) -> impl Iterator<Item = &FaultStep> {
 #[test]
 fn it_keeps_the_phases_with_something_new_strikes_each_point_in_each_way_and_ends() {
     let mut explorer = explorer();
-    let runs = search(&mut explorer, 120);
+    let runs = search(&mut explorer, 160);
     let phase = |name: &str, points, struck| SweptPhase {
         name: name.to_owned(),
         points,
@@ -24,16 +25,18 @@ fn it_keeps_the_phases_with_something_new_strikes_each_point_in_each_way_and_end
     };
     let swept = explorer.swept();
     let expected = [
-        phase("a node under load", 8, 8),
-        phase("a node during `compact`", 11, 10),
-        phase("a node rejoins after the others restarted", 10, 10),
+        phase("a node under load", 9, 9),
+        phase("a node during `compact`", 12, 11),
+        phase("a node rejoins after the others restarted", 11, 11),
+        phase("a node rejoins as the primary is lost", 9, 9),
     ];
     assert_eq!(swept.phases, expected);
-    assert_eq!(swept.hits, 3 * 27 + 1);
+    // Three strikes at each call, one at the line, and the damage to the log.
+    assert_eq!(swept.hits, 3 * 39 + 2);
     let at_snapshot = strikes(&runs).filter(|step| step.args["path"] == "*.snap");
     let ways = at_snapshot.map(|step| (&*step.fault, step.args["power"] == true, step.args["nth"].as_u64()));
     assert_eq!(BTreeSet::from_iter(ways).len(), 3 * 2);
-    assert!(runs[100..].iter().all(|run| run.proposal.tactic != Tactic::Sweep));
+    assert!(runs[140..].iter().all(|run| run.proposal.tactic != Tactic::Sweep));
 }
 
 #[test]
@@ -64,22 +67,22 @@ fn the_trial_before_a_new_violation_is_repeated_alone_and_the_later_ones_are_not
     let is_fatal = |step: &FaultStep| {
         step.args["path"] == "*.snap" && step.args["nth"] == 1 && step.args["power"] == false
     };
-    let runs = search_failing(&mut explorer, 120, &is_fatal);
+    let runs = search_failing(&mut explorer, 160, &is_fatal);
     let failing = Vec::from_iter(runs.iter().filter(|run| !run.lesson.suspects.is_empty()));
     let trials = Vec::from_iter(failing.iter().map(|run| run.proposal.batch.cases.len()));
     assert!(matches!(trials[..], [first, 1] if first > 1), "{trials:?}");
-    assert_eq!(explorer.swept().hits, 3 * 27 + 2);
+    assert_eq!(explorer.swept().hits, 3 * 39 + 3);
 }
 
 #[test]
 fn parts_share_out_the_points() {
     let mut parts = [1, 2].map(|part| Explorer::new(space(true, 3), Some(Shard { part, parts: 2 })));
-    parts.iter_mut().for_each(|part| drop(search(part, 90)));
+    parts.iter_mut().for_each(|part| drop(search(part, 120)));
     let [mut all, other] = parts.each_ref().map(Explorer::swept);
     assert!(all.hits > 0 && other.hits > 0);
     all.merge(other);
     let mut whole = explorer();
-    search(&mut whole, 120);
+    search(&mut whole, 160);
     assert_eq!(all, whole.swept());
 }
 
@@ -89,4 +92,42 @@ fn no_node_loses_power_unless_the_system_claims_to_survive_that() {
     space.keeps_power = true;
     let runs = search(&mut Explorer::new(space, None), 90);
     assert!(strikes(&runs).count() > 50 && strikes(&runs).all(|step| step.args["power"] != true));
+}
+
+#[test]
+fn each_written_file_is_damaged_once_on_the_same_node() {
+    let runs = search(&mut explorer(), 160);
+    let damage = Vec::from_iter(strikes(&runs).filter(|step| step.fault == "bit-rot"));
+    let [step] = damage[..] else { panic!("{damage:?}") };
+    assert_eq!((&step.args["path"], &step.args["nodes"]), (&json!("log"), &json!([2])));
+}
+
+#[test]
+fn a_damaged_node_is_left_alone_with_one_that_lags() {
+    let runs = search(&mut explorer(), 160);
+    let is_it = |run: &&Run| {
+        run.proposal.tactic == Tactic::Sweep
+            && run.plan.faults.get(2).is_some_and(|step| step.fault == "bit-rot" && mark(step).part.is_none())
+    };
+    let plans = Vec::from_iter(runs.iter().filter(is_it).map(|run| &run.plan));
+    assert_eq!(plans.len(), 4);
+    let [lag, third, damage, recording] = &plans[0].faults[..] else { panic!("{:?}", plans[0]) };
+    assert_eq!(
+        [lag, third, damage].map(|step| step.args["nodes"].clone()),
+        [0, 1, 2].map(|node| json!([node]))
+    );
+    assert!(damage.end_ms() < lag.end_ms() && lag.end_ms() < recording.end_ms());
+    assert!(recording.end_ms() < third.end_ms());
+}
+
+#[test]
+fn outages_have_clusters_without_other_faults() {
+    let runs = search(&mut explorer(), 160);
+    let is_outage = |step: &FaultStep| step.fault == "kill" && step.args["nodes"] == json!([0, 1, 2]);
+    let sweeps = runs.iter().filter(|run| run.proposal.tactic == Tactic::Sweep);
+    let plans = Vec::from_iter(sweeps.map(|run| &run.plan).filter(|plan| plan.faults.iter().any(is_outage)));
+    assert_eq!(plans.len(), 4);
+    for step in plans.iter().flat_map(|plan| &plan.faults) {
+        assert!(is_outage(step) && step.trigger.is_some() || mark(step).part == Some(TrialPart::Recording));
+    }
 }
